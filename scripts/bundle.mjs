@@ -47,7 +47,7 @@ const { metafile } = await build({
     index: 'packages/cli/dist/index.js',
     testing: 'packages/cli/dist/test-broker/index.js',
     // `daybook sim` starts the simulator as a program: no package depends on it.
-    simulator: 'test/dist/sim/main.js',
+    simulator: 'test/sim/main.ts',
   },
   // Commands still load only what they need.
   splitting: true,

@@ -1,9 +1,9 @@
 // npm start [-- options]: installs, builds and runs `daybook standalone`.
 import { join } from 'node:path';
-import { build, install, requireNode20, root, run } from './steps.mjs';
+import { buildProduct, install, requireNode20, root, run } from './steps.mjs';
 
 requireNode20();
-for (const step of [install, build]) {
+for (const step of [install, buildProduct]) {
   const code = await step();
   if (code !== 0) process.exit(code);
 }

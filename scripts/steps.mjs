@@ -38,11 +38,29 @@ export async function install(folder = root) {
   return code;
 }
 
-export async function build() {
-  console.log('Building ...');
-  for (const step of [['node_modules/typescript/bin/tsc', '-b'], ['scripts/console.mjs'], ['scripts/bundle.mjs']]) {
+const tsc = 'node_modules/typescript/bin/tsc';
+const compileSteps = [[tsc, '-b'], ['scripts/transpile-tests.mjs']];
+const bundleSteps = [['scripts/console.mjs'], ['scripts/bundle.mjs']];
+
+async function runSteps(steps) {
+  for (const step of steps) {
     const code = await run(process.execPath, step);
     if (code !== 0) return code;
   }
   return 0;
+}
+
+export function compile() {
+  return runSteps(compileSteps);
+}
+
+export function build() {
+  console.log('Building ...');
+  return runSteps([...compileSteps, ...bundleSteps]);
+}
+
+/** The `daybook` command and its console, without tests or examples. */
+export function buildProduct() {
+  console.log('Building ...');
+  return runSteps([[tsc, '-b', 'packages/cli'], ...bundleSteps]);
 }
