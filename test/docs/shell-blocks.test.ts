@@ -50,6 +50,8 @@ daybook() {
 /** What a page takes for granted, unless it is a broker on port 8080. */
 const before: Readonly<Record<string, string>> = {
   'docs/cluster.md': 'daybook cluster --bookies 3 --brokers 1 --port 9080 --data ./cluster',
+  'docs/upgrading.md':
+    'daybook cluster --bookies 3 --brokers 1 --port 9080 --data ./cluster; export DAYBOOK_URL=http://127.0.0.1:9080 DAYBOOK_METADATA=zk://zookeeper-1',
   'docs/failures.md': ':',
   'docs/retention.md': 'daybook standalone; daybook produce greetings -m x',
   'docs/limits.md': 'daybook standalone; daybook produce orders -m x; daybook admin subscriptions create orders billing',
@@ -61,6 +63,7 @@ const places: readonly (readonly [RegExp, string])[] = [
   [/\b10\.0\.0\.\d+/g, '127.0.0.1'],
   [/\/var\/lib\/daybook/g, './bookie'],
   [/\/var\/lib\/zookeeper/g, 'cluster/zookeeper/data'],
+  [/BOOKIE_ID/g, '$(sed -n "s/^Daybook bookie \\([^ ]*\\) is ready.*/\\1/p" tmp.*)'],
   [/explain ledger 57/g, 'explain ledger 0'],
 ];
 

@@ -7,43 +7,45 @@ const root = fileURLToPath(new URL('../../../', import.meta.url));
 
 /** What a reader wants to do, and the page that says how. */
 export const tasks = {
-  'Begin here': [
-    ['First message', 'README.md'],
-    ['How it fits together', 'docs/concepts.md'],
-    ['Moving from another broker', 'docs/moving.md'],
+  'Get started': [
+    ['Quick start', 'README.md'],
+    ['Concepts', 'docs/concepts.md'],
+    ['Migrate from another broker', 'docs/moving.md'],
   ],
-  'Write a service': [
+  'Write applications': [
     ['Client library', 'docs/client.md'],
     ['Recipes', 'docs/recipes.md'],
-    ['A service, from nothing to production', 'docs/service.md'],
-    ['In a web page', 'docs/browser.md'],
-    ['A broker inside your tests', 'docs/testing.md'],
+    ['Tutorial: build a service', 'docs/service.md'],
+    ['Browser clients', 'docs/browser.md'],
+    ['Test with an embedded broker', 'docs/testing.md'],
   ],
-  'Run it for others': [
-    ['On machines of your own', 'docs/cluster.md'],
-    ['In Kubernetes', 'docs/kubernetes.md'],
-    ['Securing a broker', 'docs/security.md'],
-    ['How long messages are kept', 'docs/retention.md'],
+  'Deploy and operate': [
+    ['Deploy a cluster', 'docs/cluster.md'],
+    ['Kubernetes', 'docs/kubernetes.md'],
+    ['Production checklist', 'docs/production.md'],
+    ['Security', 'docs/security.md'],
+    ['Retention', 'docs/retention.md'],
     ['Monitoring and alerts', 'docs/monitoring.md'],
     ['Console', 'docs/console.md'],
-    ['What has changed', 'CHANGELOG.md'],
+    ['Upgrading', 'docs/upgrading.md'],
+    ['Changelog', 'CHANGELOG.md'],
   ],
-  'When something is wrong': [
-    ['When something dies', 'docs/failures.md'],
-    ['Limits, and why nothing moves', 'docs/limits.md'],
+  Troubleshoot: [
+    ['Failure modes', 'docs/failures.md'],
+    ['Limits, quotas and stalled subscriptions', 'docs/limits.md'],
     ['Errors', 'docs/errors.md'],
-    ['Looking into bookies', 'docs/shell.md'],
+    ['Bookie shell', 'docs/shell.md'],
   ],
-  'Look it up': [
-    ['Settings', 'docs/configuration.md'],
+  Reference: [
+    ['Configuration', 'docs/configuration.md'],
     ['Policies', 'docs/policies.md'],
     ['WebSocket API', 'docs/websocket-api.md'],
     ['REST API', 'docs/rest-api.md'],
     ['Benchmarks', 'docs/benchmarks.md'],
   ],
-  'How it is built': [
+  Internals: [
     ['Architecture', 'docs/ARCHITECTURE.md'],
-    ['Working on it', 'CONTRIBUTING.md'],
+    ['Contributing', 'CONTRIBUTING.md'],
   ],
 };
 
