@@ -29,12 +29,17 @@ export async function generatedDocs(): Promise<Map<string, string>> {
 function policiesPage(): string {
   return `# Policies
 
-Made from \`packages/broker/src/policies/policy-table.ts\` by \`npm run docs\`; do not edit.
+Generated from \`packages/broker/src/policies/policy-table.ts\` by \`npm run docs\`; do not edit.
 
-A policy is set with POST or PUT at \`/admin/v2/namespaces/{tenant}/{namespace}/{policy}\` or \`/admin/v2/persistent/{tenant}/{namespace}/{topic}/{policy}\`, shown with GET and taken back with DELETE. What a topic
-says holds over what its namespace says, and that over the settings of the broker, which are named below ([configuration.md](configuration.md)); \`?applied=true\` shows a topic what holds for it. A change holds at once, also for clients that are connected. Limits of 0 are none. Those without effect yet are checked and kept.
+Set a policy with, for example, \`daybook admin policies set public/default messageTTL 3600\`. Over REST, use
+\`/admin/v2/namespaces/{tenant}/{namespace}/{policy}\` or \`/admin/v2/persistent/{tenant}/{namespace}/{topic}/{policy}\`:
+POST or PUT sets it, GET reads it and DELETE removes it.
 
-| of a namespace | of a topic | value | when nobody sets it | has effect |
+A topic policy overrides the namespace policy, which overrides the [broker setting](configuration.md). \`?applied=true\`
+returns a topic's effective value. Changes apply immediately, including to connected clients. A limit of 0 means
+unlimited. Policies without effect are validated and stored.
+
+| Namespace policy | Topic policy | Value | Default | Has effect |
 |---|---|---|---|---|
 ${policyRows().join('\n')}
 `;
@@ -47,7 +52,7 @@ function restPage(): string {
   const [prose = ''] = readFileSync(join(root, 'docs/rest-api.md'), 'utf8').split(tableStart);
   const areas = new Map<string, string[]>();
   for (const route of describedRoutes()) areas.set(areaOf(route.path), [...(areas.get(areaOf(route.path)) ?? []), routeRow(route)]);
-  const tables = Array.from(areas, ([area, rows]) => `### ${area}\n\n| | path | | for |\n|---|---|---|---|\n${rows.join('\n')}\n`);
+  const tables = Array.from(areas, ([area, rows]) => `### ${area}\n\n| Method | Path | Description | Access |\n|---|---|---|---|\n${rows.join('\n')}\n`);
   return `${prose}${tableStart}\n\n${tables.join('\n')}`;
 }
 
@@ -79,7 +84,7 @@ async function loadAllPackages(): Promise<void> {
   }
 }
 
-const retryTexts = { never: 'not the same again', later: 'later' } as const;
+const retryTexts = { never: 'no', later: 'yes' } as const;
 
 function errorsPage(tables: readonly DefinedErrors[]): string {
   const sections = [...tables]
@@ -88,14 +93,14 @@ function errorsPage(tables: readonly DefinedErrors[]): string {
       const rows = Object.entries(table).map(
         ([key, { retry, text }]) => `| \`${area}_${key}\` | ${retryTexts[retry]} | ${cell(exampleText(text))} |`,
       );
-      return `## ${area}\n\n| code | try again | text |\n|---|---|---|\n${rows.join('\n')}\n`;
+      return `## ${area}\n\n| Code | Retryable | Message |\n|---|---|---|\n${rows.join('\n')}\n`;
     });
   return `# Errors
 
 Generated from the tables in the source by \`npm run docs\`; do not edit.
 
-Every expected failure has a code, says whether trying the same again can help, and has a text that says what to do. Programs look at codes, never at texts.
-Words in \`<...>\` stand for what is known when it happens. \`DAYBOOK_DEBUG=1\` makes every command print the code, the stack and the causes too.
+Programs should match on the error code, never on the message. A retryable error can succeed if the same request is sent
+again later. \`<...>\` marks a placeholder. With \`DAYBOOK_DEBUG=1\`, commands also print the code, stack trace and causes.
 
 ${sections.join('\n')}`;
 }
@@ -123,18 +128,26 @@ function configurationPage(): string {
 
 Generated from the schemas in the source by \`npm run docs\`; do not edit.
 
-Each server process (\`daybook standalone\`, \`daybook bookie\`, \`daybook broker\`, \`daybook autorecovery\`) has one strict schema. A setting may come from, the later one winning,
+For example, \`daybook standalone --set maxMessageSize=1048576\`. Settings come from three sources, and later ones
+override earlier ones:
 
-1. a file: \`--config FILE\` or \`DAYBOOK_CONFIG=FILE\`, JSON with the keys below, comments allowed; keys and certificates that it names (\`...FilePath\`, \`file:PATH\`) are looked for from its own folder on;
-2. the environment: \`DAYBOOK_\` and the key in capitals, \`maxMessageSize\` → \`DAYBOOK_MAX_MESSAGE_SIZE\`; lists are separated by commas;
-3. the command line: \`--set KEY=VALUE\`, or the option of its own that the common ones have (\`daybook broker --help\`).
+1. A JSON file, with comments allowed: \`--config FILE\` or \`DAYBOOK_CONFIG=FILE\`. Relative key and certificate paths
+   (\`...FilePath\`, \`file:PATH\`) resolve against the file's directory.
+2. Environment variables: \`maxMessageSize\` becomes \`DAYBOOK_MAX_MESSAGE_SIZE\`. Lists are comma-separated.
+3. The command line: \`--set KEY=VALUE\`, or a dedicated flag for common settings (\`daybook broker --help\`).
 
-An unknown key or a value that is not allowed is refused at the start (exit code 2) with every problem, where it came from, and what is allowed. Names and units
-are those of Pulsar and BookKeeper where the meaning is the same.
+An unknown key or invalid value stops startup with exit code 2. The error lists each problem, its source and the allowed
+values. Names and units match Pulsar's and BookKeeper's where the meaning is the same.
 
-Variables that are no settings: \`DAYBOOK_CONFIG\` (above), \`DAYBOOK_DEBUG=1\` (codes, stacks and causes with errors), \`DAYBOOK_CONTEXTS\` (the file of \`daybook admin contexts\`), \`DAYBOOK_URL\` and \`DAYBOOK_TOKEN\`
-(defaults of \`--url\` and \`--token\` of the client commands), \`DAYBOOK_METADATA\` (also the default of \`daybook ledger --metadata\`), \`DAYBOOK_JAVA\` and
-\`DAYBOOK_ZOOKEEPER_CLASSPATH\` (the ZooKeeper that \`daybook cluster\` starts).
+## Other environment variables
+
+| Variable | Purpose |
+|---|---|
+| \`DAYBOOK_DEBUG=1\` | prints error codes, stack traces and causes |
+| \`DAYBOOK_CONTEXTS\` | the file used by \`daybook admin contexts\` |
+| \`DAYBOOK_URL\`, \`DAYBOOK_TOKEN\` | defaults for \`--url\` and \`--token\` in client commands |
+| \`DAYBOOK_METADATA\` | also the default for \`daybook ledger --metadata\` |
+| \`DAYBOOK_JAVA\`, \`DAYBOOK_ZOOKEEPER_CLASSPATH\` | locate the ZooKeeper that \`daybook cluster\` starts |
 
 ## daybook standalone
 

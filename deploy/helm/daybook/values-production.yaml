@@ -1,5 +1,6 @@
 # helm install daybook deploy/helm/daybook -f deploy/helm/daybook/values-production.yaml
-# Five bookies (three copies and two spares), three brokers, three ZooKeepers, spread over zones. Choose storage classes: local or fast disks.
+# Five bookies (three replicas and two spares), three brokers and three ZooKeeper servers, spread across zones.
+# Choose storage classes with local or fast disks. See docs/production.md for sizing.
 zookeeper:
   replicas: 3
   persistence: { size: 20Gi }
@@ -25,7 +26,7 @@ autorecovery:
   lostBookieRecoveryDelay: 600
 networkPolicy:
   enabled: true
-  # The address of your API server: kubectl get endpoints kubernetes
+  # Set this to your API server's address: kubectl get endpoints kubernetes
   apiServerCidrs: [10.0.0.0/8]
 podMonitor: { enabled: true }
 alerts: { enabled: true }

@@ -1,89 +1,89 @@
-# Installs as it is on a cluster of one node (kind, minikube) with a default storage class: 3 bookies, 1 broker, 1 ZooKeeper, about 1.3 GiB.
-# For more than trying out: values-production.yaml. Every setting of a process is in docs/configuration.md.
+# The defaults fit a single-node cluster (kind, minikube) with a default storage class: 3 bookies, 1 broker and
+# 1 ZooKeeper in about 1.3 GiB. For production, start from values-production.yaml.
 
 image:
   repository: daybook
-  # Default: the version of the program that this chart belongs to. A role may have its own (bookie.image.tag), to upgrade step by step.
+  # Defaults to the chart's appVersion. Override it per role (bookie.image.tag) for a staged upgrade.
   tag: ""
-  # In place of the tag: sha256:...
+  # Overrides the tag: sha256:...
   digest: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Where the cluster writes down what it agrees on.
+# The metadata store.
 zookeeper:
-  # false: name one that you have, below.
+  # Set to false to use an external ZooKeeper (metadata.url).
   enabled: true
   image: docker.io/library/zookeeper:3.9
-  # 1 or 3, and never changed by scaling.
+  # 1 or 3. Do not scale it after installation.
   replicas: 1
   persistence: { size: 2Gi, storageClass: "" }
-  # Of its memory limit, about half.
+  # About half of the memory limit.
   heap: 256m
   resources:
     requests: { cpu: 50m, memory: 256Mi }
     limits: { memory: 512Mi }
 metadata:
-  # Of a ZooKeeper of your own: zk://HOST:PORT[,HOST:PORT...]/PATH
+  # External ZooKeeper: zk://HOST:PORT[,HOST:PORT...]/PATH
   url: ""
-  # Its servers take encrypted connections there: with the Secret of `tls`, whose ca.crt has signed for them, too.
+  # Connect to it over TLS with tls.existingSecret, whose ca.crt must also have signed the ZooKeeper certificates.
   tls: false
 
-# Clients say who they are, with tokens. The chart makes a key and the token of an admin, in the Secret RELEASE-keys.
+# Token authentication. The chart generates a signing key and an admin token in the Secret RELEASE-keys.
 auth:
   enabled: true
-  # A Secret of your own with secret.key (32 bytes or more) and admin.token (24 or more). Needed where nobody can look at the cluster while the chart is rendered
-  # (helm template, many GitOps tools): keys would be new each time.
+  # An existing Secret with secret.key (at least 32 bytes) and admin.token (at least 24). Required when the chart is
+  # rendered without cluster access (helm template, many GitOps tools), because each render would generate new keys.
   existingSecret: ""
 
-# Connections to bookies are encrypted, with certificates on both sides, when you name a Secret with tls.crt, tls.key and ca.crt, as cert-manager writes them.
-# Metrics and health of bookies and autorecovery are served by https then. The certificate is for *.RELEASE-bookie.NAMESPACE.svc.
+# Mutual TLS for bookies: a Secret with tls.crt, tls.key and ca.crt, as written by cert-manager. The certificate must
+# cover *.RELEASE-bookie.NAMESPACE.svc. Bookies and autorecovery then serve metrics and health checks over HTTPS.
 tls: { existingSecret: "" }
 
-# Copies of each message, and how many must be on disk before it is acknowledged.
+# Bookies per ledger, replicas per message, and replicas that must be on disk before the acknowledgement.
 ensembleSize: 3
 writeQuorum: 3
 ackQuorum: 2
 
-# Storage. Scale with `kubectl scale` or here: the last word wins. A bookie that is scaled away first moves what it has to the others.
+# Storage nodes. Scale here or with `kubectl scale`; the latest change wins. A removed bookie is decommissioned first.
 bookie:
   replicas: 3
-  # An admission policy that refuses fewer (cluster rights to install; needs Kubernetes 1.30).
+  # An optional admission policy rejects fewer replicas. It needs Kubernetes 1.30 and cluster-wide permissions.
   minReplicas: 3
   enforceMinReplicas: false
   image: { tag: "" }
-  # Settings by name, as in docs/configuration.md: journalMaxGroupWaitMSec: 1
+  # Settings from docs/configuration.md, for example journalMaxGroupWaitMSec: 1
   config: {}
-  # Holds the longest way out: a plain restart takes a second all the same.
+  # Must cover the longest decommission. It does not slow down an ordinary restart.
   terminationGracePeriodSeconds: 86400
   persistence:
     size: 8Gi
     storageClass: ""
-    # A disk of its own for the journal, for speed. Cannot be changed later.
+    # A dedicated journal volume lowers latency. It cannot be changed after installation.
     journal: { enabled: false, size: 20Gi, storageClass: "" }
   resources:
     requests: { cpu: 100m, memory: 256Mi }
     limits: { memory: 768Mi }
 
-# Serving: keeps nothing, any number.
+# Brokers are stateless and can be scaled freely.
 broker:
   replicas: 1
   image: { tag: "" }
   config: {}
   service: { type: ClusterIP, port: 8080, annotations: {} }
   ingress: { enabled: false, className: "", host: "", annotations: {}, tlsSecret: "" }
-  # With autoscaling the chart sets no number of brokers.
+  # With autoscaling enabled, broker.replicas is ignored.
   autoscaling: { enabled: false, minReplicas: 2, maxReplicas: 10, targetCpuPercent: 70 }
   resources:
     requests: { cpu: 100m, memory: 192Mi }
     limits: { memory: 768Mi }
 
-# Makes lost copies again, and empties bookies that leave: nothing is scaled down without it.
+# Replaces lost replicas and drains decommissioned bookies. Required for scaling down.
 autorecovery:
   replicas: 1
   image: { tag: "" }
   config: {}
-  # Seconds that a lost bookie is waited for: longer than moving a volume to another node takes.
+  # Seconds to wait before re-replicating a lost bookie. Allow enough time to move a volume to another node.
   lostBookieRecoveryDelay: 300
   resources:
     requests: { cpu: 50m, memory: 128Mi }
@@ -91,34 +91,34 @@ autorecovery:
 
 serviceAccount:
   create: true
-  # Of an existing one for the bookies, when create is false.
+  # An existing service account for the bookies, used when create is false.
   name: ""
   annotations: {}
 rbac:
-  # false: a bookie cannot find out that it was scaled away. Then run `daybook bookie leave` before.
+  # If false, bookies cannot detect a scale-down: run `daybook bookie leave` before scaling.
   create: true
 
 networkPolicy:
   enabled: false
-  # Addresses of the API server, which no selector matches: without them bookies cannot ask whether they are wanted.
+  # API server addresses, which no selector can match. Bookies need them to detect a scale-down.
   apiServerCidrs: []
-  # Namespaces and pods that may reach the brokers; empty: all.
+  # Namespaces and pods allowed to reach the brokers. Empty allows all.
   clients: []
-  # Where a ZooKeeper of your own is, as `to` in a NetworkPolicy; empty: anywhere, on the ports of metadata.url.
+  # NetworkPolicy `to` entries for an external ZooKeeper. Empty allows any destination on the ports of metadata.url.
   zookeeper: []
 
-# These need the Prometheus operator.
+# podMonitor and alerts require the Prometheus operator.
 podMonitor: { enabled: false, labels: {}, interval: 30s }
 alerts: { enabled: false, labels: {} }
-# For Grafana's side process that collects ConfigMaps.
+# ConfigMaps for Grafana's dashboard sidecar.
 dashboards: { enabled: false, labels: { grafana_dashboard: "1" } }
 
-# For every pod.
+# Applied to every pod.
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
-# ScheduleAnyway: spread where possible; DoNotSchedule: rather no pod than two in one place.
+# Topology spread: ScheduleAnyway is best effort; DoNotSchedule leaves a pod pending if it cannot be spread.
 spread: { hosts: ScheduleAnyway, zones: ScheduleAnyway }
 extraEnv: []
