@@ -112,6 +112,8 @@ class StoredLedgerRecords implements LedgerRecords {
    * no children and is skipped; every other error ends the walk. A ledger made or deleted meanwhile may be in it or not.
    */
   async *list(): AsyncGenerator<LedgerId> {
+    // Bookies delete the data of ledgers that are missing here.
+    if (this.#store.confirmQuorum !== undefined) await this.#store.confirmQuorum();
     const tops = await this.#store.children(paths.ledgers);
     for (const top of tops.filter((name) => /^\d{2}$/.test(name))) yield* this.#walk(`${paths.ledgers}/${top}`, 1);
     for (const top of tops.filter((name) => /^\d{3}$/.test(name))) yield* this.#walk(`${paths.ledgers}/${top}`, 3);

@@ -4,6 +4,14 @@
  *
  * Paths are absolute, `/`-separated, without empty or dot parts, relative to the root the store was opened with. `paths.ts` is the only file that spells them.
  * Every method rejects with a `metadataErrors` error; `METADATA_UNAVAILABLE` leaves open whether a write happened: read again and compare before trying again.
+ *
+ * Read consistency:
+ * - `get` and `children` reflect every write that completed, in any process, before the call. A lagging replica makes
+ *   a read slow, not stale. The result may be outdated by the time it arrives, and two reads are not a snapshot.
+ * - Watch notifications can be arbitrarily late. A cache that a watch refreshes may therefore be behind what another
+ *   process has already acted on: read the store before deleting or refusing anything because of a cached value.
+ * - One exception: a ZooKeeper leader that has lost its quorum serves reads until it notices (`syncLimit` ticks).
+ *   It cannot complete a write. A destructive step must therefore be a versioned write, or follow `confirmQuorum`.
  */
 export interface MetadataStore {
   /** The value and its version, or undefined when there is none. */
@@ -17,6 +25,11 @@ export interface MetadataStore {
   delete(path: string, expected: number | 'any'): Promise<void>;
   /** Names (not paths) of the direct children, sorted; empty when the path has none or does not exist. Complete, or it rejects. */
   children(path: string): Promise<string[]>;
+  /**
+   * Resolves once a quorum has confirmed this store's server, so that later reads reflect every write completed before
+   * this call, without the exception above. Costs as much as a write. Stores without replicas do not have it.
+   */
+  confirmQuorum?(): Promise<void>;
   /**
    * Calls `listener` soon after each change of the value at `path`, of its existence, or of the set of its direct children; several changes may be
    * one call, and a call may come without a change (after a reconnect): always read again. Lasts until `stop()`.

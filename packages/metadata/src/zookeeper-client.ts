@@ -8,6 +8,8 @@ import library from 'node-zookeeper-client';
 /**
  * One ZooKeeper session through node-zookeeper-client, the only file that knows the library. It adds what the library lacks (version 1.1.3):
  * - a dead connection is noticed: the library sends pings but never looks for the answers, nor for an answer to its first message;
+ * - pings are sent on a timer: the library postpones them whenever it receives something, such as a watch event;
+ * - reads follow a `sync`, so that a lagging follower catches up with its leader before it answers;
  * - what was queued when the connection broke is answered with a loss, instead of being sent later, when its caller has long been told otherwise;
  * - replies are cut into frames here: the library recurses once per reply in a chunk, copies the rest each time, keeps half a frame over a
  *   reconnect, and throws out of the socket handler at an error code it does not know;
@@ -28,6 +30,10 @@ export class ZooKeeperClient {
   #watchdog: Timer | undefined;
   #onClosed: (() => void) | undefined;
   #obstacle: string | undefined;
+  /** Limits TCP, TLS and ZooKeeper handshakes together to one server's share of the session timeout. */
+  #handshakeTimer: Timer | undefined;
+  /** A `sync` that has not left this process yet, and so also covers reads that begin now. */
+  #unsentSync: Promise<void> | undefined;
   /** Whether what is made is for who has the credentials of this session alone, as the root of the tree is. Undefined: to be asked, as that may have changed. */
   #isProtecting: boolean | undefined;
 
@@ -65,7 +71,8 @@ export class ZooKeeperClient {
 
   async create(path: string, value: Buffer, kind: NodeKind): Promise<string> {
     this.#isProtecting ??= await this.#isRootProtected();
-    const readers = this.#isProtecting ? ownersOnly : anybody;
+    // Ancestors of the root stay open: other clusters create their roots there.
+    const readers = this.#isProtecting && !this.#options.root.startsWith(`${path}/`) ? ownersOnly : anybody;
     return await this.#call((done) => this.#client.create(path, value, readers, modes[kind], done));
   }
 
@@ -74,7 +81,8 @@ export class ZooKeeperClient {
     const { credentials, root } = this.#options;
     if (credentials === undefined) return false;
     try {
-      return !(await this.isOpen(root));
+      // A root that everyone may only read is protected, too.
+      return ((await this.#worldPermissions(root)) & library.Permission.CREATE) === 0;
     } catch (error) {
       if (error instanceof ZooKeeperFailure && error.reason === 'NO_NODE') return true;
       throw error;
@@ -88,8 +96,12 @@ export class ZooKeeperClient {
 
   /** Whether anybody may do something with it. */
   async isOpen(path: string): Promise<boolean> {
-    const entries = await this.#call<LibraryAcl[]>((done) => this.#client.getACL(path, done));
-    return entries.some(({ id }) => id.scheme === 'world');
+    return (await this.#worldPermissions(path)) !== 0;
+  }
+
+  async #worldPermissions(path: string): Promise<number> {
+    const entries = await this.#read<LibraryAcl[]>((done) => this.#client.getACL(path, done));
+    return entries.reduce((all, { id, permission }) => (id.scheme === 'world' ? all | permission : all), 0);
   }
 
   /** For who has the credentials of this session alone, or for anybody. */
@@ -106,23 +118,32 @@ export class ZooKeeperClient {
     return this.#call((done) => this.#client.remove(path, version, done));
   }
 
-  getData(path: string): Promise<NodeData> {
-    return new Promise((resolve, reject) => {
-      const settle = this.#track(reject);
-      if (settle === undefined) return;
-      this.#client.getData(path, (error, data, stat) => {
-        settle();
-        if (error) reject(failureOf(error));
-        else
-          resolve({
-            value: data === undefined || data === null ? Buffer.alloc(0) : Buffer.from(data),
-            version: stat.version,
-            owner: stat.ephemeralOwner,
-            // ZooKeeper tells changes of the list of children, twice those it made less those that are there. Sequential names carry the number made.
-            childrenMade: (stat.cversion + stat.numChildren) / 2,
-          });
-      });
-    });
+  async getData(path: string): Promise<NodeData> {
+    const [data, stat] = await this.#read<[Buffer | undefined | null, LibraryStat]>((done) =>
+      this.#client.getData(path, (error, ...result) => done(error, result)),
+    );
+    return {
+      value: data === undefined || data === null ? Buffer.alloc(0) : Buffer.from(data),
+      version: stat.version,
+      owner: stat.ephemeralOwner,
+      // ZooKeeper tells changes of the list of children, twice those it made less those that are there. Sequential names carry the number made.
+      childrenMade: (stat.cversion + stat.numChildren) / 2,
+    };
+  }
+
+  async exists(path: string): Promise<boolean> {
+    try {
+      return Boolean(await this.#read<unknown>((done) => this.#client.exists(path, undefined, done)));
+    } catch (error) {
+      // Newer servers check the read permission of a node that exists.
+      if (error instanceof ZooKeeperFailure && error.reason === 'NO_AUTH') return true;
+      throw error;
+    }
+  }
+
+  /** Commits a transaction that changes nothing. Unlike `sync`, it needs a quorum. */
+  async confirmQuorum(): Promise<void> {
+    await this.#call((done) => this.#client.transaction().check(this.#options.root, -1).commit(done));
   }
 
   /** Leaves a watch for the coming, changing and going of the value. */
@@ -136,7 +157,7 @@ export class ZooKeeperClient {
   }
 
   getChildren(path: string): Promise<string[]> {
-    return this.#call((done) => this.#client.getChildren(path, done));
+    return this.#read((done) => this.#client.getChildren(path, done));
   }
 
   /** Ends the session (its ephemeral values go) when connected, or at least this side of it. */
@@ -155,6 +176,24 @@ export class ZooKeeperClient {
     const timer = this.#clock.after(closeWaitMsMax, () => this.#abandon(manager));
     await closed;
     timer.cancel();
+  }
+
+  /** A server handles a session's requests in order, so the read is sent behind the `sync` without waiting for it. */
+  async #read<T>(start: (done: Done<T>) => void): Promise<T> {
+    const [, result] = await Promise.all([this.#unsentSync ?? this.#sync(), this.#call(start)]);
+    return result;
+  }
+
+  #sync(): Promise<void> {
+    const manager = this.#client.connectionManager;
+    const { socket } = manager;
+    socket?.cork();
+    process.nextTick(() => {
+      this.#unsentSync = undefined;
+      socket?.uncork();
+    });
+    this.#unsentSync = this.#call((done) => manager.queue(syncRequest(), done));
+    return this.#unsentSync;
   }
 
   #call<T>(start: (done: (error: unknown, result: T) => void) => void): Promise<T> {
@@ -192,6 +231,10 @@ export class ZooKeeperClient {
     if (this.#state === 'ended') return;
     if (state === library.State.SYNC_CONNECTED) {
       this.#obstacle = undefined;
+      this.#handshakeTimer?.cancel();
+      // The server may have granted a much shorter session than was requested.
+      this.#watchdog?.cancel();
+      this.#watch();
       this.#change('connected');
     } else if (state === library.State.EXPIRED || state === library.State.AUTH_FAILED) {
       this.#watchdog?.cancel();
@@ -239,6 +282,7 @@ export class ZooKeeperClient {
         manager.socket?.destroy(new Error('what the server says cannot be understood'));
       }
     };
+    manager.onSocketTimeout = () => undefined;
     manager.onSocketClosed = (hadError) => {
       onSocketClosed.call(manager, hadError);
       this.#onClosed?.();
@@ -255,11 +299,9 @@ export class ZooKeeperClient {
     // The watchdog gives a handshake as much time as an answer.
     this.#lastHeardMs = this.#clock.monoMs();
     const timer = this.#clock.after(manager.connectTimeout, () => socket.destroy(new Error(silence)));
+    this.#handshakeTimer = timer;
     socket.setNoDelay();
-    socket.on(certificates === undefined ? 'connect' : 'secureConnect', () => {
-      timer.cancel();
-      manager.onSocketConnected();
-    });
+    socket.on(certificates === undefined ? 'connect' : 'secureConnect', () => manager.onSocketConnected());
     socket.on('data', (chunk: Buffer) => manager.onSocketData(chunk));
     socket.on('drain', () => manager.onSocketDrain());
     socket.on('error', ({ message, code }: NodeJS.ErrnoException) => {
@@ -281,17 +323,18 @@ export class ZooKeeperClient {
     this.#onClosed?.();
   }
 
-  /** Cuts a connection on which nothing came for two thirds of the session time-out, pings being answered each third. */
+  /** Pings, and drops a connection that was silent for half the session timeout: the rest is for reaching another server. */
   #watch(): void {
-    const intervalMs = Math.max(20, Math.floor(this.#client.getSessionTimeout() / 6));
+    const intervalMs = Math.max(20, Math.floor(this.#client.getSessionTimeout() / 10));
     this.#watchdog = this.#clock.after(intervalMs, () => {
       const nowMs = this.#clock.monoMs();
       const socket = this.#client.connectionManager.socket;
       // When this process itself stood still, answers may be waiting to be read: look again after one more round.
       const wasAwake = nowMs - this.#lastTickMs < intervalMs * 2;
-      const isSilent = nowMs - this.#lastHeardMs > (this.#client.getSessionTimeout() * 2) / 3;
+      const isSilent = nowMs - this.#lastHeardMs > this.#client.getSessionTimeout() / 2;
       this.#lastTickMs = nowMs;
       if (wasAwake && isSilent && socket !== undefined && !socket.connecting) socket.destroy(new Error(silence));
+      else if (this.isConnected) socket?.write(pingFrame);
       this.#watch();
     });
   }
@@ -351,6 +394,24 @@ const connectingState = 1;
 /** CLOSING in the library: the only state in which it does not connect again. */
 const closingState = -1;
 
+/** Length 8, request number -2, operation 11. */
+const pingFrame = Buffer.from('00000008fffffffe0000000b', 'hex');
+
+/**
+ * The library has no `sync` and drops the connection at a response to an operation it does not know. It is told that
+ * this is a `delete` (2), whose response body it ignores.
+ */
+function syncRequest(): LibraryRequest {
+  const header = { type: 2, xid: 0 };
+  const toBuffer = (): Buffer => {
+    // Length 13, request number, operation 9, the path "/" (servers only echo it).
+    const frame = Buffer.from('0000000d0000000000000009000000012f', 'hex');
+    frame.writeInt32BE(header.xid, 4);
+    return frame;
+  };
+  return { header, toBuffer };
+}
+
 function failureOf(error: unknown): ZooKeeperFailure {
   const name = (error as { name?: unknown } | undefined)?.name;
   return new ZooKeeperFailure(typeof name === 'string' ? name : String(error), error);
@@ -398,6 +459,12 @@ interface LibraryStat {
 
 interface LibraryAcl {
   id: { scheme: string };
+  permission: number;
+}
+
+interface LibraryRequest {
+  header: { type: number; xid: number };
+  toBuffer(): Buffer;
 }
 
 interface LibraryManager {
@@ -413,6 +480,8 @@ interface LibraryManager {
   onSocketConnected(): void;
   onSocketData(chunk: Buffer): void;
   onSocketDrain(): void;
+  onSocketTimeout(): void;
+  queue(request: LibraryRequest, done: Done<void>): void;
   onSocketClosed(hadError: boolean): void;
 }
 
@@ -421,6 +490,7 @@ interface LibraryClient {
   on(event: 'state', listener: (state: unknown) => void): void;
   connect(): void;
   close(): void;
+  transaction(): { check(path: string, version: number): { commit(done: Done<unknown>): void } };
   getSessionId(): Buffer;
   getSessionTimeout(): number;
   addAuthInfo(scheme: string, auth: Buffer): void;
@@ -430,7 +500,7 @@ interface LibraryClient {
   setData(path: string, value: Buffer, version: number, done: Done<LibraryStat>): void;
   remove(path: string, version: number, done: Done<void>): void;
   getData(path: string, done: (error: unknown, data: Buffer | undefined | null, stat: LibraryStat) => void): void;
-  exists(path: string, watcher: () => void, done: Done<unknown>): void;
+  exists(path: string, watcher: (() => void) | undefined, done: Done<unknown>): void;
   getChildren(path: string, watcher: () => void, done: Done<string[]>): void;
   getChildren(path: string, done: Done<string[]>): void;
 }

@@ -16,6 +16,8 @@ export interface ZooKeeperServerOptions {
   sessionTimeoutMsMax?: number;
   /** More lines of its configuration. */
   settings?: readonly string[];
+  /** Its id in an ensemble, whose `server.N` lines are in `settings`. */
+  ensembleId?: number;
   /** Where its output is appended; default `zookeeper.out` in its data folder. */
   logFile?: string;
   /** In a process group of its own: Ctrl-C in a terminal does not reach it. Default false. */
@@ -36,6 +38,7 @@ export class ZooKeeperServer {
   readonly #logFile: string;
   readonly #isDetached: boolean;
   readonly #removesData: boolean;
+  readonly #isInEnsemble: boolean;
   #process: ChildProcess | undefined;
 
   private constructor(installation: ZooKeeperInstallation, at: { port: number; dataDirectory: string }, options: ZooKeeperServerOptions) {
@@ -44,6 +47,7 @@ export class ZooKeeperServer {
     this.dataDirectory = at.dataDirectory;
     this.#logFile = options.logFile ?? join(at.dataDirectory, 'zookeeper.out');
     this.#isDetached = options.isDetached ?? false;
+    this.#isInEnsemble = options.ensembleId !== undefined;
     this.#removesData = options.dataDirectory === undefined;
   }
 
@@ -53,6 +57,7 @@ export class ZooKeeperServer {
     if ('missing' in found) throw new Error(found.missing);
     const dataDirectory = options.dataDirectory ?? (await mkdtemp(join(tmpdir(), 'daybook-zookeeper-')));
     await mkdir(join(dataDirectory, 'data'), { recursive: true });
+    if (options.ensembleId !== undefined) await writeFile(join(dataDirectory, 'data', 'myid'), String(options.ensembleId));
     const port = options.port ?? (await freePort());
     await writeFile(join(dataDirectory, 'zoo.cfg'), configuration(dataDirectory, port, options));
     await writeFile(join(dataDirectory, 'log4j.properties'), logging);
@@ -80,7 +85,7 @@ export class ZooKeeperServer {
     const memory = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1'];
     const settings = ['-Dzookeeper.admin.enableServer=false', '-Dzookeeper.jmx.log4j.disable=true', '-Djava.net.preferIPv4Stack=true'];
     const log = `-Dlog4j.configuration=file:${join(this.dataDirectory, 'log4j.properties')}`;
-    const main = 'org.apache.zookeeper.server.ZooKeeperServerMain';
+    const main = `org.apache.zookeeper.server.${this.#isInEnsemble ? 'quorum.QuorumPeerMain' : 'ZooKeeperServerMain'}`;
     return [java, ...memory, ...settings, log, '-cp', classPath, main, join(this.dataDirectory, 'zoo.cfg')];
   }
 
@@ -206,7 +211,7 @@ log4j.appender.out.layout=org.apache.log4j.PatternLayout
 log4j.appender.out.layout.ConversionPattern=%d{ISO8601} %-5p %c{1} %m%n
 `;
 
-async function freePort(): Promise<number> {
+export async function freePort(): Promise<number> {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const address = server.address();

@@ -1,14 +1,14 @@
 import { type Clock, forEachOf } from '@daybook/runtime';
 import type { CertificateFiles } from '@daybook/runtime/real';
 import { metadataErrors } from './errors.js';
-import { checkPath, checkWritablePath, parentOf, underEphemeral } from './metadata-path.js';
+import { checkPath, checkWritablePath, underEphemeral } from './metadata-path.js';
 import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch } from './metadata-store.js';
 import { checkPut } from './put-checks.js';
 import { SessionListeners } from './session-listeners.js';
 import { type ClientState, ZooKeeperClient, ZooKeeperFailure } from './zookeeper-client.js';
 import { parseZooKeeperUrl } from './zookeeper-url.js';
 import { ZooKeeperWatches } from './zookeeper-watches.js';
-import { createNode, deleteNode, replaceAny, replaceVersion, unknownOutcome } from './zookeeper-writes.js';
+import { createNode, createPath, deleteNode, replaceAny, replaceVersion, unknownOutcome } from './zookeeper-writes.js';
 
 export interface ZooKeeperOptions {
   /** `zk://host:port[,host:port]/path`; the path is made when it is missing. */
@@ -113,6 +113,10 @@ export class ZooKeeperStore implements MetadataStore {
     return names.sort();
   }
 
+  async confirmQuorum(): Promise<void> {
+    await this.#perform('/', 0, (client) => client.confirmQuorum());
+  }
+
   watch(path: string, listener: () => void): Watch {
     checkPath(path);
     return this.#watches.add(path, listener);
@@ -171,12 +175,7 @@ export class ZooKeeperStore implements MetadataStore {
 
   /** @internal Makes the path that this store was opened with. */
   async makeRoot(): Promise<void> {
-    await this.#perform('/', 0, async (client) => {
-      if (this.#root === '') return;
-      const missing: string[] = [];
-      for (let path = this.#root; path !== '/'; path = parentOf(path)) missing.push(path);
-      for (const path of missing.reverse()) await existingAs(client.create(path, Buffer.alloc(0), 'persistent'));
-    });
+    await this.#perform(this.#full('/'), 0, (client) => createPath(client, this.#full('/')));
     if (this.#credentials === undefined) return;
     // Other credentials than those of the cluster are refused at once.
     await this.#perform('/', 0, (client) => client.isOpen(this.#full('/')));
@@ -295,15 +294,6 @@ async function absentAs<T, V>(value: V, operation: Promise<T>): Promise<T | V> {
   } catch (error) {
     if (error instanceof ZooKeeperFailure && error.reason === 'NO_NODE') return value;
     throw error;
-  }
-}
-
-/** Where we may make nothing, somebody may have made it for us: what is asked of it next will tell. */
-async function existingAs(operation: Promise<unknown>): Promise<void> {
-  try {
-    await operation;
-  } catch (error) {
-    if (!(error instanceof ZooKeeperFailure && (error.reason === 'NODE_EXISTS' || error.reason === 'NO_AUTH'))) throw error;
   }
 }
 

@@ -57,7 +57,7 @@ export async function createNode(write: Write, how: { isEphemeral: boolean; isSe
     try {
       return { path: await write.client.create(write.path, write.value, kind), version: 0 };
     } catch (failure) {
-      if (isFailure(failure, 'NO_NODE')) await makeParents(write);
+      if (isFailure(failure, 'NO_NODE')) await createPath(write.client, parentOf(write.path));
       else if (isFailure(failure, 'NODE_EXISTS') && write.isAfterLoss) {
         const settled = await settleCreate(write, how.isEphemeral);
         if (settled !== undefined) return settled;
@@ -132,15 +132,18 @@ async function readNode(write: Write): Promise<NodeData | undefined> {
   }
 }
 
-/** All at once: ZooKeeper handles what one session sends in order. */
-async function makeParents(write: Write): Promise<void> {
-  const parents: string[] = [];
-  for (let path = parentOf(write.path); path !== '/'; path = parentOf(path)) parents.push(path);
-  const made = await Promise.allSettled(parents.reverse().map((path) => write.client.create(path, Buffer.alloc(0), 'persistent')));
-  // A parent that went again in between (NO_NODE) is made by the next round.
-  for (const each of made) {
-    if (each.status === 'rejected' && !isFailure(each.reason, 'NODE_EXISTS') && !isFailure(each.reason, 'NO_NODE')) throw each.reason;
-  }
+/** Creates a path and its missing ancestors, all at once: ZooKeeper handles what one session sends in order. */
+export async function createPath(client: ZooKeeperClient, path: string): Promise<void> {
+  const levels: string[] = [];
+  for (let level = path; level !== '/'; level = parentOf(level)) levels.unshift(level);
+  const results = await Promise.allSettled(levels.map((level) => client.create(level, Buffer.alloc(0), 'persistent')));
+  const failures: unknown[] = results.map((result) => (result.status === 'rejected' ? result.reason : undefined));
+  // An ancestor that was deleted in between (NO_NODE) is created by the caller's next round.
+  const deepest = failures.findLastIndex((failure) => !isFailure(failure, 'NO_NODE'));
+  const failure = failures[deepest];
+  if (failure === undefined || isFailure(failure, 'NODE_EXISTS')) return;
+  // ZooKeeper checks permissions on the parent first, so NO_AUTH does not say whether the node exists.
+  if (!(isFailure(failure, 'NO_AUTH') && (await client.exists(levels[deepest] as string)))) throw failure;
 }
 
 function isFailure(error: unknown, reason: string): error is ZooKeeperFailure {

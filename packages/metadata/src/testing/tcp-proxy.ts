@@ -32,6 +32,14 @@ export class TcpProxy {
     this.#mode = 'swallow-answers';
   }
 
+  /** Delays everything on the existing connections until the returned function is called. */
+  stall(): () => void {
+    for (const socket of this.#sockets) socket.pause();
+    return () => {
+      for (const socket of this.#sockets) socket.resume();
+    };
+  }
+
   /** Nothing passes, but the connections stay: a network that drops packets. */
   silence(): void {
     this.#mode = 'silent';
