@@ -41,6 +41,8 @@ export class Ownership {
   /** On the keys of those that are owned. */
   readonly #watches = new Map<string, Watch>();
   readonly #namespaces = new Map<string, Bundles>();
+  /** Keys of the bundles that are being handed over, with the end of each handover. */
+  readonly #handovers = new Map<string, Promise<void>>();
   /** Counts the sessions lost: what was begun in an earlier one is void. */
   #epoch = 0;
 
@@ -116,7 +118,9 @@ export class Ownership {
     if (heartbeat !== undefined) throw topicErrors.OWNED_ELSEWHERE(name.full, heartbeat);
     if (store.session !== 'connected') throw topicErrors.UNAVAILABLE(name.full, `the metadata session is ${store.session}`);
     const path = await this.#path(name);
+    if (this.#bundles.get(path)?.at !== 'owned') await this.#checkPlacement(name);
     for (;;) {
+      this.checkNotMoving(name, path);
       const state = this.#bundles.get(path);
       if (state?.at === 'owned') return path;
       if (state?.at === 'claiming') {
@@ -132,6 +136,37 @@ export class Ownership {
       await done;
       return path;
     }
+  }
+
+  /** `TOPIC_UNAVAILABLE` while the bundle with this key is being handed over, so that the caller looks the owner up again. */
+  checkNotMoving(name: TopicName, path: string | undefined): void {
+    if (path !== undefined && this.#handovers.has(path)) throw topicErrors.UNAVAILABLE(name.full, 'its bundle is moving to another broker');
+  }
+
+  /**
+   * Releases the bundles of a namespace, or one of them, after `closeTopics` has run for each. Claims are refused in
+   * between: connected clients would load their topics again at once and keep the bundle here.
+   */
+  async handOver(namespaceName: string, range: string | undefined, closeTopics: (path: string) => Promise<void>): Promise<void> {
+    const isMeant = (path: string): boolean => path === paths.bundleOwner(namespaceName, range ?? path.slice(path.lastIndexOf('/') + 1));
+    const move = async (path: string): Promise<void> => {
+      try {
+        await closeTopics(path);
+        await this.release(path);
+      } finally {
+        this.#handovers.delete(path);
+      }
+    };
+    const meant = [...this.#bundles.keys()].filter(isMeant);
+    for (const path of meant) if (!this.#handovers.has(path)) this.#handovers.set(path, Promise.resolve(path).then(move));
+    await Promise.all(meant.map((path) => this.#handovers.get(path)));
+  }
+
+  /** A lookup from before a move must not bring the bundle back. */
+  async #checkPlacement(name: TopicName): Promise<void> {
+    const { brokerId, placeOf } = this.#parts;
+    const place = await placeOf(`${name.namespaceName}/${this.bundleOf(name)}`);
+    if (place !== undefined && place !== brokerId && (await this.#find(name)) === place) throw topicErrors.OWNED_ELSEWHERE(name.full, place);
   }
 
   /** Gives a bundle up: somebody else may claim it. The caller has closed its topics. */

@@ -125,6 +125,7 @@ export class ServedTopics implements Topics {
       if (entry === undefined) return this.#open(name, options.create ? 'automatic' : 'never');
       if (entry.at === 'served') return entry.topic;
       if (entry.at === 'ending') {
+        this.#parts.ownership.checkNotMoving(name, entry.bundle);
         await entry.ended;
         continue;
       }
@@ -298,10 +299,18 @@ export class ServedTopics implements Topics {
     this.#live.tellAgain();
   }
 
-  async unloadAll(namespaceName: string, bundle: string | undefined, caller?: Caller): Promise<void> {
-    const isMeant = (entry: Entry) => entry.at === 'served' && entry.topic.name.namespaceName === namespaceName;
-    const entries = [...this.#entries].filter(([, entry]) => isMeant(entry) && (bundle === undefined || entry.bundle?.endsWith(`/${bundle}`)));
-    await Promise.all(entries.map(([full]) => this.unload(parseTopicName(full), caller)));
+  unloadAll(namespaceName: string, bundle: string | undefined, caller?: Caller): Promise<void> {
+    const close = async (full: string, path: string): Promise<void> => {
+      const name = parseTopicName(full);
+      if (name.namespaceName !== namespaceName) return;
+      while (this.#underWay(name) !== undefined) await this.#underWay(name);
+      if (this.#entries.get(full)?.bundle === path) await this.unload(name, caller);
+    };
+    return this.#parts.ownership.handOver(namespaceName, bundle, async (path) => {
+      // A topic that is being opened may not know its bundle yet.
+      const candidates = [...this.#entries].filter(([, entry]) => (entry.bundle ?? path) === path);
+      await Promise.all(candidates.map(([full]) => close(full, path)));
+    });
   }
 
   async own(namespaceName: string, bundle?: string): Promise<TopicName[]> {
