@@ -192,8 +192,9 @@ export interface TopicProducer {
    * returns. Throws `LEDGER_TOO_LARGE` and `TOPIC_TERMINATED`: then this entry is not under way, and all others are not concerned.
    */
   publish(entry: Uint8Array, facts: MessageFacts): void;
-  /** True while the topic takes no more: stop reading the socket until `onDrain`. */
+  /** True while the topic takes no more: stop reading the socket until `onDrain`. Rate limits depend on the clock, so read it once per decision. */
   readonly isFull: boolean;
+  /** Calls `task` once when there may be room, even if {@link isFull} has turned false since it was read. */
   onDrain(task: () => void): void;
   /** The client was told that the oldest of its `unansweredCount` publishes failed. True: it was not under way yet, and is dropped; nobody answers it. */
   withdraw(unansweredCount: number): boolean;

@@ -24,6 +24,9 @@ export class DelayedDelivery {
   /** Delayed messages after this position are not kept, as there was no room: the first one is due then. */
   #untracked: { readonly after: Position; dueMs: number } | undefined;
 
+  /** Wall time of the last check. Messages that were due by then wait for room, not for the timer. */
+  #checkedMs = 0;
+
   constructor(parts: DelayedDeliveryParts) {
     this.#parts = parts;
   }
@@ -43,11 +46,17 @@ export class DelayedDelivery {
     return dueMs === Number.POSITIVE_INFINITY ? undefined : dueMs;
   }
 
-  /** When to {@link release} the next time, by the monotonic clock. What is due already waits for room, not for the time. */
+  /** When to call {@link release} next, on the monotonic clock. */
   get nextCheckMs(): number | undefined {
     const { clock } = this.#parts;
-    const inMs = (this.nextDueMs ?? 0) - clock.wallMs();
-    return inMs <= 0 ? undefined : clock.monoMs() + Math.min(inMs, checkEveryMaxMs);
+    const { nextDueMs } = this;
+    if (nextDueMs === undefined || nextDueMs <= this.#checkedMs) return undefined;
+    return clock.monoMs() + Math.min(nextDueMs - clock.wallMs(), checkEveryMaxMs);
+  }
+
+  /** The subscription woke up, and calls {@link release} as soon as a consumer has room. */
+  timerFired(): void {
+    this.#checkedMs = this.#parts.clock.wallMs();
   }
 
   /** A message was read, all before it up to `after`: true when it has to wait. `after` undefined: it was read before, and will not be read again by itself. */
@@ -65,6 +74,7 @@ export class DelayedDelivery {
   release(readyCount: number): void {
     const { clock, bytesMax } = this.#parts;
     const nowMs = clock.wallMs();
+    this.#checkedMs = nowMs;
     const { nextDueMs } = this.#messages;
     if (nextDueMs !== undefined && nextDueMs <= nowMs && readyCount < dueAtOnceMax) this.#parts.due(this.#messages.take(nowMs, dueAtOnceMax));
     const untracked = this.#untracked;

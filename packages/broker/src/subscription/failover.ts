@@ -33,7 +33,6 @@ export class FailoverDispatcher implements Dispatcher {
   }
 
   remove(consumer: Consumer): void {
-    if (this.#former === consumer) this.#former = undefined;
     this.#become(this.#consumers.filter((one) => one !== consumer));
   }
 
@@ -50,12 +49,10 @@ export class FailoverDispatcher implements Dispatcher {
   }
 
   #become(consumers: readonly Consumer[]): void {
-    const before = this.#active;
     this.#consumers = consumers;
     this.#active = this.#choose();
-    if (before === this.#active || before === undefined || !consumers.includes(before)) return;
-    // With a former one that still holds something nothing was given to the one in between.
-    if (this.handingOver === undefined) this.#former = before;
+    // Only one consumer holds messages at a time, and the active one never waits for itself.
+    this.#former = consumers.find((one) => one !== this.#active && one.heldCount > 0);
   }
 
   #choose(): Consumer | undefined {

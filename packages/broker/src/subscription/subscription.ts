@@ -597,6 +597,8 @@ export class Subscription implements ConsumerOwner {
     this.#books.tick(nowMs);
     if (this.#handover !== undefined && this.#handover.dueMs <= nowMs) this.#books.takeBack(this.#handover.from);
     this.#reader.retry(nowMs);
+    this.throttle.untilMs = undefined;
+    this.#delayed.timerFired();
     this.#arm();
     this.#step();
   }

@@ -23,16 +23,19 @@ export class Throttle {
     return this.rates.length === 0 ? undefined : tightest(this.rates);
   }
 
-  /** How many of `count` messages may go out now. With none, {@link untilMs} says when to ask again. */
+  /** How many of `count` messages may go out now. A result of 0 always sets {@link untilMs}. */
   allow(count: number, messageBytes: number): number {
     this.untilMs = undefined;
     let allowedCount = count;
     for (const rate of this.rates) allowedCount = Math.min(allowedCount, rate.roomCount(messageBytes));
-    const by = allowedCount === 0 ? this.limitedBy : undefined;
-    if (by === undefined) return allowedCount;
-    const counter: WaitCounter = `dispatchThrottled${by.lacks}EventsBy${by.level}Limit`;
-    this.waits[counter] = (this.waits[counter] ?? 0) + 1;
-    this.untilMs = this.#clock.monoMs() + by.waitMs;
+    if (allowedCount > 0) return allowedCount;
+    // The clock runs on between two readings, so the rate may have room again already. The wake-up is still owed.
+    const by = this.limitedBy;
+    this.untilMs = this.#clock.monoMs() + (by?.waitMs ?? 0);
+    if (by !== undefined) {
+      const counter: WaitCounter = `dispatchThrottled${by.lacks}EventsBy${by.level}Limit`;
+      this.waits[counter] = (this.waits[counter] ?? 0) + 1;
+    }
     return 0;
   }
 

@@ -444,8 +444,9 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
   onDrain(task: () => void): void {
     // Not open: the sessions are about to be told that it ends.
     if (this.#state !== 'open') return;
-    if (this.#control?.isFull) this.#control.onDrain(task);
-    else this.#log.onDrain(task);
+    if (this.#log.isFull) this.#log.onDrain(task);
+    else if (this.#control !== undefined) this.#control.onDrain(task);
+    else this.#host.clock.endOfTurn(task);
   }
 
   append(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {

@@ -56,7 +56,7 @@ export class PublishControl {
     return this.#heldBytes >= heldBytesMax || this.limitedBy !== undefined;
   }
 
-  /** When {@link isFull}. They come in turns. */
+  /** Calls `task` once there is room, never synchronously. Waiting producers take turns. */
   onDrain(task: () => void): void {
     this.#waiters.push(task);
     this.#arm();
@@ -107,13 +107,15 @@ export class PublishControl {
   flush(): void {
     this.#heldBytes = 0;
     for (const held of this.#held.splice(0)) this.#parts.publish(held);
+    this.#arm();
   }
 
   /** Returns what still waits. */
   close(): readonly HeldPublish[] {
     this.quota?.close();
     this.#timer.arm(undefined);
-    for (const task of this.#waiters.splice(0)) task();
+    // Deferred, or a woken producer would overtake its own held messages.
+    for (const task of this.#waiters.splice(0)) this.#parts.clock.endOfTurn(task);
     return this.#held.splice(0);
   }
 
@@ -124,11 +126,12 @@ export class PublishControl {
     this.release();
   }
 
+  /** Waiters always have a timer, unless the backlog quota holds them: then {@link release} wakes them. */
   #arm(): void {
+    if (this.#waiters.length === 0 || this.#heldBytes >= heldBytesMax) return;
     const rate = this.limitedBy;
-    if (rate === undefined || this.#waiters.length === 0) return;
-    this.rateLimitedCount++;
-    this.#timer.arm(this.#parts.clock.monoMs() + rate.waitMs);
+    if (rate !== undefined) this.rateLimitedCount++;
+    this.#timer.arm(this.#parts.clock.monoMs() + (rate?.waitMs ?? 0));
   }
 
   /** One after the other, as long as there is something for them; who gets something queues up behind the others. */

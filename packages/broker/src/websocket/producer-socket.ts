@@ -105,9 +105,10 @@ export class ProducerSocket implements ProducerSession, SessionHandler {
   get isReady(): boolean {
     const producer = this.#producer;
     const hasRoom = this.#answers.unanswered.bytes < this.#options.limits.unansweredBytesMax && this.#answers.listsCount < listsMax;
-    if (producer !== undefined && !producer.isFull && hasRoom) return true;
+    const isFull = producer?.isFull === true;
+    if (producer !== undefined && !isFull && hasRoom) return true;
     this.#session.hold(holds.topic);
-    if (producer?.isFull) this.#awaitDrain(producer);
+    if (isFull) this.#awaitDrain(producer);
     return false;
   }
 
@@ -299,6 +300,7 @@ export class ProducerSocket implements ProducerSession, SessionHandler {
       this.#timeout = undefined;
       this.#expire();
       this.#armTimeout();
+      this.#goOn();
     });
   }
 
