@@ -1,4 +1,5 @@
 import { endOfTurn } from './end-of-turn.js';
+import { partitionIn } from './reading-place.js';
 import type { Socket } from './socket.js';
 
 /** A command names no more. */
@@ -16,7 +17,8 @@ const uncertainCommandsMax = 1_000;
 export class Acknowledgements {
   readonly #socket: () => Socket | undefined;
   #ids: string[] = [];
-  #upTo: string | undefined;
+  /** A cumulative acknowledgement covers one partition of one topic. */
+  readonly #upTo = new Map<string, string>();
   #isDue = false;
   #sent: { readonly command: string; readonly atMs: number }[] = [];
   #again: string[] = [];
@@ -30,14 +32,14 @@ export class Acknowledgements {
     this.#schedule();
   }
 
-  addUpTo(id: string): void {
-    this.#upTo = id;
+  addUpTo({ topic, id }: { topic: string; id: string }): void {
+    this.#upTo.set(`${partitionIn(id)} ${topic}`, id);
     this.#schedule();
   }
 
   clear(): void {
     this.#ids = [];
-    this.#upTo = undefined;
+    this.#upTo.clear();
     this.#sent = [];
     this.#again = [];
   }
@@ -53,11 +55,11 @@ export class Acknowledgements {
     const socket = this.#socket();
     if (socket === undefined) return;
     const commands = this.#again;
-    if (this.#upTo !== undefined) commands.push(JSON.stringify({ type: 'acknowledgeCumulative', messageId: this.#upTo }));
+    for (const messageId of this.#upTo.values()) commands.push(JSON.stringify({ type: 'acknowledgeCumulative', messageId }));
     for (let at = 0; at < this.#ids.length; at += idsMax) commands.push(JSON.stringify({ messageIds: this.#ids.slice(at, at + idsMax) }));
     this.#again = [];
     this.#ids = [];
-    this.#upTo = undefined;
+    this.#upTo.clear();
     const atMs = performance.now();
     for (const command of commands) {
       socket.send(command);

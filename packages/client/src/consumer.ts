@@ -1,7 +1,9 @@
 import { Acknowledgements } from './acknowledgements.js';
 import type { Brokers } from './brokers.js';
+import { BusyKeys } from './busy-keys.js';
 import { Connection } from './connection.js';
 import { badArgument, ClientError } from './errors.js';
+import type { Claim } from './inbox.js';
 import { Inbox } from './inbox.js';
 import { type MessageOwner, messagesIn, type ReceivedMessage } from './message.js';
 import { checkOptions } from './options.js';
@@ -56,7 +58,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#hasOwnIds = !/non-persistent/.test(`${given.path} ${Object.values(given.parameters)}`);
     this.#brokers = brokers;
     this.#options = options;
-    this.#permits = new Permits(options.prefetchCount ?? 1_000);
+    this.#permits = new Permits(options.prefetchCount ?? 1_000, options.ackTimeoutMs);
     const query = queryText({
       ...given.parameters,
       ...{ binary: true, pullMode: true, subscriptionType: options.type, consumerName: options.name, ackTimeoutMillis: options.ackTimeoutMs },
@@ -100,13 +102,20 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   }
 
   /** Every message, until the consumer is closed. Acknowledge each one: what is not comes again. */
-  async *[Symbol.asyncIterator](): AsyncGenerator<ConsumerMessage<T>, void, undefined> {
-    for (let message = await this.#take(); message !== undefined; message = await this.#take()) {
+  [Symbol.asyncIterator](): AsyncGenerator<ConsumerMessage<T>, void, undefined> {
+    return this.#messages(undefined);
+  }
+
+  async *#messages(keys: BusyKeys | undefined): AsyncGenerator<ConsumerMessage<T>, void, undefined> {
+    for (;;) {
+      const message = await this.#take(undefined, keys?.claim);
+      if (message === undefined) return;
       this.#inWork.set(this.#keyOf(message), message);
       try {
         yield message as ConsumerMessage<T>;
       } finally {
         this.#done(message);
+        keys?.release(message);
       }
     }
   }
@@ -120,8 +129,10 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     checkOptions('run', options);
     const { concurrency = 1, onError = printError } = options;
     const { tracing } = this.#brokers;
+    // Shared subscriptions promise no order.
+    const keys = concurrency > 1 && this.#options.type !== 'Shared' ? new BusyKeys() : undefined;
     const work = async () => {
-      for await (const message of this) {
+      for await (const message of this.#messages(keys)) {
         try {
           await (tracing === undefined ? handler(message) : tracing.process(message, this.subscription, () => handler(message)));
           message.ack();
@@ -186,8 +197,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#brokers.receiving.delete(this);
   }
 
-  async #take(options?: CallOptions): Promise<ReceivedMessage | undefined> {
-    const taken = this.#inbox.take(options);
+  async #take(options?: CallOptions, claim?: Claim): Promise<ReceivedMessage | undefined> {
+    const taken = this.#inbox.take(options, claim);
     this.#ask();
     return await taken;
   }
@@ -254,15 +265,15 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       acknowledge: (message) => {
         if (owner !== this.#owner) return;
         this.#acknowledgements.add(message.id);
-        this.#done(message);
+        this.#settled(message);
       },
       acknowledgeUpTo: (message) => {
         const { type = 'Exclusive' } = this.#options;
         if (type === 'Shared' || type === 'Key_Shared')
           throw badArgument(`ackUpToHere is not for ${type}, whose other consumers may be at those before`);
         if (owner !== this.#owner) return;
-        this.#acknowledgements.addUpTo(message.id);
-        this.#done(message);
+        this.#acknowledgements.addUpTo(message);
+        this.#settled(message);
       },
       giveBack: (message, delayMs) => {
         if (owner !== this.#owner) return;
@@ -270,7 +281,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         this.#acknowledgements.flush();
         // Without a connection it comes again anyway.
         this.#connection.socket?.send(JSON.stringify({ type: 'negativeAcknowledge', messageId: message.id, delayMs }));
-        this.#done(message);
+        this.#settled(message);
       },
     };
     return owner;
@@ -278,6 +289,11 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   #keyOf(message: ReceivedMessage): string | ReceivedMessage {
     return this.#hasOwnIds ? message.id : message;
+  }
+
+  #settled(message: ReceivedMessage): void {
+    this.#permits.settled();
+    this.#done(message);
   }
 
   #done(message: ReceivedMessage): void {

@@ -3,7 +3,13 @@ import type { ReceivedMessage } from './message.js';
 import { afterLimit } from './time-limit.js';
 import type { CallOptions } from './types.js';
 
+/** Decides whether a taker gets a message. When it returns true, the message is handed over in the same turn. */
+export type Claim = (message: ReceivedMessage) => boolean;
+
+const anyMessage: Claim = () => true;
+
 interface Taker {
+  readonly claim: Claim;
   take(message: ReceivedMessage | undefined): void;
   fail(error: ClientError): void;
 }
@@ -26,15 +32,15 @@ export class Inbox {
 
   put(message: ReceivedMessage): void {
     if (this.#end !== undefined) return;
-    const taker = this.#isPaused ? undefined : this.#takers.shift();
+    const taker = this.#isPaused ? undefined : this.#takers.find(({ claim }) => claim(message));
     if (taker === undefined) this.#messages.push(message);
     else taker.take(message);
   }
 
   /** The next message; undefined when none came in time, or none will. */
-  take({ timeoutMs, signal }: CallOptions = {}): Promise<ReceivedMessage | undefined> {
+  take({ timeoutMs, signal }: CallOptions = {}, claim: Claim = anyMessage): Promise<ReceivedMessage | undefined> {
     if (signal?.aborted) return Promise.reject(signal.reason);
-    const message = this.#isPaused ? undefined : this.#messages.shift();
+    const message = this.#isPaused ? undefined : this.#remove(claim);
     if (message !== undefined) return Promise.resolve(message);
     if (this.#end !== undefined) return this.#end === 'closed' ? Promise.resolve(undefined) : Promise.reject(this.#end);
     return new Promise((resolve, reject) => {
@@ -46,7 +52,7 @@ export class Inbox {
         settle();
       };
       const abort = () => end(() => reject(signal?.reason));
-      const taker: Taker = { take: (taken) => end(() => resolve(taken)), fail: (error) => end(() => reject(error)) };
+      const taker: Taker = { claim, take: (taken) => end(() => resolve(taken)), fail: (error) => end(() => reject(error)) };
       const timer = afterLimit(timeoutMs, () => taker.take(undefined));
       signal?.addEventListener('abort', abort);
       this.#takers.push(taker);
@@ -59,7 +65,16 @@ export class Inbox {
 
   resume(): void {
     this.#isPaused = false;
-    while (this.#takers.length > 0 && this.#messages.length > 0) this.#takers[0]?.take(this.#messages.shift());
+    for (const taker of [...this.#takers]) {
+      const message = this.#remove(taker.claim);
+      if (message !== undefined) taker.take(message);
+    }
+  }
+
+  #remove(claim: Claim): ReceivedMessage | undefined {
+    const place = this.#messages.findIndex(claim);
+    if (place < 0) return undefined;
+    return place === 0 ? this.#messages.shift() : this.#messages.splice(place, 1)[0];
   }
 
   /** Forgets what was not taken: it comes again. */

@@ -72,10 +72,11 @@ export class MessageBatch {
     return !this.isFull && this.bytes + bytes <= frameBytesMax;
   }
 
-  add(message: { payload: Uint8Array; members: string; sequenceId: number }, sender: Sender): void {
+  add(message: { payload: Uint8Array; members: string; sequenceId: number; isOwnSequence: boolean }, sender: Sender): void {
     const { payload, members, sequenceId } = message;
     // Those that follow count on from the one before.
-    const own = sequenceId === this.#lastSequenceId + 1 ? '' : `,"sequenceId":${sequenceId}`;
+    // The broker routes a message that states its id by that id alone, so a restarted program may batch differently.
+    const own = !message.isOwnSequence && sequenceId === this.#lastSequenceId + 1 ? '' : `,"sequenceId":${sequenceId}`;
     this.#lastSequenceId = sequenceId;
     const size = payload.length;
     // Most are like the one before.

@@ -202,7 +202,7 @@ export class Producer<T = Payload> {
     if (this.#batch.senders.length > 0 && !(this.#isBatching && this.#batch.hasRoomFor(bytes))) this.#seal();
     this.#queuedBytes += bytes;
     if (this.#batch.senders.length === 0) this.#batchDeadlineMs = performance.now() + this.#brokers.timeoutMs;
-    this.#batch.add({ payload, members, sequenceId }, sender);
+    this.#batch.add({ payload, members, sequenceId, isOwnSequence: this.#hasOwnSequence }, sender);
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
     endOfTurn(() => {

@@ -34,7 +34,7 @@ export class ReadingPlace {
 const noPartition = -1;
 
 /** An id is Pulsar's `MessageIdData`: ledger and entry, each a byte and a varint, and then, if there is one, 0x18 and the partition. */
-function partitionIn(id: string): number {
+export function partitionIn(id: string): number {
   const bytes = atob(id);
   let at = 0;
   const varint = () => {

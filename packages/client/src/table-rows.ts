@@ -5,11 +5,13 @@ import type { TableChange } from './types.js';
 /** The newest value of a key. One that cannot be read fails for whoever asks for it, and for nobody else. */
 export class Row<T> {
   readonly id: string;
+  readonly publishTimeMs: number;
   readonly #value: T | undefined;
   readonly #error: unknown;
 
   constructor(message: ReceivedMessage) {
     this.id = message.id;
+    this.publishTimeMs = message.publishTime.getTime();
     // Not when somebody asks: the payload would keep all that came with it in memory.
     try {
       this.#value = message.value as T;

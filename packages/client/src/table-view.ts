@@ -4,7 +4,7 @@ import { Connection } from './connection.js';
 import { badArgument, ClientError } from './errors.js';
 import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from './message.js';
 import { checkOptions } from './options.js';
-import { ReadingPlace } from './reading-place.js';
+import { partitionIn, ReadingPlace } from './reading-place.js';
 import { Row, TableChanges } from './table-rows.js';
 import type { CallOptions, TableChange, TableViewOptions } from './types.js';
 import { fullTopicName, queryText } from './url.js';
@@ -30,6 +30,8 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
   #rows: Map<string, Row<T>> | undefined;
   /** What was read so far of the whole topic; undefined once that is all. */
   #coming: Map<string, Row<T>> | undefined = new Map();
+  /** The deletions seen while the whole topic is read: another partition may still bring an older value. */
+  readonly #deleted = new Map<string, Pick<Row<T>, 'id' | 'publishTimeMs'>>();
   #place = new ReadingPlace('earliest');
   #end: ClientError | undefined;
   #isClosed = false;
@@ -62,6 +64,7 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
       lost: ({ status }) => {
         if (status === outrun) {
           this.#coming = new Map();
+          this.#deleted.clear();
           this.#place = new ReadingPlace('earliest');
         }
         return false;
@@ -135,10 +138,20 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
     this.#acknowledgements.add(message.id);
     const { key } = message;
     if (key === undefined) return;
+    if (this.#isOutdated(key, message)) return;
     const row = message.payload.length === 0 ? undefined : new Row<T>(message);
     if (this.#coming === undefined) this.#put(key, row);
-    else if (row === undefined) this.#coming.delete(key);
-    else this.#coming.set(key, row);
+    else if (row !== undefined) this.#coming.set(key, row);
+    else {
+      this.#coming.delete(key);
+      this.#deleted.set(key, { id: message.id, publishTimeMs: message.publishTime.getTime() });
+    }
+  }
+
+  /** A key moves to another partition when the topic gains partitions. Between partitions, the later publish time wins. */
+  #isOutdated(key: string, message: ReceivedMessage): boolean {
+    const known = (this.#coming ?? this.#rows)?.get(key) ?? this.#deleted.get(key);
+    return known !== undefined && message.publishTime.getTime() < known.publishTimeMs && partitionIn(message.id) !== partitionIn(known.id);
   }
 
   #put(key: string, row: Row<T> | undefined): void {
@@ -156,6 +169,7 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
     }
     const coming = this.#coming ?? new Map<string, Row<T>>();
     this.#coming = undefined;
+    this.#deleted.clear();
     this.#rows ??= new Map();
     for (const key of [...this.#rows.keys()]) if (!coming.has(key)) this.#put(key, undefined);
     for (const [key, row] of coming) if (this.#rows.get(key)?.id !== row.id) this.#put(key, row);

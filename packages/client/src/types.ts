@@ -245,7 +245,7 @@ export interface ConsumerMessage<T = unknown> extends Message<T> {
 }
 
 export interface RunOptions {
-  /** How many messages are worked on at once. Default 1: one after another, in order. */
+  /** How many messages are handled at once; default 1. Messages with the same key are handled one at a time, except on Shared subscriptions. */
   concurrency?: number;
   /** Told when the handler failed; the message comes again. Default: the error is printed. */
   onError?: (error: unknown, message: ConsumerMessage) => void;
