@@ -1,7 +1,7 @@
-import { closeSync, constants, openSync, readdirSync, renameSync, statSync, unlinkSync } from 'node:fs';
+import { chmodSync, closeSync, constants, openSync, readdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs';
 import { connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { resolve as absolutePath, join } from 'node:path';
 import type { DiskLock } from '../disk.js';
 import { diskErrors } from '../disk-errors.js';
 import { uuid } from '../random.js';
@@ -21,6 +21,8 @@ import { RealRandom } from './random.js';
  */
 const lockPrefix = '.daybook-lock-';
 const draftPrefix = '.daybook-locking-';
+const idLength = 13;
+const socketPathBytesMax = 103;
 const attemptsMax = 5;
 const pauseMsMax = 60;
 
@@ -35,10 +37,10 @@ export function isLockName(name: string): boolean {
 interface LockPlace {
   /** Where the names are. */
   folder: string;
-  /** The same place as a short path: a socket's path has at most 107 bytes. */
+  /** The same place as a short path: a socket's path has at most 107 bytes, on macOS 103. */
   shortFolder: string;
-  lockPrefix: string;
-  draftPrefix: string;
+  /** Called once the lock is held, when the short path is no longer used. */
+  acquired?(): void;
   leave(): void;
 }
 
@@ -47,7 +49,10 @@ export async function lockFolder(path: string): Promise<DiskLock> {
   try {
     for (let attempt = 1; ; attempt++) {
       const lock = await tryLock(path, place);
-      if (lock !== undefined) return lock;
+      if (lock !== undefined) {
+        place.acquired?.();
+        return lock;
+      }
       if (attempt === attemptsMax) throw diskErrors.LOCKED(path);
       await clock.sleep((random.u32() / 2 ** 32) * pauseMsMax);
     }
@@ -58,22 +63,24 @@ export async function lockFolder(path: string): Promise<DiskLock> {
 }
 
 async function tryLock(path: string, place: LockPlace): Promise<DiskLock | undefined> {
-  const id = uuid(random).slice(0, 13);
-  const name = place.lockPrefix + id;
-  const server = await listen(path, join(place.shortFolder, place.draftPrefix + id));
+  const id = uuid(random).slice(0, idLength);
+  const name = lockPrefix + id;
+  const server = await listen(path, join(place.shortFolder, draftPrefix + id));
   const release = async () => {
     remove(join(place.folder, name));
     await new Promise<void>((done) => server.close(() => done()));
-    remove(join(place.folder, place.draftPrefix + id));
+    remove(join(place.folder, draftPrefix + id));
   };
   try {
-    renameSync(join(place.folder, place.draftPrefix + id), join(place.folder, name));
+    // Connecting needs write permission, and another user must be able to tell that this process has died.
+    allowConnections(join(place.folder, draftPrefix + id));
+    renameSync(join(place.folder, draftPrefix + id), join(place.folder, name));
     for (const other of readdirSync(place.folder)) {
-      const isOther = (other.startsWith(place.lockPrefix) && other !== name) || other.startsWith(place.draftPrefix);
+      const isOther = (other.startsWith(lockPrefix) && other !== name) || other.startsWith(draftPrefix);
       if (!isOther) continue;
       const answers = await isAlive(join(place.shortFolder, other));
       if (!answers) remove(join(place.folder, other));
-      else if (other.startsWith(place.lockPrefix)) {
+      else if (other.startsWith(lockPrefix)) {
         await release();
         return undefined;
       }
@@ -114,20 +121,34 @@ function isAlive(address: string): Promise<boolean> {
   });
 }
 
-/** On Linux the folder is reached through an open handle of it; elsewhere the sockets are in the temporary folder, named after the folder's inode. */
+/** On Linux the folder is reached through an open handle; elsewhere directly or, if its path is long, through a temporary link. */
 function lockPlace(path: string): LockPlace {
-  if (process.platform === 'linux') {
-    try {
-      const handle = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY);
-      return { folder: path, shortFolder: `/proc/self/fd/${handle}`, lockPrefix, draftPrefix, leave: () => closeSync(handle) };
-    } catch (error) {
-      throw diskFailure(path, error as NodeJS.ErrnoException);
+  const folder = absolutePath(path);
+  try {
+    if (process.platform === 'linux') {
+      const handle = openSync(folder, constants.O_RDONLY | constants.O_DIRECTORY);
+      return { folder, shortFolder: `/proc/self/fd/${handle}`, leave: () => closeSync(handle) };
     }
+    if (isShort(folder)) return { folder, shortFolder: folder, leave: () => undefined };
+    const name = `daybook-${uuid(random).slice(0, 8)}`;
+    const link = join(isShort(join(tmpdir(), name)) ? tmpdir() : '/tmp', name);
+    symlinkSync(folder, link);
+    return { folder, shortFolder: link, acquired: () => remove(link), leave: () => remove(link) };
+  } catch (error) {
+    throw diskFailure(path, error as NodeJS.ErrnoException);
   }
-  const { dev, ino } = statSync(path);
-  const key = `${dev.toString(36)}-${ino.toString(36)}-`;
-  const folder = tmpdir();
-  return { folder, shortFolder: folder, lockPrefix: lockPrefix + key, draftPrefix: draftPrefix + key, leave: () => undefined };
+}
+
+function isShort(folder: string): boolean {
+  return Buffer.byteLength(join(folder, draftPrefix)) + idLength <= socketPathBytesMax;
+}
+
+function allowConnections(socketPath: string): void {
+  try {
+    chmodSync(socketPath, 0o666);
+  } catch {
+    // Some shared file systems have no modes for sockets. The lock still holds.
+  }
 }
 
 function remove(path: string): void {

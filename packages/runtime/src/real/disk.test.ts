@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readdirSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { diskCases } from '../disk-conformance.js';
 import { RealDisk } from './disk.js';
@@ -53,8 +53,8 @@ try {
 } catch (error) { console.log(error.code); }
 `;
 
-function locker(t: Test, folder: string) {
-  const child = spawn(process.execPath, ['--input-type=module', '-e', lockerScript, folder], { stdio: ['ignore', 'pipe', 'inherit'] });
+function locker(t: Test, folder: string, preamble = '') {
+  const child = spawn(process.execPath, ['--input-type=module', '-e', preamble + lockerScript, folder], { stdio: ['ignore', 'pipe', 'inherit'] });
   t.teardown(() => child.kill('SIGKILL'));
   const answer = once(child.stdout, 'data').then(([data]) => String(data).trim());
   return { child, answer };
@@ -76,6 +76,23 @@ t.test('RealDisk.lock: held by another process, even a stopped one → LOCKED; t
   t.equal(readdirSync(folder).length, 1, 'which was swept away');
   await held.release();
   t.same(readdirSync(folder), []);
+});
+
+t.test('RealDisk.lock outside Linux: holds whatever TMPDIR is, with short and long paths, until the process dies', async (t) => {
+  const root = mkdtempSync('/tmp/daybook-lock-');
+  t.teardown(() => rmSync(root, { recursive: true }));
+  const macos = (temporary: string): string =>
+    `Object.defineProperty(process, 'platform', { value: 'darwin' }); process.env.TMPDIR = ${JSON.stringify(temporary)};`;
+  const names = ['data', 'deep'.repeat(30)];
+  for (const folder of names.map((name) => `${root}/${name}`)) {
+    const first = locker(t, folder, macos(root));
+    t.equal(await first.answer, 'locked');
+    t.equal(await locker(t, folder, macos(folder)).answer, 'DISK_LOCKED');
+    first.child.kill('SIGKILL');
+    await once(first.child, 'exit');
+    t.equal(await locker(t, folder, macos(folder)).answer, 'locked');
+  }
+  t.same(readdirSync(root).sort(), names, 'no link is left behind');
 });
 
 t.test('RealDisk.lock: several processes at once → at most one holds it', async (t) => {
