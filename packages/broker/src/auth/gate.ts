@@ -47,7 +47,7 @@ export class BrokerGate implements Gate {
     const { config, clock } = parts;
     this.#parts = parts;
     this.#brokerTokens = new BrokerTokens(parts);
-    this.#issuers = new OpenIdIssuers(config.openIDAllowedTokenIssuers);
+    this.#issuers = new OpenIdIssuers(config.openIDAllowedTokenIssuers, parts);
     this.#failedAttempts = new FailedAttempts(clock, config.maxFailedAuthenticationsPerIpPerMinute);
     this.#failuresCounter = parts.metrics
       ?.counter({ name: 'daybook_authentication_failures_total', help: 'Calls refused as their token is bad, or as too many before had one.' })

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type Clock, DaybookError } from '@daybook/runtime';
-import type { JWTPayload, JWTVerifyGetKey } from 'jose';
+import type { JWTPayload, JWTVerifyGetKey, JWTVerifyOptions } from 'jose';
 import type { Identity } from '../contract/gate.js';
 import { authErrors } from './errors.js';
 import { checkSecret, type TokenKey } from './token-keys.js';
@@ -46,17 +46,35 @@ export async function readClaims(
   token: string,
   { clock, keys, clockSkewMs }: Pick<TokenOptions, 'clock' | 'keys' | 'clockSkewMs'>,
 ): Promise<JWTPayload> {
-  const { jwtVerify, errors } = await import('jose');
+  const { errors } = await import('jose');
   try {
     // biome-ignore lint/style/noRestrictedGlobals: the library wants a Date; the time in it is the clock's.
     const currentDate = new Date(clock.wallMs());
-    return (await jwtVerify(token, typeof keys === 'function' ? keys : keyAmong(keys), { currentDate, clockTolerance: clockSkewMs / 1000 })).payload;
+    return await verify(token, typeof keys === 'function' ? keys : keyAmong(keys), { currentDate, clockTolerance: clockSkewMs / 1000 });
   } catch (error) {
     if (error instanceof DaybookError) throw error;
     if (error instanceof errors.JWTExpired) throw authErrors.REFUSED('the token has expired');
     if (error instanceof errors.JWSSignatureVerificationFailed) throw authErrors.REFUSED('the token was signed with another key');
     if (error instanceof errors.JWTClaimValidationFailed) throw authErrors.REFUSED(`the token cannot be used: ${error.message}`);
     throw authErrors.REFUSED('it is no signed JSON Web Token');
+  }
+}
+
+/** A token without a key id matches several keys while its provider rotates them: each is tried. */
+async function verify(token: string, keys: JWTVerifyGetKey, options: JWTVerifyOptions): Promise<JWTPayload> {
+  const { jwtVerify, errors } = await import('jose');
+  try {
+    return (await jwtVerify(token, keys, options)).payload;
+  } catch (error) {
+    if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error;
+    for await (const key of error) {
+      try {
+        return (await jwtVerify(token, key, options)).payload;
+      } catch (failure) {
+        if (!(failure instanceof errors.JWSSignatureVerificationFailed)) throw failure;
+      }
+    }
+    throw new errors.JWSSignatureVerificationFailed();
   }
 }
 

@@ -1,0 +1,66 @@
+import { generateKeyPairSync, type KeyPairKeyObjectResult } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { RealClock } from '@daybook/runtime/real';
+import { SignJWT } from 'jose';
+import t from 'tap';
+import { OpenIdIssuers } from './open-id.js';
+import { readClaims } from './tokens.js';
+
+const newPair = (): KeyPairKeyObjectResult => generateKeyPairSync('ec', { namedCurve: 'P-256' });
+const pairs = { old: newPair(), next: newPair() };
+type KeyName = keyof typeof pairs;
+const hourMs = 3_600_000;
+
+t.test('OpenID: keys through an outage and a rotation', async (t) => {
+  let published: KeyName[] = ['old'];
+  let status = 200;
+  let requestsCount = 0;
+  let nowMs = 0;
+  const server = createServer((_request, response) => {
+    requestsCount++;
+    const keys = published.map((kid) => ({ ...pairs[kid].publicKey.export({ format: 'jwk' }), kid }));
+    if (status !== 0) response.writeHead(status).end(JSON.stringify({ issuer, jwks_uri: `${issuer}/keys`, keys }));
+  }).listen(0, '127.0.0.1');
+  t.teardown(() => server.close().closeAllConnections());
+  await once(server, 'listening');
+  const issuer: string = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const clock = Object.assign(new RealClock(), { monoMs: () => nowMs });
+  const warnings: unknown[] = [];
+  const keys = new OpenIdIssuers([issuer], {
+    clock,
+    logger: { info: () => undefined, warn: (fields: unknown) => void warnings.push(fields) },
+  }).keysOf(issuer);
+  const outcome = async (name: KeyName, header: { kid?: string } = { kid: name }): Promise<string> => {
+    const token = await new SignJWT({}).setProtectedHeader({ alg: 'ES256', ...header }).sign(pairs[name].privateKey);
+    return readClaims(token, { clock, keys, clockSkewMs: 0 }).then(
+      () => 'accepted',
+      (error: { code: string }) => error.code,
+    );
+  };
+
+  t.equal(await outcome('old'), 'accepted');
+  status = 502;
+  nowMs += 23 * hourMs;
+  t.equal(await outcome('old'), 'accepted', 'cached keys outlast the outage');
+  t.equal(await outcome('next'), 'AUTH_ISSUER_UNREACHABLE');
+  const before = requestsCount;
+  await outcome('next');
+  t.equal(requestsCount, before, 'retries are rate-limited');
+  nowMs += 2 * hourMs;
+  t.equal(await outcome('old'), 'AUTH_ISSUER_UNREACHABLE', 'cached keys expire');
+  t.match(warnings, { length: 1, 0: { reason: /HTTP 502/ } });
+
+  status = 200;
+  published = ['old', 'next'];
+  nowMs += 5000;
+  t.equal(await outcome('next'), 'accepted');
+  t.equal(await outcome('next', {}), 'accepted', 'without a key id, each key is tried');
+  published = ['next'];
+  nowMs += hourMs;
+  t.equal(await outcome('old'), 'AUTH_REFUSED', 'a withdrawn key');
+  status = 0;
+  nowMs += hourMs;
+  t.equal(await outcome('next'), 'accepted', 'a provider that hangs');
+});
