@@ -15,6 +15,8 @@ export class Heartbeat {
 
   constructor(plain: PlainWebSocket, silentMaxMs: number, silent: () => void) {
     this.#plain = plain;
+    // From the first ping on, the broker sends pongs by itself when later ones are stuck behind rate-limited messages.
+    plain.send('ping');
     // After what has arrived was read: this page may have been busy, or asleep.
     this.#timer = setInterval(() => setTimeout(() => this.#look(silentMaxMs, silent), 0), lookMs);
   }

@@ -140,3 +140,27 @@ t.test('frame reader: what breaks the protocol → the code to close with, and n
     t.equal(hearer.heard.length, 2, String(expected));
   }
 });
+
+t.test('frames queued behind a hold → every ping is reported once, and the messages are unchanged', async () => {
+  const steps = fc.array(fc.record({ bytes: fc.integer({ min: 5, max: 3000 }), isReady: fc.boolean() }), { minLength: 1 });
+  const property = fc.property(fc.array(part, { maxLength: 12 }), steps, (parts, plan) => {
+    const sent = parts.map(framesOf);
+    const wire = Buffer.concat(sent.flatMap((one) => one.wire));
+    const hearer = new Hearer();
+    const reader = new FrameReader(hearer, bytesMax);
+    for (let at = 0, step = 0; at < wire.length; step++) {
+      const { bytes, isReady } = plan[step % plan.length] as (typeof plan)[number];
+      hearer.isReady = isReady;
+      reader[isReady ? 'push' : 'enqueue'](Buffer.from(wire.subarray(at, at + bytes)));
+      reader.takePings((data) => hearer.pinged(data));
+      at += bytes;
+    }
+    const expected = sent.flatMap(({ heard }) => heard);
+    const agrees = (kind: RegExp): boolean => hearer.heard.filter((one) => kind.test(one)).join() === expected.filter((one) => kind.test(one)).join();
+    const wereAnsweredEarly = agrees(/^ping/);
+    hearer.isReady = true;
+    reader.read();
+    return wereAnsweredEarly && agrees(/^ping/) && agrees(/^(text|binary|close)/);
+  });
+  fc.assert(property, { seed: 1, numRuns: 200 });
+});

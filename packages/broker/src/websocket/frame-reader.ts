@@ -24,6 +24,8 @@ const endBytesKept = 1024;
 const opcodes = { continuation: 0, text: 1, binary: 2, close: 8, ping: 9, pong: 10 } as const;
 const lastFrame = 0x80;
 const isLittleEndian = new Uint8Array(new Uint32Array([1]).buffer)[0] === 1;
+/** Browsers cannot send ping frames, and send this text instead. */
+export const textPing: Buffer = Buffer.from('ping');
 const nothing = Buffer.alloc(0);
 
 /** Of the last large message, for the next one: new memory of that size costs the system more than reading into it. */
@@ -41,6 +43,11 @@ export class FrameReader {
   #bytes: Buffer = nothing;
   #at = 0;
   #words: Int32Array | undefined;
+  /** While frames are queued: the buffer that `#bytes` is the start of, with room for more. */
+  #queue: Buffer = nothing;
+  #receivedBytes = 0;
+  /** Offset in the connection of the first frame that {@link takePings} has not inspected. */
+  #scannedBytes = 0;
   #isReading = false;
   #hasEnded = false;
 
@@ -70,7 +77,44 @@ export class FrameReader {
     this.#bytes = this.#at === this.#bytes.length ? bytes : Buffer.concat([this.#bytes.subarray(this.#at), bytes]);
     this.#at = 0;
     this.#words = undefined;
+    this.#queue = nothing;
+    this.#receivedBytes += bytes.length;
     this.read();
+  }
+
+  get waitingBytes(): number {
+    return this.#bytes.length - this.#at;
+  }
+
+  /** Like {@link push}, for a listener that is not ready: many small chunks do not copy the waiting bytes each time. */
+  enqueue(bytes: Buffer): void {
+    if (this.#hasEnded) return;
+    let end = this.#bytes.length;
+    if (end + bytes.length > this.#queue.length) {
+      end = this.waitingBytes;
+      this.#queue = Buffer.concat([this.#bytes.subarray(this.#at)], Math.ceil(1.25 * (end + bytes.length)));
+      this.#at = 0;
+    }
+    this.#bytes = this.#queue.subarray(0, end + bytes.copy(this.#queue, end));
+    this.#words = undefined;
+    this.#receivedBytes += bytes.length;
+    this.read();
+  }
+
+  /** Reports each ping that waits behind messages, once. The listener does not hear of it again. */
+  takePings(found: PingHandler): void {
+    const bytes = this.#bytes;
+    const offset = this.#receivedBytes - bytes.length;
+    let at = Math.max(this.#scannedBytes - offset, this.#at + this.#bytesLeft);
+    while (at + 2 <= bytes.length) {
+      const start = payloadStart(bytes, at);
+      if (start > bytes.length) break;
+      const end = start + payloadBytes(bytes, at);
+      if (end > bytes.length) break;
+      if (start === at + 6) takePing(bytes.subarray(at, end), found);
+      at = end;
+    }
+    this.#scannedBytes = offset + at;
   }
 
   /** Goes on with what has come. */
@@ -83,6 +127,7 @@ export class FrameReader {
     if (this.#at < this.#bytes.length && !this.#hasEnded) return;
     // An idle connection keeps no memory.
     this.#bytes = nothing;
+    this.#queue = nothing;
     this.#at = 0;
     this.#words = undefined;
   }
@@ -96,11 +141,9 @@ export class FrameReader {
     const second = bytes[at + 1] as number;
     const fault = headFault(first, second, this.#isInMessage);
     if (fault !== undefined) return this.#close(closeCodes.protocolError, fault);
-    let length = second & 0x7f;
-    const start = at + (length < 126 ? 6 : length === 126 ? 8 : 14);
+    const start = payloadStart(bytes, at);
     if (start > bytes.length) return false;
-    if (length === 126) length = bytes.readUInt16BE(at + 2);
-    else if (length === 127) length = bytes.readUInt32BE(at + 2) * 2 ** 32 + bytes.readUInt32BE(at + 6);
+    const length = payloadBytes(bytes, at);
     const opcode = first & 0x0f;
     const isWhole = start + length <= bytes.length;
     if (opcode >= opcodes.close ? !isWhole : !this.#listener.isReady) return false;
@@ -217,6 +260,29 @@ export class FrameReader {
     while (at < to) (bytes[at++] as number) ^= key >>> ((phase++ & 3) << 3);
     this.#phase = (this.#phase + to - from) & 3;
   }
+}
+
+function payloadStart(bytes: Buffer, frameAt: number): number {
+  const length = (bytes[frameAt + 1] as number) & 0x7f;
+  return frameAt + (length < 126 ? 6 : length === 126 ? 8 : 14);
+}
+
+function payloadBytes(bytes: Buffer, frameAt: number): number {
+  const length = (bytes[frameAt + 1] as number) & 0x7f;
+  if (length < 126) return length;
+  return length === 126 ? bytes.readUInt16BE(frameAt + 2) : bytes.readUInt32BE(frameAt + 2) * 2 ** 32 + bytes.readUInt32BE(frameAt + 6);
+}
+
+type PingHandler = (data: Buffer, isText: boolean) => void;
+
+/** If a short frame is a ping, reports it and overwrites it with a pong of zero bytes, which means nothing. */
+function takePing(frame: Buffer, found: PingHandler): void {
+  const isText = frame[0] === (lastFrame | opcodes.text) && frame.length === 6 + textPing.length;
+  if (!isText && frame[0] !== (lastFrame | opcodes.ping)) return;
+  const data = Buffer.from(frame.subarray(6).map((byte, index) => byte ^ (frame[2 + (index & 3)] as number)));
+  if (isText && !data.equals(textPing)) return;
+  frame.fill(0, 2)[0] = lastFrame | opcodes.pong;
+  found(data, isText);
 }
 
 /** What is wrong with the first two bytes of a frame. */

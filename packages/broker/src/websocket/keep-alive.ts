@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '@daybook/runtime';
+import { ReadAhead } from './read-ahead.js';
 
 /** A socket as the keep-alive sees it. */
 export interface Pinged {
@@ -25,6 +26,8 @@ const slowestBytesPerSecond = 64 * 1024;
  * all sockets, none without sockets: an idle socket costs one ping in a period and nothing else.
  */
 export class KeepAlive {
+  /** The other direction: keeps the pings of clients answered under back-pressure. */
+  readonly readAhead: ReadAhead;
   readonly #clock: Clock;
   readonly #periodMs: number;
   readonly #watched = new Set<Watched>();
@@ -32,6 +35,7 @@ export class KeepAlive {
 
   constructor(clock: Clock, periodMs: number) {
     this.#clock = clock;
+    this.readAhead = new ReadAhead(clock);
     this.#periodMs = periodMs;
   }
 
@@ -46,6 +50,7 @@ export class KeepAlive {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#watched.clear();
+    this.readAhead.close();
   }
 
   readonly #tick = (): void => {

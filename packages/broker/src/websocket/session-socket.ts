@@ -4,11 +4,12 @@ import { type MessageMemory, smallMessageBytes } from '../contract/message-memor
 import type { Caller } from '../contract/topic.js';
 import { type CloseCode, closeCodes, closeFrame } from '../front-end/close-codes.js';
 import { hangUp } from '../front-end/hang-up.js';
-import { type FrameListener, FrameReader } from './frame-reader.js';
+import { type FrameListener, FrameReader, textPing } from './frame-reader.js';
 import { isRenewal } from './guest-pass.js';
 import type { KeepAlive, Pinged } from './keep-alive.js';
 import type { WebSocketLimits } from './limits.js';
 import { Outbox } from './outbox.js';
+import type { HeldSocket } from './read-ahead.js';
 
 /** With its last bytes. */
 export type TooLargeMessage = Parameters<FrameListener['tooLarge']>[0];
@@ -50,7 +51,7 @@ export interface ClientSession {
   send(octets: string): void;
   /** The same as a binary frame. */
   sendBinary(octets: string): void;
-  /** Nothing more is read from the client until {@link release}. */
+  /** No message is taken from the client until {@link release}. Its pings are still answered. */
   hold(reason: Hold): void;
   release(reason: Hold): void;
   /** What waits goes out first, then a close frame. */
@@ -67,10 +68,8 @@ export interface SessionHost {
   gone(session: SessionSocket): void;
 }
 
-const ping = Buffer.from('ping');
-
 /** One WebSocket: messages in, frames out (one write a turn), back-pressure both ways, keep-alive and exactly one end. */
-export class SessionSocket implements ClientSession, FrameListener, Pinged {
+export class SessionSocket implements ClientSession, FrameListener, Pinged, HeldSocket {
   readonly caller: Caller;
   readonly #host: SessionHost;
   readonly #socket: Socket;
@@ -80,6 +79,9 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged {
   #renew: ((frame: Buffer) => void) | undefined;
   #watch: { stop(): void } | undefined;
   #holds = 0;
+  /** Above 0 while the socket is read in spite of a hold. */
+  #readAheadBytesMax = 0;
+  #usesTextPings = false;
   #isEnded = false;
   /** Of what was sent, how much the client has read: told by its answers to pings. */
   #readBytes = 0;
@@ -109,7 +111,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged {
     this.#handler = handler;
     socket.setTimeout(0);
     socket.setNoDelay(true);
-    socket.on('data', (bytes: Buffer) => this.#reader.push(bytes));
+    socket.on('data', (bytes: Buffer) => this.#received(bytes));
     socket.on('drain', () => this.#outbox.drained());
     // Without a close frame before it: the client was cut off.
     socket.on('end', () => {
@@ -118,7 +120,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged {
     socket.on('close', () => this.#gone());
     this.#watch = this.#host.keepAlive.watch(this);
     this.#outbox.open();
-    if (this.#holds !== 0) socket.pause();
+    if (this.#holds !== 0) this.#pause();
     if (this.#earlyClose !== undefined) this.close(this.#earlyClose.code, this.#earlyClose.reason);
     else if (head.length > 0) this.#reader.push(head);
   }
@@ -148,7 +150,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged {
   }
 
   hold(reason: Hold): void {
-    if (this.#holds === 0 && this.#handler !== undefined) this.#socket.pause();
+    if (this.#holds === 0 && this.#handler !== undefined) this.#pause();
     this.#holds |= reason;
   }
 
@@ -158,7 +160,47 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged {
     if (this.#holds !== 0 || this.#handler === undefined || this.#isEnded) return;
     // First what has come already; that may hold again.
     this.#reader.read();
-    if (this.#holds === 0 && !this.#isEnded) this.#socket.resume();
+    if (this.#isEnded) return;
+    if (this.#holds === 0) {
+      this.#readAheadBytesMax = 0;
+      this.#host.keepAlive.readAhead.delete(this);
+      this.#socket.resume();
+    } else if (this.#readAheadBytesMax > 0) this.#answerWaitingPings();
+  }
+
+  readAhead(bytesMax: number): void {
+    if ((this.#holds & holds.client) !== 0) return;
+    this.#readAheadBytesMax = (this.#holds & holds.memory) === 0 ? bytesMax : smallMessageBytes;
+    this.#answerWaitingPings();
+    if (!this.#socket.isPaused()) return;
+    // Further pings are out of reach. An unsolicited pong (RFC 6455 section 5.5.3) shows that the broker is alive.
+    if (this.#usesTextPings) this.send('pong');
+    else this.pinged(Buffer.alloc(0));
+  }
+
+  #pause(): void {
+    if (this.#isEnded) return;
+    this.#socket.pause();
+    this.#host.keepAlive.readAhead.add(this);
+  }
+
+  #received(bytes: Buffer): void {
+    if (this.#isEnded) return;
+    if (this.#readAheadBytesMax === 0) this.#reader.push(bytes);
+    else this.#reader.enqueue(bytes);
+    if (this.#readAheadBytesMax > 0) this.#answerWaitingPings();
+  }
+
+  #answerWaitingPings(): void {
+    if (this.#isEnded) return;
+    this.#reader.takePings((data, isText) => (isText ? this.#answerTextPing() : this.pinged(data)));
+    if (this.#reader.waitingBytes < this.#readAheadBytesMax && (this.#holds & holds.client) === 0) this.#socket.resume();
+    else this.#socket.pause();
+  }
+
+  #answerTextPing(): void {
+    this.#usesTextPings = true;
+    this.send('pong');
   }
 
   /** What waits goes out first, then a close frame. What still comes is dropped; the connection is cut when the client does not hang up in time. */
@@ -226,8 +268,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged {
   }
 
   text(message: Buffer): void {
-    // Pages cannot send pings of WebSocket's own.
-    if (message.length === ping.length && message.equals(ping)) this.send('pong');
+    if (message.length === textPing.length && message.equals(textPing)) this.#answerTextPing();
     // The buffer is the reader's.
     else if (this.#renew !== undefined && isRenewal(message)) this.#renew(Buffer.from(message));
     else this.#handler?.message(message);
@@ -292,6 +333,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged {
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.#watch?.stop();
+    this.#host.keepAlive.readAhead.delete(this);
     this.#endMessage();
     this.#outbox.takeAll();
     this.#handler?.closed();
