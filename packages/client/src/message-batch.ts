@@ -1,4 +1,5 @@
 import { badArgument, ClientError } from './errors.js';
+import { stringifyExact } from './exact-json.js';
 import type { Payload, SendOptions } from './types.js';
 
 /** Frames get no larger, but for a single message that is. */
@@ -33,11 +34,11 @@ export function bytesOf(payload: Payload): Uint8Array {
 }
 
 /** A value as JSON. Of a promise that nobody waited for, of a `Map` or a `Blob` that would be `{}`. */
-export function jsonBytesOf(value: unknown): Uint8Array {
+export function jsonBytesOf(value: unknown, acceptsBigints = false): Uint8Array {
   let text: string | undefined;
   let why = 'JSON has nothing for it';
   try {
-    text = JSON.stringify(value);
+    text = acceptsBigints ? stringifyExact(value) : JSON.stringify(value);
   } catch (error) {
     why = (error as Error).message;
   }

@@ -1,4 +1,5 @@
 import { ClientError } from './errors.js';
+import { parseExact } from './exact-json.js';
 import type { ConsumerMessage, Schema } from './types.js';
 
 /** Where a message is from, and goes back to. */
@@ -106,7 +107,7 @@ export class ReceivedMessage implements ConsumerMessage {
   #parsed(): unknown {
     const { schema } = this.#owner;
     try {
-      const value = this.json();
+      const value = schema?.acceptsBigints ? parseExact(this.text) : this.json();
       return schema === undefined ? value : schema.parse(value);
     } catch (error) {
       const what = schema === undefined ? 'no JSON' : 'not what the schema says';

@@ -221,7 +221,7 @@ export class Producer<T = Payload> {
         cause: error,
       });
     }
-    return jsonBytesOf(payload);
+    return jsonBytesOf(payload, this.#schema.acceptsBigints);
   }
 
   #sequenceIdFor(own: number | undefined): number {

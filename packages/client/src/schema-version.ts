@@ -1,6 +1,7 @@
 import { AdminClient } from './admin.js';
 import type { Brokers } from './brokers.js';
 import { ClientError } from './errors.js';
+import { stringifyExact } from './exact-json.js';
 import type { RecordDefinition } from './types.js';
 
 const answerMs = 5_000;
@@ -8,7 +9,7 @@ const answerMs = 5_000;
 /** The number that a definition has among the schemas of a topic; one that is new is added. */
 export async function schemaVersionOf(brokers: Brokers, topic: string, record: RecordDefinition): Promise<number> {
   const admin = new AdminClient(brokers);
-  const schema = { type: 'JSON', schema: JSON.stringify(record), properties: {} };
+  const schema = { type: 'JSON', schema: stringifyExact(record), properties: {} };
   const options = { topic, timeoutMs: answerMs };
   try {
     // To add one takes more rights than a producer needs where it is there.

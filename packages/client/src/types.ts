@@ -98,6 +98,8 @@ export interface Schema<T> {
   parse(value: unknown): T;
   /** Its versions are kept with the topic, and messages say theirs. */
   readonly record?: RecordDefinition;
+  /** When true, bigints can be sent, and `parse` receives integers beyond 2^53 as bigints instead of rounded numbers. */
+  readonly acceptsBigints?: boolean;
 }
 
 /** A record as Avro defines it. */
