@@ -1,14 +1,19 @@
+# A cluster is the set of processes with the same `namespace` and `job` labels.
 - alert: DaybookCopiesMissing
-  expr: max(auditor_NUM_UNDER_REPLICATED_LEDGERS) > 0
+  # A former auditor keeps reporting its last count.
+  expr: max by (namespace, job) (auditor_NUM_UNDER_REPLICATED_LEDGERS unless auditor_ELECTED == 0) > 0
   for: 30m
   labels: { severity: warning }
   annotations: { summary: "Ledgers lack copies for half an hour: is autorecovery at work, and are there enough bookies?" }
 - alert: DaybookLedgersGivenUp
-  expr: increase(replication_worker_NUM_LEDGERS_GIVEN_UP[15m]) > 0
+  expr: replication_worker_NUM_LEDGERS_GIVEN_UP > 0
   labels: { severity: critical }
   annotations: { summary: "Ledgers cannot be repaired: /status of autorecovery names them and says why" }
 - alert: DaybookNoAuditor
-  expr: sum(auditor_ELECTED) != 1
+  # Bookies supply the 0 when no autorecovery reports at all. A standalone, which also serves topics, needs no auditor.
+  expr: >-
+    (sum by (namespace, job) (auditor_ELECTED)
+    or 0 * count by (namespace, job) (daybook_bookie_writable unless daybook_topics)) != 1
   for: 5m
   labels: { severity: warning }
   annotations: { summary: "Nobody looks for lost copies, or more than one does" }
@@ -23,7 +28,7 @@
   labels: { severity: warning }
   annotations: { summary: "Less than 30 % of a bookie's disk is free: add bookies" }
 - alert: DaybookDiskFailed
-  expr: max by (instance, directory) (daybook_bookie_disk_failed) > 0
+  expr: max by (namespace, job, instance, directory) (daybook_bookie_disk_failed) > 0
   labels: { severity: critical }
   annotations: { summary: "A directory of a bookie was taken out because of I/O errors: replace the disk" }
 - alert: DaybookBookieInLimbo
@@ -32,7 +37,8 @@
   labels: { severity: warning }
   annotations: { summary: "What a bookie may have lost was not copied back within an hour" }
 - alert: DaybookBookieLeavesSlowly
-  expr: daybook_bookie_leaving_ledgers > 0 and delta(daybook_bookie_leaving_ledgers[6h]) >= 0
+  # Any decrease restarts the six hours.
+  expr: daybook_bookie_leaving_ledgers > 0 unless daybook_bookie_leaving_ledgers < daybook_bookie_leaving_ledgers offset 5m
   for: 6h
   labels: { severity: warning }
   annotations: { summary: "A bookie that leaves has not moved a ledger for six hours: daybook admin bookies says what holds it up" }
@@ -41,3 +47,8 @@
   for: 15m
   labels: { severity: warning }
   annotations: { summary: "A bookie cannot ask whether it is scaled away (rights, or the network policy): it would end without moving its copies" }
+- alert: DaybookTopicMetricsOmitted
+  expr: daybook_topic_metrics_omitted > 0
+  for: 15m
+  labels: { severity: warning }
+  annotations: { summary: "A broker has more topics than topicMetricsMax, so alerts on the smaller backlogs cannot fire: raise the setting" }

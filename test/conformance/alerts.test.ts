@@ -1,0 +1,68 @@
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import t from 'tap';
+
+const skip = spawnSync('promtool', ['--version']).status !== 0 && 'promtool is not installed (Debian: the promtool or prometheus package)';
+const rules = readFileSync(new URL('../../../deploy/helm/daybook/alerts.yaml', import.meta.url), 'utf8');
+
+/** Values at one per minute, by series. */
+type Series = Readonly<Record<string, string>>;
+
+function series(name: string, values: string, { cluster = 'blue', instance = 'one', more = '' } = {}): Series {
+  return { [`${name}{namespace="${cluster}",job="daybook",instance="${instance}"${more}}`]: values };
+}
+
+const bookie = series('daybook_bookie_writable', '1x600', { instance: 'bookie' });
+const auditor = series('auditor_ELECTED', '1x600');
+const greenAuditor = series('auditor_ELECTED', '1x600', { cluster: 'green' });
+const second = { instance: 'two' };
+const directory = { more: ',directory="/data"' };
+const disk = (free: string): Series => ({
+  ...series('daybook_bookie_disk_free_bytes', free, directory),
+  ...series('daybook_bookie_disk_total_bytes', '100x600', directory),
+});
+const missing = 'auditor_NUM_UNDER_REPLICATED_LEDGERS';
+
+/** The alert must fire for the blue cluster alone at `firingAt`, and not at all at `silentAt` (in minutes). */
+const cases: readonly (readonly [alert: string, situation: string, input: Series, firingAt: number[], silentAt: number[]])[] = [
+  ['CopiesMissing', 'slow repair', { ...auditor, ...series(missing, '4x40 0x20') }, [35], [20, 45]],
+  ['CopiesMissing', 'former auditor', { ...auditor, ...series('auditor_ELECTED', '0x60', second), ...series(missing, '4x60', second) }, [], [50]],
+  ['LedgersGivenUp', 'until repaired', series('replication_worker_NUM_LEDGERS_GIVEN_UP', '2x100 0x20'), [1, 90], [105]],
+  ['NoAuditor', 'not elected', series('auditor_ELECTED', '0x20 1x20'), [10], [2, 30]],
+  ['NoAuditor', 'dies beside a healthy cluster', { ...bookie, ...greenAuditor, ...series('auditor_ELECTED', '1x20 stale') }, [30, 500], [15]],
+  ['NoAuditor', 'never started', bookie, [10], []],
+  ['NoAuditor', 'two elected', { ...auditor, ...series('auditor_ELECTED', '1x60', second) }, [10], []],
+  ['NoAuditor', 'standalone', { ...bookie, ...series('daybook_topics', '3x60', { instance: 'bookie' }) }, [], [30]],
+  ['BookieReadOnly', 'for a while', series('daybook_bookie_writable', '0x30 1x30'), [20], [10, 55]],
+  ['DiskFillingUp', 'steadily', disk('60-0.5x110'), [100], [50, 80]],
+  ['DiskFailed', 'at once', series('daybook_bookie_disk_failed', '0x9 1x9', directory), [11], [5]],
+  ['BookieInLimbo', 'for a while', series('daybook_bookie_limbo', '1x80 0x80'), [70], [50, 150]],
+  ['BookieLeavesSlowly', 'stalls after an hour', series('daybook_bookie_leaving_ledgers', '90-1x60 30x500'), [440], [400]],
+  ['BookieLeavesSlowly', 'steady progress', series('daybook_bookie_leaving_ledgers', '0x9 900-1x600'), [], [370, 500]],
+  ['ScaleUnknown', 'for a while', series('daybook_bookie_scale_known', '0x30 1x30'), [20], [10, 55]],
+  ['TopicMetricsOmitted', 'for a while', series('daybook_topic_metrics_omitted', '7x30 0x30'), [20], [10, 55]],
+];
+
+t.test('alerts: each has a test', async (t) => {
+  t.same(new Set(rules.match(/(?<=alert: Daybook)\w+/g)), new Set(cases.map(([alert]) => alert)));
+});
+
+for (const [alert, situation, input, firingAt, silentAt] of cases) {
+  t.test(`alert ${alert}: ${situation}`, { skip }, async (t) => {
+    const test = {
+      interval: '1m',
+      input_series: Object.entries(input).map(([name, values]) => ({ series: name, values })),
+      promql_expr_test: [...firingAt, ...silentAt].map((minute) => ({
+        expr: `count by (namespace) (ALERTS{alertname="Daybook${alert}",alertstate="firing"})`,
+        eval_time: `${minute}m`,
+        exp_samples: firingAt.includes(minute) ? [{ labels: '{namespace="blue"}', value: 1 }] : [],
+      })),
+    };
+    const cwd = t.testdir({
+      'rules.yaml': `groups:\n- name: daybook\n  rules:\n${rules.replace(/^/gm, '  ')}`,
+      'test.json': JSON.stringify({ rule_files: ['rules.yaml'], tests: [test] }),
+    });
+    const { status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', 'test.json'], { cwd, encoding: 'utf8', timeout: 25_000 });
+    t.equal(status, 0, 'promtool agrees', { stdout, stderr });
+  });
+}
