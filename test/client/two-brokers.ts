@@ -37,7 +37,7 @@ export async function twoBrokers(t: Test) {
     for (let i = 1; i < boundaries.length; i++) await admin.put(`${path}/${boundaries[i - 1]}_${boundaries[i]}/unload?destinationBroker=${base}`);
   };
   const read = async (count: number, topic: string) => {
-    const reader = client.reader(topic, { from: 'earliest' });
+    const reader = client.reader(topic, { startAfter: 'earliest' });
     return take(count, reader).finally(() => reader.close());
   };
   return { first, second, client, admin, moveTo, read };

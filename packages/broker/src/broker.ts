@@ -13,14 +13,17 @@ import {
   type Watch,
 } from '@daybook/metadata';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
+import { topicNameOfManagedLedger } from '@daybook/proto';
 import { Backoff, type Clock, type Logger, type Metrics, type Random } from '@daybook/runtime';
 import type { CertificateFiles } from '@daybook/runtime/real';
 import { BrokerGate } from './auth/gate.js';
 import type { BrokerConfig } from './config.js';
 import type { BookieRackRecord, BrokerApi, Owner, StorageState } from './contract/broker.js';
+import type { Letterbox } from './contract/dead-letters.js';
 import { topicErrors } from './contract/errors.js';
 import type { MessageMemory } from './contract/message-memory.js';
 import { encryptedToBrokers, type ToBrokers } from './front-end/broker-connections.js';
+import { RemoteLetterbox } from './front-end/remote-letterbox.js';
 import { Housekeeping } from './housekeeping.js';
 import { brokerLimits } from './limits.js';
 import { isOutOfSpace } from './managed-ledger/chain/next-ledger.js';
@@ -40,15 +43,14 @@ import { encodeRecord, readRecord } from './policies/records.js';
 import { StoredSettings } from './policies/shared-settings.js';
 import { StoredSchemas } from './schemas/stored-schemas.js';
 import { storageState } from './storage-state.js';
-import type { Letterbox } from './subscription/dead-letters.js';
 import { HealthCheck } from './topic/health-check.js';
+import { IdleTopics } from './topic/idle-topics.js';
 import { InactiveTopics } from './topic/inactive-topics.js';
 import { addLabelledMetrics } from './topic/labelled-metrics.js';
 import { StoredPartitions } from './topic/partitioned-topics.js';
 import { Tombstones } from './topic/tombstones.js';
 import { addTopicMetrics, bundleLoads } from './topic/topic-metrics.js';
 import { type ServedTopic, ServedTopics } from './topic/topics.js';
-import { RemoteLetterbox } from './websocket/remote-letterbox.js';
 
 export interface BrokerParts {
   config: BrokerConfig;
@@ -71,7 +73,7 @@ export interface BrokerParts {
   metadataStoreUrl?: string;
   /** With it brokers talk to each other encrypted: this one's port for that, and what it shows and trusts. */
   brokerTls?: { readonly port: number; readonly certificates: CertificateFiles } | undefined;
-  /** The way to topics of another broker; by default its WebSockets. */
+  /** The way to topics of another broker; by default its REST API. */
   letterboxAt?: (brokerId: string) => Letterbox;
 }
 
@@ -162,30 +164,22 @@ class RunningBroker implements Broker {
     const tlsPortOf = (otherId: string) => this.#liveBrokers.tlsPortOf(otherId);
     this.toBrokers = parts.brokerTls === undefined ? {} : encryptedToBrokers({ ...parts.brokerTls, logger, tlsPortOf });
     this.#isolation = new Isolation(this.directory.isolationRules(config.clusterName), clock);
-    this.#ownership = new Ownership({
-      store,
-      brokerId,
-      logger,
-      bundlesCountDefault: bundlesCount,
-      policies,
-      liveBrokers: () => this.#liveBrokers.list(),
-      allowed: (namespaceName, brokerIds) => this.#isolation.allowed(namespaceName, brokerIds),
-      placeOf: async (bundle) => (await this.directory.bundlePlaces.get(bundle))?.brokerId as string | undefined,
-      taken: (bundle) => this.topics.abandon(bundle),
-    });
+    this.#ownership = this.#newOwnership();
     const settings = { tailCacheBytesMax: limits.tailCacheBytesMax, totalAppendBytesMax: limits.memory.appendBytesMax };
-    this.#managedLedgers = createManagedLedgers({ ...this.#parts, settings });
+    this.#managedLedgers = createManagedLedgers({ ...this.#parts, settings, onDeleting: (log) => this.#logDeleted(log) });
     const tombstones = new Tombstones(clock);
+    const forget = (name: TopicName): Promise<void> => this.#forget(name);
     const ledgerOptions = parts.hasOneBookie ? () => limits.ledgers : ledgerOptionsBy(limits.ledgers);
     this.partitionedTopics = new StoredPartitions({
-      ...{ store, schemas: this.schemas, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
+      ...{ store, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
       checkRoom: (name, newCount) => this.topics.checkRoom(name, newCount),
     });
     this.topics = new ServedTopics({
       partitioned: this.partitionedTopics,
       schemas: this.schemas,
       tombstones,
-      ...{ brokerId, clock, random, logger, store },
+      ...{ brokerId, clock, random, logger, store, forget },
+      redrives: this.directory.redrives,
       ledgers: this.#managedLedgers,
       ledgerOptions,
       ownership: this.#ownership,
@@ -207,9 +201,37 @@ class RunningBroker implements Broker {
     }
   }
 
+  #newOwnership(): Ownership {
+    const { store, brokerId, logger, config } = this.#parts;
+    return new Ownership({
+      store,
+      brokerId,
+      logger,
+      bundlesCountDefault: config.defaultNumberOfNamespaceBundles,
+      policies: (namespaceName) => this.directory.storedPolicies(namespaceName),
+      liveBrokers: () => this.#liveBrokers.list(),
+      allowed: (namespaceName, brokerIds) => this.#isolation.allowed(namespaceName, brokerIds),
+      placeOf: async (bundle) => (await this.directory.bundlePlaces.get(bundle))?.brokerId as string | undefined,
+      taken: (bundle) => this.topics.abandon(bundle),
+    });
+  }
+
+  async #logDeleted(log: string): Promise<void> {
+    const name = topicNameOfManagedLedger(log);
+    // A log that lost the race for its name must leave the partitioned topic's state alone.
+    if (name !== undefined && (await this.partitionedTopics.find(name)) === undefined) await this.#forget(name);
+  }
+
+  /** Removes the grants and the schema of a deleted topic. Those of a partition last as long as its topic. */
+  async #forget(name: TopicName): Promise<void> {
+    if (name.partition !== undefined || heartbeatBroker(name) !== undefined) return;
+    await this.directory.revokeTopicGrants(name);
+    // A non-persistent topic shares the schema of the persistent topic with its name.
+    if (name.domain === 'persistent') await this.schemas.forget(name);
+  }
+
   #letterboxAt(ownerId: string): Letterbox {
-    const { clock } = this.#parts;
-    return new RemoteLetterbox({ clock, brokerId: this.brokerId, ownerId, ownToken: () => this.gate.brokerToken(), toBrokers: this.toBrokers });
+    return new RemoteLetterbox({ brokerId: this.brokerId, ownerId, ownToken: () => this.gate.brokerToken(), toBrokers: this.toBrokers });
   }
 
   ledgerMetadata(ledgerId: LedgerId): Promise<LedgerMetadata> {
@@ -254,7 +276,7 @@ class RunningBroker implements Broker {
       webServiceUrl: this.#webServiceUrl,
       brokerServiceUrl: undefined,
     });
-    await this.gate.start();
+    await Promise.all([this.gate.start(), this.settings.load()]);
     await this.#register();
     this.#state = 'joined';
     this.#sessionWatch = store.onSession((state) => this.#onSession(state));
@@ -275,6 +297,14 @@ class RunningBroker implements Broker {
       directory,
       ledgers: this.#managedLedgers,
       balance: this.#loadBalance(),
+      idle: new IdleTopics({
+        topics,
+        logger,
+        ledgers: this.#managedLedgers,
+        ledgerOptions: brokerLimits(config, this.#parts.usableMemoryBytes).ledgers,
+        ownership: this.#ownership,
+        redrives: directory.redrives,
+      }),
       isLeader,
       liveBrokers: () => this.#liveBrokers.list(),
     });
@@ -284,6 +314,7 @@ class RunningBroker implements Broker {
       frequencyMs: config.brokerDeleteInactiveTopicsFrequencySeconds * 1000,
       // A partition stays as long as its topic, and what brokers have for themselves is theirs.
       topics: () => topics.served().filter(({ name }) => name.partition === undefined && heartbeatBroker(name) === undefined),
+      hasSchema: async ({ name }) => name.domain === 'persistent' && (await this.schemas.find(name)) !== undefined,
       delete: (topic) => topics.deleteUnused(topic),
     });
     logger.info({ broker: this.brokerId }, 'broker open');

@@ -13,13 +13,6 @@ async function ledgerIds(world: ClusterWorld): Promise<Set<number>> {
   return ids;
 }
 
-function setFull(world: ClusterWorld, isFull: boolean): void {
-  for (const bookie of world.bookies.bookies.values()) {
-    bookie.isFull = isFull;
-    world.bookies.register(bookie.bookieId, { isWritable: !isFull });
-  }
-}
-
 t.test(
   'full disks: topics that nobody has loaded give back what is consumed, and keep what is not; the broker says that it stores nothing',
   async (t) => {
@@ -39,7 +32,7 @@ t.test(
     const before = await world.complete(ledgerIds(world));
     t.equal(before.size, 2);
     t.notOk(first.broker.isOutOfSpace);
-    setFull(world, true);
+    world.setDisksFull(true);
     t.ok(first.broker.isOutOfSpace);
 
     const { broker } = await world.broker('a:8080');
@@ -50,10 +43,28 @@ t.test(
     const consumer = await world.consumer(await world.complete(broker.topics.load(unread, { create: false })));
     await world.settle();
     t.same(consumer.texts, names('m', 5), 'reading needs no space');
-    setFull(world, false);
+    world.setDisksFull(false);
     const session = await world.producer(await world.complete(broker.topics.load(consumed, { create: false })));
     await world.publish(session, 'new');
     t.equal(session.positions.length, 1);
     await world.complete(broker.close());
   },
 );
+
+t.test('full disks: an unloaded topic with retention → keeps its messages, whichever level sets it', async (t) => {
+  const world = new ClusterWorld();
+  const { broker: first } = await world.broker('a:8080');
+  const retention_policies = { retentionTimeInMinutes: -1, retentionSizeInMB: -1 };
+  await world.complete(first.directory.createNamespace('public/kept', { retention_policies }));
+  const kept = [topicName('public/kept/t'), consumed];
+  for (const name of kept) {
+    const topic = await world.complete(first.topics.load(name, { create: true }));
+    if (name === consumed) await world.complete(topic.setPolicy('retention_policies', retention_policies));
+    await world.publish(await world.producer(topic), ...names('m', 5));
+  }
+  await world.complete(first.close());
+  world.setDisksFull(true);
+  const { broker } = await world.broker('a:8080');
+  await world.settle(200_000);
+  for (const name of kept) t.equal((await world.complete(broker.topics.load(name, { create: false }))).internalStats().log.numberOfEntries, 5);
+});

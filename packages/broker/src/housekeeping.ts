@@ -2,6 +2,7 @@ import type { Clock, Logger } from '@daybook/runtime';
 import type { ManagedLedgers } from './managed-ledger/managed-ledger-api.js';
 import type { LoadBalance } from './ownership/load-balance.js';
 import type { StoredDirectory } from './policies/directory.js';
+import type { IdleTopics } from './topic/idle-topics.js';
 import type { ServedTopics } from './topic/topics.js';
 
 const roundMs = 60_000;
@@ -22,6 +23,7 @@ export interface HousekeepingParts {
   clock: Clock;
   logger: Logger;
   topics: ServedTopics;
+  idle: IdleTopics;
   directory: StoredDirectory;
   ledgers: ManagedLedgers;
   balance: LoadBalance;
@@ -38,14 +40,15 @@ export class Housekeeping {
   #brokersBefore = '';
 
   constructor(parts: HousekeepingParts) {
-    const { topics, directory, ledgers, balance } = parts;
+    const { topics, idle, directory, ledgers, balance } = parts;
     this.#parts = parts;
     this.#chores = [
       { name: 'deletions of topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => topics.finishDeletions() },
       { name: 'deletions of namespaces', isLeaders: true, everyRounds: 10, dueRound: 0, run: () => directory.finishDeletions() },
       { name: 'compaction', isLeaders: false, everyRounds: 1, dueRound: 1, run: async () => topics.compactDue() },
       { name: 'unused subscriptions', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => topics.removeUnusedSubscriptions() },
-      { name: 'space of idle topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: (stop) => topics.trimIdle(stop) },
+      { name: 'space of idle topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: (stop) => idle.trim(stop) },
+      { name: 'redrives', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => idle.resumeRedrives() },
       { name: 'backlogs of idle topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: (stop) => this.#readBacklogs(stop) },
       { name: 'bundles of others', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => balance.look() },
       // Rates are those of the last minute: the next look waits until they show what the last move did.

@@ -77,6 +77,7 @@ export const paths = {
   /** What each broker has to do, and where bundles are served in spite of their hash. */
   brokerLoads: '/daybook/broker-loads',
   bundlePlaces: '/daybook/bundle-places',
+  redrives: '/daybook/redrives',
   antiAffinity: '/daybook/anti-affinity',
   record: (parent: string, name: string) => `${parent}/${freePart(name)}`,
   /** Children: tenants; their children: namespaces. */

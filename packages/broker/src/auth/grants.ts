@@ -52,6 +52,17 @@ export class Grants {
     return valueIn(this.#onTopic(full), role)?.includes(action) === true;
   }
 
+  hasAnyOnTopic(full: string): boolean {
+    return Object.keys(this.#onTopic(full)).length > 0;
+  }
+
+  /** The policies without the grants on a topic and on its partitions; undefined when there are none. */
+  withoutTopic(full: string): Policies | undefined {
+    const all = Object.entries(this.#auth.destination_auth);
+    const kept = all.filter(([name]) => name.replace(/-partition-\d+$/, '') !== full);
+    return kept.length === all.length ? undefined : this.#with({ destination_auth: Object.fromEntries(kept) });
+  }
+
   rolesOfSubscription(subscription: string): readonly string[] {
     return valueIn(this.ofSubscriptions, subscription) ?? [];
   }

@@ -59,7 +59,7 @@ t.test('compaction by a threshold → nothing is trimmed before the first run, a
     const { consumer, texts } = await reader(world);
     await world.advance(10);
     consumer.close();
-    return [texts.length, world.topic.usage.subscriptionsCount];
+    return [texts.length, Number(world.topic.deletionRules.inactiveTopicMaxMs === Number.POSITIVE_INFINITY)];
   };
   const setThreshold = async (bytes: number) => {
     world.setPolicies({ compaction_threshold: bytes });

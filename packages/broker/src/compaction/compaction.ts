@@ -11,6 +11,8 @@ const keyBytesMax = 128 * 1024 * 1024;
 const readLimits = { entriesMax: 1000, bytesMax: 1024 * 1024 };
 /** Among the log's properties: what the last compaction left. */
 export const compactionKey = '#compaction';
+/** Set on a partition that was added to a compacted topic: it keeps its messages until its first compaction. */
+export const compactionWantedKey = '#compactionWanted';
 
 /** What is left of everything up to a position. */
 interface Compacted {
@@ -60,13 +62,31 @@ export class Compaction {
     return this.#parts.log.cursors.get(compactionCursor);
   }
 
-  /** With a threshold everything is kept from the first message on until a run has seen it, without one from the first run on. */
-  apply(thresholdBytes: number): void {
+  /** With a threshold, messages are kept for compaction from the first one on; without one, from the first run on. */
+  isWanted(thresholdBytes: number): boolean {
+    const { properties } = this.#parts.log;
+    return thresholdBytes > 0 || properties.has(compactionKey) || properties.has(compactionWantedKey) || this.#running !== undefined;
+  }
+
+  /** Creates or deletes the cursor as needed, and then calls `changed`. */
+  apply(thresholdBytes: number, changed: () => void): void {
     const { log, logger, topicName } = this.#parts;
-    const isWanted = thresholdBytes > 0 || this.last !== undefined || this.#running !== undefined;
+    const isWanted = this.isWanted(thresholdBytes);
     if (isWanted === (this.cursor !== undefined)) return;
     const changing = isWanted ? log.openCursor(compactionCursor, this.last?.upTo ?? log.beforeFirst) : log.deleteCursor(compactionCursor);
-    changing.catch((error: Error) => logger.info({ topic: topicName.full, error }, 'what a compaction needs may not be kept'));
+    changing.then(changed, (error: Error) => logger.info({ topic: topicName.full, error }, 'cannot update the compaction cursor: messages are kept'));
+  }
+
+  /** Deletes the compacted data and releases the log up to `upTo`. The topic remains a compacted one. */
+  async truncate(upTo: Position): Promise<void> {
+    while (this.#running !== undefined) await this.#running;
+    this.cursor?.acknowledgeUpTo(upTo);
+    if (this.last === undefined) return;
+    await this.#exclusively(async () => {
+      await this.#parts.log.setProperties((all) => all.set(compactionWantedKey, '').delete(compactionKey));
+      await this.#closeOpened('unloaded');
+      await this.#deleteUnused();
+    });
   }
 
   get status(): CompactionStatus {
@@ -121,8 +141,12 @@ export class Compaction {
 
   /** Goes on where something has stopped an earlier run in the middle of deleting a log. One that goes on now does that itself. */
   async finishDeletions(): Promise<void> {
-    if (this.#running !== undefined) return;
-    const deleting = this.#deleteUnused();
+    if (this.#running === undefined) await this.#exclusively(() => this.#deleteUnused());
+  }
+
+  /** No compaction starts while `work` runs. */
+  async #exclusively(work: () => Promise<void>): Promise<void> {
+    const deleting = work();
     const ended = () => {
       this.#running = undefined;
     };

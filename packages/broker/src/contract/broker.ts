@@ -2,6 +2,7 @@ import type { DiskSpace } from '@daybook/ledger';
 import type { BookieMember, BookieRacks, BookieRegistry, RebalancingRecord, Watch } from '@daybook/metadata';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import type { ToBrokers } from '../front-end/broker-connections.js';
+import type { Letterbox } from './dead-letters.js';
 import type { Gate } from './gate.js';
 import type { MessageMemory } from './message-memory.js';
 import type { Schemas } from './schemas.js';
@@ -92,6 +93,8 @@ export interface Topics {
   unloadAll(namespaceName: string, bundle: string | undefined, caller: Caller): Promise<void>;
   /** Of all topics of a namespace, or of one of its bundles, those that this broker serves, or would. */
   own(namespaceName: string, bundle?: string): Promise<TopicName[]>;
+  /** Stores dead letters and redriven messages in the topics of this broker. */
+  readonly letterbox: Letterbox;
   /** Loaded here, in no order. */
   served(): readonly Topic[];
   /** Messages that subscriptions have not acknowledged, of topics that this broker would serve and has not loaded; by full name, where there are any. */
@@ -115,7 +118,7 @@ export interface PartitionedTopics {
   /** `TOPIC_EXISTS`, `TOPIC_NAMESPACE_NOT_FOUND`, `TOPIC_PARTITIONS_INVALID`. */
   create(name: TopicName, partitions: number, properties: ReadonlyMap<string, string>, caller: Caller): Promise<void>;
   /** To so many partitions, which is nothing when there are as many. `TOPIC_NOT_PARTITIONED`, `TOPIC_FEWER_PARTITIONS`, `TOPIC_PARTITIONS_INVALID`. */
-  grow(name: TopicName, partitions: number, caller: Caller): Promise<void>;
+  grow(name: TopicName, partitions: number, caller: Caller, lastSequenceIds?: LastSequenceIds): Promise<void>;
   setProperties(name: TopicName, change: (properties: Map<string, string>) => void): Promise<void>;
   /** The topic is gone for everybody at once; then `deletePartition` is called for each partition that holds anything. To be called again when it did not resolve. */
   delete(name: TopicName, options: { force: boolean }, deletePartition: DeletePartition, caller: Caller): Promise<void>;
@@ -130,10 +133,22 @@ export interface PartitionedTopics {
 /** Deletes one partition at its broker, whoever uses it. */
 export type DeletePartition = (partition: TopicName) => Promise<void>;
 
+/** Collects the highest sequence id of each deduplicated producer over all partitions. */
+export type LastSequenceIds = () => Promise<ReadonlyMap<string, bigint>>;
+
+/** A moment at which a topic gained partitions. A resent message is routed as before it, to the partition that knows it. Persisted. */
+export interface Growth {
+  /** The number of partitions before. */
+  readonly partitions: number;
+  readonly producers: readonly (readonly [name: string, lastSequenceId: string])[];
+}
+
 export interface PartitionedTopic {
   readonly partitions: number;
   /** Nobody can use it any more, and what it held is being deleted. */
   readonly isDeleting: boolean;
+  /** Oldest first. */
+  readonly growths?: readonly Growth[];
   readonly properties: ReadonlyMap<string, string>;
 }
 

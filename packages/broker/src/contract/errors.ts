@@ -84,6 +84,12 @@ export const topicErrors = defineErrors('TOPIC', {
     retry: 'never',
     text: (asked: number, current: number) => `Desired partitions ${asked} can't be less than the current partitions ${current}.`,
   },
+  REDRIVE_RUNNING: { retry: 'later', text: (topic: string) => `Another redrive of ${topic} is in progress: wait for it to finish, or cancel it` },
+  NO_DEAD_LETTERS: {
+    retry: 'never',
+    text: (topic: string) => `${topic} is not a dead-letter topic. Name the dead-letter topic, by default TOPIC-SUBSCRIPTION-DLQ`,
+  },
+  SCHEMA_GONE: { retry: 'never', text: (topic: string) => `${topic} no longer has the schema of these dead letters: upload it again` },
   COMPACTION_RUNNING: { retry: 'later', text: () => 'Compaction already in progress' },
   NOT_PERSISTENT: { retry: 'never', text: (what: string) => `${what} on a non-persistent topic is not allowed` },
   ONLY_BY_CLIENTS: { retry: 'never', text: () => 'Create subscription on non-persistent topic can only be done through client' },

@@ -1,5 +1,6 @@
 import type { Position, StoredMessage, TopicName } from '@daybook/proto';
 import type { ManagedLedgerStats, StoredEntry } from '../managed-ledger/managed-ledger-api.js';
+import type { TopicDeadLetters } from './dead-letters.js';
 import type { SubscriptionExplanation, TopicExplanation } from './explanation.js';
 import type { TopicStats } from './topic-stats.js';
 
@@ -25,11 +26,11 @@ export interface Topic {
   /** `TOPIC_SUBSCRIPTION_NOT_FOUND`; `TOPIC_SUBSCRIPTION_IN_USE` unless forced (then its sessions end with `subscription-deleted`). */
   deleteSubscription(name: string, force: boolean, caller: Caller): Promise<void>;
   /** Acknowledges one message, so many of the first that are unacknowledged, or all, also what cannot be read. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
-  skip(subscription: string, what: Position | number | 'all', caller: Caller): Promise<void>;
+  skip(subscription: string, what: SkipTarget, caller: Caller): Promise<void>;
   /** Moves a subscription, see {@link TopicConsumer.seek}. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
   seek(subscription: string, to: SeekTarget, caller: Caller): Promise<void>;
   /** Acknowledges everything up to a message, or that was published until then. `TOPIC_SUBSCRIPTION_NOT_FOUND`, `TOPIC_NOTHING_TO_EXPIRE`. */
-  expire(subscription: string, upTo: Position | { readonly publishTimeMs: number }, caller: Caller): Promise<void>;
+  expire(subscription: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller: Caller): Promise<void>;
   readonly properties: ReadonlyMap<string, string>;
   /** Durable when it resolves. */
   setProperties(change: (properties: Map<string, string>) => void, caller: Caller): Promise<void>;
@@ -63,6 +64,9 @@ export interface Topic {
 
 /** What is kept of a topic, for those who look after it. Subscriptions that are not there: `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
 export interface TopicStorage {
+  readonly deadLetters: TopicDeadLetters;
+  /** The highest stored sequence id of each producer; empty without deduplication. */
+  lastSequenceIds(): Promise<ReadonlyMap<string, bigint>>;
   /** The first entry that was published then or later; where the next one comes when there is none. */
   positionAt(publishTimeMs: number): Promise<Position>;
   /** The `number`th entry from that end, from 1 on; the last one of so many when there are fewer. Undefined: there is none at all. */
@@ -77,6 +81,9 @@ export interface TopicStorage {
   /** Durable when it resolves. */
   setNotes(subscription: string, notes: Partial<SubscriptionNotes>): Promise<void>;
 }
+
+/** One entry, a number of entries (a batch counts as one), an exact number of messages, or the whole backlog. */
+export type SkipTarget = Position | number | { readonly messagesCount: number } | 'all';
 
 export interface BacklogAnalysis {
   readonly entries: number;
@@ -284,7 +291,7 @@ export interface Delivery extends ReadEntry {
   readonly redeliveryCount: number;
   /** How many messages the entry brings. */
   readonly messagesCount: number;
-  /** Of a batch: these were acknowledged before, and do not count. */
+  /** The indexes of a batch that are not part of this delivery: acknowledged, or delivered separately. */
   readonly acknowledgedIndexes: readonly number[];
 }
 
@@ -309,8 +316,8 @@ export interface TopicConsumer {
    */
   acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
   /**
-   * They come again after `delayMs`, or the consumer's negative-ack delay, never earlier; `all`: whatever it holds. What is not outstanding has no effect. With a message of a
-   * batch comes what else of the batch is unacknowledged by then.
+   * They come again after `delayMs`, or the consumer's negative-ack delay, never earlier; `all`: whatever it holds. What is not outstanding has no effect. The other
+   * messages of a batch stay with their consumer.
    */
   negativeAcknowledge(ids: readonly MessageIds[] | 'all', delayMs?: number): void;
   /** The subscription begins there again, whatever was acknowledged. Its consumers stay, hold nothing any more, and get what comes from there. Durable when it resolves. */
@@ -321,6 +328,6 @@ export interface TopicConsumer {
   isEndOfTopic(): boolean;
   /** Whether all messages up to there were acknowledged. */
   hasPassed(position: Position): boolean;
-  /** Frees the place at once; what is unacknowledged is redelivered with count + 1. */
-  close(): void;
+  /** Frees the place at once. Unacknowledged messages are redelivered; their count rises unless the close is clean. */
+  close(how?: { readonly isClean: boolean }): void;
 }

@@ -7,6 +7,7 @@ import { Call } from './call.js';
 declare module 'fastify' {
   interface FastifyContextConfig {
     rule?: Rule;
+    bodyBytesMax?: number | undefined;
   }
 }
 
@@ -38,6 +39,8 @@ export interface RouteSchema {
   readonly params?: JsonSchema;
   readonly querystring?: JsonSchema;
   readonly body?: JsonSchema;
+  /** Replaces the server's limit for this route. The caller is authorized before such a body is read. */
+  readonly bodyBytesMax?: number;
   /** What it answers when all went well. Refusals are the same everywhere: `{"reason": "...", "code": "..."}`. */
   readonly response: Readonly<Record<number, JsonSchema>>;
 }
@@ -59,7 +62,7 @@ export function routesOf(app: FastifyInstance, send: (reply: FastifyReply, answe
         method: method === '*' ? everyMethod : method === 'GET' ? ['GET', 'HEAD'] : method,
         url: path,
         schema,
-        config: { rule },
+        config: { rule, bodyBytesMax: schema.bodyBytesMax },
         handler: async (request, reply) => send(reply, await handler(new Call(request))),
       });
       return this;

@@ -114,7 +114,9 @@ async function createRestApp(options: HttpServerOptions): Promise<RestApp> {
   app.decorateRequest('bytes', null);
   app.decorateRequest('identity', null);
   app.addContentTypeParser('*', async (request: FastifyRequest, payload: IncomingMessage) => {
-    request.bytes = await readBody(payload, options.bodyBytesMax);
+    const { bodyBytesMax } = request.routeOptions.config;
+    if (bodyBytesMax !== undefined) await admit(request, options.gate);
+    request.bytes = await readBody(payload, bodyBytesMax ?? options.bodyBytesMax);
   });
   app.addHook('onRequest', async ({ raw, routeOptions }, reply) => {
     const refusal = await options.connections.refusalOf(raw);

@@ -19,9 +19,11 @@ export function logOfCompacted(log: string): string | undefined {
 export const deduplicationCursor = 'pulsar.dedup';
 /** Another one, for compaction: what comes after its mark is still to be compacted. */
 export const compactionCursor = '__compaction';
+/** The cursor of a dead-letter topic that holds each message until it has been consumed, redriven or deleted. */
+export const deadLetterCursor = '__dead_letters';
 
 export function isBrokersCursor(name: string): boolean {
-  return name === deduplicationCursor || name === compactionCursor;
+  return name === deduplicationCursor || name === compactionCursor || name === deadLetterCursor;
 }
 
 /** Opens topics' logs. One broker at a time may hold one open: the compare-and-set of the ledger list and fencing see to it. */
@@ -39,6 +41,8 @@ export interface ManagedLedgers {
   names(stop: AbortSignal): AsyncIterable<string>;
   /** Of the durable cursors of a log, without opening it; none when there is no such log. */
   cursorNames(name: string): Promise<string[]>;
+  /** Reads the metadata of a log without opening it; undefined when there is no such log. */
+  describe(name: string): Promise<LogDescription | undefined>;
   /** Messages not acknowledged, over all cursors, without opening the log: as of what is stored now. */
   backlog(name: string): Promise<number>;
   /** While no bookie has space: names of logs whose entries were all acknowledged, or that have no cursor; of those that nobody has open here. */
@@ -50,6 +54,13 @@ export interface ManagedLedgers {
   /** Removes ledgers that a log made and nothing names, as something stopped its broker in between. To be called now and then, by one broker of a cluster. */
   removeUnnamedLedgers(stop: AbortSignal): Promise<number>;
   close(): Promise<void>;
+}
+
+export interface LogDescription {
+  readonly properties: ReadonlyMap<string, string>;
+  readonly isTerminated: boolean;
+  /** The notes of each durable cursor, by its name. */
+  readonly cursors: ReadonlyMap<string, ReadonlyMap<string, string>>;
 }
 
 /** On how many bookies a ledger lies, how many have each entry, and how many of those have synced it when it is acknowledged. */

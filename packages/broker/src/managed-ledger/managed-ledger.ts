@@ -307,6 +307,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   /** Nobody needs any entry that is there. */
   #isConsumed(): boolean {
     const { entriesCount, lastConfirmed } = this.chain;
+    if (this.keepAfter !== undefined && comparePositions(this.keepAfter, lastConfirmed) < 0) return false;
     return entriesCount > 0 && [...this.cursors.values()].every(({ markDelete }) => comparePositions(markDelete, lastConfirmed) >= 0);
   }
 

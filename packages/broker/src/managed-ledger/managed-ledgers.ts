@@ -4,13 +4,13 @@ import type { LedgerId } from '@daybook/proto';
 import { type Clock, type Logger, type Random, TaskSet, type Timer } from '@daybook/runtime';
 import { AppendBudget } from './append/payload-queue.js';
 import { type ChainLedger, LedgerChain } from './chain/ledger-chain.js';
-import { chainLedger, LedgerList, logNames, withEnd, without, withProperties } from './chain/ledger-list.js';
+import { chainLedger, LedgerList, logNames, propertiesOf, withEnd, without, withProperties } from './chain/ledger-list.js';
 import { checkNotSwept, createLedger, discardLedger, dropLedgers, isOutOfSpace, recoveredEnd } from './chain/next-ledger.js';
-import { cursorsOf } from './cursors/cursor-record.js';
+import { CursorRecord, cursorsOf } from './cursors/cursor-record.js';
 import { backlogOf, isConsumed } from './cursors/cursor-recovery.js';
 import { managedLedgerErrors } from './errors.js';
 import { type LogKeeper, OpenManagedLedger } from './managed-ledger.js';
-import type { ManagedLedger, ManagedLedgerOptions, ManagedLedgers } from './managed-ledger-api.js';
+import type { LogDescription, ManagedLedger, ManagedLedgerOptions, ManagedLedgers } from './managed-ledger-api.js';
 import { EntryCache } from './read/entry-cache.js';
 import { LedgerReaders } from './read/log-reads.js';
 import { deleteLog, finishDeletion, removeUnnamedLedgers } from './removal.js';
@@ -25,6 +25,7 @@ export interface ManagedLedgersParts {
   logger: Pick<Logger, 'info' | 'warn'>;
   /** What differs from {@link defaultSettings}. */
   settings?: Partial<ManagedLedgersSettings>;
+  onDeleting?: LogContext['onDeleting'];
 }
 
 /** The logs of one broker. The parts are the caller's: they are closed after this. */
@@ -40,7 +41,7 @@ export interface ManagedLedgersMetrics {
   readonly openReadersCount: number;
 }
 
-class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKeeper {
+export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKeeper {
   readonly #context: LogContext;
   readonly #tasks: TaskSet;
   readonly #logs = new Map<string, Promise<OpenManagedLedger>>();
@@ -48,7 +49,7 @@ class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKeeper {
   #timer: Timer | undefined;
   #isClosed = false;
 
-  constructor({ clock, random, store, ledgers, registry, logger, settings: given }: ManagedLedgersParts) {
+  constructor({ clock, random, store, ledgers, registry, logger, settings: given, onDeleting }: ManagedLedgersParts) {
     const settings = { ...defaultSettings, ...given };
     this.#tasks = new TaskSet((error, name) => logger.warn({ error }, `${name} failed`));
     const background = (task: Promise<unknown>) => {
@@ -59,7 +60,7 @@ class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKeeper {
     const cache = new EntryCache({ clock, bytesMax: settings.tailCacheBytesMax, ageMaxMs: settings.tailCacheAgeMaxMs });
     const budget = new AppendBudget(settings.totalAppendBytesMax);
     const { stop } = this.#tasks;
-    this.#context = { clock, random, store, ledgers, registry, logger, settings, readers, cache, budget, background, stop };
+    this.#context = { clock, random, store, ledgers, registry, logger, settings, readers, cache, budget, background, stop, onDeleting };
   }
 
   get openCount(): number {
@@ -110,6 +111,17 @@ class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKeeper {
   async cursorNames(name: string): Promise<string[]> {
     if (!(await this.exists(name))) return [];
     return (await cursorsOf(this.#context, name)).map((cursor) => cursor.name);
+  }
+
+  async describe(name: string): Promise<LogDescription | undefined> {
+    const list = await LedgerList.read(this.#context, name);
+    if (!list.exists) return undefined;
+    const cursors = new Map<string, ReadonlyMap<string, string>>();
+    for (const cursor of await cursorsOf(this.#context, name)) {
+      const record = await CursorRecord.read(this.#context, list, cursor.path);
+      if (record !== undefined) cursors.set(cursor.name, new Map(record.info.cursorProperties.map(({ key, value }) => [key, value])));
+    }
+    return { properties: propertiesOf(list.info), isTerminated: list.info.terminatedPosition !== undefined, cursors };
   }
 
   backlog(name: string): Promise<number> {

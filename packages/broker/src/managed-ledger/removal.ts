@@ -34,6 +34,7 @@ export async function finishDeletion(context: LogContext, name: string): Promise
 }
 
 async function removeRest(context: LogContext, list: LedgerList): Promise<void> {
+  if (!list.isAbsent) await context.onDeleting?.(list.name);
   for (const name of compactedLogNames(list.name)) await deleteLog(context, await LedgerList.read(context, name));
   const ledgers = await list.ledgers();
   await deleteLedgers(

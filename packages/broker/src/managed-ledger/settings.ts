@@ -21,6 +21,8 @@ export interface LogContext {
   background(task: Promise<unknown>): void;
   /** Aborts when the broker's logs are closed. */
   readonly stop: AbortSignal;
+  /** Removes state that belongs to a log but is stored elsewhere. Part of every deletion, and repeated if that is interrupted. */
+  readonly onDeleting?: ((name: string) => Promise<void>) | undefined;
 }
 
 export function retryDelay(context: Pick<LogContext, 'random' | 'settings'>): Backoff {

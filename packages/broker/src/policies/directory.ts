@@ -1,4 +1,6 @@
 import { type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
+import type { TopicName } from '@daybook/proto';
+import { Grants } from '../auth/grants.js';
 import type { Directory, TenantInfo } from '../contract/broker.js';
 import { bundleRanges, bundlesOf } from './bundles.js';
 import { directoryErrors } from './errors.js';
@@ -42,6 +44,8 @@ export class StoredDirectory implements Directory {
   readonly resourceGroups: StoredRecords;
   readonly resourceQuotas: StoredRecords;
   readonly bundlePlaces: StoredRecords;
+  /** The dead-letter topics on which a redrive may be running. */
+  readonly redrives: StoredRecords;
   /** By name the namespaces that are in an anti-affinity group, or were: nobody has to look through all of them. */
   readonly #grouped: StoredRecords;
 
@@ -50,6 +54,7 @@ export class StoredDirectory implements Directory {
     this.resourceGroups = new StoredRecords(store, paths.resourceGroups);
     this.resourceQuotas = new StoredRecords(store, paths.resourceQuotas);
     this.bundlePlaces = new StoredRecords(store, paths.bundlePlaces);
+    this.redrives = new StoredRecords(store, paths.redrives);
     this.#grouped = new StoredRecords(store, paths.antiAffinity);
     this.#options = options;
   }
@@ -190,6 +195,11 @@ export class StoredDirectory implements Directory {
     };
     if (!(await changeRecord(this.#store, paths.namespace(namespaceName), changing))) throw directoryErrors.NAMESPACE_NOT_FOUND();
     if (groupIn(changed) !== undefined) await this.#grouped.set(namespaceName, {});
+  }
+
+  async revokeTopicGrants({ namespaceName, full }: TopicName): Promise<void> {
+    if (new Grants((await this.storedPolicies(namespaceName)) ?? {}).withoutTopic(full) === undefined) return;
+    await changeRecord(this.#store, paths.namespace(namespaceName), (policies) => new Grants(policies).withoutTopic(full) ?? policies);
   }
 
   async deleteNamespace(namespaceName: string): Promise<void> {

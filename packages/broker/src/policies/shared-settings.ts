@@ -35,7 +35,15 @@ export class StoredSettings implements SharedSettings {
     this.initial = Object.fromEntries(this.names.map((name) => [name, String(parts.config[name as keyof BrokerConfig])]));
     this.#policies = brokerPolicies(parts.config);
     this.#watch = parts.store.watch(paths.brokerSettings, () => this.#wake());
-    this.#wake();
+  }
+
+  /** Reads the stored values. The broker awaits this before it serves topics, because the values may forbid deletions. */
+  async load(): Promise<void> {
+    const values = Object.entries(await this.values());
+    if (values.length === 0 && !this.#hasValues) return;
+    this.#hasValues = values.length > 0;
+    this.#policies = brokerPolicies({ ...this.#parts.config, ...Object.fromEntries(values.flatMap(([name, text]) => this.#known(name, text))) });
+    this.#parts.changed();
   }
 
   /** What the settings say of topics, by field of the policies. */
@@ -88,17 +96,12 @@ export class StoredSettings implements SharedSettings {
 
   /** Until nothing changes meanwhile. */
   async #read(): Promise<void> {
-    const { config, clock, logger, changed } = this.#parts;
+    const { clock, logger } = this.#parts;
     this.#isReading = true;
     while (this.#isChanged && !this.#isClosed) {
       this.#isChanged = false;
       try {
-        const values = Object.entries(await this.values());
-        // Mostly nobody has set one.
-        if (values.length === 0 && !this.#hasValues) continue;
-        this.#hasValues = values.length > 0;
-        this.#policies = brokerPolicies({ ...config, ...Object.fromEntries(values.flatMap(([name, text]) => this.#known(name, text))) });
-        changed();
+        await this.load();
       } catch (error) {
         if (metadataErrors.CLOSED.is(error)) break;
         logger.info({ error }, 'the settings for all brokers cannot be read right now: those before hold');

@@ -20,8 +20,6 @@ export interface TopicLimits {
   readonly delayMaxMs: number;
   /** How often one consumer may connect in a period. */
   readonly subscribeRate: { readonly count: number; readonly periodMs: number };
-  /** After so long without consumers a subscription goes. */
-  readonly unusedSubscriptionMaxMs: number;
   readonly subscriptionTypes: readonly SubscriptionType[];
   /** Only producers that encrypt may publish. */
   readonly isEncryptionRequired: boolean;
@@ -64,7 +62,6 @@ function limitsOf(policies: Readonly<Policies>): TopicLimits {
       count: subscribes > 0 ? subscribes : Number.POSITIVE_INFINITY,
       periodMs: Number(part('clusterSubscribeRate', 'ratePeriodInSecond') ?? 30) * 1000,
     },
-    unusedSubscriptionMaxMs: limit('subscription_expiration_time_minutes') * 60_000,
     isEncryptionRequired: policies.encryption_required === true,
     isSchemaEnforced: policies.schema_validation_enforced === true,
     subscriptionTypes: policies.subscription_types_enabled as readonly SubscriptionType[],

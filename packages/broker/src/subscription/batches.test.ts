@@ -58,7 +58,7 @@ for (const type of types) {
     next.consumer.negativeAcknowledge([{ ...second, batchIndexes: [0] }], 1000);
     next.consumer.acknowledge([{ ...second, batchIndexes: [1], batchSize: 4 }]);
     await world.advance(2000);
-    t.same(take(next), ['df'], 'what is acknowledged before it comes again does not come');
+    t.same(take(next), ['d'], 'only the negatively acknowledged message is redelivered');
     next.consumer.close();
     t.equal(world.topic.stats().subscriptions.s?.msgBacklog, 2);
   });
@@ -74,7 +74,7 @@ t.test('batches: a cumulative acknowledgement ends within one → all before it,
   t.same(take(next), ['fg', 'h']);
 });
 
-t.test('batches: one is given up → what is left of it goes to the other topic, as one entry, and says where it is from', async (t) => {
+t.test('batches: one is given up → what is left of it goes to the other topic, as single messages that say where they are from', async (t) => {
   const world = await TopicWorld.open();
   const deadLetters = { maxRedeliverCount: 1, topic: testTopicName('dead') };
   const consumer = await world.consumer({ deadLetters, negativeAckDelayMs: 0 });
@@ -86,12 +86,13 @@ t.test('batches: one is given up → what is left of it goes to the other topic,
   }
   await world.advance(1000);
   const dead = await world.complete(world.other(deadLetters.topic, { create: false }));
-  const found = await world.complete(dead.read(dead.lastPosition));
-  const messages = found?.message && batchIn(found.message);
+  const messages = await world.complete(Promise.all([1, 2].map(async (number) => (await dead.storage.examine('earliest', number))?.message)));
   t.same(
-    messages?.map(({ payload }) => String(payload)),
-    ['a', 'c'],
+    messages.map((one) => [String(one?.payload), one?.metadata.properties.find(({ key }) => key === 'ORIGIN_MESSAGE_ID')?.value]),
+    [
+      ['a', `${batch.ledgerId}:0:-1:0`],
+      ['c', `${batch.ledgerId}:0:-1:2`],
+    ],
   );
-  t.ok(messages?.every(({ metadata }) => metadata.properties.some(({ key }) => key === 'ORIGIN_MESSAGE_ID')));
   t.equal(world.topic.stats().subscriptions.s?.msgBacklog, 0);
 });

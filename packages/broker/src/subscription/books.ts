@@ -1,26 +1,49 @@
-import { comparePositions, type Position } from '@daybook/proto';
-import type { Delivery } from '../contract/topic.js';
+import type { Position } from '@daybook/proto';
+import { comparePositions } from '@daybook/proto';
+import type { MessageRef } from '../contract/dead-letters.js';
+import type { Delivery, MessageIds } from '../contract/topic.js';
+import type { BatchPart } from '../managed-ledger/cursors/batch-acks.js';
+import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
 import type { Consumer } from './consumer.js';
 import type { Dispatcher } from './dispatcher.js';
-import { type Handout, PendingAcks } from './pending-acks.js';
+import { earliest } from './due-timer.js';
+import type { Handout } from './pending-acks.js';
 import { PositionMap } from './position-map.js';
-import { Redelivery } from './redelivery.js';
+import { indexesExcept, messageKey, SplitBatches } from './split-batches.js';
+import { Unacked } from './unacked.js';
 
-/** Given-back messages become due in steps of this; a negative ack is late by less than two of them. */
-const redeliveryTickMs = 20;
+interface HeldBatch {
+  readonly size: number;
+  /** An encrypted batch is delivered and acknowledged as a whole. */
+  readonly isOpaque: boolean;
+  outstandingCount: number;
+}
 
 /**
- * Every message that was read and is unacknowledged: held by one consumer, or to come again, now or later. What moves from one to the other does so here, so that
- * the consumers' counters and the dispatcher's order by key stay right.
+ * Every message that was read and is unacknowledged: held by one consumer, awaiting redelivery, or on its way to a
+ * dead-letter topic. All transitions happen here, so that the consumers' counters and the order by key stay right.
  */
 export class Books {
-  readonly pending = new PendingAcks<Consumer>();
-  readonly redelivery = new Redelivery<Consumer>(redeliveryTickMs);
-  /** Given up, and on their way to another topic. */
-  readonly leaving = new PositionMap<true>();
-  /** Of batches that somebody holds: how many messages they have, and how many of them are outstanding. */
-  readonly #batches = new PositionMap<{ readonly size: number; outstandingCount: number }>();
+  readonly #cursor: Cursor;
+  readonly #entries = new Unacked((position, holder) => {
+    holder.release(this.#batches.delete(position)?.outstandingCount ?? 1);
+    this.#dispatcher?.released?.(position);
+  });
+  readonly pending = this.#entries.pending;
+  readonly redelivery = this.#entries.redelivery;
+  /** Entries with messages that go to a dead-letter topic: their batch indexes, or -1 for the whole entry. */
+  readonly #leaving = new PositionMap<Set<number>>();
+  /** Batches that a consumer holds as a whole. */
+  readonly #batches = new PositionMap<HeldBatch>();
+  /** Created when the first batch is split. */
+  #split: SplitBatches | undefined;
+  /** The entries, and the messages of split batches. */
+  readonly #levels: Unacked[] = [this.#entries];
   #dispatcher: Dispatcher | undefined;
+
+  constructor(cursor: Cursor) {
+    this.#cursor = cursor;
+  }
 
   get dispatcher(): Dispatcher | undefined {
     return this.#dispatcher;
@@ -32,68 +55,147 @@ export class Books {
     this.#dispatcher = dispatcher;
   }
 
+  /** In entries. */
   get count(): number {
-    return this.pending.count + this.redelivery.count + this.leaving.size;
+    return this.pending.count + this.redelivery.count + this.#leaving.size + (this.#split?.batches.size ?? 0);
+  }
+
+  get heldCount(): number {
+    return this.#levels.reduce((sum, { pending }) => sum + pending.count, 0);
+  }
+
+  get waitingCount(): number {
+    return this.#levels.reduce((sum, { redelivery }) => sum + redelivery.waitingCount, 0);
+  }
+
+  get leavingCount(): number {
+    return this.#leaving.size;
+  }
+
+  get nextRedeliveryMs(): number | undefined {
+    return earliest(this.redelivery.nextDueMs, this.#split?.messages.redelivery.nextDueMs);
+  }
+
+  get nextDeadlineMs(): number | undefined {
+    return earliest(this.pending.nextDeadlineMs, this.#split?.messages.pending.nextDeadlineMs);
   }
 
   has(position: Position): boolean {
-    return this.pending.has(position) || this.redelivery.has(position) || this.leaving.has(position);
+    return this.pending.has(position) || this.redelivery.has(position) || this.isLeaving(position) || this.#split?.batches.has(position) === true;
   }
 
-  /** It goes out to the holder of this handout. */
+  /** How many entries the consumer holds with all of their unacknowledged messages. */
+  entriesHeldBy(consumer: Consumer): number {
+    let count = this.pending.heldBy(consumer).length;
+    this.#split?.batches.forEach((position, { open }) => {
+      if ([...open].every((index) => this.#split?.messages.pending.holderOf(messageKey(position, index)) === consumer)) count++;
+    });
+    return count;
+  }
+
+  /** A whole entry goes out to the holder of this handout. */
   give({ entry: { position }, message, messagesCount }: Delivery, handout: Handout<Consumer>): void {
     const size = message?.metadata.messagesInBatch;
-    if (size !== undefined) this.#batches.set(position, { size, outstandingCount: messagesCount });
+    if (size !== undefined)
+      this.#batches.set(position, { size, isOpaque: message?.metadata.encryptionKeys.length !== 0, outstandingCount: messagesCount });
     handout.holder.take(messagesCount);
     this.pending.add(position, handout);
     this.#dispatcher?.gave?.(position, handout.holder);
   }
 
-  /** Undefined when nobody holds it, or it is no batch. */
-  heldBatchSize(position: Position): number | undefined {
-    return this.#batches.get(position)?.size;
+  /** True for a batch whose messages have to be delivered through {@link readyMessages}. */
+  isSplit(position: Position): boolean {
+    return this.#split?.batches.has(position) === true || this.#leaving.has(position);
   }
 
-  /** So many messages of a batch were acknowledged; others are left. */
-  releasePart(position: Position, count: number): void {
+  /** Splits a batch if necessary, and returns its messages that can be delivered now. */
+  readyMessages(position: Position, size: number): { index: number; redeliveryCount: number }[] {
+    const split = this.#splitBatches();
+    const { redelivery } = split.messages;
+    if (!split.batches.has(position)) {
+      for (const index of this.#splitUp(position, size))
+        if (!this.#leaving.get(position)?.has(index)) redelivery.putAside(messageKey(position, index));
+    }
+    return split.readyIndexes(position).map((index) => ({ index, redeliveryCount: redelivery.countOf(messageKey(position, index)) }));
+  }
+
+  /** Messages of a split batch go out. The entry stays ready as long as any other of its messages is. */
+  giveMessages(position: Position, indexes: readonly number[], consumer: Consumer, deadlineMs: number | undefined): void {
+    const split = this.#splitBatches();
+    if (indexes.length > 0) {
+      for (const index of indexes) split.messages.redelivery.take(messageKey(position, index));
+      consumer.take(indexes.length);
+      this.#hold(position, indexes, consumer, deadlineMs);
+    }
+    if (split.readyIndexes(position).length > 0) this.#makeReady(position);
+    else this.redelivery.take(position);
+  }
+
+  /** The message goes to a dead-letter topic, and is not delivered meanwhile. */
+  leave(ref: MessageRef): void {
+    this.#leaving.set(ref, (this.#leaving.get(ref) ?? new Set<number>()).add(ref.batch?.index ?? -1));
+    if (ref.batch !== undefined) this.#split?.messages.forget(messageKey(ref, ref.batch.index));
+  }
+
+  isLeaving(ref: MessageRef): boolean {
+    return this.#leaving.get(ref)?.has(ref.batch?.index ?? -1) === true;
+  }
+
+  /** Undefined unless the entry is a batch that is held or split. */
+  batchSize(position: Position): number | undefined {
+    return (this.#batches.get(position) ?? this.#split?.batches.get(position))?.size;
+  }
+
+  /** Part of a batch was acknowledged, `count` messages of it for the first time; others are left. */
+  releasePart(position: Position, part: BatchPart, count: number): void {
     const batch = this.#batches.get(position);
-    if (batch === undefined) return;
-    batch.outstandingCount -= count;
-    this.pending.holderOf(position)?.release(count);
-  }
-
-  /** A consumer does not want it now: it comes again at `dueMs`, or at once. Nothing happens when nobody holds it. */
-  giveBack(position: Position, consumer: Consumer, dueMs: number | undefined): void {
-    if (!this.#release(position)) return;
-    if (dueMs === undefined) this.redelivery.returnNow(position);
-    else {
-      this.redelivery.returnAt(position, dueMs, consumer);
-      consumer.waitingCount++;
+    if (batch !== undefined) {
+      batch.outstandingCount -= count;
+      this.pending.holderOf(position)?.release(count);
+      return;
+    }
+    const leaving = this.#leaving.get(position);
+    const known = this.#split?.batches.get(position)?.open ?? leaving ?? [];
+    for (const index of 'firstCount' in part ? [...known].filter((one) => one >= 0 && one < part.firstCount) : part) {
+      this.#split?.forgetMessage(position, index);
+      if (leaving?.delete(index) && leaving.size === 0) this.#leaving.delete(position);
     }
   }
 
-  /** Everything it holds comes again at once. */
-  takeBack(consumer: Consumer): void {
-    for (const position of this.pending.removeAllOf(consumer)) this.#comesAgain(position, consumer);
+  /** A negative acknowledgement. Messages of a batch that it does not name stay with their consumer. */
+  giveBack(id: MessageIds, consumer: Consumer, nowMs: number, askedMs: number | undefined): void {
+    const position: Position = { ledgerId: id.ledgerId, entryId: id.entryId };
+    if (id.batchIndexes !== undefined) this.#splitHeld(position);
+    const open = this.#split?.batches.get(position)?.open;
+    if (open === undefined) this.#entries.giveBack(position, consumer, nowMs, askedMs);
+    else
+      for (const index of id.batchIndexes ?? open)
+        if (open.has(index)) this.#split?.messages.giveBack(messageKey(position, index), consumer, nowMs, askedMs);
   }
 
-  /** What was given back is ready when its time has come, and what is held too long comes again. */
+  giveBackAll(consumer: Consumer, nowMs: number, askedMs: number | undefined): void {
+    for (const level of this.#levels) for (const position of level.pending.heldBy(consumer)) level.giveBack(position, consumer, nowMs, askedMs);
+  }
+
+  /** Everything that the consumer holds becomes ready. Only a failure raises the redelivery count. */
+  takeBack(consumer: Consumer, { isFailure }: { isFailure: boolean }): void {
+    if (consumer.heldCount > 0) for (const level of this.#levels) level.takeBack(consumer, isFailure);
+  }
+
+  /** The consumer has left. Its negatively acknowledged messages keep their delay. */
+  disown(consumer: Consumer): void {
+    for (const { redelivery } of this.#levels) redelivery.disown(consumer);
+  }
+
   tick(nowMs: number): void {
-    this.redelivery.release(nowMs, (owner) => {
-      owner.waitingCount--;
-    });
-    this.pending.removeDue(nowMs, (position, holder) => this.#comesAgain(position, holder));
+    for (const level of this.#levels) level.tick(nowMs);
   }
 
-  /** It is settled, or unread again. True when somebody held it. */
-  forget(position: Position): boolean {
-    const wasHeld = this.#release(position);
-    this.leaving.delete(position);
-    if (this.redelivery.isTracking) {
-      const owner = this.redelivery.forget(position);
-      if (owner !== undefined) owner.waitingCount--;
-    }
-    return wasHeld;
+  /** The entry is acknowledged, or counts as unread again. */
+  forget(position: Position): void {
+    this.#split?.forget(position);
+    this.#leaving.delete(position);
+    this.#entries.forget(position);
   }
 
   /** Everything up to and including `mark`. */
@@ -104,24 +206,47 @@ export class Books {
     };
     this.pending.forEach(visit);
     this.redelivery.forEach(visit);
-    this.leaving.forEach(visit);
+    this.#leaving.forEach(visit);
+    this.#split?.batches.forEach(visit);
     for (const position of positions) this.forget(position);
   }
 
-  #release(position: Position): boolean {
-    const holder = this.pending.remove(position);
-    if (holder === undefined) return false;
-    this.#released(position, holder);
-    return true;
+  #splitBatches(): SplitBatches {
+    if (this.#split === undefined) {
+      this.#split = new SplitBatches({ ready: (entry) => this.#makeReady(entry), released: (entry) => this.#dispatcher?.released?.(entry) });
+      this.#levels.push(this.#split.messages);
+    }
+    return this.#split;
   }
 
-  #comesAgain(position: Position, holder: Consumer): void {
-    this.#released(position, holder);
-    this.redelivery.returnNow(position);
+  #makeReady(position: Position): void {
+    if (!this.redelivery.isReady(position)) this.redelivery.putAside(position);
   }
 
-  #released(position: Position, holder: Consumer): void {
-    holder.release(this.#batches.delete(position)?.outstandingCount ?? 1);
+  /** Returns the indexes of the unacknowledged messages. */
+  #splitUp(position: Position, size: number): number[] {
+    const indexes = indexesExcept(size, this.#cursor.acknowledgedPart(position, size));
+    this.#splitBatches().add(position, { size, open: new Set(indexes) }, this.redelivery.countOf(position));
+    return indexes;
+  }
+
+  /** The holder of a whole batch holds its messages one by one from now on, with the same deadline. */
+  #splitHeld(position: Position): void {
+    const batch = this.#batches.get(position);
+    const holder = this.pending.holderOf(position);
+    if (batch === undefined || batch.isOpaque || holder === undefined) return;
+    this.#hold(position, this.#splitUp(position, batch.size), holder, this.pending.deadlineOf(position));
+    this.#batches.delete(position);
+    this.pending.remove(position);
     this.#dispatcher?.released?.(position);
+  }
+
+  #hold(position: Position, indexes: readonly number[], holder: Consumer, deadlineMs: number | undefined): void {
+    const { pending } = this.#splitBatches().messages;
+    const handout = pending.open(holder, deadlineMs);
+    for (const index of indexes) {
+      pending.add(messageKey(position, index), handout);
+      this.#dispatcher?.gave?.(position, holder);
+    }
   }
 }

@@ -27,12 +27,12 @@ export interface ConsumerOwner {
   acknowledge(consumer: Consumer, ids: readonly MessageIds[]): void;
   acknowledgeUpTo(consumer: Consumer, id: MessageIds): void;
   seek(to: SeekTarget): Promise<void>;
-  negativeAcknowledge(consumer: Consumer, positions: readonly Position[] | 'all', delayMs: number | undefined): void;
+  negativeAcknowledge(consumer: Consumer, ids: readonly MessageIds[] | 'all', delayMs: number | undefined): void;
   unsubscribe(consumer: Consumer): Promise<void>;
   /** The topic was terminated, and nobody else has what this consumer could still get. */
   isAtEnd(consumer: Consumer): boolean;
   hasPassed(position: Position): boolean;
-  closed(consumer: Consumer): void;
+  closed(consumer: Consumer, isClean: boolean): void;
 }
 
 export interface ConsumerParts {
@@ -93,7 +93,7 @@ export class Consumer implements TopicConsumer {
   /** Given back by it and not yet due. */
   waitingCount = 0;
   /** Messages taken in this turn, and where they are booked. */
-  turn: { deliveries: Delivery[]; handout: Handout<Consumer> } | undefined;
+  turn: { deliveries: Delivery[]; handout: Handout<Consumer> | undefined } | undefined;
   readonly #owner: ConsumerOwner;
   readonly #session: ConsumerSession;
   readonly #isInOrder: boolean;
@@ -127,6 +127,11 @@ export class Consumer implements TopicConsumer {
   get roomCount(): number {
     if (this.#isClosed || !this.#session.isWritable) return 0;
     return Math.max(0, Math.min(this.permits.available, this.unackedMax - this.heldCount));
+  }
+
+  /** A batch normally goes out whole. But messages that wait for permits would run into the acknowledgement timeout unseen. */
+  get batchRoomCount(): number {
+    return this.ackTimeoutMs > 0 && this.permits.flow.kind === 'credit' ? this.roomCount : Number.POSITIVE_INFINITY;
   }
 
   get markDelete(): Position {
@@ -198,11 +203,11 @@ export class Consumer implements TopicConsumer {
     return this.#owner.hasPassed(position);
   }
 
-  close(): void {
+  close(how?: { readonly isClean: boolean }): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.turn = undefined;
-    this.#owner.closed(this);
+    this.#owner.closed(this, how?.isClean === true);
   }
 
   /** The subscription ends it: the session is told. */

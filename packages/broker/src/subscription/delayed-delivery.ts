@@ -26,6 +26,8 @@ export class DelayedDelivery {
 
   /** Wall time of the last check. Messages that were due by then wait for room, not for the timer. */
   #checkedMs = 0;
+  /** Messages skipped or expired since the index was last pruned. */
+  #removedCount = 0;
 
   constructor(parts: DelayedDeliveryParts) {
     this.#parts = parts;
@@ -81,6 +83,14 @@ export class DelayedDelivery {
     if (untracked === undefined || (untracked.dueMs > nowMs && this.#messages.bytesCount >= bytesMax / 2)) return;
     this.#untracked = undefined;
     this.#parts.readAgainFrom(untracked.after);
+  }
+
+  /** Drops skipped and expired messages from the index. A large index is rebuilt only once 1 % of it may be stale. */
+  prune(removedCount: number, isAcknowledged: (position: Position) => boolean): void {
+    this.#removedCount += removedCount;
+    if (this.#removedCount * 100 < this.count - dueAtOnceMax) return;
+    this.#removedCount = 0;
+    this.#messages.remove(isAcknowledged, this.#parts.clock.wallMs());
   }
 
   /** Everything is read again from the first unacknowledged message on. */

@@ -118,6 +118,17 @@ export class DelayedMessages {
     return due;
   }
 
+  remove(isMeant: (position: Position) => boolean, nowMs: number): void {
+    const buckets = this.#levels.flatMap((level) => [...level.values()]);
+    this.clear();
+    for (const positions of buckets) {
+      for (let record = positions.shift(); record !== undefined; record = positions.shift()) {
+        const position: Position = { ledgerId: ledgerId(record.ledgerId), entryId: entryId(record.entryId) };
+        if (!isMeant(position)) this.add(position, record.tick * delayTickMs, nowMs);
+      }
+    }
+  }
+
   clear(): void {
     this.#levels = [];
     this.#count = 0;

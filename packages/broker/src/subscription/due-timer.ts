@@ -28,3 +28,10 @@ export class DueTimer {
     });
   }
 }
+
+/** The earliest of the times that are set. */
+export function earliest(...timesMs: readonly (number | undefined)[]): number | undefined {
+  let first: number | undefined;
+  for (const timeMs of timesMs) if (timeMs !== undefined && (first === undefined || timeMs < first)) first = timeMs;
+  return first;
+}

@@ -35,6 +35,10 @@ export class PendingAcks<Holder> {
     return this.#held.has(position);
   }
 
+  deadlineOf(position: Position): number | undefined {
+    return this.#held.get(position)?.deadlineMs;
+  }
+
   holderOf(position: Position): Holder | undefined {
     return this.#held.get(position)?.holder;
   }
@@ -45,7 +49,8 @@ export class PendingAcks<Holder> {
     if (deadlineMs !== undefined) {
       const own = this.#deadlines.get(holder);
       if (own === undefined) this.#deadlines.set(holder, { handouts: [handout], emptyCount: 0 });
-      else own.handouts.push(handout);
+      // The last place, except for the messages of a batch that is split after it went out.
+      else own.handouts.splice(own.handouts.findLastIndex((one) => (one.deadlineMs ?? 0) <= deadlineMs) + 1, 0, handout);
     }
     return handout;
   }

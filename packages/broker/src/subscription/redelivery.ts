@@ -67,7 +67,12 @@ export class Redelivery<Owner> {
     this.#ready = ready;
   }
 
-  /** The message was read for the first time, and goes out when its turn comes. */
+  /** A message of a split batch starts with the count of its batch. */
+  setCount(position: Position, count: number): void {
+    this.#counts.set(position, count);
+  }
+
+  /** The message goes out when its turn comes, without counting as a redelivery. */
   putAside(position: Position): void {
     this.#ready.add(position);
   }
@@ -88,7 +93,7 @@ export class Redelivery<Owner> {
     return this.#ready.has(position);
   }
 
-  /** How often a message was given back, by a negative ack, a timeout or the end of its consumer. */
+  /** How often a message was given back, by a negative ack, a timeout or a cut connection. */
   countOf(position: Position): number {
     return this.#counts.size === 0 ? 0 : (this.#counts.get(position) ?? 0);
   }

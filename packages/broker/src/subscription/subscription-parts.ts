@@ -1,8 +1,8 @@
 import type { ByteBudget, Clock, Logger, Random } from '@daybook/runtime';
+import type { Letterbox } from '../contract/dead-letters.js';
 import type { SeekTarget } from '../contract/topic.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import type { TopicLimits } from '../policies/topic-limits.js';
-import type { Letterbox } from './dead-letters.js';
 
 export interface DispatchLimits {
   /** Entries of a first read; a backlog raises it tenfold. */

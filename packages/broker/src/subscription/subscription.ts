@@ -1,20 +1,20 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
-import type { ConsumerSession, EndReason, MessageIds, SeekTarget, SubscribeOptions, SubscriptionType } from '../contract/topic.js';
-import type { BatchPart } from '../managed-ledger/cursors/batch-acks.js';
+import type { ConsumerSession, EndReason, MessageIds, SeekTarget, SkipTarget, SubscribeOptions, SubscriptionType } from '../contract/topic.js';
 import type { Cursor, StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import { Books } from './books.js';
 import { Consumer, type ConsumerOwner, EntryDelivery, randomConsumerName } from './consumer.js';
-import { DeadLetters } from './dead-letters.js';
 import { DelayedDelivery } from './delayed-delivery.js';
+import { Deliveries } from './deliveries.js';
 import type { Dispatcher } from './dispatcher.js';
 import { newDispatcher } from './dispatchers.js';
-import { DueTimer } from './due-timer.js';
+import { DueTimer, earliest } from './due-timer.js';
 import { EntryReader } from './entry-reader.js';
 import { explain, type Obstacle, positionText } from './explain.js';
 import type { RedeliveryRun } from './ready-messages.js';
 import { missingOf } from './redelivery.js';
+import { Settlement } from './settlement.js';
 import type { SubscriptionParts } from './subscription-parts.js';
 import { Throttle } from './throttle.js';
 import { countAcknowledged, countDelivered, RateWindow, Traffic } from './traffic.js';
@@ -35,6 +35,7 @@ export class Subscription implements ConsumerOwner {
   readonly cursor: Cursor;
   readonly traffic = new Traffic();
   readonly throttle: Throttle;
+  readonly settlement: Settlement;
   lastMarkDeleteAdvancedMs = 0;
   /** Messages that were there before it began at the end; 0 when it did not, or that is not known any more. */
   earlierCount = 0;
@@ -42,19 +43,19 @@ export class Subscription implements ConsumerOwner {
   readonly expireRate = new RateWindow();
   lastExpiredMs = 0;
   readonly #parts: SubscriptionParts;
-  readonly #books = new Books();
+  readonly #books: Books;
+  readonly #deliveries: Deliveries;
   readonly #delayed: DelayedDelivery;
   /** Up to here what is read may be in the books already. */
   #readUpTo: Position;
   readonly #reader: EntryReader;
   readonly #timer: DueTimer;
-  #deadLetters: DeadLetters | undefined;
+
   /** Until when one consumer waits for what this one holds. */
   #handover: { readonly from: Consumer; readonly dueMs: number } | undefined;
   #missedCount = 0;
   #unusedSinceMs: number;
-  /** Of late: room is for messages, and reads are of entries. */
-  #messagesPerEntry = 1;
+
   #isWakeScheduled = false;
   #isClosed = false;
 
@@ -62,7 +63,10 @@ export class Subscription implements ConsumerOwner {
     this.name = parts.name;
     this.cursor = parts.cursor;
     this.#parts = parts;
-    this.#readUpTo = parts.cursor.markDelete;
+    this.#books = new Books(parts.cursor);
+    this.settlement = new Settlement(parts, this.#books, this);
+    this.#deliveries = new Deliveries(parts, this.#books, this.settlement);
+    this.#readUpTo = [parts.cursor.markDelete, ...(this.#deliveries.deadLetters?.positions ?? [])].sort(comparePositions).at(-1) as Position;
     this.#unusedSinceMs = parts.clock.monoMs();
     this.throttle = new Throttle(parts.clock);
     this.#delayed = new DelayedDelivery({
@@ -85,7 +89,10 @@ export class Subscription implements ConsumerOwner {
       missed: (count) => this.#missed(count),
       failed: () => this.#readFailed(),
     });
-    if (parts.cursor.properties.size > 0) this.#goOnWithDeadLetters();
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   /** The type of the connected consumers, or of the last ones; undefined before the first. */
@@ -157,7 +164,7 @@ export class Subscription implements ConsumerOwner {
     dispatcher.add(consumer);
     this.#books.serve(dispatcher);
     // They know no delays: everything goes out in the order of the log.
-    if (dispatcher.isOrdered && this.#delayed.count > 0) {
+    if (dispatcher.isOrdered && this.#delayed.nextDueMs !== undefined) {
       this.#delayed.clear();
       this.#readAgainFrom(this.cursor.markDelete);
     }
@@ -187,26 +194,26 @@ export class Subscription implements ConsumerOwner {
     const markBefore = this.cursor.markDelete;
     let count = 0;
     // Not delivered here is fine: whoever knows an id of this topic may acknowledge it, and it never comes.
-    for (const id of ids) count += id.batchIndexes === undefined ? Number(this.#settle(id)) : this.#settlePart(id, id.batchIndexes);
+    for (const id of ids) count += this.settlement.settle(id);
     if (count === 0) return;
     countAcknowledged(count, this.#parts.clock, [consumer.traffic, this.traffic]);
     if (comparePositions(this.cursor.markDelete, markBefore) !== 0) this.lastMarkDeleteAdvancedMs = this.traffic.lastAckedMs;
   }
 
   /** Everything up to and including this message. An id that is none here has no effect. */
-  acknowledgeUpTo(consumer: Consumer, { batchIndexes, batchSize, ...position }: MessageIds): void {
+  acknowledgeUpTo(consumer: Consumer, position: MessageIds): void {
     const { log, clock } = this.#parts;
     if (this.#isClosed || comparePositions(log.next(log.previous(position)), position) !== 0 || comparePositions(position, log.lastConfirmed) > 0)
       return;
-    let count = this.#passUpTo(batchIndexes === undefined ? position : log.previous(position));
-    if (batchIndexes !== undefined) count += this.#settlePart({ ...position, batchSize }, { firstCount: Math.max(...batchIndexes) + 1 });
+    const count = this.#passUpTo(position);
     if (count > 0) countAcknowledged(count, clock, [consumer.traffic, this.traffic]);
   }
 
   /** What is older than an operator or a policy wants is passed. Durable when it resolves, with how many messages there were. */
-  async expire(upTo: Position): Promise<number> {
+  async expire(upTo: MessageIds): Promise<number> {
     const count = this.#passUpTo(upTo);
     if (count > 0) {
+      this.#recountDelayed(count);
       this.expiredCount += count;
       this.expireRate.add(this.#parts.clock.monoMs(), count, 0);
       this.lastExpiredMs = this.#parts.clock.wallMs();
@@ -221,44 +228,36 @@ export class Subscription implements ConsumerOwner {
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
     this.#books.forgetUpTo(undefined);
     this.#delayed.clear();
-    this.#deadLetters?.forget();
+    this.#deliveries.deadLetters?.forget();
     const isDurable = set(this.cursor);
     this.#readAgainFrom(this.cursor.markDelete);
     this.#reader.retry(Number.POSITIVE_INFINITY);
     await isDurable;
   }
 
-  /**
-   * Acknowledges in place of a consumer, when an operator says so: one message, the first `what` that are unacknowledged, or all. Durable when it resolves, with how
-   * many there were.
-   */
-  async skip(what: Position | number | 'all'): Promise<number> {
-    const { log, clock } = this.#parts;
-    let skippedCount = 0;
-    if (what === 'all') skippedCount = this.#passUpTo(log.lastConfirmed);
-    else if (typeof what !== 'number') skippedCount = this.#settle(what) ? 1 : 0;
-    else {
-      let next = log.next(this.cursor.markDelete);
-      for (let passed = 1; skippedCount < what && comparePositions(next, log.lastConfirmed) <= 0 && !this.#isClosed; passed++) {
-        if (this.#settle(next)) skippedCount++;
-        next = log.next(next);
-        // Others want their turn.
-        if (passed % 10_000 === 0) await clock.sleep(0);
-      }
-    }
+  /** Acknowledges messages on an operator's request. Durable when it resolves, with how many were skipped. */
+  async skip(what: SkipTarget): Promise<number> {
+    let skippedCount: number;
+    if (what === 'all') skippedCount = this.#passUpTo(this.#parts.log.lastConfirmed);
+    else if (typeof what === 'number') skippedCount = await this.settlement.skip(what, 'entries');
+    else if ('messagesCount' in what) skippedCount = await this.settlement.skip(what.messagesCount, 'messages');
+    else skippedCount = this.settlement.settle(what);
+    this.#recountDelayed(skippedCount);
     this.#reader.retry(Number.POSITIVE_INFINITY);
     this.wake();
     await this.cursor.flush();
     return skippedCount;
   }
 
-  negativeAcknowledge(consumer: Consumer, positions: readonly Position[] | 'all', askedMs: number | undefined): void {
+  #recountDelayed(removedCount: number): void {
+    this.#delayed.prune(removedCount, (position) => this.cursor.isAcknowledged(position));
+  }
+
+  negativeAcknowledge(consumer: Consumer, ids: readonly MessageIds[] | 'all', askedMs: number | undefined): void {
     if (this.#isClosed) return;
     const nowMs = this.#parts.clock.monoMs();
-    for (const position of positions === 'all' ? this.#books.pending.heldBy(consumer) : positions) {
-      const delayMs = askedMs ?? consumer.negativeAckDelayMs(this.#books.redelivery.countOf(position));
-      this.#books.giveBack(position, consumer, delayMs <= 0 ? undefined : nowMs + delayMs);
-    }
+    if (ids === 'all') this.#books.giveBackAll(consumer, nowMs, askedMs);
+    else for (const id of ids) this.#books.giveBack(id, consumer, nowMs, askedMs);
     this.#arm();
     this.wake();
   }
@@ -271,18 +270,18 @@ export class Subscription implements ConsumerOwner {
   }
 
   isAtEnd(consumer: Consumer): boolean {
-    return this.#parts.log.terminatedAt !== undefined && this.cursor.backlog <= consumer.heldCount;
+    return this.#parts.log.terminatedAt !== undefined && this.cursor.backlog <= this.#books.entriesHeldBy(consumer);
   }
 
   hasPassed(position: Position): boolean {
     return comparePositions(this.#parts.log.next(this.cursor.markDelete), position) > 0;
   }
 
-  closed(consumer: Consumer): void {
+  closed(consumer: Consumer, isClean: boolean): void {
     this.#dispatcher?.remove(consumer);
     if (this.#isClosed) return;
-    if (consumer.heldCount > 0) this.#books.takeBack(consumer);
-    this.#books.redelivery.disown(consumer);
+    this.#books.takeBack(consumer, { isFailure: !isClean });
+    this.#books.disown(consumer);
     if (this.consumers.length === 0) this.#unusedSinceMs = this.#parts.clock.monoMs();
     if (this.consumers.length === 0 && !this.cursor.isDurable) {
       this.#shutDown();
@@ -302,13 +301,13 @@ export class Subscription implements ConsumerOwner {
 
   /** What blocks it right now; empty when it moves. */
   explain(): Obstacle[] {
-    const dueMs = this.#books.redelivery.nextDueMs;
+    const dueMs = this.#books.nextRedeliveryMs;
     return explain({
       backlogCount: this.cursor.backlog,
       earlierCount: this.traffic.messagesOutCount + this.expiredCount === 0 ? this.earlierCount : 0,
-      heldCount: this.#books.pending.count,
+      heldCount: this.#books.heldCount,
       readyCount: this.#books.redelivery.readyCount,
-      waitingCount: this.#books.redelivery.waitingCount,
+      waitingCount: this.#books.waitingCount,
       nextDueInMs: dueMs === undefined ? undefined : Math.max(0, dueMs - this.#parts.clock.monoMs()),
       unackedMax: this.#parts.host.limits.unackedPerSubscriptionMax,
       consumers: this.consumers.map((consumer) => ({
@@ -322,7 +321,7 @@ export class Subscription implements ConsumerOwner {
       keyWaits: (this.#dispatcher?.keyWaits?.() ?? []).map(({ holder, ...wait }) => ({ consumer: holder.consumerName, ...wait })),
       delayedCount: this.#delayed.count,
       delayedUntilMs: this.#delayed.nextDueMs,
-      deadLetters: { count: this.#books.leaving.size, failure: this.#deadLetters?.failure },
+      deadLetters: { count: this.#books.leavingCount, failure: this.#deliveries.deadLetters?.failure },
       readFailure: this.#reader.failure,
       isWaitingForMemory: this.#reader.isWaitingForMemory,
       rate: this.throttle.limitedBy,
@@ -345,31 +344,11 @@ export class Subscription implements ConsumerOwner {
   }
 
   /** Returns how many messages of these were unacknowledged. */
-  #passUpTo(position: Position): number {
-    const { backlog } = this.cursor;
-    this.#books.forgetUpTo(position);
-    this.cursor.acknowledgeUpTo(position);
+  #passUpTo(id: MessageIds): number {
+    const count = this.settlement.settleUpTo(id);
     if (comparePositions(this.#reader.position, this.cursor.markDelete) < 0) this.#readAgainFrom(this.cursor.markDelete);
-    this.wake();
-    const count = backlog - this.cursor.backlog;
+
     if (count > 0) this.lastMarkDeleteAdvancedMs = this.#parts.clock.wallMs();
-    return count;
-  }
-
-  /** Off the books, whoever has it, and acknowledged; false when it was before, or does not exist. */
-  #settle(position: Position): boolean {
-    if (this.#books.forget(position)) this.wake();
-    return this.cursor.acknowledge(position);
-  }
-
-  /** Some messages of a batch; with the last one it is settled. Returns how many were not acknowledged before. */
-  #settlePart(position: MessageIds, part: BatchPart): number {
-    const size = this.#books.heldBatchSize(position) ?? position.batchSize ?? 0;
-    const count = this.cursor.acknowledgePart(position, part, size);
-    if (count === 0) return 0;
-    if (this.cursor.isAcknowledged(position)) this.#books.forget(position);
-    else this.#books.releasePart(position, count);
-    this.wake();
     return count;
   }
 
@@ -403,16 +382,16 @@ export class Subscription implements ConsumerOwner {
   #shutDown(): void {
     this.#isClosed = true;
     this.#reader.close();
-    this.#deadLetters?.close();
+    this.#deliveries.deadLetters?.close();
     this.#timer.arm(undefined);
   }
 
   /** Starts the next read if there is room for what it brings: given-back messages first, then new ones. */
   #step(): void {
     if (this.#isClosed || !this.#reader.canRead) return;
-    const roomCount = Math.ceil(this.#allow(this.#dispatcher?.roomCount ?? 0) / this.#messagesPerEntry);
+    const roomCount = Math.ceil(this.#allow(this.#dispatcher?.roomCount ?? 0) / this.#deliveries.messagesPerEntry);
     if (roomCount === 0) return;
-    if (this.#delayed.count > 0) {
+    if (this.#delayed.nextDueMs !== undefined) {
       this.#delayed.release(this.#books.redelivery.readyCount);
       this.#arm();
     }
@@ -429,7 +408,7 @@ export class Subscription implements ConsumerOwner {
   #allow(roomCount: number): number {
     const { log } = this.#parts;
     if (roomCount === 0 || this.throttle.rates.length === 0 || this.cursor.backlog === 0) return roomCount;
-    const allowedCount = this.throttle.allow(roomCount, log.totalBytes / Math.max(1, log.entriesCount * this.#messagesPerEntry));
+    const allowedCount = this.throttle.allow(roomCount, log.totalBytes / Math.max(1, log.entriesCount * this.#deliveries.messagesPerEntry));
     if (allowedCount === 0) this.#arm();
     return allowedCount;
   }
@@ -454,7 +433,7 @@ export class Subscription implements ConsumerOwner {
           const consumer = this.#dispatcher?.next(delivery);
           if (consumer === undefined) break;
           if (consumer === 'later') this.#books.redelivery.putAside(entry.position);
-          else this.#give(consumer, delivery, touched);
+          else this.#deliveries.give(consumer, delivery, touched);
         }
       }
       this.#reader.position = entry.position;
@@ -464,17 +443,17 @@ export class Subscription implements ConsumerOwner {
 
   #handOutAgain(entries: readonly StoredEntry[], run: RedeliveryRun, touched: Consumer[]): void {
     const missing = missingOf(run, entries).filter((position) => this.#books.redelivery.isReady(position));
-    for (const position of missing) this.#books.redelivery.forget(position);
+    for (const position of missing) this.#books.forget(position);
     if (missing.length > 0) this.#missed(missing.length);
     for (const entry of entries) {
       if (!this.#books.redelivery.isReady(entry.position)) continue;
       if (this.cursor.isAcknowledged(entry.position)) {
-        this.#books.redelivery.forget(entry.position);
+        this.#books.forget(entry.position);
         continue;
       }
       const delivery = new EntryDelivery(entry);
       // Consumers of another type may have had it before.
-      if (this.#isDelayed(delivery, undefined)) {
+      if (!this.#books.isSplit(entry.position) && this.#isDelayed(delivery, undefined)) {
         this.#books.redelivery.take(entry.position);
         continue;
       }
@@ -482,7 +461,7 @@ export class Subscription implements ConsumerOwner {
       if (consumer === undefined) return;
       if (consumer === 'later') continue;
       this.#books.redelivery.take(entry.position);
-      if (!this.#isGivenUp(delivery, consumer)) this.#give(consumer, delivery, touched);
+      this.#deliveries.give(consumer, delivery, touched);
     }
   }
 
@@ -493,37 +472,9 @@ export class Subscription implements ConsumerOwner {
     return this.#delayed.holds(entry.position, dueMs, after);
   }
 
-  /** True when it came as often as this consumer wants: then it goes to another topic instead. */
-  #isGivenUp({ entry: { position }, message }: EntryDelivery, { deadLetters }: Consumer): boolean {
-    if (deadLetters === undefined || message === undefined || this.#books.redelivery.countOf(position) <= deadLetters.maxRedeliverCount) return false;
-    this.#books.leaving.set(position, true);
-    this.#deadLetters ??= this.#openDeadLetters();
-    this.#deadLetters.add({ position, target: deadLetters.topic });
-    return true;
-  }
-
-  #openDeadLetters(): DeadLetters {
-    return new DeadLetters({
-      ...this.#parts,
-      sender: { topicName: this.#parts.topicName, subscription: this.name },
-      moved: (positions) => {
-        // After a seek they are wanted again.
-        for (const position of positions) if (this.#books.leaving.has(position)) this.#settle(position);
-      },
-    });
-  }
-
-  /** Another broker was moving some when it was lost. Nobody gets them until it is clear where they are. */
-  #goOnWithDeadLetters(): void {
-    this.#deadLetters = this.#openDeadLetters();
-    for (const position of this.#deadLetters.positions) {
-      this.#books.leaving.set(position, true);
-      if (comparePositions(position, this.#readUpTo) > 0) this.#readUpTo = position;
-    }
-  }
-
   #due(positions: readonly Position[]): void {
-    for (const position of positions) if (!this.cursor.isAcknowledged(position)) this.#books.redelivery.putAside(position);
+    for (const position of positions)
+      if (!this.cursor.isAcknowledged(position) && !this.#books.has(position)) this.#books.redelivery.putAside(position);
     this.wake();
   }
 
@@ -531,31 +482,6 @@ export class Subscription implements ConsumerOwner {
   #readAgainFrom(position: Position): void {
     this.#reader.moveTo(position);
     this.wake();
-  }
-
-  #give(consumer: Consumer, delivery: EntryDelivery, touched: Consumer[]): void {
-    const { position } = delivery.entry;
-    const size = delivery.message?.metadata.messagesInBatch;
-    if (size !== undefined) {
-      delivery.acknowledgedIndexes = this.cursor.acknowledgedPart(position, size);
-      delivery.messagesCount = size - delivery.acknowledgedIndexes.length;
-      // Those were acknowledged while nobody held it, and knew how many there are.
-      if (delivery.messagesCount <= 0) {
-        this.#settle(position);
-        return;
-      }
-    }
-    this.#messagesPerEntry += (delivery.messagesCount - this.#messagesPerEntry) / 16;
-    let { turn } = consumer;
-    if (turn === undefined) {
-      const deadlineMs = consumer.ackTimeoutMs > 0 ? this.#parts.clock.monoMs() + consumer.ackTimeoutMs : undefined;
-      turn = { deliveries: [], handout: this.#books.pending.open(consumer, deadlineMs) };
-      consumer.turn = turn;
-      touched.push(consumer);
-    }
-    this.#books.give(delivery, turn.handout);
-    delivery.redeliveryCount = this.#books.redelivery.countOf(position);
-    turn.deliveries.push(delivery);
   }
 
   #flush(touched: readonly Consumer[]): void {
@@ -579,23 +505,21 @@ export class Subscription implements ConsumerOwner {
   }
 
   #nextDueMs(): number | undefined {
-    let next = this.#books.redelivery.nextDueMs;
-    for (const dueMs of [
+    const { nextRedeliveryMs, nextDeadlineMs } = this.#books;
+    return earliest(
+      nextRedeliveryMs,
+      nextDeadlineMs,
       this.#delayed.nextCheckMs,
-      this.#books.pending.nextDeadlineMs,
       this.#reader.retryAtMs,
       this.#handover?.dueMs,
       this.throttle.untilMs,
-    ]) {
-      if (dueMs !== undefined && (next === undefined || dueMs < next)) next = dueMs;
-    }
-    return next;
+    );
   }
 
   #onTimer(): void {
     const nowMs = this.#parts.clock.monoMs();
     this.#books.tick(nowMs);
-    if (this.#handover !== undefined && this.#handover.dueMs <= nowMs) this.#books.takeBack(this.#handover.from);
+    if (this.#handover !== undefined && this.#handover.dueMs <= nowMs) this.#books.takeBack(this.#handover.from, { isFailure: false });
     this.#reader.retry(nowMs);
     this.throttle.untilMs = undefined;
     this.#delayed.timerFired();

@@ -279,7 +279,7 @@ class LifeConsumer implements ConsumerSession, Holder {
   }
 
   leave(): void {
-    if (this.consumer !== undefined && !this.isGone) this.consumer.close();
+    if (this.consumer !== undefined && !this.isGone) this.consumer.close({ isClean: this.#around.random.chance(0.5) });
     this.ended('unloaded');
   }
 
@@ -296,7 +296,7 @@ class LifeConsumer implements ConsumerSession, Holder {
     if (this.consumer === undefined) return void clock.after(10, () => this.#answer(answer));
     const givesBack = model.deadLetters === undefined ? 0.1 : 0.7;
     if (phase === 'working' && random.chance(givesBack)) {
-      model.givenBack(id);
+      model.givenBack(text);
       this.consumer.negativeAcknowledge([id]);
     } else if (this.#isCumulative) {
       model.acknowledgedUpTo(text, this, clock.monoMs());
@@ -316,7 +316,7 @@ interface Received {
 }
 
 /** Those that are not acknowledged yet. */
-function messagesOf(delivery: Delivery): Received[] {
+export function messagesOf(delivery: Delivery): Received[] {
   const { position } = delivery.entry;
   const batch = delivery.message && batchIn(delivery.message);
   if (batch === undefined) return [{ text: textOf(delivery), place: { ...position, batchIndex: -1 }, batchSize: undefined }];

@@ -1,5 +1,6 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { SubscriptionType } from '../contract/topic.js';
+import { creepMaxMs } from '../ownership/testing/creeping-clock.js';
 
 /** A broker from the moment it serves until it may have lost its topics; what happens to it afterwards is another tenure. */
 export interface Tenure {
@@ -132,7 +133,13 @@ export class SubscriptionModel {
       if (!this.#acknowledged.has(text)) this.#open.set(text, open);
       return undefined;
     }
-    const broken = this.#dead(text) ?? this.#early(sent, seen) ?? this.#disorder(sent, place) ?? this.#foreignKey(open) ?? this.#again(open);
+    const broken =
+      this.#dead(text) ??
+      this.#early(sent, seen) ??
+      this.#disorder(sent, place) ??
+      this.#foreignKey(open) ??
+      this.#again(open) ??
+      this.#uncaused(open);
     this.#acknowledged.delete(text);
     this.#open.set(text, open);
     return broken && `${this.topic.name}, ${this.name}: ${broken}`;
@@ -151,9 +158,9 @@ export class SubscriptionModel {
     for (const [other, { place }] of this.#open) if (comparePlaces(place, last.place) <= 0) this.acknowledged(other, holder, atMs);
   }
 
-  /** With everything else of its batch. */
-  givenBack(position: Position): void {
-    for (const open of this.#open.values()) if (comparePositions(open.place, position) === 0) open.holder = undefined;
+  givenBack(text: string): void {
+    const open = this.#open.get(text);
+    if (open !== undefined) open.holder = undefined;
   }
 
   left(holder: Holder): void {
@@ -191,6 +198,13 @@ export class SubscriptionModel {
     return `${text} came to ${holder?.name} ${(nowMs - atMs).toFixed(0)} ms after it had been acknowledged`;
   }
 
+  /** A held message is redelivered only after a timeout. Failover also takes messages back in a handover: the lifecycle act checks that. */
+  #uncaused({ sent: { text }, holder, heldSinceMs: nowMs }: Open): string | undefined {
+    const before = this.#open.get(text);
+    if (this.type === 'Failover' || before?.holder === undefined || before.holder.tenure !== holder?.tenure) return undefined;
+    return hasTimedOut(before.holder, nowMs - before.heldSinceMs) ? undefined : `${text} was redelivered while ${before.holder.name} held it`;
+  }
+
   #dead(text: string): string | undefined {
     return this.deadLetters?.has(text) ? `${text} came although it is a dead letter` : undefined;
   }
@@ -200,7 +214,7 @@ export class SubscriptionModel {
   }
 
   #early({ text, deliverAtMs }: Sent, { wallMs }: Seen): string | undefined {
-    if (!this.#hasDelays || deliverAtMs === undefined || wallMs >= deliverAtMs) return undefined;
+    if (!this.#hasDelays || deliverAtMs === undefined || wallMs + creepMaxMs >= deliverAtMs) return undefined;
     return `${text} came ${deliverAtMs - wallMs} ms too early`;
   }
 
@@ -218,7 +232,7 @@ export class SubscriptionModel {
     if (this.type !== 'Key_Shared' || deliverAtMs !== undefined) return undefined;
     for (const { sent, holder: other, heldSinceMs } of this.#open.values()) {
       if (sent.key !== key || sent.deliverAtMs !== undefined || other === undefined || other === holder) continue;
-      if (other.tenure !== holder?.tenure || nowMs - heldSinceMs >= (other.ackTimeoutMs ?? Number.POSITIVE_INFINITY)) continue;
+      if (other.tenure !== holder?.tenure || hasTimedOut(other, nowMs - heldSinceMs)) continue;
       return `${text} of ${key} came to ${holder.name} while ${other.name} held ${sent.text}`;
     }
     return undefined;
@@ -226,3 +240,5 @@ export class SubscriptionModel {
 }
 
 const textOf = ({ ledgerId, entryId, batchIndex }: Place) => `${ledgerId}:${entryId}:${batchIndex}`;
+
+const hasTimedOut = ({ ackTimeoutMs }: Holder, heldMs: number): boolean => ackTimeoutMs !== undefined && heldMs + creepMaxMs >= ackTimeoutMs;

@@ -62,8 +62,8 @@ t.test('retention: acknowledged messages → kept as long and as much as it says
     [keep(0, 0), ['m5']],
     [keep(-1, -1), names('m', 6)],
     [keep(10, -1), ['m3', 'm4', 'm5']],
-    [keep(-1, 1), ['m4', 'm5']],
-    [keep(100, 1), ['m4', 'm5']],
+    [keep(-1, 1), ['m3', 'm4', 'm5']],
+    [keep(100, 1), ['m3', 'm4', 'm5']],
   ] as const) {
     const world = await TopicWorld.open();
     world.setPolicies(policies);
@@ -77,4 +77,15 @@ t.test('retention: acknowledged messages → kept as long and as much as it says
       JSON.stringify(policies),
     );
   }
+});
+
+t.test('TTL: messages expire while the topic is not loaded → its first consumer does not get them', async (t) => {
+  const world = await TopicWorld.open();
+  world.setPolicies({ message_ttl_in_seconds: 60 });
+  (await world.consumer()).consumer.close();
+  await world.publishMessages(...names('m', 20).map((text) => ({ text })));
+  await world.complete(world.topic.unload());
+  await world.advance(61_000);
+  await world.load();
+  t.same((await world.consumer()).texts, []);
 });

@@ -1,10 +1,9 @@
 import { comparePositions, type EntryId, type Position } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
-import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import type { AgeLimits } from '../policies/ageing.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { DueTimer } from '../subscription/due-timer.js';
-import type { Subscription } from '../subscription/subscription.js';
 import { lastPublishedBefore } from './publish-times.js';
 
 /** Between two looks. */
@@ -16,7 +15,10 @@ export interface AgeingParts {
   readonly logger: Pick<Logger, 'warn'>;
   readonly topicName: string;
   readonly log: ManagedLedger;
-  subscriptions(): readonly Subscription[];
+  /** The durable cursors. */
+  cursors(): readonly Cursor[];
+  /** Acknowledges everything up to `mark` on all of them. */
+  expire(mark: Position): void;
 }
 
 /** What time does to a topic: unacknowledged messages expire, and acknowledged ones are kept for a while. */
@@ -24,20 +26,31 @@ export class Ageing {
   readonly #parts: AgeingParts;
   readonly #timer: DueTimer;
   #limits: AgeLimits | undefined;
-  #isRunning = false;
+  #running: Promise<void> | undefined;
   #isClosed = false;
 
   constructor(parts: AgeingParts) {
     this.#parts = parts;
-    this.#timer = new DueTimer(parts.clock, () => void this.#run());
+    this.#timer = new DueTimer(parts.clock, () => this.#start());
     // Until it is known what holds, nothing goes.
     parts.log.keepAfter = parts.log.beforeFirst;
   }
 
   apply(limits: AgeLimits): void {
     this.#limits = limits;
+    // The boundary from the previous limits no longer counts, and finding the new one takes reads that may fail.
+    this.#parts.log.keepAfter = this.#parts.log.beforeFirst;
     this.#timer.arm(undefined);
-    void this.#run();
+    this.#start();
+  }
+
+  /** The check in progress, if there is one. It never rejects. */
+  get running(): Promise<void> | undefined {
+    return this.#running;
+  }
+
+  #start(): void {
+    if (!this.#isClosed) this.#running ??= this.#run();
   }
 
   close(): void {
@@ -46,8 +59,6 @@ export class Ageing {
   }
 
   async #run(): Promise<void> {
-    if (this.#isRunning) return;
-    this.#isRunning = true;
     const { clock, logger, topicName } = this.#parts;
     let nextMs: number | undefined;
     let limits: AgeLimits | undefined;
@@ -62,52 +73,50 @@ export class Ageing {
       }
       // They may have changed meanwhile.
     } while (limits !== this.#limits);
-    this.#isRunning = false;
+    this.#running = undefined;
     if (this.#isClosed || nextMs === undefined || nextMs === Number.POSITIVE_INFINITY) return;
     this.#timer.arm(clock.monoMs() + Math.min(Math.max(nextMs, pauseMinMs), pauseMaxMs));
   }
 
   /** Returns after how long something may expire next. */
-  async #expire({ ttlMs }: AgeLimits): Promise<number> {
+  async #expire(limits: AgeLimits): Promise<number> {
+    const { ttlMs } = limits;
     if (ttlMs === undefined) return Number.POSITIVE_INFINITY;
-    const { clock, log } = this.#parts;
-    let nextMs = ttlMs;
-    for (const subscription of this.#parts.subscriptions()) {
-      const { cursor } = subscription;
-      if (!cursor.isDurable || cursor.backlog === 0) continue;
-      const oldest = await log.readOne(log.next(cursor.markDelete));
-      const publishTimeMs = oldest && new EntryDelivery(oldest).message?.metadata.publishTimeMs;
-      const leftMs = (publishTimeMs ?? 0) + ttlMs - clock.wallMs();
-      if (leftMs > 0) nextMs = Math.min(nextMs, leftMs);
-      else {
-        const mark = await lastPublishedBefore(log, clock.wallMs() - ttlMs + 1);
-        if (!this.#isClosed) await subscription.expire(mark);
-        nextMs = 0;
-      }
-    }
-    return nextMs;
+    const { clock, log, cursors, expire } = this.#parts;
+    const [slowest] = cursors()
+      .flatMap(({ backlog, markDelete }) => (backlog > 0 ? [markDelete] : []))
+      .sort(comparePositions);
+    if (slowest === undefined) return ttlMs;
+    const oldest = await log.readOne(log.next(slowest));
+    const publishTimeMs = oldest && new EntryDelivery(oldest).message?.metadata.publishTimeMs;
+    const leftMs = (publishTimeMs ?? 0) + ttlMs - clock.wallMs();
+    if (leftMs > 0) return leftMs;
+    const mark = await lastPublishedBefore(log, clock.wallMs() - ttlMs + 1);
+    if (!this.#isClosed && limits === this.#limits) expire(mark);
+    return 0;
   }
 
-  /** Returns when to look again. */
-  async #retain({ retention: { ageMs, bytes } }: AgeLimits): Promise<number> {
+  /** Returns when to check again. */
+  async #retain(limits: AgeLimits): Promise<number> {
     const { clock, log } = this.#parts;
-    if (ageMs === 0 || bytes === 0) log.keepAfter = undefined;
-    else {
+    const { ageMs, bytes } = limits.retention;
+    let keepAfter: Position | undefined;
+    if (ageMs !== 0 && bytes !== 0) {
       const old = ageMs === Number.POSITIVE_INFINITY ? log.beforeFirst : await lastPublishedBefore(log, clock.wallMs() - ageMs);
       const surplus = lastBeyond(log, bytes);
-      log.keepAfter = comparePositions(old, surplus) > 0 ? old : surplus;
+      keepAfter = comparePositions(old, surplus) > 0 ? old : surplus;
     }
-    const isEndless = log.keepAfter === undefined || (ageMs === Number.POSITIVE_INFINITY && bytes === Number.POSITIVE_INFINITY);
-    return isEndless ? Number.POSITIVE_INFINITY : pauseMaxMs;
+    if (limits === this.#limits) log.keepAfter = keepAfter;
+    return keepAfter === undefined || Math.min(ageMs, bytes) === Number.POSITIVE_INFINITY ? Number.POSITIVE_INFINITY : pauseMaxMs;
   }
 }
 
-/** The end of the newest ledger that has more than so many bytes with all that follow it. */
+/** The end of the newest ledger that holds none of the last `bytesMax` bytes. */
 function lastBeyond(log: ManagedLedger, bytesMax: number): Position {
   let bytes = 0;
   for (const ledger of [...log.internalStats().ledgers].reverse()) {
+    if (bytes >= bytesMax) return { ledgerId: ledger.ledgerId, entryId: (ledger.entries - 1) as EntryId };
     bytes += ledger.bytes;
-    if (bytes > bytesMax) return { ledgerId: ledger.ledgerId, entryId: (ledger.entries - 1) as EntryId };
   }
   return log.beforeFirst;
 }

@@ -105,6 +105,11 @@ export class DeduplicationLog {
     }
   }
 
+  /** The highest stored sequence id of each producer; empty while deduplication is disabled. */
+  lastSequenceIds(): ReadonlyMap<string, bigint> {
+    return this.#known?.snapshot(this.#parts.clock.monoMs()) ?? new Map();
+  }
+
   /** A producer begins. Returns the sequence id it used last, if that is known. */
   joined(producerName: string): bigint | undefined {
     this.#known?.connected(producerName, this.#parts.clock.monoMs());
@@ -203,6 +208,11 @@ export class DeduplicationLog {
     const pauseMs = this.#newCount >= snapshotEntries ? snapshotPauseMs : (this.#settings?.snapshotIntervalMs ?? 0);
     this.#timer ??= new DueTimer(this.#parts.clock, () => void this.#snapshot());
     this.#timer.arm(Math.max(this.#parts.clock.monoMs(), this.#lastSnapshotMs + pauseMs));
+  }
+
+  /** Takes a snapshot now, so that the log can be trimmed up to its end. */
+  release(): Promise<void> {
+    return this.#snapshot();
   }
 
   /** First the snapshot is durable, then the log may go: after a crash in between more is read than need be. */

@@ -67,6 +67,8 @@ export class Deduplication {
       producer = { published: signed, stored: undefined, isConnected: true, idleSinceMs: 0 };
       this.#add(producerName, producer);
     }
+    // It may have connected before deduplication was enabled.
+    producer.isConnected = true;
     producer.published = signed;
     this.#underWay.push({ producer, sequenceId: signed });
   }

@@ -1,13 +1,22 @@
 import t from 'tap';
+import { Grants } from '../auth/grants.js';
 import { brokerConfigSchema } from '../config.js';
+import type { Topic } from '../contract/topic.js';
 import { ClusterWorld, topicName } from '../ownership/testing/cluster-world.js';
+import { deletionRules } from '../policies/deletion-rules.js';
 import { brokerPolicies, effectivePolicies } from '../policies/policy-table.js';
 import { testCaller } from '../subscription/testing/topic-world.js';
 import { lifeWithoutUseMs, type Usage } from './inactive-topics.js';
 
 const nobody: Usage = { producersCount: 0, consumersCount: 0, subscriptionsCount: 0, hasBacklog: false, publishedCount: 5 };
 const effective = (policies: object, config: object = {}) =>
-  effectivePolicies({ broker: brokerPolicies(brokerConfigSchema.parse(config)), namespace: { ...policies }, topic: {} });
+  deletionRules({
+    effective: effectivePolicies({ broker: brokerPolicies(brokerConfigSchema.parse(config)), namespace: { ...policies }, topic: {} }),
+    own: {},
+    isDeadLetterTopic: false,
+    awaitsCompactionCursor: false,
+    hasLastingState: false,
+  });
 
 t.test('inactivity: who keeps a topic, and what the policies say of the time', async (t) => {
   const caughtUp = {
@@ -52,4 +61,43 @@ t.test('inactive topics: unused for a minute → gone; used meanwhile, subscribe
     names,
     ['p-partition-0', 'subscribed', 'used'].map((name) => `persistent://public/default/${name}`),
   );
+});
+
+t.test('inactive topics: with state that a user gave them → kept, in either mode', async (t) => {
+  for (const brokerDeleteInactiveTopicsMode of ['delete_when_no_subscriptions', 'delete_when_subscriptions_caught_up'] as const) {
+    const world = new ClusterWorld();
+    const { broker } = await world.broker('a:8080', { brokerDeleteInactiveTopicsMode });
+    const kept: Record<string, (topic: Topic) => unknown> = {
+      'by-client-DLQ': () => {},
+      compacted: (topic) => topic.compact(testCaller),
+      granted: ({ name }) => broker.directory.updateNamespace('public/default', (all) => new Grants(all).withOnTopic(name.full, 'r', ['consume'])),
+      policy: (topic) => topic.setPolicy('max_producers_per_topic', 3, testCaller),
+      property: (topic) => topic.setProperties((all) => all.set('owner', 'me'), testCaller),
+      schema: ({ name }) => broker.schemas.add(name, { type: 'STRING', data: '', properties: {} }, 'FULL'),
+      terminated: (topic) => topic.terminate(testCaller),
+    };
+    for (const [name, prepare] of Object.entries({ ...kept, plain: () => {} })) {
+      const topic = await world.complete(broker.topics.load(topicName(name), { create: true }));
+      const session = await world.producer(topic);
+      await world.publish(session, 'm');
+      session.producer.close();
+      await world.complete(Promise.resolve(prepare(topic)));
+    }
+    await world.settle(600_000);
+    t.same(
+      await world.complete(broker.topics.list('public/default')),
+      Object.keys(kept).map((name) => topicName(name).full),
+    );
+  }
+});
+
+t.test('deletion rules: unknown policies keep everything, and dead letters expire only under their own', async (t) => {
+  const facts = { effective: undefined, own: {}, isDeadLetterTopic: true, awaitsCompactionCursor: false, hasLastingState: false };
+  const never = Number.POSITIVE_INFINITY;
+  t.has(deletionRules(facts), { ttlMs: undefined, retention: { ageMs: never, bytes: never }, inactiveTopicMaxMs: never });
+  const backlog_quota_map = { destination_storage: { limitSize: 9, policy: 'consumer_backlog_eviction' } };
+  const own = { message_ttl_in_seconds: 1, subscription_expiration_time_minutes: 1, backlog_quota_map };
+  const inherited = { ...facts, effective: { ...brokerPolicies(brokerConfigSchema.parse({})), ...own } };
+  t.has(deletionRules(inherited), { ttlMs: undefined, unusedSubscriptionMaxMs: never, backlog: { bytes: never } });
+  t.has(deletionRules({ ...inherited, own }), { ttlMs: 1000, unusedSubscriptionMaxMs: 60_000, backlog: { bytes: 9 } });
 });

@@ -1,6 +1,5 @@
 import type { Clock, Logger } from '@daybook/runtime';
-import { ageLimits } from '../policies/ageing.js';
-import type { Policies } from '../policies/namespace-policies.js';
+import type { DeletionRules } from '../policies/deletion-rules.js';
 
 /** How a topic is used, as far as that decides whether it stays. */
 export interface Usage {
@@ -13,22 +12,18 @@ export interface Usage {
   readonly publishedCount: number;
 }
 
-/** After how long without use a topic goes; undefined: never, or it is in use. */
-export function lifeWithoutUseMs(usage: Usage, policies: Readonly<Policies>): number | undefined {
-  const { deleteWhileInactive, inactiveTopicDeleteMode, maxInactiveDurationSeconds } = policies.inactive_topic_policies as Policies;
-  if (deleteWhileInactive !== true || usage.producersCount > 0) return undefined;
-  const mayHaveSubscriptions = inactiveTopicDeleteMode === 'delete_when_subscriptions_caught_up';
-  const isConsumed = mayHaveSubscriptions && !usage.hasBacklog && usage.consumersCount === 0;
-  if (usage.subscriptionsCount > 0 && !isConsumed) return undefined;
-  const lifeMs = Math.max(Number(maxInactiveDurationSeconds) * 1000, ageLimits(policies).retention.ageMs);
-  return lifeMs === Number.POSITIVE_INFINITY ? undefined : lifeMs;
+/** How long a topic may stay inactive before it is deleted; undefined when it is in use or must be kept. */
+export function lifeWithoutUseMs(usage: Usage, { inactiveTopicMaxMs, isCaughtUpInactive }: DeletionRules): number | undefined {
+  if (inactiveTopicMaxMs === Number.POSITIVE_INFINITY || usage.producersCount > 0) return undefined;
+  const isCaughtUp = isCaughtUpInactive && !usage.hasBacklog && usage.consumersCount === 0;
+  return usage.subscriptionsCount === 0 || isCaughtUp ? inactiveTopicMaxMs : undefined;
 }
 
 /** A topic as the search for unused ones sees it. */
 export interface ObservedTopic {
   readonly name: { readonly full: string };
   readonly usage: Usage;
-  readonly effectivePolicies: Readonly<Policies> | undefined;
+  readonly deletionRules: DeletionRules;
 }
 
 export interface InactiveTopicsParts<T extends ObservedTopic> {
@@ -36,6 +31,7 @@ export interface InactiveTopicsParts<T extends ObservedTopic> {
   readonly logger: Pick<Logger, 'info'>;
   readonly frequencyMs: number;
   topics(): Iterable<T>;
+  hasSchema(topic: T): Promise<boolean>;
   /** Rejects when clients are connected. */
   delete(topic: T): Promise<void>;
 }
@@ -79,13 +75,15 @@ export class InactiveTopics<T extends ObservedTopic> {
   }
 
   #lifeMs(topic: T): number | undefined {
-    const { effectivePolicies } = topic;
-    return effectivePolicies && lifeWithoutUseMs(topic.usage, effectivePolicies);
+    return lifeWithoutUseMs(topic.usage, topic.deletionRules);
   }
 
   async #delete(topic: T): Promise<void> {
     const { logger } = this.#parts;
     try {
+      const { publishedCount } = topic.usage;
+      if (await this.#parts.hasSchema(topic)) return;
+      if (this.#lifeMs(topic) === undefined || topic.usage.publishedCount !== publishedCount) return;
       await this.#parts.delete(topic);
       logger.info({ topic: topic.name.full }, 'a topic that nobody used was deleted');
     } catch (error) {

@@ -1,4 +1,5 @@
 import type { Position, TopicName } from '@daybook/proto';
+import { Grants } from '../auth/grants.js';
 import { topicErrors } from '../contract/errors.js';
 import type { Reason, SubscriptionExplanation, TopicExplanation } from '../contract/explanation.js';
 import type {
@@ -17,6 +18,8 @@ import type {
   TopicStorage,
 } from '../contract/topic.js';
 import type { TopicStats } from '../contract/topic-stats.js';
+import type { DeletionRules } from '../policies/deletion-rules.js';
+import { deletionRules } from '../policies/deletion-rules.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { effectivePolicies } from '../policies/policy-table.js';
 import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
@@ -48,6 +51,7 @@ export class LiveTopic implements Topic, ProducerOwner {
   /** Publishes of this turn, to be answered at its end. */
   #unanswered = new Map<Producer, number>();
   readonly #policies: { stop(): void };
+  #hasGrants = false;
   #isClosed = false;
 
   constructor(host: TopicHost, name: TopicName, properties: ReadonlyMap<string, string>) {
@@ -56,6 +60,7 @@ export class LiveTopic implements Topic, ProducerOwner {
     this.properties = new Map(properties);
     this.#policies = host.followPolicies(name.namespaceName, (policies) => {
       this.effectivePolicies = effectivePolicies({ broker: host.brokerPolicies, namespace: policies, topic: {} });
+      this.#hasGrants = new Grants(policies).hasAnyOnTopic(name.full);
     });
   }
 
@@ -89,6 +94,11 @@ export class LiveTopic implements Topic, ProducerOwner {
 
   get connectionsCount(): number {
     return this.producers.count + this.consumersCount;
+  }
+
+  get deletionRules(): DeletionRules {
+    const hasLastingState = this.#hasGrants || this.properties.size > 0;
+    return deletionRules({ effective: this.effectivePolicies, own: {}, isDeadLetterTopic: false, awaitsCompactionCursor: false, hasLastingState });
   }
 
   get usage(): Usage {

@@ -1,12 +1,13 @@
 import { deleteKey, type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
 import { formDecode, managedLedgerName, partitionOf, type TopicName, topicNameOf, topicNameOfManagedLedger } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
-import type { DeletePartition, PartitionedTopic, PartitionedTopics } from '../contract/broker.js';
+import type { DeletePartition, Growth, LastSequenceIds, PartitionedTopic, PartitionedTopics } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
 import type { Caller } from '../contract/topic.js';
-import { isBrokersCursor, type ManagedLedgerOptions, type ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
+import type { ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { changeRecord, createRecord, readRecord } from '../policies/records.js';
+import { preparePartitions, withGrowth } from './new-partitions.js';
 import type { Tombstones } from './tombstones.js';
 
 /** Each one is a topic with a log and sessions of its own, and all are in every list. */
@@ -14,8 +15,8 @@ const partitionsMax = 10_000;
 
 export interface StoredPartitionsParts {
   readonly store: MetadataStore;
-  /** Partitions share one, which goes with their topic. */
-  readonly schemas: { forget(topic: TopicName): Promise<void> };
+  /** Removes the grants and the schema of a deleted topic. */
+  forget(topic: TopicName): Promise<void>;
   readonly ledgers: ManagedLedgers;
   readonly ledgerOptions: (policies: Readonly<Policies>) => ManagedLedgerOptions;
   /** Names that clients do not make again by connecting, for a while. */
@@ -42,10 +43,11 @@ export class StoredPartitions implements PartitionedTopics {
   async find(name: TopicName): Promise<PartitionedTopic | undefined> {
     const found = await readRecord(this.#parts.store, paths.partitionedTopic(name));
     if (found === undefined) return undefined;
-    const { partitions, deleted, properties } = found.record;
+    const { partitions, deleted, properties, growths } = found.record;
     return {
       partitions: Number(partitions),
       isDeleting: deleted === true,
+      ...(growths !== undefined && { growths: growths as Growth[] }),
       properties: new Map(Object.entries((properties ?? {}) as Record<string, string>)),
     };
   }
@@ -72,7 +74,7 @@ export class StoredPartitions implements PartitionedTopics {
     });
   }
 
-  grow(name: TopicName, partitions: number, caller?: Caller): Promise<void> {
+  grow(name: TopicName, partitions: number, caller?: Caller, lastSequenceIds?: LastSequenceIds): Promise<void> {
     return this.#inTurn(async () => {
       checkCount(partitions);
       const topic = await this.find(name);
@@ -80,8 +82,19 @@ export class StoredPartitions implements PartitionedTopics {
       if (partitions < topic.partitions) throw topicErrors.FEWER_PARTITIONS(partitions, topic.partitions);
       if (partitions === topic.partitions) return;
       await this.#parts.checkRoom(name, partitions - topic.partitions);
-      await this.#addSubscriptions(name, topic.partitions, partitions);
-      const change = (record: Record<string, unknown>) => ({ ...record, partitions: Math.max(Number(record.partitions), partitions) });
+      const { ledgers, ledgerOptions, policies } = this.#parts;
+      await preparePartitions(ledgers, {
+        name,
+        from: topic.partitions,
+        to: partitions,
+        options: ledgerOptions((await policies(name.namespaceName)) ?? {}),
+      });
+      const growths = withGrowth(topic.growths ?? [], topic.partitions, (await lastSequenceIds?.()) ?? new Map());
+      const change = (record: Record<string, unknown>) => ({
+        ...record,
+        ...(growths.length > 0 && { growths }),
+        partitions: Math.max(Number(record.partitions), partitions),
+      });
       if (!(await changeRecord(this.#parts.store, paths.partitionedTopic(name), change))) throw topicErrors.NOT_PARTITIONED(name.full);
       this.#parts.logger.info({ topic: name.full, partitions, before: topic.partitions, caller: caller?.address }, 'partitions added');
     });
@@ -125,7 +138,7 @@ export class StoredPartitions implements PartitionedTopics {
       if (version === undefined || (await store.get(path))?.version !== version) return;
       await deletePartition(partition);
     }
-    if (name.domain === 'persistent') await this.#parts.schemas.forget(name);
+    await this.#parts.forget(name);
     if (version !== undefined) {
       await store.delete(path, version).catch((error: unknown) => {
         if (!metadataErrors.NOT_FOUND.is(error) && !metadataErrors.BAD_VERSION.is(error)) throw error;
@@ -175,23 +188,6 @@ export class StoredPartitions implements PartitionedTopics {
     const found = await this.#parts.store.children(paths.topicsOfNamespace(name.namespaceName, name.domain));
     const names = found.map((part) => topicNameOfManagedLedger(`${parent}/${part}`));
     return names.filter((one): one is TopicName => one?.partition !== undefined && one.full === partitionOf(name, one.partition).full);
-  }
-
-  /**
-   * Whoever subscribed to the whole topic gets what is published to a new partition from its first message on, also while nobody is connected: so the subscriptions of
-   * the first partition are there before the partition is.
-   */
-  async #addSubscriptions(name: TopicName, from: number, to: number): Promise<void> {
-    const { ledgers, ledgerOptions, policies } = this.#parts;
-    const cursors = await ledgers.cursorNames(managedLedgerName(partitionOf(name, 0)));
-    const subscriptions = cursors.filter((cursor) => !isBrokersCursor(cursor));
-    if (subscriptions.length === 0) return;
-    const options = ledgerOptions((await policies(name.namespaceName)) ?? {});
-    for (let index = from; index < to; index++) {
-      const log = await ledgers.open(managedLedgerName(partitionOf(name, index)), options);
-      for (const subscription of subscriptions) await log.openCursor(subscription, log.beforeFirst);
-      await log.close();
-    }
   }
 
   async #checkNamespace({ namespaceName }: TopicName): Promise<void> {

@@ -1,5 +1,7 @@
+import { comparePositions } from '@daybook/proto';
 import { isoTime } from '@daybook/runtime';
 import type { Compaction } from '../compaction/compaction.js';
+import type { SubscriptionReading, TopicInternalStats } from '../contract/topic.js';
 import {
   noPublisherStats,
   noSubscriptionStats,
@@ -9,17 +11,16 @@ import {
   type TopicStats,
 } from '../contract/topic-stats.js';
 import { type Cursor, compactionCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import type { Subscription } from '../subscription/subscription.js';
 import { subscriptionStats } from '../subscription/subscription-stats.js';
 import type { Inflow } from '../subscription/traffic.js';
 import type { DeduplicationLog } from './deduplication-log.js';
 import type { ExclusiveAccess } from './exclusive-access.js';
+import { createdKey } from './log-properties.js';
 import type { OldestMessages } from './oldest-messages.js';
 import type { Producer, Producers } from './producers.js';
 import type { PublishControl } from './publish-control.js';
 import type { Subscriptions } from './subscriptions.js';
-
-/** Among the log's properties, when the topic was made, in ms since 1970. */
-export const createdKey = '#created';
 
 /** What the figures are made from. */
 export interface MeasuredTopic {
@@ -141,5 +142,21 @@ export function inflowStats({ rate }: Inflow, monoMs: number) {
     msgRateIn: countPerSecond,
     msgThroughputIn: bytesPerSecond,
     averageMsgSize: countPerSecond === 0 ? 0 : bytesPerSecond / countPerSecond,
+  };
+}
+
+export function persistentTopicInternalStats({ subscriptions }: MeasuredTopic, log: ManagedLedger): TopicInternalStats {
+  return { log: log.internalStats(), reading: new Map(subscriptions.list().map((one) => [one.name, readingOf(one, log)])) };
+}
+
+function readingOf({ cursor, reader, traffic, consumers }: Subscription, log: ManagedLedger): SubscriptionReading {
+  return {
+    position: reader.position,
+    entriesSinceMarkDelete: comparePositions(reader.position, cursor.markDelete) > 0 ? log.countBetween(cursor.markDelete, reader.position) : 0,
+    isWaitingForAppend: reader.isWaitingForAppend,
+    isReading: reader.isReading,
+    isReadingAgain: reader.isReadingAgain,
+    acknowledgedCount: traffic.acknowledgedCount,
+    hasConsumers: consumers.length > 0,
   };
 }

@@ -1,6 +1,7 @@
 import { ledgerErrors } from '@daybook/ledger';
-import { comparePositions, type EntryId, entryId, type LedgerId, noEntry, type Position, type TopicName } from '@daybook/proto';
-import { Compaction, compactionKey } from '../compaction/compaction.js';
+import { type EntryId, entryId, type LedgerId, noEntry, type Position, type TopicName } from '@daybook/proto';
+import { Grants } from '../auth/grants.js';
+import { Compaction } from '../compaction/compaction.js';
 import { subscribeCompacted } from '../compaction/subscribe-compacted.js';
 import { topicErrors } from '../contract/errors.js';
 import type { SubscriptionExplanation, TopicExplanation } from '../contract/explanation.js';
@@ -11,29 +12,32 @@ import type {
   EndReason,
   InitialPosition,
   MessageFacts,
+  MessageIds,
   ProducerOptions,
   ProducerSession,
   ReadEntry,
   SeekTarget,
+  SkipTarget,
   SubscribeOptions,
-  SubscriptionReading,
   Topic,
   TopicConsumer,
   TopicInternalStats,
   TopicProducer,
-  TopicStorage,
 } from '../contract/topic.js';
 import type { TopicStats } from '../contract/topic-stats.js';
+import { DeadLetterTopic } from '../dead-letters/dead-letter-topic.js';
 import type { ManagedAppendListener, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
-import { ageLimits } from '../policies/ageing.js';
+import { deadLetterCursor } from '../managed-ledger/managed-ledger-api.js';
 import { isSubscriptionCreated } from '../policies/auto-creation.js';
+import type { BacklogLimits } from '../policies/backlog-quota.js';
+import type { DeletionRules } from '../policies/deletion-rules.js';
+import { deletionRules } from '../policies/deletion-rules.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { effectivePolicies } from '../policies/policy-table.js';
 import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
 import { schemaErrors } from '../schemas/errors.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { reasonsOf } from '../subscription/reasons.js';
-import type { Subscription } from '../subscription/subscription.js';
 import { Inflow } from '../subscription/traffic.js';
 import { Ageing } from './ageing.js';
 import { AppendRuns } from './append-runs.js';
@@ -41,13 +45,14 @@ import { DeduplicationLog, deduplicationSettings } from './deduplication-log.js'
 import { ExclusiveAccess } from './exclusive-access.js';
 import { explainPublishing } from './explain-publishing.js';
 import type { Usage } from './inactive-topics.js';
+import { changeUserProperties, epochKey, policiesIn, policiesKey, userProperties } from './log-properties.js';
 import { OldestMessages } from './oldest-messages.js';
-import { createdKey, persistentTopicStats } from './persistent-topic-stats.js';
+import { persistentTopicInternalStats, persistentTopicStats } from './persistent-topic-stats.js';
 import { type Producer, type ProducerOwner, Producers } from './producers.js';
 import { type HeldPublish, type PublishControl, publishControl } from './publish-control.js';
-import { lastPublishedBefore } from './publish-times.js';
+import { startOf } from './start-position.js';
 import { StoredMessages } from './stored-messages.js';
-import { Subscriptions, startOf } from './subscriptions.js';
+import { Subscriptions } from './subscriptions.js';
 import type { TopicHost } from './topic-host.js';
 
 /** The position of what was stored before: as Pulsar says it. */
@@ -56,17 +61,8 @@ const storedBefore: Position = { ledgerId: -1 as LedgerId, entryId: noEntry };
 /** How long an unload waits for publishes under way before it fails them. */
 const drainMaxMs = 1000;
 
-/** Among the log's properties, the topic's own policies as JSON: they live, move and end with the log. */
-const policiesKey = '#policies';
-/** How often the topic was taken by a producer for itself, from 0 on; under the name that Pulsar's brokers give it. */
-const epochKey = 'pulsar.topic.epoch';
-const ownKeys = [policiesKey, epochKey, compactionKey, createdKey];
-
-/** Those that users know of. */
-export function withoutOwn(properties: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
-  if (!ownKeys.some((key) => properties.has(key))) return properties;
-  return new Map([...properties].filter(([key]) => !ownKeys.includes(key)));
-}
+/** How long a request waits for a running expiry check, so that it sees no expired messages. */
+const expiryWaitMaxMs = 2000;
 
 /**
  * A topic over a managed ledger: producers append to it, subscriptions read from it.
@@ -85,6 +81,7 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
   readonly deduplication: DeduplicationLog;
   readonly access: ExclusiveAccess;
   readonly compaction: Compaction;
+  readonly deadLetters: DeadLetterTopic;
   readonly #host: TopicHost;
   readonly #log: ManagedLedger;
   readonly #runs = new AppendRuns<Producer>();
@@ -109,7 +106,16 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
     this.subscriptions = new Subscriptions(host, name, log, this.inflow);
     // Field by field: an object that is spread from another one has a hidden class of its own, half a kilobyte for each topic.
     const { clock, logger, producerInactiveMs: inactiveMs } = host;
-    this.#ageing = new Ageing({ clock, logger, topicName: name.full, log, subscriptions: () => this.subscriptions.list() });
+    const { subscriptions } = this;
+    this.#ageing = new Ageing({
+      clock,
+      logger,
+      topicName: name.full,
+      log,
+      cursors: () => subscriptions.expiringCursors(),
+      expire: (mark) => subscriptions.evict(mark),
+    });
+    this.deadLetters = new DeadLetterTopic({ host, name, log, subscriptions, marked: () => this.#applyPolicies() });
     this.compaction = new Compaction({ clock, logger, topicName: name, log, ledgers: host.ledgers });
     this.access = new ExclusiveAccess({
       producers: () => this.producers.list(),
@@ -152,8 +158,7 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
   }
 
   get usage(): Usage {
-    // What is compacted is there for readers yet to come.
-    const cursors = [this.compaction, ...this.subscriptions.list()].flatMap(({ cursor }) => cursor ?? []);
+    const cursors = this.subscriptions.list().map(({ cursor }) => cursor);
     return {
       producersCount: this.producers.count,
       consumersCount: this.subscriptions.consumersCount,
@@ -163,51 +168,56 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
     };
   }
 
-  get storage(): TopicStorage {
-    return new StoredMessages(this.#host.logger, { name: this.name, log: this.#log, subscriptions: this.subscriptions });
+  get deletionRules(): DeletionRules {
+    const effective = this.effectivePolicies;
+    const isCompacted = this.compaction.isWanted(Number(effective?.compaction_threshold ?? 0));
+    const hasGrants = new Grants(this.#namespacePolicies ?? {}).hasAnyOnTopic(this.name.full);
+    return deletionRules({
+      effective,
+      own: this.policies,
+      isDeadLetterTopic: this.#log.cursors.has(deadLetterCursor),
+      awaitsCompactionCursor: isCompacted && this.compaction.cursor === undefined,
+      hasLastingState:
+        isCompacted || hasGrants || this.properties.size > 0 || this.deadLetters.pendingCount > 0 || this.#log.terminatedAt !== undefined,
+    });
+  }
+
+  get storage(): StoredMessages {
+    return new StoredMessages(this.#host, this, this.#log);
   }
 
   get properties(): ReadonlyMap<string, string> {
-    return withoutOwn(this.#log.properties);
+    return userProperties(this.#log.properties);
   }
 
   async setProperties(change: (properties: Map<string, string>) => void): Promise<void> {
     this.#assertOpen();
-    await this.#log.setProperties((all) => {
-      const own = ownKeys.map((key) => [key, all.get(key)] as const);
-      change(all);
-      for (const [key, value] of own) {
-        if (value === undefined) all.delete(key);
-        else all.set(key, value);
-      }
-    });
+    await this.#log.setProperties((all) => changeUserProperties(all, change));
   }
 
   get policies(): Readonly<Record<string, unknown>> {
-    return JSON.parse(this.#log.properties.get(policiesKey) ?? '{}') as Record<string, unknown>;
+    return policiesIn(this.#log.properties);
   }
 
   async setPolicy(field: string, value: unknown): Promise<void> {
     this.#assertOpen();
-    await this.#log.setProperties((all) => {
-      const before = JSON.parse(all.get(policiesKey) ?? '{}') as Record<string, unknown>;
-      all.set(policiesKey, JSON.stringify({ ...before, [field]: value }));
-    });
+    await this.#log.setProperties((all) => all.set(policiesKey, JSON.stringify({ ...policiesIn(all), [field]: value })));
     this.#applyPolicies();
   }
 
   #applyPolicies(): void {
     const namespace = this.#namespacePolicies;
-    if (namespace === undefined) return;
+    if (namespace === undefined || this.#state !== 'open') return;
     const effective = effectivePolicies({ broker: this.#host.brokerPolicies, namespace, topic: this.policies });
     this.effectivePolicies = effective;
-    this.#ageing.apply(ageLimits(effective));
+    const rules = this.deletionRules;
+    this.#ageing.apply(rules);
     this.deduplication.apply(deduplicationSettings(effective));
-    this.compaction.apply(Number(effective.compaction_threshold ?? 0));
+    this.compaction.apply(Number(effective.compaction_threshold ?? 0), () => this.#ageing.apply(this.deletionRules));
     this.#limits = topicLimits(effective);
     this.#log.options = this.#host.ledgerOptions(effective);
     this.subscriptions.limit(this.#limits, effective);
-    this.#controlPublishing(effective);
+    this.#controlPublishing(effective, rules.backlog);
     this.#wakeEntrants();
   }
 
@@ -217,16 +227,28 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
 
   async lookAtAges(waitMaxMs: number, { ofAll }: { ofAll: boolean }): Promise<void> {
     if (waitMaxMs <= 0) return;
+    await this.#waitAtMost(
+      waitMaxMs,
+      this.policiesApplied().then<unknown>(() => (ofAll ? this.oldest.readAll() : this.oldest.publishTimeMs())),
+    );
+  }
+
+  /** Resolves once the policies are known and overdue messages have expired, as after downtime. */
+  async policiesApplied(): Promise<void> {
+    await this.#knownLimits();
+    if (this.#ageing.running !== undefined) await this.#waitAtMost(expiryWaitMaxMs, this.#ageing.running);
+  }
+
+  async #waitAtMost(waitMaxMs: number, work: Promise<unknown>): Promise<void> {
     const stop = new AbortController();
-    const done = ofAll ? this.oldest.readAll() : this.oldest.publishTimeMs();
-    await Promise.race([done.catch(() => {}), this.#host.clock.sleep(waitMaxMs, stop.signal)]);
+    await Promise.race([work.catch(() => {}), this.#host.clock.sleep(waitMaxMs, stop.signal)]);
     stop.abort();
   }
 
-  #controlPublishing(effective: Readonly<Policies>): void {
+  #controlPublishing(effective: Readonly<Policies>, backlog: BacklogLimits): void {
     const before = this.#control;
     this.#control = publishControl(
-      { effective, sharedRates: [this.#host.groupRate(effective.resource_group_name)?.publish, this.#host.publishRate] },
+      { effective, backlog, sharedRates: [this.#host.groupRate(effective.resource_group_name)?.publish, this.#host.publishRate] },
       {
         clock: this.#host.clock,
         topicName: this.name.full,
@@ -299,7 +321,7 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
   }
 
   async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer> {
-    await this.#knownLimits();
+    await this.policiesApplied();
     const isNew = options.isDurable && !this.subscriptions.names.includes(options.subscription);
     if (isNew && !isSubscriptionCreated(this.effectivePolicies ?? {})) throw topicErrors.SUBSCRIPTION_NOT_FOUND(options.subscription, this.name.full);
     if (!options.isCompacted) return this.subscriptions.subscribe(options, session);
@@ -315,16 +337,8 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
     return entry && new EntryDelivery(entry);
   }
 
-  async peek(subscription: string, number: number): Promise<ReadEntry | undefined> {
-    const { cursor } = this.subscriptions.get(subscription);
-    if (number > cursor.backlog) return undefined;
-    let position = this.#log.next(cursor.markDelete);
-    for (let passed = 1, left = number; ; passed++, position = this.#log.next(position)) {
-      if (!cursor.isAcknowledged(position) && --left === 0) return this.read(position);
-      if (comparePositions(position, this.#log.lastConfirmed) >= 0) return undefined;
-      // Others want their turn.
-      if (passed % 10_000 === 0) await this.#host.clock.sleep(0);
-    }
+  peek(subscription: string, number: number): Promise<ReadEntry | undefined> {
+    return this.storage.peek(subscription, number);
   }
 
   async createSubscription(name: string, initial: InitialPosition): Promise<void> {
@@ -346,17 +360,12 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
     );
   }
 
-  async expire(name: string, upTo: Position | { readonly publishTimeMs: number }, caller?: Caller): Promise<void> {
+  async expire(name: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller?: Caller): Promise<void> {
     this.#assertOpen();
-    const subscription = this.subscriptions.get(name);
-    if (subscription.cursor.backlog === 0) throw topicErrors.NOTHING_TO_EXPIRE(name, this.name.full);
-    const mark = 'publishTimeMs' in upTo ? await lastPublishedBefore(this.#log, upTo.publishTimeMs + 1) : upTo;
-    const expiredCount = await subscription.expire(mark);
-    const fields = { topic: this.name.full, subscription: name, expiredCount, caller: caller?.address };
-    this.#host.logger.info(fields, 'old messages were passed, as an operator asked for');
+    await this.storage.expire(name, upTo, caller);
   }
 
-  async skip(subscription: string, what: Position | number | 'all', caller?: Caller): Promise<void> {
+  async skip(subscription: string, what: SkipTarget, caller?: Caller): Promise<void> {
     this.#assertOpen();
     const skippedCount = await this.subscriptions.get(subscription).skip(what);
     const fields = { topic: this.name.full, subscription, skippedCount, caller: caller?.address };
@@ -418,23 +427,7 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
   }
 
   internalStats(): TopicInternalStats {
-    return {
-      log: this.#log.internalStats(),
-      reading: new Map(this.subscriptions.list().map((subscription) => [subscription.name, this.#readingOf(subscription)])),
-    };
-  }
-
-  #readingOf({ cursor, reader, traffic, consumers }: Subscription): SubscriptionReading {
-    return {
-      position: reader.position,
-      entriesSinceMarkDelete:
-        comparePositions(reader.position, cursor.markDelete) > 0 ? this.#log.countBetween(cursor.markDelete, reader.position) : 0,
-      isWaitingForAppend: reader.isWaitingForAppend,
-      isReading: reader.isReading,
-      isReadingAgain: reader.isReadingAgain,
-      acknowledgedCount: traffic.acknowledgedCount,
-      hasConsumers: consumers.length > 0,
-    };
+    return persistentTopicInternalStats(this, this.#log);
   }
 
   get isFull(): boolean {
@@ -587,6 +580,7 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
     this.#state = 'closed';
     this.#policies.stop();
     this.#ageing.close();
+    this.deadLetters.close();
     for (const { producer } of this.#control?.close() ?? []) if (!producer.isClosed) producer.session.publishFailed(1, error);
     this.#wakeEntrants();
     this.deduplication.close({ isClean: false });

@@ -4,7 +4,7 @@ import type { Clock } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
 import type { MessageFacts } from '../contract/topic.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
-import { backlogLimits } from '../policies/backlog-quota.js';
+import type { BacklogLimits } from '../policies/backlog-quota.js';
 import { publishRate } from '../policies/rates.js';
 import { DueTimer } from '../subscription/due-timer.js';
 import { MessageRate, tightest } from '../subscription/message-rate.js';
@@ -157,19 +157,20 @@ function keptFacts({
 
 export interface PublishPolicies {
   readonly effective: Readonly<Record<string, unknown>>;
+  readonly backlog: BacklogLimits;
   /** Of this and other topics together. */
   readonly sharedRates: readonly (MessageRate | undefined)[];
 }
 
 /** Undefined where no policy limits publishing: then messages go straight to the log. */
 export function publishControl(
-  { effective, sharedRates }: PublishPolicies,
+  { effective, backlog, sharedRates }: PublishPolicies,
   parts: Omit<PublishControlParts, 'rates' | 'quota'> & Omit<BacklogQuotaParts, 'lifted'> & { readonly log: ManagedLedger },
 ): PublishControl | undefined {
   const { clock } = parts;
   const limit = publishRate(effective);
   const rates = [limit && new MessageRate(clock, 'Topic', limit), ...sharedRates].filter((rate) => rate !== undefined);
-  const backlog = backlogLimits(effective);
+
   const hasQuota = Math.min(backlog.bytes, backlog.ageMs) !== Number.POSITIVE_INFINITY;
   if (rates.length === 0 && !hasQuota) return undefined;
   const quota = hasQuota ? new BacklogQuota({ ...parts, lifted: () => control.release() }, backlog) : undefined;

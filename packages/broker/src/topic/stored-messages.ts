@@ -1,17 +1,26 @@
-import { entryId, type LedgerId, type Position, type TopicName } from '@daybook/proto';
-import type { Logger } from '@daybook/runtime';
+import { comparePositions, entryId, type LedgerId, type Position, type TopicName } from '@daybook/proto';
+import type { Compaction } from '../compaction/compaction.js';
+import type { TopicDeadLetters } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
-import type { BacklogAnalysis, Caller, InitialPosition, ReadEntry, SubscriptionNotes, TopicStorage } from '../contract/topic.js';
+import type { BacklogAnalysis, Caller, InitialPosition, MessageIds, ReadEntry, SubscriptionNotes, TopicStorage } from '../contract/topic.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import { deadLetterCursor } from '../managed-ledger/managed-ledger-api.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { isReplicated, replicatedMark } from '../subscription/subscription-stats.js';
+import type { DeduplicationLog } from './deduplication-log.js';
 import { lastPublishedBefore } from './publish-times.js';
-import { type Subscriptions, startOf } from './subscriptions.js';
+import { startOf, withBatchSize } from './start-position.js';
+import type { Subscriptions } from './subscriptions.js';
+import type { TopicHost } from './topic-host.js';
 
 interface StoredTopic {
   readonly name: TopicName;
-  readonly log: ManagedLedger;
   readonly subscriptions: Pick<Subscriptions, 'get' | 'list'>;
+  readonly compaction: Compaction;
+  readonly deduplication: DeduplicationLog;
+  readonly deadLetters: TopicDeadLetters;
+  policiesApplied(): Promise<void>;
+  read(position: Position): Promise<ReadEntry | undefined>;
 }
 
 /** As in Pulsar: more takes too long for a call. */
@@ -20,16 +29,50 @@ const analyzedAtOnceBytes = 1024 * 1024;
 
 /** A persistent topic as its operators see it: made for one call. */
 export class StoredMessages implements TopicStorage {
-  readonly #logger: Pick<Logger, 'info'>;
+  readonly #host: TopicHost;
   readonly #topic: StoredTopic;
+  readonly #log: ManagedLedger;
 
-  constructor(logger: Pick<Logger, 'info'>, topic: StoredTopic) {
-    this.#logger = logger;
+  constructor(host: TopicHost, topic: StoredTopic, log: ManagedLedger) {
+    this.#host = host;
     this.#topic = topic;
+    this.#log = log;
+  }
+
+  get deadLetters(): TopicDeadLetters {
+    return this.#topic.deadLetters;
+  }
+
+  async lastSequenceIds(): Promise<ReadonlyMap<string, bigint>> {
+    await this.#topic.policiesApplied();
+    await this.#topic.deduplication.ready();
+    return this.#topic.deduplication.lastSequenceIds();
+  }
+
+  async peek(subscription: string, number: number): Promise<ReadEntry | undefined> {
+    await this.#topic.policiesApplied();
+    const { cursor } = this.#topic.subscriptions.get(subscription);
+    if (number > cursor.backlog) return undefined;
+    let position = this.#log.next(cursor.markDelete);
+    for (let passed = 1, left = number; ; passed++, position = this.#log.next(position)) {
+      if (!cursor.isAcknowledged(position) && --left === 0) return this.#topic.read(position);
+      if (comparePositions(position, this.#log.lastConfirmed) >= 0) return undefined;
+      // Others want their turn.
+      if (passed % 10_000 === 0) await this.#host.clock.sleep(0);
+    }
+  }
+
+  async expire(name: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller: Caller | undefined): Promise<void> {
+    const topic = this.#topic.name.full;
+    const subscription = this.#topic.subscriptions.get(name);
+    if (subscription.cursor.backlog === 0) throw topicErrors.NOTHING_TO_EXPIRE(name, topic);
+    const mark = 'publishTimeMs' in upTo ? await lastPublishedBefore(this.#log, upTo.publishTimeMs + 1) : await withBatchSize(this.#log, upTo);
+    const expiredCount = await subscription.expire(mark);
+    this.#host.logger.info({ topic, subscription: name, expiredCount, caller: caller?.address }, 'messages expired on request');
   }
 
   async positionAt(publishTimeMs: number): Promise<Position> {
-    const { log } = this.#topic;
+    const log = this.#log;
     const before = await lastPublishedBefore(log, publishTimeMs);
     // Behind the last one there is only a place.
     return before.ledgerId === log.lastConfirmed.ledgerId && before.entryId === log.lastConfirmed.entryId
@@ -38,7 +81,7 @@ export class StoredMessages implements TopicStorage {
   }
 
   async examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {
-    const { log } = this.#topic;
+    const log = this.#log;
     const stored = log.internalStats().ledgers.filter(({ entries }) => entries > 0);
     let left = number;
     let found: Position | undefined;
@@ -53,19 +96,25 @@ export class StoredMessages implements TopicStorage {
   }
 
   async trim(): Promise<void> {
-    await this.#topic.log.trim();
+    await this.#topic.policiesApplied();
+    await this.#log.trim();
   }
 
   async truncate(caller: Caller): Promise<void> {
-    const { name, log, subscriptions } = this.#topic;
+    const log = this.#log;
+    const { name, subscriptions, compaction, deduplication } = this.#topic;
+    log.cursors.get(deadLetterCursor)?.acknowledgeUpTo(log.lastConfirmed);
+    await compaction.truncate(log.lastConfirmed);
+    await deduplication.release();
     for (const subscription of subscriptions.list()) await subscription.skip('all');
     if (log.entriesCount > 0 && log.terminatedAt === undefined) await log.roll();
     await log.trim({ isForced: true });
-    this.#logger.info({ topic: name.full, caller: caller.address }, 'the topic was emptied, as an operator asked for');
+    this.#host.logger.info({ topic: name.full, caller: caller.address }, 'the topic was emptied, as an operator asked for');
   }
 
   async analyzeBacklog(subscription: string, from: InitialPosition | undefined): Promise<BacklogAnalysis> {
-    const { log, subscriptions } = this.#topic;
+    const log = this.#log;
+    const { subscriptions } = this.#topic;
     const { cursor } = subscriptions.get(subscription);
     const found = { entries: 0, messages: 0, first: undefined as Position | undefined, last: undefined as Position | undefined };
     let after = from === undefined ? cursor.markDelete : startOf(log, from);
@@ -92,7 +141,7 @@ export class StoredMessages implements TopicStorage {
   async setNotes(subscription: string, notes: Partial<SubscriptionNotes>): Promise<void> {
     const { cursor } = this.#topic.subscriptions.get(subscription);
     if (!cursor.isDurable) throw topicErrors.UNSUPPORTED('Keeping something with a subscription that is not durable');
-    if (notes.isReplicated !== undefined) cursor.setProperties(new Map([[replicatedMark, notes.isReplicated ? 1n : 0n]]));
+    if (notes.isReplicated !== undefined) cursor.setProperties(new Map(cursor.properties).set(replicatedMark, notes.isReplicated ? 1n : 0n));
     await (notes.properties === undefined ? cursor.flush() : cursor.setNotes(notes.properties));
   }
 }

@@ -1,19 +1,21 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { ByteBudget, Clock, Logger, Random } from '@daybook/runtime';
+import type { Letterbox } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
 import type { ConsumerSession, EndReason, InitialPosition, SeekTarget, SubscribeOptions } from '../contract/topic.js';
-import { type Cursor, isBrokersCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import type { DeletionRules } from '../policies/deletion-rules.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { subscriptionDispatchRate, topicDispatchRate } from '../policies/rates.js';
 import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
 import type { Consumer } from '../subscription/consumer.js';
-import type { Letterbox } from '../subscription/dead-letters.js';
 import { MessageRate, noRates, type RateLevel, type RateLimit } from '../subscription/message-rate.js';
 import { Subscription } from '../subscription/subscription.js';
 import type { DispatchLimits, SubscriptionHost } from '../subscription/subscription-parts.js';
 import type { Inflow } from '../subscription/traffic.js';
 import type { GroupRate } from './group-rates.js';
 import { lastPublishedBefore } from './publish-times.js';
+import { begun, resolvedStart, startOf } from './start-position.js';
 import { Tombstones } from './tombstones.js';
 
 /** What the subscriptions of all topics share. */
@@ -99,8 +101,14 @@ export class Subscriptions implements SubscriptionHost {
     return this.list().flatMap(({ cursor }) => (cursor.isDurable ? [cursor] : []));
   }
 
-  /** Durable ones pass everything up to here. */
+  /** The cursors that {@link evict} moves. */
+  expiringCursors(): Cursor[] {
+    return [...this.#log.cursors.values()].filter(({ name }) => name === deadLetterCursor || !isBrokersCursor(name));
+  }
+
+  /** Expires everything up to here, for durable subscriptions and among pending dead letters. */
   evict(upTo: Position): void {
+    this.#log.cursors.get(deadLetterCursor)?.acknowledgeUpTo(upTo);
     for (const subscription of this.#byName.values()) {
       const { cursor } = subscription;
       if (!cursor.isDurable || comparePositions(cursor.markDelete, upTo) >= 0) continue;
@@ -152,7 +160,8 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   /** `TOPIC_SUBSCRIPTION_EXISTS`. */
-  async create(name: string, initial: InitialPosition): Promise<void> {
+  async create(name: string, start: InitialPosition): Promise<void> {
+    const initial = await resolvedStart(this.#log, start);
     while (this.#busy?.has(name)) await this.#busy.get(name);
     this.#assertOpen();
     if (this.#byName.has(name)) throw topicErrors.SUBSCRIPTION_EXISTS();
@@ -194,10 +203,13 @@ export class Subscriptions implements SubscriptionHost {
 
   async placeOf(to: SeekTarget): Promise<(cursor: Cursor) => Promise<void>> {
     const isTime = typeof to === 'object' && 'publishTimeMs' in to;
-    const mark = isTime ? await lastPublishedBefore(this.#log, to.publishTimeMs) : startOf(this.#log, to);
+    const start = isTime
+      ? { position: await lastPublishedBefore(this.#log, to.publishTimeMs), isInclusive: false }
+      : await resolvedStart(this.#log, to);
+    const mark = startOf(this.#log, start);
     return async (cursor) => {
       const isDurable = cursor.reset(mark);
-      if (!isTime) begun(cursor, to);
+      begun(cursor, start);
       await isDurable;
       await cursor.flush();
     };
@@ -237,9 +249,9 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   /** Those that nobody has used for as long as the policies allow. */
-  async removeUnused(): Promise<void> {
+  async removeUnused({ unusedSubscriptionMaxMs }: DeletionRules): Promise<void> {
     for (const { name, cursor, unusedMs } of this.list()) {
-      if (!cursor.isDurable || unusedMs < this.limits.unusedSubscriptionMaxMs) continue;
+      if (!cursor.isDurable || unusedMs < unusedSubscriptionMaxMs) continue;
       await this.remove(name);
       this.#host.logger.info({ topic: this.#topic.full, subscription: name, unusedMs }, 'a subscription that nobody used was deleted');
     }
@@ -314,23 +326,4 @@ export class Subscriptions implements SubscriptionHost {
   #assertOpen(): void {
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#topic.full, 'it is being closed');
   }
-}
-
-/** After which position a new subscription begins; what lies outside the log begins at its nearer end. */
-export function startOf(log: ManagedLedger, initial: InitialPosition): Position {
-  if (initial === 'earliest') return log.beforeFirst;
-  if (initial === 'latest') return log.lastConfirmed;
-  const { position, isInclusive } = initial;
-  if (comparePositions(position, log.lastConfirmed) > 0) return log.lastConfirmed;
-  if (comparePositions(position, log.beforeFirst) <= 0) return log.beforeFirst;
-  return isInclusive || position.batchIndexes !== undefined ? log.previous(position) : position;
-}
-
-/** The cursor after it was set to {@link startOf} this. Where that is within a batch, the messages before it count as acknowledged. */
-function begun(cursor: Cursor, initial: InitialPosition): Cursor {
-  if (typeof initial !== 'object') return cursor;
-  const { position, isInclusive } = initial;
-  const { batchIndexes: [first] = [], batchSize = 0 } = position;
-  if (first !== undefined) cursor.acknowledgePart(position, { firstCount: isInclusive ? first : first + 1 }, batchSize);
-  return cursor;
 }

@@ -1,8 +1,9 @@
 import type { TopicName } from '@daybook/proto';
 import type { ByteBudget, Clock, Logger, Random } from '@daybook/runtime';
+import type { NamedRecords } from '../contract/broker.js';
+import type { Letterbox } from '../contract/dead-letters.js';
 import type { ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import type { Policies } from '../policies/namespace-policies.js';
-import type { Letterbox } from '../subscription/dead-letters.js';
 import type { MessageRate } from '../subscription/message-rate.js';
 import type { DispatchLimits } from '../subscription/subscription-parts.js';
 import type { GroupRate } from './group-rates.js';
@@ -23,6 +24,8 @@ export interface TopicHost {
   /** For messages read for subscriptions. */
   readonly memory: ByteBudget;
   readonly letterbox: Letterbox;
+  /** Lists the topics with a running redrive, so that their next owner loads them. */
+  readonly redrives: Pick<NamedRecords, 'set'>;
   readonly ledgers: Pick<ManagedLedgers, 'open' | 'delete'>;
   /** What holds where nobody sets a policy. */
   readonly brokerPolicies: Readonly<Policies>;

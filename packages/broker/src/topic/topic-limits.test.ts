@@ -74,7 +74,7 @@ t.test('limits: a subscription that nobody uses for too long → deleted; one wi
   world.setPolicies({ subscription_expiration_time_minutes: 10 });
   const namesAfter = async (minutes: number) => {
     await world.advance(minutes * 60_000);
-    await world.complete(world.topic.subscriptions.removeUnused());
+    await world.complete(world.topic.subscriptions.removeUnused(world.topic.deletionRules));
     return world.topic.subscriptionNames;
   };
   t.same(await namesAfter(9), ['used', 'left']);

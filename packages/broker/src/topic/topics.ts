@@ -1,9 +1,15 @@
 import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import { managedLedgerName, parseTopicName, partitionedTopicOf, type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
 import { type ByteBudget, type Clock, DaybookError, type Logger, type Random } from '@daybook/runtime';
-import type { Topics } from '../contract/broker.js';
+import type { NamedRecords, Topics } from '../contract/broker.js';
+import type { Letterbox } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
+import type { Schemas } from '../contract/schemas.js';
 import type { Caller, InitialPosition } from '../contract/topic.js';
+import { allOf } from '../contract/watches.js';
+import { holdDeadLetters } from '../dead-letters/dead-letter-topic.js';
+import { hasDeadLetterName } from '../dead-letters/letter-format.js';
+import { ClusterLetterbox, TopicLetterbox } from '../dead-letters/letterbox.js';
 import { logOfCompacted, type ManagedLedgerOptions, type ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import { heartbeatBroker } from '../ownership/lookup.js';
 import type { Ownership } from '../ownership/ownership.js';
@@ -13,16 +19,14 @@ import { isSystemTopic } from '../policies/names.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { effectivePolicies } from '../policies/policy-table.js';
 import { topicLimits } from '../policies/topic-limits.js';
-import type { Letterbox } from '../subscription/dead-letters.js';
 import { MessageRate, type RateLimit } from '../subscription/message-rate.js';
 import type { DispatchLimits } from '../subscription/subscription-parts.js';
 import { GroupRates, type GroupRatesParts } from './group-rates.js';
 import { IdleBacklogs } from './idle-backlogs.js';
-import { ClusterLetterbox, TopicLetterbox } from './letterbox.js';
 import { LiveTopic } from './live-topic.js';
+import { createdKey, userProperties } from './log-properties.js';
 import type { StoredPartitions } from './partitioned-topics.js';
-import { PersistentTopic, withoutOwn } from './persistent-topic.js';
-import { createdKey } from './persistent-topic-stats.js';
+import { PersistentTopic } from './persistent-topic.js';
 import type { Tombstones } from './tombstones.js';
 import type { LosableTopic, TopicHost } from './topic-host.js';
 
@@ -44,7 +48,10 @@ export interface ServedTopicsParts {
   publishRate: RateLimit | undefined;
   dispatchRate: RateLimit | undefined;
   partitioned: StoredPartitions;
-  schemas: { find(topic: TopicName): Promise<unknown>; forget(topic: TopicName): Promise<void> };
+  schemas: Schemas;
+  /** Removes the grants and the schema of a deleted topic. */
+  forget(topic: TopicName): Promise<void>;
+  redrives: NamedRecords;
   tombstones: Tombstones;
   limits: DispatchLimits;
   /** How long a producer may be away before deduplication forgets it. */
@@ -56,7 +63,7 @@ export interface ServedTopicsParts {
 }
 
 /** Whether a topic that is not there may be made, and who wants it. */
-type Creation = 'never' | 'automatic' | 'explicit';
+type Creation = 'never' | 'automatic' | 'explicit' | 'for-dead-letters';
 
 interface OpenRequest {
   name: TopicName;
@@ -81,6 +88,7 @@ export class ServedTopics implements Topics {
   readonly #groupRates: GroupRates;
   /** Of topics that are not loaded. */
   readonly idleBacklogs: IdleBacklogs;
+  readonly letterbox: Letterbox;
   /** Counts the sessions lost: a topic that was being opened in an earlier one is not served. */
   #epoch = 0;
   #isClosed = false;
@@ -88,13 +96,15 @@ export class ServedTopics implements Topics {
   constructor(parts: ServedTopicsParts) {
     this.#parts = parts;
     const { brokerId, clock, random, limits, logger, memory, makeProducerName, producerInactiveMs } = parts;
-    const own = new TopicLetterbox({ clock, load: (name, options) => this.load(name, options) });
+    const own = new TopicLetterbox({ clock, load: (name, { create }) => this.#load(name, create ? 'for-dead-letters' : 'never') });
+    this.letterbox = own;
     const letterbox = new ClusterLetterbox({ ...parts, own, isLoaded: (name) => this.isLoaded(name) });
     const live = new LiveRecords({ ...parts, pathOf: paths.namespace, read: parts.policies });
     this.#live = live;
     this.#groupRates = new GroupRates(parts, (group) => live.tellAgain(({ resource_group_name: name }) => name === group));
     this.#host = {
       ledgers: parts.ledgers,
+      redrives: parts.redrives,
       brokerId,
       clock,
       random,
@@ -119,10 +129,14 @@ export class ServedTopics implements Topics {
     this.idleBacklogs = new IdleBacklogs(parts);
   }
 
-  async load(name: TopicName, options: { create: boolean }): Promise<ServedTopic> {
+  load(name: TopicName, options: { create: boolean }): Promise<ServedTopic> {
+    return this.#load(name, options.create ? 'automatic' : 'never');
+  }
+
+  async #load(name: TopicName, creation: Creation): Promise<ServedTopic> {
     for (;;) {
       const entry = this.#entries.get(name.full);
-      if (entry === undefined) return this.#open(name, options.create ? 'automatic' : 'never');
+      if (entry === undefined) return this.#open(name, creation);
       if (entry.at === 'served') return entry.topic;
       if (entry.at === 'ending') {
         this.#parts.ownership.checkNotMoving(name, entry.bundle);
@@ -133,7 +147,7 @@ export class ServedTopics implements Topics {
         return await entry.opened;
       } catch (error) {
         // Whoever began it did not want a new topic, or nothing but a new one.
-        const isOfAnother = topicErrors.EXISTS.is(error) || (options.create && topicErrors.NOT_FOUND.is(error));
+        const isOfAnother = topicErrors.EXISTS.is(error) || (creation !== 'never' && topicErrors.NOT_FOUND.is(error));
         if (!isOfAnother) throw error;
       }
     }
@@ -167,7 +181,7 @@ export class ServedTopics implements Topics {
     while (this.#underWay(name) !== undefined) await this.#underWay(name);
     if (this.#entries.has(name.full)) throw topicErrors.EXISTS();
     this.#tombstones.lift(name.full);
-    await this.#open(name, 'explicit', withoutOwn(properties));
+    await this.#open(name, 'explicit', userProperties(properties));
   }
 
   async delete(name: TopicName, { force }: { force: boolean }, caller?: Caller): Promise<void> {
@@ -184,10 +198,7 @@ export class ServedTopics implements Topics {
       return this.#end(name.full, bundle, async () => {
         // Until here somebody else may have deleted it.
         const exists = await ledgers.exists(log);
-        if (exists) {
-          await ledgers.delete(log);
-          await this.#forgetSchema(name);
-        }
+        if (exists) await ledgers.delete(log);
         await this.#releaseUnused(bundle, name.full);
         if (!exists) throw topicErrors.NOT_FOUND(name.full);
       });
@@ -238,12 +249,7 @@ export class ServedTopics implements Topics {
 
   watch(namespaceName: string, changed: () => void): Watch {
     const { store } = this.#parts;
-    const watches = [paths.topicsOfNamespace(namespaceName), paths.partitionedTopics(namespaceName)].map((path) => store.watch(path, changed));
-    return {
-      stop: () => {
-        for (const watch of watches) watch.stop();
-      },
-    };
+    return allOf([paths.topicsOfNamespace(namespaceName), paths.partitionedTopics(namespaceName)].map((path) => store.watch(path, changed)));
   }
 
   /** Goes on with deletions that something has stopped, of those topics that this broker would serve. */
@@ -263,7 +269,7 @@ export class ServedTopics implements Topics {
         if (this.#entries.has(name.full)) continue;
         await this.#end(name.full, bundle, async () => {
           await ledgers.finishDeletion(log);
-          if (compactedOf === undefined) await this.#forgetSchema(name);
+
           await this.#releaseUnused(bundle, name.full);
         });
       } catch (error) {
@@ -291,7 +297,7 @@ export class ServedTopics implements Topics {
   }
 
   async removeUnusedSubscriptions(): Promise<void> {
-    for (const { subscriptions } of this.loaded()) await subscriptions.removeUnused();
+    for (const { subscriptions, deletionRules } of this.loaded()) await subscriptions.removeUnused(deletionRules);
   }
 
   /** The broker's settings have changed. */
@@ -317,24 +323,6 @@ export class ServedTopics implements Topics {
     const { ownership } = this.#parts;
     const own = await ownership.own((await this.list(namespaceName)).map((full) => parseTopicName(full)));
     return bundle === undefined ? own : own.filter((name) => ownership.bundleOf(name) === bundle);
-  }
-
-  /** While the disks of all bookies are full: what is consumed goes, also of topics that nobody has loaded. */
-  async trimIdle(stop: AbortSignal): Promise<void> {
-    const { ledgers, ledgerOptions, ownership, logger } = this.#parts;
-    for await (const log of ledgers.consumed(ledgerOptions({}), stop)) {
-      const name = topicNameOfManagedLedger(log);
-      if (name === undefined || !(await ownership.isOwn(name))) continue;
-      const bundle = await ownership.claim(name);
-      if (this.#entries.has(name.full)) continue;
-      await this.#end(name.full, bundle, async () => {
-        const opened = await ledgers.open(log, await this.#ledgerOptions(name.namespaceName));
-        await opened.trim();
-        await opened.close();
-        await this.#releaseUnused(bundle, name.full);
-      });
-      logger.info({ topic: name.full }, 'the disks are full: what was consumed of a topic that is not loaded is given back');
-    }
   }
 
   /** The same for all topics of a namespace, whoever would serve them: for one in which no topic can be made any more. */
@@ -458,6 +446,12 @@ export class ServedTopics implements Topics {
       await log.delete();
       throw topicErrors.IS_PARTITIONED(name.full);
     }
+    if (hasDeadLetterName(name)) {
+      await holdDeadLetters(log).catch(async (error: unknown) => {
+        await log.close();
+        throw error;
+      });
+    }
     if (epoch !== this.#epoch || this.#isClosed) {
       await log.close().catch(() => {});
       throw topicErrors.UNAVAILABLE(name.full, this.#isClosed ? 'this broker is shutting down' : 'the metadata session was lost');
@@ -475,7 +469,7 @@ export class ServedTopics implements Topics {
     if (policies === undefined || policies.deleted === true) throw topicErrors.NAMESPACE_NOT_FOUND();
     if (await this.#isPartitioned(name)) throw creation === 'explicit' ? topicErrors.EXISTS() : topicErrors.IS_PARTITIONED(name.full);
     const effective = effectivePolicies({ broker: brokerPolicies(), namespace: policies, topic: {} });
-    const rule = creation === 'explicit' ? 'plain' : topicCreation(effective);
+    const rule = creation === 'automatic' ? topicCreation(effective) : 'plain';
     if (rule === 'refused') throw topicErrors.NOT_CREATED(name.full);
     if (rule === 'plain') return this.checkRoom(name, 1);
     await partitioned.create(name, rule.partitions, new Map());
@@ -508,15 +502,11 @@ export class ServedTopics implements Topics {
     }
     await this.#end(full, bundle, async () => {
       await topic.delete();
-      await this.#forgetSchema(topic.name);
+      // For a persistent topic, the deletion of its log does this.
+      if (topic instanceof LiveTopic) await this.#parts.forget(topic.name);
       await this.#releaseUnused(bundle, full);
     });
     this.#parts.logger.info({ topic: full, caller: caller?.address }, 'topic deleted');
-  }
-
-  /** A partition has none of its own, and what is not persistent shares it with what is. */
-  async #forgetSchema(name: TopicName): Promise<void> {
-    if (name.domain === 'persistent' && name.partition === undefined) await this.#parts.schemas.forget(name);
   }
 
   #lost(topic: LosableTopic, error: Error): void {

@@ -73,12 +73,7 @@ t.test(
     ack(1);
     ack(4);
     ack(2, { type: 'negativeAcknowledge' });
-    const again = await consumer.take(4);
-    t.same(again.map(textOf), ['0', '2', '3', '5']);
-    t.same(
-      again.map(({ redeliveryCount }) => redeliveryCount),
-      [1, 1, 1, 1],
-    );
+    t.match(await consumer.take(1), [{ messageId: first[2]?.messageId, redeliveryCount: 1 }]);
     const name = parseTopicName('persistent://public/default/batches');
     await broker.topics.unload(name);
     t.same((await consumer.take(4)).map(textOf), ['0', '2', '3', '5'], 'what was acknowledged is kept with the cursor');

@@ -225,6 +225,8 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/position/{number}": { query: never; body: undefined; answer: string };
     /** One message by its id */
     "persistent/{tenant}/{namespace}/{topic}/ledger/{ledger}/entry/{entry}": { query: never; body: undefined; answer: string };
+    /** Returns the number of pending dead letters and the progress of the last redrive */
+    "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: undefined; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
     /** The first message that was published then or later */
     "persistent/{tenant}/{namespace}/{topic}/messageid/{time}": { query: never; body: undefined; answer: { ledgerId: number; entryId: number; partitionIndex: number; batchSize?: number; batchIndex?: number } };
     /** One message, counted from the first or the last one */
@@ -441,12 +443,14 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/expireMessages": { query: never; body: null | "latest" | "earliest" | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null }; answer: undefined };
     /** The same for all subscriptions */
     "persistent/{tenant}/{namespace}/{topic}/all_subscription/expireMessages/{seconds}": { query: never; body: undefined; answer: undefined };
-    /** Goes on without so many messages, or without the one with that id */
-    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/skip/{what}": { query: never; body: undefined; answer: undefined };
+    /** Skips the entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch */
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/skip/{what}": { query: "exact"; body: undefined; answer: undefined };
     /** Counts what a subscription has not acknowledged, or what there is from a message on */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/analyzeBacklog": { query: never; body: null | "latest" | "earliest" | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null }; answer: Record<string, unknown> };
     /** Says so; without effect until clusters replicate */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/replicatedSubscriptionStatus": { query: never; body: boolean | null; answer: undefined };
+    /** Starts moving dead letters back to their original topics */
+    "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: { subscription?: string; messageIds?: string[] } | null; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
     /** Gives back what nobody needs, at once */
     "persistent/{tenant}/{namespace}/{topic}/trim": { query: never; body: undefined; answer: unknown };
     /** Adds partitions: the body says how many there are then */
@@ -511,6 +515,8 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: never; body: undefined; answer: undefined };
     /** Deletes a subscription without consumers, or any with force */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}": { query: "force"; body: undefined; answer: undefined };
+    /** Cancels a running redrive */
+    "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: undefined; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
     /** Empties a topic: subscriptions go on with what is published from now on */
     "persistent/{tenant}/{namespace}/{topic}/truncate": { query: never; body: undefined; answer: undefined };
     /** Deletes a partitioned topic that nobody uses, or any with force */

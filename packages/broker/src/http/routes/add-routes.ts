@@ -9,6 +9,7 @@ import { addBundleRoutes } from './bundles.js';
 import { addClusterStatsRoutes } from './cluster-stats.js';
 import { addClusterRoutes } from './clusters.js';
 import { addConsoleRoutes } from './console.js';
+import { addDeadLetterRoutes } from './dead-letters.js';
 import { addExplainRoutes } from './explain.js';
 import { addLookupRoutes } from './lookup.js';
 import { addNamespaceRoutes } from './namespaces.js';
@@ -45,6 +46,7 @@ export function addRoutes(server: Routes, context: RouteContext, metrics: Metric
   addSubscriptionRoutes(routes, context);
   addSubscriptionNotes(routes, context);
   addPeekRoutes(routes, context);
+  addDeadLetterRoutes(routes, context);
   addStorageRoutes(routes, context);
   addPartitionedTopicRoutes(routes, context);
   addTopicRoutes(routes, context);

@@ -40,7 +40,7 @@ export function answerForAll(results: readonly PartitionResult[]): Answer {
   if (failure !== undefined) throw failure;
   const [first] = done;
   if (first === undefined || done.every(({ text }) => text === first.text)) return { ...first!.answer, body: first!.text };
-  const values: unknown[] = done.map(({ text }) => JSON.parse(text));
+  const values: unknown[] = done.map(({ text }) => (text === '' ? null : JSON.parse(text)));
   if (values.every((value) => Array.isArray(value))) return jsonAnswer([...new Set(values.flat())]);
   return jsonAnswer({ partitions: Object.fromEntries(done.map(({ partition }, index) => [partition.full, values[index]])) });
 }

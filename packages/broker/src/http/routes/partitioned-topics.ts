@@ -64,7 +64,7 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
         const name = call.topic();
         const { partitions } = asked(call);
         return onOwner(context, call, name, async () => {
-          await partitionedTopics.grow(name, partitions, call.caller);
+          await partitionedTopics.grow(name, partitions, call.caller, () => lastSequenceIds(context, call));
           return noContent;
         });
       },
@@ -149,14 +149,34 @@ async function askEach(context: RouteContext, call: Call, what: keyof typeof top
   const partitions = await partitionsOf(context, name);
   if (partitions === 0) throw refusal;
   const results = await eachPartition({ name, partitions }, (partition) =>
-    onOwner(context, { ...forPartition(call, partition, what), method: what === 'terminate' ? 'POST' : 'GET' }, partition, async () =>
-      topicActs[what](await context.broker.topics.load(partition, { create: false }, call.caller), call, context.broker),
+    onOwner(
+      context,
+      { ...forPartition(call, partition, what), body: Buffer.alloc(0), method: what === 'terminate' ? 'POST' : 'GET' },
+      partition,
+      async () => topicActs[what](await context.broker.topics.load(partition, { create: false }, call.caller), call, context.broker),
     ),
   );
   return results.map((result) => {
     if ('error' in result) throw result.error;
     return { partition: result.partition, answer: JSON.parse(result.text) as Record<string, unknown> };
   });
+}
+
+/** The highest sequence id of each deduplicated producer over all partitions. */
+async function lastSequenceIds(context: RouteContext, call: Call): Promise<ReadonlyMap<string, bigint>> {
+  const highest = new Map<string, bigint>();
+  const answers = await askEach(context, call, 'internal/sequenceIds', new Refused(404, `Topic ${call.topic().full} not found.`)).catch(
+    (error: unknown) => {
+      // A non-persistent topic has none, and a broker of an earlier release cannot tell.
+      if (statusOf(error) === 405) return [];
+      throw error;
+    },
+  );
+  for (const [name, text] of answers.flatMap(({ answer }) => Object.entries(answer))) {
+    const id = BigInt(String(text));
+    if (id >= (highest.get(name) ?? id)) highest.set(name, id);
+  }
+  return highest;
 }
 
 async function createPartitioned(call: Call, context: RouteContext): Promise<Answer> {

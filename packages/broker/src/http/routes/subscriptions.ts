@@ -49,6 +49,7 @@ export function addSubscriptionRoutes(routes: Routes, context: RouteContext): vo
       }),
     );
   addPlaceRoutes(routes, context);
+  addSkipRoute(routes, context);
   addBacklogRoutes(routes, context);
   routes.add('*', `${one}/*`, 'consumer', notYet, (call) => {
     const name = call.topic();
@@ -132,14 +133,18 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
           return noContent;
         });
       },
-    )
-    .add('POST', `${one}/skip/:what`, 'consumer', does('Goes on without so many messages, or without the one with that id'), (call) => {
-      const what = skipped(call.parameter('what'));
-      return onOneTopic(context, call, call.topic(), async (topic) => {
-        await topic.skip(call.subscription(), what, call.caller);
-        return noContent;
-      });
+    );
+}
+
+function addSkipRoute(routes: Routes, context: RouteContext): void {
+  const summary = 'Skips the entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch';
+  routes.add('POST', `${one}/skip/:what`, 'consumer', does(summary, { querystring: { type: 'object', properties: { exact: flag } } }), (call) => {
+    const what = skipped(call.parameter('what'));
+    return onOneTopic(context, call, call.topic(), async (topic) => {
+      await topic.skip(call.subscription(), typeof what === 'number' && call.flag('exact') ? { messagesCount: what } : what, call.caller);
+      return noContent;
     });
+  });
 }
 
 /** How much is before a subscription. */
@@ -215,7 +220,8 @@ function initialPosition(body: JsonValue | undefined): InitialPosition {
   if (ledger < 0n) return 'earliest';
   if (ledger > safeMax || entry > safeMax) return 'latest';
   const position = { ledgerId: ledgerId(ledger), entryId: entryId(entry < 0n ? -1n : entry) };
-  return { position, isInclusive: body.excluded !== true };
+  const batchIndex = Number(long(body.batchIndex ?? -1, 'batchIndex'));
+  return { position: batchIndex < 0 ? position : { ...position, batchIndexes: [batchIndex] }, isInclusive: body.excluded !== true };
 }
 
 function secondsAgo(call: Call, { clock }: RouteContext): number {

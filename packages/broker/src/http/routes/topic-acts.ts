@@ -23,6 +23,9 @@ export const topicActs = {
     const properties = Object.fromEntries(topic.properties);
     return jsonAnswer({ ...internalInfoJson(stats, await ledgerRecords(broker, stats)), properties });
   },
+  async 'internal/sequenceIds'(topic: Topic): Promise<Answer> {
+    return jsonAnswer(Object.fromEntries(Array.from(await topic.storage.lastSequenceIds(), ([name, id]) => [name, String(id)])));
+  },
   async terminate(topic: Topic, call: Call): Promise<Answer> {
     const { ledgerId, entryId } = await topic.terminate(call.caller);
     return jsonAnswer({ ledgerId, entryId, partitionIndex: -1, batchSize: 0, batchIndex: -1 });

@@ -61,6 +61,13 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
       }),
       (call) => onPlainTopic(context, call, (topic) => topicActs.internalStats(topic, call, context.broker)),
     );
+  routes.add(
+    'GET',
+    `${one}/internal/sequenceIds`,
+    'topic admin',
+    tells('Returns the last sequence id of each producer', object('by producer name'), { hide: true }),
+    (call) => onPlainTopic(context, call, topicActs['internal/sequenceIds']),
+  );
   addTopicActs(routes, context);
   addTopicProperties(routes, context);
   routes.add('*', `${one}/*`, 'topic admin', notYet, async (call) => {
@@ -95,9 +102,12 @@ function addTopicActs(routes: Routes, context: RouteContext): void {
       onPlainTopic(context, call, (topic) => jsonAnswer(topic.compactionStatus)),
     )
     .add('GET', `${one}/lastMessageId`, 'consumer', tells('The id of its last message', messageId), (call) =>
-      onPlainTopic(context, call, ({ name, lastPosition: { ledgerId, entryId } }) => {
+      onPlainTopic(context, call, async (topic) => {
+        const { name, lastPosition } = topic;
+        const { ledgerId, entryId } = lastPosition;
         if (name.domain === 'non-persistent') throw topicErrors.NOT_PERSISTENT('GetLastMessageId');
-        return jsonAnswer({ ledgerId, entryId, partitionIndex: name.partition ?? -1, batchSize: 0, batchIndex: -1 });
+        const batchSize = (await topic.read(lastPosition))?.message?.metadata.messagesInBatch ?? 0;
+        return jsonAnswer({ ledgerId, entryId, partitionIndex: name.partition ?? -1, batchSize, batchIndex: batchSize - 1 });
       }),
     )
     .add('PUT', `${one}/unload`, 'topic admin', does('Hands a topic over to whichever broker opens it next'), (call) => {

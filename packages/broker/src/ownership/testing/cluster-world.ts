@@ -6,10 +6,11 @@ import { type LogFields, type Logger, type Metrics, silentLogger } from '@dayboo
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import { type Broker, openBroker } from '../../broker.js';
 import { type BrokerConfig, brokerConfigSchema } from '../../config.js';
+import type { Letterbox } from '../../contract/dead-letters.js';
 import { topicErrors } from '../../contract/errors.js';
 import type { SubscribeOptions, Topic } from '../../contract/topic.js';
 import { TestConsumer, TestProducer, testCaller, testSubscription } from '../../subscription/testing/topic-world.js';
-import { type LetterboxParts, TopicLetterbox } from '../../topic/letterbox.js';
+import { CreepingClock } from './creeping-clock.js';
 import { MortalStore } from './mortal-store.js';
 
 export interface TestBroker {
@@ -30,6 +31,8 @@ export class ClusterWorld {
   readonly bookies: MemoryCluster;
   readonly clock: SimClock;
   readonly brokers: TestBroker[] = [];
+  /** For brokers that start from now on: a {@link CreepingClock}, and a metadata server that sometimes lags by up to so long. */
+  conditions = { hasCreepingClocks: false, metadataLagMaxMs: 0 };
   /** Warnings of all brokers. */
   readonly warnings: { readonly text: string; readonly fields: LogFields }[] = [];
   readonly #logger: Logger = { ...silentLogger, child: () => this.#logger, warn: (fields, text) => void this.warnings.push({ text, fields }) };
@@ -46,7 +49,8 @@ export class ClusterWorld {
 
   /** The same while the queue runs. */
   async start(brokerId: string, config: Partial<BrokerConfig> = {}, metrics?: Metrics): Promise<TestBroker> {
-    const clock = new SimClock(this.queue, { name: `${brokerId}-${this.brokers.length}` });
+    const { hasCreepingClocks, metadataLagMaxMs } = this.conditions;
+    const clock = new (hasCreepingClocks ? CreepingClock : SimClock)(this.queue, { name: `${brokerId}-${this.brokers.length}` });
     const store = this.tree.openSession({ clock, sessionTimeoutMs: 10_000 });
     const metadata = new MortalStore(store, () => {
       clock.stop();
@@ -54,6 +58,7 @@ export class ClusterWorld {
       this.clock.after(10_000, () => void store.close());
     });
     const random = this.queue.random.fork(`${brokerId}-${this.brokers.length}`);
+    if (metadataLagMaxMs > 0) metadata.lag = async () => (random.chance(0.1) ? clock.sleep(random.between(0, metadataLagMaxMs)) : undefined);
     const { registry } = this.bookies;
     const bookies = new BookiePool({ clock, registry, connect: ({ bookieId }) => this.bookies.bookie(bookieId).connect() });
     const options = { addEntryQuorumTimeoutMs: 3_000, addEntryTimeoutMs: 1_000 };
@@ -66,14 +71,22 @@ export class ClusterWorld {
     return test;
   }
 
-  /** In place of its WebSockets. */
-  #letterboxAt(brokerId: string): TopicLetterbox {
-    const load: LetterboxParts['load'] = (name, options) => {
+  /** In place of its REST API, with the same time limit. */
+  #letterboxAt(brokerId: string): Letterbox {
+    const call = async <T>(act: (letterbox: Letterbox) => Promise<T>): Promise<T> => {
+      const gone = topicErrors.UNAVAILABLE('the topic', `${brokerId} does not respond`);
       const owner = this.brokers.findLast(({ broker, clock }) => broker.brokerId === brokerId && clock.state === 'running');
-      if (owner === undefined) throw topicErrors.UNAVAILABLE(name.full, `${brokerId} is gone`);
-      return owner.broker.topics.load(name, options);
+      if (owner === undefined) throw gone;
+      return Promise.race([act(owner.broker.topics.letterbox), this.clock.sleep(30_000).then(() => Promise.reject(gone))]);
     };
-    return new TopicLetterbox({ clock: this.clock, load });
+    return { arrived: (...args) => call((box) => box.arrived(...args)), send: (...args) => call((box) => box.send(...args)) };
+  }
+
+  setDisksFull(isFull: boolean): void {
+    for (const bookie of this.bookies.bookies.values()) {
+      bookie.isFull = isFull;
+      this.bookies.register(bookie.bookieId, { isWritable: !isFull });
+    }
   }
 
   complete<T>(promise: Promise<T>): Promise<T> {

@@ -8,6 +8,8 @@ export class MortalStore implements MetadataStore {
   /** It dies instead of the write with this number. */
   diesAtWrite: number | undefined;
   isDead = false;
+  /** Delays the results of reads, and watch notifications, so that both are stale when they arrive. */
+  lag: (() => Promise<void>) | undefined;
 
   constructor(store: MetadataStore, onDeath: () => void) {
     this.#store = store;
@@ -29,11 +31,11 @@ export class MortalStore implements MetadataStore {
   }
 
   get(path: string): Promise<Versioned | undefined> {
-    return this.#perform(() => this.#store.get(path));
+    return this.#perform(() => this.#late(this.#store.get(path)));
   }
 
   children(path: string): Promise<string[]> {
-    return this.#perform(() => this.#store.children(path));
+    return this.#perform(() => this.#late(this.#store.children(path)));
   }
 
   put(path: string, value: Uint8Array, expected: Expected, options?: PutOptions): Promise<PutResult> {
@@ -47,9 +49,20 @@ export class MortalStore implements MetadataStore {
   }
 
   watch(path: string, listener: () => void): Watch {
-    return this.#store.watch(path, () => {
-      if (!this.isDead) listener();
-    });
+    let isStopped = false;
+    const notify = (): void => {
+      if (!this.isDead && !isStopped) listener();
+    };
+    const watch = this.#store.watch(path, () => (this.lag === undefined ? notify() : void this.lag().then(notify)));
+    const stop = (): void => {
+      isStopped = true;
+      watch.stop();
+    };
+    return { stop };
+  }
+
+  #late<T>(read: Promise<T>): Promise<T> {
+    return this.lag === undefined ? read : read.finally(this.lag);
   }
 
   onSession(listener: (state: SessionState) => void): Watch {

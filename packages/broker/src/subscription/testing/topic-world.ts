@@ -4,6 +4,7 @@ import { MessageEncoder, managedLedgerName, type OutgoingMessage, type Position,
 import { ByteBudget, silentLogger, type Timer } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import { brokerConfigSchema } from '../../config.js';
+import type { Letterbox } from '../../contract/dead-letters.js';
 import { topicErrors } from '../../contract/errors.js';
 import type {
   Caller,
@@ -15,15 +16,14 @@ import type {
   TopicConsumer,
   TopicProducer,
 } from '../../contract/topic.js';
+import { TopicLetterbox } from '../../dead-letters/letterbox.js';
 import type { ManagedLedger, ManagedLedgerOptions, ManagedLedgers } from '../../managed-ledger/managed-ledger-api.js';
 import { createManagedLedgers } from '../../managed-ledger/managed-ledgers.js';
 import type { Policies } from '../../policies/namespace-policies.js';
 import { brokerPolicies } from '../../policies/policy-table.js';
 import type { TopicLimits } from '../../policies/topic-limits.js';
-import { TopicLetterbox } from '../../topic/letterbox.js';
 import { PersistentTopic } from '../../topic/persistent-topic.js';
 import type { TopicHost } from '../../topic/topic-host.js';
-import type { Letterbox } from '../dead-letters.js';
 import type { DispatchLimits } from '../subscription-parts.js';
 
 export const testLimits: DispatchLimits = {
@@ -287,6 +287,7 @@ export class TopicWorld {
       logger: silentLogger,
       memory: this.memory,
       letterbox: this.letterbox,
+      redrives: { set: async () => {} },
       ledgers: { open: (name, options) => this.#logs.open(name, options), delete: (name) => this.#logs.delete(name) },
       brokerPolicies: this.#brokerPolicies,
       ledgerOptions: () => logOptions,

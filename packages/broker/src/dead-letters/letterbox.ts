@@ -1,12 +1,20 @@
 import { type EntryId, encodeMessage, murmur3, type Position, partitionOf, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
+
+import type { PartitionedTopics } from '../contract/broker.js';
+import type { Letter, Letterbox, Sender } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
+import type { Schemas } from '../contract/schemas.js';
 import type { Caller, ProducerSession, Topic, TopicProducer } from '../contract/topic.js';
 import type { Ownership } from '../ownership/ownership.js';
-import { type Letter, type Letterbox, letterEntriesLookedAtMax, letterMessage, originIn, type Sender } from '../subscription/dead-letters.js';
-import type { StoredPartitions } from './partitioned-topics.js';
+import { markedProperties, originIn } from './letter-format.js';
+import { withTargetSchemas } from './letter-schemas.js';
 
 const itself: Caller = { role: undefined, address: '' };
+
+/** How far back a target is searched for messages that were in flight. */
+const letterEntriesLookedAtMax = 10_000;
+const epochsMax = 10_000;
 
 export interface LetterboxParts {
   readonly clock: Clock;
@@ -16,18 +24,25 @@ export interface LetterboxParts {
 /** Dead letters for topics that this broker serves, or can take over. */
 export class TopicLetterbox implements Letterbox {
   readonly #parts: LetterboxParts;
+  /** The senders with a send in progress. A sender that timed out must not search the target before that has ended. */
+  readonly #sending = new Set<string>();
+  /** The epoch of each sender that has recently searched a target. */
+  readonly #epochs = new Map<string, number>();
 
   constructor(parts: LetterboxParts) {
     this.#parts = parts;
   }
 
   async arrived(target: TopicName, sender: Sender, wanted: ReadonlySet<string>): Promise<ReadonlySet<string>> {
+    const key = this.#admit(target, sender);
+    if (this.#epochs.size >= epochsMax) this.#epochs.clear();
+    this.#epochs.set(key, sender.epoch ?? 0);
     const topic = await this.#existing(target);
     const found = new Set<string>();
     if (topic === undefined) return found;
     for (const position of newestPositions(topic, letterEntriesLookedAtMax)) {
-      const properties = (await topic.read(position))?.message?.metadata.properties ?? [];
-      const origin = originIn(new Map(properties.map(({ key, value }) => [key, value])), sender);
+      const message = (await topic.read(position))?.message;
+      const origin = message && originIn(message, sender);
       if (origin !== undefined && wanted.has(origin)) found.add(origin);
       if (found.size === wanted.size) break;
     }
@@ -35,13 +50,40 @@ export class TopicLetterbox implements Letterbox {
   }
 
   async send(target: TopicName, sender: Sender, letters: readonly Letter[]): Promise<void> {
-    const topic = await this.#parts.load(target, { create: true });
+    const key = this.#admit(target, sender);
+    this.#sending.add(key);
+    await this.#send(target, sender, letters).finally(() => this.#sending.delete(key));
+  }
+
+  /** Returns the key of a sender that may use the target now. */
+  #admit(target: TopicName, { topicName, subscription, epoch = 0 }: Sender): string {
+    const key = JSON.stringify([target.full, topicName, subscription]);
+    if (this.#sending.has(key)) throw topicErrors.UNAVAILABLE(target.full, `earlier messages from ${topicName} are still being stored`);
+    if (epoch < (this.#epochs.get(key) ?? 0)) throw topicErrors.UNAVAILABLE(topicName, 'it has a newer owner');
+    return key;
+  }
+
+  async #send(target: TopicName, sender: Sender, letters: readonly Letter[]): Promise<void> {
+    const isDeadLetter = sender.subscription !== undefined;
+    const topic = await this.#parts.load(target, { create: isDeadLetter });
+    if (isDeadLetter) await topic.storage.deadLetters.hold();
+    const isEncrypted = isDeadLetter || letters.every(({ message }) => message.metadata.encryptionKeys.length > 0);
     const answers = new Answers(letters.length);
-    const producer = await topic.addProducer({ producerName: undefined, initialSequenceId: undefined, isEncrypted: true, caller: itself }, answers);
+    const producer = await topic.addProducer(
+      { producerName: undefined, initialSequenceId: undefined, isEncrypted, hasSchema: true, caller: itself },
+      answers,
+    );
     try {
-      for (const letter of letters) {
+      for (const [index, letter] of letters.entries()) {
         while (producer.isFull && !answers.isOver) await Promise.race([new Promise<void>((resolve) => producer.onDrain(resolve)), answers.done]);
-        publish(producer, letter, sender, this.#parts.clock.wallMs());
+        try {
+          publish(producer, letter, sender, this.#parts.clock.wallMs());
+        } catch (error) {
+          // The retry has to find the earlier letters in the topic.
+          answers.withdraw(letters.length - index);
+          await answers.done;
+          throw error;
+        }
       }
       await answers.done;
     } finally {
@@ -63,7 +105,8 @@ export interface ClusterLetterboxParts {
   readonly own: Letterbox;
   isLoaded(name: TopicName): boolean;
   readonly ownership: Pick<Ownership, 'owner'>;
-  readonly partitioned: Pick<StoredPartitions, 'find'>;
+  readonly partitioned: Pick<PartitionedTopics, 'find'>;
+  readonly schemas: Schemas;
   letterboxAt(brokerId: string): Letterbox;
 }
 
@@ -82,7 +125,7 @@ export class ClusterLetterbox implements Letterbox {
 
   async send(target: TopicName, sender: Sender, letters: readonly Letter[]): Promise<void> {
     const place = await this.#placeOf(target, sender);
-    return (await this.#letterboxOf(place)).send(place, sender, letters);
+    return (await this.#letterboxOf(place)).send(place, sender, await withTargetSchemas(this.#parts.schemas, place, sender, letters));
   }
 
   /** Letters of one sender keep to one partition, so that what is there already is found. */
@@ -99,11 +142,12 @@ export class ClusterLetterbox implements Letterbox {
   }
 }
 
-/** The message as it is, also a whole batch: either all of it is moved or nothing. It has waited long enough. */
+/** Publishes a letter with all of its metadata, except for its delivery delay. */
 function publish(producer: TopicProducer, letter: Letter, sender: Sender, publishTimeMs: number): void {
-  const { metadata, payload } = letterMessage(letter, sender);
+  const { metadata, payload } = letter.message;
   const { deliverAtMs: _, highestSequenceId: __, ...kept } = metadata;
-  const facts = { ...kept, producerName: producer.producerName, sequenceId: producer.nextSequenceId(), publishTimeMs };
+  const properties = markedProperties(letter, sender);
+  const facts = { ...kept, properties, producerName: producer.producerName, sequenceId: producer.nextSequenceId(), publishTimeMs };
   producer.publish(encodeMessage({ metadata: facts, payload }), facts);
 }
 
@@ -138,6 +182,11 @@ class Answers implements ProducerSession {
   }
 
   published(_first: Position, count: number): void {
+    this.withdraw(count);
+  }
+
+  /** No response is awaited for so many letters any longer. */
+  withdraw(count: number): void {
     this.#left -= count;
     if (this.#left === 0) this.#resolve();
   }

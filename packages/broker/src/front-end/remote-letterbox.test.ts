@@ -1,9 +1,8 @@
 import { decodeMessageIdText, parseTopicName } from '@daybook/proto';
-import { RealClock } from '@daybook/runtime/real';
 import t from 'tap';
-import { frontEndUnderTest, rest, TestClient } from '../front-end/testing/front-end-under-test.js';
-import { as, withTokens } from '../front-end/testing/tokens.js';
 import { RemoteLetterbox } from './remote-letterbox.js';
+import { frontEndUnderTest, rest, TestClient } from './testing/front-end-under-test.js';
+import { as, withTokens } from './testing/tokens.js';
 
 const base64 = (text: string) => Buffer.from(text).toString('base64');
 
@@ -44,12 +43,11 @@ t.test('dead letters: their topic is served by another broker → they get there
   const batch = await consumer.take(3);
   consumer.send({ messageId: batch[1]!.messageId });
   consumer.send({ type: 'negativeAcknowledge', messageId: batch[0]!.messageId });
-  consumer.send({ type: 'negativeAcknowledge', messageId: (await consumer.take(2))[0]!.messageId });
-  t.match(await letters.take(2), [{ payload: base64('d') }, { payload: base64('f') }], 'what is left of a batch goes together');
+  consumer.send({ type: 'negativeAcknowledge', messageId: (await consumer.take(1))[0]!.messageId });
+  t.match(await letters.take(1), [{ payload: base64('d') }], 'only the failed message of a batch');
   const { json } = await rest(far.base, 'GET', `/admin/v2/persistent/public/default/${dead}/stats`, undefined, { headers });
-  t.match(json, { msgInCounter: 5 });
+  t.match(json, { msgInCounter: 4 });
   const letterbox = new RemoteLetterbox({
-    clock: new RealClock(),
     brokerId: near.base,
     ownerId: far.base,
     ownToken: () => near.broker.gate.brokerToken(),
@@ -58,9 +56,11 @@ t.test('dead letters: their topic is served by another broker → they get there
   const sender = { topicName: 'persistent://public/default/t', subscription: 's' };
   const { messageId } = batch[0]!;
   const { ledgerId, entryId } = decodeMessageIdText(String(messageId));
-  const wanted = new Set([`${ledgerId}:${entryId}`, `${ledgerId}:${entryId + 1n}`]);
-  t.same([...(await letterbox.arrived(parseTopicName(dead), sender, wanted))], [`${ledgerId}:${entryId}`], 'what was moved is found');
+  const wanted = new Set([`${ledgerId}:${entryId}:0`, `${ledgerId}:${entryId + 1n}`]);
+  t.same([...(await letterbox.arrived(parseTopicName(dead), sender, wanted))], [`${ledgerId}:${entryId}:0`], 'what was moved is found');
   t.equal((await letterbox.arrived(parseTopicName(dead), { ...sender, subscription: 'other' }, wanted)).size, 0);
   t.equal((await letterbox.arrived(parseTopicName('none'), sender, wanted)).size, 0);
+  await letterbox.arrived(parseTopicName(dead), { ...sender, epoch: 2 }, wanted);
+  await t.rejects(far.broker.topics.letterbox.send(parseTopicName(dead), { ...sender, epoch: 1 }, []), /newer owner/);
   t.same([...near.errors, ...far.errors], []);
 });

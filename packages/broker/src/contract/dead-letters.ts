@@ -1,0 +1,60 @@
+import type { Position, StoredMessage, TopicName } from '@daybook/proto';
+
+/** One message: a whole entry, or one message of a batch. */
+export interface MessageRef extends Position {
+  readonly batch?: { readonly index: number; readonly size: number } | undefined;
+}
+
+/** A message on its way to another topic. */
+export interface Letter {
+  readonly position: MessageRef;
+  readonly message: StoredMessage;
+}
+
+/** The subscription that dead-letters messages, or the dead-letter topic that redrives them. */
+export interface Sender {
+  /** The topic's full name. */
+  readonly topicName: string;
+  /** Undefined for a redrive. */
+  readonly subscription?: string | undefined;
+  /** Rises with each owner of the topic. Once an owner has searched a target, late sends of earlier owners are refused. */
+  readonly epoch?: number;
+}
+
+/** Publishes dead letters and redriven messages to other topics. */
+export interface Letterbox {
+  /** Which of these messages, as `ledger:entry[:index]`, are among the target's most recent entries. */
+  arrived(target: TopicName, sender: Sender, wanted: ReadonlySet<string>): Promise<ReadonlySet<string>>;
+  /** All are stored when it resolves; after a failure some may be. */
+  send(target: TopicName, sender: Sender, letters: readonly Letter[]): Promise<void>;
+}
+
+export interface RedriveRequest {
+  /** Moves the backlog of this subscription instead of the pending dead letters. */
+  readonly subscription?: string | undefined;
+  /** Moves only these messages, as `ledger:entry[:index]`. */
+  readonly messageIds?: readonly string[] | undefined;
+  /** The origin is a message property, which any producer can set. Only superusers may follow it into another tenant. */
+  readonly mayLeaveTenant: boolean;
+}
+
+export interface RedriveStatus {
+  readonly status: 'NOT_RUN' | 'RUNNING' | 'SUCCESS' | 'CANCELLED';
+  readonly moved: number;
+  /** Messages that cannot be moved, and remain in the dead-letter topic. */
+  readonly skipped: number;
+  /** Dead letters that have not been consumed, redriven or deleted. */
+  readonly pending: number;
+  /** Why the redrive is retrying, or why it skipped a message; empty otherwise. */
+  readonly lastError: string;
+}
+
+/** A topic in its role as a dead-letter topic. */
+export interface TopicDeadLetters {
+  /** Marks the topic as a dead-letter topic. Durable when it resolves. */
+  hold(): Promise<void>;
+  readonly status: RedriveStatus;
+  /** Starts a redrive, durably. Repeating the request of a running one has no effect. `TOPIC_REDRIVE_RUNNING`, `TOPIC_NO_DEAD_LETTERS`. */
+  redrive(request: RedriveRequest): Promise<void>;
+  cancelRedrive(): Promise<void>;
+}

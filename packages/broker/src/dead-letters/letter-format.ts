@@ -1,0 +1,78 @@
+import type { KeyValue, Position, StoredMessage, TopicName } from '@daybook/proto';
+import { batchIn, parseTopicName, partitionedTopicOf, protoErrors } from '@daybook/proto';
+import type { Letter, MessageRef, Sender } from '../contract/dead-letters.js';
+import type { MessageIds } from '../contract/topic.js';
+import { positionText } from '../subscription/explain.js';
+
+/** The properties that Pulsar's clients give a dead letter, including their misspelt one, and ours for a redriven message. */
+const property = {
+  topic: 'REAL_TOPIC',
+  subscription: 'REAL_SUBSCRIPTION',
+  origin: 'ORIGIN_MESSAGE_ID',
+  originOld: 'ORIGIN_MESSAGE_IDY_TIME',
+  redriven: 'REDRIVEN_FROM',
+} as const;
+const marks: readonly string[] = Object.values(property);
+
+/** True for the name that Pulsar's clients and Daybook give a dead-letter topic by default. */
+export function hasDeadLetterName(name: TopicName): boolean {
+  return partitionedTopicOf(name).local.endsWith('-DLQ');
+}
+
+/** `ledger:entry`, or `ledger:entry:index` inside a batch. */
+export function refText(ref: MessageRef): string {
+  return ref.batch === undefined ? positionText(ref) : `${positionText(ref)}:${ref.batch.index}`;
+}
+
+export function idsOf({ ledgerId, entryId, batch }: MessageRef): MessageIds {
+  return batch === undefined ? { ledgerId, entryId } : { ledgerId, entryId, batchIndexes: [batch.index], batchSize: batch.size };
+}
+
+/** The messages of an entry, each complete in itself. An encrypted batch cannot be split and counts as one message. */
+export function lettersIn({ ledgerId, entryId }: Position, message: StoredMessage): Letter[] {
+  const batch = message.metadata.encryptionKeys.length === 0 ? batchIn(message) : undefined;
+  if (batch === undefined) return [{ position: { ledgerId, entryId }, message }];
+  const { messagesInBatch: _count, uncompressedBytes: _bytes, eventTimeMs: _time, ...shared } = message.metadata;
+  return batch.map(({ metadata, payload }, index) => ({
+    position: { ledgerId, entryId, batch: { index, size: batch.length } },
+    message: { ...message, metadata: { ...shared, ...metadata }, payload },
+  }));
+}
+
+/** The letter's own properties, followed by the ones that say where it comes from. */
+export function markedProperties({ position, message }: Letter, { topicName, subscription }: Sender): KeyValue[] {
+  const own = message.metadata.properties.filter(({ key }) => !marks.includes(key));
+  if (subscription === undefined) return [...own, { key: property.redriven, value: `${topicName}@${refText(position)}` }];
+  const origin = `${positionText(position)}:-1${position.batch === undefined ? '' : `:${position.batch.index}`}`;
+  return [
+    ...own,
+    { key: property.topic, value: topicName },
+    { key: property.subscription, value: subscription },
+    { key: property.origin, value: origin },
+    { key: property.originOld, value: origin },
+  ];
+}
+
+/** The {@link refText} that a stored message had at this sender; undefined if it comes from elsewhere. */
+export function originIn(message: StoredMessage, { topicName, subscription }: Sender): string | undefined {
+  if (subscription === undefined) {
+    const from = propertyOf(message, property.redriven);
+    return from?.startsWith(`${topicName}@`) ? from.slice(topicName.length + 1) : undefined;
+  }
+  if (propertyOf(message, property.topic) !== topicName || propertyOf(message, property.subscription) !== subscription) return undefined;
+  return propertyOf(message, property.origin)?.replace(':-1', '');
+}
+
+/** The topic that a dead letter comes from; undefined if the message names no valid one. */
+export function originTopicOf(message: StoredMessage): TopicName | undefined {
+  try {
+    return parseTopicName(propertyOf(message, property.topic) ?? '');
+  } catch (error) {
+    if (protoErrors.TOPIC_NAME_INVALID.is(error)) return undefined;
+    throw error;
+  }
+}
+
+function propertyOf({ metadata }: StoredMessage, name: string): string | undefined {
+  return metadata.properties.find(({ key }) => key === name)?.value;
+}

@@ -1,0 +1,204 @@
+import type { Position, TopicName } from '@daybook/proto';
+import { comparePositions, decodeMessage } from '@daybook/proto';
+import type { Clock, Logger, Random } from '@daybook/runtime';
+import { Backoff } from '@daybook/runtime';
+import type { NamedRecords } from '../contract/broker.js';
+import type { Letter, Letterbox, MessageRef, RedriveRequest, RedriveStatus } from '../contract/dead-letters.js';
+import { topicErrors } from '../contract/errors.js';
+import type { MessageIds } from '../contract/topic.js';
+import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import { idsOf, lettersIn, originTopicOf, refText } from './letter-format.js';
+import type { Move } from './message-mover.js';
+import { letterBytesMax, lettersAtOnceMax, MessageMover, unacknowledgedOf } from './message-mover.js';
+
+interface RedriveSubscription {
+  readonly cursor: Cursor;
+  readonly settlement: { settle(id: MessageIds): number };
+}
+
+export interface RedriveParts {
+  readonly host: {
+    readonly clock: Clock;
+    readonly random: Random;
+    readonly logger: Pick<Logger, 'info' | 'warn'>;
+    readonly letterbox: Letterbox;
+    readonly redrives: Pick<NamedRecords, 'set'>;
+  };
+  readonly name: TopicName;
+  readonly log: ManagedLedger;
+  readonly subscriptions: { get(name: string): RedriveSubscription; list(): readonly RedriveSubscription[] };
+}
+
+/** Stored as JSON in the notes of the dead-letter cursor. Persisted. */
+interface Job {
+  readonly request: RedriveRequest;
+  /** The end of the topic at the start. A message that fails again lands behind it, so a redrive cannot loop. */
+  readonly upTo: Position;
+  status: RedriveStatus['status'];
+  skipped: number;
+  lastError: string;
+}
+
+const jobKey = 'redrive';
+/** A cursor property, so that the count is stored together with the acknowledgements. Persisted. */
+const movedKey = 'daybook.redriven';
+
+/** Moves dead letters back to the topics they came from. The job is stored with the topic, and its next owner continues it. */
+export class Redrive {
+  readonly #parts: RedriveParts;
+  readonly #cursor: Cursor;
+  #job: Job | undefined;
+  #stop = new AbortController();
+  #running: Promise<void> | undefined;
+  #failure: string | undefined;
+
+  constructor(parts: RedriveParts, cursor: Cursor) {
+    this.#parts = parts;
+    this.#cursor = cursor;
+    const stored = cursor.notes.get(jobKey);
+    this.#job = stored === undefined ? undefined : (JSON.parse(stored) as Job);
+    if (this.#job?.status === 'RUNNING') this.#running = this.#run(this.#job, this.#stop.signal);
+  }
+
+  get progress(): Omit<RedriveStatus, 'pending'> | undefined {
+    const job = this.#job;
+    return job && { status: job.status, moved: this.#movedCount, skipped: job.skipped, lastError: this.#failure ?? job.lastError };
+  }
+
+  async start(request: RedriveRequest): Promise<void> {
+    const { host, name, log } = this.#parts;
+    this.#sourceOf(request);
+    if (this.#job?.status !== 'RUNNING') {
+      this.#job = { request, upTo: log.lastConfirmed, status: 'RUNNING', skipped: 0, lastError: '' };
+      this.#movedCount = 0;
+      this.#stop = new AbortController();
+      this.#running = this.#run(this.#job, this.#stop.signal);
+    } else if (JSON.stringify(this.#job.request) !== JSON.stringify(request)) throw topicErrors.REDRIVE_RUNNING(name.full);
+    await Promise.all([host.redrives.set(name.full, {}), this.#store()]);
+  }
+
+  /** Messages in flight stay noted, so a later redrive does not repeat them. */
+  async cancel(): Promise<void> {
+    if (this.#job?.status !== 'RUNNING') return;
+    this.#job.status = 'CANCELLED';
+    this.#failure = undefined;
+    this.#stop.abort();
+    await this.#store();
+  }
+
+  close(): void {
+    this.#stop.abort();
+  }
+
+  get #movedCount(): number {
+    return Number(this.#cursor.properties.get(movedKey) ?? 0);
+  }
+
+  set #movedCount(count: number) {
+    this.#cursor.setProperties(new Map(this.#cursor.properties).set(movedKey, BigInt(count)));
+  }
+
+  #store(): Promise<void> {
+    return this.#cursor.setNotes(new Map([[jobKey, JSON.stringify(this.#job)]]));
+  }
+
+  #sourceOf({ subscription }: RedriveRequest): Cursor {
+    return subscription === undefined ? this.#cursor : this.#parts.subscriptions.get(subscription).cursor;
+  }
+
+  async #run(job: Job, stop: AbortSignal): Promise<void> {
+    const { host, name } = this.#parts;
+    const backoff = new Backoff({ random: host.random, delayMsMin: 100, delayMsMax: 5000 });
+    // A cancelled run may still have a move in flight.
+    await this.#running;
+    while (!stop.aborted) {
+      try {
+        await this.#pass(job, stop);
+        if (stop.aborted) return;
+        job.status = 'SUCCESS';
+        this.#failure = undefined;
+        await this.#store();
+        host.logger.info({ topic: name.full, ...this.progress }, 'redrive finished');
+        return;
+      } catch (error) {
+        // If only storing the result failed, the next owner repeats a pass that finds nothing to move.
+        if (stop.aborted || job.status !== 'RUNNING') return;
+        if (this.#failure === undefined) host.logger.warn({ topic: name.full, error }, 'redrive interrupted: retrying');
+        this.#failure = (error as Error).message;
+        await host.clock.sleep(backoff.nextDelayMs(), stop);
+      }
+    }
+  }
+
+  /** One pass over the remaining dead letters. It meets the skipped ones again, so it counts them from 0. */
+  async #pass(job: Job, stop: AbortSignal): Promise<void> {
+    const { host, name, log } = this.#parts;
+    const source = this.#sourceOf(job.request);
+    const mover = new MessageMover({
+      ...{ sender: { topicName: name.full }, letterbox: host.letterbox, log, cursor: this.#cursor, stop },
+      isWanted: (position) => !source.isAcknowledged(position),
+      moved: (positions) => this.#acknowledge(positions),
+    });
+    await this.#moveAll(mover, mover.inFlight, job, stop);
+    job.skipped = 0;
+    for (let after = source.markDelete; !stop.aborted; ) {
+      const read = await log.read(after, { entriesMax: lettersAtOnceMax, bytesMax: letterBytesMax });
+      const entries = read.filter(({ position }) => comparePositions(position, job.upTo) <= 0);
+      const last = entries.at(-1);
+      if (last === undefined) return;
+      after = last.position;
+      const letters = entries
+        .filter(({ position }) => !source.isAcknowledged(position))
+        .flatMap(({ position, payload }) => unacknowledgedOf(lettersIn(position, decodeMessage(payload)), source));
+      await this.#moveAll(
+        mover,
+        letters.flatMap((letter) => this.#moveOf(letter, job) ?? []),
+        job,
+        stop,
+      );
+    }
+  }
+
+  #moveOf({ position, message }: Letter, job: Job): Move | undefined {
+    const { messageIds, mayLeaveTenant } = job.request;
+    if (messageIds?.includes(refText(position)) === false) return undefined;
+    const target = originTopicOf(message);
+    if (target !== undefined && (mayLeaveTenant || target.tenant === this.#parts.name.tenant)) return { position, target };
+    job.skipped++;
+    job.lastError = `Message ${refText(position)} ${target === undefined ? 'has no valid REAL_TOPIC property' : 'comes from another tenant, so only a superuser can redrive it'}`;
+    return undefined;
+  }
+
+  async #moveAll(mover: MessageMover, moves: readonly Move[], job: Job, stop: AbortSignal): Promise<void> {
+    for (const full of new Set(moves.map(({ target }) => target.full))) {
+      const left = moves.filter(({ target }) => target.full === full);
+      try {
+        while (left.length > 0 && !stop.aborted) left.splice(0, await mover.move(left.slice(0, lettersAtOnceMax)));
+        this.#failure = undefined;
+      } catch (error) {
+        if (!isPermanentRefusal(error)) throw error;
+        mover.forget();
+        job.skipped += left.length;
+        job.lastError = (error as Error).message;
+      }
+    }
+  }
+
+  /** A redriven message has left the dead-letter topic, for all of its subscriptions. */
+  async #acknowledge(positions: readonly MessageRef[]): Promise<void> {
+    const subscriptions = this.#parts.subscriptions.list().filter(({ cursor }) => cursor.isDurable);
+    for (const position of positions) {
+      for (const { settlement } of subscriptions) settlement.settle(idsOf(position));
+      if (position.batch === undefined) this.#cursor.acknowledge(position);
+      else this.#cursor.acknowledgePart(position, [position.batch.index], position.batch.size);
+    }
+    await Promise.all(subscriptions.map(({ cursor }) => cursor.flush()));
+    this.#movedCount += positions.length;
+  }
+}
+
+/** Compares codes, because the refusal may come from another broker. */
+function isPermanentRefusal(error: unknown): boolean {
+  const { NOT_FOUND, TERMINATED, ENCRYPTION_REQUIRED, SCHEMA_GONE } = topicErrors;
+  return [NOT_FOUND, TERMINATED, ENCRYPTION_REQUIRED, SCHEMA_GONE].some(({ code }) => code === (error as { code?: unknown }).code);
+}

@@ -1,0 +1,128 @@
+import type { StoredMessage, TopicName } from '@daybook/proto';
+import { decodeMessage } from '@daybook/proto';
+import type { RedriveRequest, RedriveStatus, TopicDeadLetters } from '../../contract/dead-letters.js';
+import { topicErrors } from '../../contract/errors.js';
+import { Refused } from '../../front-end/error-mapping.js';
+import type { LettersBody } from '../../front-end/remote-letterbox.js';
+import type { Answer } from '../answer.js';
+import { jsonAnswer } from '../answer.js';
+import type { Call } from '../call.js';
+import { type JsonSchema, names, type Routes, tells, text } from '../route.js';
+import { eachPartition, forPartition } from './each-partition.js';
+import type { RouteContext } from './route-context.js';
+import { onOwner, partitionsOf } from './route-context.js';
+
+const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
+const messageIdsMax = 100;
+const count: JsonSchema = { type: 'integer' };
+/** A partitioned topic has the first of these that any partition has. */
+const statuses: readonly RedriveStatus['status'][] = ['RUNNING', 'CANCELLED', 'SUCCESS', 'NOT_RUN'];
+
+const statusSchema: JsonSchema = {
+  type: 'object',
+  properties: { status: { enum: statuses }, moved: count, skipped: count, pending: count, lastError: text },
+  required: ['status', 'moved', 'skipped', 'pending', 'lastError'],
+};
+
+const requestSchema: JsonSchema = {
+  description: 'the body is optional, and may have "subscription" (a name) and "messageIds" (a list of "ledger:entry" or "ledger:entry:batchIndex")',
+  type: ['object', 'null'],
+  properties: { subscription: text, messageIds: { type: 'array', items: { type: 'string', pattern: '^\\d{1,16}:\\d{1,16}(:\\d{1,7})?$' } } },
+  additionalProperties: false,
+};
+
+const lettersSchema: JsonSchema = {
+  type: 'object',
+  required: ['sender'],
+  properties: {
+    sender: { type: 'object', required: ['topicName'], properties: { topicName: text, subscription: text, epoch: count } },
+    wanted: names,
+    letters: {
+      type: 'array',
+      items: {
+        type: 'object',
+        required: ['position', 'entry'],
+        properties: { position: { type: 'object', properties: { batch: { type: 'object' } } }, entry: text },
+      },
+    },
+  },
+};
+
+/** Redrive, and the internal route by which brokers move messages to each other's topics. */
+export function addDeadLetterRoutes(routes: Routes, context: RouteContext): void {
+  const path = `${topicPath}/redrive`;
+  const starts = tells('Starts moving dead letters back to their original topics', statusSchema, { body: requestSchema });
+  // The largest entry, in base64.
+  const stores = tells('Stores messages for another broker', names, { body: lettersSchema, hide: true, bodyBytesMax: 8 * 1024 * 1024 });
+  routes
+    .add('GET', path, 'topic user', tells('Returns the number of pending dead letters and the progress of the last redrive', statusSchema), (call) =>
+      onDeadLetters(context, call, async () => {}),
+    )
+    .add('POST', path, 'topic admin', starts, async (call) => {
+      const { subscription, messageIds } = call.json<Omit<RedriveRequest, 'mayLeaveTenant'>>() ?? {};
+      if ((messageIds?.length ?? 0) > messageIdsMax) throw new Refused(400, `messageIds may name at most ${messageIdsMax} messages`);
+      const mayLeaveTenant = await isSuperuser(context, call);
+      return onDeadLetters(context, call, (letters) => letters.redrive({ subscription, messageIds, mayLeaveTenant }));
+    })
+    .add('DELETE', path, 'topic admin', tells('Cancels a running redrive', statusSchema), (call) =>
+      onDeadLetters(context, call, (letters) => letters.cancelRedrive()),
+    )
+    .add('POST', `${topicPath}/internal/letters`, 'superuser', stores, (call) => takeLetters(context, call));
+}
+
+function isSuperuser({ broker }: RouteContext, { identity }: Call): Promise<boolean> {
+  return broker.gate
+    .check('superuser', identity ?? { role: undefined }, () => ({}))
+    .then(
+      () => true,
+      () => false,
+    );
+}
+
+/** Runs `act` on the topic or on each of its partitions, and returns one status for all. */
+async function onDeadLetters(context: RouteContext, call: Call, act: (letters: TopicDeadLetters) => Promise<void>): Promise<Answer> {
+  const name = call.topic();
+  const actOn = async (one: TopicName): Promise<Answer> => {
+    const { deadLetters } = (await context.broker.topics.load(one, { create: false }, call.caller)).storage;
+    await act(deadLetters);
+    return jsonAnswer(deadLetters.status);
+  };
+  const partitions = await partitionsOf(context, name);
+  if (partitions === 0) return onOwner(context, call, name, () => actOn(name));
+  const results = await eachPartition({ name, partitions }, (one) => onOwner(context, forPartition(call, one), one, () => actOn(one)));
+  const all = results.flatMap((result) => {
+    if ('text' in result) return JSON.parse(result.text) as RedriveStatus;
+    if ((result.error as { code?: unknown }).code === topicErrors.NO_DEAD_LETTERS.code) return [];
+    throw result.error;
+  });
+  if (all.length === 0) throw topicErrors.NO_DEAD_LETTERS(name.full);
+  const sum = (field: 'moved' | 'skipped' | 'pending'): number => all.reduce((total, one) => total + one[field], 0);
+  return jsonAnswer({
+    status: statuses.find((status) => all.some((one) => one.status === status)),
+    ...{ moved: sum('moved'), skipped: sum('skipped'), pending: sum('pending') },
+    lastError: all.find(({ lastError }) => lastError !== '')?.lastError ?? '',
+  });
+}
+
+/** Never retried or forwarded here: after a failure some letters may be stored, and only the sender finds out which. */
+async function takeLetters({ broker }: RouteContext, call: Call): Promise<Answer> {
+  const body = call.json<LettersBody>();
+  if (body === undefined || body === null) throw new Refused(400, 'The request entity cannot be empty.');
+  const { sender, wanted = [], letters = [] } = body;
+  const { letterbox } = broker.topics;
+  if (letters.length === 0) return jsonAnswer([...(await letterbox.arrived(call.topic(), sender, new Set(wanted)))]);
+  await letterbox.send(
+    call.topic(),
+    sender,
+    letters.map(({ position, entry }) => ({ position, message: messageOf(entry) })),
+  );
+  return jsonAnswer([]);
+}
+
+function messageOf(entry: string): StoredMessage {
+  try {
+    return decodeMessage(Buffer.from(entry, 'base64'));
+  } catch (error) {
+    throw new Refused(400, (error as Error).message);
+  }
+}

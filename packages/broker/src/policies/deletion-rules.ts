@@ -1,0 +1,71 @@
+import type { AgeLimits } from './ageing.js';
+import { ageLimits } from './ageing.js';
+import type { BacklogLimits, StoredQuota } from './backlog-quota.js';
+import { backlogLimits } from './backlog-quota.js';
+import type { Policies } from './namespace-policies.js';
+
+/** The facts about a topic that decide what may be deleted automatically. */
+export interface DeletionFacts {
+  /** Effective policies; undefined until the namespace's policies have loaded. */
+  readonly effective: Readonly<Policies> | undefined;
+  /** The policies set on the topic itself. */
+  readonly own: Readonly<Policies>;
+  readonly isDeadLetterTopic: boolean;
+  /** Compaction is configured, but its cursor does not protect the log yet. */
+  readonly awaitsCompactionCursor: boolean;
+  /** The topic has properties, grants, compacted data, pending dead letters or a termination mark. */
+  readonly hasLastingState: boolean;
+}
+
+/** What the broker may delete without being asked. Infinite durations mean never. */
+export interface DeletionRules extends AgeLimits {
+  readonly backlog: BacklogLimits;
+  readonly unusedSubscriptionMaxMs: number;
+  readonly inactiveTopicMaxMs: number;
+  /** A topic also counts as inactive when it has subscriptions without backlog or consumers. */
+  readonly isCaughtUpInactive: boolean;
+}
+
+const never = Number.POSITIVE_INFINITY;
+
+const keepEverything: DeletionRules = {
+  ttlMs: undefined,
+  retention: { ageMs: never, bytes: never },
+  backlog: backlogLimits({}),
+  unusedSubscriptionMaxMs: never,
+  inactiveTopicMaxMs: never,
+  isCaughtUpInactive: false,
+};
+
+/** The one decision behind every automatic deletion that docs/retention.md lists. Unknown policies keep everything. */
+export function deletionRules(facts: DeletionFacts): DeletionRules {
+  const { effective, own } = facts;
+  if (effective === undefined) return keepEverything;
+  const policies = facts.isDeadLetterTopic ? withoutInheritedExpiry(effective, own) : effective;
+  const { ttlMs, retention } = ageLimits(policies);
+  const { deleteWhileInactive, inactiveTopicDeleteMode, maxInactiveDurationSeconds } = policies.inactive_topic_policies as Policies;
+  // A user who sets only this policy on a topic asks for its deletion.
+  const hasOwnPolicies = Object.keys(own).some((field) => field !== 'inactive_topic_policies');
+  const isKept = deleteWhileInactive !== true || facts.hasLastingState || facts.awaitsCompactionCursor || hasOwnPolicies;
+  return {
+    ttlMs,
+    retention: facts.awaitsCompactionCursor ? keepEverything.retention : retention,
+    backlog: backlogLimits(policies),
+    unusedSubscriptionMaxMs: Math.max(0, Number(policies.subscription_expiration_time_minutes ?? 0)) * 60_000 || never,
+    // After a whole retention period without publishes, no message is retained any longer.
+    inactiveTopicMaxMs: isKept ? never : Math.max(Number(maxInactiveDurationSeconds) * 1000, retention.ageMs),
+    isCaughtUpInactive: inactiveTopicDeleteMode === 'delete_when_subscriptions_caught_up',
+  };
+}
+
+/** Dead letters expire only under a policy that is set on the dead-letter topic itself. */
+function withoutInheritedExpiry(effective: Readonly<Policies>, own: Readonly<Policies>): Policies {
+  const quotas = Object.entries((effective.backlog_quota_map ?? {}) as Record<string, StoredQuota>);
+  const harmless = Object.fromEntries(quotas.filter(([, { policy }]) => policy !== 'consumer_backlog_eviction'));
+  return {
+    ...effective,
+    message_ttl_in_seconds: own.message_ttl_in_seconds,
+    subscription_expiration_time_minutes: own.subscription_expiration_time_minutes,
+    backlog_quota_map: { ...harmless, ...(own.backlog_quota_map as Policies | undefined) },
+  };
+}

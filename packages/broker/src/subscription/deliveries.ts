@@ -1,0 +1,111 @@
+import type { MessageRef } from '../contract/dead-letters.js';
+import type { Delivery } from '../contract/topic.js';
+import { idsOf, lettersIn } from '../dead-letters/letter-format.js';
+import type { Books } from './books.js';
+import { type Consumer, EntryDelivery } from './consumer.js';
+import { DeadLetters } from './dead-letters.js';
+import type { Settlement } from './settlement.js';
+import { indexesExcept } from './split-batches.js';
+import type { SubscriptionParts } from './subscription-parts.js';
+
+/** Turns an entry and its chosen consumer into deliveries, or into dead letters once the consumer's limit is exceeded. */
+export class Deliveries {
+  /** A moving average: room is counted in messages, reads in entries. */
+  messagesPerEntry = 1;
+  /** Created for the first dead letter. */
+  deadLetters: DeadLetters | undefined;
+  readonly #parts: SubscriptionParts;
+  readonly #books: Books;
+  readonly #settlement: Settlement;
+
+  constructor(parts: SubscriptionParts, books: Books, settlement: Settlement) {
+    this.#parts = parts;
+    this.#books = books;
+    this.#settlement = settlement;
+    // The previous owner may have had dead letters in flight. Consumers must not get those.
+    if (parts.cursor.properties.size > 0) for (const position of this.#deadLetters().positions) books.leave(position);
+  }
+
+  /** Adds the entry to the consumer's turn. A consumer whose turn begins is added to `touched`. */
+  give(consumer: Consumer, delivery: EntryDelivery, touched: Consumer[]): void {
+    const { entry, message } = delivery;
+    const { position } = entry;
+    const size = message?.metadata.messagesInBatch;
+    delivery.redeliveryCount = this.#books.redelivery.countOf(position);
+    if (size !== undefined) {
+      delivery.acknowledgedIndexes = this.#parts.cursor.acknowledgedPart(position, size);
+      delivery.messagesCount = size - delivery.acknowledgedIndexes.length;
+      // All were acknowledged while the size of the batch was unknown.
+      if (delivery.messagesCount <= 0) return void this.#settlement.settle(position);
+      if (this.#books.isSplit(position) || needsSplitting(delivery, consumer)) return void this.#giveMessages(consumer, delivery, size, touched);
+    }
+    if (message !== undefined && this.#divert(position, delivery.redeliveryCount, consumer)) return;
+    this.messagesPerEntry += (delivery.messagesCount - this.messagesPerEntry) / 16;
+    const turn = turnOf(consumer, touched);
+    turn.handout ??= this.#books.pending.open(consumer, this.#deadlineMs(consumer));
+    this.#books.give(delivery, turn.handout);
+    turn.deliveries.push(delivery);
+  }
+
+  /** Delivers the ready messages of a split batch: one delivery for each run with the same redelivery count. */
+  #giveMessages(consumer: Consumer, { entry }: EntryDelivery, size: number, touched: Consumer[]): void {
+    const { position } = entry;
+    const ready = this.#books.readyMessages(position, size);
+    const wanted = ready.filter(({ index, redeliveryCount }) => !this.#divert({ ...position, batch: { index, size } }, redeliveryCount, consumer));
+    const runs: { redeliveryCount: number; indexes: number[] }[] = [];
+    for (const { index, redeliveryCount } of wanted.slice(0, consumer.batchRoomCount)) {
+      const last = runs.at(-1);
+      if (last?.redeliveryCount === redeliveryCount) last.indexes.push(index);
+      else runs.push({ redeliveryCount, indexes: [index] });
+    }
+    this.#books.giveMessages(
+      position,
+      runs.flatMap(({ indexes }) => indexes),
+      consumer,
+      this.#deadlineMs(consumer),
+    );
+    for (const { redeliveryCount, indexes } of runs) {
+      const part = { redeliveryCount, messagesCount: indexes.length, acknowledgedIndexes: indexesExcept(size, indexes) };
+      turnOf(consumer, touched).deliveries.push(Object.assign(new EntryDelivery(entry), part));
+    }
+  }
+
+  /** Sends the message to the dead-letter topic if it is over the consumer's limit; true if so. */
+  #divert(position: MessageRef, redeliveryCount: number, { deadLetters }: Consumer): boolean {
+    if (deadLetters === undefined || redeliveryCount <= deadLetters.maxRedeliverCount) return false;
+    this.#books.leave(position);
+    this.#deadLetters().add({ position, target: deadLetters.topic });
+    return true;
+  }
+
+  #deadlineMs({ ackTimeoutMs }: Consumer): number | undefined {
+    return ackTimeoutMs > 0 ? this.#parts.clock.monoMs() + ackTimeoutMs : undefined;
+  }
+
+  #deadLetters(): DeadLetters {
+    this.deadLetters ??= new DeadLetters({
+      ...this.#parts,
+      sender: { topicName: this.#parts.topicName, subscription: this.#parts.name },
+      isWanted: (position) => this.#books.isLeaving(position),
+      moved: (positions) => {
+        for (const position of positions) if (this.#books.isLeaving(position)) this.#settlement.settle(idsOf(position));
+      },
+    });
+    return this.deadLetters;
+  }
+}
+
+function needsSplitting({ entry, message, redeliveryCount, messagesCount }: Delivery, { deadLetters, batchRoomCount }: Consumer): boolean {
+  const isOverLimit = redeliveryCount > (deadLetters?.maxRedeliverCount ?? Number.POSITIVE_INFINITY);
+  return (
+    (isOverLimit || messagesCount > batchRoomCount) && message !== undefined && lettersIn(entry.position, message)[0]?.position.batch !== undefined
+  );
+}
+
+function turnOf(consumer: Consumer, touched: Consumer[]): NonNullable<Consumer['turn']> {
+  if (consumer.turn === undefined) {
+    consumer.turn = { deliveries: [], handout: undefined };
+    touched.push(consumer);
+  }
+  return consumer.turn;
+}

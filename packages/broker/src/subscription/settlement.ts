@@ -1,0 +1,94 @@
+import type { Position } from '@daybook/proto';
+import { comparePositions } from '@daybook/proto';
+import type { MessageIds } from '../contract/topic.js';
+import { acknowledgeRange } from '../dead-letters/dead-letter-topic.js';
+import type { BatchPart } from '../managed-ledger/cursors/batch-acks.js';
+import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
+import { deadLetterCursor } from '../managed-ledger/managed-ledger-api.js';
+import type { Books } from './books.js';
+import { EntryDelivery } from './consumer.js';
+import { indexesExcept } from './split-batches.js';
+import type { SubscriptionParts } from './subscription-parts.js';
+
+export interface SettlementOwner {
+  readonly isClosed: boolean;
+  /** Consumers, or the limit on unacknowledged messages, may have room again. */
+  wake(): void;
+}
+
+/**
+ * Acknowledges messages in a subscription's books and cursor together, for consumers, operators and policies alike.
+ * On a dead-letter topic, an acknowledgement by a durable subscription also releases the dead letter.
+ */
+export class Settlement {
+  readonly #parts: SubscriptionParts;
+  readonly #books: Books;
+  readonly #owner: SettlementOwner;
+
+  constructor(parts: SubscriptionParts, books: Books, owner: SettlementOwner) {
+    this.#parts = parts;
+    this.#books = books;
+    this.#owner = owner;
+  }
+
+  /** Acknowledges an entry or some of its messages, whoever holds them. Returns how many were unacknowledged. */
+  settle(id: MessageIds): number {
+    if (id.batchIndexes !== undefined) return this.#settlePart(id, id.batchIndexes);
+    this.#books.forget(id);
+    this.#owner.wake();
+    this.#deadLetters?.acknowledge(id);
+    return Number(this.#parts.cursor.acknowledge(id));
+  }
+
+  /** The same for a message and everything before it. */
+  settleUpTo(id: MessageIds): number {
+    const { log, cursor } = this.#parts;
+    const { backlog, markDelete: after } = cursor;
+    const mark: Position = id.batchIndexes === undefined ? { ledgerId: id.ledgerId, entryId: id.entryId } : log.previous(id);
+    this.#books.forgetUpTo(mark);
+    cursor.acknowledgeUpTo(mark);
+    const count = backlog - cursor.backlog;
+    const deadLetters = this.#deadLetters;
+    if (deadLetters !== undefined && count > 0) acknowledgeRange(log, deadLetters, { after, upTo: cursor.markDelete });
+    this.#owner.wake();
+    return id.batchIndexes === undefined ? count : count + this.#settlePart(id, { firstCount: Math.max(...id.batchIndexes) + 1 });
+  }
+
+  /** Acknowledges the first `count` unacknowledged entries or messages. Skipping entries needs no reads, so it passes damaged ones. */
+  async skip(count: number, unit: 'entries' | 'messages'): Promise<number> {
+    const { log, clock, cursor } = this.#parts;
+    let skippedCount = 0;
+    let next = log.next(cursor.markDelete);
+    for (let passed = 1; skippedCount < count && comparePositions(next, log.lastConfirmed) <= 0 && !this.#owner.isClosed; passed++) {
+      if (!cursor.isAcknowledged(next))
+        skippedCount += this.settle(unit === 'entries' ? next : await this.#firstMessages(next, count - skippedCount));
+      next = log.next(next);
+      if (passed % 10_000 === 0) await clock.sleep(0);
+    }
+    return skippedCount;
+  }
+
+  async #firstMessages(position: Position, count: number): Promise<MessageIds> {
+    const { log, cursor } = this.#parts;
+    const entry = await log.readOne(position);
+    const batchSize = entry && new EntryDelivery(entry).message?.metadata.messagesInBatch;
+    if (batchSize === undefined) return position;
+    return { ...position, batchSize, batchIndexes: indexesExcept(batchSize, cursor.acknowledgedPart(position, batchSize)).slice(0, count) };
+  }
+
+  #settlePart(id: MessageIds, part: BatchPart): number {
+    const { cursor } = this.#parts;
+    const size = this.#books.batchSize(id) ?? id.batchSize ?? 0;
+    const count = cursor.acknowledgePart(id, part, size);
+    this.#deadLetters?.acknowledgePart(id, part, size);
+    if (cursor.isAcknowledged(id)) this.#books.forget(id);
+    else this.#books.releasePart(id, part, count);
+    this.#owner.wake();
+    return count;
+  }
+
+  get #deadLetters(): Cursor | undefined {
+    const { log, cursor } = this.#parts;
+    return cursor.isDurable ? log.cursors.get(deadLetterCursor) : undefined;
+  }
+}

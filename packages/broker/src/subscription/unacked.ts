@@ -1,0 +1,64 @@
+import type { Position } from '@daybook/proto';
+import type { Consumer } from './consumer.js';
+import { PendingAcks } from './pending-acks.js';
+import { Redelivery } from './redelivery.js';
+
+/** Negatively acknowledged messages become due in steps of this, and are late by less than two steps. */
+const redeliveryTickMs = 20;
+
+/** Unacknowledged positions, each held by a consumer or awaiting redelivery, and the transitions between the two. */
+export class Unacked {
+  readonly pending = new PendingAcks<Consumer>();
+  readonly redelivery = new Redelivery<Consumer>(redeliveryTickMs);
+  readonly #released: (position: Position, holder: Consumer) => void;
+
+  /** `released` is called whenever a consumer stops holding a position. */
+  constructor(released: (position: Position, holder: Consumer) => void) {
+    this.#released = released;
+  }
+
+  /** A negative acknowledgement. Without `askedMs` the consumer's backoff applies. No effect unless the position is held. */
+  giveBack(position: Position, consumer: Consumer, nowMs: number, askedMs: number | undefined): void {
+    if (!this.#release(position)) return;
+    const delayMs = askedMs ?? consumer.negativeAckDelayMs(this.redelivery.countOf(position));
+    if (delayMs <= 0) this.redelivery.returnNow(position);
+    else {
+      this.redelivery.returnAt(position, nowMs + delayMs, consumer);
+      consumer.waitingCount++;
+    }
+  }
+
+  /** Everything that the consumer holds becomes ready. Only a failure raises the redelivery count. */
+  takeBack(consumer: Consumer, isFailure: boolean): void {
+    for (const position of this.pending.removeAllOf(consumer)) {
+      this.#released(position, consumer);
+      if (isFailure) this.redelivery.returnNow(position);
+      else this.redelivery.putAside(position);
+    }
+  }
+
+  /** Makes positions ready whose redelivery delay or acknowledgement timeout has passed. */
+  tick(nowMs: number): void {
+    this.redelivery.release(nowMs, (owner) => {
+      owner.waitingCount--;
+    });
+    this.pending.removeDue(nowMs, (position, holder) => {
+      this.#released(position, holder);
+      this.redelivery.returnNow(position);
+    });
+  }
+
+  forget(position: Position): void {
+    this.#release(position);
+    if (this.redelivery.isTracking) {
+      const owner = this.redelivery.forget(position);
+      if (owner !== undefined) owner.waitingCount--;
+    }
+  }
+
+  #release(position: Position): boolean {
+    const holder = this.pending.remove(position);
+    if (holder !== undefined) this.#released(position, holder);
+    return holder !== undefined;
+  }
+}

@@ -1,0 +1,31 @@
+import { compactionKey, compactionWantedKey } from '../compaction/compaction.js';
+
+/* The broker's internal keys among a log's properties. Their values move and are deleted with the log. All are persisted. */
+
+/** The topic's own policies, as JSON. */
+export const policiesKey = '#policies';
+/** How often a producer has taken exclusive access, counted from 0. Pulsar uses the same name. */
+export const epochKey = 'pulsar.topic.epoch';
+/** The creation time in ms since 1970. */
+export const createdKey = '#created';
+
+const internalKeys: readonly string[] = [policiesKey, epochKey, compactionKey, compactionWantedKey, createdKey];
+
+/** Removes the broker's internal keys from a topic's properties. */
+export function userProperties(properties: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+  return new Map([...properties].filter(([key]) => !internalKeys.includes(key)));
+}
+
+/** Applies a user's change, and undoes its effect on internal keys. */
+export function changeUserProperties(all: Map<string, string>, change: (properties: Map<string, string>) => void): void {
+  const internal = internalKeys.map((key) => [key, all.get(key)] as const);
+  change(all);
+  for (const [key, value] of internal) {
+    if (value === undefined) all.delete(key);
+    else all.set(key, value);
+  }
+}
+
+export function policiesIn(properties: ReadonlyMap<string, string>): Record<string, unknown> {
+  return JSON.parse(properties.get(policiesKey) ?? '{}') as Record<string, unknown>;
+}
