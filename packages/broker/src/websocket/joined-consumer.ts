@@ -45,6 +45,7 @@ class Pool implements CreditPool {
 
 /** A consumer's or reader's socket on several topics. A message's ledger says which of them it is from, so that acknowledgements find their way. */
 export class JoinedConsumer extends JoinedSocket {
+  protected readonly needsEveryTopic = false;
   readonly #options: JoinedConsumerOptions;
   readonly #pool: Pool | undefined;
   /** For frames that concern no topic. */

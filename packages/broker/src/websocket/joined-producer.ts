@@ -1,7 +1,7 @@
-import { javaStringHash, mixed, murmur3 } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
 import { type CloseCode, closeCodes } from '../front-end/close-codes.js';
 import { PublishRequest } from '../front-end/entry-codec.js';
+import { PartitionRouter } from '../front-end/partition-router.js';
 import { errorAnswer } from './answer-frames.js';
 import { JoinedLists } from './joined-lists.js';
 import { type Attachable, JoinedSocket, type JoinedSocketOptions, type RemoteRequest } from './joined-socket.js';
@@ -27,10 +27,10 @@ const backslash = 0x5c;
  * Answers come in publish order for each partition.
  */
 export class JoinedProducer extends JoinedSocket {
+  protected readonly needsEveryTopic = true;
   readonly #options: JoinedProducerOptions;
   readonly #lists = new JoinedLists((octets) => this.session.send(octets));
-  /** Where messages without a key go. */
-  #next: number;
+  readonly #router: PartitionRouter;
   /** Partitions that got the last frame. */
   #last: readonly Link[] = [];
   #heldCount = 0;
@@ -38,9 +38,7 @@ export class JoinedProducer extends JoinedSocket {
   constructor(options: JoinedProducerOptions) {
     super(options);
     this.#options = options;
-    const { producerName } = options.parameters;
-    // One that connects again goes on with the same partition, which knows what it has stored.
-    this.#next = producerName === undefined ? options.random.u32() : murmur3(Buffer.from(producerName));
+    this.#router = new PartitionRouter(options.parameters, options.random, options.topics);
   }
 
   /** The partitions that got the last frame may be at their bound; whichever is at one holds up all, as nobody knows where the next message goes. */
@@ -53,9 +51,7 @@ export class JoinedProducer extends JoinedSocket {
       this.#publishList(data, true);
       return;
     }
-    const text = keyIn(data);
-    const link = this.#partitionFor(text);
-    if (text === undefined) this.#turn();
+    const link = [...this.links.values()][this.#router.route(keyIn(data), this.links.size)] as Link;
     this.#last = [link];
     link.handler?.message(data);
   }
@@ -75,7 +71,6 @@ export class JoinedProducer extends JoinedSocket {
     else this.session.send(octets);
   }
 
-  /** Messages of a list that have no key keep together. */
   #publishList(data: Buffer, isText: boolean): void {
     const nowMs = this.#options.clock.wallMs();
     const list = isText ? readTextList(data, nowMs) : readBinaryList(data, nowMs);
@@ -83,24 +78,11 @@ export class JoinedProducer extends JoinedSocket {
       this.#lists.refuse(list);
       return;
     }
-    const [first] = list;
-    // For the same reason.
-    if (this.#options.parameters.isRoundRobin && first instanceof PublishRequest && first.ownSequenceId !== undefined)
-      this.#next = mixed(Number(BigInt.asUintN(32, first.ownSequenceId)));
-    const targets = list.map((message) => this.#partitionFor('code' in message ? undefined : message.partitionKey));
-    this.#turn();
+    const partitions = [...this.links.values()];
+    const messages = list.map((message) => ('code' in message ? {} : message));
+    const targets = this.#router.routeList(messages, partitions.length).map((index) => partitions[index] as Link);
     this.#last = [...new Set(targets)];
     this.#lists.publish(data, isText, targets);
-  }
-
-  #partitionFor(text: string | undefined): Link {
-    const partitions = [...this.links.values()];
-    const index = text === undefined ? this.#next : hashOf(text, this.#options.parameters.hashingScheme);
-    return partitions[index % partitions.length] as Link;
-  }
-
-  #turn(): void {
-    if (this.#options.parameters.isRoundRobin) this.#next++;
   }
 
   heldChanged(link: Link): void {
@@ -132,8 +114,4 @@ export class JoinedProducer extends JoinedSocket {
 function keyIn(data: Buffer): string | undefined {
   if (!data.includes(key) && !data.includes(backslash)) return undefined;
   return readProducerFrame(data, 0, request) === undefined ? request.partitionKey : undefined;
-}
-
-function hashOf(text: string, scheme: ProducerParameters['hashingScheme']): number {
-  return scheme === 'Murmur3_32Hash' ? murmur3(Buffer.from(text)) : javaStringHash(text);
 }

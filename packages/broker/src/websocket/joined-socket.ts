@@ -1,6 +1,7 @@
 import type { Watch } from '@daybook/metadata';
 import { type TopicName, topicUrlPath } from '@daybook/proto';
 import { DaybookError, forEachOf } from '@daybook/runtime';
+import type { Growth } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
 import type { CreditPool, InitialPosition, Topic } from '../contract/topic.js';
 import { type CloseCode, closeCodes } from '../front-end/close-codes.js';
@@ -18,6 +19,8 @@ const refreshAgainMs = 1000;
 export interface TopicSet {
   /** Whatever is there belongs to it, and that may be nothing. */
   readonly isOpen: boolean;
+  /** For one partitioned topic, as of the last `list`. */
+  growths?: readonly Growth[];
   /** In order; rejects as a handshake does. */
   list(): Promise<readonly TopicName[]>;
   /** Calls when there may be others. */
@@ -54,7 +57,8 @@ export abstract class JoinedSocket implements SessionHandler, LinkOwner {
   /** By the topics' full names, in order. */
   protected readonly links = new Map<string, Link>();
   #watch: Watch | undefined;
-  #isRefreshing = false;
+  /** True at first: changes wait until the socket is open. */
+  #isRefreshing = true;
   #isChanged = false;
 
   constructor(options: JoinedSocketOptions) {
@@ -62,6 +66,8 @@ export abstract class JoinedSocket implements SessionHandler, LinkOwner {
     this.session = options.session;
   }
 
+  /** Whether the client has to reconnect when one topic cannot be joined. */
+  protected abstract readonly needsEveryTopic: boolean;
   abstract get isReady(): boolean;
   abstract message(data: Buffer): void;
   abstract binaryMessage(data: Buffer): void;
@@ -88,6 +94,7 @@ export abstract class JoinedSocket implements SessionHandler, LinkOwner {
       this.closed();
       throw error;
     }
+    void this.#refresh();
   }
 
   writable(): void {
@@ -113,7 +120,10 @@ export abstract class JoinedSocket implements SessionHandler, LinkOwner {
   /** The others go on; the last one takes the socket with it. */
   #drop(topic: TopicName, code: CloseCode, reason: string): void {
     this.links.delete(topic.full);
-    if (this.links.size === 0 && !this.options.topics.isOpen) this.session.close(code, reason);
+    const isDeleted = code === closeCodes.topicDeleted;
+    if (this.links.size === 0 && !(isDeleted && this.options.topics.isOpen)) this.session.close(code, reason);
+    // The topic may exist again by now, or its broker may not have heard of it yet.
+    else if (isDeleted) void this.#again();
   }
 
   async #replace(lost: Link): Promise<void> {
@@ -142,7 +152,8 @@ export abstract class JoinedSocket implements SessionHandler, LinkOwner {
       try {
         const names = await this.options.topics.list();
         // Whatever is in a topic that was not there before is new to this client.
-        for (const name of names) if (!this.links.has(name.full)) await this.#add(name, 'earliest');
+        // All at once, so that a producer never routes by a partition count that the topic did not have.
+        await Promise.all(names.filter(({ full }) => !this.links.has(full)).map((name) => this.#add(name, 'earliest')));
       } catch (error) {
         // Deleted: its own links say so.
         if (topicErrors.NOT_FOUND.is(error)) break;
@@ -167,10 +178,12 @@ export abstract class JoinedSocket implements SessionHandler, LinkOwner {
       await this.#connect(link, start, { isNew: false, patienceMs: this.options.limits.moveMs, isOver: () => this.session.isEnded });
     } catch (error) {
       const isGone = topicErrors.NOT_FOUND.is(error) || (error instanceof Refused && error.status === 404);
+      if (this.needsEveryTopic) return isGone ? this.session.close(closeCodes.topicDeleted, `Topic ${name.full} was deleted`) : this.#fail(error);
+      // A link without a handler would hold up the socket, and keep the next refresh from adding its topic.
+      this.links.delete(name.full);
+      link.release();
       if (!isGone) throw error;
       this.#drop(name, closeCodes.topicDeleted, `Topic ${name.full} was deleted`);
-      // Or its broker has not heard of it yet.
-      void this.#again();
     }
   }
 

@@ -140,7 +140,11 @@ function severalTopics([subscription, ...more]: readonly string[], { query }: Re
   const topic = names[0] as TopicName;
   if (pattern !== undefined && topic.domain !== 'persistent') throw new InvalidParameter('topicsPattern is for persistent topics');
   const several = pattern === undefined ? names : 'pattern';
-  return { kind: 'consumer', query, topic, several, subscription, parameters: consumerParameters(query, { topic, subscription }) };
+  const parameters = consumerParameters(query, { topic, subscription });
+  const target = parameters.deadLetters && partitionedTopicOf(parameters.deadLetters.topic).full;
+  if (names.some((name) => partitionedTopicOf(name).full === target))
+    throw new InvalidParameter(`the dead-letter topic ${target} cannot be one of the consumer's topics`);
+  return { kind: 'consumer', query, topic, several, subscription, parameters };
 }
 
 function named(text: string): TopicName {
@@ -239,7 +243,8 @@ function deadLetters(query: Query, { topic, subscription }: Source): ConsumerPar
   const name = asked ?? defaultDeadLetterTopic({ topic, subscription });
   try {
     const target = parseTopicName(name);
-    if (target.domain === 'persistent' && target.full !== topic.full) return { maxRedeliverCount, topic: target };
+    if (target.domain === 'persistent' && partitionedTopicOf(target).full !== partitionedTopicOf(topic).full)
+      return { maxRedeliverCount, topic: target };
   } catch (error) {
     if (!protoErrors.TOPIC_NAME_INVALID.is(error)) throw error;
   }

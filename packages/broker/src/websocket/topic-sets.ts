@@ -1,6 +1,9 @@
+import type { Watch } from '@daybook/metadata';
 import { parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import type { BrokerApi } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
+import { allOf } from '../contract/watches.js';
+import { hasDeadLetterName } from '../dead-letters/letter-format.js';
 import { matchingNames } from '../front-end/topic-pattern.js';
 import type { TopicSet } from './joined-socket.js';
 import { InvalidParameter, type SessionRequest } from './session-request.js';
@@ -8,15 +11,29 @@ import { InvalidParameter, type SessionRequest } from './session-request.js';
 type Source = Pick<BrokerApi, 'partitionedTopics' | 'topics'>;
 
 /** The topics that a client asks for, if that is not just one. */
-export async function topicSetOf(broker: Source, { topic, several }: SessionRequest): Promise<TopicSet | undefined> {
+export async function topicSetOf(broker: Source, asked: SessionRequest): Promise<TopicSet | undefined> {
+  const { topic, several } = asked;
   if (several === undefined) return partitionsOf(broker, topic);
-  return several === 'pattern' ? matching(broker, topic) : named(broker, several);
+  if (several === 'pattern') return matching(broker, topic, asked.kind === 'consumer' ? asked.parameters.deadLetters?.topic : undefined);
+  const set = named(broker, several);
+  // One of the topics may be deleted and created again.
+  const namespaces = [...new Set(several.map(({ namespaceName }) => namespaceName))];
+  return { ...set, watch: (changed) => allOf([set.watch(changed), ...namespaces.map((name) => broker.topics.watch(name, changed))]) };
 }
 
 /** The partitions of a topic, also those that it gets later; undefined when it is not partitioned. */
 async function partitionsOf(broker: Source, name: TopicName): Promise<TopicSet | undefined> {
   if (name.partition !== undefined || (await broker.partitionedTopics.find(name)) === undefined) return undefined;
-  return named(broker, [name]);
+  const set = named(broker, [name]);
+  const partitions: TopicSet = {
+    ...set,
+    async list() {
+      const names = await set.list();
+      partitions.growths = (await broker.partitionedTopics.find(name))?.growths ?? [];
+      return names;
+    },
+  };
+  return partitions;
 }
 
 function named(broker: Source, names: readonly TopicName[]): TopicSet {
@@ -29,27 +46,45 @@ function named(broker: Source, names: readonly TopicName[]): TopicSet {
       isBeginning = false;
       return parts.flat();
     },
-    watch(changed) {
-      const watches = names.filter(({ partition }) => partition === undefined).map((name) => partitionedTopics.watch(name, changed));
-      return {
-        stop: () => {
-          for (const watch of watches) watch.stop();
-        },
-      };
-    },
+    watch: (changed) => allOf(names.filter(({ partition }) => partition === undefined).map((name) => partitionedTopics.watch(name, changed))),
   };
 }
 
-/** Those of a namespace, whose names the pattern matches: a partitioned topic's own name counts. */
-function matching({ topics }: Source, { namespaceName, local }: TopicName): TopicSet {
+/**
+ * The topics of a namespace whose names match the pattern; for a partition, its topic's name counts. A consumer that
+ * produces dead letters does not receive any, unless its pattern asks for them: they would circulate forever.
+ */
+function matching({ topics, partitionedTopics }: Source, { namespaceName, local }: TopicName, deadLetterTopic: TopicName | undefined): TopicSet {
+  const isExcluded = (name: TopicName): boolean =>
+    deadLetterTopic !== undefined &&
+    (partitionedTopicOf(name).full === partitionedTopicOf(deadLetterTopic).full || (hasDeadLetterName(name) && !local.includes('DLQ')));
+  const growthWatches = new Map<string, Watch>();
+  let listener: (() => void) | undefined;
+  /** Watches exactly these partitioned topics. True if one is new, and so may have grown unnoticed. */
+  const watchGrowth = (wanted: ReadonlySet<string>): boolean => {
+    for (const [full, watch] of growthWatches) if (!wanted.has(full) && growthWatches.delete(full)) watch.stop();
+    const { size } = growthWatches;
+    for (const full of wanted)
+      if (listener !== undefined && !growthWatches.has(full)) growthWatches.set(full, partitionedTopics.watch(parseTopicName(full), listener));
+    return growthWatches.size > size;
+  };
+  const list = async (): Promise<TopicName[]> => {
+    const all = (await topics.list(namespaceName)).map((full) => parseTopicName(full)).filter((name) => !isExcluded(name));
+    const found = new Set(matched(local, [...new Set(all.map((name) => partitionedTopicOf(name).local))]));
+    const names = all.filter((name) => found.has(partitionedTopicOf(name).local));
+    return watchGrowth(new Set(names.filter(({ partition }) => partition === 0).map((name) => partitionedTopicOf(name).full))) ? list() : names;
+  };
   return {
     isOpen: true,
-    async list() {
-      const names = (await topics.list(namespaceName)).map(parseTopicName);
-      const found = new Set(matched(local, [...new Set(names.map((name) => partitionedTopicOf(name).local))]));
-      return names.filter((name) => found.has(partitionedTopicOf(name).local));
+    list,
+    watch(changed) {
+      listener = changed;
+      const stop = (): void => {
+        listener = undefined;
+        watchGrowth(new Set());
+      };
+      return allOf([topics.watch(namespaceName, changed), { stop }]);
     },
-    watch: (changed) => topics.watch(namespaceName, changed),
   };
 }
 
