@@ -80,7 +80,7 @@ export class ConsumerSocket implements ConsumerSession, SessionHandler {
       this,
     );
     if (this.#session.isEnded) {
-      consumer.close();
+      consumer.close({ isClean: true });
       return;
     }
     this.#consumer = consumer;
@@ -132,7 +132,7 @@ export class ConsumerSocket implements ConsumerSession, SessionHandler {
   }
 
   closed(): void {
-    this.#consumer?.close();
+    this.#consumer?.close({ isClean: !this.#session.wasCut });
     this.#consumer = undefined;
     this.#unsent = nothing;
   }
@@ -253,8 +253,13 @@ export class ConsumerSocket implements ConsumerSession, SessionHandler {
     // The rest of a batch that waits for permits is from before.
     this.#unsent = nothing;
     this.#sentOfFirst = 0;
+    const before = this.#resumeAt;
     consumer.seek(to).then(
-      () => this.#session.send(seekAnswer),
+      () => {
+        // Unless messages have gone out since, a reader whose topic moves resumes at the new position.
+        if (this.#resumeAt === before) this.#resumeAt = { position: consumer.markDelete, isInclusive: false };
+        this.#session.send(seekAnswer);
+      },
       (error: unknown) => this.#commandFailed('seek', error),
     );
   }

@@ -39,6 +39,10 @@ export class Link implements ClientSession {
     return this.#isEnded || this.#owner.session.isEnded;
   }
 
+  get wasCut(): boolean {
+    return this.#owner.session.wasCut;
+  }
+
   get isWritable(): boolean {
     return this.#owner.session.isWritable;
   }

@@ -110,7 +110,12 @@ export class RemoteSession implements LinkHandler {
 
   closed(): void {
     this.#kept = [];
-    this.#socket.close();
+    if (this.#link.wasCut) this.#socket.terminate();
+    else {
+      // The other broker reads the close frame only while its messages are being taken.
+      this.#socket.resume();
+      this.#socket.close();
+    }
   }
 
   #pass(data: Buffer, binary: boolean): void {
@@ -127,7 +132,7 @@ export class RemoteSession implements LinkHandler {
       this.#kept.push(frame);
       this.#deliver();
     } else this.#send(frame);
-    if (!this.#link.isWritable) this.#socket.pause();
+    if (!this.#link.isWritable && !this.#link.isEnded) this.#socket.pause();
   }
 
   /** What the client has permits for; then the other broker is asked for as much again. */

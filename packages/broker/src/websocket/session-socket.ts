@@ -45,6 +45,8 @@ type Hold = (typeof holds)[keyof typeof holds];
 export interface ClientSession {
   readonly caller: Caller;
   readonly isEnded: boolean;
+  /** The client vanished without a close frame, perhaps because a message crashed it. */
+  readonly wasCut: boolean;
   /** False while too many bytes wait for the client; {@link SessionHandler.writable} tells when that is over. */
   readonly isWritable: boolean;
   /** Sends a text frame (octets, see answer-frames.ts) with this turn's write. */
@@ -71,6 +73,7 @@ export interface SessionHost {
 /** One WebSocket: messages in, frames out (one write a turn), back-pressure both ways, keep-alive and exactly one end. */
 export class SessionSocket implements ClientSession, FrameListener, Pinged, HeldSocket {
   readonly caller: Caller;
+  wasCut = false;
   readonly #host: SessionHost;
   readonly #socket: Socket;
   readonly #outbox: Outbox;
@@ -221,6 +224,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
 
   /** Cuts the connection. */
   destroy(): void {
+    this.wasCut ||= !this.#isEnded;
     this.#end();
     this.#socket.destroy();
   }
@@ -230,6 +234,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   }
 
   silent(): void {
+    this.wasCut = true;
     this.close(closeCodes.policyViolation, 'two pings were left unanswered');
   }
 
@@ -325,6 +330,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   }
 
   #gone(): void {
+    this.wasCut ||= !this.#isEnded;
     this.#end();
     this.#host.gone(this);
   }
