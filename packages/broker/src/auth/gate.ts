@@ -4,10 +4,12 @@ import type { Clock, Counter, Logger, Metrics, Random } from '@daybook/runtime';
 import type { BrokerConfig } from '../config.js';
 import type { Directory } from '../contract/broker.js';
 import type { Credentials, Gate, Identity, Target } from '../contract/gate.js';
+import { allOf } from '../contract/watches.js';
 import { BrokerTokens } from './broker-tokens.js';
 import { authConfigErrors, authErrors } from './errors.js';
 import { FailedAttempts } from './failed-attempts.js';
 import { OpenIdIssuers } from './open-id.js';
+import { PermissionWatches } from './permission-watches.js';
 import { RevokedTokens } from './revoked-tokens.js';
 import { isAllowed, type Rule, rules } from './rules.js';
 import { tokenKeys } from './token-keys.js';
@@ -38,6 +40,7 @@ export class BrokerGate implements Gate {
   readonly #tokens: TokenOptions | undefined;
   readonly #brokerTokens: BrokerTokens;
   readonly #issuers: OpenIdIssuers;
+  readonly #permissions: PermissionWatches;
   readonly #failedAttempts: FailedAttempts;
   readonly #failuresCounter: Counter | undefined;
   /** Whose connections are open for as long as their tokens are good. */
@@ -47,6 +50,7 @@ export class BrokerGate implements Gate {
     const { config, clock } = parts;
     this.#parts = parts;
     this.#brokerTokens = new BrokerTokens(parts);
+    this.#permissions = new PermissionWatches(parts);
     this.#issuers = new OpenIdIssuers(config.openIDAllowedTokenIssuers, parts);
     this.#failedAttempts = new FailedAttempts(clock, config.maxFailedAuthenticationsPerIpPerMinute);
     this.#failuresCounter = parts.metrics
@@ -131,6 +135,15 @@ export class BrokerGate implements Gate {
     // It may have happened between the handshake's first and last step.
     if (this.#isRevoked(identity)) leave(revoked);
     return { stop };
+  }
+
+  watchPermission(rule: Rule, identity: Identity, target: Target, lost: (why: string) => void): Watch {
+    const { authenticationEnabled, authorizationEnabled, superUserRoles } = this.#parts.config;
+    const { role, isBroker } = identity;
+    if (!authenticationEnabled || !authorizationEnabled || isBroker || role === undefined || superUserRoles.includes(role)) return allOf([]);
+    return this.#permissions.watch(rule, role, target, () => {
+      this.check(rule, identity, () => target).catch((error: Error) => lost(error.message));
+    });
   }
 
   async brokerToken(client?: Identity): Promise<string | undefined> {

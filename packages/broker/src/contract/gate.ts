@@ -43,6 +43,8 @@ export interface Gate {
   check(rule: Rule, identity: Identity, target: () => Target): Promise<void>;
   /** Calls `ended` once when what showed the identity is good no longer: it expired, or was revoked. */
   watch(identity: Identity, ended: (why: string) => void): Watch;
+  /** Calls `lost` when an identity no longer passes a rule that it has passed, for example after a grant is revoked. */
+  watchPermission(rule: Rule, identity: Identity, target: Target, lost: (why: string) => void): Watch;
   /** A token for a call to another broker, for this broker itself or a client that it knows; undefined where nobody asks for one. */
   brokerToken(client?: Identity): Promise<string | undefined>;
   /** Whether another broker made this token. Where nobody asks for one, whoever says to be a broker is believed. */

@@ -1,8 +1,10 @@
 import type { Watch } from '@daybook/metadata';
 import type { Logger } from '@daybook/runtime';
 import { authErrors } from '../auth/errors.js';
-import type { Gate, Identity } from '../contract/gate.js';
+import type { Rule } from '../auth/rules.js';
+import type { Gate, Identity, Target } from '../contract/gate.js';
 import type { Caller } from '../contract/topic.js';
+import { allOf } from '../contract/watches.js';
 import { type CloseCode, closeCodes } from '../front-end/close-codes.js';
 import { statusOf } from '../front-end/error-mapping.js';
 import { jsonText } from './answer-frames.js';
@@ -30,6 +32,8 @@ export interface GuestPassParts {
   readonly session: { readonly caller: Caller; readonly isEnded: boolean; send(octets: string): void; close(code: CloseCode, reason: string): void };
   readonly logger: Pick<Logger, 'error'>;
   readonly identity: Identity;
+  /** The socket closes when its role no longer passes one of these. */
+  readonly rules: readonly (readonly [Rule, Target])[];
   /** Rejects when this role may not have what the socket is for. */
   check(identity: Identity): Promise<void>;
   /** A new token is good; the frame is the one that it came in. */
@@ -74,8 +78,9 @@ export class GuestPass {
   }
 
   #watchOver(identity: Identity): Watch {
-    const { gate, session } = this.#parts;
-    return gate.watch(identity, (why) => session.close(closeCodes.policyViolation, why));
+    const { gate, session, rules } = this.#parts;
+    const close = (why: string): void => session.close(closeCodes.policyViolation, why);
+    return allOf([gate.watch(identity, close), ...rules.map(([rule, target]) => gate.watchPermission(rule, identity, target, close))]);
   }
 }
 

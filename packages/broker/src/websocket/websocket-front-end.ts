@@ -48,6 +48,7 @@ interface Admitted {
   readonly head: Buffer;
   readonly asked: SessionRequest;
   readonly identity: Identity;
+  readonly rules: ReturnType<typeof sessionRules>;
   /** A token that it has shown since. */
   newToken?: string;
 }
@@ -111,18 +112,19 @@ export class WebSocketFrontEnd implements SessionHost {
     const { gate } = this.#options.broker;
     const identity = await gate.identify(credentialsOf(request));
     const asked = parseSessionRequest(request.url ?? '');
-    await this.#check(asked, identity);
+    const rules = sessionRules(asked, { isFromBroker: await gate.isBroker(credentialsOf(request).brokerToken) });
+    await this.#check(rules, identity);
     const { topic } = asked;
     if (asked.kind === 'producer' && isSystemTopic(topic)) throw new Refused(403, `${topic.full} is a system topic: clients cannot publish to it`);
     if (topic.partition !== undefined && !(await this.#options.broker.topics.exists(topic))) {
       throw new Refused(404, `${failedTo(asked.kind)}Topic ${topic.full} not found: there is no such partition`);
     }
-    const admitted: Admitted = { request, socket, head, asked, identity };
+    const admitted: Admitted = { request, socket, head, asked, identity, rules };
     await onceMoreWithoutOwner(() => this.#attach(admitted));
   }
 
-  async #check(asked: SessionRequest, identity: Identity): Promise<void> {
-    for (const [rule, target] of sessionRules(asked)) await this.#options.broker.gate.check(rule, identity, () => target);
+  async #check(rules: Admitted['rules'], identity: Identity): Promise<void> {
+    for (const [rule, target] of rules) await this.#options.broker.gate.check(rule, identity, () => target);
   }
 
   async #attach(admitted: Admitted): Promise<void> {
@@ -154,7 +156,8 @@ export class WebSocketFrontEnd implements SessionHost {
       session,
       logger: this.#options.logger,
       identity,
-      check: (again) => this.#check(asked, again),
+      check: (again) => this.#check(admitted.rules, again),
+      rules: admitted.rules,
       renewed: (token, frame) => {
         admitted.newToken = token;
         if (handler instanceof JoinedSocket) handler.renewed(frame);
