@@ -7,6 +7,7 @@ import { ClusterWorld, type TestBroker } from '../ownership/testing/cluster-worl
 import { testCaller } from '../subscription/testing/topic-world.js';
 import { attach, consume, pick, produce, type Surroundings } from './life-clients.js';
 import { SubscriptionModel, type Tenure, TopicModel } from './life-model.js';
+import { runLifecycle } from './lifecycle.js';
 
 const types: readonly SubscriptionType[] = ['Exclusive', 'Failover', 'Shared', 'Key_Shared'];
 const workingMs = { from: 4_000, to: 20_000 };
@@ -29,14 +30,18 @@ export interface BrokerLifeOptions {
 /**
  * Brokers with producers and consumers of every type that come and go, while brokers and bookies are killed, topics are moved and the metadata is out of reach; what
  * consumers see is judged by a model. At the end everything that was stored is acknowledged, or with the dead letters. Rejects when a promise was broken.
+ * A second act, {@link runLifecycle}, follows on the same cluster.
  */
 export async function runBrokerLife(seed: number, { onMade, print }: BrokerLifeOptions = {}): Promise<EventQueue> {
   const world = new ClusterWorld(seed);
   onMade?.(world.queue);
+  const random = world.queue.random.fork('conditions');
+  world.conditions = { hasCreepingClocks: random.chance(0.6), metadataLagMaxMs: random.chance(0.4) ? 200 : 0 };
   const life = new Life(world, print);
   await life.begin();
   await life.work();
   await life.settle();
+  await runLifecycle(world, print);
   return world.queue;
 }
 
@@ -58,6 +63,7 @@ class Life implements Surroundings {
   readonly #topics: TopicModel[] = [];
   readonly #partitioned: { readonly name: TopicName; partitions: number; readonly subscriptions: readonly Wanted[] }[] = [];
   #startedCount = 0;
+  #faults: Promise<void> = Promise.resolve();
   #onBusy: ((topic: string) => void) | undefined;
   #violation: string | undefined;
 
@@ -148,7 +154,8 @@ class Life implements Surroundings {
   }
 
   async work(): Promise<void> {
-    this.#run(this.#goWrong());
+    this.#faults = this.#goWrong();
+    this.#run(this.#faults);
     await this.#runUntil(() => false, this.random.between(workingMs.from, workingMs.to));
   }
 
@@ -167,6 +174,8 @@ class Life implements Surroundings {
       this.#stop();
     }
     this.phase = 'over';
+    await this.#world.complete(this.#faults);
+    for (const { broker } of this.live()) await this.#world.complete(broker.close());
   }
 
   /** What the topic's broker says. */
@@ -312,7 +321,7 @@ class Life implements Surroundings {
 
   /** Makes clients wait, which must lose nothing. */
   async #limit(): Promise<void> {
-    const limits = pick(this.random, limitsOfNamespace) as object;
+    const limits: object = Object.assign({}, ...limitsOfNamespace.filter(() => this.random.chance(0.35)));
     this.note('nemesis', `limits all topics: ${JSON.stringify(limits)}`);
     const before = await this.#changePolicies((policies) => ({ ...policies, ...limits }));
     await this.clock.sleep(this.random.between(100, 5_000));

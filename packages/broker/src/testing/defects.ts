@@ -1,13 +1,22 @@
+import { DeadLetterTopic } from '../dead-letters/dead-letter-topic.js';
+import { TopicLetterbox } from '../dead-letters/letterbox.js';
 import { AckSet } from '../managed-ledger/cursors/ack-set.js';
 import { BatchAcks } from '../managed-ledger/cursors/batch-acks.js';
 import { CursorStore } from '../managed-ledger/cursors/cursor-store.js';
+import { BrokerLogs } from '../managed-ledger/managed-ledgers.js';
+import { Books } from '../subscription/books.js';
+import { Consumer } from '../subscription/consumer.js';
 import { DelayedDelivery } from '../subscription/delayed-delivery.js';
+import { FailoverDispatcher } from '../subscription/failover.js';
 import { KeySlots } from '../subscription/key-slots.js';
 import { PendingAcks } from '../subscription/pending-acks.js';
 import { ReadyQueue } from '../subscription/ready-messages.js';
 import { Redelivery } from '../subscription/redelivery.js';
+import { testCaller } from '../subscription/testing/topic-world.js';
+import { Throttle } from '../subscription/throttle.js';
 import { Deduplication } from '../topic/deduplication.js';
-import { TopicLetterbox } from '../topic/letterbox.js';
+import { PublishControl } from '../topic/publish-control.js';
+import { StoredMessages } from '../topic/stored-messages.js';
 
 /** A deliberate defect in a part of the broker: the model must find it. */
 export interface BrokerDefect {
@@ -49,4 +58,74 @@ export const brokerDefects: readonly BrokerDefect[] = [
   instead('sent again counts as new', Deduplication, 'isDuplicate', () => () => false),
   instead('what is found in the log does not count for deduplication', Deduplication, 'found', () => () => undefined),
   instead('dead letters are sent without a look at those that are there', TopicLetterbox, 'arrived', () => () => Promise.resolve(new Set<string>())),
+  instead(
+    'full-disk cleanup ignores retention',
+    StoredMessages,
+    'trim',
+    () =>
+      function (this: StoredMessages) {
+        return this.truncate(testCaller);
+      },
+  ),
+  instead(
+    'new partitions get no policies',
+    BrokerLogs,
+    'describe',
+    (original) =>
+      async function (this: BrokerLogs, name) {
+        const found = await original.call(this, name);
+        return found && { ...found, properties: new Map() };
+      },
+  ),
+  instead('nothing holds dead letters', DeadLetterTopic, 'hold', () => async () => undefined),
+  instead(
+    'a Failover consumer that is active again waits for itself',
+    FailoverDispatcher,
+    'remove',
+    (original) =>
+      function (this: FailoverDispatcher, consumer) {
+        const wasActive = this.activeConsumer === consumer;
+        original.call(this, consumer);
+        const former = this.activeConsumer;
+        if (wasActive) Object.defineProperty(this, 'handingOver', { configurable: true, get: () => (former?.heldCount ? former : undefined) });
+      },
+  ),
+  instead(
+    'a clean close counts as a failure',
+    Consumer,
+    'close',
+    (original) =>
+      function (this: Consumer) {
+        original.call(this);
+      },
+  ),
+  instead(
+    'one failed message repeats its batch',
+    Books,
+    'giveBack',
+    (original) =>
+      function (this: Books, { ledgerId, entryId }, ...rest) {
+        original.call(this, { ledgerId, entryId }, ...rest);
+      },
+  ),
+  instead(
+    'a dispatch rate that refills between two clock readings sets no timer',
+    Throttle,
+    'allow',
+    (original) =>
+      function (this: Throttle, count, bytes) {
+        const allowedCount = original.call(this, count, bytes);
+        if (this.limitedBy === undefined) this.untilMs = undefined;
+        return allowedCount;
+      },
+  ),
+  instead(
+    'a publish rate that refills between two clock readings wakes nobody',
+    PublishControl,
+    'onDrain',
+    (original) =>
+      function (this: PublishControl, task) {
+        if (this.isFull) original.call(this, task);
+      },
+  ),
 ];
