@@ -52,7 +52,10 @@ function restPage(): string {
   const [prose = ''] = readFileSync(join(root, 'docs/rest-api.md'), 'utf8').split(tableStart);
   const areas = new Map<string, string[]>();
   for (const route of describedRoutes()) areas.set(areaOf(route.path), [...(areas.get(areaOf(route.path)) ?? []), routeRow(route)]);
-  const tables = Array.from(areas, ([area, rows]) => `### ${area}\n\n| Method | Path | Description | Access |\n|---|---|---|---|\n${rows.join('\n')}\n`);
+  const tables = Array.from(
+    areas,
+    ([area, rows]) => `### ${area}\n\n| Method | Path | Description | Access |\n|---|---|---|---|\n${rows.join('\n')}\n`,
+  );
   return `${prose}${tableStart}\n\n${tables.join('\n')}`;
 }
 
