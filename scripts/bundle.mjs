@@ -30,7 +30,8 @@ const settings = {
   target: 'node20',
   // ws takes it when somebody installed it.
   external: ['bufferutil'],
-  alias: { semver: join(root, 'scripts', 'no-semver.mjs') },
+  // The default entry of jsonc-parser is UMD, whose imports esbuild cannot follow.
+  alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js', semver: join(root, 'scripts', 'no-semver.mjs') },
   plugins: [loadedLate],
   banner: { js: "import { createRequire as createRequireOfBundle } from 'node:module';\nconst require = createRequireOfBundle(import.meta.url);" },
   // Half of what a start reads is white space and comments; lines stay short enough for the traces of errors.

@@ -1,4 +1,5 @@
 export { type Broker, type BrokerParts, openBroker } from './broker.js';
+export { checkBrokerConfig } from './check-config.js';
 export { type BrokerConfig, brokerConfigSchema } from './config.js';
 export type { BrokerApi, Directory, Owner, TenantInfo, Topics } from './contract/broker.js';
 export { topicErrors } from './contract/errors.js';

@@ -2,7 +2,7 @@ import { type BrokerConfig, type FrontEndOptions, openBroker, startFrontEnd } fr
 import type { ConnectBookie, LedgerClientOptions } from '@daybook/ledger';
 import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
 import { Lifecycle } from '@daybook/runtime';
-import { CertificateFiles, usableMemoryBytes } from '@daybook/runtime/real';
+import { CertificateFiles, tlsErrors, usableMemoryBytes } from '@daybook/runtime/real';
 import { connectLedgers } from './connect-ledgers.js';
 import { cliErrors } from './errors.js';
 import { chosenPort } from './free-port.js';
@@ -37,6 +37,7 @@ export async function startBrokerNode(options: BrokerNodeOptions): Promise<Broke
   const { clock, random, logger, metrics } = parts;
   const lifecycle = new Lifecycle();
   try {
+    checkBrokerTls(config, parts);
     const tls = await tlsOptions(config, options.host);
     const brokerTls = config.brokerClientTlsEnabled ? brokerCertificates(config, { clock, logger, port: tls?.port }) : undefined;
     lifecycle.onClose('certificates', () => brokerTls?.certificates.close());
@@ -85,12 +86,22 @@ export async function startBrokerNode(options: BrokerNodeOptions): Promise<Broke
   }
 }
 
+/** Throws if the TLS settings contradict each other or name unusable files. */
+export function checkBrokerTls(config: BrokerConfig, { clock, logger }: Pick<NodeParts, 'clock' | 'logger'>): void {
+  const { webServicePortTls: port, tlsCertificateFilePath: certificateFile, tlsKeyFilePath: keyFile, tlsTrustCertsFilePath: trustedFile } = config;
+  if (config.tlsRequireTrustedClientCertOnConnect && trustedFile === undefined)
+    throw cliErrors.USAGE('tlsRequireTrustedClientCertOnConnect needs tlsTrustCertsFilePath');
+  if (config.brokerClientTlsEnabled) brokerCertificates(config, { clock, logger, port }).certificates.close();
+  if (port === undefined) return;
+  const settings = 'tlsCertificateFilePath and tlsKeyFilePath';
+  if (certificateFile === undefined || keyFile === undefined) throw tlsErrors.BAD_FILES(settings, 'webServicePortTls needs both');
+  new CertificateFiles({ certificateFile, keyFile, trustedFile }, { clock, logger, settings }).close();
+}
+
 /** With a port that is known: the other brokers are told of it. */
 async function tlsOptions(config: BrokerConfig, host: string): Promise<FrontEndOptions['tls']> {
   const { webServicePortTls, tlsCertificateFilePath: certificateFile, tlsKeyFilePath: keyFile, tlsTrustCertsFilePath: trustedFile } = config;
   const isCertificateRequired = config.tlsRequireTrustedClientCertOnConnect;
-  if (isCertificateRequired && trustedFile === undefined)
-    throw cliErrors.USAGE('tlsRequireTrustedClientCertOnConnect needs tlsTrustCertsFilePath: nobody could connect');
   if (webServicePortTls === undefined) return undefined;
   const port = await chosenPort(host, webServicePortTls);
   return { port, certificateFile: certificateFile ?? '', keyFile: keyFile ?? '', trustedFile, isCertificateRequired };

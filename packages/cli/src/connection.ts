@@ -1,6 +1,6 @@
 import { Client, type ClientOptions } from '@daybook/client';
 import { type Command, Option } from 'commander';
-import { currentContext } from './contexts.js';
+import { contextNamed, readContexts } from './contexts.js';
 import { cliErrors } from './errors.js';
 import { readToken } from './key-files.js';
 import { plainFetch } from './plain-fetch.js';
@@ -12,24 +12,43 @@ export interface ConnectionOptions {
 
 /** The options of every command that talks to a running broker. What was typed wins over the environment, and that over the context (`daybook admin contexts`). */
 export function withConnection(command: Command): Command {
-  const url = process.env.DAYBOOK_URL ?? currentContext()?.url ?? 'http://127.0.0.1:8080';
   return command
-    .option('-u, --url <url>', 'a broker of the cluster, or several with commas between them', url)
-    .addOption(new Option('--token <token>', 'who you are: a token, or file:PATH of one').env('DAYBOOK_TOKEN'));
+    .option('-u, --url <url>', `broker URLs, comma-separated (default: DAYBOOK_URL, the current context, or ${defaultUrl})`)
+    .addOption(new Option('--token <token>', 'authentication token, or file:PATH').env('DAYBOOK_TOKEN'))
+    .hook('preAction', resolveConnection);
+}
+
+const defaultUrl = 'http://127.0.0.1:8080';
+
+/** Runs just before the action, so that a broken contexts file affects only the commands that use it. */
+function resolveConnection(command: Command): void {
+  let { url = process.env.DAYBOOK_URL, token } = command.opts<Partial<ConnectionOptions>>();
+  if (url === undefined || token === undefined) {
+    const all = readContexts();
+    if (all.current !== undefined) {
+      url ??= contextNamed(all, all.current).url;
+      // A context's token goes to its own cluster only.
+      if (all.contexts[all.current]?.url === url) token ??= all.contexts[all.current]?.token ?? undefined;
+    }
+  }
+  command.setOptionValue('url', brokerUrls(url ?? defaultUrl).join(','));
+  if (token !== undefined) command.setOptionValue('token', readToken(token));
+}
+
+export function brokerUrls(text: string): string[] {
+  const urls = text.split(',').map((url) => url.trim());
+  if (!urls.every((url) => /^https?:\/\/[^/]/.test(url) && URL.canParse(url))) throw cliErrors.USAGE(`--url ${text}: expected http://HOST:PORT`);
+  return urls;
 }
 
 export function clientOf(options: ConnectionOptions, { onConnection }: Pick<ClientOptions, 'onConnection'> = {}): Client {
-  const url = options.url.split(',');
-  if (!url.every((one) => /^https?:\/\/[^/]/.test(one))) throw cliErrors.USAGE(`--url ${options.url}: write http://HOST:PORT`);
-  const context = currentContext();
-  // A context's token is for its own cluster alone.
-  const token = options.token ?? (context?.url === options.url ? context.token : undefined);
+  const { token } = options;
   return new Client({
-    url,
+    url: brokerUrls(options.url),
     fetch: plainFetch,
     // Whoever typed the command waits for it.
     connectTimeoutMs: 0,
-    ...(token === undefined ? {} : { token: readToken(token) }),
+    ...(token === undefined ? {} : { token }),
     ...(onConnection === undefined ? {} : { onConnection }),
   });
 }

@@ -1,7 +1,10 @@
 import { type Client, ClientError, type ConsumerOptions, type Message, topicPath } from '@daybook/client';
+import { printable } from '@daybook/runtime/text';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from './connection.js';
+import { messageLine } from './message-output.js';
 import { wholeNumber } from './option-values.js';
+import { physicalTopics } from './partitions.js';
 
 interface ConsumeOptions extends ConnectionOptions {
   subscription: string;
@@ -34,10 +37,10 @@ function position(given: string): ConsumeOptions['position'] {
   throw new InvalidArgumentError('It is Latest or Earliest.');
 }
 
-function line(message: Message, asJson: boolean | undefined): string {
-  if (!asJson) return message.text;
-  const { id, text, key, properties, publishTime, eventTime, redeliveryCount } = message;
-  return JSON.stringify({ messageId: id, payload: text, key, properties, publishTime, eventTime, redeliveryCount });
+function line(message: Message, asJson: boolean | undefined): Buffer | string {
+  if (!asJson) return messageLine({ messageId: message.id, payload: message.payload }, false);
+  const { id, payload, key, properties, publishTime, eventTime, redeliveryCount } = message;
+  return messageLine({ messageId: id, payload, key, properties, publishTime, eventTime, redeliveryCount }, true);
 }
 
 async function consume(topic: string, options: ConsumeOptions): Promise<void> {
@@ -52,7 +55,7 @@ async function consume(topic: string, options: ConsumeOptions): Promise<void> {
   const isBehind = options.position === 'latest' && (await beginsBehindMessages(client, topic, options.subscription));
   if (isBehind)
     process.stderr.write(
-      `${options.subscription} is new and begins with the next message. To get what is there already: another name, and -p Earliest\n`,
+      `${printable(options.subscription)} is new and begins with the next message. To get what is there already: another name, and -p Earliest\n`,
     );
   const consumer = client.consumer(topic, options.subscription, {
     type: options.type,
@@ -65,7 +68,7 @@ async function consume(topic: string, options: ConsumeOptions): Promise<void> {
   try {
     for await (const message of consumer) {
       // What could not be printed is not acknowledged, and comes again.
-      if (!(await print(`${line(message, options.json)}\n`))) break;
+      if (!(await print(line(message, options.json)))) break;
       message.ack();
       if (++received === options.count) break;
     }
@@ -75,7 +78,7 @@ async function consume(topic: string, options: ConsumeOptions): Promise<void> {
 }
 
 /** False when nobody reads any more. */
-function print(text: string): Promise<boolean> {
+function print(text: Buffer | string): Promise<boolean> {
   return new Promise((resolve) => process.stdout.write(text, (error) => resolve(error === undefined || error === null)));
 }
 
@@ -85,7 +88,10 @@ async function beginsBehindMessages({ admin }: Client, topic: string, subscripti
     const path = topicPath(topic);
     const names = (await admin.get(`${path}/subscriptions`)) as readonly string[];
     if (names.includes(subscription)) return false;
-    return ((await admin.get(`${path}/lastMessageId`)) as { entryId: number }).entryId >= 0;
+    for (const name of await physicalTopics(admin, topic)) {
+      if (((await admin.get(`${topicPath(name)}/lastMessageId`)) as { entryId: number }).entryId >= 0) return true;
+    }
+    return false;
   } catch (error) {
     // The topic is new as well; whatever else is wrong, the consumer tells.
     if (error instanceof ClientError) return false;

@@ -1,6 +1,7 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { parseRelaxedJson, readInputFile, textErrors } from '@daybook/runtime/text';
 import { cliErrors } from './errors.js';
 
 /** How to reach a cluster, and as whom. */
@@ -21,18 +22,28 @@ export function contextsFile(): string {
 
 export function readContexts(): Contexts {
   const file = contextsFile();
-  let text: string;
-  try {
-    text = readFileSync(file, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return { contexts: {} };
-    throw cliErrors.BAD_KEY_FILE(file, (error as Error).message, { cause: error });
+  if (!existsSync(file)) return { contexts: {} };
+  const members = (value: unknown, what: string): Record<string, unknown> => {
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) throw textErrors.UNREADABLE(file, `${what} must be a JSON object`);
+    return value as Record<string, unknown>;
+  };
+  /** Extra fields are allowed, unless one may be the misspelling of a field that is missing. */
+  const fields = (value: unknown, what: string, names: readonly string[]): Record<string, unknown> => {
+    const found = members(value, what);
+    const unknown = Object.keys(found).find(
+      (name) => !names.includes(name) && names.some((known) => !(known in found) && known[0] === name.trim()[0]?.toLowerCase()),
+    );
+    if (unknown !== undefined) throw textErrors.UNREADABLE(file, `${what} has the unknown field "${unknown}"; expected ${names.join(' and ')}`);
+    return found;
+  };
+  const all = fields(parseRelaxedJson(readInputFile(file), file), 'the top level', ['current', 'contexts']);
+  const contexts = members(all.contexts ?? (Object.keys(all).length === 0 ? {} : undefined), '"contexts"');
+  for (const [name, context] of Object.entries(contexts)) {
+    const { url, token } = fields(context, `context "${name}"`, ['url', 'token']);
+    if (typeof url !== 'string' || typeof (token ?? '') !== 'string')
+      throw textErrors.UNREADABLE(file, `"url" and "token" of context "${name}" must be strings`);
   }
-  try {
-    return JSON.parse(text) as Contexts;
-  } catch (error) {
-    throw cliErrors.BAD_KEY_FILE(file, `it is no JSON (${(error as Error).message}): mend it, or delete it`, { cause: error });
-  }
+  return { ...all, current: all.current ? String(all.current) : undefined, contexts: contexts as Contexts['contexts'] };
 }
 
 /** For its owner alone: there may be tokens in it. */
@@ -42,12 +53,9 @@ export function writeContexts(contexts: Contexts): void {
   writeFileSync(file, `${JSON.stringify(contexts, undefined, 2)}\n`, { mode: 0o600 });
 }
 
-/** Read once: every command asks. */
-let known: Contexts | undefined;
-
-/** What commands use when neither an option nor the environment says anything. */
-export function currentContext(): Context | undefined {
-  known ??= readContexts();
-  const { current, contexts } = known;
-  return current === undefined || !Object.hasOwn(contexts, current) ? undefined : contexts[current];
+/** Throws `CLI_USAGE` for an unknown name: falling back to the default URL would address another cluster. */
+export function contextNamed({ contexts }: Contexts, name: string): Context {
+  if (Object.hasOwn(contexts, name)) return contexts[name] as Context;
+  const names = Object.keys(contexts).join(', ') || 'none';
+  throw cliErrors.USAGE(`there is no context ${name}: ${names} defined in ${contextsFile()}. Select one with 'daybook admin contexts use NAME'`);
 }

@@ -33,5 +33,7 @@ export const cliErrors = defineErrors('CLI', {
     text: () =>
       "the simulator is not part of this installation: in a copy of Daybook's repository, run 'npm install && npm run build', then 'npm run sim'",
   },
+  NOT_STORED: { retry: 'never', text: (item: string, cause: string, stored: string) => `${item} failed: ${cause}. Stored: ${stored}` },
+  NOT_DONE: { retry: 'never', text: (detail: string) => detail },
   BENCH_FAILED: { retry: 'later', text: (detail: string) => `the benchmark was broken off: ${detail}` },
 });

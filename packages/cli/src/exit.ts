@@ -1,3 +1,5 @@
+import { printable, printableLines } from '@daybook/runtime/text';
+
 /** Exit codes of every sub-command, also told by `daybook --help`. */
 export const exitCodes = {
   ok: 0,
@@ -20,6 +22,8 @@ const usageErrors: ReadonlySet<string | undefined> = new Set([
   'BROKER_CONFIG_INVALID',
   'CLUSTER_BAD_METADATA_URL',
   'LEDGER_BAD_QUORUM',
+  'TEXT_MALFORMED',
+  'TEXT_UNREADABLE',
   'TLS_BAD_FILES',
   'BAD_ARGUMENT', // Of the client library.
 ]);
@@ -40,11 +44,12 @@ export function isDebugging(): boolean {
 /** What a person should read: the error's own text; with `DAYBOOK_DEBUG=1` its code, the stacks and the causes too. */
 export function errorText(error: unknown): string {
   if (!(error instanceof Error)) return `daybook: ${String(error)}`;
-  if (!isDebugging()) return `daybook: ${error.message}`;
+  // A broker's reason is one line: a line feed in it comes from a name.
+  if (!isDebugging()) return `daybook: ${error.name === 'ClientError' ? printable(error.message) : printableLines(error.message)}`;
   const code = codeOf(error);
   let text = `daybook: ${code === undefined ? '' : `[${code}] `}${error.stack ?? error.message}`;
   for (let cause = error.cause; cause !== undefined; cause = cause instanceof Error ? cause.cause : undefined) {
     text += `\ncaused by: ${cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)}`;
   }
-  return text;
+  return printableLines(text);
 }

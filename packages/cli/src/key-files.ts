@@ -1,16 +1,26 @@
 import { existsSync, readFileSync } from 'node:fs';
+import { homedir } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import type { BrokerConfig } from '@daybook/broker';
+import { decodeText, parseToken, readPemFile, tryDecodeText } from '@daybook/runtime/text';
 import { cliErrors } from './errors.js';
 
 /** The same settings with keys and tokens themselves in place of the files that have them. */
 export function withKeysRead(config: BrokerConfig): BrokerConfig {
-  const read = (setting: string | undefined) => {
+  const read = (setting: string | undefined, readFile: (file: string) => Buffer) => {
     const file = setting === undefined ? undefined : fileNamed(setting);
-    return file === undefined ? setting : `data:;base64,${readKeyFile(file).toString('base64')}`;
+    // A path is valid base64, and must not become a guessable key because its file is missing.
+    if (file === undefined && /^\/(etc|run|var|opt|mnt|home|tmp|pulsar)\//.test(setting ?? ''))
+      throw cliErrors.BAD_KEY_FILE(String(setting), 'no such file');
+    return file === undefined ? setting : `data:;base64,${readFile(file).toString('base64')}`;
   };
   const adminToken = readSecret(config.adminToken, 24);
-  return { ...config, adminToken, tokenSecretKey: read(config.tokenSecretKey), tokenPublicKey: read(config.tokenPublicKey) };
+  return {
+    ...config,
+    adminToken,
+    tokenSecretKey: read(config.tokenSecretKey, readKeyFile),
+    tokenPublicKey: read(config.tokenPublicKey, readPublicKey),
+  };
 }
 
 export function readKeyFile(file: string): Buffer {
@@ -21,18 +31,28 @@ export function readKeyFile(file: string): Buffer {
   }
 }
 
+function readPublicKey(file: string): Buffer {
+  const bytes = readKeyFile(file);
+  return (tryDecodeText(bytes) ?? bytes).includes('-----BEGIN') ? readPemFile(file) : bytes;
+}
+
 /** A token as an option gives it: itself, or `file:PATH`. */
 export function readToken(given: string): string {
-  return given.startsWith('file:')
-    ? readKeyFile(fileNamed(given) as string)
-        .toString('utf8')
-        .trim()
-    : given;
+  if (!given.startsWith('file:')) return given === '' ? given : parseToken(given, 'the token');
+  const file = fileNamed(given) as string;
+  return parseToken(decodeText(readKeyFile(file), file), file);
+}
+
+/** Secrets are only trimmed, and may be random bytes: every member of a cluster must derive the same value. */
+function secretText(given: string): string {
+  if (!given.startsWith('file:')) return given;
+  const bytes = readKeyFile(fileNamed(given) as string);
+  return (tryDecodeText(bytes) ?? bytes.toString('utf8')).trim();
 }
 
 /** A secret as a setting gives it: itself, or `file:PATH`; one in a file must be as long as any other. */
 export function readSecret(given: string | undefined, lengthMin: number): string | undefined {
-  const secret = given === undefined ? undefined : readToken(given);
+  const secret = given === undefined ? undefined : secretText(given);
   if (secret !== undefined && secret.length < lengthMin) throw cliErrors.BAD_KEY_FILE(String(given), `it has fewer than ${lengthMin} characters`);
   return secret;
 }
@@ -40,14 +60,16 @@ export function readSecret(given: string | undefined, lengthMin: number): string
 /** `USER:PASSWORD` as a setting gives it: itself, or `file:PATH`. */
 export function readCredentials(given: string | undefined): string | undefined {
   if (given === undefined) return undefined;
-  const credentials = readToken(given);
+  const credentials = secretText(given);
   const place = given.startsWith('file:') ? given : 'DAYBOOK_METADATA_CREDENTIALS';
   if (!/^[^:]+:./.test(credentials)) throw cliErrors.BAD_KEY_FILE(place, 'it does not say USER:PASSWORD');
   return credentials;
 }
 
 /** `file:///PATH`, `file:PATH` or, as Pulsar has it, the path of a file that exists. */
-function fileNamed(setting: string): string | undefined {
+export function fileNamed(setting: string): string | undefined {
+  // Shells do not expand a tilde after the prefix.
+  if (setting.startsWith('file:~/')) return homedir() + setting.slice('file:~'.length);
   if (setting.startsWith('file://')) return fileURLToPath(setting);
   if (setting.startsWith('file:')) return setting.slice('file:'.length);
   return !setting.startsWith('data:') && existsSync(setting) ? setting : undefined;

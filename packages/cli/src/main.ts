@@ -1,6 +1,7 @@
 import { Command, CommanderError } from 'commander';
 import { errorText, exitCodeOf, exitCodes } from './exit.js';
 import { version } from './package-files.js';
+import { checkArgumentEncoding, checkPlatform } from './preconditions.js';
 import { withoutSecret } from './without-secret.js';
 
 /** Each sub-command lives in its own file, and what it does in further ones: a cold start pays for nothing else. */
@@ -10,6 +11,7 @@ const commands = new Map<string, () => Promise<{ command(): Command }>>([
   ['bookie', () => import('./bookie.js')],
   ['autorecovery', () => import('./autorecovery.js')],
   ['cluster', () => import('./cluster.js')],
+  ['config', () => import('./config/command.js')],
   ['produce', () => import('./produce.js')],
   ['consume', () => import('./consume.js')],
   ['admin', () => import('./admin/command.js')],
@@ -66,13 +68,15 @@ function inherit(parent: Command): void {
 const unreadMs = 500;
 
 /** `daybook ... | head`: nobody reads any more, which is no failure. Who lost the reader of its log goes on without. */
-function endWhenNobodyReads(): void {
+function endWhenNobodyReads([, , command, subcommand]: readonly string[]): void {
+  // These must finish their input: stopping early would report success for payloads that were never stored.
+  const isWriter = command === 'produce' || (command === 'ledger' && subcommand === 'append');
   process.stderr.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code !== 'EPIPE') throw error;
   });
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code !== 'EPIPE') throw error;
-    setTimeout(() => process.exit(exitCodes.ok), unreadMs).unref();
+    if (!isWriter) setTimeout(() => process.exit(), unreadMs).unref();
   });
 }
 
@@ -85,9 +89,11 @@ function hideSecrets(argv: readonly string[]): void {
 
 /** Runs the command line; the process's exit code says how it went (`exitCodes`). Without a command it is `standalone`. */
 export async function main(argv: readonly string[]): Promise<void> {
-  endWhenNobodyReads();
-  hideSecrets(argv);
+  endWhenNobodyReads(argv);
   try {
+    checkPlatform();
+    checkArgumentEncoding(argv);
+    hideSecrets(argv);
     const [node = '', file = '', word = 'standalone', ...words] = argv;
     const root = await program(word);
     await root.parseAsync([node, file, word, ...words]);

@@ -1,10 +1,13 @@
-import { createInterface } from 'node:readline';
-import { Command } from 'commander';
+import { readInputFile } from '@daybook/runtime/text';
+import { Command, Option } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from './connection.js';
+import { inputLines } from './input-lines.js';
 import { property } from './option-values.js';
+import { storeAll } from './store-all.js';
 
 interface ProduceOptions extends ConnectionOptions {
   message?: string[];
+  file?: string[];
   key?: string;
   property: Record<string, string>;
   quiet?: boolean;
@@ -12,33 +15,35 @@ interface ProduceOptions extends ConnectionOptions {
 
 export function command(): Command {
   return withConnection(new Command('produce'))
-    .description('Publish messages: those given with -m, else one per line of standard input. Prints the id of each once it is stored durably.')
+    .description('Publish messages from -m, from --file, or one per line of standard input. Prints each message ID once it is stored durably.')
     .argument('<topic>', 'TOPIC, TENANT/NAMESPACE/TOPIC or persistent://TENANT/NAMESPACE/TOPIC')
     .option('-m, --message <text...>', 'message texts')
+    .addOption(new Option('-f, --file <path...>', 'publish each file as one message, byte for byte').conflicts('message'))
     .option('-k, --key <key>', 'key of the messages')
     .option('-p, --property <name=value>', 'property of the messages, may be repeated', property, {})
     .option('-q, --quiet', 'print no ids')
-    .addHelpText('after', "\nExamples:\n  daybook produce orders -m 'first' 'second'\n  seq 1000 | daybook produce orders -q")
+    .addHelpText(
+      'after',
+      "\nExamples:\n  daybook produce orders -m 'first' 'second'\n  seq 1000 | daybook produce orders -q\n  daybook produce photos --file cat.jpg",
+    )
     .action(produce);
 }
 
 async function produce(topic: string, options: ProduceOptions): Promise<void> {
+  const given = options.file?.map(readInputFile) ?? options.message?.map((text) => Buffer.from(text));
   const client = clientOf(options);
   const producer = client.producer(topic);
-  const sending: Promise<void>[] = [];
-  const send = async (text: string): Promise<void> => {
-    const id = await producer.send(text, { ...(options.key === undefined ? {} : { key: options.key }), properties: options.property });
+  const store = async (payload: Buffer): Promise<void> => {
+    const id = await producer.send(payload, { ...(options.key === undefined ? {} : { key: options.key }), properties: options.property });
     if (!options.quiet) process.stdout.write(`${id}\n`);
   };
   try {
     await producer.ready();
-    if (options.message !== undefined) for (const text of options.message) sending.push(send(text));
-    else
-      for await (const line of createInterface({ input: process.stdin })) {
-        sending.push(send(line));
-        if (sending.length >= 1_000) await Promise.all(sending.splice(0));
-      }
-    await Promise.all(sending);
+    await storeAll(given ?? inputLines(), {
+      store,
+      nameOf: (number) => options.file?.[number - 1] ?? `${given === undefined ? 'line' : 'message'} ${number}`,
+      stopReading: () => process.stdin.destroy(),
+    });
   } finally {
     await client.close();
   }

@@ -1,7 +1,9 @@
 import { configKeys, type DeepReadonly, loadConfig } from '@daybook/runtime';
 import type { Command } from 'commander';
 import type { ZodObject, z } from 'zod';
+import { translateConf } from './config/pulsar-conf.js';
 import { property } from './option-values.js';
+import { printWarning } from './shell/output.js';
 
 /** Variables with our prefix that are not settings of a server. */
 export const otherVariables: readonly string[] = [
@@ -37,7 +39,13 @@ export interface SettingOptions {
 
 /** The options by which every server takes its settings. */
 export function withSettings(command: Command): Command {
-  return withSet(command.option('--config <file>', 'settings as JSON, comments allowed (default: DAYBOOK_CONFIG)', process.env.DAYBOOK_CONFIG));
+  return withSet(
+    command.option(
+      '--config <file>',
+      'settings file: JSON, or a Pulsar or BookKeeper .conf file (default: DAYBOOK_CONFIG)',
+      process.env.DAYBOOK_CONFIG,
+    ),
+  );
 }
 
 /** The same without a file. */
@@ -57,6 +65,13 @@ export function loadSettings<Schema extends ZodObject>(
   return loadConfig({
     schema,
     file: options.config,
+    translate: (properties, keys) =>
+      translateConf(properties, {
+        file: String(options.config),
+        keys,
+        port: flags.port ?? options.set.port ?? process.env.DAYBOOK_PORT,
+        warn: printWarning,
+      }),
     environment: process.env,
     // Set for `daybook ledger`, it says nothing to a process without a cluster.
     environmentIgnored: 'metadata' in schema.shape ? otherVariables : [...otherVariables, ...clusterVariables],

@@ -2,11 +2,12 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, join, relative, resolve } from 'node:path';
 import { factsOfToken, makeToken } from '@daybook/broker/tokens';
+import { tryDecodeText } from '@daybook/runtime/text';
 import { Command, InvalidArgumentError } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from './connection.js';
 import { cliErrors } from './errors.js';
 import { readKeyFile, readToken } from './key-files.js';
-import { factsText, type OutputOptions, printLine, printResult, tableText } from './shell/output.js';
+import { factsText, type OutputOptions, printLine, printResult, printWarning, tableText } from './shell/output.js';
 import { withJson } from './shell/shell-options.js';
 
 const folderDefault = 'daybook-keys';
@@ -30,7 +31,7 @@ export function command(): Command {
     .argument('<token>', 'a token, or file:PATH of one')
     .description('Say whose token it is, and until when it is good. Nobody looks at its signature.')
     .action(async (token: string, options: OutputOptions) => {
-      const facts = await factsOfToken(readToken(token));
+      const facts = await factsOfToken(tokenArgument(token));
       if (facts === undefined) throw cliErrors.USAGE('that is no token');
       const { role, id, expiresAtS } = facts;
       printResult(options, { role, id, expires: expiresAtS === undefined ? 'never' : timeText(expiresAtS) }, factsText);
@@ -38,13 +39,8 @@ export function command(): Command {
   withConnection(tokens.command('revoke'))
     .argument('<token-or-id>', 'a token, file:PATH of one, or the id that `tokens show` prints')
     .description('Refuse a token from now on, on all brokers. Connections that were opened with it end.')
-    .action(async (given: string, options: ConnectionOptions) => {
-      const text = readToken(given);
-      const facts = (await factsOfToken(text)) ?? { id: text, expiresAtS: undefined };
-      const until = facts.expiresAtS === undefined ? '' : `?expires=${Math.ceil(facts.expiresAtS)}`;
-      await clientOf(options).admin.put(`tokens/revoked/${encodeURIComponent(facts.id)}${until}`);
-      printLine(`revoked: ${facts.id}`);
-    });
+    .option('--id', 'treat the argument as a token ID (jti), whatever its form')
+    .action(revoke);
   withConnection(withJson(tokens.command('revoked')))
     .description('List revoked tokens that have not expired yet.')
     .action(async (options: ConnectionOptions & OutputOptions) => {
@@ -62,10 +58,37 @@ Examples:
   );
 }
 
+/** Also accepts a path without the `file:` prefix. */
+function tokenArgument(given: string): string {
+  return readToken(existsSync(given) ? `file:${given}` : given);
+}
+
+/** The IDs that Daybook generates, and UUIDs. */
+const usualId = /^([\da-f]{16}|[\da-f]{32}|[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12})$/;
+
+async function revoke(given: string, options: ConnectionOptions & { id?: boolean }): Promise<void> {
+  const text = options.id ? given : tokenArgument(given);
+  const facts = (await factsOfToken(text)) ?? (options.id || usualId.test(given) ? { id: text, expiresAtS: undefined } : undefined);
+  if (facts === undefined) {
+    throw cliErrors.USAGE(
+      "nothing was revoked: the argument is not a JWT, a file with one, or a token ID. Use --id for another issuer's ID, or 'daybook admin permissions revoke' for a role",
+    );
+  }
+  const until = facts.expiresAtS === undefined ? '' : `?expires=${Math.ceil(facts.expiresAtS)}`;
+  await clientOf(options).admin.put(`tokens/revoked/${encodeURIComponent(facts.id)}${until}`);
+  printLine(`revoked: ${facts.id}`);
+}
+
 function keyIn(file: string): Buffer {
   if (!existsSync(file))
     throw cliErrors.USAGE(`there is no key at ${file}: \`daybook tokens init\` makes one, or name that of your brokers with --key`);
-  return readKeyFile(file);
+  const key = readKeyFile(file);
+  const text = tryDecodeText(key);
+  if (text?.includes('-----BEGIN')) throw cliErrors.USAGE(`${file} is a PEM file, but this command signs only with a secret key (HS256)`);
+  if (text !== undefined && !key.equals(Buffer.from(text.trim()))) {
+    printWarning(`${file} has surrounding whitespace, a byte order mark or UTF-16 encoding. The token works only on brokers with the identical file`);
+  }
+  return key;
 }
 
 async function init({ folder, role }: { folder: string; role: string }): Promise<void> {
@@ -74,6 +97,9 @@ async function init({ folder, role }: { folder: string; role: string }): Promise
     string,
     string,
   ];
+  if (existsSync(token) && !existsSync(key)) throw cliErrors.USAGE(`${token} would not match a new key: restore ${key}, or delete the token`);
+  const before = existsSync(token) ? (await factsOfToken(readToken(`file:${token}`)))?.role : role;
+  if (before !== role) printWarning(`keeping ${token}, which is not a token for the role "${role}"`);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const isNew = keep(key, () => randomBytes(32).toString('hex'));
   if (!existsSync(token)) {
@@ -96,6 +122,7 @@ function keep(file: string, content: () => string): boolean {
 }
 
 function newToken(role: string, key: Buffer, lifeS: number | undefined): Promise<string> {
+  if (role.trim() === '') throw cliErrors.USAGE('the role must not be empty');
   const expiresAtS = lifeS === undefined ? undefined : Math.floor(Date.now() / 1000) + lifeS;
   return makeToken({ role, id: randomBytes(8).toString('hex'), expiresAtS }, key);
 }

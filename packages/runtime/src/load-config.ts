@@ -1,10 +1,12 @@
-import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import type { ZodObject, z } from 'zod';
+import { type ConfigFile, readConfigFile } from './config-file.js';
 import { type ConfigKey, configKeys } from './config-keys.js';
 import { type ConfigProblem, issueProblems, problemsText, unknownKeyText } from './config-problems.js';
 import { defineErrors } from './errors.js';
-import { withoutJsonComments } from './json-comments.js';
+import { unquotedScalar } from './text/decode.js';
+import { parseRelaxedJson } from './text/json.js';
+import type { Property } from './text/properties.js';
 
 export const configErrors = defineErrors('CONFIG', {
   INVALID: { retry: 'never', text: (problems: string) => `the configuration is not valid:\n${problems}` },
@@ -14,8 +16,10 @@ export const configErrors = defineErrors('CONFIG', {
 export interface LoadConfigOptions<Schema extends ZodObject> {
   /** A `z.strictObject`; nested objects too. */
   schema: Schema;
-  /** A JSON file; comments are allowed. */
+  /** JSON, with comments and trailing commas allowed, or Java properties. */
   file?: string | undefined;
+  /** Maps the keys of a properties file to settings. Without it, every key must be a setting. */
+  translate?: (properties: readonly Property[], keys: readonly ConfigKey[]) => readonly Property[];
   /** Usually `process.env`. */
   environment?: Readonly<Record<string, string | undefined>>;
   environmentPrefix?: string;
@@ -36,7 +40,11 @@ export function loadConfig<Schema extends ZodObject>(options: LoadConfigOptions<
   const { schema, file, environment = {}, environmentPrefix = 'DAYBOOK_', environmentIgnored = [], flags = {} } = options;
   const keys = configKeys(schema, environmentPrefix);
   const given = new GivenValues(keys);
-  if (file !== undefined) given.addFile(file, readJson(file));
+  if (file !== undefined) {
+    const content = readFile(file);
+    if ('values' in content) given.addJson(file, content.values, content.lines);
+    else given.addProperties(file, options.translate?.(content.properties, keys) ?? content.properties);
+  }
   given.addEnvironment(environment, environmentPrefix, new Set(environmentIgnored));
   given.addFlags(flags);
   const parsed = schema.safeParse(given.values);
@@ -58,9 +66,25 @@ class GivenValues {
     this.#keys = keys;
   }
 
-  addFile(file: string, content: Record<string, unknown>): void {
+  addJson(file: string, values: Record<string, unknown>, lines: ReadonlyMap<string, number>): void {
     this.#file = file;
-    this.values = Object.fromEntries(Object.entries(content).map(([name, value]) => [name, withFileFrom(dirname(file), name, value)]));
+    this.values = values;
+    for (const [name, line] of lines) this.#sources.set(name, `file ${file}, line ${line}`);
+    for (const key of this.#keys) {
+      const value = this.valueAt(key.path);
+      if (typeof value === 'string') this.#set(key, withFileFrom(dirname(file), key.name, value), this.sourceOf(key.name) as string);
+    }
+  }
+
+  addProperties(file: string, properties: readonly Property[]): void {
+    const names = this.#keys.map((key) => key.name);
+    for (const { name, value, line } of properties) {
+      if (value === '') continue;
+      const key = this.#keys[names.indexOf(name)];
+      const source = `file ${file}, line ${line}`;
+      if (key !== undefined) this.#set(key, withFileFrom(dirname(file), name, value), source);
+      else this.problems.push({ key: name, value: undefined, source, text: unknownKeyText(name, names) });
+    }
   }
 
   addEnvironment(environment: Readonly<Record<string, string | undefined>>, prefix: string, ignored: ReadonlySet<string>): void {
@@ -68,7 +92,7 @@ class GivenValues {
     for (const [name, text] of Object.entries(environment)) {
       if (!name.startsWith(prefix) || text === undefined || isServiceLink(name, text)) continue;
       const key = byName.get(name);
-      if (key !== undefined) this.#set(key, text, `environment ${name}`);
+      if (key !== undefined) this.#set(key, key.isSecret ? text : text.replace(/[\r\n]+$/, ''), `environment ${name}`);
       else if (!ignored.has(name))
         this.problems.push({ key: name, value: undefined, source: 'environment', text: unknownKeyText(name, [...byName.keys()]) });
     }
@@ -113,9 +137,14 @@ function parsedText(key: ConfigKey, text: string): unknown {
     case 'number':
       return text.trim() !== '' && Number.isFinite(Number(text)) ? Number(text) : text;
     case 'boolean':
-      return text === 'true' ? true : text === 'false' ? false : text;
+      return typeof unquotedScalar(text) === 'boolean' ? unquotedScalar(text) : text;
     case 'list':
-      return text === '' ? [] : text.split(',').map((item) => item.trim());
+      return /^\s*\[\s*["\]]/.test(text)
+        ? parsedJson(text)
+        : text
+            .split(',')
+            .map((item) => item.trim())
+            .filter((item) => item !== '');
     case 'json':
       return parsedJson(text);
     case 'text':
@@ -125,7 +154,7 @@ function parsedText(key: ConfigKey, text: string): unknown {
 
 function parsedJson(text: string): unknown {
   try {
-    return JSON.parse(text);
+    return parseRelaxedJson(text, 'value');
   } catch {
     return text;
   }
@@ -145,15 +174,13 @@ function isServiceLink(name: string, text: string): boolean {
   );
 }
 
-function readJson(file: string): Record<string, unknown> {
-  let content: unknown;
+function readFile(file: string): ConfigFile {
   try {
-    content = JSON.parse(withoutJsonComments(readFileSync(file, 'utf8')));
+    return readConfigFile(file);
   } catch (error) {
-    throw configErrors.UNREADABLE(file, (error as Error).message, { cause: error });
+    const detail = (error as Error).message.replace(`cannot read ${file}: `, '').replace(`${file}, `, '');
+    throw configErrors.UNREADABLE(file, detail, { cause: error });
   }
-  if (typeof content !== 'object' || content === null || Array.isArray(content)) throw configErrors.UNREADABLE(file, 'it is no JSON object');
-  return content as Record<string, unknown>;
 }
 
 function deepFrozen<T>(value: T): T {

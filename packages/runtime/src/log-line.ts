@@ -1,3 +1,5 @@
+import { printable, printableLines } from './text/printable.js';
+
 interface LoggedError {
   text: string;
   code?: string;
@@ -10,7 +12,8 @@ export function logLine(json: string): string {
   const { time, level, component, text, error, ...fields } = JSON.parse(json) as Record<string, unknown>;
   const head = `${time} ${String(level).toUpperCase().padEnd(5)} ${component === undefined ? '' : `${component}: `}${oneLine(String(text ?? ''))}`;
   const shown = Object.entries(fields).map(([key, value]) => ` ${key}=${fieldText(value)}`);
-  return error === undefined ? head + shown.join('') : `${head}${errorText(error as LoggedError)}${shown.join('')}${stackText(error as LoggedError)}`;
+  if (error === undefined) return printable(head + shown.join(''));
+  return printable(`${head}${errorText(error as LoggedError)}${shown.join('')}`) + printableLines(stackText(error as LoggedError));
 }
 
 function errorText(error: LoggedError | string): string {

@@ -1,4 +1,5 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
+import { normalizePem, tryDecodeText } from '@daybook/runtime/text';
 import { authConfigErrors } from './errors.js';
 
 /** A key with the algorithms that are taken with it: no token chooses how it is checked. */
@@ -23,16 +24,18 @@ export function tokenKeys(
   { isNeeded }: { readonly isNeeded: boolean },
 ): readonly TokenKey[] {
   const keys: TokenKey[] = [];
-  if (tokenSecretKey) keys.push({ key: secretKey(tokenSecretKey), algorithms: ['HS256', 'HS384', 'HS512'] });
+  if (tokenSecretKey) keys.push(...secretKeys(tokenSecretKey).map((key) => ({ key, algorithms: ['HS256', 'HS384', 'HS512'] })));
   if (tokenPublicKey) keys.push(publicKey(tokenPublicKey, tokenPublicAlg));
   if (keys.length === 0 && isNeeded) throw authConfigErrors.NO_KEY();
   return keys;
 }
 
-function secretKey(setting: string): Uint8Array {
+/** The exact bytes, as in Pulsar. For a text key also the text alone, so that saving its file in an editor locks nobody out. */
+function secretKeys(setting: string): Uint8Array[] {
   const bytes = keyBytes('tokenSecretKey', setting);
   checkSecret('tokenSecretKey', bytes);
-  return bytes;
+  const text = Buffer.from(tryDecodeText(bytes)?.trim() ?? '');
+  return text.length < secretBytesMin || text.equals(bytes) ? [bytes] : [bytes, text];
 }
 
 /** `AUTH_CONFIG_BAD_KEY` for one that is too short. */
@@ -44,7 +47,10 @@ function publicKey(setting: string, asked: string | undefined): TokenKey {
   const bytes = keyBytes('tokenPublicKey', setting);
   let key: KeyObject;
   try {
-    key = bytes.includes('-----BEGIN') ? createPublicKey(bytes) : createPublicKey({ key: bytes, format: 'der', type: 'spki' });
+    const text = tryDecodeText(bytes);
+    key = text?.includes('-----BEGIN')
+      ? createPublicKey(normalizePem(text, 'tokenPublicKey'))
+      : createPublicKey({ key: text === undefined ? bytes : Buffer.from(text, 'base64'), format: 'der', type: 'spki' });
   } catch (error) {
     throw authConfigErrors.BAD_KEY('tokenPublicKey', 'it is no public key in DER (SubjectPublicKeyInfo) or PEM', { cause: error });
   }
@@ -67,7 +73,8 @@ function algorithmsOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): r
 
 /** `data:;base64,...`, or the base64 alone. Files are read before: this is no place for them. */
 function keyBytes(setting: string, value: string): Buffer {
-  const text = (/^data:[^,]*;base64,(.*)$/s.exec(value)?.[1] ?? value).trim();
+  if (value.includes('-----BEGIN') && setting === 'tokenPublicKey') return Buffer.from(value);
+  const text = (/^data:[^,]*;base64,(.*)$/s.exec(value)?.[1] ?? value).trim().replaceAll(/\s*\n\s*/g, '');
   if (!/^[\w+/-]+={0,2}$/.test(text)) throw authConfigErrors.BAD_KEY(setting, 'write file:///PATH, data:;base64,... or the base64 alone');
   return Buffer.from(text, 'base64');
 }

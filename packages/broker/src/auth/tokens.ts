@@ -54,7 +54,12 @@ export async function readClaims(
   } catch (error) {
     if (error instanceof DaybookError) throw error;
     if (error instanceof errors.JWTExpired) throw authErrors.REFUSED('the token has expired');
-    if (error instanceof errors.JWSSignatureVerificationFailed) throw authErrors.REFUSED('the token was signed with another key');
+    if (error instanceof errors.JWSSignatureVerificationFailed) {
+      // A secret key may come in two spellings.
+      if (typeof keys !== 'function' && keys[1]?.key instanceof Uint8Array)
+        return await readClaims(token, { clock, keys: keys.slice(1), clockSkewMs });
+      throw authErrors.REFUSED('the token was signed with another key');
+    }
     if (error instanceof errors.JWTClaimValidationFailed) throw authErrors.REFUSED(`the token cannot be used: ${error.message}`);
     throw authErrors.REFUSED('it is no signed JSON Web Token');
   }

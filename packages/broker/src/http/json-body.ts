@@ -1,4 +1,5 @@
 import { parseJson, protoErrors } from '@daybook/proto';
+import { decodeText, unquotedScalar } from '@daybook/runtime/text';
 import { Refused } from '../front-end/error-mapping.js';
 import { Unreadable } from './answer.js';
 
@@ -22,7 +23,7 @@ export function parseJsonBody(contentType: string | undefined, body: Buffer): Js
 
 /** What calls itself JSON. */
 export function jsonBodyText(contentType: string | undefined, body: Buffer): string | undefined {
-  const text = body.toString('utf8');
+  const text = bodyText(body);
   if (text.trim() === '') return undefined;
   // Also when it is not said: web pages may send any text to any address, as long as they do not call it JSON.
   if (!jsonType.test(contentType?.trim() ?? '')) {
@@ -32,6 +33,35 @@ export function jsonBodyText(contentType: string | undefined, body: Buffer): str
     );
   }
   return text;
+}
+
+function bodyText(body: Buffer): string {
+  try {
+    return decodeText(body, 'the request body');
+  } catch (error) {
+    throw new Unreadable((error as Error).message);
+  }
+}
+
+interface BodyShape {
+  readonly type?: string | readonly string[];
+  readonly properties?: Readonly<Record<string, BodyShape>>;
+  readonly anyOf?: readonly BodyShape[];
+}
+
+/** Reads `"4"` as 4 wherever the schema wants a number or boolean and allows no string, as Pulsar does. Changes `value` in place. */
+export function unquoteScalars(value: unknown, schema: BodyShape): unknown {
+  const shapes = [schema, ...(schema.anyOf ?? [])];
+  if (typeof value === 'string') {
+    const types = shapes.flatMap(({ type }) => type ?? []);
+    return !types.includes('string') && types.some((type) => ['integer', 'number', 'boolean'].includes(type)) ? unquotedScalar(value) : value;
+  }
+  if (typeof value !== 'object' || value === null) return value;
+  const members = value as Record<string, unknown>;
+  for (const [name, shape] of shapes.flatMap(({ properties = {} }) => Object.entries(properties))) {
+    if (Object.hasOwn(members, name)) members[name] = unquoteScalars(members[name], shape);
+  }
+  return value;
 }
 
 export function isJsonObject(value: JsonValue | undefined): value is { [name: string]: JsonValue } {

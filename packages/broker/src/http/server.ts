@@ -14,7 +14,7 @@ import { admit } from './admit.js';
 import { type Answer, reasonAnswer, textAnswer, Unreadable } from './answer.js';
 import { audit } from './audit.js';
 import { routedUrl } from './call.js';
-import { jsonBodyText, parseJsonBody } from './json-body.js';
+import { jsonBodyText, parseJsonBody, unquoteScalars } from './json-body.js';
 import { type JsonSchema, type Routes, routesOf, validatorOf } from './route.js';
 import { laterFeature } from './routes/later-features.js';
 
@@ -135,7 +135,7 @@ async function createRestApp(options: HttpServerOptions): Promise<RestApp> {
     const asked = request.routeOptions.schema?.body as JsonSchema | undefined;
     if (asked !== undefined && request.bytes !== null) {
       const read = asked.contentMediaType === undefined ? parseJsonBody : jsonBodyText;
-      request.body = read(request.headers['content-type'], request.bytes);
+      request.body = unquoteScalars(read(request.headers['content-type'], request.bytes), asked);
     }
     return undefined;
   });

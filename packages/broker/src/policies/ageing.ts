@@ -1,3 +1,4 @@
+import { unquotedScalar } from '@daybook/runtime/text';
 import { backlogLimits } from './backlog-quota.js';
 import { directoryErrors } from './errors.js';
 
@@ -48,9 +49,10 @@ export function checkedTtl(value: unknown): number {
 
 /** `DIRECTORY_POLICY_MALFORMED`. A limit that is not given is 0. */
 export function checkedRetention(value: unknown): RetentionPolicies {
-  const given = typeof value === 'object' && value !== null ? (value as Partial<Record<keyof RetentionPolicies, unknown>>) : undefined;
-  const minutes = given?.retentionTimeInMinutes ?? 0;
-  const megabytes = given?.retentionSizeInMB ?? 0;
+  const given =
+    typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Partial<Record<keyof RetentionPolicies, unknown>>) : undefined;
+  const minutes = unquotedScalar(given?.retentionTimeInMinutes ?? 0);
+  const megabytes = unquotedScalar(given?.retentionSizeInMB ?? 0);
   if (given === undefined || !isLimit(minutes) || !isLimit(megabytes)) {
     throw directoryErrors.POLICY_MALFORMED(
       'Invalid retention policy: {"retentionTimeInMinutes":…,"retentionSizeInMB":…} are whole numbers, -1 for no limit',

@@ -1,3 +1,4 @@
+import { unquotedScalar } from '@daybook/runtime/text';
 import { directoryErrors } from './errors.js';
 
 export const quotaTypes = ['destination_storage', 'message_age'] as const;
@@ -38,7 +39,8 @@ export function backlogLimits(policies: Readonly<Record<string, unknown>>): Back
 
 /** `DIRECTORY_POLICY_MALFORMED`. `where` stands in the texts. */
 export function checkedQuota(value: unknown, where: string): StoredQuota {
-  const { limit, limitSize = limit ?? 0, limitTime = 0, policy } = (typeof value === 'object' && value !== null ? value : {}) as Partial<StoredQuota>;
+  const given = Object.entries(typeof value === 'object' && value !== null ? value : {}).map(([name, one]) => [name, unquotedScalar(one)]);
+  const { limit, limitSize = limit ?? 0, limitTime = 0, policy } = Object.fromEntries(given) as Partial<StoredQuota>;
   const fault = (detail: string) =>
     directoryErrors.POLICY_MALFORMED(`Set ${where} backlog quota failed because the data validation failed. ${detail}`);
   if (policy === undefined || !actions.includes(policy)) {

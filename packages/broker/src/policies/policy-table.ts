@@ -1,3 +1,4 @@
+import { unquotedScalar } from '@daybook/runtime/text';
 import type { BrokerConfig } from '../config.js';
 import { checkedRetention, checkedTtl } from './ageing.js';
 import { checkedQuotas } from './backlog-quota.js';
@@ -54,7 +55,8 @@ export interface Policy {
 
 const whole: Kind = {
   text: 'a whole number',
-  check(value, name) {
+  check(given, name) {
+    const value = unquotedScalar(given);
     if (typeof value !== 'number' || !Number.isSafeInteger(value)) throw directoryErrors.POLICY_MALFORMED(`${name} is a whole number`);
     return value;
   },
@@ -62,7 +64,8 @@ const whole: Kind = {
 
 const number: Kind = {
   text: 'a number',
-  check(value, name) {
+  check(given, name) {
+    const value = unquotedScalar(given);
     if (typeof value !== 'number') throw directoryErrors.POLICY_MALFORMED(`${name} is a number`);
     return value;
   },
@@ -70,15 +73,17 @@ const number: Kind = {
 
 const count: Kind = {
   text: 'a whole number from 0 on',
-  check(value, name) {
-    if ((whole.check(value, name) as number) < 0) throw directoryErrors.INVALID(`${name} must be 0 or more`);
+  check(given, name) {
+    const value = whole.check(given, name) as number;
+    if (value < 0) throw directoryErrors.INVALID(`${name} must be 0 or more`);
     return value;
   },
 };
 
 const flag: Kind = {
   text: 'true or false',
-  check(value, name) {
+  check(given, name) {
+    const value = unquotedScalar(given);
     if (typeof value !== 'boolean') throw directoryErrors.POLICY_MALFORMED(`${name} is true or false`);
     return value;
   },

@@ -1,6 +1,8 @@
+import { resolve } from 'node:path';
 import { Command } from 'commander';
-import { type Context, type Contexts, contextsFile, readContexts, writeContexts } from '../contexts.js';
-import { cliErrors } from '../errors.js';
+import { brokerUrls } from '../connection.js';
+import { type Context, type Contexts, contextNamed, contextsFile, readContexts, writeContexts } from '../contexts.js';
+import { fileNamed } from '../key-files.js';
 import { tableText } from '../shell/output.js';
 
 /** Clusters by name, so that nobody types addresses and tokens again and again. */
@@ -13,9 +15,7 @@ export function contextsCommand(): Command {
     .argument('<name>')
     .requiredOption('-u, --url <url>', 'a broker, or several with commas between them')
     .option('--token <token>', 'a token, or file:PATH of one')
-    .action((name: string, { url, token }: Context) =>
-      change((before) => ({ current: name, contexts: { ...before.contexts, [name]: { url, ...(token !== undefined && { token }) } } })),
-    );
+    .action(set);
   contexts
     .command('use')
     .description('use this one from now on')
@@ -34,6 +34,16 @@ export function contextsCommand(): Command {
   return contexts;
 }
 
+function set(name: string, { url, token: given }: Context): void {
+  brokerUrls(url);
+  change((before) => {
+    const kept = before.contexts[name]?.url === url ? before.contexts[name].token : undefined;
+    // The context is used from any directory.
+    const token = given?.startsWith('file:') ? `file:${resolve(fileNamed(given) as string)}` : (given ?? kept);
+    return { current: name, contexts: { ...before.contexts, [name]: { url, ...(token && { token }) } } };
+  });
+}
+
 function list(): void {
   const { current, contexts } = readContexts();
   const rows = Object.entries(contexts).map(([name, { url, token }]) => ({
@@ -43,13 +53,14 @@ function list(): void {
     token: token === undefined ? 'no' : 'yes',
   }));
   process.stdout.write(`${tableText(rows, 'none: `daybook admin contexts set NAME --url URL` adds one')}\n`);
+  if (current !== undefined) contextNamed({ contexts }, current);
 }
 
 function change(how: (before: Contexts) => Contexts): void {
   writeContexts(how(readContexts()));
 }
 
-function known({ contexts }: Contexts, name: string): string {
-  if (Object.hasOwn(contexts, name)) return name;
-  throw cliErrors.USAGE(`there is no context ${name}: ${Object.keys(contexts).join(', ') || 'none at all'}`);
+function known(all: Contexts, name: string): string {
+  contextNamed(all, name);
+  return name;
 }

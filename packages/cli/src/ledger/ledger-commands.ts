@@ -1,10 +1,13 @@
 import { isUtf8 } from 'node:buffer';
-import { createInterface } from 'node:readline';
 import type { LedgerReader, LedgerWriter } from '@daybook/ledger';
 import type { BookieRegistry } from '@daybook/metadata';
 import { type DigestType, type EntryId, entryId, type LedgerMetadata, ledgerId } from '@daybook/proto';
+import { printable } from '@daybook/runtime/text';
 import { cliErrors } from '../errors.js';
+import { inputLines } from '../input-lines.js';
 import { type ClusterSession, inCluster } from '../shell/cluster-session.js';
+import { printLine } from '../shell/output.js';
+import { storeAll } from '../store-all.js';
 
 export interface LedgerOptions {
   metadata?: string;
@@ -39,13 +42,11 @@ export interface InfoOptions extends PasswordOptions {
   json?: boolean;
 }
 
-const print = (line: string): boolean => process.stdout.write(`${line}\n`);
-
 export function create(options: CreateOptions): Promise<void> {
   return inCluster(options, async (session) => {
     const writer = await newLedger(session, options);
     if (options.close) await writer.close();
-    print(String(writer.ledgerId));
+    printLine(String(writer.ledgerId));
   });
 }
 
@@ -57,30 +58,20 @@ export function append(givenLedger: string | undefined, options: AppendOptions):
   }
   return inCluster(options, async (session) => {
     const writer = await newLedger(session, options);
-    print(`ledger ${writer.ledgerId}`);
-    await appendAll(writer, options.message ?? createInterface({ input: process.stdin }), options.quiet === true);
+    printLine(`ledger ${writer.ledgerId}`);
+    await storeAll(options.message?.map((text) => Buffer.from(text)) ?? inputLines(), {
+      store: async (payload) => {
+        const id = await writer.append(payload);
+        if (!options.quiet) printLine(String(id));
+      },
+      nameOf: (number) => `${options.message === undefined ? 'line' : 'entry'} ${number}`,
+      stopReading: () => process.stdin.destroy(),
+    });
     if (options.close) {
       const { lastEntryId, length } = await writer.close();
-      print(`closed: last entry ${lastEntryId}, ${length} bytes`);
+      printLine(`closed: last entry ${lastEntryId}, ${length} bytes`);
     }
   });
-}
-
-/** How many appends are under way before their answers are waited for. */
-const unansweredMax = 1_000;
-
-async function appendAll(writer: LedgerWriter, texts: Iterable<string> | AsyncIterable<string>, isQuiet: boolean): Promise<void> {
-  let underWay: Promise<EntryId>[] = [];
-  const settle = async (): Promise<void> => {
-    const ids = await Promise.all(underWay);
-    underWay = [];
-    if (!isQuiet) for (const id of ids) print(String(id));
-  };
-  for await (const text of texts) {
-    underWay.push(writer.append(Buffer.from(text)));
-    if (underWay.length >= unansweredMax) await settle();
-  }
-  await settle();
 }
 
 export function read(id: number, options: ReadOptions): Promise<void> {
@@ -99,7 +90,7 @@ async function printEntries(reader: LedgerReader, first: EntryId, last: EntryId,
   for (let next = first; next <= last; ) {
     const entries = await reader.readBatch(next, last, readBytesMax);
     for (const { entryId: id, payload } of entries) {
-      print(
+      printLine(
         asJson
           ? JSON.stringify({ ledgerId: reader.ledgerId, entryId: id, bytes: payload.length, ...payloadFields(payload) })
           : `${id}\t${payloadText(payload)}`,
@@ -110,8 +101,8 @@ async function printEntries(reader: LedgerReader, first: EntryId, last: EntryId,
 }
 
 function isText(payload: Buffer): boolean {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: those are what tells text from bytes.
-  return isUtf8(payload) && !/[\u0000-\u0008\u000a-\u001f\u007f]/.test(payload.toString('utf8'));
+  const text = payload.toString('utf8').replaceAll('\t', ' ');
+  return isUtf8(payload) && printable(text) === text;
 }
 
 export function payloadText(payload: Buffer): string {
@@ -130,7 +121,7 @@ export function info(id: number, options: InfoOptions): Promise<void> {
       (error: Error) => ({ lastAddConfirmed: undefined, lastAddConfirmedProblem: error.message }),
     );
     const facts = factsOf(id, metadata, registry, end);
-    print(options.json ? JSON.stringify(facts) : factsText(facts));
+    printLine(options.json ? JSON.stringify(facts) : factsText(facts));
   });
 }
 
@@ -169,12 +160,12 @@ function factsText(facts: ReturnType<typeof factsOf>): string {
   lines.push(...segments.map(({ firstEntryId, ensemble }): [string, string] => [`from entry ${firstEntryId}`, ensemble.join(', ')]));
   lines.push(...Object.entries(bookies).map(([bookie, state]): [string, string] => [`bookie ${bookie}`, state]));
   const width = Math.max(...lines.map(([name]) => name.length));
-  return lines.map(([name, value]) => `${name.padEnd(width)}  ${value}`).join('\n');
+  return lines.map(([name, value]) => `${printable(name).padEnd(width)}  ${value}`).join('\n');
 }
 
 export function list(options: LedgerOptions): Promise<void> {
   return inCluster(options, async ({ records }) => {
-    for await (const id of records.list()) print(String(id));
+    for await (const id of records.list()) printLine(String(id));
   });
 }
 

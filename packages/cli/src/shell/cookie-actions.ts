@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { StoppedBookie } from '@daybook/bookie';
 import {
@@ -14,6 +14,7 @@ import { deleteCookieOf, ledgersNaming } from '@daybook/ledger/repair';
 import { createCookieRecords } from '@daybook/metadata';
 import { type BookieId, type Cookie, decodeCookie, encodeCookie } from '@daybook/proto';
 import { RealDisk } from '@daybook/runtime/real';
+import { normalizeLines, readTextFile } from '@daybook/runtime/text';
 import { cliErrors } from '../errors.js';
 import type { PlainClusterOptions } from './cluster-actions.js';
 import { type ClusterSession, inCluster } from './cluster-session.js';
@@ -111,7 +112,10 @@ export async function cookieUpdate(id: string, options: CookieOptions): Promise<
 
 /** From a file or the bookie's own disks; it must be this bookie's. */
 async function givenCookie(id: string, options: CookieOptions): Promise<Buffer> {
-  const bytes = options.cookieFile === undefined ? (await readFolderCookie(await bookieFolder(options)))?.bytes : readFileSync(options.cookieFile);
+  const bytes =
+    options.cookieFile === undefined
+      ? (await readFolderCookie(await bookieFolder(options)))?.bytes
+      : Buffer.from(normalizeLines(readTextFile(options.cookieFile)));
   if (bytes === undefined) throw shellErrors.PROBLEMS(1, 'there is no cookie in these folders');
   const found = decodeCookie(bytes).bookieId;
   if (found !== id) throw cliErrors.USAGE(`that is the cookie of bookie ${found}, not of ${id}`);
@@ -120,6 +124,8 @@ async function givenCookie(id: string, options: CookieOptions): Promise<Buffer> 
 
 export async function cookieDelete(id: string, options: CookieOptions): Promise<void> {
   await inCluster(options, async (session) => {
+    if ((await createCookieRecords(session.store).read(typedBookieId(id))) === undefined)
+      throw cliErrors.NOT_DONE(`bookie ${id} has no cookie in the metadata`);
     if (options.force === true) await createCookieRecords(session.store).delete(typedBookieId(id), 'any');
     else await deleteChecked(session, typedBookieId(id));
     printResult(options, { bookieId: id, deleted: true }, () => `the metadata knows bookie ${id} no more`);

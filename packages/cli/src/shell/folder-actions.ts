@@ -25,6 +25,7 @@ import {
 } from '@daybook/bookie/shell';
 import { ledgerId } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
+import { cliErrors } from '../errors.js';
 import { inCluster } from './cluster-session.js';
 import { shellErrors } from './errors.js';
 import { bookieFolder, type FolderOptions, inAnyFolder, inFolder } from './folder-access.js';
@@ -335,6 +336,8 @@ export async function listUnknown(options: PlainOptions): Promise<void> {
 export async function dropUnknown(ids: readonly number[], options: UnknownLedgersOptions): Promise<void> {
   const found = (await unknownLedgers(options)).filter(({ ledgerId: id }) => ids.length === 0 || ids.includes(id));
   printResult(options, found, (ledgers) => tableText(ledgers, 'no such ledgers'));
+  const missing = ids.filter((id) => !found.some((ledger) => ledger.ledgerId === id));
+  if (missing.length > 0) throw cliErrors.NOT_DONE(`nothing was dropped: the bookie's unknown ledgers do not include ${missing.join(', ')}`);
   if (found.length === 0) return;
   if (options.force !== true)
     throw shellErrors.NOT_CONFIRMED('let garbage collection delete the ledgers listed above, with all their entries', '--force');

@@ -94,4 +94,5 @@ export async function readOnly(wish: string | undefined, options: LiveCommandOpt
   }
   const { isReadOnly, readOnlyReasons } = await askBookie<{ isReadOnly: boolean; readOnlyReasons: object[] }>(address, `${base}/status`);
   printResult(options, { isReadOnly, readOnlyReasons }, factsText);
+  if (wish === 'off' && isReadOnly) throw cliErrors.NOT_DONE('the bookie is still read-only, for the reasons above');
 }

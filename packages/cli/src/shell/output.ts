@@ -1,10 +1,16 @@
+import { printable, printableLines } from '@daybook/runtime/text';
+
 /** How a command tells its result: lines for people, or JSON. */
 export interface OutputOptions {
   json?: boolean;
 }
 
 export function printLine(text: string): void {
-  process.stdout.write(`${text}\n`);
+  process.stdout.write(`${printableLines(text)}\n`);
+}
+
+export function printWarning(text: string): void {
+  process.stderr.write(`daybook: warning: ${printable(text)}\n`);
 }
 
 export function printJson(value: unknown): void {
@@ -21,7 +27,7 @@ export function printResult<T>({ json }: OutputOptions, value: T, text: (value: 
 export function factsText(facts: object): string {
   const lines = Object.entries(facts).filter(([, value]) => value !== undefined);
   const width = Math.max(0, ...lines.map(([name]) => name.length));
-  return lines.map(([name, value]) => `${name.padEnd(width)}  ${cellText(value)}`).join('\n');
+  return lines.map(([name, value]) => `${printable(name).padEnd(width)}  ${cellText(value)}`).join('\n');
 }
 
 /** Rows as aligned columns under their names; a text when there are none. */
@@ -44,7 +50,7 @@ export function tableText(rows: readonly object[], none: string): string {
 function cellText(value: unknown): string {
   if (value === undefined || value === null) return '-';
   if (Array.isArray(value)) return value.map(cellText).join(', ') || '-';
-  return typeof value === 'object' ? JSON.stringify(value) : String(value);
+  return printable(typeof value === 'object' ? JSON.stringify(value) : String(value));
 }
 
 /** Progress for people, on standard error: one line that is written over on a terminal, a new one now and then otherwise. */
@@ -64,7 +70,7 @@ export class ProgressLine {
     if (nowMs - this.#lastMs < this.#everyMs) return;
     this.#lastMs = nowMs;
     this.#isOpen = process.stderr.isTTY;
-    process.stderr.write(process.stderr.isTTY ? `\r\u001b[K${text}` : `${text}\n`);
+    process.stderr.write(process.stderr.isTTY ? `\r\u001b[K${printable(text)}` : `${printable(text)}\n`);
   }
 
   end(): void {

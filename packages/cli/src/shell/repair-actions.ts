@@ -8,6 +8,7 @@ import {
   readAuditor,
   recoverBookies,
 } from '@daybook/ledger/repair';
+import { createCookieRecords } from '@daybook/metadata';
 import { ledgerId } from '@daybook/proto';
 import { cliErrors } from '../errors.js';
 import type { PlainClusterOptions } from './cluster-actions.js';
@@ -181,6 +182,8 @@ export async function decommission(name: string | undefined, options: Decommissi
       const tools = await session.repair();
       if (options.cancel === true) {
         await tools.departures.cancel(id);
+        if ((await createCookieRecords(session.store).read(id)) === undefined)
+          throw cliErrors.NOT_DONE(`bookie ${id} is not a member of this cluster`);
         printResult(options, { bookieId: id, isLeaving: false }, () => `bookie ${id} keeps what it still has`);
         return;
       }

@@ -1,13 +1,13 @@
-import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import type { Clock } from '../clock.js';
 import { defineErrors } from '../errors.js';
 import type { Logger } from '../log.js';
+import { readPemFile } from './input-file.js';
 
 export const tlsErrors = defineErrors('TLS', {
   BAD_FILES: {
     retry: 'never',
-    text: (settings: string, detail: string) => `a certificate, its key and whom it trusts are needed as PEM files in ${settings}: ${detail}`,
+    text: (settings: string, detail: string) => `cannot use the PEM files named by ${settings}: ${detail}`,
   },
 });
 
@@ -112,7 +112,7 @@ export class CertificateFiles {
   }
 
   #read(): Certificates {
-    const read = (file: string | undefined) => (file === undefined ? undefined : readFileSync(file));
+    const read = (file: string | undefined) => (file === undefined ? undefined : readPemFile(file));
     try {
       const files = { cert: read(this.#paths.certificateFile), key: read(this.#paths.keyFile), ca: read(this.#paths.trustedFile) };
       createSecureContext(files);

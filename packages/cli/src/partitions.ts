@@ -1,0 +1,26 @@
+import { type Client, ClientError, topicPath } from '@daybook/client';
+
+export type Admin = Client['admin'];
+
+/** The names of a topic's partitions; empty if it is not partitioned. */
+export async function partitionsOf(admin: Admin, topic: string): Promise<string[]> {
+  const { partitions } = (await admin.get(`${topicPath(topic)}/partitions`)) as { partitions: number };
+  return Array.from({ length: partitions }, (_, index) => `${topic}-partition-${index}`);
+}
+
+/** The topics that hold the messages of `topic`: its partitions, or itself. */
+export async function physicalTopics(admin: Admin, topic: string): Promise<string[]> {
+  const partitions = await partitionsOf(admin, topic);
+  return partitions.length === 0 ? [topic] : partitions;
+}
+
+/** Runs `plain`, and `partitioned` instead if the broker rejects that call because the topic is partitioned. */
+export async function onEitherKind<T>(admin: Admin, topic: string, plain: () => Promise<T>, partitioned: () => Promise<T>): Promise<T> {
+  try {
+    return await plain();
+  } catch (error) {
+    if (!(error instanceof ClientError && [404, 405, 409].includes(error.status ?? 0))) throw error;
+    if ((await partitionsOf(admin, topic).catch(() => [])).length === 0) throw error;
+    return await partitioned();
+  }
+}

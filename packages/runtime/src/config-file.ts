@@ -1,0 +1,23 @@
+import { readInputFile } from './real/input-file.js';
+import { decodeText, detectEncoding, normalizeLines, tryDecodeText } from './text/decode.js';
+import { textErrors } from './text/errors.js';
+import { jsonMemberLines, strictJson } from './text/json.js';
+import { type Property, parseProperties } from './text/properties.js';
+
+export type ConfigFile = { values: Record<string, unknown>; lines: ReadonlyMap<string, number> } | { properties: readonly Property[] };
+
+/** Reads JSON or Java properties. The content decides the format, because mounted files often have no extension. */
+export function readConfigFile(file: string): ConfigFile {
+  const bytes = readInputFile(file);
+  // Java writes properties as ISO 8859-1.
+  const text = detectEncoding(bytes, file) === 'utf-8' ? (tryDecodeText(bytes) ?? bytes.toString('latin1')) : decodeText(bytes, file);
+  const content = normalizeLines(text)
+    .replaceAll(/^\s*(#|\/\/).*$/gm, '')
+    .trim();
+  if (/\.(ya?ml|toml)$/i.test(file) && !content.startsWith('{')) throw textErrors.UNREADABLE(file, 'the supported formats are JSON and .conf');
+  const isJson = /\.jsonc?$/i.test(file) || /^[{/"]/.test(content) || text.trim() === '';
+  if (!isJson) return { properties: parseProperties(text, file) };
+  const json = strictJson(bytes, file);
+  if (!json.trimStart().startsWith('{')) throw textErrors.MALFORMED(file, 1, 'expected a JSON object');
+  return { values: JSON.parse(json) as Record<string, unknown>, lines: jsonMemberLines(json) };
+}
