@@ -1,6 +1,6 @@
 // Makes what is installed as `daybook` (packages/cli/bundle): all of our packages and their libraries in few files, which need nothing else. Loading 670 modules one
 // by one would also take half of a start. Part of `npm run build`; packages/cli/scripts/newest-build.mjs says when the built modules themselves are used.
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { licencesOf } from './licences.mjs';
@@ -39,6 +39,16 @@ const settings = {
   lineLimit: 160,
   logLevel: 'warning',
 };
+
+// Running processes load parts of the bundle on demand, so an up-to-date bundle is left alone.
+const modifiedMs = (path) => statSync(join(root, path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+const inputs = [
+  'package-lock.json',
+  'packages/console/dist/site/index.html',
+  ...readdirSync(join(root, 'packages')).map((name) => `packages/${name}/dist/.tsbuildinfo`),
+  ...['scripts', 'test/sim'].flatMap((folder) => readdirSync(join(root, folder), { recursive: true }).map((name) => join(folder, name))),
+];
+if (inputs.every((path) => modifiedMs(path) < modifiedMs('packages/cli/bundle/site/index.html'))) process.exit(0);
 
 // Names of files contain hashes: what is left of earlier ones would only pile up.
 rmSync(outdir, { recursive: true, force: true });

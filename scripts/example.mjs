@@ -1,9 +1,9 @@
 // npm run example NAME [-- options]: installs, builds and runs one of the programs in examples/; without a name it lists them.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { build, install, requireNode20, root, run } from './steps.mjs';
+import { build, install, requireSupportedSystem, root, run } from './steps.mjs';
 
-requireNode20();
+requireSupportedSystem();
 const folder = join(root, 'examples');
 const [name, ...options] = process.argv.slice(2);
 
@@ -24,5 +24,7 @@ for (const step of [install, build]) {
   const code = await step();
   if (code !== 0) process.exit(code);
 }
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => {}); // The child gets it too and ends in order.
-process.exit(await run(process.execPath, [join(folder, 'dist', `${name}.js`), ...options]));
+// Ctrl-C reaches the example directly; `kill` reaches only this process.
+process.on('SIGINT', () => {});
+const onStart = (example) => process.on('SIGTERM', () => example.kill('SIGTERM'));
+process.exit(await run(process.execPath, [join(folder, 'dist', `${name}.js`), ...options], { onStart }));

@@ -2,9 +2,9 @@
 //   --serve    shows it on 127.0.0.1 instead, and each change of a page as it is saved
 //   others     go to VitePress: --base /daybook/ for a site that is not at the top of its address
 import { join } from 'node:path';
-import { install, requireNode20, root, run } from './steps.mjs';
+import { install, requireSupportedSystem, root, run } from './steps.mjs';
 
-requireNode20();
+requireSupportedSystem();
 const folder = join(root, 'docs', 'site');
 const options = process.argv.slice(2);
 const others = options.filter((option) => option !== '--serve');

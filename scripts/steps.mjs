@@ -2,22 +2,54 @@
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { constants } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
+let output = process.stdout;
+
+export function logToStandardError() {
+  output = process.stderr;
+}
+
 /** Runs a command with its output shown; resolves to its exit code. `onStart` gets the process. */
 export function run(command, args, { onStart, ...options } = {}) {
   return new Promise((resolve, reject) => {
-    const child = spawn(command, args, { cwd: root, stdio: 'inherit', ...options });
+    const child = spawn(command, args, { cwd: root, stdio: ['inherit', output, 'inherit'], ...options });
     onStart?.(child);
     child.on('error', reject);
     child.on('close', (code, signal) => resolve(signal ? 1 : (code ?? 1)));
   });
 }
 
-export function requireNode20() {
+const stopSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'];
+
+/** Runs an install or build step in its own process group, so that a signal stops its compilers too and ends this process. */
+async function runStep(command, args, options = {}) {
+  let pid;
+  const stop = (signal) => {
+    try {
+      // npm finishes its current phase after SIGTERM. An interrupted step is simply repeated next time.
+      process.kill(-pid, 'SIGKILL');
+    } finally {
+      process.exit(128 + constants.signals[signal]);
+    }
+  };
+  for (const signal of stopSignals) process.on(signal, stop);
+  try {
+    return await run(command, args, { ...options, detached: true, onStart: (child) => ({ pid } = child) });
+  } finally {
+    for (const signal of stopSignals) process.off(signal, stop);
+  }
+}
+
+export function requireSupportedSystem() {
+  if (!['linux', 'darwin'].includes(process.platform)) {
+    console.error(`Daybook supports Linux and macOS, not ${process.platform}. On Windows, use WSL 2 or a container.`);
+    process.exit(2);
+  }
   const major = Number(process.versions.node.split('.')[0]);
   if (major < 20) {
     console.error(`Daybook needs Node.js 20 or newer; this is ${process.version}. Install a newer one and run the command again.`);
@@ -32,19 +64,22 @@ export async function install(folder = root) {
     .update(readFileSync(join(folder, 'package-lock.json')))
     .digest('hex');
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === hash) return 0;
-  console.log('Installing the packages named in package-lock.json ...');
-  const code = await run('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error'], { cwd: folder });
+  output.write('Installing the packages named in package-lock.json ...\n');
+  // An outer npm passes its options down in the environment: `--global` or `--workspace` must not apply here.
+  const outer = /^npm_config_(global|location|prefix|local_prefix|workspaces?|install_links|dry_run|omit|package_lock)$/i;
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !outer.test(name)));
+  const code = await runStep('npm', ['ci', '--include=dev', '--no-audit', '--no-fund', '--loglevel=error'], { cwd: folder, env });
   if (code === 0) writeFileSync(stamp, hash);
   return code;
 }
 
 const tsc = 'node_modules/typescript/bin/tsc';
-const compileSteps = [[tsc, '-b'], ['scripts/transpile-tests.mjs']];
+const compileSteps = [['scripts/transpile-tests.mjs'], [tsc, '-b']];
 const bundleSteps = [['scripts/console.mjs'], ['scripts/bundle.mjs']];
 
 async function runSteps(steps) {
   for (const step of steps) {
-    const code = await run(process.execPath, step);
+    const code = await runStep(process.execPath, step);
     if (code !== 0) return code;
   }
   return 0;
@@ -55,12 +90,12 @@ export function compile() {
 }
 
 export function build() {
-  console.log('Building ...');
+  output.write('Building ...\n');
   return runSteps([...compileSteps, ...bundleSteps]);
 }
 
 /** The `daybook` command and its console, without tests or examples. */
 export function buildProduct() {
-  console.log('Building ...');
+  output.write('Building ...\n');
   return runSteps([[tsc, '-b', 'packages/cli'], ...bundleSteps]);
 }

@@ -6,7 +6,7 @@ import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { runTestFile } from './run-test-file.mjs';
-import { build, install, requireNode20, root, run } from './steps.mjs';
+import { build, install, requireSupportedSystem, root, run } from './steps.mjs';
 import { ensureZooKeeper } from './zookeeper.mjs';
 
 const alone = /^test\/dist\/(chaos|conformance|sim)\//;
@@ -77,7 +77,7 @@ async function runAll(files, jobs, environment) {
   await Promise.all(Array.from({ length: jobs }, worker));
 }
 
-requireNode20();
+requireSupportedSystem();
 const { values, positionals } = options();
 const withoutZooKeeper = values['without-zookeeper'] === true;
 const jobs = Math.max(1, Number(values.jobs) || 1);
