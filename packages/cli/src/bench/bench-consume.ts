@@ -1,6 +1,5 @@
 import { topicPath } from '@daybook/client';
-import { clientOf } from '../connection.js';
-import { type ConsumeBenchOptions, onTopic, serverPids } from './bench-options.js';
+import { type ConsumeBenchOptions, onTopic, serverPids, subscription, withSubscription } from './bench-options.js';
 import { startConsuming } from './consuming.js';
 import { Latencies } from './latencies.js';
 import { failure, pause } from './phases.js';
@@ -8,19 +7,17 @@ import { CpuMeter } from './process-cpu.js';
 import { Producing } from './producing.js';
 import { count, cpuText, tellProgress, tellResult } from './report.js';
 
-const subscription = 'bench';
 /** The first part of the backlog warms up and does not count. */
 const warmUpShare = 0.1;
 
 /** How many messages per second of a backlog consumers get that acknowledge each of them. */
 export function benchConsume(topic: string | undefined, options: ConsumeBenchOptions): Promise<void> {
-  return onTopic(topic, options, (name) => measure(name, options));
+  return onTopic(topic, options, (name) => withSubscription(name, options, () => measure(name, options)));
 }
 
 async function measure(topic: string, options: ConsumeBenchOptions): Promise<void> {
   const { messages, size: messageBytes, queue: receiverQueueSize, url, token, type: subscriptionType, consumers: consumersCount, keys } = options;
   const path = topicPath(topic);
-  await clientOf(options).admin.call('PUT', `/admin/v2/${path}/subscription/${subscription}`, 'earliest');
   tellProgress(`filling ${topic} with ${count(messages)} messages of ${messageBytes} bytes ...`);
   await fill(options, path);
   const pids = serverPids(options);

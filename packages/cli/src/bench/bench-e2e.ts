@@ -1,6 +1,5 @@
 import { topicPath } from '@daybook/client';
-import { clientOf } from '../connection.js';
-import { type EndToEndBenchOptions, onTopic, serverPids } from './bench-options.js';
+import { type EndToEndBenchOptions, onTopic, serverPids, subscription, withSubscription } from './bench-options.js';
 import { startConsuming } from './consuming.js';
 import { clientFrame } from './frames.js';
 import { Latencies } from './latencies.js';
@@ -9,7 +8,6 @@ import { failure, pause, runPhases } from './phases.js';
 import { CpuMeter } from './process-cpu.js';
 import { count, cpuText, latencyText, tellProgress, tellResult } from './report.js';
 
-const subscription = 'bench';
 /** Decimal digits of the message's number at the beginning of its payload: 12 bytes are 16 characters of base64. */
 const numberBytes = 12;
 const payloadName = Buffer.from('"payload":"');
@@ -20,13 +18,12 @@ const ok = Buffer.from('"result":"ok"');
  * not the moments of sending, so that a server that stands still shows in the figures of every message that had to wait.
  */
 export function benchEndToEnd(topic: string | undefined, options: EndToEndBenchOptions): Promise<void> {
-  return onTopic(topic, options, (name) => measure(name, options));
+  return onTopic(topic, options, (name) => withSubscription(name, options, () => measure(name, options)));
 }
 
 async function measure(topic: string, options: EndToEndBenchOptions): Promise<void> {
   const { url, token, rate, size, warmUp: warmUpSeconds } = options;
   const path = topicPath(topic);
-  await clientOf(options).admin.call('PUT', `/admin/v2/${path}/subscription/${subscription}`, 'earliest');
   tellProgress(`${count(rate)} messages/s of ${size} bytes through ${topic}`);
   const { promise: failed, fail: onFailure } = failure();
   const publish = new Latencies();

@@ -1,9 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { topicPath } from '@daybook/client';
+import { ClientError, topicPath } from '@daybook/client';
 import type { ClusterMember } from '../cluster/cluster-folder.js';
 import { type ConnectionOptions, clientOf } from '../connection.js';
 import { cliErrors } from '../errors.js';
+import { errorText, exitCodeOf } from '../exit.js';
+import { onEitherKind } from '../partitions.js';
+import { printWarning } from '../shell/output.js';
+import { interrupt } from './phases.js';
 
 /** Options that every bench takes. */
 export interface LoadOptions {
@@ -63,22 +67,42 @@ function membersOf(folder: string): ClusterMember[] {
   }
 }
 
-/** Runs `measure` on the topic that was named, or on a new one that is deleted afterwards. */
+/** Runs `measure` on the named topic, or on a new one that is deleted afterwards. */
 export async function onTopic(named: string | undefined, connection: ConnectionOptions, measure: (topic: string) => Promise<void>): Promise<void> {
-  if (named !== undefined) return measure(named);
-  const topic = `bench-${Date.now().toString(36)}-${process.pid}`;
-  let removing: Promise<unknown> | undefined;
-  const remove = () => {
-    removing ??= clientOf(connection)
-      .admin.delete(`${topicPath(topic)}?force=true`)
-      .catch((error: Error) => void process.stderr.write(`the topic ${topic} could not be deleted: ${error.message}\n`));
-    return removing;
-  };
-  const stop = (): void => void remove().finally(() => process.exit(1));
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, stop);
+  const topic = named ?? `bench-${Date.now().toString(36)}-${process.pid}`;
+  // The load must stop before the clean-up: a socket that is still connecting would create the topic again.
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, interrupt);
   try {
     await measure(topic);
+  } catch (error) {
+    process.stderr.write(`${errorText(error)}\n`);
+    process.exitCode = exitCodeOf(error);
+  }
+  if (named === undefined) await remove(connection, topic);
+  // The sockets and timers of an aborted load are still open.
+  if (process.exitCode) process.exit();
+}
+
+async function remove(connection: ConnectionOptions, topic: string): Promise<void> {
+  const { admin } = clientOf(connection);
+  const at = (below: string) => () => admin.delete(`${topicPath(topic)}${below}?force=true`);
+  await onEitherKind(admin, topic, at(''), at('/partitions')).catch((error: Error) => {
+    if (!(error instanceof ClientError && error.status === 404)) printWarning(`the topic ${topic} could not be deleted: ${error.message}`);
+  });
+}
+
+export const subscription = 'bench';
+
+/** The subscription starts at the end and is deleted afterwards, so that a named topic keeps no backlog for it. */
+export async function withSubscription(topic: string, connection: ConnectionOptions, measure: () => Promise<void>): Promise<void> {
+  const { admin } = clientOf(connection);
+  const path = `/admin/v2/${topicPath(topic)}/subscription/${subscription}`;
+  await admin.call('PUT', path, 'latest');
+  try {
+    await measure();
   } finally {
-    await remove();
+    await admin
+      .call('DELETE', `${path}?force=true`)
+      .catch((error: Error) => printWarning(`the subscription ${subscription} could not be deleted: ${error.message}`));
   }
 }

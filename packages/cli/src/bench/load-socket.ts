@@ -33,7 +33,8 @@ export class LoadSocket {
   }
 
   static async open(options: LoadSocketOptions): Promise<LoadSocket> {
-    const { hostname, port, host } = new URL(options.url);
+    const { hostname, port, host, protocol } = new URL(options.url.split(',')[0] as string);
+    if (protocol !== 'http:') throw cliErrors.USAGE('the load generator does not support TLS: use an http:// URL');
     const socket = connect({ host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || 80), noDelay: true });
     const head = [`GET ${options.path} HTTP/1.1`, `Host: ${host}`, 'Upgrade: websocket', 'Connection: Upgrade', 'Sec-WebSocket-Version: 13'];
     head.push(`Sec-WebSocket-Key: ${randomBytes(16).toString('base64')}`);
