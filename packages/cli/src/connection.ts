@@ -41,7 +41,7 @@ export function brokerUrls(text: string): string[] {
   return urls;
 }
 
-export function clientOf(options: ConnectionOptions, { onConnection }: Pick<ClientOptions, 'onConnection'> = {}): Client {
+export function clientOf(options: ConnectionOptions, overrides: Pick<ClientOptions, 'onConnection' | 'fetch'> = {}): Client {
   const { token } = options;
   return new Client({
     url: brokerUrls(options.url),
@@ -49,6 +49,6 @@ export function clientOf(options: ConnectionOptions, { onConnection }: Pick<Clie
     // Whoever typed the command waits for it.
     connectTimeoutMs: 0,
     ...(token === undefined ? {} : { token }),
-    ...(onConnection === undefined ? {} : { onConnection }),
+    ...overrides,
   });
 }

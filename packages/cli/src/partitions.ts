@@ -2,9 +2,9 @@ import { type Client, ClientError, topicPath } from '@daybook/client';
 
 export type Admin = Client['admin'];
 
-/** The names of a topic's partitions; empty if it is not partitioned. */
+/** The names of a topic's partitions; empty if it is not partitioned or does not exist. */
 export async function partitionsOf(admin: Admin, topic: string): Promise<string[]> {
-  const { partitions } = (await admin.get(`${topicPath(topic)}/partitions`)) as { partitions: number };
+  const { partitions } = (await admin.get(`${topicPath(topic)}/partitions?checkAllowAutoCreation=true`)) as { partitions: number };
   return Array.from({ length: partitions }, (_, index) => `${topic}-partition-${index}`);
 }
 

@@ -1,5 +1,5 @@
 import type { ConnectionOptions } from 'node:tls';
-import type { ClientOptions } from '@daybook/client';
+import { ClientError, type ClientOptions } from '@daybook/client';
 
 type Fetch = NonNullable<ClientOptions['fetch']>;
 
@@ -12,6 +12,8 @@ export async function plainFetch(
   { method, headers, body, signal }: Parameters<Fetch>[1],
   trust: Pick<ConnectionOptions, 'ca' | 'checkServerIdentity'> = {},
 ): ReturnType<Fetch> {
+  // URL parsing resolves dot segments: deleting the subscription ".." would delete its topic.
+  if (/^[^?]*\/\.\.?([/?]|$)/.test(url)) throw new ClientError('BAD_ARGUMENT', '"." and ".." cannot be used as names');
   const { request } = await (url.startsWith('https:') ? import('node:https') : import('node:http'));
   return await new Promise((resolve, reject) => {
     const fail = (cause: Error) => reject(new Error(cause.message, { cause }));

@@ -1,6 +1,7 @@
 import { topicPath } from '@daybook/client';
 import type { BookieMember } from '@daybook/metadata';
 import { cliErrors } from '../errors.js';
+import type { Admin } from '../partitions.js';
 import { bytesText, durationText, tableText } from '../shell/output.js';
 import { explanationText } from './explanation-text.js';
 
@@ -13,6 +14,12 @@ export interface AdminCall {
   path(...values: string[]): string;
   body?(...values: string[]): unknown;
   hasForce?: boolean;
+  /** The path below the topic that does the same for a partitioned topic. */
+  partitioned?: string;
+  /** Folds the partitions in a response into their topics. */
+  merged?(response: unknown): unknown;
+  /** Throws if the call would succeed without doing anything. */
+  check?(admin: Admin, ...values: string[]): Promise<void>;
   /** For people, in place of JSON. */
   text?(answer: unknown): string;
   /** What the group does when no command of it is named. */
@@ -46,7 +53,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         description: 'make a tenant; clusters it may use, comma-separated',
         method: 'PUT',
         path: (t) => `tenants/${encode(t ?? '')}`,
-        body: (_t, clusters) => ({ adminRoles: [], allowedClusters: (clusters ?? '').split(',') }),
+        body: (_t, clusters) => ({ adminRoles: [], allowedClusters: list(clusters) }),
       },
       { name: 'delete', arguments: ['<tenant>'], description: 'remove an empty tenant', method: 'DELETE', path: (t) => `tenants/${encode(t ?? '')}` },
     ],
@@ -88,12 +95,13 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         description: 'say what a role may do, comma-separated: produce,consume',
         method: 'POST',
         path: (n, role) => `namespaces/${namespace(n ?? '')}/permissions/${encode(role ?? '')}`,
-        body: (_n, _role, actions) => (actions ?? '').split(','),
+        body: (_n, _role, actions) => list(actions),
       },
       {
         name: 'revoke',
         arguments: ['<namespace>', '<role>'],
-        description: 'take that back',
+        description: 'revoke all namespace permissions of a role',
+        check: checkGranted,
         method: 'DELETE',
         path: (n, role) => `namespaces/${namespace(n ?? '')}/permissions/${encode(role ?? '')}`,
       },
@@ -108,15 +116,25 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         description: 'topics of TENANT/NAMESPACE',
         method: 'GET',
         path: (n) => `persistent/${namespace(n ?? '')}`,
+        merged: (names) => [...new Set((names as string[]).map((name) => name.replace(/-partition-\d+$/, '')))],
       },
       { name: 'create', arguments: ['<topic>'], description: 'make a topic', method: 'PUT', path: (t) => topic(t ?? '') },
-      { name: 'delete', arguments: ['<topic>'], description: 'remove a topic', method: 'DELETE', path: (t) => topic(t ?? ''), hasForce: true },
+      {
+        name: 'delete',
+        arguments: ['<topic>'],
+        description: 'remove a topic',
+        method: 'DELETE',
+        path: (t) => topic(t ?? ''),
+        partitioned: 'partitions',
+        hasForce: true,
+      },
       {
         name: 'stats',
         arguments: ['<topic>'],
         description: 'rates, backlog, producers, consumers',
         method: 'GET',
         path: (t) => `${topic(t ?? '')}/stats`,
+        partitioned: 'partitioned-stats',
       },
       {
         name: 'internal-stats',
@@ -124,13 +142,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         description: 'ledgers and cursors',
         method: 'GET',
         path: (t) => `${topic(t ?? '')}/internalStats`,
-      },
-      {
-        name: 'lookup',
-        arguments: ['<topic>'],
-        description: 'which broker serves it',
-        method: 'GET',
-        path: (t) => `/lookup/v2/topic/${topic(t ?? '')}`,
+        partitioned: 'partitioned-internalStats',
       },
       {
         name: 'show',
@@ -138,6 +150,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         description: 'its producers, subscriptions and what they wait for, in short',
         method: 'GET',
         path: (t) => `${topic(t ?? '')}/stats`,
+        partitioned: 'partitioned-stats',
         text: topicText,
       },
       {
@@ -146,7 +159,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         description: 'make a topic that is divided into so many',
         method: 'PUT',
         path: (t) => `${topic(t ?? '')}/partitions`,
-        body: (_t, partitions) => Number(partitions),
+        body: (_t, partitions) => partitionCount(partitions),
       },
       {
         name: 'grow',
@@ -154,7 +167,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         description: 'divide it into more',
         method: 'POST',
         path: (t) => `${topic(t ?? '')}/partitions`,
-        body: (_t, partitions) => Number(partitions),
+        body: (_t, partitions) => partitionCount(partitions),
       },
       {
         name: 'terminate',
@@ -162,6 +175,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         description: 'take no more messages, for good',
         method: 'POST',
         path: (t) => `${topic(t ?? '')}/terminate`,
+        partitioned: 'terminate/partitions',
       },
       {
         name: 'compact',
@@ -189,6 +203,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         description: 'backlog, consumers, and what each waits for',
         method: 'GET',
         path: (t) => `${topic(t ?? '')}/stats`,
+        partitioned: 'partitioned-stats',
         text: (stats) => subscriptionsText(stats as TopicStats),
         isDefault: true,
       },
@@ -198,7 +213,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         description: 'make one at `latest` (default) or `earliest`',
         method: 'PUT',
         path: (t, s) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}`,
-        body: (_t, _s, position) => position ?? 'latest',
+        body: (_t, _s, position) => position?.toLowerCase() ?? 'latest',
       },
       {
         name: 'delete',
@@ -257,6 +272,23 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
     ],
   },
 };
+
+function list(text = ''): string[] {
+  return text
+    .split(',')
+    .map((item) => item.trim())
+    .filter((item) => item !== '');
+}
+
+function partitionCount(text = ''): number {
+  if (!/^\d+$/.test(text.trim())) throw cliErrors.USAGE(`the number of partitions must be a whole number, not "${text}"`);
+  return Number(text);
+}
+
+async function checkGranted(admin: Admin, name = '', role = ''): Promise<void> {
+  const granted = (await admin.get(`namespaces/${namespace(name)}/permissions`)) as object;
+  if (!Object.hasOwn(granted, role)) throw cliErrors.NOT_DONE(`nothing was revoked: role ${JSON.stringify(role)} has no permissions on ${name}`);
+}
 
 function membersText(members: readonly BookieMember[]): string {
   const rows = members.map(({ bookieId, state, address, ledgersLeft, remainingMs, heldUpBy }) => ({

@@ -1,12 +1,17 @@
+import { strictJson } from '@daybook/runtime/text';
 import { Command } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from '../connection.js';
 import { cliErrors } from '../errors.js';
-import { type OutputOptions, printResult } from '../shell/output.js';
+import { onEitherKind, partitionsOf } from '../partitions.js';
+import { plainFetch } from '../plain-fetch.js';
+import { type OutputOptions, printResponse, printResult } from '../shell/output.js';
 import { withJson } from '../shell/shell-options.js';
-import { type AdminCall, groups } from './calls.js';
+import { type AdminCall, groups, topic } from './calls.js';
 import { contextsCommand } from './contexts.js';
+import { argumentInput } from './json-argument.js';
 import { policiesCommand } from './policies.js';
 import { rebalanceCommand } from './rebalance.js';
+import { schemasCommand } from './schemas.js';
 import { topCommand, topicsTableCommand } from './topic-rates.js';
 
 export function command(): Command {
@@ -15,11 +20,12 @@ export function command(): Command {
     const parent = admin.command(group).description(description);
     for (const call of calls) addCall(parent, call);
     if (group === 'bookies') parent.addCommand(rebalanceCommand());
-    if (group === 'topics') parent.addCommand(topicsTableCommand(), { isDefault: true });
+    if (group === 'topics') parent.addCommand(lookupCommand()).addCommand(topicsTableCommand(), { isDefault: true });
   }
   return admin
     .addCommand(topCommand())
     .addCommand(policiesCommand())
+    .addCommand(schemasCommand())
     .addCommand(contextsCommand())
     .addCommand(anyCall())
     .addHelpText(
@@ -35,45 +41,59 @@ Examples:
     );
 }
 
+function lookupCommand(): Command {
+  return withConnection(new Command('lookup'))
+    .description('show the broker that owns a topic, and the owner of each partition')
+    .argument('<topic>')
+    .action(async (name: string, options: ConnectionOptions) => {
+      const { admin } = clientOf(options);
+      const lookUp = async (one: string) => (await admin.call('GET', `/lookup/v2/topic/${topic(one)}`)) as object;
+      const owner = await lookUp(name);
+      const owners: [string, object][] = [];
+      for (const partition of await partitionsOf(admin, name)) owners.push([partition, await lookUp(partition)]);
+      printResponse(owners.length === 0 ? owner : { ...owner, partitions: Object.fromEntries(owners) });
+    });
+}
+
 /** What has no command of its own. */
 function anyCall(): Command {
   return withConnection(new Command('call'))
     .description('Any call of the REST API (docs/rest-api.md).')
     .argument('<method>', 'GET, PUT, POST or DELETE')
     .argument('<path>', 'below /admin/v2/, or from / on')
-    .argument('[body]', 'JSON')
+    .argument('[body]', 'JSON, or file:PATH')
     .action(async (method: string, path: string, body: string | undefined, options: ConnectionOptions) => {
-      print(await clientOf(options).admin.call(method.toUpperCase(), pathOf(path), body === undefined ? undefined : parsed(body)));
+      // The body is sent as text: parsing it here would round 64-bit numbers.
+      const json = body === undefined ? undefined : strictJson(...argumentInput(body, 'the body'));
+      const { admin } = clientOf(options, { fetch: (url, request) => plainFetch(url, json === undefined ? request : { ...request, body: json }) });
+      printResponse(await admin.call(method.toUpperCase(), pathOf(path), json));
     });
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    throw cliErrors.USAGE(`the body is no JSON: ${(error as Error).message}`);
-  }
 }
 
 function pathOf(path: string): string {
   return path.startsWith('/') ? path : `/admin/v2/${path}`;
 }
 
-function print(answer: unknown): void {
-  if (answer !== undefined) process.stdout.write(`${typeof answer === 'string' ? answer : JSON.stringify(answer, undefined, 2)}\n`);
-}
-
 function addCall(parent: Command, call: AdminCall): void {
   const command = withConnection(parent.command(call.name, { isDefault: call.isDefault === true })).description(call.description);
   for (const argument of call.arguments) command.argument(argument);
   if (call.text !== undefined) withJson(command);
+  if (call.merged !== undefined) command.option('--partitions', 'list each partition separately');
   if (call.hasForce) command.option('-f, --force', 'even while clients are connected');
   command.action(async (...given: unknown[]) => {
-    const options = given.at(-2) as ConnectionOptions & OutputOptions & { force?: boolean };
+    const options = given.at(-2) as ConnectionOptions & OutputOptions & { force?: boolean; partitions?: boolean };
     const values = given.slice(0, -2) as string[];
-    const path = `${call.path(...values)}${options.force ? '?force=true' : ''}`;
-    const answer = await clientOf(options).admin.call(call.method, pathOf(path), call.body?.(...values));
+    // An empty name, as from an unset shell variable, would address the parent resource.
+    const empty = call.arguments[values.indexOf('')];
+    if (empty !== undefined) throw cliErrors.USAGE(`${empty} must not be empty`);
+    const { admin } = clientOf(options);
+    const send = (path: string) => admin.call(call.method, pathOf(`${path}${options.force ? '?force=true' : ''}`), call.body?.(...values));
+    const plain = () => send(call.path(...values));
+    const [name = ''] = values;
+    const { partitioned } = call;
+    await call.check?.(admin, ...values);
+    const answer = await (partitioned === undefined ? plain() : onEitherKind(admin, name, plain, () => send(`${topic(name)}/${partitioned}`)));
     if (call.text !== undefined) return printResult(options, answer, call.text);
-    print(answer);
+    printResponse(call.merged === undefined || options.partitions ? answer : call.merged(answer));
   });
 }

@@ -1,3 +1,5 @@
+import { printable } from '@daybook/runtime/text';
+
 interface Reason {
   readonly text: string;
   readonly wayOut?: string;
@@ -21,10 +23,10 @@ export function explanationText(answer: unknown): string {
   const parts = [linesOf('', reasons), linesOf('publishing: ', publishing)];
   for (const [name, one] of Object.entries(subscriptions)) parts.push(linesOf(`subscription ${name}: `, one.reasons));
   parts.push(linesOf('storage: ', ledger?.reasons));
-  for (const [name, one] of Object.entries(partitions)) parts.push([`${name}:`, explanationText(one)]);
+  for (const [name, one] of Object.entries(partitions)) parts.push([`${printable(name)}:`, explanationText(one)]);
   return parts.flat().join('\n');
 }
 
 function linesOf(what: string, reasons: readonly Reason[] = []): string[] {
-  return reasons.flatMap(({ text, wayOut }) => [`${what}${text}`, ...(wayOut === undefined ? [] : [`  -> ${wayOut}`])]);
+  return reasons.flatMap(({ text, wayOut }) => [`${what}${text}`, ...(wayOut === undefined ? [] : [`  -> ${wayOut}`])]).map(printable);
 }

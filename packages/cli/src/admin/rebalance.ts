@@ -1,6 +1,7 @@
 import type { Rebalancing } from '@daybook/metadata';
 import { Command } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from '../connection.js';
+import { exitCodes } from '../exit.js';
 import { wholeNumber } from '../option-values.js';
 import { bytesText, durationText, ProgressLine } from '../shell/output.js';
 
@@ -41,6 +42,7 @@ async function watchRebalancing(read: () => Promise<RebalancingAnswer>): Promise
     if (state !== 'running') {
       progress.end();
       process.stdout.write(state === 'done' ? `done: ${moved}\n` : 'it was stopped\n');
+      if (state !== 'done') process.exitCode = exitCodes.failed;
       return;
     }
     const left =

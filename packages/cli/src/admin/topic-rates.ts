@@ -1,23 +1,26 @@
 import { Command } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from '../connection.js';
 import { wholeNumber } from '../option-values.js';
-import { bytesText, type OutputOptions, printResult, tableText } from '../shell/output.js';
+import { bytesText, type OutputOptions, printResult, printWarning, tableText } from '../shell/output.js';
 import { withJson } from '../shell/shell-options.js';
 
 /** The answer of `broker-stats/cluster/topics`: names, and a row for each topic; of one that is not loaded a row has less. */
 interface TopicRows {
   readonly total: number;
+  readonly silent?: readonly string[];
   readonly columns: readonly string[];
   readonly rows: readonly (readonly (string | number)[])[];
 }
 
 type TopicRow = Readonly<Record<string, string | number | undefined>>;
 
-async function topicRows(options: ConnectionOptions, filter: string): Promise<TopicRow[]> {
+async function topicRows(options: ConnectionOptions & { partitions?: boolean }, filter: string): Promise<TopicRow[]> {
   const answer = (await clientOf(options).admin.call(
     'GET',
-    `/admin/v2/broker-stats/cluster/topics?filter=${encodeURIComponent(filter)}`,
+    `/admin/v2/broker-stats/cluster/topics?filter=${encodeURIComponent(filter)}&mergePartitions=${options.partitions !== true}`,
   )) as TopicRows;
+  if (answer.total > answer.rows.length) printWarning(`showing only ${answer.rows.length} of ${answer.total} topics`);
+  if (answer.silent?.length) printWarning(`statistics are incomplete: no response from ${answer.silent.join(', ')}`);
   return answer.rows.map((row) => Object.fromEntries(answer.columns.map((column, place) => [column, row[place]])));
 }
 
@@ -39,6 +42,7 @@ export function topicsTableCommand(): Command {
   return withJson(withConnection(new Command('table')))
     .description('all topics with their rates and backlogs; this is what `topics` alone does')
     .option('--filter <text>', 'a part of their names', '')
+    .option('--partitions', 'list each partition separately')
     .usage('[options]')
     .argument('[word]')
     .action(async (word: string | undefined, options: ConnectionOptions & OutputOptions & { filter: string }, command: Command) => {
@@ -60,6 +64,7 @@ export function topCommand(): Command {
     .description('The busiest topics, live.')
     .option('-n, --count <topics>', 'how many', wholeNumber(1), 20)
     .option('--every <seconds>', 'how often to look', wholeNumber(1), 2)
+    .option('--partitions', 'list each partition separately')
     .option('--once', 'one table, and end')
     .action(async (options: TopOptions) => {
       for (;;) {

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { bookieConfigSchema, bookieLimits } from '@daybook/bookie';
 import { brokerConfigSchema, checkBrokerConfig } from '@daybook/broker';
 import { configKeys, readConfigFile } from '@daybook/runtime';
 import { autoRecoveryProcessConfigSchema } from '../autorecovery-config.js';
@@ -40,6 +41,10 @@ export function checkConfig(options: CheckOptions): void {
     const broker = withKeysRead(brokerConfigSchema.parse(settingsOf(brokerConfigSchema, config)));
     checkBrokerConfig(broker);
     checkBrokerTls(broker, parts);
+  }
+  if ('dataDirectory' in config) {
+    const directories = { journalDirectories: ['journal'], ledgerDirectories: ['ledgers'] };
+    bookieLimits(bookieConfigSchema.parse({ ...directories, ...settingsOf(bookieConfigSchema, config) }));
   }
   const defaults = new Map(configKeys(schema).map((key) => [key.name, key.default]));
   const changed = Object.entries(withoutSecrets(schema, config)).filter(([name, value]) => !isDeepStrictEqual(value, defaults.get(name)));

@@ -17,6 +17,11 @@ export function printJson(value: unknown): void {
   printLine(JSON.stringify(value));
 }
 
+/** A REST response: indented JSON, plain text, or nothing. */
+export function printResponse(response: unknown): void {
+  if (response !== undefined) printLine(typeof response === 'string' ? response : JSON.stringify(response, undefined, 2));
+}
+
 /** One result: as JSON, or as its text. */
 export function printResult<T>({ json }: OutputOptions, value: T, text: (value: T) => string): void {
   if (json === true) printJson(value);

@@ -2,13 +2,13 @@ import {
   type DecommissionProgress,
   decommissionBookie,
   type LedgerReport,
+  ledgersNaming,
   type PeriodicCheck,
   periodicChecks,
   type RecoverProgress,
   readAuditor,
   recoverBookies,
 } from '@daybook/ledger/repair';
-import { createCookieRecords } from '@daybook/metadata';
 import { ledgerId } from '@daybook/proto';
 import { cliErrors } from '../errors.js';
 import type { PlainClusterOptions } from './cluster-actions.js';
@@ -180,10 +180,12 @@ export async function decommission(name: string | undefined, options: Decommissi
   try {
     await inCluster(options, async (session) => {
       const tools = await session.repair();
+      const isKnown = (await tools.cookies.read(id)) !== undefined || (await tools.departures.read(id)) !== undefined;
+      // A bookie whose cookie was deleted by force may still hold replicas.
+      if (!isKnown && session.registry.get(id) === undefined && (await ledgersNaming(tools, new Set([id]))).length === 0)
+        throw cliErrors.NOT_DONE(`bookie ${id} is not a member of this cluster`);
       if (options.cancel === true) {
         await tools.departures.cancel(id);
-        if ((await createCookieRecords(session.store).read(id)) === undefined)
-          throw cliErrors.NOT_DONE(`bookie ${id} is not a member of this cluster`);
         printResult(options, { bookieId: id, isLeaving: false }, () => `bookie ${id} keeps what it still has`);
         return;
       }

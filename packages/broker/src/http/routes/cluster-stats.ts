@@ -4,9 +4,10 @@ import { Refused } from '../../front-end/error-mapping.js';
 import { forwardedHeader } from '../../front-end/forward.js';
 import { jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
-import { object, type Routes, tells, text } from '../route.js';
+import { flag, object, type Routes, tells, text } from '../route.js';
 import { inTurns, namespaceMetrics } from './resources.js';
 import { askBroker, type RouteContext } from './route-context.js';
+import { columns, mergePartitions, type Row } from './topic-rows.js';
 
 const root = '/admin/v2/broker-stats';
 
@@ -14,28 +15,11 @@ const root = '/admin/v2/broker-stats';
 const patienceMs = 3000;
 const rowsMax = 100_000;
 
-/** What a row says of a topic. `msgBacklog` is the sum over its subscriptions. */
-const columns = [
-  'topic',
-  'broker',
-  'msgRateIn',
-  'msgThroughputIn',
-  'msgRateOut',
-  'msgThroughputOut',
-  'msgBacklog',
-  'storageSize',
-  'producers',
-  'subscriptions',
-  'consumers',
-] as const;
-/** Of a topic that is not loaded, the name and its backlog, or the name alone. */
-type Row = readonly [topic: string, ...rest: (string | number)[]];
-
 /** The whole cluster in one answer, for whoever looks at it. */
 export function addClusterStatsRoutes(routes: Routes, context: RouteContext): void {
   const querystring = {
     type: 'object',
-    properties: { filter: text, max: { type: 'string', pattern: '^\\d{1,9}$', description: 'max is a number' } },
+    properties: { filter: text, mergePartitions: flag, max: { type: 'string', pattern: '^\\d{1,9}$', description: 'max is a number' } },
   };
   routes
     .add(
@@ -54,7 +38,8 @@ export function addClusterStatsRoutes(routes: Routes, context: RouteContext): vo
         const filter = call.query.filter?.toLowerCase() ?? '';
         const max = Math.min(Number(call.query.max ?? 20_000), rowsMax);
         if (call.headers[forwardedHeader] !== undefined) return jsonAnswer({ rows: await ownRows(context, filter) });
-        const { rows, silent } = await allRows(context, call, filter);
+        const { rows: all, silent } = await allRows(context, call, filter);
+        const rows = call.flag('mergePartitions') ? mergePartitions(all) : all;
         return jsonAnswer({ total: rows.length, columns, rows: rows.slice(0, max), silent });
       },
     );

@@ -1,0 +1,37 @@
+/** What a row says of a topic. `msgBacklog` is the sum over its subscriptions. */
+export const columns = [
+  'topic',
+  'broker',
+  'msgRateIn',
+  'msgThroughputIn',
+  'msgRateOut',
+  'msgThroughputOut',
+  'msgBacklog',
+  'storageSize',
+  'producers',
+  'subscriptions',
+  'consumers',
+] as const;
+/** Of a topic that is not loaded, the name and its backlog, or the name alone. */
+export type Row = readonly [topic: string, ...rest: (string | number)[]];
+
+/** Clients and subscriptions attach to every partition, so their counts are not summed. */
+const sharedColumns: readonly (string | undefined)[] = ['producers', 'subscriptions', 'consumers'];
+
+/** One row per partitioned topic in place of its partitions. `broker` then lists the owners, comma-separated. */
+export function mergePartitions(rows: readonly Row[]): Row[] {
+  const merged = new Map<string, (string | number)[]>();
+  for (const [full, ...values] of rows) {
+    const name = full.replace(/-partition-\d+$/, '');
+    const totals = merged.get(name) ?? [];
+    merged.set(name, totals);
+    for (const [index, value] of values.entries()) totals[index] = combine(columns[index + 1], totals[index], value);
+  }
+  return Array.from(merged, ([name, totals]) => [name, ...totals]);
+}
+
+function combine(column: string | undefined, total: string | number | undefined, value: string | number): string | number {
+  if (total === undefined) return value;
+  if (typeof value === 'string') return [...new Set([...String(total).split(','), value])].join(',');
+  return sharedColumns.includes(column) ? Math.max(Number(total), value) : Math.round((Number(total) + value) * 100) / 100;
+}

@@ -1,0 +1,61 @@
+import { topicPath } from '@daybook/client';
+import { readInputFile, strictJson, textErrors } from '@daybook/runtime/text';
+import { Command } from 'commander';
+import { type ConnectionOptions, clientOf, withConnection } from '../connection.js';
+import { cliErrors } from '../errors.js';
+import { wholeNumber } from '../option-values.js';
+import { printResponse } from '../shell/output.js';
+
+interface FileOptions extends ConnectionOptions {
+  type?: string;
+}
+
+const pathOf = (topic: string, below: string): string => `/admin/v2/schemas/${topicPath(topic).replace(/^[^/]+\//, '')}/${below}`;
+
+/** Reads a bare Avro definition, a file for `pulsar-admin schemas upload`, or the output of `schemas get`. */
+function schemaIn(given: string, asked: string | undefined): object {
+  const file = given.replace(/^file:/, '');
+  const text = strictJson(readInputFile(file), file).trim();
+  const { type, data, schema = data, properties = {} } = (JSON.parse(text) ?? {}) as Record<string, unknown>;
+  // Pulsar's schema types are upper case, and Avro's are lower case.
+  const isEnvelope = typeof type === 'string' && (schema !== undefined || /^[A-Z\d_]+$/.test(type));
+  if (!isEnvelope) return { type: asked?.toUpperCase() ?? 'AVRO', schema: text, properties: {} };
+  if (asked !== undefined && asked.toUpperCase() !== type.toUpperCase())
+    throw textErrors.UNREADABLE(file, `its type is ${type}, but --type is ${asked}`);
+  return { type: type.toUpperCase(), schema: typeof schema === 'object' && schema !== null ? JSON.stringify(schema) : (schema ?? ''), properties };
+}
+
+export function schemasCommand(): Command {
+  const schemas = new Command('schemas').description('Manage topic schemas.');
+  const add = (name: string, description: string) => withConnection(schemas.command(name)).description(description).argument('<topic>');
+  const withFile = (command: Command) =>
+    command
+      .argument('<file>', 'an Avro definition (.avsc), or {"type", "schema", "properties"} as for pulsar-admin')
+      .option('-t, --type <type>', 'schema type of a bare definition: AVRO (default) or JSON');
+  add('get', 'print the latest schema, or one version')
+    .argument('[version]', 'version number', wholeNumber(0))
+    .action(async (topic: string, version: number | undefined, options: ConnectionOptions) => {
+      printResponse(await clientOf(options).admin.call('GET', pathOf(topic, version === undefined ? 'schema' : `schema/${version}`)));
+    });
+  add('list', 'print all versions, oldest first').action(async (topic: string, options: ConnectionOptions) => {
+    printResponse(((await clientOf(options).admin.call('GET', pathOf(topic, 'schemas'))) as { getSchemaResponses: unknown }).getSchemaResponses);
+  });
+  withFile(add('upload', 'add a schema version and print its number')).action(async (topic: string, file: string, options: FileOptions) => {
+    const added = await clientOf(options).admin.call('POST', pathOf(topic, 'schema'), schemaIn(file, options.type));
+    printResponse((added as { version: unknown }).version);
+  });
+  withFile(add('check', 'test compatibility without uploading; exits with 1 if incompatible')).action(
+    async (topic: string, file: string, options: FileOptions) => {
+      const result = await clientOf(options).admin.call('POST', pathOf(topic, 'compatibility'), schemaIn(file, options.type));
+      const { compatibility, reason } = result as { compatibility: boolean; reason?: string };
+      if (!compatibility) throw cliErrors.NOT_DONE(`${file} is incompatible: ${reason}`);
+      printResponse(result);
+    },
+  );
+  add('delete', "remove a topic's schema")
+    .option('-f, --force', 'also delete earlier versions')
+    .action(async (topic: string, options: ConnectionOptions & { force?: boolean }) => {
+      printResponse(await clientOf(options).admin.call('DELETE', pathOf(topic, options.force ? 'schema?force=true' : 'schema')));
+    });
+  return schemas;
+}
