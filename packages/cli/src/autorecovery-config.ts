@@ -9,37 +9,41 @@ export const autoRecoverySettings = {
     .min(0)
     .default(3)
     .describe(
-      'Seconds that a single lost bookie is waited for before its ledgers are copied; as it is, enough for a restart. Kept in the metadata, where it may be changed; a process whose setting is another one than before changes it there.',
+      'Seconds to wait before re-replicating the ledgers of a single lost bookie; the default covers a restart. Stored in the metadata, where it can be changed at run time. A process overwrites it when its own setting has changed.',
     ),
   auditorPeriodicBookieCheckInterval: z
     .int()
     .min(0)
     .default(86_400)
-    .describe('Seconds between audits of the bookies that all ledgers name (losses are seen at once anyway); 0: none.'),
+    .describe('Seconds between audits of the bookies that ledgers reference; 0 disables them. Lost bookies are detected immediately regardless.'),
   auditorReplicasCheckInterval: z
     .int()
     .min(0)
     .default(3_600)
-    .describe('Seconds between comparisons of what all bookies have with what they should have; 0: none.'),
-  auditorPeriodicCheckInterval: z.int().min(0).default(604_800).describe('Seconds between checks that also read entries of all ledgers; 0: none.'),
+    .describe('Seconds between checks that bookies hold the expected replicas; 0 disables them.'),
+  auditorPeriodicCheckInterval: z
+    .int()
+    .min(0)
+    .default(604_800)
+    .describe('Seconds between checks that read entries of every ledger; 0 disables them.'),
   auditorLedgerVerificationPercentage: z
     .int()
     .min(0)
     .max(100)
     .default(0)
-    .describe('Share of the entries that such a check reads from each bookie, besides the first and the last of each part.'),
+    .describe('Percentage of entries that the periodic check reads from each bookie, in addition to the first and last of each fragment.'),
   auditorPeriodicPlacementPolicyCheckInterval: z
     .int()
     .min(0)
     .default(0)
-    .describe('Seconds between checks whether the bookies of ledgers span enough racks and regions; 0: none.'),
+    .describe('Seconds between checks that ledgers span enough racks and regions; 0 disables them.'),
   repairedPlacementPolicyNotAdheringBookieEnable: z
     .boolean()
     .default(true)
-    .describe('Copies of ledgers that such a check finds, and that nobody writes any more, are moved to other racks.'),
-  minNumRacksPerWriteQuorum: z.int().min(0).max(64).default(2).describe('Each write quorum spans as many racks, where there are so many.'),
-  enforceMinNumRacksPerWriteQuorum: z.boolean().default(false).describe('Rather no copy than one in a rack that breaks the rule.'),
-  minRegionsForDurability: z.int().min(0).max(64).default(0).describe('Each write quorum spans as many regions; 0: no such rule.'),
+    .describe('Move replicas of closed ledgers that violate the placement policy to other racks.'),
+  minNumRacksPerWriteQuorum: z.int().min(0).max(64).default(2).describe('Minimum number of racks per write quorum, if that many are available.'),
+  enforceMinNumRacksPerWriteQuorum: z.boolean().default(false).describe('Leave a replica missing instead of violating `minNumRacksPerWriteQuorum`.'),
+  minRegionsForDurability: z.int().min(0).max(64).default(0).describe('Minimum number of regions per write quorum; 0 disables the rule.'),
   openLedgerRereplicationGracePeriod: z
     .int()
     .min(0)
@@ -49,17 +53,25 @@ export const autoRecoverySettings = {
     .int()
     .min(1_000)
     .default(300_000)
-    .describe('The longest wait, in milliseconds, before a ledger that could not be repaired is tried again; waits begin at 1/32 of it.'),
-  rwRereplicateBackoffMs: z.int().min(100).default(5_000).describe('A ledger that could not be repaired is not tried again sooner than this.'),
-  replicationRateByBytes: z.int().min(-1).default(-1).describe('Bytes a second that one process copies at most; -1 or 0: no limit.'),
-  replicationRateByEntries: z.int().min(-1).default(-1).describe('Entries a second that one process copies at most; -1 or 0: no limit.'),
-  concurrentLedgerRepairs: z.int().min(1).max(64).default(4).describe('Ledgers that one process repairs at a time.'),
+    .describe('Maximum backoff in milliseconds before a failed ledger repair is retried. The backoff starts at 1/32 of this.'),
+  rwRereplicateBackoffMs: z.int().min(100).default(5_000).describe('Minimum backoff in milliseconds before a failed ledger repair is retried.'),
+  replicationRateByBytes: z
+    .int()
+    .min(-1)
+    .default(-1)
+    .describe('Re-replication rate limit per process, in bytes per second; -1 or 0 means unlimited.'),
+  replicationRateByEntries: z
+    .int()
+    .min(-1)
+    .default(-1)
+    .describe('Re-replication rate limit per process, in entries per second; -1 or 0 means unlimited.'),
+  concurrentLedgerRepairs: z.int().min(1).max(64).default(4).describe('Number of ledgers that one process repairs concurrently.'),
 };
 
 export const httpServerTlsEnable = z
   .boolean()
   .default(false)
-  .describe('`httpPort` takes only encrypted connections, from anybody, and shows the certificate of `bookkeeperTLSCertificateFilePath`.');
+  .describe('Serve `httpPort` over TLS with the certificate in `bookkeeperTLSCertificateFilePath`. No client certificate is required.');
 
 const autoRecoverySchema = z.strictObject(autoRecoverySettings);
 export type AutoRecoverySettings = Readonly<z.output<typeof autoRecoverySchema>>;
@@ -67,10 +79,10 @@ export type AutoRecoverySettings = Readonly<z.output<typeof autoRecoverySchema>>
 /** Settings of `daybook autorecovery`. */
 export const autoRecoveryProcessConfigSchema = z.strictObject({
   ...metadataSettings,
-  host: z.string().min(1).default('127.0.0.1').describe('Address to listen on. Anything but 127.0.0.1 lets other machines in.'),
-  httpPort: z.int().min(0).max(65_535).default(8001).describe('Metrics, health and status; 0 takes a free port.'),
+  host: z.string().min(1).default('127.0.0.1').describe('Address to listen on. The default accepts local connections only.'),
+  httpPort: z.int().min(0).max(65_535).default(8001).describe('Port for metrics, health and status; 0 picks a free port.'),
   httpServerTlsEnable,
-  name: z.string().min(1).optional().describe('What others see of it in locks and elections; different for each process.'),
+  name: z.string().min(1).optional().describe('Unique name of this process in locks and leader elections.'),
   ...processSettings,
   ...autoRecoverySettings,
 });

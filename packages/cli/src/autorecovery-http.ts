@@ -37,7 +37,7 @@ async function answer(options: AutoRecoveryHttpOptions, request: IncomingMessage
   const respond = (code: number, text: string, type = 'text/plain; charset=utf-8'): void => {
     response.writeHead(code, { 'content-type': type }).end(request.method === 'HEAD' ? undefined : text);
   };
-  if (request.method !== 'GET' && request.method !== 'HEAD') return respond(405, 'only GET is answered here\n');
+  if (request.method !== 'GET' && request.method !== 'HEAD') return respond(405, 'only GET is supported\n');
   switch (path) {
     case '/metrics':
       return respond(200, await metrics.text(), metrics.contentType);
@@ -50,7 +50,7 @@ async function answer(options: AutoRecoveryHttpOptions, request: IncomingMessage
     case '/status':
       return await respondStatus(options, respond);
     default:
-      return respond(404, 'there are /metrics, /healthz, /readyz, /heartbeat and /status\n');
+      return respond(404, 'available paths: /metrics, /healthz, /readyz, /heartbeat and /status\n');
   }
 }
 

@@ -9,8 +9,8 @@ export function command(): Command {
     .addHelpText(
       'after',
       `
-The load generator writes WebSocket frames by hand, so that it costs less than what it measures. A warm-up is left out of all figures. Compare runs only on
-the same machine, and better in turns: figures move by a third with what else goes on.
+The load generator writes raw WebSocket frames to keep its overhead low. Results exclude the warm-up.
+Compare only alternating runs on one machine: background load can shift results by a third.
 
 Examples:
   daybook bench produce --size 1024 --outstanding 1000 --seconds 10
@@ -29,31 +29,31 @@ Examples:
 
 function withLoad(command: Command): Command {
   return command
-    .option('--size <bytes>', 'payload of a message or entry', wholeNumber(1, 5 * 1024 * 1024), 1024)
-    .option('--seconds <count>', 'how long to measure', wholeNumber(1, 86_400), 10)
-    .option('--warm-up <seconds>', 'how long to run before', wholeNumber(0, 3_600), 3)
-    .option('--json', 'a last line with all figures as JSON')
-    .option('--pids <list>', 'count the CPU of these processes too, comma-separated', pids);
+    .option('--size <bytes>', 'payload size of a message or entry', wholeNumber(1, 5 * 1024 * 1024), 1024)
+    .option('--seconds <count>', 'measurement duration', wholeNumber(1, 86_400), 10)
+    .option('--warm-up <seconds>', 'warm-up duration', wholeNumber(0, 3_600), 3)
+    .option('--json', 'print the results as JSON on the last line')
+    .option('--pids <list>', 'also measure the CPU time of these processes, comma-separated', pids);
 }
 
 function withBroker(command: Command): Command {
   return withLoad(withConnection(command))
-    .argument('[topic]', 'default: a new one')
-    .option('--cluster <folder>', "count the CPU of all members of the 'daybook cluster' in this folder");
+    .argument('[topic]', 'default: a temporary topic')
+    .option('--cluster <folder>', "also measure the CPU time of the 'daybook cluster' in this directory");
 }
 
 function pids(text: string): number[] {
   const list = text.split(/[\s,]+/).filter((part) => part !== '');
-  if (list.length === 0 || list.some((part) => !/^\d+$/.test(part))) throw new InvalidArgumentError('Write process ids, separated by commas.');
+  if (list.length === 0 || list.some((part) => !/^\d+$/.test(part))) throw new InvalidArgumentError('Expected comma-separated process IDs.');
   return list.map(Number);
 }
 
 function produceCommand(): Command {
   return withBroker(new Command('produce'))
-    .description('How many messages per second are acknowledged when a fixed number is always under way.')
-    .option('--outstanding <count>', 'messages unanswered on each socket', wholeNumber(1, 1_000_000), 1_000)
+    .description('Measure publish throughput with a fixed number of messages in flight.')
+    .option('--outstanding <count>', 'messages in flight per socket', wholeNumber(1, 1_000_000), 1_000)
     .option('--sockets <count>', 'producers', wholeNumber(1, 10_000), 1)
-    .option('--batch <count>', 'messages in a frame: more than one is an addition to what Pulsar takes', wholeNumber(1, 5_000), 1)
+    .option('--batch <count>', 'messages per frame; more than one is a Daybook extension', wholeNumber(1, 5_000), 1)
     .action(async (topic: string | undefined, options: ProduceBenchOptions) => {
       const { benchProduce } = await import('./bench/bench-produce.js');
       await benchProduce(topic, options);
@@ -62,14 +62,12 @@ function produceCommand(): Command {
 
 function consumeCommand(): Command {
   return withBroker(new Command('consume'))
-    .description(
-      'How many messages per second of a backlog consumers get that acknowledge each. Fills the topic first; --seconds and --warm-up do not apply.',
-    )
+    .description('Measure how fast consumers drain and acknowledge a backlog. Fills the topic first; --seconds and --warm-up do not apply.')
     .option('--messages <count>', 'size of the backlog', wholeNumber(10), 60_000)
     .option('--queue <count>', 'receiverQueueSize', wholeNumber(1, 1_000), 1_000)
-    .addOption(new Option('--type <type>', 'of the subscription').choices(['Exclusive', 'Failover', 'Shared', 'Key_Shared']).default('Exclusive'))
-    .option('--consumers <count>', 'how many share the work', wholeNumber(1, 1_000), 1)
-    .option('--keys <count>', 'each message has one of so many', wholeNumber(0, 1_000_000), 0)
+    .addOption(new Option('--type <type>', 'subscription type').choices(['Exclusive', 'Failover', 'Shared', 'Key_Shared']).default('Exclusive'))
+    .option('--consumers <count>', 'number of consumers', wholeNumber(1, 1_000), 1)
+    .option('--keys <count>', 'number of distinct message keys', wholeNumber(0, 1_000_000), 0)
     .action(async (topic: string | undefined, options: ConsumeBenchOptions) => {
       const { benchConsume } = await import('./bench/bench-consume.js');
       await benchConsume(topic, options);
@@ -78,7 +76,7 @@ function consumeCommand(): Command {
 
 function endToEndCommand(): Command {
   return withBroker(new Command('e2e'))
-    .description('Latency at a steady rate: until the acknowledgement, and until a consumer has the message.')
+    .description('Measure publish and end-to-end latency at a steady rate.')
     .option('--rate <count>', 'messages per second', wholeNumber(1, 1_000_000), 2_000)
     .action(async (topic: string | undefined, options: EndToEndBenchOptions) => {
       const { benchEndToEnd } = await import('./bench/bench-e2e.js');
@@ -88,14 +86,14 @@ function endToEndCommand(): Command {
 
 function ledgerCommand(): Command {
   return withLoad(new Command('ledger'))
-    .description('The ledger client alone. Starts ZooKeeper and bookies of its own in a temporary folder, unless --metadata names a cluster.')
+    .description('Measure ledger appends without a broker. Starts a temporary ZooKeeper and bookies unless --metadata is given.')
     .option('--metadata <url>', 'use this cluster, zk://HOST:PORT/PATH')
-    .option('--bookies <count>', 'how many to start', wholeNumber(1, 32), 3)
-    .option('-e, --ensemble <count>', 'bookies the entries are spread over', wholeNumber(1, 32), 3)
-    .option('-w, --write-quorum <count>', 'copies of each entry', wholeNumber(1, 32), 3)
-    .option('-a, --ack-quorum <count>', 'copies on disk before an entry is confirmed', wholeNumber(1, 32), 2)
-    .option('--outstanding <count>', 'entries unconfirmed', wholeNumber(1, 1_000_000), 1_000)
-    .option('--set <name=value>', 'a setting of the bookies that are started, may be repeated', property, {})
+    .option('--bookies <count>', 'number of bookies to start', wholeNumber(1, 32), 3)
+    .option('-e, --ensemble <count>', 'ensemble size: bookies that entries are striped across', wholeNumber(1, 32), 3)
+    .option('-w, --write-quorum <count>', 'replicas of each entry', wholeNumber(1, 32), 3)
+    .option('-a, --ack-quorum <count>', 'durable replicas required to acknowledge an entry', wholeNumber(1, 32), 2)
+    .option('--outstanding <count>', 'entries in flight', wholeNumber(1, 1_000_000), 1_000)
+    .option('--set <name=value>', 'bookie setting (repeatable)', property, {})
     .action(async (options: LedgerBenchOptions) => {
       const { benchLedger } = await import('./bench/bench-ledger.js');
       await benchLedger(options);

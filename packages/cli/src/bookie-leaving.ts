@@ -26,7 +26,7 @@ export async function leaveIfUnwanted(options: LeavingOptions): Promise<void> {
   if (answer.is === 'unknown') {
     logger.warn(
       { why: answer.why },
-      'it cannot be found out whether this bookie is still wanted: it ends as for a restart, and its copies count as lost if it stays away',
+      'cannot determine whether this bookie was scaled down; shutting down as for a restart. Its replicas count as lost if it does not return',
     );
     return;
   }
@@ -44,11 +44,11 @@ class Leaving {
 
   async run(): Promise<void> {
     const { clock, logger, place } = this.#o;
-    logger.info({}, 'this bookie was scaled away: it serves reads until all it has is elsewhere, then it ends');
+    logger.info({}, 'this bookie was scaled down; serving reads until its ledgers are re-replicated');
     for (let askedMs = clock.monoMs(); ; await clock.sleep(lookMs)) {
       const departure = await this.#look();
       if (departure?.state === 'left') {
-        logger.info({ ledgers: departure.progress?.ledgersTotal }, 'no ledger names this bookie any more: it ends');
+        logger.info({ ledgers: departure.progress?.ledgersTotal }, 'no ledger references this bookie; shutting down');
         return;
       }
       this.#tell(departure);
@@ -57,7 +57,7 @@ class Leaving {
       if ((await place.ask()).is !== 'wanted') continue;
       // A start takes the wish back as well, should this fail.
       await this.#ignoringTheStore(() => this.#o.departures.cancel(this.#o.bookieId));
-      logger.info({}, 'this bookie is wanted again: it ends now, to be started with what it still has');
+      logger.info({}, 'scale-down was cancelled; shutting down to restart with the remaining data');
       return;
     }
   }
@@ -76,7 +76,7 @@ class Leaving {
       return await task();
     } catch (error) {
       if (!(error instanceof DaybookError)) throw error;
-      this.#o.logger.warn({ error }, 'the metadata cannot be reached: this bookie waits, and goes on serving reads');
+      this.#o.logger.warn({ error }, 'the metadata store is unreachable; still serving reads');
       return undefined;
     }
   }
@@ -91,6 +91,9 @@ class Leaving {
     this.#toldMs = nowMs;
     this.#told = heldUpBy;
     const seconds = remainingMs === undefined ? undefined : Math.round(remainingMs / 1_000);
-    logger[heldUpBy === undefined ? 'info' : 'warn']({ ledgersLeft, ledgersTotal, remainingSeconds: seconds, heldUpBy }, 'this bookie is leaving');
+    logger[heldUpBy === undefined ? 'info' : 'warn'](
+      { ledgersLeft, ledgersTotal, remainingSeconds: seconds, heldUpBy },
+      'decommissioning this bookie',
+    );
   }
 }

@@ -40,7 +40,7 @@ export function kubernetesPlace({ environment, clock, folder = serviceAccountFol
     const { status, body } = await get({ host, port, path, token: read('token'), ca: read('ca.crt') });
     if (status === 404) return { is: 'wanted' };
     if (status !== 200)
-      return { is: 'unknown', why: `the API server answers ${status}: the bookie's service account needs "get" on this StatefulSet` };
+      return { is: 'unknown', why: `the API server returned ${status}: the bookie's service account needs "get" on this StatefulSet` };
     return placeIn(JSON.parse(body) as StatefulSet, Number(ordinal));
   };
   return { ask: () => askWithPatience(ask, clock) };
@@ -66,7 +66,7 @@ async function askWithPatience(ask: () => Promise<PlaceAnswer>, clock: Clock): P
     try {
       answer = await ask();
     } catch (error) {
-      answer = { is: 'unknown', why: `the API server does not answer: ${error instanceof Error ? error.message : String(error)}` };
+      answer = { is: 'unknown', why: `the API server is unreachable: ${error instanceof Error ? error.message : String(error)}` };
     }
     if (answer.is !== 'unknown' || clock.monoMs() + retryMs >= deadlineMs) return answer;
     await clock.sleep(retryMs);

@@ -107,7 +107,7 @@ async function start(config: Config, lifecycle: Lifecycle): Promise<() => Promis
 function leaving({ clock, logger, metrics }: NodeParts, store: MetadataStore, bookie: Bookie): () => Promise<void> {
   const place = kubernetesPlace({ environment: process.env, clock });
   if (place === undefined) return () => Promise.resolve();
-  const isKnown = metrics.gauge({ name: 'daybook_bookie_scale_known', help: '1 when this bookie can find out whether it was scaled away' }).with({});
+  const isKnown = metrics.gauge({ name: 'daybook_bookie_scale_known', help: '1 if this bookie can detect a scale-down' }).with({});
   const ask = async () => {
     const answer = await place.ask();
     isKnown.set(answer.is === 'unknown' ? 0 : 1);
@@ -115,7 +115,7 @@ function leaving({ clock, logger, metrics }: NodeParts, store: MetadataStore, bo
   };
   void ask().then((answer) => {
     if (answer.is === 'unknown')
-      logger.warn({ why: answer.why }, 'this bookie cannot find out whether it is scaled away: it would end without moving its copies');
+      logger.warn({ why: answer.why }, 'cannot detect a scale-down: this bookie would shut down without moving its replicas');
   });
   return () => leaveIfUnwanted({ place: { ask }, departures: new Departures(store, clock), bookieId: bookie.identity.bookieId, clock, logger });
 }

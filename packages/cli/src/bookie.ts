@@ -7,14 +7,14 @@ import { withCluster, withJson } from './shell/shell-options.js';
 
 export function command(): Command {
   return withSettings(new Command('bookie'))
-    .description('Run a bookie of a cluster: a storage node that keeps entries on its disks.')
-    .option('-m, --metadata <url>', "the cluster's metadata, zk://HOST:PORT[,HOST:PORT...]/PATH")
-    .option('-d, --data <folder>', 'where journal and ledgers are kept, unless the settings name folders for each')
-    .option('-p, --port <port>', 'where brokers connect (gRPC); 0 takes a free port (default: 3181)', wholeNumber(0, 65_535))
-    .option('--http-port <port>', 'metrics and health; 0 takes a free port (default: 8000)', wholeNumber(0, 65_535))
+    .description('Run a bookie, the storage node of a cluster.')
+    .option('-m, --metadata <url>', 'metadata store URL, zk://HOST:PORT[,HOST:PORT...]/PATH')
+    .option('-d, --data <folder>', 'directory for the journal and ledgers, unless they are configured separately')
+    .option('-p, --port <port>', 'gRPC port for brokers; 0 picks a free port (default: 3181)', wholeNumber(0, 65_535))
+    .option('--http-port <port>', 'port for metrics and health; 0 picks a free port (default: 8000)', wholeNumber(0, 65_535))
     .option('--host <address>', 'address to listen on (default: 127.0.0.1)')
-    .option('--bookie-id <id>', 'its name for the life of its disks (default: made at the first start)')
-    .option('--advertised-address <host:port>', 'how brokers reach it (default: host and port)')
+    .option('--bookie-id <id>', 'permanent bookie ID (default: generated on first start)')
+    .option('--advertised-address <host:port>', 'address that brokers connect to (default: host and port)')
     .addHelpText('after', '\nExample:\n  daybook bookie --metadata zk://127.0.0.1:2181/daybook --data ./bookie-1 --port 3181 --http-port 8000')
     .action(async (options: BookieOptions) => {
       const { runBookie } = await import('./bookie-process.js');
@@ -28,12 +28,13 @@ const metadata = '--metadata zk://127.0.0.1:2181/daybook';
 
 function leaveCommand(): Command {
   return withJson(withCluster(new Command('leave')))
-    .description('Take a bookie out of the cluster for good: it takes no more entries, others get copies of all it has, then it may be stopped.')
-    .argument('<bookie>', 'its id')
+    .description('Decommission a bookie: stop writes to it and re-replicate its ledgers, so that it can be shut down.')
+    .argument('<bookie>', 'ID')
     .addHelpText(
       'after',
       `
-It may be up or down. Interrupted, the work goes on by itself; called again it goes on watching. Its disks keep what they have: start it after \`stay\`, and it is back.
+The bookie may be up or down. Autorecovery continues if this command is interrupted; run it again to follow progress.
+The disks are not wiped: to bring the bookie back, run \`stay\` and start it.
 
 Example:
   daybook bookie leave bookie-3 ${metadata}`,
@@ -46,8 +47,8 @@ Example:
 
 function stayCommand(): Command {
   return withJson(withCluster(new Command('stay')))
-    .description('A bookie that leaves, or has left, is wanted again: it keeps what it still has, and takes entries.')
-    .argument('<bookie>', 'its id')
+    .description('Cancel or undo a decommission. The bookie keeps its remaining data and accepts writes again.')
+    .argument('<bookie>', 'ID')
     .addHelpText('after', `\nExample:\n  daybook bookie stay bookie-3 ${metadata}`)
     .action(async (bookie: string, options: PlainClusterOptions) => {
       const { decommission } = await import('./shell/repair-actions.js');

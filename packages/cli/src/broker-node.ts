@@ -108,7 +108,7 @@ async function tlsOptions(config: BrokerConfig, host: string): Promise<FrontEndO
 }
 
 function brokerCertificates(config: BrokerConfig, { port, ...parts }: Pick<NodeParts, 'clock' | 'logger'> & { port: number | undefined }) {
-  if (port === undefined) throw cliErrors.USAGE('brokerClientTlsEnabled needs webServicePortTls: the other brokers reach this one there');
+  if (port === undefined) throw cliErrors.USAGE('brokerClientTlsEnabled needs webServicePortTls, the port that other brokers connect to');
   const trustedFile = config.brokerClientTrustCertsFilePath ?? config.tlsTrustCertsFilePath;
   const files = { certificateFile: config.tlsCertificateFilePath, keyFile: config.tlsKeyFilePath, trustedFile };
   const settings = 'tlsCertificateFilePath, tlsKeyFilePath and brokerClientTrustCertsFilePath';

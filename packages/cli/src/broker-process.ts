@@ -59,7 +59,7 @@ export async function runBroker(options: BrokerOptions): Promise<void> {
     const signal = await untilAskedToEnd();
     if (signal === 'SIGTERM' && config.endDelayMs > 0) {
       void node.announceEnd();
-      logger.info({ endDelayMs: config.endDelayMs }, 'this broker ends soon: new clients are sent elsewhere');
+      logger.info({ endDelayMs: config.endDelayMs }, 'shutting down after the delay; readiness now fails');
       await clock.sleep(config.endDelayMs);
     }
   } finally {

@@ -5,22 +5,22 @@ import { withSet } from './settings.js';
 
 export function command(): Command {
   return withSet(new Command('cluster'))
-    .description('Run a whole cluster on this machine, each member a process of its own: ZooKeeper, bookies, brokers. Ends all of them when it ends.')
-    .option('--bookies <count>', 'how many bookies', wholeNumber(1, 32), 3)
-    .option('--brokers <count>', 'how many brokers', wholeNumber(1, 32), 2)
-    .option('-p, --port <port>', 'of the first broker; the others follow with port + 1, ...; 0 takes free ones', wholeNumber(0, 65_535), 8080)
-    .option('-d, --data <folder>', 'where everything is kept; started on it again, the cluster goes on', './cluster')
+    .description('Run a local cluster with ZooKeeper, bookies and brokers as separate processes. All stop when this command exits.')
+    .option('--bookies <count>', 'number of bookies', wholeNumber(1, 32), 3)
+    .option('--brokers <count>', 'number of brokers', wholeNumber(1, 32), 2)
+    .option('-p, --port <port>', 'port of the first broker; the others count up from it; 0 picks free ports', wholeNumber(0, 65_535), 8080)
+    .option('-d, --data <folder>', 'data directory; reuse it to restart the cluster', './cluster')
     .option('--host <address>', 'address that brokers and bookies listen on', '127.0.0.1')
-    .option('--allow-anonymous', 'listen for other machines though nobody has to say who they are')
+    .option('--allow-anonymous', 'allow listening on a non-loopback address without authentication')
     .option('-m, --metadata <url>', 'use this ZooKeeper (zk://HOST:PORT/PATH) instead of starting one')
     .addHelpText(
       'after',
       `
-Settings given with --set or as DAYBOOK_... go to the brokers, the bookies, or both, whoever knows them. With three bookies or more each entry is
-stored on 3 and acknowledged after 2; with fewer on all of them.
+Settings from --set and DAYBOOK_... apply to every member that supports them. With three or more bookies, the write
+quorum is 3 and the ack quorum 2; with fewer, every bookie stores every entry.
 
-It prints role, pid and address of each member and writes them to FOLDER/cluster.json once all are ready; logs are in FOLDER/logs. Kill any of them: it is
-told here with the command that starts it again, and the rest goes on.
+The role, PID and address of each member are printed and written to FOLDER/cluster.json. Logs are in FOLDER/logs.
+If a member exits, the others keep running and its restart command is printed.
 
 Examples:
   daybook cluster

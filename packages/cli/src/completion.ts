@@ -5,7 +5,7 @@ const shells = ['bash', 'zsh', 'fish'] as const;
 /** Prints a script that completes commands and options; it is made from the commands themselves. */
 export function command(): Command {
   return new Command('completion')
-    .description('Print a script that completes daybook in your shell.')
+    .description('Print a shell completion script.')
     .addArgument(new Argument('<shell>').choices([...shells]))
     .addHelpText('after', '\nbash: source <(daybook completion bash)\nzsh:  source <(daybook completion zsh)\nfish: daybook completion fish | source')
     .action((shell: (typeof shells)[number], _options: unknown, { parent }: Command) => {

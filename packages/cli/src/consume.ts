@@ -16,17 +16,15 @@ interface ConsumeOptions extends ConnectionOptions {
 
 export function command(): Command {
   return withConnection(new Command('consume'))
-    .description(
-      'Receive messages of a subscription, print each payload on a line, and acknowledge it. Runs until interrupted, or until --count messages came.',
-    )
+    .description('Consume messages: print each payload on a line and acknowledge it. Runs until interrupted or until --count is reached.')
     .argument('<topic>', 'TOPIC, TENANT/NAMESPACE/TOPIC or persistent://TENANT/NAMESPACE/TOPIC')
-    .requiredOption('-s, --subscription <name>', 'the subscription; made when it is new')
+    .requiredOption('-s, --subscription <name>', 'subscription name; created if it does not exist')
+    .addOption(new Option('-t, --type <type>', 'subscription type').choices(['Exclusive', 'Failover', 'Shared', 'Key_Shared']).default('Exclusive'))
     .addOption(
-      new Option('-t, --type <type>', 'how consumers share it').choices(['Exclusive', 'Failover', 'Shared', 'Key_Shared']).default('Exclusive'),
+      new Option('-p, --position <position>', 'initial position of a new subscription: Latest or Earliest').argParser(position).default('latest'),
     )
-    .addOption(new Option('-p, --position <position>', 'where a new subscription begins: Latest or Earliest').argParser(position).default('latest'))
-    .option('-n, --count <count>', 'stop after so many messages', wholeNumber(1))
-    .option('--json', 'print id, key, properties and times too, as one JSON object per line')
+    .option('-n, --count <count>', 'exit after this many messages', wholeNumber(1))
+    .option('--json', 'print one JSON object per line, with ID, key, properties and times; payloads that are not UTF-8 are base64')
     .addHelpText('after', '\nExamples:\n  daybook consume orders -s billing\n  daybook consume orders -s audit -p Earliest -n 10 --json')
     .action(consume);
 }
@@ -34,7 +32,7 @@ export function command(): Command {
 function position(given: string): ConsumeOptions['position'] {
   const word = given.toLowerCase();
   if (word === 'latest' || word === 'earliest') return word;
-  throw new InvalidArgumentError('It is Latest or Earliest.');
+  throw new InvalidArgumentError('Expected Latest or Earliest.');
 }
 
 function line(message: Message, asJson: boolean | undefined): Buffer | string {
@@ -47,15 +45,15 @@ async function consume(topic: string, options: ConsumeOptions): Promise<void> {
   let isLost = false;
   const client = clientOf(options, {
     onConnection: ({ kind }) => {
-      if (kind === 'lost') process.stderr.write('the connection to the broker is lost: trying to get it back (Ctrl-C ends)\n');
-      if (kind === 'connected' && isLost) process.stderr.write('connected again\n');
+      if (kind === 'lost') process.stderr.write('connection to the broker lost; reconnecting (Ctrl-C to quit)\n');
+      if (kind === 'connected' && isLost) process.stderr.write('reconnected\n');
       isLost = kind !== 'connected';
     },
   });
   const isBehind = options.position === 'latest' && (await beginsBehindMessages(client, topic, options.subscription));
   if (isBehind)
     process.stderr.write(
-      `${printable(options.subscription)} is new and begins with the next message. To get what is there already: another name, and -p Earliest\n`,
+      `${printable(options.subscription)} is new and starts at the next message. To read existing messages, use a new subscription with -p Earliest\n`,
     );
   const consumer = client.consumer(topic, options.subscription, {
     type: options.type,

@@ -5,28 +5,27 @@ export const cliErrors = defineErrors('CLI', {
   USAGE: { retry: 'never', text: (detail: string) => detail },
   CANNOT_LISTEN: {
     retry: 'later',
-    text: (address: string, detail: string) => `cannot listen on ${address}: ${detail}. Choose another port or address, or end what uses it`,
+    text: (address: string, detail: string) =>
+      `cannot listen on ${address}: ${detail}. Choose another port or address, or stop the process that uses it`,
   },
   NO_ADVERTISED_ADDRESS: {
     retry: 'never',
-    text: (host: string) =>
-      `this process listens on all addresses (${host}), and others must be told one by which they reach it: --advertised-address HOST:PORT`,
+    text: (host: string) => `listening on all addresses (${host}) requires --advertised-address HOST:PORT`,
   },
   OPEN_TO_ALL: {
     retry: 'never',
     text: (host: string) =>
-      `whoever reaches ${host} could read and change everything, as nobody has to say who they are. Either run "daybook tokens init" and start with --config daybook-keys/settings.json, or say that you want it so: --allow-anonymous`,
+      `refusing to listen on ${host} without authentication. Run "daybook tokens init" and start with --config daybook-keys/settings.json, or give everyone full access with --allow-anonymous`,
   },
   BAD_KEY_FILE: { retry: 'never', text: (file: string, detail: string) => `the key in ${file} cannot be read: ${detail}` },
   MEMBER_FAILED: {
     retry: 'never',
-    text: (name: string, how: string, logFile: string, lastLine: string) =>
-      `${name} ${how} before it was ready: ${lastLine} (all of its log: ${logFile})`,
+    text: (name: string, how: string, logFile: string, lastLine: string) => `${name} ${how} before it was ready: ${lastLine} (full log: ${logFile})`,
   },
-  CLUSTER_GONE: { retry: 'never', text: (folder: string) => `all members of the cluster have ended; their logs are in ${folder}` },
+  CLUSTER_GONE: { retry: 'never', text: (folder: string) => `all cluster members have exited; logs are in ${folder}` },
   NO_ZOOKEEPER: {
     retry: 'never',
-    text: (detail: string) => `cannot start a ZooKeeper server: ${detail} Or name a running one with --metadata zk://HOST:PORT/PATH.`,
+    text: (detail: string) => `cannot start a ZooKeeper server: ${detail} Or use a running one with --metadata zk://HOST:PORT/PATH.`,
   },
   NO_SIMULATOR: {
     retry: 'never',
@@ -35,5 +34,5 @@ export const cliErrors = defineErrors('CLI', {
   },
   NOT_STORED: { retry: 'never', text: (item: string, cause: string, stored: string) => `${item} failed: ${cause}. Stored: ${stored}` },
   NOT_DONE: { retry: 'never', text: (detail: string) => detail },
-  BENCH_FAILED: { retry: 'later', text: (detail: string) => `the benchmark was broken off: ${detail}` },
+  BENCH_FAILED: { retry: 'later', text: (detail: string) => `the benchmark was aborted: ${detail}` },
 });

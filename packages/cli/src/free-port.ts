@@ -23,7 +23,7 @@ function listenProblem(error: NodeJS.ErrnoException): string {
     case 'EADDRINUSE':
       return 'the port is in use';
     case 'EACCES':
-      return 'this user may not use that port';
+      return 'permission denied';
     case 'EADDRNOTAVAIL':
     case 'ENOTFOUND':
       return 'this machine has no such address';
@@ -53,7 +53,7 @@ export function advertised({ host, advertisedAddress }: { host: string; advertis
 /** Whatever else is written there, such as `$(POD_IP):8080` where nobody filled that in, several processes could have in common: each would replace the one before. */
 export const advertisedAddress = z
   .string()
-  .refine((text) => /^(\[[\da-fA-F:.]+\]|[\w.-]+):\d{1,5}$/.test(text), 'write HOST:PORT, as others reach this process ([ADDRESS]:PORT for IPv6)')
+  .refine((text) => /^(\[[\da-fA-F:.]+\]|[\w.-]+):\d{1,5}$/.test(text), 'expected HOST:PORT ([ADDRESS]:PORT for IPv6)')
   .optional();
 
 /** Another port of the same host. */

@@ -62,7 +62,7 @@ export function readCredentials(given: string | undefined): string | undefined {
   if (given === undefined) return undefined;
   const credentials = secretText(given);
   const place = given.startsWith('file:') ? given : 'DAYBOOK_METADATA_CREDENTIALS';
-  if (!/^[^:]+:./.test(credentials)) throw cliErrors.BAD_KEY_FILE(place, 'it does not say USER:PASSWORD');
+  if (!/^[^:]+:./.test(credentials)) throw cliErrors.BAD_KEY_FILE(place, 'expected USER:PASSWORD');
   return credentials;
 }
 

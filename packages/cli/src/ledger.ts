@@ -8,9 +8,9 @@ export function command(): Command {
     .addHelpText(
       'after',
       `
-A ledger has one writer for its whole life: the process that created it. So 'append' makes a new ledger, writes to it, and prints its id first.
+Only the process that created a ledger can write to it, so 'append' creates a new ledger and prints its ID first.
 
-Examples (the cluster's --metadata URL may also stand in DAYBOOK_METADATA):
+Examples (DAYBOOK_METADATA replaces --metadata):
   export DAYBOOK_METADATA=zk://127.0.0.1:2181/daybook
   daybook ledger append -m first second --close
   seq 1000 | daybook ledger append --ensemble 3 --write-quorum 3 --ack-quorum 2
@@ -28,7 +28,7 @@ Examples (the cluster's --metadata URL may also stand in DAYBOOK_METADATA):
 const commands = () => import('./ledger/ledger-commands.js');
 
 function withCluster(command: Command): Command {
-  return command.option('--metadata <url>', "the cluster's metadata, zk://HOST:PORT[,HOST:PORT...]/PATH", process.env.DAYBOOK_METADATA);
+  return command.option('--metadata <url>', 'metadata store URL, zk://HOST:PORT[,HOST:PORT...]/PATH', process.env.DAYBOOK_METADATA);
 }
 
 function withPassword(command: Command): Command {
@@ -37,47 +37,45 @@ function withPassword(command: Command): Command {
 
 function withQuorums(command: Command): Command {
   return withPassword(command)
-    .option('-e, --ensemble <count>', 'bookies its entries are spread over', wholeNumber(1, 64), 3)
-    .option('-w, --write-quorum <count>', 'copies of each entry', wholeNumber(1, 64), 3)
-    .option('-a, --ack-quorum <count>', 'copies on disk before an entry is acknowledged', wholeNumber(1, 64), 2)
+    .option('-e, --ensemble <count>', 'ensemble size: bookies that entries are striped across', wholeNumber(1, 64), 3)
+    .option('-w, --write-quorum <count>', 'replicas of each entry', wholeNumber(1, 64), 3)
+    .option('-a, --ack-quorum <count>', 'durable replicas required to acknowledge an entry', wholeNumber(1, 64), 2)
     .addOption(new Option('--digest <type>', 'checksum of each entry').choices(['CRC32C', 'CRC32', 'HMAC', 'DUMMY']).default('CRC32C'))
     .option('--property <name=value>', 'custom metadata, may be repeated', property, {});
 }
 
 function createCommand(): Command {
   return withQuorums(new Command('create'))
-    .description('Make an empty ledger and print its id. Nobody can append to it later: for that see append.')
-    .option('--close', 'close it at once')
+    .description('Create an empty ledger and print its ID. It cannot be written later; see append.')
+    .option('--close', 'close the ledger immediately')
     .action(async (options: CreateOptions) => (await commands()).create(options));
 }
 
 function appendCommand(): Command {
   return withQuorums(new Command('append'))
-    .description(
-      'Make a ledger and append entries: those given with -m, else one per line of standard input. Prints "ledger ID", then each entry id.',
-    )
-    .argument('[ledger]', 'not possible: see daybook ledger --help')
+    .description('Create a ledger and append entries from -m, or one per line of standard input. Prints "ledger ID", then each entry ID.')
+    .argument('[ledger]', 'not supported: see daybook ledger --help')
     .option('-m, --message <text...>', 'payloads of the entries')
-    .option('--close', 'close it in the end; without it the ledger stays open, as if its writer had crashed')
+    .option('--close', 'close the ledger afterwards; otherwise it stays open, as after a writer crash')
     .option('-q, --quiet', 'print no entry ids')
     .action(async (ledgerId: string | undefined, options: AppendOptions) => (await commands()).append(ledgerId, options));
 }
 
 function readCommand(): Command {
   return withPassword(new Command('read'))
-    .description('Print entries: id, a tab, and the payload (as base64 after "base64:" when it is no text).')
-    .argument('<ledger>', 'its id', wholeNumber(0))
+    .description('Print entries as ID, tab and payload. Binary payloads are prefixed with "base64:".')
+    .argument('<ledger>', 'ID', wholeNumber(0))
     .option('--first <entry>', 'first entry', wholeNumber(0), 0)
     .option('--last <entry>', 'last entry (default: the last one known to be acknowledged)', wholeNumber(0))
-    .option('--recover', 'first fence its writer, find the true end and close it')
+    .option('--recover', 'recover the ledger first: fence its writer and close it')
     .option('--json', 'one JSON object per entry')
     .action(async (ledgerId: number, options: ReadOptions) => (await commands()).read(ledgerId, options));
 }
 
 function infoCommand(): Command {
   return withPassword(new Command('info'))
-    .description('Show the record of a ledger, its last acknowledged entry, and which of its bookies are up.')
-    .argument('<ledger>', 'its id', wholeNumber(0))
+    .description('Show ledger metadata, the last acknowledged entry and the state of its bookies.')
+    .argument('<ledger>', 'ID', wholeNumber(0))
     .option('--json', 'as one JSON object')
     .action(async (ledgerId: number, options: InfoOptions) => (await commands()).info(ledgerId, options));
 }

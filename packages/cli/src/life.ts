@@ -64,7 +64,7 @@ export function closeWhenSilent(store: MetadataStore, parts: { clock: Clock; log
   if (store.session === 'closed') return;
   const { clock, logger } = parts;
   const tooLate = clock.after(silenceMsMax, () => {
-    logger.warn({}, 'the metadata store does not answer: this process ends without telling it');
+    logger.warn({}, 'the metadata store is not responding; shutting down without deregistering');
     void store.close();
   });
   const look = () => {

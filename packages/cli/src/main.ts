@@ -39,13 +39,13 @@ Start here:
   daybook produce my-topic -m 'hello'             publish a message
   daybook consume my-topic -s my-subscription     receive and acknowledge
   daybook cluster --bookies 3 --brokers 2         a whole cluster of processes on this machine
-  daybook admin topics stats my-topic             what goes on in a topic
+  daybook admin topics stats my-topic             topic statistics
   daybook COMMAND --help                          options and examples of a command
 
-Servers take their settings from a file (--config, DAYBOOK_CONFIG), then the environment (DAYBOOK_MAX_MESSAGE_SIZE=...), then flags; the later one wins.
+Servers read settings from a file (--config, DAYBOOK_CONFIG), then the environment (DAYBOOK_MAX_MESSAGE_SIZE=...), then flags; later sources override earlier ones.
 All settings: docs/configuration.md. All errors: docs/errors.md.
 
-Exit codes: 0 done; 1 it ran and failed, the reason is on standard error; 2 the command line or the settings are wrong.
+Exit codes: 0 success; 1 failure, with the reason on standard error; 2 invalid arguments or configuration.
 DAYBOOK_DEBUG=1 adds error codes, stacks and causes.`,
     );
   // Completion is made from all of them.

@@ -5,8 +5,8 @@ import { readSecret } from './key-files.js';
 
 /** Settings that every server process has. */
 export const processSettings = {
-  logFormat: z.enum(['text', 'json']).default('text').describe('`text` for people, `json` for machines; logs go to standard error.'),
-  logLevel: z.enum(['debug', 'info', 'warn', 'error']).default('info').describe('The least important lines that are written.'),
+  logFormat: z.enum(['text', 'json']).default('text').describe('Log format. Logs go to standard error.'),
+  logLevel: z.enum(['debug', 'info', 'warn', 'error']).default('info').describe('Minimum log level.'),
 };
 
 /** What a process hands to its parts. */
@@ -97,7 +97,7 @@ function certificatesOf(
 /** For failures after which nothing the process holds can be trusted (rule "a failed sync ends the process"): says why and ends it, without any clean-up. */
 export function exitAtOnce(logger: Logger): (error: unknown) => void {
   return (error) => {
-    logger.error({ error }, 'this process ends now; start it again to recover from the disk');
+    logger.error({ error }, 'fatal error; restart the process to recover from disk');
     process.exit(1);
   };
 }

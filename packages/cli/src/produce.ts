@@ -17,11 +17,11 @@ export function command(): Command {
   return withConnection(new Command('produce'))
     .description('Publish messages from -m, from --file, or one per line of standard input. Prints each message ID once it is stored durably.')
     .argument('<topic>', 'TOPIC, TENANT/NAMESPACE/TOPIC or persistent://TENANT/NAMESPACE/TOPIC')
-    .option('-m, --message <text...>', 'message texts')
+    .option('-m, --message <text...>', 'message payloads')
     .addOption(new Option('-f, --file <path...>', 'publish each file as one message, byte for byte').conflicts('message'))
-    .option('-k, --key <key>', 'key of the messages')
-    .option('-p, --property <name=value>', 'property of the messages, may be repeated', property, {})
-    .option('-q, --quiet', 'print no ids')
+    .option('-k, --key <key>', 'message key')
+    .option('-p, --property <name=value>', 'message property (repeatable)', property, {})
+    .option('-q, --quiet', 'do not print message IDs')
     .addHelpText(
       'after',
       "\nExamples:\n  daybook produce orders -m 'first' 'second'\n  seq 1000 | daybook produce orders -q\n  daybook produce photos --file cat.jpg",

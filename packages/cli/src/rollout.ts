@@ -23,13 +23,13 @@ export function rolloutObstacle({ bookie, records, tools, clock }: RolloutOption
   const startMs = clock.monoMs();
   return async () => {
     if (clock.monoMs() - startMs > patienceMs) return undefined;
-    if (bookie.status().isLimbo) return 'it is in limbo until what it may have lost was copied back';
+    if (bookie.status().isLimbo) return 'in limbo until possibly lost entries are re-replicated';
     let count = 0;
     for await (const ledgerId of (await tools()).underReplication.list()) {
-      if (++count > marksMax) return 'copies of many ledgers are being made';
+      if (++count > marksMax) return 'many ledgers are being re-replicated';
       const segments = (await records.read(ledgerId))?.metadata.segments ?? [];
       if (segments.some(({ ensemble }) => ensemble.includes(bookie.identity.bookieId)))
-        return `ledger ${ledgerId}, which has copies here, lacks some`;
+        return `ledger ${ledgerId} on this bookie is under-replicated`;
     }
     return undefined;
   };

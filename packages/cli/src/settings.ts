@@ -51,7 +51,7 @@ export function withSettings(command: Command): Command {
 /** The same without a file. */
 export function withSet(command: Command): Command {
   return command
-    .option('--set <name=value>', 'any setting of docs/configuration.md, may be repeated', property, {})
+    .option('--set <name=value>', 'override a setting from docs/configuration.md (repeatable)', property, {})
     .option('--log-format <format>', 'text or json')
     .option('--log-level <level>', 'debug, info, warn or error');
 }

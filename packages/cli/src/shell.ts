@@ -6,10 +6,10 @@ import { Command } from 'commander';
  */
 export function command(): Command {
   return new ShellCommand('shell')
-    .description('Look inside bookies and a cluster, and repair them: the tools of an operator.')
+    .description('Inspect and repair bookies and ledgers.')
     .allowUnknownOption()
     .passThroughOptions()
-    .argument('[words...]', 'a command of the shell and its options')
+    .argument('[words...]', 'a shell command and its options')
     .action(async (words: string[], _options: object, outer: Command) => {
       const { shellProgram, withLongOptions } = await import('./shell/shell-program.js');
       await shellProgram(outer).parseAsync(withLongOptions(words), { from: 'user' });

@@ -6,32 +6,30 @@ export const simulatorWorlds = ['ledger', 'cluster', 'bookie', 'tiny'] as const;
 
 export function command(): Command {
   return new Command('sim')
-    .description(
-      'Run simulated clusters in which everything goes wrong, and check that nothing acknowledged is lost. Touches no disk and no network.',
-    )
-    .addOption(new Option('--world <name>', 'what is simulated').choices([...simulatorWorlds]).default('ledger'))
-    .option('--seed <number>', 'one seed: everything that happens follows from it', wholeNumber(0))
-    .option('--seeds <count>', 'so many, one after another (default 100); of world tiny: runs at most', wholeNumber(1))
-    .option('--from <number>', 'the first of them (default 1)', wholeNumber(0))
-    .option('--seconds <count>', 'go on for so long', wholeNumber(1))
-    .option('--jobs <count>', 'processes that share the seeds (default 1)', wholeNumber(1, 1_000))
-    .option('--trace', 'print what every node says')
+    .description('Run deterministic fault-injection simulations and check that no acknowledged data is lost. Uses no disk or network.')
+    .addOption(new Option('--world <name>', 'scenario to simulate').choices([...simulatorWorlds]).default('ledger'))
+    .option('--seed <number>', 'run a single seed', wholeNumber(0))
+    .option('--seeds <count>', 'number of seeds (default 100); for the tiny world, the maximum number of runs', wholeNumber(1))
+    .option('--from <number>', 'first seed (default 1)', wholeNumber(0))
+    .option('--seconds <count>', 'run for this duration', wholeNumber(1))
+    .option('--jobs <count>', 'parallel processes (default 1)', wholeNumber(1, 1_000))
+    .option('--trace', 'print the log of every node')
     .addHelpText(
       'after',
       `
 Worlds:
   ledger    bookies, and clients that write, close, read and recover each other's ledgers; two brokers that take a log from each other
   cluster   the same with auditors, replication workers and an operator; whole disks are lost, bookies drained, ledgers deleted, garbage collected
-  bookie    two lives of a single bookie against a model: full and failing disks, garbage collection, compaction
+  bookie    two runs of a single bookie against a model: full and failing disks, garbage collection, compaction
   tiny      a ledger with very few entries and clients: every order of every message, as far as --seconds allow (default 60)
 
-The code of bookies and clients is the real one; time, chance, disks, network and metadata are simulated. Power is cut, processes are killed or stand still,
-disks lose what was not synced, fill up and fail, messages are late, lost, doubled, bits flip. Then everything is mended, and all work has to come to its end.
-A seed that fails prints what was broken, the last events, and the command that runs it again. Exit code 1 when any failed.
+Real bookie and client code runs on simulated time, randomness, disks, network and metadata. Faults include power loss,
+crashes, pauses, full or failing disks, bit flips, and delayed, lost or duplicated messages. Once the faults stop, all work
+must complete. A failing seed prints the violation, the last events and a replay command, and the exit code is 1.
 
 Examples:
-  daybook sim --seed 7                            one cluster, some seconds of its life
-  daybook sim --seed 7 --world cluster --trace    ... and what its nodes say, with the time in milliseconds in front
+  daybook sim --seed 7                            one short run
+  daybook sim --seed 7 --world cluster --trace    with timestamped node logs
   daybook sim --world bookie --seeds 1000 --jobs 2
   daybook sim --world tiny --seconds 30`,
     )

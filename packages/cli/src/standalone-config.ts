@@ -14,9 +14,9 @@ const one = z.literal(1).default(1);
 
 /** Settings of `daybook standalone`: one bookie, so every quorum is 1; its folders follow from `dataDirectory`. */
 export const standaloneConfigSchema = z.strictObject({
-  host: z.string().min(1).default('127.0.0.1').describe('Address to listen on. Anything but 127.0.0.1 lets other machines in.'),
-  port: z.int().min(0).max(65_535).default(8080).describe('Port of WebSocket and REST; 0 takes a free one.'),
-  dataDirectory: z.string().min(1).default('./data').describe('Where everything is kept.'),
+  host: z.string().min(1).default('127.0.0.1').describe('Address to listen on. The default accepts local connections only.'),
+  port: z.int().min(0).max(65_535).default(8080).describe('Port for WebSocket and REST; 0 picks a free port.'),
+  dataDirectory: z.string().min(1).default('./data').describe('Data directory.'),
   ...processSettings,
   ...brokerConfigSchema.shape,
   managedLedgerDefaultEnsembleSize: one.describe('Standalone has one bookie.'),

@@ -82,7 +82,7 @@ export async function runStandalone(request: StandaloneRequest): Promise<void> {
     const address = reachable(config.host, port);
     announceReady(`Daybook is ready: http://${address} (WebSocket, REST, and /console for browsers), data in ${folder}`, { address });
     await untilAskedToEnd();
-    logger.info({}, 'ending');
+    logger.info({}, 'shutting down');
   } finally {
     await lifecycle.close();
   }

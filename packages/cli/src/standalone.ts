@@ -14,10 +14,10 @@ interface StandaloneOptions extends SettingOptions {
 export function command(): Command {
   return withSettings(new Command('standalone'))
     .description('Run everything in one process: metadata, one bookie, and a broker with WebSocket and REST on one port.')
-    .option('-p, --port <port>', 'where WebSocket and REST listen; 0 takes a free port and says which (default: 8080)', wholeNumber(0, 65_535))
-    .option('-d, --data <folder>', 'where everything is kept (default: ./data)')
-    .option('--host <address>', 'address to listen on (default: 127.0.0.1, which only this machine reaches)')
-    .option('--allow-anonymous', 'listen for other machines though nobody has to say who they are')
+    .option('-p, --port <port>', 'port for WebSocket and REST; 0 picks a free port (default: 8080)', wholeNumber(0, 65_535))
+    .option('-d, --data <folder>', 'data directory (default: ./data)')
+    .option('--host <address>', 'address to listen on (default: 127.0.0.1, local connections only)')
+    .option('--allow-anonymous', 'allow listening on a non-loopback address without authentication')
     .addHelpText(
       'after',
       '\nExamples:\n  daybook standalone\n  daybook standalone --port 0 --data /tmp/try\n  daybook standalone --set maxMessageSize=1048576',

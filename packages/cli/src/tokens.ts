@@ -13,32 +13,32 @@ import { withJson } from './shell/shell-options.js';
 const folderDefault = 'daybook-keys';
 
 export function command(): Command {
-  const tokens = new Command('tokens').description('Make and revoke the tokens by which clients say who they are.');
+  const tokens = new Command('tokens').description('Create, inspect and revoke authentication tokens.');
   tokens
     .command('init')
-    .description('Make a key, the token of an admin who may do everything, and the settings that go with them. What is there already stays.')
-    .option('-f, --folder <folder>', 'where they are kept', folderDefault)
-    .option('-r, --role <role>', 'name of the admin', 'admin')
+    .description('Create a secret key, a superuser token and a matching settings file. Existing files are kept.')
+    .option('-f, --folder <folder>', 'output directory', folderDefault)
+    .option('-r, --role <role>', 'superuser role', 'admin')
     .action(init);
   tokens
     .command('create')
-    .argument('<role>', 'whose token it is')
-    .description('Make a token and print it. It needs no running broker.')
-    .option('-k, --key <file>', 'the key that brokers have as tokenSecretKey', join(folderDefault, 'secret.key'))
-    .option('-e, --expires <time>', 'for how long it is good: 90s, 15m, 12h, 30d (default: until it is revoked)', seconds)
+    .argument('<role>', 'role that the token authenticates')
+    .description('Create a token and print it. Needs no running broker.')
+    .option('-k, --key <file>', 'file with the tokenSecretKey of the brokers', join(folderDefault, 'secret.key'))
+    .option('-e, --expires <time>', 'lifetime: 90s, 15m, 12h, 30d (default: no expiry)', seconds)
     .action(async (role: string, { key, expires }: { key: string; expires?: number }) => printLine(await newToken(role, keyIn(key), expires)));
   withJson(tokens.command('show'))
-    .argument('<token>', 'a token, or file:PATH of one')
-    .description('Say whose token it is, and until when it is good. Nobody looks at its signature.')
+    .argument('<token>', 'authentication token, or file:PATH')
+    .description('Show the role, ID and expiry of a token. Does not verify its signature.')
     .action(async (token: string, options: OutputOptions) => {
       const facts = await factsOfToken(tokenArgument(token));
-      if (facts === undefined) throw cliErrors.USAGE('that is no token');
+      if (facts === undefined) throw cliErrors.USAGE('the argument is not a JWT or a file that contains one');
       const { role, id, expiresAtS } = facts;
       printResult(options, { role, id, expires: expiresAtS === undefined ? 'never' : timeText(expiresAtS) }, factsText);
     });
   withConnection(tokens.command('revoke'))
     .argument('<token-or-id>', 'a token, file:PATH of one, or the id that `tokens show` prints')
-    .description('Refuse a token from now on, on all brokers. Connections that were opened with it end.')
+    .description('Revoke a token on all brokers and close the connections that use it.')
     .option('--id', 'treat the argument as a token ID (jti), whatever its form')
     .action(revoke);
   withConnection(withJson(tokens.command('revoked')))
@@ -81,7 +81,7 @@ async function revoke(given: string, options: ConnectionOptions & { id?: boolean
 
 function keyIn(file: string): Buffer {
   if (!existsSync(file))
-    throw cliErrors.USAGE(`there is no key at ${file}: \`daybook tokens init\` makes one, or name that of your brokers with --key`);
+    throw cliErrors.USAGE(`there is no key at ${file}: create one with \`daybook tokens init\`, or pass the brokers' key with --key`);
   const key = readKeyFile(file);
   const text = tryDecodeText(key);
   if (text?.includes('-----BEGIN')) throw cliErrors.USAGE(`${file} is a PEM file, but this command signs only with a secret key (HS256)`);
@@ -109,7 +109,7 @@ async function init({ folder, role }: { folder: string; role: string }): Promise
   const values = { authenticationEnabled: true, superUserRoles: [role], tokenSecretKey: `file:${basename(key)}` };
   keep(settings, () => `${JSON.stringify(values, undefined, 2)}\n`);
   const shown = relative('', settings);
-  printLine(`${isNew ? 'Made' : 'Kept'} ${relative('', key)}, ${relative('', token)} and ${shown}. Start brokers with the settings, and be the admin:
+  printLine(`${isNew ? 'Made' : 'Kept'} ${relative('', key)}, ${relative('', token)} and ${shown}. Start brokers with the settings, and authenticate with the token:
   daybook standalone --host 0.0.0.0 --config ${shown}
   daybook admin tenants list --token file:${relative('', token)}`);
 }
@@ -131,7 +131,7 @@ const unitSeconds: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d:
 
 function seconds(text: string): number {
   const [, count = '', unit = ''] = /^(\d{1,6})([smhd])$/.exec(text) ?? [];
-  if (Number(count) === 0) throw new InvalidArgumentError('Write a number and its unit: 90s, 15m, 12h, 30d.');
+  if (Number(count) === 0) throw new InvalidArgumentError('Expected a number and its unit: 90s, 15m, 12h, 30d.');
   return Number(count) * (unitSeconds[unit] as number);
 }
 

@@ -26,7 +26,7 @@ const firstLookMs = 300;
 export class WaitingRoom {
   readonly #options: WaitingRoomOptions;
   readonly #server: Server;
-  #reason = 'it starts';
+  #reason = 'starting';
   #isOpen = false;
 
   constructor(options: WaitingRoomOptions) {
@@ -43,7 +43,7 @@ export class WaitingRoom {
     const opening = clock.after(firstLookMs, () => void this.#open());
     const credentials = readCredentials(config.metadataCredentials);
     const { metadata: url, metadataSessionTimeoutMs } = config;
-    this.#reason = `it waits for the metadata store at ${url}`;
+    this.#reason = `waiting for the metadata store at ${url}`;
     const deadlineMs = clock.monoMs() + config.metadataStartTimeoutMs;
     try {
       for (;;) {
@@ -51,12 +51,12 @@ export class WaitingRoom {
           return await openZooKeeperStore({ url, clock, credentials, certificates, metadataSessionTimeoutMs });
         } catch (error) {
           if (!metadataErrors.UNAVAILABLE.is(error) || clock.monoMs() >= deadlineMs) throw error;
-          logger.warn({ url, error }, 'the metadata store does not answer: waiting for it');
+          logger.warn({ url, error }, 'the metadata store is not responding; retrying');
         }
       }
     } finally {
       opening.cancel();
-      this.#reason = 'it starts';
+      this.#reason = 'starting';
     }
   }
 
@@ -74,7 +74,7 @@ export class WaitingRoom {
     const { host, port, logger } = this.#options;
     return new Promise((resolve) => {
       this.#server.once('error', (error) => {
-        logger.warn({ error, port }, 'nobody can be told that this process waits');
+        logger.warn({ error, port }, 'cannot serve health checks while waiting for the metadata store');
         resolve();
       });
       this.#server.listen(port, host, () => {

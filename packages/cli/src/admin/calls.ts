@@ -30,69 +30,81 @@ const encode = encodeURIComponent;
 export const topic = (name: string): string => topicPath(name);
 export const namespace = (name: string): string => {
   const parts = name.split('/');
-  if (parts.length !== 2 || parts.some((part) => part === '')) throw cliErrors.USAGE(`"${name}" is not a namespace: write TENANT/NAMESPACE`);
+  if (parts.length !== 2 || parts.some((part) => part === '')) throw cliErrors.USAGE(`"${name}" is not a namespace: expected TENANT/NAMESPACE`);
   return parts.map(encode).join('/');
 };
 
 export const groups: Readonly<Record<string, { description: string; calls: readonly AdminCall[] }>> = {
   clusters: {
-    description: 'clusters this one knows of',
+    description: 'Inspect clusters.',
     calls: [
-      { name: 'list', arguments: [], description: 'names of all clusters', method: 'GET', path: () => 'clusters' },
-      { name: 'get', arguments: ['<cluster>'], description: 'addresses of a cluster', method: 'GET', path: (c) => `clusters/${encode(c ?? '')}` },
+      { name: 'list', arguments: [], description: 'list clusters', method: 'GET', path: () => 'clusters' },
+      { name: 'get', arguments: ['<cluster>'], description: 'show the URLs of a cluster', method: 'GET', path: (c) => `clusters/${encode(c ?? '')}` },
     ],
   },
   tenants: {
-    description: 'tenants',
+    description: 'Manage tenants.',
     calls: [
-      { name: 'list', arguments: [], description: 'names of all tenants', method: 'GET', path: () => 'tenants' },
-      { name: 'get', arguments: ['<tenant>'], description: 'its settings', method: 'GET', path: (t) => `tenants/${encode(t ?? '')}` },
+      { name: 'list', arguments: [], description: 'list tenants', method: 'GET', path: () => 'tenants' },
+      { name: 'get', arguments: ['<tenant>'], description: 'show a tenant', method: 'GET', path: (t) => `tenants/${encode(t ?? '')}` },
       {
         name: 'create',
         arguments: ['<tenant>', '<clusters>'],
-        description: 'make a tenant; clusters it may use, comma-separated',
+        description: 'create a tenant with its allowed clusters, comma-separated',
         method: 'PUT',
         path: (t) => `tenants/${encode(t ?? '')}`,
         body: (_t, clusters) => ({ adminRoles: [], allowedClusters: list(clusters) }),
       },
-      { name: 'delete', arguments: ['<tenant>'], description: 'remove an empty tenant', method: 'DELETE', path: (t) => `tenants/${encode(t ?? '')}` },
+      { name: 'delete', arguments: ['<tenant>'], description: 'delete an empty tenant', method: 'DELETE', path: (t) => `tenants/${encode(t ?? '')}` },
     ],
   },
   namespaces: {
-    description: 'namespaces of a tenant',
+    description: 'Manage namespaces.',
     calls: [
-      { name: 'list', arguments: ['<tenant>'], description: 'namespaces of a tenant', method: 'GET', path: (t) => `namespaces/${encode(t ?? '')}` },
-      { name: 'get', arguments: ['<namespace>'], description: 'its policies', method: 'GET', path: (n) => `namespaces/${namespace(n ?? '')}` },
+      {
+        name: 'list',
+        arguments: ['<tenant>'],
+        description: 'list namespaces of a tenant',
+        method: 'GET',
+        path: (t) => `namespaces/${encode(t ?? '')}`,
+      },
+      {
+        name: 'get',
+        arguments: ['<namespace>'],
+        description: 'show the policies of a namespace',
+        method: 'GET',
+        path: (n) => `namespaces/${namespace(n ?? '')}`,
+      },
       {
         name: 'create',
         arguments: ['<namespace>'],
-        description: 'make TENANT/NAMESPACE',
+        description: 'create TENANT/NAMESPACE',
         method: 'PUT',
         path: (n) => `namespaces/${namespace(n ?? '')}`,
       },
       {
         name: 'delete',
         arguments: ['<namespace>'],
-        description: 'remove an empty one',
+        description: 'delete an empty namespace',
         method: 'DELETE',
         path: (n) => `namespaces/${namespace(n ?? '')}`,
       },
     ],
   },
   permissions: {
-    description: 'who may do what in a namespace',
+    description: 'Manage namespace permissions.',
     calls: [
       {
         name: 'list',
         arguments: ['<namespace>'],
-        description: 'what each role may do',
+        description: 'list permissions by role',
         method: 'GET',
         path: (n) => `namespaces/${namespace(n ?? '')}/permissions`,
       },
       {
         name: 'grant',
         arguments: ['<namespace>', '<role>', '<actions>'],
-        description: 'say what a role may do, comma-separated: produce,consume',
+        description: 'replace the permissions of a role, comma-separated: produce,consume',
         method: 'POST',
         path: (n, role) => `namespaces/${namespace(n ?? '')}/permissions/${encode(role ?? '')}`,
         body: (_n, _role, actions) => list(actions),
@@ -108,21 +120,21 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
     ],
   },
   topics: {
-    description: 'topics',
+    description: 'Manage topics.',
     calls: [
       {
         name: 'list',
         arguments: ['<namespace>'],
-        description: 'topics of TENANT/NAMESPACE',
+        description: 'list the topics of TENANT/NAMESPACE',
         method: 'GET',
         path: (n) => `persistent/${namespace(n ?? '')}`,
         merged: (names) => [...new Set((names as string[]).map((name) => name.replace(/-partition-\d+$/, '')))],
       },
-      { name: 'create', arguments: ['<topic>'], description: 'make a topic', method: 'PUT', path: (t) => topic(t ?? '') },
+      { name: 'create', arguments: ['<topic>'], description: 'create a topic', method: 'PUT', path: (t) => topic(t ?? '') },
       {
         name: 'delete',
         arguments: ['<topic>'],
-        description: 'remove a topic',
+        description: 'delete a topic with all its partitions',
         method: 'DELETE',
         path: (t) => topic(t ?? ''),
         partitioned: 'partitions',
@@ -131,7 +143,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
       {
         name: 'stats',
         arguments: ['<topic>'],
-        description: 'rates, backlog, producers, consumers',
+        description: 'print rates, backlog, producers and consumers as JSON',
         method: 'GET',
         path: (t) => `${topic(t ?? '')}/stats`,
         partitioned: 'partitioned-stats',
@@ -139,7 +151,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
       {
         name: 'internal-stats',
         arguments: ['<topic>'],
-        description: 'ledgers and cursors',
+        description: 'print ledgers and cursors as JSON',
         method: 'GET',
         path: (t) => `${topic(t ?? '')}/internalStats`,
         partitioned: 'partitioned-internalStats',
@@ -147,7 +159,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
       {
         name: 'show',
         arguments: ['<topic>'],
-        description: 'its producers, subscriptions and what they wait for, in short',
+        description: 'summarize producers and subscriptions',
         method: 'GET',
         path: (t) => `${topic(t ?? '')}/stats`,
         partitioned: 'partitioned-stats',
@@ -156,7 +168,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
       {
         name: 'create-partitioned',
         arguments: ['<topic>', '<partitions>'],
-        description: 'make a topic that is divided into so many',
+        description: 'create a partitioned topic',
         method: 'PUT',
         path: (t) => `${topic(t ?? '')}/partitions`,
         body: (_t, partitions) => partitionCount(partitions),
@@ -164,7 +176,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
       {
         name: 'grow',
         arguments: ['<topic>', '<partitions>'],
-        description: 'divide it into more',
+        description: 'increase the number of partitions to this total',
         method: 'POST',
         path: (t) => `${topic(t ?? '')}/partitions`,
         body: (_t, partitions) => partitionCount(partitions),
@@ -172,7 +184,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
       {
         name: 'terminate',
         arguments: ['<topic>'],
-        description: 'take no more messages, for good',
+        description: 'permanently stop accepting messages',
         method: 'POST',
         path: (t) => `${topic(t ?? '')}/terminate`,
         partitioned: 'terminate/partitions',
@@ -180,27 +192,27 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
       {
         name: 'compact',
         arguments: ['<topic>'],
-        description: 'keep the last message of each key beside it',
+        description: 'start compaction, which keeps the latest message of each key',
         method: 'PUT',
         path: (t) => `${topic(t ?? '')}/compaction`,
       },
       {
         name: 'unload',
         arguments: ['<topic>'],
-        description: 'let go of it, so that it is loaded anew',
+        description: 'unload a topic; clients reconnect automatically',
         method: 'PUT',
         path: (t) => `${topic(t ?? '')}/unload`,
       },
     ],
   },
   subscriptions: {
-    description: 'subscriptions of a topic',
+    description: 'Manage subscriptions.',
     calls: [
-      { name: 'list', arguments: ['<topic>'], description: 'names', method: 'GET', path: (t) => `${topic(t ?? '')}/subscriptions` },
+      { name: 'list', arguments: ['<topic>'], description: 'list subscriptions', method: 'GET', path: (t) => `${topic(t ?? '')}/subscriptions` },
       {
         name: 'show',
         arguments: ['<topic>'],
-        description: 'backlog, consumers, and what each waits for',
+        description: 'show backlog, consumers and what blocks delivery',
         method: 'GET',
         path: (t) => `${topic(t ?? '')}/stats`,
         partitioned: 'partitioned-stats',
@@ -210,7 +222,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
       {
         name: 'create',
         arguments: ['<topic>', '<subscription>', '[position]'],
-        description: 'make one at `latest` (default) or `earliest`',
+        description: 'create a subscription at `latest` (default) or `earliest`',
         method: 'PUT',
         path: (t, s) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}`,
         body: (_t, _s, position) => position?.toLowerCase() ?? 'latest',
@@ -218,7 +230,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
       {
         name: 'delete',
         arguments: ['<topic>', '<subscription>'],
-        description: 'remove one',
+        description: 'delete a subscription',
         method: 'DELETE',
         path: (t, s) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}`,
         hasForce: true,
@@ -233,42 +245,42 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
     ],
   },
   explain: {
-    description: 'why nothing moves, and what to do about it',
+    description: 'Diagnose a stalled topic, subscription or ledger.',
     calls: [
       {
-        ...{ name: 'topic', arguments: ['<topic>'], description: 'what holds up its producers and its subscriptions' },
+        ...{ name: 'topic', arguments: ['<topic>'], description: 'show what blocks producers and subscriptions' },
         ...{ method: 'GET', path: (t) => `${topic(t ?? '')}/explain`, text: explanationText },
       },
       {
-        ...{ name: 'subscription', arguments: ['<topic>', '<subscription>'], description: 'why it gets no messages' },
+        ...{ name: 'subscription', arguments: ['<topic>', '<subscription>'], description: 'show why a subscription receives no messages' },
         ...{ method: 'GET', path: (t, s) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}/explain`, text: explanationText },
       },
       {
-        ...{ name: 'ledger', arguments: ['<ledger>'], description: 'whether it can be read and written, and which bookies are missing' },
+        ...{ name: 'ledger', arguments: ['<ledger>'], description: 'show whether a ledger is readable and writable, and which bookies are down' },
         ...{ method: 'GET', path: (l) => `ledgers/${encode(l ?? '')}/explain`, text: explanationText },
       },
     ],
   },
   brokers: {
-    description: 'brokers of this cluster',
+    description: 'Inspect brokers.',
     calls: [
-      { name: 'list', arguments: [], description: 'live brokers', method: 'GET', path: () => 'brokers' },
+      { name: 'list', arguments: [], description: 'list active brokers', method: 'GET', path: () => 'brokers' },
       { name: 'health', arguments: [], description: 'publish and read back a message; prints ok', method: 'GET', path: () => 'brokers/health' },
     ],
   },
   bookies: {
-    description: 'bookies of this cluster',
+    description: 'Inspect and rebalance bookies.',
     calls: [
       {
         name: 'members',
         arguments: [],
-        description: 'every bookie, up or not; of those that leave how much is left, how long it takes and what holds it up',
+        description: 'list all bookies with their state and decommissioning progress',
         method: 'GET',
         path: () => 'bookies/members',
         text: (members) => membersText(members as readonly BookieMember[]),
         isDefault: true,
       },
-      { name: 'list', arguments: [], description: 'bookies that are up', method: 'GET', path: () => 'bookies/all' },
+      { name: 'list', arguments: [], description: 'list available bookies', method: 'GET', path: () => 'bookies/all' },
     ],
   },
 };
@@ -317,7 +329,7 @@ function subscriptionsText({ subscriptions }: TopicStats): string {
     ...{ subscription, type, backlog: msgBacklog, unacknowledged: unackedMessages, consumers: consumers.length },
     'waits for': reason,
   }));
-  return tableText(rows, 'no subscription: nothing is kept for anybody');
+  return tableText(rows, 'no subscriptions');
 }
 
 function topicText(answer: unknown): string {

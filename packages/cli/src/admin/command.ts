@@ -15,7 +15,7 @@ import { schemasCommand } from './schemas.js';
 import { topCommand, topicsTableCommand } from './topic-rates.js';
 
 export function command(): Command {
-  const admin = new Command('admin').description('Look at and change a running cluster (the REST calls of /admin/v2 as commands).');
+  const admin = new Command('admin').description('Inspect and manage a running cluster through the REST API.');
   for (const [group, { description, calls }] of Object.entries(groups)) {
     const parent = admin.command(group).description(description);
     for (const call of calls) addCall(parent, call);
@@ -33,8 +33,8 @@ export function command(): Command {
       `
 Examples:
   daybook admin topics                            all topics with their rates and backlogs
-  daybook admin topics show orders                one of them, in short; "stats" tells everything
-  daybook admin explain topic orders              why nothing moves
+  daybook admin topics show orders                a summary; "stats" has the details
+  daybook admin explain topic orders              diagnose a stalled topic
   daybook admin top                               the busiest topics, live
   daybook admin policies set acme/shop messageTTL 3600
   daybook admin contexts set production --url https://broker:8443 --token file:admin.token`,
@@ -58,9 +58,9 @@ function lookupCommand(): Command {
 /** What has no command of its own. */
 function anyCall(): Command {
   return withConnection(new Command('call'))
-    .description('Any call of the REST API (docs/rest-api.md).')
+    .description('Call any REST endpoint (docs/rest-api.md).')
     .argument('<method>', 'GET, PUT, POST or DELETE')
-    .argument('<path>', 'below /admin/v2/, or from / on')
+    .argument('<path>', 'absolute, or relative to /admin/v2/')
     .argument('[body]', 'JSON, or file:PATH')
     .action(async (method: string, path: string, body: string | undefined, options: ConnectionOptions) => {
       // The body is sent as text: parsing it here would round 64-bit numbers.

@@ -7,23 +7,23 @@ import { tableText } from '../shell/output.js';
 
 /** Clusters by name, so that nobody types addresses and tokens again and again. */
 export function contextsCommand(): Command {
-  const contexts = new Command('contexts').description(`Clusters by name; kept in ${contextsFile()}.`);
-  contexts.command('list', { isDefault: true }).description('those there are; the star is the one that commands use').action(list);
+  const contexts = new Command('contexts').description(`Manage named cluster connections, stored in ${contextsFile()}.`);
+  contexts.command('list', { isDefault: true }).description('list contexts; * marks the current one').action(list);
   contexts
     .command('set')
-    .description('add or change one, and use it')
+    .description('create or update a context and make it current')
     .argument('<name>')
-    .requiredOption('-u, --url <url>', 'a broker, or several with commas between them')
-    .option('--token <token>', 'a token, or file:PATH of one')
+    .requiredOption('-u, --url <url>', 'broker URLs, comma-separated')
+    .option('--token <token>', 'authentication token, or file:PATH')
     .action(set);
   contexts
     .command('use')
-    .description('use this one from now on')
+    .description('switch to a context')
     .argument('<name>')
     .action((name: string) => change((before) => ({ ...before, current: known(before, name) })));
   contexts
     .command('delete')
-    .description('forget one')
+    .description('delete a context')
     .argument('<name>')
     .action((name: string) =>
       change((before) => {

@@ -15,13 +15,11 @@ const rebalancePath = '/admin/v2/bookies/rebalance';
 
 export function rebalanceCommand(): Command {
   return withConnection(new Command('rebalance'))
-    .description(
-      'Move old ledgers from bookies that have much to those that have little, as after adding some. New ledgers need no help. Shows progress.',
-    )
-    .option('--rate <bytes>', 'copied a second at most', wholeNumber(1_000), 20_000_000)
-    .option('--stop', 'end it; what was moved stays where it is')
-    .option('--no-wait', 'begin it, and do not watch')
-    .addHelpText('after', '\nInterrupted, the work goes on by itself (autorecovery does it); called again it goes on watching.')
+    .description('Spread existing ledgers evenly over the bookies, for example after adding some. Shows progress.')
+    .option('--rate <bytes>', 'maximum bytes copied per second', wholeNumber(1_000), 20_000_000)
+    .option('--stop', 'stop rebalancing; completed moves are kept')
+    .option('--no-wait', 'start rebalancing and exit')
+    .addHelpText('after', '\nAutorecovery continues if this command is interrupted. Run it again to follow progress.')
     .action(async (options: RebalanceOptions) => {
       const { admin } = clientOf(options);
       if (options.stop === true) return void (await admin.call('DELETE', rebalancePath));
@@ -47,7 +45,7 @@ async function watchRebalancing(read: () => Promise<RebalancingAnswer>): Promise
     }
     const left =
       bytesLeft === undefined
-        ? 'waiting for the auditor to look at all ledgers'
+        ? 'waiting for the auditor to scan all ledgers'
         : `about ${bytesText(bytesLeft)} left, ${durationText((bytesLeft / bytesPerSecond) * 1_000)}`;
     progress.tell(`${moved}, ${left}`);
     await new Promise((resolve) => setTimeout(resolve, 1_000));

@@ -40,8 +40,8 @@ function rowsText(rows: readonly TopicRow[]): string {
 
 export function topicsTableCommand(): Command {
   return withJson(withConnection(new Command('table')))
-    .description('all topics with their rates and backlogs; this is what `topics` alone does')
-    .option('--filter <text>', 'a part of their names', '')
+    .description('list all topics with rates and backlogs (default)')
+    .option('--filter <text>', 'only topics whose name contains this text', '')
     .option('--partitions', 'list each partition separately')
     .usage('[options]')
     .argument('[word]')
@@ -61,11 +61,11 @@ interface TopOptions extends ConnectionOptions {
 /** Until it is interrupted; on no terminal one table after the other. */
 export function topCommand(): Command {
   return withConnection(new Command('top'))
-    .description('The busiest topics, live.')
-    .option('-n, --count <topics>', 'how many', wholeNumber(1), 20)
-    .option('--every <seconds>', 'how often to look', wholeNumber(1), 2)
+    .description('Show the busiest topics, refreshed continuously.')
+    .option('-n, --count <topics>', 'number of topics', wholeNumber(1), 20)
+    .option('--every <seconds>', 'refresh interval', wholeNumber(1), 2)
     .option('--partitions', 'list each partition separately')
-    .option('--once', 'one table, and end')
+    .option('--once', 'print one table and exit')
     .action(async (options: TopOptions) => {
       for (;;) {
         const rows = await topicRows(options, '');

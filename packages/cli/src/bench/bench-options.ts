@@ -63,7 +63,7 @@ function membersOf(folder: string): ClusterMember[] {
   try {
     return JSON.parse(readFileSync(file, 'utf8')) as ClusterMember[];
   } catch (error) {
-    throw cliErrors.USAGE(`--cluster ${folder}: ${file} cannot be read; does 'daybook cluster --data ${folder}' run?`, { cause: error });
+    throw cliErrors.USAGE(`--cluster ${folder}: cannot read ${file}. Is 'daybook cluster --data ${folder}' running?`, { cause: error });
   }
 }
 

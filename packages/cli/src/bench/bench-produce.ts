@@ -15,7 +15,7 @@ async function measure(topic: string, options: ProduceBenchOptions): Promise<voi
   const { url, token, size: messageBytes, outstanding, sockets: socketsCount, batch } = options;
   const unansweredMax = Math.max(1, Math.round(outstanding / batch));
   tellProgress(
-    `producing to ${topic}: ${messageBytes} bytes a message, ${socketsCount} socket(s) with ${unansweredMax * batch} unanswered each${batch > 1 ? `, ${batch} in a frame` : ''}`,
+    `producing to ${topic}: ${messageBytes} bytes per message, ${socketsCount} socket(s) with ${unansweredMax * batch} in flight each${batch > 1 ? `, ${batch} in a frame` : ''}`,
   );
   const pids = serverPids(options);
   const latencies = new Latencies();

@@ -125,15 +125,16 @@ interface Given {
 /** Each role gets the settings it knows; one that no role knows is refused. */
 function sortSettings(settings: ClusterRequest['settings'], environment: ClusterRequest['environment']): Record<'bookie' | 'broker', Given> {
   const result = { bookie: known(schemas.bookie, settings, environment), broker: known(schemas.broker, settings, environment) };
-  if (environment.DAYBOOK_CONFIG !== undefined) throw cliErrors.USAGE('DAYBOOK_CONFIG is set, but a cluster takes no settings file: use --set');
+  if (environment.DAYBOOK_CONFIG !== undefined)
+    throw cliErrors.USAGE('DAYBOOK_CONFIG is set, but daybook cluster does not read a settings file: use --set');
   for (const name of Object.keys(settings)) {
-    if (ownSettings.includes(name)) throw cliErrors.USAGE(`--set ${name}=... cannot be one value for all members: see daybook cluster --help`);
+    if (ownSettings.includes(name)) throw cliErrors.USAGE(`--set ${name}=... must differ between members: see daybook cluster --help`);
     if (!(name in result.bookie.settings) && !(name in result.broker.settings)) {
       throw cliErrors.USAGE(`--set ${name}=...: neither brokers nor bookies have such a setting: see docs/configuration.md`);
     }
   }
   for (const name of Object.keys(environment)) {
-    if (ownVariables.has(name)) throw cliErrors.USAGE(`${name} in the environment cannot be one value for all members: see daybook cluster --help`);
+    if (ownVariables.has(name)) throw cliErrors.USAGE(`${name} in the environment must differ between members: see daybook cluster --help`);
     if (isSetting(name) && !(name in result.bookie.environment) && !(name in result.broker.environment)) {
       throw cliErrors.USAGE(`${name} in the environment: neither brokers nor bookies have such a setting: see docs/configuration.md`);
     }

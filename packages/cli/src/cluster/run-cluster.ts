@@ -32,7 +32,7 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
     const isStarted = start(cluster, folder, options);
     isStarted.catch(() => undefined); // The race below tells it, unless the end was asked for first.
     await Promise.race([isAsked, isStarted.then(() => Promise.race([isAsked, cluster.isGone]))]);
-    print('Ending all members ...');
+    print('Stopping all members ...');
   } finally {
     await lifecycle.close();
   }
@@ -46,5 +46,5 @@ async function start(cluster: LocalCluster, folder: ClusterFolder, options: Clus
   const { members, metadata } = await cluster.start({ ...counts, host, metadata: url, settings, environment: process.env, logFormat, logLevel });
   const brokers = members.filter(({ role }) => role === 'broker').map(({ address }) => `http://${address}`);
   print(`The cluster is ready after ${((performance.now() - startMs) / 1000).toFixed(1)} s: brokers ${brokers.join(' ')}, metadata ${metadata}`);
-  print(`Members are listed in ${folder.membersFile}. Ctrl-C ends all of them.`);
+  print(`Members are listed in ${folder.membersFile}. Ctrl-C stops all of them.`);
 }

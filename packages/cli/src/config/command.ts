@@ -9,7 +9,7 @@ export function command(): Command {
     .description('Validate the settings, keys and certificates that a server would start with, and print the settings that differ from the defaults.')
     .argument('[file]', 'same as --config')
     .addOption(
-      new Option('--role <role>', 'server to check for (default: standalone, unless the file sets a metadata URL)').choices([
+      new Option('--role <role>', 'server to check for (default: standalone, or broker or bookie if the file sets a metadata URL)').choices([
         'standalone',
         'broker',
         'bookie',

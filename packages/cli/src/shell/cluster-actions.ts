@@ -94,9 +94,9 @@ export async function ledgerMetadata(id: number, options: LedgerMetadataOptions)
       return;
     }
     const metadata: LedgerMetadata = decodeLedgerMetadata(readFileSync(restorefromfile));
-    if (found !== undefined && options.update !== true) throw cliErrors.USAGE(`ledger ${id} has a record; to replace it add --update`);
+    if (found !== undefined && options.update !== true) throw cliErrors.USAGE(`ledger ${id} already has metadata; add --update to replace it`);
     if (options.force !== true) {
-      const what = `${found === undefined ? 'make' : 'replace'} the record of ledger ${id}; if its entries are not where the record says they are lost to readers`;
+      const what = `${found === undefined ? 'create' : 'replace'} the metadata of ledger ${id}; incorrect metadata makes its entries unreadable`;
       throw shellErrors.NOT_CONFIRMED(what, '--force');
     }
     if (found === undefined) await records.create(ledgerId(id), metadata);
@@ -112,7 +112,7 @@ export async function deleteLedger(id: number, options: DeleteLedgerOptions): Pr
     const { state, length } = found.metadata;
     if (options.force !== true) {
       const size = state === 'CLOSED' ? `${bytesText(length)}` : 'still being written';
-      throw shellErrors.NOT_CONFIRMED(`delete ledger ${id} (${state}, ${size}) for ever`, '--force');
+      throw shellErrors.NOT_CONFIRMED(`delete ledger ${id} (${state}, ${size}) permanently`, '--force');
     }
     await ledgers.delete(ledgerId(id));
     printResult(options, { ledgerId: id, deleted: true }, () => `ledger ${id} is deleted`);
@@ -121,10 +121,10 @@ export async function deleteLedger(id: number, options: DeleteLedgerOptions): Pr
 
 export async function showBookies(options: ListBookiesOptions): Promise<void> {
   const which = options.all === true ? 'all' : options.ro === true ? 'ro' : 'rw';
-  if (options.ro === true && options.rw === true) throw cliErrors.USAGE('say one of -rw and -ro, or -a for all');
+  if (options.ro === true && options.rw === true) throw cliErrors.USAGE('specify either -rw or -ro, or -a for all');
   await inCluster(options, async (session) => {
     const bookies = await listBookies(session, which);
-    printResult(options, bookies, () => tableText(bookies, which === 'rw' ? 'no bookie takes entries' : 'no such bookie'));
+    printResult(options, bookies, () => tableText(bookies, which === 'rw' ? 'no writable bookies' : 'no such bookie'));
   });
 }
 
@@ -183,9 +183,9 @@ export async function showCluster(options: PlainClusterOptions): Promise<void> {
 
 export async function protectMetadata(options: ProtectMetadataOptions): Promise<void> {
   if (process.env.DAYBOOK_METADATA_CREDENTIALS === undefined)
-    throw cliErrors.USAGE('say for whom: DAYBOOK_METADATA_CREDENTIALS, USER:PASSWORD or file:PATH, as all processes of the cluster have it');
+    throw cliErrors.USAGE('set DAYBOOK_METADATA_CREDENTIALS to the credentials of the cluster, USER:PASSWORD or file:PATH');
   const isOpen = options.open === true;
   const keysChanged = await inMetadata(options, (store) => store.setOpen(isOpen));
-  const whose = isOpen ? 'Anybody may read and write the metadata' : 'Only who has the credentials may read and write the metadata';
+  const whose = isOpen ? 'Metadata access is unrestricted' : 'Metadata access now requires the credentials';
   printResult(options, { keysChanged }, () => `${whose} (${keysChanged} keys changed).`);
 }

@@ -24,19 +24,19 @@ export function clusterCommands(): Command[] {
 function ledgerCommands(): Command[] {
   return [
     withJson(withCluster(new Command('readledger')))
-      .description('Read entries of a ledger over the network. The digest and password of its record are used; the writer is not disturbed.')
-      .argument('<ledger>', 'its id', wholeNumber(0))
+      .description('Read ledger entries over the network, with the digest and password from the metadata. Does not fence the writer.')
+      .argument('<ledger>', 'ID', wholeNumber(0))
       .option('--firstentryid <id>', 'first entry (BookKeeper: -fe)', wholeNumber(0), 0)
       .option('--lastentryid <id>', 'last entry (-le; default: the last one known to be acknowledged)', wholeNumber(0))
-      .option('-b, --bookie <id>', 'only from this bookie: which of its entries can it give?')
-      .option('-r, --force-recovery', 'first fence its writer, find the true end and close it')
+      .option('-b, --bookie <id>', 'read from this bookie only')
+      .option('-r, --force-recovery', 'recover the ledger first: fence its writer and close it')
       .option('--msg', 'print the payloads')
       .addHelpText('after', examples(`readledger 7 --msg ${metadata}`, `readledger 7 -b bookie-1 --json ${metadata}`))
       .action(async (id: number, options: ReadLedgerOptions) => (await ledgerActions()).readLedger(id, options)),
     withJson(withLive(withCluster(withFolder(new Command('listledgers')))))
-      .description('Ids of all ledgers of the cluster; with --http, those a running bookie knows; with --data, what a bookie has of each.')
-      .option('--meta', 'their records too')
-      .option('--bookieid <id>', 'only those that name this bookie')
+      .description('List ledger IDs of the cluster, of a running bookie (--http) or of a data directory (--data).')
+      .option('--meta', 'include ledger metadata')
+      .option('--bookieid <id>', 'only ledgers that reference this bookie')
       .addHelpText(
         'after',
         examples(
@@ -48,25 +48,25 @@ function ledgerCommands(): Command[] {
       )
       .action(async (options: ListLedgersOptions) => (await actions()).listLedgers(options)),
     withJson(withConfirmation(withCluster(new Command('ledgermetadata'))))
-      .description('The record of a ledger: state, quorums, ensembles. May be kept in a file and put back from it.')
-      .argument('<ledger>', 'its id', wholeNumber(0))
-      .option('--dumptofile <file>', 'write its bytes to a file')
-      .option('--restorefromfile <file>', 'make it from such a file, when there is none')
+      .description('Show, export or restore ledger metadata: state, quorums and ensembles.')
+      .argument('<ledger>', 'ID', wholeNumber(0))
+      .option('--dumptofile <file>', 'export the metadata to a file')
+      .option('--restorefromfile <file>', 'restore missing metadata from an exported file')
       .option('--update', 'with --restorefromfile: replace the one that is there')
       .addHelpText('after', examples(`ledgermetadata 7 ${metadata}`, `ledgermetadata 7 --dumptofile ledger-7 ${metadata}`))
       .action(async (id: number, options: LedgerMetadataOptions) => (await actions()).ledgerMetadata(id, options)),
     withJson(withConfirmation(withCluster(new Command('deleteledger'))))
-      .description('Delete a ledger: its record at once, its entries when bookies collect garbage. It cannot be brought back.')
-      .argument('<ledger>', 'its id', wholeNumber(0))
+      .description('Permanently delete a ledger. Garbage collection reclaims its entries later.')
+      .argument('<ledger>', 'ID', wholeNumber(0))
       .addHelpText('after', examples(`deleteledger 7 --force ${metadata}`))
       .action(async (id: number, options: DeleteLedgerOptions) => (await actions()).deleteLedger(id, options)),
     withJson(withCluster(new Command('simpletest')))
-      .description('Make a ledger, write entries, close it, read them back, compare, delete it: does this cluster work?')
+      .description('Smoke-test the cluster: create, write, close, verify and delete a ledger.')
       .option('-e, --ensemble <count>', 'bookies', wholeNumber(1, 64), 3)
-      .option('-w, --writequorum <count>', 'copies of each entry', wholeNumber(1, 64), 2)
-      .option('-a, --ackquorum <count>', 'copies on disk before an entry is acknowledged', wholeNumber(1, 64), 2)
+      .option('-w, --writequorum <count>', 'replicas of each entry', wholeNumber(1, 64), 2)
+      .option('-a, --ackquorum <count>', 'durable replicas required to acknowledge an entry', wholeNumber(1, 64), 2)
       .option('-n, --numentries <count>', 'entries', wholeNumber(1, 10_000_000), 100)
-      .option('--entrybytes <count>', 'bytes of each', wholeNumber(1, 1 << 20), 100)
+      .option('--entrybytes <count>', 'entry size in bytes', wholeNumber(1, 1 << 20), 100)
       .addHelpText('after', examples(`simpletest -e 1 -w 1 -a 1 ${metadata}`))
       .action(async (options: SimpleTestOptions) => (await ledgerActions()).simpleTest(options)),
   ];
@@ -75,19 +75,19 @@ function ledgerCommands(): Command[] {
 function bookieCommands(): Command[] {
   return [
     withJson(withCluster(new Command('listbookies')))
-      .description('Bookies of the cluster: -rw those that take entries, -ro those that are read-only, -a all, those that are down as well.')
+      .description('List bookies: writable (-rw), read-only (-ro), or all, including unavailable ones (-a).')
       .option('--rw', 'writable (default)')
       .option('--ro', 'read-only')
-      .option('-a, --all', 'all that have a cookie')
+      .option('-a, --all', 'all bookies that have a cookie')
       .addHelpText('after', examples(`listbookies -rw ${metadata}`, `listbookies -a --json ${metadata}`))
       .action(async (options: ListBookiesOptions) => (await actions()).showBookies(options)),
     withJson(withCluster(withLive(new Command('bookieinfo'))))
-      .description('Free and total space of all bookies that are up; with --http, what there is to know about one bookie.')
+      .description('Show free and total disk space of available bookies, or the full status of one bookie (--http).')
       .addHelpText('after', examples(`bookieinfo ${metadata}`, 'bookieinfo --http 127.0.0.1:8000'))
       .action(async (options: BookieInfoOptions) => (await actions()).bookieInfo(options)),
     withJson(withCluster(new Command('endpointinfo')))
-      .description('Where a bookie says it can be reached, and which incarnation of its disks it serves.')
-      .argument('<bookie>', 'its id')
+      .description('Show the advertised addresses and disk incarnation of a bookie.')
+      .argument('<bookie>', 'ID')
       .addHelpText('after', examples(`endpointinfo bookie-1 ${metadata}`))
       .action(async (id: string, options: PlainClusterOptions) => (await actions()).endpointInfo(id, options)),
   ];
@@ -96,18 +96,16 @@ function bookieCommands(): Command[] {
 function factCommands(): Command[] {
   return [
     withJson(withCluster(new Command('whatisinstanceid')))
-      .description('The id of the cluster. Bookies of another one are refused.')
+      .description('Print the cluster instance ID. Bookies with a different one are rejected.')
       .addHelpText('after', examples(`whatisinstanceid ${metadata}`))
       .action(async (options: PlainClusterOptions) => (await actions()).instanceId(options)),
     withJson(withCluster(new Command('clusterinfo')))
-      .description('How many bookies are writable, read-only and down; who audits; whether ledgers lack copies.')
+      .description('Show bookie counts by state, the auditor, and whether ledgers are under-replicated.')
       .addHelpText('after', examples(`clusterinfo ${metadata}`))
       .action(async (options: PlainClusterOptions) => (await actions()).showCluster(options)),
     withJson(withCluster(new Command('protectmetadata')))
-      .description(
-        'Give all metadata of a cluster to who has the credentials in DAYBOOK_METADATA_CREDENTIALS, and to nobody else. First all processes must have them.',
-      )
-      .option('--open', 'give it back to anybody, to change the credentials')
+      .description('Restrict all metadata to DAYBOOK_METADATA_CREDENTIALS. Configure the credentials on every member first.')
+      .option('--open', 'remove the restriction, for example to rotate the credentials')
       .addHelpText('after', examples(`protectmetadata ${metadata}`))
       .action(async (options: ProtectMetadataOptions) => (await actions()).protectMetadata(options)),
   ];

@@ -53,7 +53,7 @@ function ledgerRoutes(open: OpenSession): AdminRoute[] {
 /** Pages count from 1, as BookKeeper's; without one all ids come at once. */
 function pageOf(query: URLSearchParams): number | undefined {
   const page = optionalNumber(query, 'page');
-  if (page === 0) throw bookieHttpErrors.BAD_REQUEST('pages count from 1');
+  if (page === 0) throw bookieHttpErrors.BAD_REQUEST('page numbers start at 1');
   return page;
 }
 

@@ -94,7 +94,7 @@ export async function inMetadata<T>(options: ClusterOptions, task: (store: ZooKe
 
 function clusterUrl({ metadata }: ClusterOptions): string {
   if (metadata === undefined) {
-    throw cliErrors.USAGE("say which cluster: --metadata zk://HOST:PORT/PATH ('daybook cluster' prints its own), or DAYBOOK_METADATA");
+    throw cliErrors.USAGE("specify the cluster: --metadata zk://HOST:PORT/PATH ('daybook cluster' prints its own), or DAYBOOK_METADATA");
   }
   if (metadata.startsWith('zk://')) return metadata;
   throw cliErrors.USAGE(

@@ -42,7 +42,7 @@ export interface InitOptions extends PlainClusterOptions, FolderOptions {
 export async function cookieGet(id: string | undefined, options: CookieOptions): Promise<void> {
   const hasFolder = options.data !== undefined || options.ledgers !== undefined;
   if (!hasFolder && id === undefined) {
-    throw cliErrors.USAGE('say which bookie: an id (its cookie in the metadata), --data FOLDER (those on its disks), or both to compare them');
+    throw cliErrors.USAGE('specify a bookie ID (cookie in the metadata), --data FOLDER (cookies on disk), or both to compare them');
   }
   const found: FoundCookie[] = hasFolder ? await cookiesOnDisk(options) : [];
   if (id !== undefined) found.push(await cookieInMetadata(id, options));
@@ -98,7 +98,7 @@ export async function cookieUpdate(id: string, options: CookieOptions): Promise<
   await inCluster(options, async ({ store }) => {
     const cookies = createCookieRecords(store);
     const found = await cookies.read(typedBookieId(id));
-    if (found === undefined) throw shellErrors.PROBLEMS(1, `the metadata has no cookie of bookie ${id}: cookie_create makes one`);
+    if (found === undefined) throw shellErrors.PROBLEMS(1, `bookie ${id} has no cookie in the metadata: use cookie_create`);
     if (options.force !== true) {
       throw shellErrors.NOT_CONFIRMED(
         `replace\n${found.bytes.toString('utf8')}by\n${bytes.toString('utf8')}A bookie with other disks could then answer as ${id}`,
@@ -128,7 +128,7 @@ export async function cookieDelete(id: string, options: CookieOptions): Promise<
       throw cliErrors.NOT_DONE(`bookie ${id} has no cookie in the metadata`);
     if (options.force === true) await createCookieRecords(session.store).delete(typedBookieId(id), 'any');
     else await deleteChecked(session, typedBookieId(id));
-    printResult(options, { bookieId: id, deleted: true }, () => `the metadata knows bookie ${id} no more`);
+    printResult(options, { bookieId: id, deleted: true }, () => `deleted the cookie of bookie ${id}`);
   });
 }
 
@@ -152,11 +152,11 @@ export async function formatBookie(options: FormatOptions): Promise<void> {
   const id = found ?? options.bookieid;
   const places = directoriesOf(folder).join(', ');
   if (options.deletecookie === true && id === undefined)
-    throw cliErrors.USAGE('there is no cookie in these folders: say whose to delete with --bookieid');
+    throw cliErrors.USAGE('there is no cookie in these folders: specify the bookie with --bookieid');
   if (options.force !== true) {
     const forget = options.deletecookie === true ? ` and delete its cookie in the metadata` : '';
     throw shellErrors.NOT_CONFIRMED(
-      `remove every file of bookie ${id ?? '(without a cookie)'} from ${places}${forget}: what only it has is lost`,
+      `remove every file of bookie ${id ?? '(without a cookie)'} from ${places}${forget}: entries without another replica are lost`,
       '--force',
     );
   }
@@ -173,7 +173,7 @@ export async function formatBookie(options: FormatOptions): Promise<void> {
     printResult(
       options,
       { filesRemoved, cookieDeleted: id },
-      () => `${filesRemoved} files are removed from ${places}; bookie ${id} is known no more`,
+      () => `${filesRemoved} files are removed from ${places}; bookie ${id} is removed from the metadata`,
     );
   });
 }
@@ -202,7 +202,7 @@ export async function initBookie(options: InitOptions): Promise<void> {
   const id = typedBookieId(options.bookieid);
   const { journalDirectories, ledgerDirectories } = usualDirectories(options);
   const directories = [...new Set([...journalDirectories, ...ledgerDirectories])];
-  if (directories.length === 0) throw cliErrors.USAGE('say where its data will be: --data FOLDER');
+  if (directories.length === 0) throw cliErrors.USAGE('specify the data directory: --data FOLDER');
   await inCluster(options, async ({ store, records, parts }) => {
     await checkFirstUse({
       disk: new RealDisk(),

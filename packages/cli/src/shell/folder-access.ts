@@ -13,7 +13,7 @@ export interface FolderOptions {
 /** Where a bookie's files are; it may run. */
 export function bookieFolder({ data, journal, ledgers }: FolderOptions): Promise<StoppedBookie> {
   if (data === undefined && (journal === undefined || ledgers === undefined))
-    throw cliErrors.USAGE('say which bookie: --data FOLDER of a stopped one');
+    throw cliErrors.USAGE('specify the bookie: --data FOLDER of a stopped one');
   return findBookieFolder(new RealDisk(), {
     dataDirectory: resolve(data ?? '.'),
     journalDirectories: journal?.map((path) => resolve(path)),

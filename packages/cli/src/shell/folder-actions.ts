@@ -59,8 +59,7 @@ export interface JournalOptions extends FolderOptions, OutputOptions {
 }
 
 const stopIt = 'stop it first';
-const useHttp =
-  'ask it with --http HOST:PORT instead of --data; daybook standalone has no such service, so end it first, or see daybook admin brokers health';
+const useHttp = 'use --http HOST:PORT instead of --data. For daybook standalone, stop it first or run daybook admin brokers health';
 
 export async function lastMark(options: PlainOptions): Promise<void> {
   const mark =
@@ -194,7 +193,7 @@ export async function ledgerIndex(id: number, options: PlainOptions): Promise<vo
 }
 
 export async function consistencyCheck(options: PlainOptions): Promise<void> {
-  const report = await inFolder(options, 'let it check itself with daybook shell scrub --http HOST:PORT', (bookie) => checkConsistency(bookie));
+  const report = await inFolder(options, 'use daybook shell scrub --http HOST:PORT', (bookie) => checkConsistency(bookie));
   const { problems, ...counts } = report;
   printResult(options, report, () => `${factsText(counts)}${problems.map((text) => `\n${text}`).join('')}`);
   if (problems.length > 0) throw shellErrors.PROBLEMS(problems.length, 'see above');
@@ -228,7 +227,7 @@ export async function inspectJournal(options: JournalOptions): Promise<void> {
   const found = await inFolder(options, stopIt, inspectJournals);
   printResult(options, found, journalsText);
   const problems = found.flatMap((inspection) => inspection.problems);
-  if (problems.length > 0) throw shellErrors.PROBLEMS(problems.length, 'see above. To give them up: daybook shell journal repair');
+  if (problems.length > 0) throw shellErrors.PROBLEMS(problems.length, 'see above. To discard the damaged records: daybook shell journal repair');
 }
 
 export async function repairJournal(options: JournalOptions): Promise<void> {
@@ -236,13 +235,13 @@ export async function repairJournal(options: JournalOptions): Promise<void> {
   printResult(options, found, journalsText);
   const problems = found.flatMap((inspection) => inspection.problems);
   if (problems.length === 0) return;
-  if (options.yes !== true) throw shellErrors.NOT_CONFIRMED('give up for ever what is listed above, and let the bookie start in limbo', '--yes');
+  if (options.yes !== true) throw shellErrors.NOT_CONFIRMED('permanently discard the data listed above and start the bookie in limbo', '--yes');
   // It takes the locks itself.
   await repairJournals(await bookieFolder(options));
   if (!options.json) {
     printLine(
-      'repaired. The bookie starts in limbo now: autorecovery copies its ledgers back, and each of them leaves limbo when it is whole again. ' +
-        'Where there was one copy only, as with daybook standalone, nothing can be copied back: daybook shell journal endlimbo accepts what is lost',
+      'repaired. The bookie will start in limbo, and each ledger leaves limbo once autorecovery has restored it. ' +
+        'Without other replicas, as in daybook standalone, accept the loss with daybook shell journal endlimbo',
     );
   }
 }
@@ -265,7 +264,7 @@ function journalsText(inspections: readonly JournalInspection[]): string {
 export async function endLimboOf(options: JournalOptions): Promise<void> {
   if (options.force !== true) {
     throw shellErrors.NOT_CONFIRMED(
-      'let the bookie say of everything it does not have that it never was there; it does so by itself, ledger by ledger, when autorecovery has copied them back',
+      'make the bookie report every missing entry as never written. Ledgers leave limbo automatically once autorecovery has restored them',
       '--force',
     );
   }
@@ -276,20 +275,19 @@ export async function endLimboOf(options: JournalOptions): Promise<void> {
 export async function inspectEntryLogs(options: JournalOptions): Promise<void> {
   const found = await inFolder(options, stopIt, inspectLogs);
   printResult(options, found, damagedLogsText);
-  if (found.length > 0) throw shellErrors.PROBLEMS(found.length, 'see above. To give them up: daybook shell entrylog giveup');
+  if (found.length > 0) throw shellErrors.PROBLEMS(found.length, 'see above. To discard the damaged data: daybook shell entrylog giveup');
 }
 
 export async function giveUpEntryLogs(options: JournalOptions): Promise<void> {
   const found = await inFolder(options, stopIt, options.force === true ? giveUpLogs : inspectLogs);
   printResult(options, found, damagedLogsText);
   if (found.length === 0) return;
-  if (options.force !== true) throw shellErrors.NOT_CONFIRMED('give up for ever what is listed above, and let the bookie start in limbo', '--force');
-  if (!options.json)
-    printLine('given up. The bookie starts in limbo now: each of its ledgers leaves it by itself when it was copied again (daybook autorecovery)');
+  if (options.force !== true) throw shellErrors.NOT_CONFIRMED('permanently discard the data listed above and start the bookie in limbo', '--force');
+  if (!options.json) printLine('given up. The bookie will start in limbo, and each ledger leaves limbo once daybook autorecovery has restored it');
 }
 
 function damagedLogsText(logs: readonly DamagedLog[]): string {
-  if (logs.length === 0) return 'nothing is to be given up: the bookie mends what is damaged, if anything is, by itself';
+  if (logs.length === 0) return 'nothing to discard: the bookie repairs any remaining damage automatically';
   return logs
     .map(({ logPath, damage, why, lostBytes, keptBytes, ledgers, areLedgersKnown }) => {
       const rows = ledgers.map(({ ledgerId: id, firstEntryId, lastEntryId, entriesCount }) => ({
@@ -328,9 +326,7 @@ async function unknownLedgers(options: PlainOptions): Promise<{ ledgerId: number
 }
 
 export async function listUnknown(options: PlainOptions): Promise<void> {
-  printResult(options, await unknownLedgers(options), (ledgers) =>
-    tableText(ledgers, 'no ledgers: the metadata knows all that are here, or they are deleted'),
-  );
+  printResult(options, await unknownLedgers(options), (ledgers) => tableText(ledgers, 'no ledgers are unknown to the metadata'));
 }
 
 export async function dropUnknown(ids: readonly number[], options: UnknownLedgersOptions): Promise<void> {

@@ -21,11 +21,11 @@ export function folderCommands(): Command[] {
 function markCommands(): Command[] {
   return [
     withJson(withLive(withFolder(new Command('lastmark'))))
-      .description('Up to where the journals are covered by entry logs: a start replays what lies behind.')
+      .description('Show the last checkpoint. Journal replay starts there.')
       .addHelpText('after', examples('lastmark --data ./bookie-1', 'lastmark --http 127.0.0.1:8000'))
       .action(async (options: PlainOptions) => (await actions()).lastMark(options)),
     withJson(withLive(withFolder(new Command('listfilesondisc'))))
-      .description('Journal files, entry logs and their indexes, with their sizes.')
+      .description('List journal files, entry logs and indexes with their sizes.')
       .option('--txn', 'journal files (BookKeeper: -txn)')
       .option('--log', 'entry logs')
       .option('--idx', 'indexes')
@@ -37,30 +37,28 @@ function markCommands(): Command[] {
 function readCommands(): Command[] {
   return [
     withJson(withFolder(new Command('readjournal')))
-      .description(
-        'Print the records of a journal file: which entries, fences and last-add-confirmed marks are in it. Damaged places are told and skipped.',
-      )
-      .argument('[file]', 'its id in hexadecimal, or its name (default: the one of the last mark)')
+      .description('Print the entries, fences and last-add-confirmed marks in a journal file. Damaged ranges are reported and skipped.')
+      .argument('[file]', 'hexadecimal ID or file name (default: the file of the last checkpoint)')
       .addHelpText('after', examples('readjournal --data ./bookie-1', 'readjournal 1a --data ./bookie-1 --json'))
       .action(async (file: string | undefined, options: PlainOptions) => (await actions()).readJournal(file, options)),
     withJson(withFolder(new Command('readlog')))
-      .description('Print the entries of an entry log in the order of their places, each checked. Needs no index.')
-      .argument('<log>', 'its id in hexadecimal, or its name')
+      .description('Print and verify the entries of an entry log in file order. Needs no index.')
+      .argument('<log>', 'hexadecimal ID or file name')
       .option('-l, --ledger <id>', 'only this ledger', wholeNumber(0))
       .option('-e, --entry <id>', 'only this entry', wholeNumber(0))
-      .option('--startpos <position>', 'only from this place on', wholeNumber(0))
-      .option('--endpos <position>', 'only up to this place', wholeNumber(0))
-      .option('--msg', 'the bytes of each entry too (header, digest, payload)')
+      .option('--startpos <position>', 'start offset', wholeNumber(0))
+      .option('--endpos <position>', 'end offset', wholeNumber(0))
+      .option('--msg', 'include the bytes of each entry (header, digest, payload)')
       .addHelpText('after', examples('readlog 3 --data ./bookie-1', 'readlog 3 -l 7 -e 0 --msg --data ./bookie-1'))
       .action(async (log: string, options: ReadLogCommandOptions) => (await actions()).readLog(log, options)),
     withJson(withFolder(new Command('readlogmetadata')))
-      .description('What an entry log holds of each ledger, according to its index.')
-      .argument('[log]', 'its id in hexadecimal, or its name (default: all)')
+      .description('List the ledgers in an entry log, according to its index.')
+      .argument('[log]', 'hexadecimal ID or file name (default: all)')
       .addHelpText('after', examples('readlogmetadata 3 --data ./bookie-1'))
       .action(async (log: string | undefined, options: LogOptions) => (await actions()).readLogMetadata(log, options)),
     withJson(withCluster(withFolder(new Command('activeledgers'))))
-      .description('Which ledgers of an entry log still exist in the cluster; when none does, garbage collection removes the log.')
-      .argument('<log>', 'its id in hexadecimal, or its name')
+      .description('Show which ledgers of an entry log still exist. Garbage collection removes a log that has none.')
+      .argument('<log>', 'hexadecimal ID or file name')
       .addHelpText('after', examples('activeledgers 3 --data ./bookie-1 --metadata zk://127.0.0.1:2181/daybook'))
       .action(async (log: string, options: LogOptions) => (await actions()).activeLedgers(log, options)),
   ];
@@ -69,8 +67,8 @@ function readCommands(): Command[] {
 function ledgerCommands(): Command[] {
   return [
     withJson(withLive(withFolder(new Command('ledger'))))
-      .description('Where a bookie has the entries of a ledger: the index. Of a running bookie only which entries there are.')
-      .argument('<ledger>', 'its id', wholeNumber(0))
+      .description('Print the index of a ledger. For a running bookie, prints entry ranges only.')
+      .argument('<ledger>', 'ID', wholeNumber(0))
       .addHelpText('after', examples('ledger 7 --data ./bookie-1', 'ledger 7 --http 127.0.0.1:8000'))
       .action(async (ledgerId: number, options: PlainOptions) => (await actions()).ledgerIndex(ledgerId, options)),
   ];
@@ -79,69 +77,65 @@ function ledgerCommands(): Command[] {
 function checkCommands(): Command[] {
   return [
     withJson(withFolder(new Command('localconsistencycheck')))
-      .description(
-        'Read every byte of entry logs, indexes and journals of a stopped bookie, and tell what is damaged. Changes nothing. A running one: scrub.',
-      )
+      .description('Verify all entry logs, indexes and journals of a stopped bookie. Read-only. For a running bookie, use scrub.')
       .addHelpText('after', examples('localconsistencycheck --data ./bookie-1'))
       .action(async (options: PlainOptions) => (await actions()).consistencyCheck(options)),
     withJson(withLive(withFolder(new Command('bookiesanity'))))
-      .description('Running: write an entry to this bookie alone and read it back. Stopped: would it start (identity, checkpoint, journals)?')
+      .description('Test a running bookie with a write and a read, or check the identity, checkpoint and journals of a stopped one.')
       .addHelpText('after', examples('bookiesanity --http 127.0.0.1:8000', 'bookiesanity --data ./bookie-1'))
       .action(async (options: PlainOptions) => (await actions()).sanity(options)),
   ];
 }
 
 function journalCommand(): Command {
-  const journal = new Command('journal').description('Look at, and repair, journals because of which a bookie does not start.').addHelpText(
+  const journal = new Command('journal').description('Inspect and repair journals that prevent a bookie from starting.').addHelpText(
     'after',
     `
-A bookie does not start when a record it may have acknowledged cannot be read. Best restore the file from the disk's other half or a backup. Otherwise:
-  1. inspect says what is lost. 2. repair gives it up: the bookie then starts in limbo (answering "unknown" instead of "not here").
-  3. Its ledgers are copied again (daybook autorecovery), and each leaves limbo by itself when it is whole. endlimbo ends that as a whole.
-Or wipe it (daybook shell bookieformat) and recover all of its ledgers from their other replicas (daybook shell recover).
+A bookie refuses to start if a possibly acknowledged record is unreadable. Restore the file from a mirror or backup, or:
+  1. Run inspect to see what is lost.
+  2. Run repair to discard it. The bookie starts in limbo: it reports missing entries as unknown, not as absent.
+  3. Run daybook autorecovery. Each ledger leaves limbo once it is restored; endlimbo forces this for all.
+Alternatively, wipe the bookie (daybook shell bookieformat) and re-replicate its ledgers (daybook shell recover).
 ${examples('journal inspect --data ./bookie-1', 'journal repair --data ./bookie-1 --yes')}`,
   );
   journal.addCommand(
     withJson(withFolder(new Command('inspect')))
-      .description('What cannot be read, and would be given up by a repair. Changes nothing.')
+      .description('List the unreadable records that repair would discard. Read-only.')
       .action(async (options: JournalOptions) => (await actions()).inspectJournal(options)),
   );
   journal.addCommand(
     withJson(withFolder(new Command('repair')))
-      .description('Give up what cannot be read, so that the bookie starts (in limbo). The old files stay as *.damaged.')
-      .option('-y, --yes', 'really do it; without it, only what would be lost is said')
+      .description('Discard unreadable records so that the bookie can start, in limbo. The old files are kept as *.damaged.')
+      .option('-y, --yes', 'confirm; without it, only report what would be lost')
       .action(async (options: JournalOptions) => (await actions()).repairJournal(options)),
   );
   journal.addCommand(
     withJson(withConfirmation(withFolder(new Command('endlimbo'))))
-      .description('Let a bookie say "not here" again of everything, at once. Not needed: each ledger leaves limbo by itself when it is whole again.')
+      .description('Force all ledgers out of limbo. Normally unnecessary: each leaves limbo once it is restored.')
       .action(async (options: JournalOptions) => (await actions()).endLimboOf(options)),
   );
   return journal;
 }
 
 function entryLogCommand(): Command {
-  const entryLog = new Command('entrylog')
-    .description('Look at, and give up, entry logs because of which a bookie cannot say "not here" any more.')
-    .addHelpText(
-      'after',
-      `
-A log that is missing, cut off or cannot be read, and one with parts of which nobody knows whose they were, may hold any entry: the bookie answers with an error
-what it does not find elsewhere. Best restore the file. Otherwise:
-  1. inspect says what is lost. 2. giveup drops it: the bookie starts in limbo (answering "unknown" instead of "not here"), with what can be read of these logs.
-  3. Its ledgers are copied again (daybook autorecovery), and each leaves limbo by itself when it is whole.
+  const entryLog = new Command('entrylog').description('Inspect and discard damaged entry logs.').addHelpText(
+    'after',
+    `
+A missing, truncated or unreadable log could hold any entry, so the bookie returns an error for every entry that it
+cannot find. Restore the file, or:
+  1. Run inspect to see what is lost.
+  2. Run giveup to discard it. The bookie keeps the readable entries and starts in limbo.
+  3. Run daybook autorecovery. Each ledger leaves limbo once it is restored.
 ${examples('entrylog inspect --data ./bookie-1', 'entrylog giveup --data ./bookie-1 --force')}`,
-    );
+  );
   entryLog.addCommand(
     withJson(withFolder(new Command('inspect')))
-      .description('Which entry logs of a stopped bookie are damaged beyond what it mends itself, and what was in them. Changes nothing.')
+      .description('List the entry logs of a stopped bookie that it cannot repair, and their contents. Read-only.')
       .action(async (options: JournalOptions) => (await actions()).inspectEntryLogs(options)),
   );
   entryLog.addCommand(
     withJson(withConfirmation(withFolder(new Command('giveup'))))
-      .description(
-        'Give up what cannot be read, so that the bookie can be certain again once its ledgers were copied. Files that are dropped stay as *.damaged.',
-      )
+      .description('Discard unreadable data so that it can be re-replicated. Dropped files are kept as *.damaged.')
       .action(async (options: JournalOptions) => (await actions()).giveUpEntryLogs(options)),
   );
   return entryLog;
@@ -149,23 +143,23 @@ ${examples('entrylog inspect --data ./bookie-1', 'entrylog giveup --data ./booki
 
 function unknownLedgersCommand(): Command {
   const unknown = new Command('unknownledgers')
-    .description('Ledgers that are on the disks of a bookie, but not in the older metadata that it was started with (acceptOlderMetadata).')
+    .description('Manage ledgers that are on disk but missing from restored metadata (acceptOlderMetadata).')
     .addHelpText(
       'after',
       `
-After a backup of the metadata was put back, nobody can tell whether a ledger that it does not know was deleted or made later. Garbage collection leaves them alone.
-If newer metadata is found and put back, they are like all others again. readlog --msg prints what is in them.
+After a metadata restore, an unknown ledger may have been deleted, or created after the backup, so garbage collection
+keeps it. Restoring newer metadata makes it usable again. readlog --msg prints its contents.
 ${examples('unknownledgers list --data ./data', 'unknownledgers drop 7 8 --data ./data --force', 'unknownledgers drop --http 127.0.0.1:8000 --force')}`,
     );
   unknown.addCommand(
     withJson(withLive(withFolder(new Command('list'))))
-      .description('Which they are. Changes nothing.')
+      .description('List unknown ledgers. Read-only.')
       .action(async (options: PlainOptions) => (await actions()).listUnknown(options)),
   );
   unknown.addCommand(
     withJson(withConfirmation(withLive(withFolder(new Command('drop')))))
-      .description('List them, then let garbage collection delete them.')
-      .argument('[ledger...]', 'only these', (text: string, before: number[]) => [...before, wholeNumber(0)(text)], [])
+      .description('Release unknown ledgers to garbage collection.')
+      .argument('[ledger...]', 'ledger IDs (default: all)', (text: string, before: number[]) => [...before, wholeNumber(0)(text)], [])
       .action(async (ids: number[], options: UnknownLedgersOptions) => (await actions()).dropUnknown(ids, options)),
   );
   return unknown;

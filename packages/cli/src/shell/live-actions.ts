@@ -39,7 +39,7 @@ async function collect(body: object, options: LiveCommandOptions): Promise<void>
   const progress = new ProgressLine(() => clock.monoMs());
   await askBookie(address, `${base}/gc`, { method: 'PUT', body });
   while ((await askBookie<{ is_in_force_gc: boolean }>(address, `${base}/gc`)).is_in_force_gc) {
-    progress.tell('garbage collection is running; interrupting this command does not end it');
+    progress.tell('garbage collection is running; interrupting this command does not stop it');
     await clock.sleep(pollMs);
   }
   progress.end();
@@ -56,7 +56,7 @@ export async function switchCompaction(word: 'suspend' | 'resume', kinds: readon
 
 function checkKinds(kinds: readonly string[]): void {
   const wrong = kinds.find((kind) => kind !== 'minor' && kind !== 'major');
-  if (wrong !== undefined) throw cliErrors.USAGE(`${wrong} is no kind of compaction: write minor or major`);
+  if (wrong !== undefined) throw cliErrors.USAGE(`unknown compaction type ${wrong}: expected minor or major`);
 }
 
 interface ScrubAnswer {
@@ -72,7 +72,7 @@ export async function scrub(options: ScrubOptions): Promise<void> {
   const progress = new ProgressLine(() => clock.monoMs());
   let answer = await askBookie<ScrubAnswer>(address, `${base}/scrub`, { method: options.status ? 'GET' : 'PUT' });
   while (!options.status && options.wait !== false && answer.isRunning) {
-    progress.tell(`${bytesText(answer.bytesDone)} checked; interrupting this command does not end the check`);
+    progress.tell(`${bytesText(answer.bytesDone)} checked; interrupting this command does not stop the check`);
     await clock.sleep(pollMs);
     answer = await askBookie<ScrubAnswer>(address, `${base}/scrub`);
   }
@@ -82,14 +82,13 @@ export async function scrub(options: ScrubOptions): Promise<void> {
     return `${factsText({ isRunning, ...last })}${bad}`;
   });
   const problems = answer.badEntries.length + (answer.last?.failedLogs.length ?? 0);
-  if (problems > 0)
-    throw shellErrors.PROBLEMS(problems, 'entries or logs that cannot be read on this disk; autorecovery copies them again from other replicas');
+  if (problems > 0) throw shellErrors.PROBLEMS(problems, 'unreadable entries or logs on this disk; autorecovery restores them from other replicas');
 }
 
 export async function readOnly(wish: string | undefined, options: LiveCommandOptions): Promise<void> {
   const address = liveAddress(options);
   if (wish !== undefined) {
-    if (wish !== 'on' && wish !== 'off') throw cliErrors.USAGE(`readonly ${wish}: write on or off`);
+    if (wish !== 'on' && wish !== 'off') throw cliErrors.USAGE(`readonly ${wish}: expected on or off`);
     await askBookie(address, `${base}/state/readonly`, { method: 'PUT', body: { readOnly: wish === 'on' } });
   }
   const { isReadOnly, readOnlyReasons } = await askBookie<{ isReadOnly: boolean; readOnlyReasons: object[] }>(address, `${base}/status`);

@@ -10,10 +10,10 @@ export function liveCommands(): Command[] {
 }
 
 function garbageCommand(): Command {
-  const gc = new Command('gc').description('Garbage collection and compaction of a running bookie.').addHelpText(
+  const gc = new Command('gc').description('Control garbage collection and compaction on a running bookie.').addHelpText(
     'after',
     `
-A bookie does this by itself: see gcWaitTime, minorCompactionInterval, majorCompactionInterval in docs/configuration.md.
+Both run automatically: see gcWaitTime, minorCompactionInterval, majorCompactionInterval in docs/configuration.md.
 ${examples('gc status --http 127.0.0.1:8000', 'gc force --http 127.0.0.1:8000', 'gc compact major --http 127.0.0.1:8000', 'gc pause major minor --http 127.0.0.1:8000')}`,
   );
   const add = (name: string, description: string): Command => {
@@ -21,19 +21,19 @@ ${examples('gc status --http 127.0.0.1:8000', 'gc force --http 127.0.0.1:8000', 
     gc.addCommand(command);
     return command;
   };
-  add('status', 'What it does now and did since the start, and each entry log with its live share.').action(async (options: LiveCommandOptions) =>
+  add('status', 'Show current activity, totals since start-up, and the live ratio of each entry log.').action(async (options: LiveCommandOptions) =>
     (await actions()).garbageStatus(options),
   );
-  add('force', 'Now: find deleted ledgers, remove dead entry logs, and compact as the settings say, whatever the intervals are.').action(
-    async (options: LiveCommandOptions) => (await actions()).forceGarbageCollection(options),
+  add('force', 'Run garbage collection and the configured compaction now.').action(async (options: LiveCommandOptions) =>
+    (await actions()).forceGarbageCollection(options),
   );
-  add('compact', 'Now: garbage collection with this compaction, even if compaction is paused.')
+  add('compact', 'Run garbage collection and this compaction now, even if compaction is paused.')
     .argument('<kind>', 'minor or major')
     .action(async (kind: string, options: LiveCommandOptions) => (await actions()).compact(kind, options));
-  add('pause', 'Begin no compaction until resume.')
+  add('pause', 'Pause compaction.')
     .argument('[kind...]', 'minor, major (default: both)')
     .action(async (kinds: string[], options: LiveCommandOptions) => (await actions()).switchCompaction('suspend', kinds, options));
-  add('resume', 'Let compaction go on.')
+  add('resume', 'Resume compaction.')
     .argument('[kind...]', 'minor, major (default: both)')
     .action(async (kinds: string[], options: LiveCommandOptions) => (await actions()).switchCompaction('resume', kinds, options));
   return gc;
@@ -41,18 +41,16 @@ ${examples('gc status --http 127.0.0.1:8000', 'gc force --http 127.0.0.1:8000', 
 
 function scrubCommand(): Command {
   return withJson(withLive(new Command('scrub')))
-    .description(
-      'Check all entry logs and indexes of a running bookie at its bounded rate, and print what was found. A stopped one: localconsistencycheck.',
-    )
-    .option('--status', 'start nothing: what runs now and what the last check found')
-    .option('--no-wait', 'start it and do not wait for its end')
+    .description('Verify the entry logs and indexes of a running bookie, rate-limited. For a stopped bookie, use localconsistencycheck.')
+    .option('--status', 'only show progress and the last result')
+    .option('--no-wait', 'start the scrub and exit')
     .addHelpText('after', examples('scrub --http 127.0.0.1:8000', 'scrub --status --http 127.0.0.1:8000 --json'))
     .action(async (options: ScrubOptions) => (await actions()).scrub(options));
 }
 
 function readOnlyCommand(): Command {
   return withJson(withLive(new Command('readonly')))
-    .description('Show whether a running bookie takes entries and why not; on and off are kept over restarts.')
+    .description('Show or set the read-only mode of a running bookie. The setting survives restarts.')
     .argument('[wish]', 'on or off')
     .addHelpText('after', examples('readonly --http 127.0.0.1:8000', 'readonly on --http 127.0.0.1:8000'))
     .action(async (wish: string | undefined, options: LiveCommandOptions) => (await actions()).readOnly(wish, options));

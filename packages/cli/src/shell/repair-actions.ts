@@ -52,7 +52,7 @@ export interface DecommissionOptions extends PlainClusterOptions {
 export async function whoIsAuditor(options: PlainClusterOptions): Promise<void> {
   await inCluster(options, async ({ store }) => {
     const auditor = await readAuditor(store);
-    printResult(options, { auditor: auditor ?? null }, () => auditor ?? 'nobody: daybook autorecovery runs nowhere');
+    printResult(options, { auditor: auditor ?? null }, () => auditor ?? 'nobody: daybook autorecovery is not running');
   });
 }
 
@@ -60,7 +60,7 @@ export async function triggerAudit(options: PlainClusterOptions): Promise<void> 
   await inCluster(options, async (session) => {
     await (await session.repair()).settings.triggerAudit();
     const auditor = await readAuditor(session.store);
-    printResult(options, { triggered: true, auditor: auditor ?? null }, () => `asked ${auditor ?? 'whoever becomes the auditor: nobody is it now'}`);
+    printResult(options, { triggered: true, auditor: auditor ?? null }, () => `asked ${auditor ?? 'the next auditor: none is running'}`);
   });
 }
 
@@ -89,7 +89,7 @@ export async function listUnderReplicated(options: UnderReplicatedOptions): Prom
       if (options.json) printJson(row);
       else rows.push(row);
     }
-    if (!options.json) printLine(tableText(rows, 'no ledger lacks a copy, as far as anybody has noticed'));
+    if (!options.json) printLine(tableText(rows, 'no ledger is marked as under-replicated'));
   });
 }
 
@@ -107,7 +107,7 @@ export async function queryStatus(options: PlainClusterOptions): Promise<void> {
 }
 
 export async function autoRecovery({ enable, disable, ...options }: AutoRecoveryOptions): Promise<void> {
-  if (enable === true && disable === true) throw cliErrors.USAGE('say either --enable or --disable');
+  if (enable === true && disable === true) throw cliErrors.USAGE('specify either --enable or --disable');
   await inCluster(options, async (session) => {
     const { settings } = await session.repair();
     if (enable === true || disable === true) await settings.setEnabled(enable === true);
@@ -129,7 +129,7 @@ export async function recover(names: string, options: RecoverOptions): Promise<v
   const bookies = names.split(',').map((name) => typedBookieId(name.trim()));
   const mode = options.query === true ? 'query' : options.dryrun === true ? 'dry-run' : 'recover';
   if (mode === 'recover' && options.force !== true) {
-    const what = `move all copies of ${bookies.join(', ')} to other bookies, and fence and close ledgers they are named by that are still written`;
+    const what = `move all replicas from ${bookies.join(', ')} to other bookies, and fence and close their open ledgers`;
     throw shellErrors.NOT_CONFIRMED(`${what} (see --query and --dryrun first)`, '--force');
   }
   const stop = stopOnInterrupt();
@@ -174,7 +174,7 @@ function recoverText({ ledgersDone, ledgersTotal, entriesCopied, bytesCopied, re
 
 export async function decommission(name: string | undefined, options: DecommissionOptions): Promise<void> {
   const wanted = name ?? options.bookieid;
-  if (wanted === undefined) throw cliErrors.USAGE('say which bookie: daybook shell decommissionbookie BOOKIE');
+  if (wanted === undefined) throw cliErrors.USAGE('specify the bookie: daybook shell decommissionbookie BOOKIE');
   const id = typedBookieId(wanted);
   const stop = stopOnInterrupt();
   try {
@@ -186,7 +186,7 @@ export async function decommission(name: string | undefined, options: Decommissi
         throw cliErrors.NOT_DONE(`bookie ${id} is not a member of this cluster`);
       if (options.cancel === true) {
         await tools.departures.cancel(id);
-        printResult(options, { bookieId: id, isLeaving: false }, () => `bookie ${id} keeps what it still has`);
+        printResult(options, { bookieId: id, isLeaving: false }, () => `bookie ${id} stays in the cluster with its remaining data`);
         return;
       }
       const progress = new ProgressLine(() => tools.clock.monoMs());
@@ -208,7 +208,7 @@ export async function decommission(name: string | undefined, options: Decommissi
 }
 
 function decommissionText({ phase, ledgersTotal, ledgersLeft, remainingMs, heldUpBy }: DecommissionProgress): string {
-  if (phase === 'waiting') return heldUpBy ?? 'waiting for the auditor to look at it';
+  if (phase === 'waiting') return heldUpBy ?? 'waiting for the auditor';
   const left = remainingMs === undefined ? '' : `, about ${durationText(remainingMs)} to go`;
   return `${ledgersLeft} of ${ledgersTotal} ledgers left${left}${heldUpBy === undefined ? '' : `: ${heldUpBy}`}`;
 }

@@ -15,28 +15,28 @@ export function repairCommands(): Command[] {
 function auditCommands(): Command[] {
   return [
     withJson(withCluster(new Command('whoisauditor')))
-      .description('Which process looks for lost bookies and missing copies.')
+      .description('Show the current auditor.')
       .addHelpText('after', examples(`whoisauditor ${metadata}`))
       .action(async (options: PlainClusterOptions) => (await actions()).whoIsAuditor(options)),
     withJson(withCluster(new Command('triggeraudit')))
-      .description('Ask the auditor for an audit now, without waiting for the delay of lost bookies.')
+      .description('Trigger an audit now, ignoring lostBookieRecoveryDelay.')
       .addHelpText('after', examples(`triggeraudit ${metadata}`))
       .action(async (options: PlainClusterOptions) => (await actions()).triggerAudit(options)),
     withJson(withCluster(new Command('forceauditchecks')))
-      .description('Make periodic checks of the auditor due at once (default: all).')
-      .option('--checkallledgers', 'that every copy can be read (BookKeeper: -calc)')
-      .option('--placementpolicycheck', 'that copies are spread as wished (-ppc)')
-      .option('--replicascheck', 'that bookies have what metadata says (-rc)')
+      .description('Schedule periodic auditor checks to run now (default: all).')
+      .option('--checkallledgers', 'check that every replica is readable (BookKeeper: -calc)')
+      .option('--placementpolicycheck', 'check the placement policy (-ppc)')
+      .option('--replicascheck', 'check that bookies hold the expected replicas (-rc)')
       .addHelpText('after', examples(`forceauditchecks --checkallledgers ${metadata}`))
       .action(async (options: PlainClusterOptions & Record<string, unknown>) => (await actions()).forceAuditChecks(options)),
     withJson(withCluster(new Command('listunderreplicated')))
-      .description('Ledgers that are marked because copies are missing or damaged, and which bookies lack them.')
-      .option('--missingreplica <bookie>', 'only those that miss a copy on this bookie')
-      .option('--excludingmissingreplica <bookie>', 'only those that miss no copy on this bookie')
+      .description('List under-replicated ledgers and the bookies whose replicas are missing or damaged.')
+      .option('--missingreplica <bookie>', 'only ledgers missing a replica on this bookie')
+      .option('--excludingmissingreplica <bookie>', 'exclude ledgers missing a replica on this bookie')
       .addHelpText('after', examples(`listunderreplicated ${metadata}`, `listunderreplicated --missingreplica bookie-1 ${metadata}`))
       .action(async (options: UnderReplicatedOptions) => (await actions()).listUnderReplicated(options)),
     withJson(withCluster(new Command('queryautorecoverystatus')))
-      .description('Ledgers that are being copied right now.')
+      .description('List ledgers that are being re-replicated.')
       .addHelpText('after', examples(`queryautorecoverystatus ${metadata}`))
       .action(async (options: PlainClusterOptions) => (await actions()).queryStatus(options)),
   ];
@@ -45,16 +45,16 @@ function auditCommands(): Command[] {
 function switchCommands(): Command[] {
   return [
     withJson(withCluster(new Command('autorecovery')))
-      .description('Show, enable or disable repair in the whole cluster. Disabled, nothing new is copied, whatever is lost: for short works only.')
-      .option('-e, --enable', 'copy what is missing')
-      .option('-d, --disable', 'begin nothing')
-      .option('-s, --status', 'show which (default)')
+      .description('Show, enable or disable autorecovery cluster-wide. Disable it only for short maintenance: lost replicas are not restored.')
+      .option('-e, --enable', 'enable autorecovery')
+      .option('-d, --disable', 'start no new repairs')
+      .option('-s, --status', 'show the state (default)')
       .addHelpText('after', examples(`autorecovery --status ${metadata}`, `autorecovery --disable ${metadata}`))
       .action(async (options: AutoRecoveryOptions) => (await actions()).autoRecovery(options)),
     withJson(withCluster(new Command('lostbookierecoverydelay')))
-      .description('How long a single lost bookie is waited for before its ledgers are copied. Setting it also triggers an audit.')
-      .option('-g, --get', 'show it (default)')
-      .option('-s, --set <seconds>', 'set it for the whole cluster', wholeNumber(0, 31_536_000))
+      .description('Show or set the delay before a single lost bookie is re-replicated. Setting it triggers an audit.')
+      .option('-g, --get', 'show the delay (default)')
+      .option('-s, --set <seconds>', 'set the delay cluster-wide', wholeNumber(0, 31_536_000))
       .addHelpText('after', examples(`lostbookierecoverydelay ${metadata}`, `lostbookierecoverydelay --set 300 ${metadata}`))
       .action(async (options: DelayOptions) => (await actions()).recoveryDelay(options)),
   ];
@@ -62,19 +62,19 @@ function switchCommands(): Command[] {
 
 function recoverCommand(): Command {
   return withJson(withConfirmation(withCluster(new Command('recover'))))
-    .description('Move the copies of lost bookies to others, now and from here. Ledgers that are still written are fenced and closed first.')
-    .argument('<bookies>', 'ids, comma-separated')
-    .option('-q, --query', 'only list the ledgers that name them')
-    .option('--dryrun', 'say what would be done with each ledger (BookKeeper: -dr)')
+    .description('Re-replicate the ledgers of lost bookies from this process. Open ledgers are fenced and closed first.')
+    .argument('<bookies>', 'bookie IDs, comma-separated')
+    .option('-q, --query', 'only list the affected ledgers')
+    .option('--dryrun', 'print the plan for each ledger (BookKeeper: -dr)')
     .option('-l, --ledger <id>', 'only this ledger', wholeNumber(0))
-    .option('--skipopenledgers', 'leave ledgers alone that are still written (-sk)')
-    .option('--skipunrecoverableledgers', 'go on with the others when one cannot be copied (-sku)')
-    .option('-d, --deletecookie', 'in the end, when nothing names them any more: their ids are free then')
-    .option('--rate <bytes>', 'bytes per second at most (-rate); 0: no limit', wholeNumber(0), 0)
+    .option('--skipopenledgers', 'skip open ledgers (-sk)')
+    .option('--skipunrecoverableledgers', 'continue past unrecoverable ledgers (-sku)')
+    .option('-d, --deletecookie', 'delete the cookies afterwards, so that the IDs can be reused')
+    .option('--rate <bytes>', 'rate limit in bytes per second (-rate); 0 means unlimited', wholeNumber(0), 0)
     .addHelpText(
       'after',
       `
-Interrupted, what is done stays done; called again it goes on. To have the work done by the running autorecovery processes: decommissionbookie.
+If interrupted, run it again to resume. To let autorecovery do the work, use decommissionbookie.
 ${examples(`recover bookie-3 --query ${metadata}`, `recover bookie-3 -dr ${metadata}`, `recover bookie-3 --force --deletecookie ${metadata}`)}`,
     )
     .action(async (bookies: string, options: RecoverOptions) => (await actions()).recover(bookies, options));
@@ -82,17 +82,15 @@ ${examples(`recover bookie-3 --query ${metadata}`, `recover bookie-3 -dr ${metad
 
 function decommissionCommand(): Command {
   return withJson(withCluster(new Command('decommissionbookie')))
-    .description(
-      'Empty a bookie that is stopped (or read-only) through autorecovery: mark its ledgers, wait, verify that none names it, delete its cookie.',
-    )
-    .argument('[bookie]', 'its id')
-    .option('--bookieid <id>', 'the same, as BookKeeper has it')
-    .option('--keepcookie', 'leave its cookie: needed while it is up (read-only)')
-    .option('--cancel', 'end a decommission that was begun; the bookie keeps what it still has')
+    .description('Decommission a stopped or read-only bookie: wait for autorecovery to move its ledgers, then delete its cookie.')
+    .argument('[bookie]', 'ID')
+    .option('--bookieid <id>', 'bookie ID, in BookKeeper syntax')
+    .option('--keepcookie', 'keep the cookie; required while the bookie is running')
+    .option('--cancel', 'cancel a decommission; the bookie keeps its remaining data')
     .addHelpText(
       'after',
       `
-Interrupted, the work goes on by itself; called again it goes on watching. Nothing happens without autorecovery running somewhere.
+Requires autorecovery, which continues if this command is interrupted. Run it again to follow progress.
 ${examples(`decommissionbookie bookie-3 ${metadata}`, `decommissionbookie bookie-3 --cancel ${metadata}`)}`,
     )
     .action(async (bookie: string | undefined, options: DecommissionOptions) => (await actions()).decommission(bookie, options));

@@ -29,7 +29,7 @@ function switchRoutes(open: OpenSession): AdminRoute[] {
       GET: async () => ({ enabled: await (await settings()).isEnabled() }),
       PUT: async ({ query, body }) => {
         const enabled = booleanParameter(query, 'enabled') ?? booleanField(objectBody(body, ['enabled']), 'enabled');
-        if (enabled === undefined) throw bookieHttpErrors.BAD_REQUEST('say enabled=true or enabled=false');
+        if (enabled === undefined) throw bookieHttpErrors.BAD_REQUEST('specify enabled=true or enabled=false');
         await (await settings()).setEnabled(enabled);
         return { enabled };
       },
@@ -81,7 +81,7 @@ function listRoutes(open: OpenSession): AdminRoute[] {
       path: `${base}/who_is_auditor`,
       GET: async () => {
         const auditor = await readAuditor((await open()).store);
-        if (auditor === undefined) throw bookieHttpErrors.NOT_FOUND('auditor now: autorecovery runs nowhere');
+        if (auditor === undefined) throw bookieHttpErrors.NOT_FOUND('auditor now: autorecovery is not running');
         return { Auditor: auditor };
       },
     },
@@ -104,9 +104,9 @@ function workRoutes(works: RepairWorks): AdminRoute[] {
       PUT: ({ body }) => {
         const fields = objectBody(body, ['bookie_src', 'bookie_dest', 'delete_cookie']);
         if (fields.bookie_dest !== undefined) {
-          throw bookieHttpErrors.BAD_REQUEST('leave bookie_dest out: new places are chosen by placement, so that copies stay apart');
+          throw bookieHttpErrors.BAD_REQUEST('bookie_dest is not supported: the placement policy chooses the destinations');
         }
-        if (!Array.isArray(fields.bookie_src) || fields.bookie_src.length === 0) throw bookieHttpErrors.BAD_REQUEST('say bookie_src: ["BOOKIE"]');
+        if (!Array.isArray(fields.bookie_src) || fields.bookie_src.length === 0) throw bookieHttpErrors.BAD_REQUEST('specify bookie_src: ["BOOKIE"]');
         return works.recover(fields.bookie_src.map(idOf), booleanField(fields, 'delete_cookie') ?? false);
       },
     },
@@ -114,7 +114,7 @@ function workRoutes(works: RepairWorks): AdminRoute[] {
 }
 
 function idOf(value: unknown): BookieId {
-  if (typeof value !== 'string') throw bookieHttpErrors.BAD_REQUEST('say bookie_src: the id of a bookie');
+  if (typeof value !== 'string') throw bookieHttpErrors.BAD_REQUEST('specify bookie_src: the id of a bookie');
   try {
     return bookieId(value);
   } catch (error) {
@@ -175,7 +175,7 @@ class RepairWorks {
   /** One at a time. */
   recover(bookies: readonly BookieId[], deleteCookie: boolean): object {
     if (this.#recovery?.state === 'running') {
-      throw bookieHttpErrors.REFUSED(`the copies of ${this.#recovery.bookies.join(', ')} are being moved: wait until that is done`);
+      throw bookieHttpErrors.REFUSED(`recovery of ${this.#recovery.bookies.join(', ')} is in progress: wait for it to finish`);
     }
     const work: RecoveryWork = { state: 'running', bookies, failed: [] };
     this.#recovery = work;
@@ -203,13 +203,13 @@ class RepairWorks {
   }
 
   #run(work: Work<unknown>, task: (stop: AbortSignal) => Promise<void>): void {
-    this.#tasks.run('repair asked for over HTTP', async (stop) => {
+    this.#tasks.run('repair requested over HTTP', async (stop) => {
       try {
         await task(stop);
         work.state = 'done';
       } catch (error) {
         work.state = 'failed';
-        work.error = error instanceof DaybookError ? error.message : 'something unexpected happened';
+        work.error = error instanceof DaybookError ? error.message : 'unexpected error';
         if (!(error instanceof DaybookError)) throw error;
       }
     });

@@ -6,17 +6,17 @@ import { liveCommands } from './live-commands.js';
 import { repairCommands } from './repair-commands.js';
 
 const groups: readonly (readonly [heading: string, commands: () => Command[]])[] = [
-  ['Inside one bookie:', folderCommands],
+  ['Bookie storage:', folderCommands],
   ['A running bookie:', liveCommands],
   ['Ledgers and bookies of a cluster:', clusterCommands],
-  ['Copies and repair:', repairCommands],
-  ['Identity of bookies:', cookieCommands],
+  ['Replication and repair:', repairCommands],
+  ['Bookie identity:', cookieCommands],
 ];
 
 /** All commands of `daybook shell`; `outer` is the command it is run by. */
 export function shellProgram(outer?: Command): Command {
   const shell = new Command('daybook shell')
-    .description("Look inside bookies and a cluster, and repair them. The names are those of BookKeeper's shell where the meaning is the same.")
+    .description("Inspect and repair bookies and ledgers. Equivalent commands have the same names as in BookKeeper's shell.")
     .usage('COMMAND [options]')
     .showHelpAfterError('Add --help for the options and examples.')
     .exitOverride();
@@ -25,11 +25,11 @@ export function shellProgram(outer?: Command): Command {
   shell.addHelpText(
     'after',
     `
-Three ways to say what is meant:
-  --data FOLDER        the folder of a bookie that is stopped. Its lock is held meanwhile; a running bookie is refused, never disturbed.
+Select a target:
+  --data FOLDER        a bookie's data directory. Commands that need its lock refuse a running bookie.
   --http HOST:PORT     a running bookie, by the HTTP address it prints at its start.
   --metadata zk://...  the whole cluster (or DAYBOOK_METADATA).
-Every command has --json. What destroys something says what it would do, and does it only with --force (--yes). Problems found: exit code 1.
+Every command has --json. Destructive commands require --force (or --yes). The exit code is 1 if problems are found.
 
 Examples:
   daybook shell clusterinfo --metadata zk://127.0.0.1:2181/daybook
@@ -37,7 +37,7 @@ Examples:
   daybook shell lastmark --data ./bookie-1
   daybook shell recover bookie-3 --dryrun --metadata zk://127.0.0.1:2181/daybook
 
-What each is for, and the same over HTTP: docs/shell.md.`,
+Reference and HTTP equivalents: docs/shell.md.`,
   );
   inherit(shell);
   return shell;

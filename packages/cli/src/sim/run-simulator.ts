@@ -27,9 +27,9 @@ export async function runSimulator(options: SimulatorOptions): Promise<void> {
 /** The simulator's own command line (`npm run sim`). */
 export function simulatorArguments({ world, seed, seeds, from, seconds, jobs, trace }: SimulatorOptions): string[] {
   if (seed !== undefined && (seeds !== undefined || from !== undefined || seconds !== undefined)) {
-    throw cliErrors.USAGE('--seed names a single one: leave out --seeds, --from and --seconds, or take them instead');
+    throw cliErrors.USAGE('--seed cannot be combined with --seeds, --from or --seconds');
   }
-  if (trace === true && seed === undefined && world !== 'tiny') throw cliErrors.USAGE('--trace prints what happens in one seed: name it with --seed');
+  if (trace === true && seed === undefined && world !== 'tiny') throw cliErrors.USAGE('--trace requires --seed');
   const words = ['--called', 'daybook sim', '--world', world];
   if (seed !== undefined) words.push('--seeds', '1', '--from', String(seed));
   for (const [name, value] of Object.entries({ seeds, from, seconds, jobs })) if (value !== undefined) words.push(`--${name}`, String(value));

@@ -7,7 +7,7 @@ export function durationMs(duration: Duration): number {
   const [, amount, unit = ''] = /^([\d.]+) (ms|[a-z]+?)s?$/.exec(String(duration)) ?? [];
   const ms = typeof duration === 'number' ? duration : Number(amount) * (unitsMs[unit] ?? Number.NaN);
   if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY)) {
-    throw cliErrors.USAGE(`"${duration}" is no duration: write '10 minutes', '30 seconds', '2 days', or a number of milliseconds`);
+    throw cliErrors.USAGE(`"${duration}" is not a duration: expected '10 minutes', '30 seconds', '2 days', or a number of milliseconds`);
   }
   return ms;
 }

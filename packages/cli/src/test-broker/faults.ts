@@ -23,8 +23,8 @@ export class Faults {
   }
 
   arm(fault: Fault, { times = 1, topic }: FaultOptions): void {
-    if (!faultKinds.includes(fault)) throw cliErrors.USAGE(`failNext('${fault}') is not known: write one of ${faultKinds.join(', ')}`);
-    if (!Number.isInteger(times) || times < 1) throw cliErrors.USAGE(`times: ${times} is no count: write 1 or more`);
+    if (!faultKinds.includes(fault)) throw cliErrors.USAGE(`failNext('${fault}') is unknown: expected one of ${faultKinds.join(', ')}`);
+    if (!Number.isInteger(times) || times < 1) throw cliErrors.USAGE(`times: ${times} is invalid: expected 1 or more`);
     this.#armed.push({ fault, topic: topic === undefined ? undefined : parseTopicName(topic).full, left: times });
   }
 
@@ -40,7 +40,7 @@ export class Faults {
         const producer = await topic.addProducer(options, this.#answering(topic, session));
         return withOwn(producer, {
           publish: (entry, facts) => {
-            if (this.#takes('publish', topic)) throw topicErrors.UNAVAILABLE(topic.name.full, "the test said failNext('publish')");
+            if (this.#takes('publish', topic)) throw topicErrors.UNAVAILABLE(topic.name.full, "failure injected by failNext('publish')");
             producer.publish(entry, facts);
           },
         });
