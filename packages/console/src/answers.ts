@@ -77,6 +77,8 @@ export interface TopicStats {
   publishers: { producerName: string; address: string; connectedSince: string; msgRateIn: number; msgThroughputIn: number; averageMsgSize: number }[];
   subscriptions: Record<string, SubscriptionStats>;
   ownerBroker: string;
+  /** Present for a partitioned topic, whose other figures are totals. */
+  partitions?: Record<string, TopicStats>;
 }
 
 export interface LedgerInfo {

@@ -1,6 +1,7 @@
 import type { InternalStats } from '../../src/answers.js';
 import { decodeMessageId, encodeMessageId, type MessageId } from '../../src/message-id.js';
 import { type Position, parsePosition, positionFromEnd } from '../../src/positions.js';
+import { physicalTopics } from './partitions.js';
 import { adminPath, call } from './rest.js';
 import { Frames, openSocket } from './sockets.js';
 
@@ -42,9 +43,28 @@ const messagesAtOnceMax = 500;
 /** Of payloads that are on their way at once, about. */
 const bytesAtOnceMax = 16 * 1024 * 1024;
 const quietMs = 1500;
+const partitionsAtOnceMax = 4;
+
+/** Browses a topic. The messages of its partitions are merged by publish time. */
+export async function look(request: LookRequest): Promise<Look> {
+  const { from, count } = request;
+  const topics = await physicalTopics(request.topic, typeof from === 'object' && 'ledgerId' in from ? from : undefined);
+  if (topics.length === 1) return await lookInPartition({ ...request, topic: topics[0] as string });
+  let merged: Look = { messages: [], seenCount: 0, isAtEnd: true };
+  while (topics.length > 0) {
+    const looks = [merged, ...(await Promise.all(topics.splice(0, partitionsAtOnceMax).map((topic) => lookInPartition({ ...request, topic }))))];
+    const all = looks.flatMap(({ messages }) => messages).sort((a, b) => Date.parse(a.publishTime) - Date.parse(b.publishTime));
+    merged = {
+      messages: from === 'newest' ? all.slice(-count) : all.slice(0, count),
+      seenCount: looks.reduce((sum, { seenCount }) => sum + seenCount, 0),
+      isAtEnd: looks.every(({ isAtEnd }) => isAtEnd) && (from === 'newest' || all.length <= count),
+    };
+  }
+  return merged;
+}
 
 /** Looks at messages without taking them from anybody: a subscription of its own, in the memory of the broker, is gone with its socket. */
-export async function look({ topic, from, count, search, signal }: LookRequest): Promise<Look> {
+async function lookInPartition({ topic, from, count, search, signal }: LookRequest): Promise<Look> {
   const stats = await call<InternalStats>(adminPath(topic, 'internalStats'), { signal });
   const end = parsePosition(stats.lastConfirmedEntry);
   if (end === undefined || end.entryId < 0 || stats.numberOfEntries === 0) return { messages: [], seenCount: 0, isAtEnd: true };
@@ -171,7 +191,7 @@ export function bytesOf(payload: string): Uint8Array {
 /** Undefined: it is no text. */
 export function textOf(payload: string): string | undefined {
   try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytesOf(payload));
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytesOf(payload));
   } catch {
     return undefined;
   }

@@ -1,5 +1,6 @@
 import { keepPreviousData, QueryCache, QueryClient, useQuery } from '@tanstack/react-query';
 import type { ClusterStats, ExplainedPolicy, InternalStats, Settings, TopicExplanation, TopicRows, TopicStats } from '../../src/answers.js';
+import { mergeExplanations, partitionsOf } from './partitions.js';
 import { adminPath, CallFailed, call } from './rest.js';
 
 const isForbidden = (error: unknown) => error instanceof CallFailed && error.isForbidden;
@@ -56,13 +57,23 @@ export function useCluster() {
 export const topicsMax = 20_000;
 
 export function useTopics(filter: string) {
-  return useLive<TopicRows>(`/admin/v2/broker-stats/cluster/topics?max=${topicsMax}${filter === '' ? '' : `&filter=${encodeURIComponent(filter)}`}`);
+  return useLive<TopicRows>(
+    `/admin/v2/broker-stats/cluster/topics?mergePartitions=true&max=${topicsMax}${filter === '' ? '' : `&filter=${encodeURIComponent(filter)}`}`,
+  );
 }
 
-export const useTopicStats = (topic: string) => useLive<TopicStats>(adminPath(topic, 'stats'));
+export function useTopicStats(topic: string) {
+  const { data: partitions, isPending } = useQuery({ queryKey: ['partitions', topic], queryFn: () => partitionsOf(topic) });
+  return useLive<TopicStats>(adminPath(topic, partitions?.length ? 'partitioned-stats' : 'stats'), !isPending);
+}
+
 export const useInternalStats = (topic: string, isWanted = true) => useLive<InternalStats>(adminPath(topic, 'internalStats'), isWanted);
 export const useLedgers = (topic: string) => useLive<InternalStats>(`${adminPath(topic, 'internalStats')}?metadata=true`);
-export const useExplanation = (topic: string) => useLive<TopicExplanation>(adminPath(topic, 'explain'));
+
+export function useExplanation(topic: string) {
+  const { data } = useLive<TopicExplanation>(adminPath(topic, 'explain'));
+  return { data: data && mergeExplanations(data) };
+}
 
 export function usePolicies(path: string) {
   return useQuery({ queryKey: [path], queryFn: ({ signal }) => call<ExplainedPolicy[]>(`${path}/policies/explain`, { signal }) });

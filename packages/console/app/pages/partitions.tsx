@@ -1,22 +1,13 @@
-import { useQuery } from '@tanstack/react-query';
-import type { ReactNode } from 'react';
 import type { TopicStats } from '../../src/answers.js';
-import { adminPath, call } from '../api/rest.js';
 import { bytes, count, rate } from '../ui/format.js';
 import { type Column, Panel, Table } from '../ui/parts.js';
 import { linkToTopic } from '../ui/route.js';
 
 type Partition = TopicStats & { topic: string };
 
-/** A partitioned topic is nowhere itself: what there is to see is in its partitions. */
-export function Partitions({ topic, otherwise }: { topic: string; otherwise: ReactNode }) {
-  const { data, isPending } = useQuery({
-    queryKey: ['partitions', topic],
-    queryFn: ({ signal }) => call<{ partitions: Record<string, TopicStats> }>(`${adminPath(topic, 'partitioned-stats')}`, { signal }),
-    refetchInterval: 5000,
-  });
-  if (data === undefined) return isPending ? null : otherwise;
-  const partitions = Object.entries(data.partitions).map(([name, stats]) => ({ ...stats, topic: name }));
+/** Each partition has its own ledgers, which its page shows. */
+export function Partitions({ byName }: { byName: Record<string, TopicStats> }) {
+  const partitions = Object.entries(byName).map(([name, stats]) => ({ ...stats, topic: name }));
   return (
     <Panel title="Partitions">
       <Table label="Partitions" columns={columns} rows={partitions} keyOf={({ topic: name }) => name} empty="No partition is in use yet." />
@@ -28,7 +19,7 @@ const columns: readonly Column<Partition>[] = [
   {
     name: 'Partition',
     cell: ({ topic }) => (
-      <a className="name" href={linkToTopic(topic)}>
+      <a className="name" href={linkToTopic(topic, 'storage')}>
         {topic.replace(/.*\//, '')}
       </a>
     ),

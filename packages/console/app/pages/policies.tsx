@@ -38,7 +38,7 @@ interface PolicyTableProps {
 
 /** What holds, and who says so: a topic over its namespace, and that over the broker. */
 export function PolicyTable({ path, level }: PolicyTableProps) {
-  const { data = [], error } = usePolicies(path);
+  const { data = [], error } = usePolicies(readPath);
   const [search, setSearch] = useState('');
   const mayChange = useMayChange();
   const isFound = ({ name }: ExplainedPolicy) => name.toLowerCase().includes(search.toLowerCase());

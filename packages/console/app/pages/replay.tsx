@@ -1,5 +1,6 @@
 import { useState } from 'react';
 import { parsePosition, positionText } from '../../src/positions.js';
+import { physicalTopics } from '../api/partitions.js';
 import { refresh } from '../api/queries.js';
 import { adminPath, call } from '../api/rest.js';
 import { Field, FormDialog } from '../ui/form-dialog.js';
@@ -23,9 +24,12 @@ export function ReplayDialog({ topic, subscriptions, from }: ReplayDialogProps) 
       submit="Replay"
       act={async (fields) => {
         const subscription = String(fields.get('subscription') ?? only);
-        const path = (...below: string[]) => adminPath(topic, 'subscription', subscription, 'resetcursor', ...below);
-        if (place === 'time') await call(path(String(new Date(String(fields.get('time'))).getTime())), { method: 'POST' });
-        else await call(path(), { method: 'POST', body: place === 'oldest' ? 'earliest' : positionIn(String(fields.get('position'))) });
+        const path = (name: string, ...below: string[]) => adminPath(name, 'subscription', subscription, 'resetcursor', ...below);
+        if (place === 'time') await call(path(topic, String(new Date(String(fields.get('time'))).getTime())), { method: 'POST' });
+        else {
+          const position = place === 'oldest' ? undefined : positionIn(String(fields.get('position')));
+          for (const name of await physicalTopics(topic, position)) await call(path(name), { method: 'POST', body: position ?? 'earliest' });
+        }
         await refresh();
         return `${subscription} begins again there.`;
       }}
@@ -52,7 +56,7 @@ export function ReplayDialog({ topic, subscriptions, from }: ReplayDialogProps) 
         </Field>
       )}
       {place === 'message' && (
-        <Field label="Message" hint="ledger:entry, as the list of messages shows it">
+        <Field label="Message" hint="ledger:entry, as in the message list. On a partitioned topic, only the partition of this message is replayed.">
           <input name="position" required defaultValue={from} autoComplete="off" />
         </Field>
       )}

@@ -12,7 +12,7 @@ const openMax = 3;
 
 export function SubscriptionsTab({ topic, stats }: { topic: string; stats: TopicStats }) {
   const { data: explanation } = useExplanation(topic);
-  const { data: internal } = useInternalStats(topic);
+  const { data: internal } = useInternalStats(topic, stats.partitions === undefined);
   const subscriptions = Object.entries(stats.subscriptions).sort(([a], [b]) => a.localeCompare(b));
   return (
     <div className="subscriptions">

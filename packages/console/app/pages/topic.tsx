@@ -1,10 +1,10 @@
 import { Tabs } from '@base-ui/react/tabs';
 import type { TopicStats } from '../../src/answers.js';
 import { refresh, useExplanation, useTopicStats } from '../api/queries.js';
-import { adminPath, CallFailed, call, partsOf } from '../api/rest.js';
+import { adminPath, call, partsOf } from '../api/rest.js';
 import { Chart } from '../ui/chart.js';
 import { FormDialog } from '../ui/form-dialog.js';
-import { bytes, count, duration, rate } from '../ui/format.js';
+import { bytes, count, duration, plural, rate } from '../ui/format.js';
 import { useHistory } from '../ui/history.js';
 import { Badge, Failure, Reasons, Stat } from '../ui/parts.js';
 import { useMayChange } from '../ui/rights.js';
@@ -26,7 +26,7 @@ const tabs = [
 export function TopicPage({ topic, tab }: { topic: string; tab: string }) {
   const { data: stats, error } = useTopicStats(topic);
   const { domain, namespace, name } = partsOf(topic);
-  const isMissing = error instanceof CallFailed && error.status === 404;
+  const partitionNames = Object.keys(stats?.partitions ?? {});
   return (
     <>
       <nav aria-label="Where this is" className="crumbs">
@@ -35,13 +35,14 @@ export function TopicPage({ topic, tab }: { topic: string; tab: string }) {
       <div className="title">
         <h1>{name}</h1>
         {domain !== 'persistent' && <Badge>non-persistent</Badge>}
+        {partitionNames.length > 0 && <Badge>{plural(partitionNames.length, 'partition')}</Badge>}
         <div className="end">
           <PublishDialog topic={topic} />
           <DeleteTopic topic={topic} />
         </div>
       </div>
       {stats !== undefined && <Publishing topic={topic} />}
-      {isMissing ? <Partitions topic={topic} otherwise={<Failure error={error} />} /> : <Failure error={error} />}
+      <Failure error={error} />
       {stats !== undefined && (
         <>
           <TopicNumbers topic={topic} stats={stats} />
@@ -60,10 +61,10 @@ export function TopicPage({ topic, tab }: { topic: string; tab: string }) {
               <MessagesTab topic={topic} subscriptions={Object.keys(stats.subscriptions)} />
             </Tabs.Panel>
             <Tabs.Panel value="storage">
-              <StorageTab topic={topic} />
+              {stats.partitions === undefined ? <StorageTab topic={topic} /> : <Partitions byName={stats.partitions} />}
             </Tabs.Panel>
             <Tabs.Panel value="policies">
-              <PolicyTable path={adminPath(topic)} level="topic" />
+              <PolicyTable path={adminPath(topic)} readPath={adminPath(partitionNames[0] ?? topic)} level="topic" />
             </Tabs.Panel>
           </Tabs.Root>
         </>

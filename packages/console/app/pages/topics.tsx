@@ -1,7 +1,7 @@
 import { type FormEvent, useDeferredValue, useMemo, useState } from 'react';
 import type { TopicRows } from '../../src/answers.js';
 import { refresh, topicsMax, useTopics } from '../api/queries.js';
-import { adminPath, CallFailed, call, partsOf } from '../api/rest.js';
+import { adminPath, CallFailed, call } from '../api/rest.js';
 import { Field, FormDialog } from '../ui/form-dialog.js';
 import { count, plural } from '../ui/format.js';
 import { Failure } from '../ui/parts.js';
@@ -95,7 +95,7 @@ function NewTopic() {
         const partitions = Number(fields.get('partitions'));
         await call(adminPath(topic, ...(partitions > 0 ? ['partitions'] : [])), { method: 'PUT', ...(partitions > 0 && { body: partitions }) });
         await refresh();
-        location.hash = partitions > 0 ? linkTo(['topics'], { filter: partsOf(topic).name }) : linkToTopic(topic);
+        location.hash = linkToTopic(topic);
         return `${topic} is there.`;
       }}
     >

@@ -1,0 +1,44 @@
+import { existsSync } from 'node:fs';
+import { chromium } from 'playwright-core';
+import t from 'tap';
+import { frontEndUnderTest } from '../front-end/testing/front-end-under-test.js';
+
+const executablePath = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome'].find((path) => existsSync(path));
+
+t.test('the console shows a partitioned topic as one topic', { skip: !executablePath && 'needs Chromium', timeout: 120_000 }, async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  const topic = 'persistent/public/default/visits';
+  const send = async (method: string, path: string, body: unknown) =>
+    t.ok((await fetch(`${base}/${path}`, { method, body: JSON.stringify(body), headers: { 'content-type': 'application/json' } })).ok, path);
+  await send('PUT', `admin/v2/${topic}/partitions`, 3);
+  for (const name of ['audit', 'keep']) await send('PUT', `admin/v2/${topic}/subscription/${name}`, 'earliest');
+  for (const index of [0, 1, 2]) await send('POST', `topics/${topic}/partitions/${index}`, { messages: [{ payload: `visit ${index}` }] });
+  const browser = await chromium.launch({ executablePath, args: ['--no-sandbox'] });
+  t.teardown(() => browser.close());
+  const page = await browser.newPage();
+  const errors: string[] = [];
+  page.on('console', (message) => message.type() === 'error' && errors.push(`${message.text()} ${message.location().url}`));
+  await page.goto(`${base}/console#/topics`);
+  await page.getByRole('link', { name: 'visits' }).click();
+  await page.getByText('3 partitions').waitFor();
+
+  const audit = page.locator('details', { hasText: 'audit' });
+  const submit = () => page.locator('[role$=dialog] button[type=submit]').click();
+  await audit.getByText('3 backlog').waitFor();
+  await audit.getByRole('button', { name: 'Skip all' }).click();
+  await submit();
+  await audit.getByText('0 backlog').waitFor();
+  await audit.getByRole('button', { name: 'Replay' }).click();
+  await page.locator('[role$=dialog] select').selectOption('oldest');
+  await submit();
+  await audit.getByText('3 backlog').waitFor();
+
+  await page.getByRole('tab', { name: 'Messages' }).click();
+  await page.locator('.preview').first().waitFor();
+  t.same(await page.locator('.preview').allTextContents(), ['visit 2', 'visit 1', 'visit 0']);
+  await page.getByRole('tab', { name: 'Storage' }).click();
+  await page.getByRole('link', { name: 'visits-partition-2' }).waitFor();
+  await page.getByRole('tab', { name: 'Policies' }).click();
+  await page.getByText('messageTTL').first().waitFor();
+  t.same(errors, []);
+});

@@ -1,0 +1,43 @@
+import type { InternalStats, Reason, TopicExplanation } from '../../src/answers.js';
+import type { Position } from '../../src/positions.js';
+import { adminPath, call } from './rest.js';
+
+/** The names of a topic's partitions; empty if it is not partitioned or does not exist. */
+export async function partitionsOf(topic: string): Promise<string[]> {
+  const { partitions } = await call<{ partitions: number }>(`${adminPath(topic, 'partitions')}?checkAllowAutoCreation=true`);
+  return Array.from({ length: partitions }, (_, index) => `${topic}-partition-${index}`);
+}
+
+/** The topics that hold the messages of `topic`: itself, all its partitions, or the one partition that contains `position`. */
+export async function physicalTopics(topic: string, position?: Position): Promise<string[]> {
+  const names = await partitionsOf(topic);
+  if (names.length === 0) return [topic];
+  if (position === undefined) return names;
+  const { partitions } = await call<{ partitions: Record<string, InternalStats> }>(adminPath(topic, 'partitioned-internalStats'));
+  const found = names.filter((name) => partitions[name]?.ledgers.some(({ ledgerId }) => ledgerId === position.ledgerId));
+  if (found.length === 0) throw new Error(`No partition of this topic contains ledger ${position.ledgerId}`);
+  return found;
+}
+
+/** Combines the explanations of partitions. A reason that applies to only some of them names those. */
+export function mergeExplanations(response: TopicExplanation & { partitions?: Record<string, TopicExplanation> }): TopicExplanation {
+  if (response.partitions === undefined) return response;
+  const all = Object.values(response.partitions);
+  const merge = (pick: (one: TopicExplanation) => Reason[] | undefined): Reason[] => {
+    const byText = new Map(all.flatMap((one) => pick(one) ?? []).map((reason) => [reason.text, reason]));
+    return Array.from(byText.values(), (reason) => {
+      const indexes = all.flatMap((one, index) => (pick(one)?.some(({ text }) => text === reason.text) ? [index] : []));
+      return { ...reason, text: `${indexes.length === all.length ? 'each partition' : `partition ${indexes.join(', ')}`}: ${reason.text}` };
+    });
+  };
+  const names = new Set(all.flatMap(({ subscriptions = {} }) => Object.keys(subscriptions)));
+  const subscription = (name: string) => ({
+    backlog: all.reduce((sum, one) => sum + (one.subscriptions?.[name]?.backlog ?? 0), 0),
+    reasons: merge((one) => one.subscriptions?.[name]?.reasons),
+  });
+  return {
+    broker: [...new Set(all.map(({ broker }) => broker))].join(', '),
+    publishing: merge((one) => one.reasons ?? one.publishing),
+    subscriptions: Object.fromEntries(Array.from(names, (name) => [name, subscription(name)])),
+  };
+}
