@@ -89,3 +89,14 @@ console.log((await fetch(daybook.url + '/admin/v2/clusters')).status);
     t.match(execFileSync(join(tools, 'env'), ['sh', command, '--version'], { env: only, encoding: 'utf8' }), /^\d+\.\d+\.\d+\n$/);
   });
 });
+
+t.test('the repository root, packed as for an install from git, has the command and the console', async (t) => {
+  const folder = temporaryFolder(t);
+  const run = (command: string, ...words: string[]) => execFileSync(command, words, { cwd: folder, env, encoding: 'utf8', stdio: 'pipe' });
+  writeFileSync(join(folder, 'package.json'), '{ "private": true }');
+  run('npm', 'install', '--no-audit', '--no-fund', '--install-links', join(source, '../..'));
+  const installed = join(folder, 'node_modules/daybook');
+  t.equal(run('node_modules/.bin/daybook', '--version').trim(), JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8')).version);
+  t.ok(existsSync(join(installed, 'packages/cli/bundle/site/index.html')));
+  t.notOk(existsSync(join(installed, 'packages/cli/src')));
+});

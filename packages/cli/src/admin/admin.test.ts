@@ -20,13 +20,11 @@ const calls: readonly (readonly [words: string, request: string, body?: unknown]
   ['namespaces delete acme/shop', 'DELETE /admin/v2/namespaces/acme/shop'],
   ['permissions list acme/shop', 'GET /admin/v2/namespaces/acme/shop/permissions'],
   ['permissions grant acme/shop a@b produce,consume', 'POST /admin/v2/namespaces/acme/shop/permissions/a%40b', ['produce', 'consume']],
-  ['permissions revoke acme/shop alice', 'DELETE /admin/v2/namespaces/acme/shop/permissions/alice'],
   ['topics list acme/shop', 'GET /admin/v2/persistent/acme/shop'],
   ['topics create orders', 'PUT /admin/v2/persistent/public/default/orders'],
   ['topics delete acme/shop/a#b --force', 'DELETE /admin/v2/persistent/acme/shop/a%23b?force=true'],
   ['topics stats persistent://acme/shop/orders', 'GET /admin/v2/persistent/acme/shop/orders/stats'],
   ['topics internal-stats orders', 'GET /admin/v2/persistent/public/default/orders/internalStats'],
-  ['topics lookup orders', 'GET /lookup/v2/topic/persistent/public/default/orders'],
   ['topics unload orders', 'PUT /admin/v2/persistent/public/default/orders/unload'],
   ['subscriptions list orders', 'GET /admin/v2/persistent/public/default/orders/subscriptions'],
   ['subscriptions create orders a/b', 'PUT /admin/v2/persistent/public/default/orders/subscription/a%2Fb', 'latest'],
@@ -57,7 +55,8 @@ const calls: readonly (readonly [words: string, request: string, body?: unknown]
 t.test('daybook admin: each command is its REST call', async (t) => {
   const names = Object.entries(groups).flatMap(([group, { calls: all }]) => all.map(({ name }) => `${group} ${name}`));
   t.same(
-    names.filter((name) => !calls.some(([words]) => `${words} `.startsWith(`${name} `))),
+    // Commands that make several calls are in real-broker.test.ts.
+    names.filter((name) => name !== 'permissions revoke' && !calls.some(([words]) => `${words} `.startsWith(`${name} `))),
     [],
     'every one is in the list above',
   );

@@ -65,8 +65,10 @@ export class Daybook {
     }
   }
 
-  input(text: string): void {
-    this.#child.stdin?.end(text);
+  input(data: string | Buffer, { keepOpen = false } = {}): void {
+    // A command that fails stops reading.
+    this.#child.stdin?.on('error', () => undefined).write(data);
+    if (!keepOpen) this.#child.stdin?.end();
   }
 
   async end(signal: NodeJS.Signals = 'SIGTERM'): Promise<Ended> {

@@ -1,0 +1,72 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Client } from '@daybook/client';
+import t from 'tap';
+import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.js';
+
+const folder = temporaryFolder(t);
+const broker = new Daybook(['standalone', '--port', '0', '--data', join(folder, 'data')]);
+t.teardown(() => broker.end('SIGKILL'));
+const url = await broker.printed(/ready: (http:\S+)/);
+const client = new Client({ url });
+t.teardown(() => client.close());
+const admin = (words: string) => runDaybook(['admin', ...words.split(' ')], { DAYBOOK_URL: url });
+async function text(words: string): Promise<string> {
+  const { code, output, errors } = await admin(words);
+  if (code !== 0) throw new Error(`${words}: ${errors}`);
+  return output;
+}
+const json = async (words: string) => JSON.parse(await text(words));
+
+t.test('a partitioned topic is one topic', async (t) => {
+  await text('topics create-partitioned wide 3');
+  t.same(await json('topics list public/default'), ['persistent://public/default/wide']);
+  await text('subscriptions create wide s');
+  for (const index of [0, 2]) await client.producer(`wide-partition-${index}`).send('x');
+  t.match(await json('topics --json'), { length: 1, 0: { topic: /wide$/, msgBacklog: 2, subscriptions: 1 } });
+  t.equal((await json('topics list public/default --partitions')).length, 3);
+  t.match(await text('topics show wide'), /^s +\w+ +2 /m);
+  for (const word of ['stats', 'internal-stats', 'lookup']) t.equal(Object.keys((await json(`topics ${word} wide`)).partitions).length, 3, word);
+  t.same(Object.keys(await json('topics terminate wide')), ['0', '1', '2']);
+  await text('topics delete wide --force');
+  t.same(await json('topics list public/default'), []);
+});
+
+t.test('mistakes are refused and change nothing', async (t) => {
+  await text('topics create-partitioned kept 2');
+  await text('policies set kept retention {"retentionTimeInMinutes":7,"retentionSizeInMB":-1,}');
+  await text('permissions grant public/default reader consume');
+  const mistakes = {
+    'policies set kept retention {"minutes":9}': /unknown field "minutes"/,
+    'policies set kept retention {}': /no field/,
+    'policies unset kept partitions': /not a topic policy/,
+    'subscriptions delete kept ..': /cannot be used as names/,
+    'permissions revoke public/default ': /<role> must not be empty/,
+    'permissions revoke public/default raeder': /nothing was revoked/,
+  };
+  for (const [words, reason] of Object.entries(mistakes)) await t.rejects(text(words), reason);
+  t.same(await json('policies get kept retention'), { retentionTimeInMinutes: 7, retentionSizeInMB: -1 });
+  await text('permissions revoke public/default reader');
+  t.same(await json('permissions list public/default'), {});
+  await text('policies set kept backlogQuota {"limitTime":60,"policy":"producer_exception"}');
+  t.same(Object.keys(await json('policies get kept backlogQuota')), ['message_age'], 'an age limit sets no size limit of 0');
+});
+
+t.test('control characters in names are escaped', async (t) => {
+  await text('subscriptions create odd a\x1b[2J\n\x9bb');
+  for (const words of ['topics show', 'explain topic', 'subscriptions list']) t.match(await text(`${words} odd`), 'a\\u001b[2J\\n\\u009bb', words);
+});
+
+t.test('schemas', async (t) => {
+  const file = join(folder, 'schema');
+  const record = (type: string) => `{"type":"record","name":"R","fields":[{"name":"a","type":"${type}"},]}`;
+  writeFileSync(file, `\ufeff// a record\r\n${record('int')}`, 'utf16le');
+  t.same(await json(`schemas upload typed ${file}`), { version: 0 });
+  writeFileSync(file, await text('schemas get typed 0'));
+  t.same(await json(`schemas upload typed ${file}`), { version: 0 });
+  writeFileSync(file, record('string'));
+  t.match(await admin(`schemas check typed ${file}`), { code: 1, errors: /incompatible/ });
+  t.equal((await json('schemas list typed')).length, 1);
+  await text('schemas delete typed');
+  t.equal((await admin('schemas get typed')).code, 1);
+});

@@ -1,0 +1,65 @@
+import { generateKeyPairSync } from 'node:crypto';
+import { Readable } from 'node:stream';
+import t from 'tap';
+import { decodeText, normalizePem, parseProperties, parseRelaxedJson, parseToken, printable, readLines, strictJson } from './index.js';
+
+function saved(text: string): Buffer[] {
+  return ['\n', '\r\n', '\r']
+    .flatMap((end) => ['', '\ufeff'].map((mark) => mark + text.replaceAll('\n', end)))
+    .flatMap((one) => [Buffer.from(one), Buffer.from(one, 'utf16le'), Buffer.from(one, 'utf16le').swap16()]);
+}
+
+async function linesOf(bytes: Buffer, chunkBytes: number): Promise<Buffer[]> {
+  const chunks: Buffer[] = [];
+  for (let at = 0; at < bytes.length; at += chunkBytes) chunks.push(bytes.subarray(at, at + chunkBytes));
+  return await Readable.from(readLines(Readable.from(chunks), 'input')).toArray();
+}
+
+t.test('JSON reads the same in every encoding, with comments and trailing commas', async (t) => {
+  for (const bytes of saved('# one\n{ // two\n"a":\u00a0"é // #,]", /* three */ "b": [1,],\n}\n'))
+    t.strictSame(parseRelaxedJson(bytes, 'f'), { a: 'é // #,]', b: [1] });
+  t.same(parseRelaxedJson(Buffer.from('// café\n{}', 'latin1'), 'f'), {});
+  t.equal(strictJson('9223372036854775807', 'f'), '9223372036854775807');
+});
+
+t.test('JSON errors name the source, line and cause', async (t) => {
+  const cases = [
+    ['{\n"a": 1\n"b": 2}', /^f, line 3: .*comma is missing/],
+    ["{\n'a': 1}", /line 2: .*double quotes/],
+    ['{"a": "C:\\data"}', /backslash/],
+    ['{"a": 1', /ends too early/],
+    ['{\n"a": "é"}', /line 2: .*not UTF-8/],
+    ['\xff\xfe\0\0{\0\0\0', /UTF-32/],
+  ] as const;
+  for (const [text, message] of cases) t.throws(() => parseRelaxedJson(Buffer.from(text, 'latin1'), 'f'), { message });
+});
+
+t.test('properties', async (t) => {
+  for (const bytes of saved('# c\\\n a = 1 # note\nb: x,\\\n  y\nc="p # q"\nd=zk\\://h#\\u00e9\ne=\na=2\n')) {
+    const found = parseProperties(decodeText(bytes, 'f'), 'f').map(({ name, value, line }) => `${line} ${name}=${value}`);
+    t.same(found, ['8 a=2', '3 b=x,y', '5 c=p # q', '6 d=zk://h#é', '7 e=']);
+  }
+  t.throws(() => parseProperties('a=1\nstray words', 'f'), /f, line 2/);
+});
+
+t.test('tokens and PEM survive copy and paste', async (t) => {
+  for (const text of ['"eyJa.bc.de"', '# mine\r\nBearer eyJa.b\r\n  c.de\r\n']) t.equal(parseToken(text, 'f'), 'eyJa.bc.de');
+  t.equal(parseToken('# a static token\n', 'f'), '# a static token');
+  t.throws(() => parseToken('eyJa.b.c\neyJd.e.f', 'f'), /line 2: expected one token/);
+  const pem = String(generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey.export({ type: 'spki', format: 'pem' }));
+  for (const end of [' ', '\r\n   ', '\n\n', '\\n']) t.equal(normalizePem(`title\n${pem.replaceAll('\n', end)}`, 'f'), pem);
+  t.equal(normalizePem(`${pem.replaceAll(/^-/gm, '# -')}${pem}`, 'f'), pem, 'a block that is commented out stays out');
+  t.throws(() => normalizePem(`\n${pem.slice(0, 90)}`, 'f'), /line 2: .*no END line/);
+});
+
+t.test('lines do not depend on chunk boundaries, and keep their bytes', async (t) => {
+  for (const size of [1, 3, 1000]) {
+    for (const bytes of saved('first line\n\n 😀 \nlast')) t.same((await linesOf(bytes, size)).map(String), ['first line', '', ' 😀 ', 'last']);
+    t.same(await linesOf(Buffer.from('e90d800aefbbbf0a', 'hex'), size), [Buffer.from('e90d80', 'hex'), Buffer.from('efbbbf', 'hex')]);
+  }
+  await t.rejects(linesOf(Buffer.from('fffe610062', 'hex'), 2), /truncated/);
+});
+
+t.test('printable escapes what a terminal would interpret', async (t) => {
+  t.equal(printable('é\x1b[2J\n\x9b\u202e'), 'é\\u001b[2J\\n\\u009b\\u202e');
+});
