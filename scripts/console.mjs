@@ -1,5 +1,5 @@
 // Builds the console, the page that brokers serve at /console, into packages/console/dist/site: when something of it changed. Part of `npm run build`.
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { licencesOf } from './licences.mjs';
 import { root, run } from './steps.mjs';
@@ -26,4 +26,6 @@ if (sources.some((name) => modifiedMs(join(folder, name)) > builtMs)) {
   const { build } = await import('vite');
   await build({ configFile: join(folder, 'vite.config.ts'), plugins: [licences], logLevel: 'warn' });
   process.exitCode = await check;
+  // Otherwise the next build would find the output current and hide the type error.
+  if (process.exitCode !== 0) rmSync(join(folder, 'dist', 'site', 'index.html'));
 }

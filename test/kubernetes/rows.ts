@@ -67,10 +67,10 @@ export class World {
     await this.cluster.install({ ...this.values, ...this.#round });
   }
 
-  /** Every acknowledged message was read by somebody else, no publish failed, and no ledger lacks a copy. */
+  /** Every acknowledged message was read by somebody else, no publish failed, and no ledger is marked as under-replicated. */
   async whole(): Promise<void> {
     await this.until('every acknowledged message reaches the reader', 60_000, async () => this.load.missing() === 0);
-    await this.until('no ledger lacks a copy', 180_000, async () => (await this.marks()) === 0);
+    await this.until('no ledger is marked as under-replicated', 180_000, async () => (await this.marks()) === 0);
     if (this.load.writer.errors.length > 0) throw new Error(`publishes failed: ${this.load.writer.errors.slice(0, 3)}`);
   }
 
@@ -470,7 +470,7 @@ async function unansweredQuestion(world: World): Promise<string> {
   );
   await cluster.scale('bookie', 4);
   await world.until('the bookie ends although it has not left', 45_000, async () => (await cluster.pods('bookie')).length === 4);
-  if (!(await cluster.log(bookie(4))).includes('cannot be found out whether')) throw new Error('it did not warn');
+  if (!(await cluster.log(bookie(4))).includes('cannot determine whether')) throw new Error('it did not warn');
   cluster.misfortunes?.api('well');
   await world.until('what it had is copied', 180_000, async () => (await world.ledgersOf(bookie(4))).length === 0);
   await world.whole();
@@ -612,7 +612,7 @@ export const rows: ReadonlyMap<number, PlayedRow> = new Map<number, PlayedRow>([
   [
     16,
     {
-      title: 'the API server does not answer',
+      title: 'the API server is unreachable',
       bookies: 5,
       values: { 'autorecovery.lostBookieRecoveryDelay': 10 },
       needsMisfortunes: true,

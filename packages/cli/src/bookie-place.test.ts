@@ -77,7 +77,7 @@ t.test('place of a bookie: an API server that fails for a moment → asked again
   const forbidden = await apiServer(t, () => ({ status: 403 }));
   t.match(await forbidden.place('daybook-bookie-3')?.ask(), { is: 'unknown', why: /403.*service account/ });
   const silent = await apiServer(t, () => undefined);
-  t.match(await silent.place('daybook-bookie-3')?.ask(), { is: 'unknown', why: /does not answer/ });
+  t.match(await silent.place('daybook-bookie-3')?.ask(), { is: 'unknown', why: /is unreachable/ });
 });
 
 t.test('place of a bookie: no Kubernetes, no account, or no name of a set → nobody is asked', async (t) => {

@@ -84,7 +84,7 @@ t.test('a cluster with TLS on every port → bookies and autorecovery wait, star
   let waiting: string | undefined;
   for (const endMs = Date.now() + 30_000; waiting === undefined && Date.now() < endMs; )
     waiting = await ask(`https://127.0.0.1:${httpPort}/readyz`).catch(() => undefined);
-  t.match(waiting, /waits for the metadata store/);
+  t.match(waiting, /waiting for the metadata store/);
 
   await startZooKeeper(t, authority, zookeeperPort);
   t.match(await ask(await bookie.printed(/https:\S+\/metrics/)), /daybook_/);

@@ -9,7 +9,7 @@ t.test('daybook: --help -> every command, exit code 0', async (t) => {
   const { code, output } = await runDaybook(['--help']);
   t.equal(code, 0);
   for (const command of commands) t.match(output, new RegExp(`\\n  ${command}\\b`), command);
-  t.match(output, /Exit codes: 0 done; 1 .*; 2 /);
+  t.match(output, /Exit codes: 0 success; 1 .*; 2 /);
 });
 
 for (const command of commands) {

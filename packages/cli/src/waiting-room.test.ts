@@ -33,7 +33,7 @@ t.test(
       let ready: [number, string] | undefined;
       for (const endMs = Date.now() + 30_000; ready === undefined && Date.now() < endMs; )
         ready = await textOf(port, '/readyz').catch(() => undefined);
-      t.match(ready, [503, /waits for the metadata store at zk:/]);
+      t.match(ready, [503, /waiting for the metadata store at zk:/]);
       t.same(await textOf(port, '/healthz'), [200, 'ok\n']);
     }
     const zookeeper = await ZooKeeperServer.start({ port: zookeeperPort });

@@ -81,15 +81,15 @@ t.test('loadConfig: many problems → one error that names each key, value, sour
     const lines = (error as Error).message.split('\n').slice(1).sort();
     t.same(lines, [
       '  DAYBOOK_DIGST (environment): unknown setting; did you mean DAYBOOK_DIGEST?',
-      `  adminToken (file ${file}): must be a text of at least 8 characters`,
+      `  adminToken (file ${file}, line 1): must be a text of at least 8 characters`,
       '  clusterName: is required and must be a text',
       '  digets (flag): unknown setting; did you mean digest?',
-      `  flushDelayMs = -1 (file ${file}): must be a number from 0`,
+      `  flushDelayMs = -1 (file ${file}, line 1): must be a number from 0`,
       '  isReadOnly = "maybe" (flag --isReadOnly): must be true or false',
       '  port = 70000 (environment DAYBOOK_PORT): must be a whole number from 1 to 65535',
-      `  prot (file ${file}): unknown setting; did you mean port?`,
-      `  tls.certFile (file ${file}): unknown setting`,
-      `  zzz (file ${file}): unknown setting`,
+      `  prot (file ${file}, line 1): unknown setting; did you mean port?`,
+      `  tls.certFile (file ${file}, line 1): unknown setting`,
+      `  zzz (file ${file}, line 1): unknown setting`,
     ]);
     t.notMatch((error as Error).message, /short/, 'a secret is not shown');
   }

@@ -9,7 +9,7 @@ t.test('the console shows a partitioned topic as one topic', { skip: !executable
   const { base } = await frontEndUnderTest(t);
   const topic = 'persistent/public/default/visits';
   const send = async (method: string, path: string, body: unknown) =>
-    t.ok((await fetch(`${base}/${path}`, { method, body: JSON.stringify(body), headers: { 'content-type': 'application/json' } })).ok, path);
+    t.ok((await fetch(`http://${base}/${path}`, { method, body: JSON.stringify(body), headers: { 'content-type': 'application/json' } })).ok, path);
   await send('PUT', `admin/v2/${topic}/partitions`, 3);
   for (const name of ['audit', 'keep']) await send('PUT', `admin/v2/${topic}/subscription/${name}`, 'earliest');
   for (const index of [0, 1, 2]) await send('POST', `topics/${topic}/partitions/${index}`, { messages: [{ payload: `visit ${index}` }] });
@@ -18,7 +18,7 @@ t.test('the console shows a partitioned topic as one topic', { skip: !executable
   const page = await browser.newPage();
   const errors: string[] = [];
   page.on('console', (message) => message.type() === 'error' && errors.push(`${message.text()} ${message.location().url}`));
-  await page.goto(`${base}/console#/topics`);
+  await page.goto(`http://${base}/console#/topics`);
   await page.getByRole('link', { name: 'visits' }).click();
   await page.getByText('3 partitions').waitFor();
 

@@ -79,10 +79,10 @@ t.test('plan: the environment sets what we would choose -> it wins', async (t) =
 
 const refused: readonly (readonly [situation: string, change: Partial<ClusterRequest>, text: RegExp])[] = [
   ['a setting nobody knows', { settings: { frobnicate: '1' } }, /neither brokers nor bookies/],
-  ['a setting that differs from member to member', { settings: { port: '1' } }, /one value for all members/],
+  ['a setting that differs from member to member', { settings: { port: '1' } }, /must differ between members/],
   ['a variable nobody knows', { environment: { DAYBOOK_FROBNICATE: '1' } }, /DAYBOOK_FROBNICATE/],
-  ['a variable that differs from member to member', { environment: { DAYBOOK_JOURNAL_DIRECTORIES: '/x' } }, /one value for all members/],
-  ['a settings file', { environment: { DAYBOOK_CONFIG: 'x.json' } }, /takes no settings file/],
+  ['a variable that differs from member to member', { environment: { DAYBOOK_JOURNAL_DIRECTORIES: '/x' } }, /must differ between members/],
+  ['a settings file', { environment: { DAYBOOK_CONFIG: 'x.json' } }, /does not read a settings file/],
 ];
 for (const [situation, change, message] of refused) {
   t.test(`plan: ${situation} -> CLI_USAGE`, async (t) => t.throws(() => planMembers({ ...request, ...change }), { code: 'CLI_USAGE', message }));

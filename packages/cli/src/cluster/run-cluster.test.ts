@@ -79,7 +79,7 @@ t.test('cluster: with a ZooKeeper server', { skip: process.env.DAYBOOK_WITHOUT_Z
     process.kill(broker.pid, 'SIGKILL');
     const { code, errors } = await cluster.ended;
     t.equal(code, 1, 'with nothing left it ends by itself');
-    t.match(errors, /all members of the cluster have ended/);
+    t.match(errors, /all cluster members have exited/);
   });
 
   await t.test('cluster: killed itself -> its members end too', async (t) => {

@@ -80,7 +80,7 @@ t.test('daybook shell: on a bookie that runs, then stopped', { skip: isSkipped, 
       [['cookie_get', 'b1'], [{ where: 'metadata', cookie: { bookieId: 'b1', journalDirectories: ['journal'] } }]],
     ];
     for (const [words, expected] of cases) t.match(await json(...words), expected, words.join(' '));
-    t.equal((await shell('listunderreplicated')).output, 'no ledger lacks a copy, as far as anybody has noticed\n');
+    t.equal((await shell('listunderreplicated')).output, 'no ledger is marked as under-replicated\n');
     t.equal((await shell('listunderreplicated', '--json')).output, '');
   });
 

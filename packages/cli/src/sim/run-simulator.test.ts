@@ -17,7 +17,7 @@ t.test('daybook sim: --trace → what the nodes say, with the time in front', as
 
 t.test('daybook sim: --seed with --seeds, --trace without a seed, an unknown world → exit code 2 and what to write', async (t) => {
   const wrong: readonly (readonly [words: string[], says: RegExp])[] = [
-    [['--seed', '1', '--seeds', '5'], /leave out --seeds/],
+    [['--seed', '1', '--seeds', '5'], /cannot be combined with --seeds/],
     [['--trace'], /--seed/],
     [['--world', 'moon'], /ledger, cluster, bookie, tiny/],
   ];

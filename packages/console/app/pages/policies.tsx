@@ -31,13 +31,15 @@ export function PoliciesPage({ namespace }: { namespace: string | undefined }) {
 }
 
 interface PolicyTableProps {
+  /** A partitioned topic is changed as a whole, but read from one partition. */
+  readPath?: string;
   /** Of the namespace or topic in the REST API. */
   path: string;
   level: 'namespace' | 'topic';
 }
 
 /** What holds, and who says so: a topic over its namespace, and that over the broker. */
-export function PolicyTable({ path, level }: PolicyTableProps) {
+export function PolicyTable({ path, readPath = path, level }: PolicyTableProps) {
   const { data = [], error } = usePolicies(readPath);
   const [search, setSearch] = useState('');
   const mayChange = useMayChange();
