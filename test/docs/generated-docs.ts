@@ -134,12 +134,15 @@ Generated from the schemas in the source by \`npm run docs\`; do not edit.
 For example, \`daybook standalone --set maxMessageSize=1048576\`. Settings come from three sources, and later ones
 override earlier ones:
 
-1. A JSON file, with comments allowed: \`--config FILE\` or \`DAYBOOK_CONFIG=FILE\`. Relative key and certificate paths
+1. A JSON file, with comments allowed, or a [Pulsar or BookKeeper .conf file](cli.md#pulsar-and-bookkeeper-conf-files):
+   \`--config FILE\` or \`DAYBOOK_CONFIG=FILE\`. Relative key and certificate paths
    (\`...FilePath\`, \`file:PATH\`) resolve against the file's directory.
 2. Environment variables: \`maxMessageSize\` becomes \`DAYBOOK_MAX_MESSAGE_SIZE\`. Lists are comma-separated.
 3. The command line: \`--set KEY=VALUE\`, or a dedicated flag for common settings (\`daybook broker --help\`).
 
-An unknown key or invalid value stops startup with exit code 2. The error lists each problem, its source and the allowed
+An unknown key or invalid value stops startup with exit code 2 (unsupported keys in a .conf file are only reported, unless
+they enable a protection). [\`daybook config check\`](cli.md#check-a-configuration) runs the same validation.
+The error lists each problem, its source and the allowed
 values. Names and units match Pulsar's and BookKeeper's where the meaning is the same.
 
 ## Other environment variables

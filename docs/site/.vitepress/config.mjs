@@ -10,6 +10,7 @@ export const tasks = {
   'Get started': [
     ['Quick start', 'README.md'],
     ['Concepts', 'docs/concepts.md'],
+    ['Command line', 'docs/cli.md'],
     ['Migrate from another broker', 'docs/moving.md'],
   ],
   'Write applications': [

@@ -65,7 +65,7 @@ t.test('daybook consume: the broker goes away and comes back → both are said, 
   await standalone(t, folder, new URL(url).port);
   await runDaybook(['produce', 'orders', '-q', '-u', url, '-m', 'after']);
   t.equal(await consumer.printed(/(after)/), 'after');
-  t.match((await consumer.end('SIGINT')).errors, /lost: trying to get it back[\s\S]*connected again/);
+  t.match((await consumer.end('SIGINT')).errors, /lost; reconnecting[\s\S]*reconnected/);
 });
 
 t.test('daybook shell: nobody reads what it prints → it ends quietly', async (t) => {

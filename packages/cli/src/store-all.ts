@@ -8,6 +8,8 @@ export interface StoreOptions {
   stopReading(): void;
 }
 
+/** Payloads up to this size are assumed to be below every size limit. */
+const smallBytes = 256;
 const inFlightMax = 1_000;
 const inFlightBytesMax = 8 * 1024 * 1024;
 
@@ -16,7 +18,7 @@ export async function storeAll(payloads: Iterable<Buffer> | AsyncIterable<Buffer
   const failures = new Map<number, Error>();
   const inFlight: Promise<void>[] = [];
   let inFlightBytes = 0;
-  let largestBytes = -1;
+  let largestBytes = smallBytes;
   let count = 0;
   const send = async (payload: Buffer, number: number): Promise<void> => {
     try {

@@ -126,14 +126,14 @@ t.test('daybook shell: on a bookie that runs, then stopped', { skip: isSkipped, 
     const refused: readonly (readonly [words: string[], says: RegExp])[] = [
       [['journal', 'inspect', ...folder], /is running: stop it first/],
       [['entrylog', 'giveup', ...folder, '--force'], /is running: stop it first/],
-      [['localconsistencycheck', ...folder], /is running: let it check itself with daybook shell scrub/],
+      [['localconsistencycheck', ...folder], /is running: use daybook shell scrub/],
       [['bookieformat', ...folder, '--force'], /is running/],
       [['bookieformat', ...folder], /nothing was done\. This would remove every file of bookie b1/],
       [['cookie_delete', 'b1'], /still named by 1 ledgers/],
       [['recover', 'b1'], /nothing was done.*--force/],
       [['deleteledger', String(id)], /nothing was done.*ledger \d+ \(CLOSED, 16 B\)/],
       [['decommissionbookie', 'b1'], /stop it/],
-      [['endpointinfo', 'b7'], /up are: b1/],
+      [['endpointinfo', 'b7'], /available bookies: b1/],
       [['ledgermetadata', '4242'], /no ledger 4242/],
     ];
     for (const [words, says] of refused) {

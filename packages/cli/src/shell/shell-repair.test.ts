@@ -89,7 +89,7 @@ t.test('daybook shell and HTTP: three bookies, one is lost, one retires', { skip
     ['GET', '/api/v1/ledger/metadata?ledger_id=4242', undefined, 404, /no ledger 4242/],
     ['GET', '/api/v1/ledger/metadata', undefined, 400, /say ledger_id/],
     ['GET', '/api/v1/ledger/read?ledger_id=x', undefined, 400, /whole number/],
-    ['GET', '/api/v1/ledger/list?page=0', undefined, 400, /from 1/],
+    ['GET', '/api/v1/ledger/list?page=0', undefined, 400, /start at 1/],
     ['GET', '/api/v1/ledger/list?print_metadata=maybe', undefined, 400, /true nor false/],
     ['DELETE', '/api/v1/ledger/delete?ledger_id=4242', undefined, 404, /no ledger 4242/],
     ['PUT', '/api/v1/ledger/delete?ledger_id=1', undefined, 405, /DELETE is/],
