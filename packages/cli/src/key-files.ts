@@ -33,6 +33,7 @@ export function readKeyFile(file: string): Buffer {
 
 function readPublicKey(file: string): Buffer {
   const bytes = readKeyFile(file);
+  if (bytes.length === 0) throw cliErrors.BAD_KEY_FILE(file, 'the file is empty');
   return (tryDecodeText(bytes) ?? bytes).includes('-----BEGIN') ? readPemFile(file) : bytes;
 }
 

@@ -99,7 +99,7 @@ t.test('daybook standalone: its port is in use -> exit code 1, one line, nothing
   const { port } = server.address() as { port: number };
   const { code, errors } = await runDaybook(['standalone', '--port', String(port), '--data', temporaryFolder(t)]);
   t.equal(code, 1);
-  t.equal(errors, `daybook: cannot listen on 127.0.0.1:${port}: the port is in use. Choose another port or address, or end what uses it\n`);
+  t.equal(errors, `daybook: cannot listen on 127.0.0.1:${port}: the port is in use. Choose another port or address, or stop the process that uses it\n`);
 });
 
 t.test('daybook standalone: --log-format json -> each line of the log is an object', async (t) => {

@@ -15,7 +15,8 @@ export function readConfigFile(file: string): ConfigFile {
     .replaceAll(/^\s*(#|\/\/).*$/gm, '')
     .trim();
   if (/\.(ya?ml|toml)$/i.test(file) && !content.startsWith('{')) throw textErrors.UNREADABLE(file, 'the supported formats are JSON and .conf');
-  const isJson = /\.jsonc?$/i.test(file) || /^[{/"]/.test(content) || text.trim() === '';
+  if (text.trim() === '') throw textErrors.UNREADABLE(file, 'it is empty');
+  const isJson = /\.jsonc?$/i.test(file) || /^[{/"]/.test(content);
   if (!isJson) return { properties: parseProperties(text, file) };
   const json = strictJson(bytes, file);
   if (!json.trimStart().startsWith('{')) throw textErrors.MALFORMED(file, 1, 'expected a JSON object');

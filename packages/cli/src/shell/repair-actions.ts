@@ -14,7 +14,7 @@ import { cliErrors } from '../errors.js';
 import type { PlainClusterOptions } from './cluster-actions.js';
 import { inCluster, stopOnInterrupt } from './cluster-session.js';
 import { shellErrors } from './errors.js';
-import { bytesText, durationText, factsText, ProgressLine, printJson, printLine, printResult, tableText } from './output.js';
+import { bytesText, durationText, factsText, ProgressLine, printJson, printLine, printResult, printWarning, tableText } from './output.js';
 import { typedBookieId } from './typed-bookie-id.js';
 import { listMarked } from './under-replicated.js';
 
@@ -182,8 +182,11 @@ export async function decommission(name: string | undefined, options: Decommissi
       const tools = await session.repair();
       const isKnown = (await tools.cookies.read(id)) !== undefined || (await tools.departures.read(id)) !== undefined;
       // A bookie whose cookie was deleted by force may still hold replicas.
-      if (!isKnown && session.registry.get(id) === undefined && (await ledgersNaming(tools, new Set([id]))).length === 0)
-        throw cliErrors.NOT_DONE(`bookie ${id} is not a member of this cluster`);
+      if (!isKnown && session.registry.get(id) === undefined && (await ledgersNaming(tools, new Set([id]))).length === 0) {
+        if (options.cancel || options.keepcookie) throw cliErrors.NOT_DONE(`bookie ${id} is not a member of this cluster`);
+        // A completed decommission leaves no trace, and repeating it must succeed.
+        printWarning(`bookie ${id} is not a member of this cluster: it was already decommissioned, or the ID is misspelt`);
+      }
       if (options.cancel === true) {
         await tools.departures.cancel(id);
         printResult(options, { bookieId: id, isLeaving: false }, () => `bookie ${id} stays in the cluster with its remaining data`);

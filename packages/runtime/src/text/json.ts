@@ -2,12 +2,13 @@ import { type ParseError, parseTree, printParseErrorCode, visit } from 'jsonc-pa
 import { detectEncoding, invalidEncoding, normalizeLines, tryDecodeText } from './decode.js';
 import { lineAt, textErrors } from './errors.js';
 
-const stringOrFiller = /"(?:[^"\\\n]|\\.)*"|(?:\/\/|#)[^\n]*|\/\*[\s\S]*?\*\/|[\u00a0\u200b\u202f\ufeff]/g;
+const stringOrFiller = /"(?:[^"\\\n]|\\.)*"|(?:\/\/|#|```)[^\n]*|\/\*[\s\S]*?\*\/|[\u00a0\u200b\u202f\ufeff]/g;
 const stringOrTrailingComma = /"(?:[^"\\\n]|\\.)*"|,(?=\s*[\]}])/g;
 
 /**
- * Turns hand-written JSON into strict JSON by blanking comments, trailing commas and invisible spaces. Values keep every
- * digit, and every line keeps its number. Throws `TEXT_MALFORMED`, which never quotes the input: it may hold secrets.
+ * Turns hand-written JSON into strict JSON by blanking comments, code fences, trailing commas and invisible spaces.
+ * Values keep every digit, and every line keeps its number.
+ * Throws `TEXT_MALFORMED`, which never quotes the input: it may hold secrets.
  */
 export function strictJson(input: string | Buffer, source: string): string {
   const blank = (match: string) => (match.startsWith('"') ? match : match.replaceAll(/[^\n]/g, ' '));
@@ -39,6 +40,7 @@ function causeOf({ error, offset }: ParseError, text: string): string {
   const code = printParseErrorCode(error);
   if (text.trim() === '') return 'the input is empty';
   if (offset >= text.trimEnd().length) return 'the input ends too early';
+  if (/^-?(NaN|Infinity)/.test(text.slice(offset))) return 'NaN and Infinity are not JSON numbers';
   if (code === 'InvalidSymbol') return 'names and strings need straight double quotes ("); true, false and null are lower case';
   if (code === 'InvalidEscapeCharacter') return 'a backslash in a string must be doubled';
   if (code === 'CommaExpected') return 'a comma is missing after the previous value';
