@@ -77,6 +77,8 @@ export interface TopicStorage {
   truncate(caller: Caller): Promise<void>;
   /** Counts what a subscription has not acknowledged, or everything from a place on; some of it when there is much. */
   analyzeBacklog(subscription: string, from: InitialPosition | undefined): Promise<BacklogAnalysis>;
+  /** The indexes of the acknowledged messages in a partly acknowledged batch of `size`. */
+  acknowledgedInBatch(subscription: string, position: Position, size: number): readonly number[];
   notesOf(subscription: string): SubscriptionNotes;
   /** Durable when it resolves. */
   setNotes(subscription: string, notes: Partial<SubscriptionNotes>): Promise<void>;

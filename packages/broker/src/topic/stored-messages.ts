@@ -133,6 +133,10 @@ export class StoredMessages implements TopicStorage {
     }
   }
 
+  acknowledgedInBatch(subscription: string, position: Position, size: number): readonly number[] {
+    return this.#topic.subscriptions.get(subscription).cursor.acknowledgedPart(position, size);
+  }
+
   notesOf(subscription: string): SubscriptionNotes {
     const { cursor } = this.#topic.subscriptions.get(subscription);
     return { properties: cursor.notes, isReplicated: isReplicated(cursor) };

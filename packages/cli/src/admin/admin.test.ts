@@ -41,7 +41,6 @@ const calls: readonly (readonly [words: string, request: string, body?: unknown]
   ['topics compact orders', 'PUT /admin/v2/persistent/public/default/orders/compaction'],
   ['topics show orders --json', 'GET /admin/v2/persistent/public/default/orders/stats'],
   ['subscriptions show orders --json', 'GET /admin/v2/persistent/public/default/orders/stats'],
-  ['subscriptions skip orders s 7:5', 'POST /admin/v2/persistent/public/default/orders/subscription/s/skip/7%3A5'],
   ['tenants get acme', 'GET /admin/v2/tenants/acme'],
   ['namespaces get acme/shop', 'GET /admin/v2/namespaces/acme/shop'],
   ['bookies members --json', 'GET /admin/v2/bookies/members'],

@@ -235,13 +235,6 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         path: (t, s) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}`,
         hasForce: true,
       },
-      {
-        name: 'skip',
-        arguments: ['<topic>', '<subscription>', '<messages>'],
-        description: 'go on without messages, also unreadable ones: how many of the first unacknowledged, or LEDGER:ENTRY for that one',
-        method: 'POST',
-        path: (t, s, m) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}/skip/${encode(m ?? '')}`,
-      },
     ],
   },
   explain: {

@@ -6,6 +6,7 @@ import { onEitherKind, partitionsOf } from '../partitions.js';
 import { plainFetch } from '../plain-fetch.js';
 import { type OutputOptions, printResponse, printResult } from '../shell/output.js';
 import { withJson } from '../shell/shell-options.js';
+import { peekCommand, skipCommand } from './backlog.js';
 import { type AdminCall, groups, topic } from './calls.js';
 import { contextsCommand } from './contexts.js';
 import { argumentInput } from './json-argument.js';
@@ -19,6 +20,7 @@ export function command(): Command {
   for (const [group, { description, calls }] of Object.entries(groups)) {
     const parent = admin.command(group).description(description);
     for (const call of calls) addCall(parent, call);
+    if (group === 'subscriptions') parent.addCommand(peekCommand()).addCommand(skipCommand());
     if (group === 'bookies') parent.addCommand(rebalanceCommand());
     if (group === 'topics') parent.addCommand(lookupCommand()).addCommand(topicsTableCommand(), { isDefault: true });
   }

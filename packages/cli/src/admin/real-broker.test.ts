@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { Client } from '@daybook/client';
 import t from 'tap';
 import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.js';
+import { skipCommand } from './backlog.js';
 
 const folder = temporaryFolder(t);
 const broker = new Daybook(['standalone', '--port', '0', '--data', join(folder, 'data')]);
@@ -69,4 +70,32 @@ t.test('schemas', async (t) => {
   t.equal((await json('schemas list typed')).length, 1);
   await text('schemas delete typed');
   t.equal((await admin('schemas get typed')).code, 1);
+});
+
+t.test('peek and skip count messages, also inside a batch', async (t) => {
+  await text('subscriptions create batched s');
+  await client.producer('batched').sendAll(Array.from({ length: 5000 }, (_, index) => String(index + 1)));
+  await text('subscriptions skip batched s 1');
+  t.equal(await text('subscriptions peek batched s -n 2'), '2\n3\n');
+  await skipCommand().parseAsync(['batched', 's', '4500', '--url', url, '--token', 'unused'], { from: 'user' });
+  const peeked = await json('subscriptions peek batched s --json');
+  const consumed = await runDaybook(['consume', 'batched', '-s', 's', '-n', '1', '--json', '--url', url]);
+  t.match(JSON.parse(consumed.output), { messageId: peeked.messageId, payload: '4502' });
+  t.match(await admin('subscriptions skip batched s 9000'), { code: 0, errors: /only 498 of 9000/ });
+  for (const what of ['1', '99999:0']) t.match(await admin(`subscriptions skip batched s ${what}`), { code: 1, errors: /nothing was skipped/ });
+});
+
+t.test('peek and skip merge partitions by publish time', async (t) => {
+  await text('topics create-partitioned merged 3');
+  await text('subscriptions create merged s');
+  for (const [index, partition] of [2, 0, 2, 1, 0].entries()) {
+    await client.producer(`merged-partition-${partition}`).send(String(index));
+    // Publish times have a resolution of one millisecond.
+    await new Promise((resolve) => setTimeout(resolve, 3));
+  }
+  await text('subscriptions skip merged s 2');
+  const { position, payload } = await json('subscriptions peek merged s --json');
+  t.equal(payload, '2');
+  await text(`subscriptions skip merged s ${position}`);
+  t.equal(await text('subscriptions peek merged s -n 9'), '3\n4\n');
 });

@@ -2,8 +2,9 @@ import { entryId, ledgerId } from '@daybook/proto';
 import type { ReadEntry } from '../../contract/topic.js';
 import { Refused } from '../../front-end/error-mapping.js';
 import { isoTime } from '../../front-end/iso-time.js';
-import type { Answer } from '../answer.js';
-import { type JsonSchema, type Routes, tells } from '../route.js';
+import { type Answer, jsonAnswer } from '../answer.js';
+import { type JsonSchema, object, type Routes, tells } from '../route.js';
+import { backlogPage } from './backlog-page.js';
 import { onOneTopic, type RouteContext } from './route-context.js';
 
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
@@ -17,6 +18,19 @@ const count: JsonSchema = { type: 'string', pattern: '^\\d{1,15}$', title: 'whol
 /** Looking at messages without taking them. */
 export function addPeekRoutes(routes: Routes, context: RouteContext): void {
   routes
+    .add(
+      'GET',
+      `${topicPath}/subscription/:subscription/peek`,
+      'consumer',
+      tells('Lists unacknowledged messages as JSON, with batches unpacked; at most 1,000 entries or about 1 MiB per page', object('messages, next'), {
+        querystring: { type: 'object', properties: { start: count, count } },
+      }),
+      (call) => {
+        const positive = (name: string) => Math.max(1, Number(call.query[name] ?? 1));
+        const request = { subscription: call.subscription(), start: positive('start'), count: positive('count') };
+        return onOneTopic(context, call, call.topic(), async (topic) => jsonAnswer(await backlogPage(topic, request)));
+      },
+    )
     .add(
       'GET',
       `${topicPath}/subscription/:subscription/position/:number`,

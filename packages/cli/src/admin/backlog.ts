@@ -1,0 +1,136 @@
+import { topicPath } from '@daybook/client';
+import { Command } from 'commander';
+import { type ConnectionOptions, clientOf, withConnection } from '../connection.js';
+import { cliErrors } from '../errors.js';
+import { messageLine } from '../message-output.js';
+import { wholeNumber } from '../option-values.js';
+import { type Admin, physicalTopics } from '../partitions.js';
+import { type OutputOptions, printWarning } from '../shell/output.js';
+
+interface Backlog {
+  readonly admin: Admin;
+  /** The partitions, or the one topic. */
+  readonly topics: readonly string[];
+  readonly subscription: string;
+}
+
+interface Peeked {
+  readonly topic: string;
+  readonly messageId: string;
+  /** Base64. */
+  readonly payload: string;
+  readonly publishTime: string;
+}
+
+const pathOf = (topic: string, subscription: string): string => `/admin/v2/${topicPath(topic)}/subscription/${encodeURIComponent(subscription)}`;
+
+async function backlogOf(topic: string, subscription: string, options: ConnectionOptions): Promise<Backlog> {
+  if (subscription === '') throw cliErrors.USAGE('<subscription> must not be empty');
+  const { admin } = clientOf(options);
+  return { admin, topics: await physicalTopics(admin, topic), subscription };
+}
+
+async function* messagesOf({ admin, subscription }: Backlog, topic: string, count: number): AsyncGenerator<Peeked, undefined> {
+  for (let start: number | undefined = 1; start !== undefined; ) {
+    const page = (await admin.call('GET', `${pathOf(topic, subscription)}/peek?start=${start}&count=${count}`)) as {
+      messages: Peeked[];
+      next?: number;
+    };
+    for (const message of page.messages) yield { ...message, topic };
+    start = page.next;
+  }
+}
+
+/** The first `count` unacknowledged messages, merged by publish time. Each partition keeps its order. */
+async function* oldest(backlog: Backlog, count: number): AsyncGenerator<Peeked> {
+  const sources = backlog.topics.map((topic) => messagesOf(backlog, topic, Math.ceil(count / backlog.topics.length)));
+  const heads: (Peeked | undefined)[] = [];
+  for (const source of sources) heads.push((await source.next()).value);
+  for (let left = count; left > 0; left--) {
+    const times = heads.map((head) => (head === undefined ? Number.POSITIVE_INFINITY : Date.parse(head.publishTime)));
+    const index = times.indexOf(Math.min(...times));
+    const head = heads[index];
+    if (head === undefined) return;
+    yield head;
+    if (left > 1) heads[index] = (await sources[index]?.next())?.value;
+  }
+}
+
+export function peekCommand(): Command {
+  return withConnection(new Command('peek'))
+    .description('print the first unacknowledged messages without consuming them')
+    .argument('<topic>')
+    .argument('<subscription>')
+    .option('-n, --count <count>', 'number of messages', wholeNumber(1, 100_000), 1)
+    .option('--json', 'print one JSON object per line, with ID, position, key, properties and times')
+    .action(async (topic: string, subscription: string, options: ConnectionOptions & OutputOptions & { count: number }) => {
+      for await (const message of oldest(await backlogOf(topic, subscription, options), options.count)) {
+        process.stdout.write(messageLine({ ...message, payload: Buffer.from(message.payload, 'base64') }, options.json));
+      }
+    });
+}
+
+export function skipCommand(): Command {
+  return withConnection(new Command('skip'))
+    .description('acknowledge messages without delivering them')
+    .argument('<topic>')
+    .argument('<subscription>')
+    .argument('<messages>', 'a number of messages, oldest first; or LEDGER:ENTRY for one entry, which may be unreadable or a whole batch')
+    .action(async (topic: string, subscription: string, what: string, options: ConnectionOptions) => {
+      if (!/^\d{1,15}(:\d{1,15})?$/.test(what) || Number(what) === 0)
+        throw cliErrors.USAGE(`expected a positive number or LEDGER:ENTRY, not "${what}"`);
+      const backlog = await backlogOf(topic, subscription, options);
+      await (what.includes(':') ? skipEntry(backlog, what) : skipMessages(backlog, Number(what)));
+    });
+}
+
+/** Peeking gets slower with depth, so a long skip proceeds in rounds. */
+const roundMessagesMax = 2_000;
+
+async function skipMessages(backlog: Backlog, count: number): Promise<void> {
+  let skipped = 0;
+  try {
+    while (skipped < count) {
+      const wanted = count - skipped;
+      for (const [topic, share] of await nextShares(backlog, wanted)) {
+        await backlog.admin.call('POST', `${pathOf(topic, backlog.subscription)}/skip/${share}?exact=true`);
+        skipped += share;
+      }
+      // A short round reached the end. Messages published from now on are not part of the request.
+      if (wanted - (count - skipped) < Math.min(wanted, roundMessagesMax)) break;
+    }
+  } finally {
+    if (skipped > 0 && skipped < count) printWarning(`skipped only ${skipped} of ${count} messages`);
+  }
+  if (skipped === 0) throw cliErrors.NOT_DONE('nothing was skipped: the backlog is empty');
+}
+
+/** How many of the next `count` messages each topic holds. */
+async function nextShares(backlog: Backlog, count: number): Promise<Map<string, number>> {
+  const [only, other] = backlog.topics;
+  if (only !== undefined && other === undefined) {
+    const { subscriptions } = (await backlog.admin.get(`${topicPath(only)}/stats`)) as { subscriptions: Record<string, { msgBacklog: number }> };
+    // Every entry holds at least one message, so these need not be read.
+    const known = Math.min(count, subscriptions[backlog.subscription]?.msgBacklog ?? 0);
+    if (known >= Math.min(count, roundMessagesMax)) return new Map([[only, known]]);
+  }
+  const shares = new Map<string, number>();
+  for await (const { topic } of oldest(backlog, Math.min(count, roundMessagesMax))) shares.set(topic, (shares.get(topic) ?? 0) + 1);
+  return shares;
+}
+
+interface InternalStats {
+  readonly lastConfirmedEntry: string;
+  readonly ledgers: readonly { readonly ledgerId: number; readonly entries: number }[];
+}
+
+async function skipEntry({ admin, topics, subscription }: Backlog, position: string): Promise<void> {
+  const [ledger, entry = 0] = position.split(':').map(Number);
+  for (const topic of topics) {
+    const { ledgers, lastConfirmedEntry } = (await admin.get(`${topicPath(topic)}/internalStats`)) as InternalStats;
+    const [lastLedger, lastEntry = -1] = lastConfirmedEntry.split(':').map(Number);
+    const entries = ledger === lastLedger ? lastEntry + 1 : (ledgers.find(({ ledgerId }) => ledgerId === ledger)?.entries ?? 0);
+    if (entry < entries) return void (await admin.call('POST', `${pathOf(topic, subscription)}/skip/${encodeURIComponent(position)}`));
+  }
+  throw cliErrors.NOT_DONE(`nothing was skipped: the topic has no entry ${position}`);
+}
