@@ -1,11 +1,10 @@
-import { type BrokerConfig, type FrontEndOptions, openBroker, startFrontEnd } from '@daybook/broker';
+import { type BrokerConfig, openBroker, startFrontEnd } from '@daybook/broker';
 import type { ConnectBookie, LedgerClientOptions } from '@daybook/ledger';
 import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
 import { Lifecycle } from '@daybook/runtime';
-import { CertificateFiles, tlsErrors, usableMemoryBytes } from '@daybook/runtime/real';
+import { usableMemoryBytes } from '@daybook/runtime/real';
+import { brokerCertificates, checkBrokerTls, tlsOptions } from './broker-tls.js';
 import { connectLedgers } from './connect-ledgers.js';
-import { cliErrors } from './errors.js';
-import { chosenPort } from './free-port.js';
 import type { NodeParts } from './node-parts.js';
 import { version } from './package-files.js';
 
@@ -84,35 +83,6 @@ export async function startBrokerNode(options: BrokerNodeOptions): Promise<Broke
     await lifecycle.close();
     throw error;
   }
-}
-
-/** Throws if the TLS settings contradict each other or name unusable files. */
-export function checkBrokerTls(config: BrokerConfig, { clock, logger }: Pick<NodeParts, 'clock' | 'logger'>): void {
-  const { webServicePortTls: port, tlsCertificateFilePath: certificateFile, tlsKeyFilePath: keyFile, tlsTrustCertsFilePath: trustedFile } = config;
-  if (config.tlsRequireTrustedClientCertOnConnect && trustedFile === undefined)
-    throw cliErrors.USAGE('tlsRequireTrustedClientCertOnConnect needs tlsTrustCertsFilePath');
-  if (config.brokerClientTlsEnabled) brokerCertificates(config, { clock, logger, port }).certificates.close();
-  if (port === undefined) return;
-  const settings = 'tlsCertificateFilePath and tlsKeyFilePath';
-  if (certificateFile === undefined || keyFile === undefined) throw tlsErrors.BAD_FILES(settings, 'webServicePortTls needs both');
-  new CertificateFiles({ certificateFile, keyFile, trustedFile }, { clock, logger, settings }).close();
-}
-
-/** With a port that is known: the other brokers are told of it. */
-async function tlsOptions(config: BrokerConfig, host: string): Promise<FrontEndOptions['tls']> {
-  const { webServicePortTls, tlsCertificateFilePath: certificateFile, tlsKeyFilePath: keyFile, tlsTrustCertsFilePath: trustedFile } = config;
-  const isCertificateRequired = config.tlsRequireTrustedClientCertOnConnect;
-  if (webServicePortTls === undefined) return undefined;
-  const port = await chosenPort(host, webServicePortTls);
-  return { port, certificateFile: certificateFile ?? '', keyFile: keyFile ?? '', trustedFile, isCertificateRequired };
-}
-
-function brokerCertificates(config: BrokerConfig, { port, ...parts }: Pick<NodeParts, 'clock' | 'logger'> & { port: number | undefined }) {
-  if (port === undefined) throw cliErrors.USAGE('brokerClientTlsEnabled needs webServicePortTls, the port that other brokers connect to');
-  const trustedFile = config.brokerClientTrustCertsFilePath ?? config.tlsTrustCertsFilePath;
-  const files = { certificateFile: config.tlsCertificateFilePath, keyFile: config.tlsKeyFilePath, trustedFile };
-  const settings = 'tlsCertificateFilePath, tlsKeyFilePath and brokerClientTrustCertsFilePath';
-  return { port, certificates: new CertificateFiles(files, { ...parts, settings }) };
 }
 
 function placementOptions(config: BrokerConfig): Partial<LedgerClientOptions> {

@@ -5,7 +5,7 @@ import { configKeys, readConfigFile } from '@daybook/runtime';
 import { autoRecoveryProcessConfigSchema } from '../autorecovery-config.js';
 import { bookieProcessConfigSchema } from '../bookie-process-config.js';
 import { brokerProcessConfigSchema } from '../broker-config.js';
-import { checkBrokerTls } from '../broker-node.js';
+import { checkBrokerTls } from '../broker-tls.js';
 import { advertised } from '../free-port.js';
 import { readCredentials, withKeysRead } from '../key-files.js';
 import { nodeParts } from '../node-parts.js';

@@ -221,6 +221,8 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/properties": { query: never; body: undefined; answer: Record<string, string | number | boolean> | null };
     /** Whether other clusters should have it */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/replicatedSubscriptionStatus": { query: never; body: undefined; answer: Record<string, boolean> };
+    /** Lists unacknowledged messages as JSON, with batches unpacked; at most 1,000 entries or about 1 MiB per page */
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/peek": { query: "start" | "count"; body: undefined; answer: Record<string, unknown> };
     /** The first, second, ... message that a subscription has not acknowledged */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/position/{number}": { query: never; body: undefined; answer: string };
     /** One message by its id */
@@ -322,7 +324,7 @@ export interface AdminCalls {
     /** Brokers and bookies with what they do and hold */
     "broker-stats/cluster": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Rates and backlogs of all topics */
-    "broker-stats/cluster/topics": { query: "filter" | "max"; body: undefined; answer: Record<string, unknown> };
+    "broker-stats/cluster/topics": { query: "filter" | "mergePartitions" | "max"; body: undefined; answer: Record<string, unknown> };
     /** Ids of revoked tokens, with the second since 1970 when each expires */
     "tokens/revoked": { query: never; body: undefined; answer: Record<string, unknown> };
     /** This API as an OpenAPI 3.1 document */
