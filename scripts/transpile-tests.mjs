@@ -12,16 +12,25 @@ function staleGuard(sourceFolder) {
   return `import { statSync as statOfStaleGuard } from 'node:fs'; if (${modified(source)} > ${modified('import.meta.url')}) throw new Error('${message}');`;
 }
 
-function testsIn(folder, extension) {
-  const names = existsSync(folder) ? readdirSync(folder, { recursive: true }) : [];
-  return names.filter((name) => name.endsWith(`.test${extension}`) && !name.includes('node_modules')).map((name) => name.slice(0, -extension.length));
+function testsIn(folder) {
+  return readdirSync(folder, { recursive: true })
+    .filter((name) => name.endsWith('.test.ts') && !name.includes('node_modules'))
+    .map((name) => name.slice(0, -'.ts'.length));
+}
+
+/** tsc keeps the output of moved and deleted files, which a test could go on importing. */
+function removeOrphans(outbase, outdir) {
+  for (const name of existsSync(outdir) ? readdirSync(outdir, { recursive: true }) : []) {
+    if (!name.endsWith('.js') || name.startsWith('site/') || existsSync(join(outbase, name.replace(/js$/, 'ts')))) continue;
+    for (const stale of [name, '.tsbuildinfo']) rmSync(join(outdir, stale), { force: true });
+  }
 }
 
 async function transpile(project, sourceFolder) {
   const [outbase, outdir] = [join(root, project, sourceFolder), join(root, project, 'dist')];
   const guard = staleGuard(sourceFolder);
-  const names = testsIn(outbase, '.ts');
-  for (const name of testsIn(outdir, '.js')) if (!names.includes(name)) rmSync(join(outdir, `${name}.js`));
+  const names = testsIn(outbase);
+  removeOrphans(outbase, outdir);
   const isCurrent = (name) => {
     const built = join(outdir, `${name}.js`);
     return (

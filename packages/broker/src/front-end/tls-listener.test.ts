@@ -9,7 +9,7 @@ import { type Logger, silentLogger } from '@daybook/runtime';
 import { CertificateFiles, RealClock } from '@daybook/runtime/real';
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { RemoteLetterbox } from '../websocket/remote-letterbox.js';
+import { RemoteLetterbox } from './remote-letterbox.js';
 import { Authority } from './testing/authority.js';
 import { fastClock, freePort, frontEndUnderTest, rest, TestClient, TestCluster } from './testing/front-end-under-test.js';
 import { as, withTokens } from './testing/tokens.js';
