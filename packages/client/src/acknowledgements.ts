@@ -1,6 +1,7 @@
 import { endOfTurn } from './end-of-turn.js';
 import { partitionIn } from './reading-place.js';
 import type { Socket } from './socket.js';
+import { singleCommands } from './text-frames.js';
 
 /** A command names no more. */
 const idsMax = 1_000;
@@ -15,6 +16,8 @@ const uncertainCommandsMax = 1_000;
  * come again.
  */
 export class Acknowledgements {
+  /** One command for each message, which every broker understands. */
+  isOneByOne = false;
   readonly #socket: () => Socket | undefined;
   #ids: string[] = [];
   /** A cumulative acknowledgement covers one partition of one topic. */
@@ -62,7 +65,7 @@ export class Acknowledgements {
     this.#upTo.clear();
     const atMs = performance.now();
     for (const command of commands) {
-      socket.send(command);
+      for (const text of this.isOneByOne ? singleCommands(command) : [command]) socket.send(text);
       this.#sent.push({ command, atMs });
     }
     if (this.#sent.length > uncertainCommandsMax) this.#sent = this.#sent.slice(-uncertainCommandsMax / 2);

@@ -25,7 +25,8 @@ t.test('client in a program without types: options and values that would be as i
   >;
   const table: [call: () => unknown, message: RegExp][] = [
     [() => new Client({ url: 'http://x', tokne: 'x' } as ClientOptions), /client has no option "tokne": there are url, token/],
-    [() => client.consumer('t', 's', { subscriptionType: 'Shared' }), /no option "subscriptionType"/],
+    [() => client.consumer('t', 's', { kind: 'Shared' }), /no option "kind"/],
+    [() => client.consumer('t', 's', { subscriptionType: 'shared' }), /subscriptionType of consumer is one of/],
     [() => client.consumer('t', 's', { start: 'Earliest' }), /start of consumer is one of latest, earliest, not "Earliest"/],
     [() => client.consumer('t', 's', { prefetchCount: Number.NaN }), /a whole number from 0 on, not NaN/],
     [() => client.consumer('t', 's', { ackTimeoutMs: 10 }), /a whole number from 1000 on/],

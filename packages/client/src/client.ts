@@ -1,21 +1,18 @@
-import { AdminClient } from './admin.js';
 import { Brokers } from './brokers.js';
-import { Consumer } from './consumer.js';
+import {
+  AdminClient,
+  type Awaitable,
+  awaitable,
+  Consumer,
+  type ConsumerOptions,
+  Producer,
+  type ProducerOptions,
+  Reader,
+  type ReaderOptions,
+} from './compatibility.js';
 import { badArgument } from './errors.js';
-import { Producer } from './producer.js';
-import { Reader } from './reader.js';
 import { TableView } from './table-view.js';
-import type {
-  CallOptions,
-  ClientOptions,
-  ConsumerOptions,
-  Payload,
-  ProducerOptions,
-  ReaderOptions,
-  Schema,
-  TableViewOptions,
-  Topics,
-} from './types.js';
+import type { CallOptions, ClientOptions, Payload, Schema, TableViewOptions, Topics } from './types.js';
 import { fullTopicName, topicPath } from './url.js';
 
 /** The way in: producers, consumers and readers, each with a connection of its own, and calls to the REST API. Runs in Node, Deno, Bun and browsers. */
@@ -33,31 +30,35 @@ export class Client {
    * Topics are `TOPIC`, `TENANT/NAMESPACE/TOPIC` or `persistent://TENANT/NAMESPACE/TOPIC`. One that is new is made.
    * With a schema, `null` is a message without a payload, which deletes its key in table views.
    */
-  producer<T>(topic: string, options: ProducerOptions & { schema: Schema<T> }): Producer<T | null>;
-  producer<T extends Payload = Payload>(topic: string, options?: ProducerOptions): Producer<T>;
-  producer(topic: string, options: ProducerOptions = {}): Producer {
-    return new Producer(this.#brokers, topic, topicPath(topic), options);
+  producer<T>(topic: string, options: ProducerOptions & { schema: Schema<T> }): Awaitable<Producer<T | null>>;
+  producer<T extends Payload = Payload>(topic: string, options?: ProducerOptions): Awaitable<Producer<T>>;
+  producer(topic: string, options: ProducerOptions = {}): Awaitable<Producer> {
+    return awaitable(new Producer(this.#brokers, topic, options));
   }
 
   /** A subscription that is new is made. */
-  consumer<T = unknown>(topics: Topics, subscription: string, options: ConsumerOptions<T> = {}): Consumer<T> {
+  consumer<T = unknown>(topics: Topics, subscription: string, options: ConsumerOptions<T> = {}): Awaitable<Consumer<T>> {
     // Programs without types: the name would be "undefined", and the subscription durable.
     if (typeof subscription !== 'string' || subscription === '') throw badArgument(`name the subscription: consumer('my-topic', 'my-subscription')`);
     const name = encodeURIComponent(subscription);
     const common = { subscription, options };
     if (typeof topics === 'string') {
       const path = `/ws/v2/consumer/${topicPath(topics)}/${name}`;
-      return new Consumer(this.#brokers, { ...common, name: `consumer of ${topics}`, topic: fullTopicName(topics), path, parameters: {} });
+      return awaitable(
+        new Consumer<T>(this.#brokers, { ...common, name: `consumer of ${topics}`, topic: fullTopicName(topics), path, parameters: {} }),
+      );
     }
     const { pattern } = Object(topics) as { pattern?: string };
     const what = pattern ?? (Array.isArray(topics) ? topics.join(',') : '');
     if (what === '') throw badArgument(`name the topics: 'one', ['one', 'other'] or { pattern: 'persistent://public/default/order-.*' }`);
     const parameters = { topicNames: 'true', ...(pattern === undefined ? { topics: what } : { topicsPattern: what }) };
-    return new Consumer(this.#brokers, { ...common, name: `consumer of ${what}`, topic: '', path: `/ws/v3/consumer/${name}`, parameters });
+    return awaitable(
+      new Consumer<T>(this.#brokers, { ...common, name: `consumer of ${what}`, topic: '', path: `/ws/v3/consumer/${name}`, parameters }),
+    );
   }
 
-  reader<T = unknown>(topic: string, options: ReaderOptions<T> = {}): Reader<T> {
-    return new Reader(this.#brokers, topic, topicPath(topic), options);
+  reader<T = unknown>(topic: string, options: ReaderOptions<T> = {}): Awaitable<Reader<T>> {
+    return awaitable(new Reader<T>(this.#brokers, topic, options));
   }
 
   /** The newest value of each key, in memory and kept up to date. Values are JSON; a message without a payload deletes its key. */

@@ -5,16 +5,18 @@ import { Connection } from './connection.js';
 import { badArgument, ClientError } from './errors.js';
 import type { Claim } from './inbox.js';
 import { Inbox } from './inbox.js';
-import { type MessageOwner, messagesIn, type ReceivedMessage } from './message.js';
+import { type MessageOwner, messagesIn, type ReceivedMessage, type Settled } from './message.js';
 import { checkOptions } from './options.js';
 import { Permits } from './permits.js';
 import type { Socket } from './socket.js';
+import { messageInText } from './text-frames.js';
 import { within } from './time-limit.js';
 import type { CallOptions, ConsumerMessage, ConsumerOptions, RunOptions } from './types.js';
 import { queryText } from './url.js';
 
 /** Close codes of the broker. */
-const commandFailed = [4003, 4008];
+const commandUnreadable = 4003;
+const commandFailed = [commandUnreadable, 4008];
 const subscriptionDeleted = 4405;
 
 /** A command whose end the broker tells. */
@@ -22,6 +24,16 @@ interface Asked {
   readonly text: string;
   resolve(): void;
   reject(error: ClientError): void;
+}
+
+export interface ConsumerTarget {
+  readonly name: string;
+  readonly subscription: string;
+  readonly topic: string;
+  readonly path: string;
+  /** Query parameters. They override those that follow from the options. */
+  readonly parameters: Record<string, string>;
+  readonly options: ConsumerOptions;
 }
 
 /** Receives the messages of a subscription. It connects by itself, also again; what is not acknowledged comes again, here or elsewhere. */
@@ -35,9 +47,11 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   readonly #permits: Permits;
   readonly #options: ConsumerOptions;
   /** Messages that somebody works on: they are not taken twice when they come again meanwhile, and `close` waits for them. */
-  readonly #inWork = new Map<string | ReceivedMessage, ReceivedMessage>();
+  readonly #inWork = new Map<string | Settled, ReceivedMessage>();
   /** Messages of non-persistent topics all have the same id. */
   readonly #hasOwnIds: boolean;
+  /** False: the broker limits unacknowledged messages instead of waiting for permits. */
+  readonly #isPulling: boolean;
   #idle: (() => void)[] = [];
   #seek: Asked | undefined;
   #unsubscribe: Asked | undefined;
@@ -45,10 +59,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   #owner: MessageOwner;
 
   /** @internal Made by `client.consumer()`. */
-  constructor(
-    brokers: Brokers,
-    given: { name: string; subscription: string; topic: string; path: string; parameters: Record<string, string>; options: ConsumerOptions },
-  ) {
+  constructor(brokers: Brokers, given: ConsumerTarget) {
     const { options } = given;
     const { retryDelayMs = 1_000, deadLetters } = options;
     checkOptions('consumer', options);
@@ -58,9 +69,9 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#hasOwnIds = !/non-persistent/.test(`${given.path} ${Object.values(given.parameters)}`);
     this.#brokers = brokers;
     this.#options = options;
+    this.#isPulling = given.parameters.pullMode !== 'false';
     this.#permits = new Permits(options.prefetchCount ?? 1_000, options.ackTimeoutMs);
     const query = queryText({
-      ...given.parameters,
       ...{ binary: true, pullMode: true, subscriptionType: options.type, consumerName: options.name, ackTimeoutMillis: options.ackTimeoutMs },
       subscriptionInitialPosition: options.start === 'earliest' ? 'Earliest' : 'Latest',
       subscriptionMode: options.isDurable === false ? 'NonDurable' : 'Durable',
@@ -68,12 +79,13 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       negativeAckRedeliveryDelayMax: Math.max(retryDelayMs, options.retryDelayMaxMs ?? 60_000),
       maxRedeliverCount: deadLetters?.maxRetries,
       deadLetterTopic: deadLetters?.topic,
+      ...given.parameters,
     });
     this.#connection = new Connection(brokers, {
       name: given.name,
       path: () => given.path + query,
       opened: (socket) => this.#opened(socket),
-      message: (data) => (typeof data === 'string' ? this.#answered(data) : this.#arrived(data)),
+      message: (data) => (typeof data === 'string' ? this.#answered(data) : this.#arrived(messagesIn(data, this.#owner), data.length)),
       lost: (error) => this.#lost(error),
       unreachable: (error) => this.#inbox.failTakers(error),
       ended: (error) => {
@@ -197,6 +209,10 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#brokers.receiving.delete(this);
   }
 
+  protected settle(how: 'acknowledge' | 'giveBack', message: ReceivedMessage | string): void {
+    this.#owner[how](typeof message === 'string' ? (this.#inWork.get(message) ?? { id: message }) : message);
+  }
+
   async #take(options?: CallOptions, claim?: Claim): Promise<ReceivedMessage | undefined> {
     const taken = this.#inbox.take(options, claim);
     this.#ask();
@@ -217,17 +233,22 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     socket.send(this.#seek.text);
   }
 
-  #arrived(frame: Uint8Array): void {
-    const messages = messagesIn(frame, this.#owner);
+  #arrived(messages: readonly ReceivedMessage[], frameBytes: number): void {
     for (const message of messages) {
-      this.#permits.used(frame.length / messages.length);
+      this.#permits.used(frameBytes / messages.length);
       if (!this.#inWork.has(this.#keyOf(message))) this.#inbox.put(message);
     }
     this.#ask();
   }
 
-  /** The only question asked in text is a seek. */
-  #answered(_text: string): void {
+  /** A text frame is the response to a seek, or a message from a broker without binary frames. */
+  #answered(text: string): void {
+    const message = messageInText(text, this.#owner);
+    if (message !== undefined) {
+      this.#acknowledgements.isOneByOne = true;
+      this.#arrived([message], text.length);
+      return;
+    }
     this.#seek?.resolve();
     this.#seek = undefined;
     this.#ask();
@@ -244,6 +265,11 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       this.#unsubscribe.resolve();
       return false;
     }
+    if (error.status === commandUnreadable && asked === undefined && !this.#acknowledgements.isOneByOne) {
+      // The topic may have moved to a broker that does not know lists of ids.
+      this.#acknowledgements.isOneByOne = true;
+      return true;
+    }
     if (!commandFailed.includes(error.status ?? 0) || asked === undefined) return false;
     asked.reject(new ClientError('REFUSED', error.message, error.status));
     this.#unsubscribe = undefined;
@@ -253,7 +279,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   #ask(): void {
     const { socket } = this.#connection;
-    if (socket === undefined || this.#seek !== undefined) return;
+    if (socket === undefined || this.#seek !== undefined || !this.#isPulling) return;
     const count = this.#permits.next({ waitingCount: this.#inbox.count, takersCount: this.#inbox.takersCount });
     if (count > 0) socket.send(`{"type":"permit","permitMessages":${count}}`);
   }
@@ -287,16 +313,16 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     return owner;
   }
 
-  #keyOf(message: ReceivedMessage): string | ReceivedMessage {
+  #keyOf(message: Settled): string | Settled {
     return this.#hasOwnIds ? message.id : message;
   }
 
-  #settled(message: ReceivedMessage): void {
+  #settled(message: Settled): void {
     this.#permits.settled();
     this.#done(message);
   }
 
-  #done(message: ReceivedMessage): void {
+  #done(message: Settled): void {
     const key = this.#keyOf(message);
     if (this.#inWork.get(key) === message) this.#inWork.delete(key);
     if (this.#inWork.size === 0) for (const wake of this.#idle.splice(0)) wake();

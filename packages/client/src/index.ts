@@ -1,10 +1,16 @@
-export type { AdminClient } from './admin.js';
 export { Client } from './client.js';
-export type { Consumer } from './consumer.js';
+export {
+  AdminClient,
+  type Awaitable,
+  Consumer,
+  type ConsumerOptions,
+  Producer,
+  type ProducerOptions,
+  Reader,
+  type ReaderOptions,
+} from './compatibility.js';
 export { ClientError, type ClientErrorCode } from './errors.js';
 export type * from './generated/admin-calls.js';
-export type { Producer } from './producer.js';
-export type { Reader } from './reader.js';
 export { recordSchema } from './record-schema.js';
 export type { TableView } from './table-view.js';
 export type * from './types.js';

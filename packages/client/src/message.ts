@@ -2,14 +2,17 @@ import { ClientError } from './errors.js';
 import { parseExact } from './exact-json.js';
 import type { ConsumerMessage, Schema } from './types.js';
 
+/** All that is needed to acknowledge a message. */
+export type Settled = Pick<ReceivedMessage, 'id'>;
+
 /** Where a message is from, and goes back to. */
 export interface MessageOwner {
   /** Of those that do not say it themselves. */
   readonly topic: string;
   readonly schema?: Schema<unknown> | undefined;
-  acknowledge(message: ReceivedMessage): void;
+  acknowledge(message: Settled): void;
   acknowledgeUpTo(message: ReceivedMessage): void;
-  giveBack(message: ReceivedMessage, delayMs: number | undefined): void;
+  giveBack(message: Settled, delayMs?: number): void;
 }
 
 /** Of messages that are read without a subscription: nobody waits for their acknowledgement. */
@@ -20,7 +23,7 @@ export const withoutSubscription: Omit<MessageOwner, 'topic'> = {
 };
 
 /** As it stands in the list of a binary frame. */
-interface Listed {
+export interface Listed {
   messageId: string;
   /** When the consumer has several. */
   topic?: string;
@@ -37,6 +40,7 @@ const decoder = new TextDecoder();
 
 export class ReceivedMessage implements ConsumerMessage {
   readonly id: string;
+  readonly messageId: string;
   readonly payload: Uint8Array;
   readonly #listed: Listed;
   readonly #owner: MessageOwner;
@@ -45,6 +49,7 @@ export class ReceivedMessage implements ConsumerMessage {
 
   constructor(listed: Listed, payload: Uint8Array, owner: MessageOwner) {
     this.id = listed.messageId;
+    this.messageId = listed.messageId;
     this.payload = payload;
     this.#listed = listed;
     this.#owner = owner;
@@ -125,12 +130,16 @@ export class ReceivedMessage implements ConsumerMessage {
 
 const sizeBytes = 4;
 
-/** The messages of a binary frame: the size of the list, the list as JSON, the payloads one after another. */
 export function messagesIn(frame: Uint8Array, owner: MessageOwner): ReceivedMessage[] {
+  return listedIn(frame, (listed, payload) => new ReceivedMessage(listed, payload, owner));
+}
+
+/** The messages of a binary frame: the size of the list, the list as JSON, the payloads one after another. */
+export function listedIn<T>(frame: Uint8Array, read: (listed: Listed, payload: Uint8Array) => T): T[] {
   let at = sizeBytes + new DataView(frame.buffer, frame.byteOffset).getUint32(0);
   const list = JSON.parse(decoder.decode(frame.subarray(sizeBytes, at))) as Listed[];
   return list.map((listed) => {
     at += listed.size;
-    return new ReceivedMessage(listed, frame.subarray(at - listed.size, at), owner);
+    return read(listed, frame.subarray(at - listed.size, at));
   });
 }

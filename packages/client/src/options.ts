@@ -3,7 +3,7 @@ import type { ClientOptions, ConsumerOptions, ProducerOptions, ReaderOptions, Ru
 
 /** One of these words, a whole number from this one on, or what `typeof` says; texts are not empty. */
 type Kind = readonly string[] | number | 'string' | 'boolean' | 'function' | 'object' | 'schema' | 'any';
-type Kinds<Options> = Readonly<Record<keyof Options, Kind>>;
+export type Kinds<Options> = Readonly<Record<keyof Options, Kind>>;
 
 const client: Kinds<ClientOptions> = {
   url: 'any',
@@ -44,7 +44,10 @@ const kindsOf = { client, producer, consumer, deadLetters, reader, tableView, ru
 
 /** For programs without types, where an option with a wrong name or value would be as if it was not there. */
 export function checkOptions(of: keyof typeof kindsOf, options: object): void {
-  const kinds: Readonly<Record<string, Kind>> = kindsOf[of];
+  checkAgainst(kindsOf[of], of, options);
+}
+
+export function checkAgainst(kinds: Readonly<Record<string, Kind>>, of: string, options: object): void {
   for (const [name, value] of Object.entries(options)) {
     const kind = kinds[name];
     if (kind === undefined) throw badArgument(`${of} has no option "${name}": there are ${Object.keys(kinds).join(', ')}`);

@@ -5,12 +5,13 @@ import { badArgument, ClientError } from './errors.js';
 import { type Answer, bytesOf, bytesWith, failureOf, jsonBytesOf, MessageBatch, membersOf, type Sender } from './message-batch.js';
 import { checkOptions } from './options.js';
 import { schemaVersionOf } from './schema-version.js';
+import { refusesBinaryFrames, TextPublisher } from './text-frames.js';
 import { timerMsMax, within } from './time-limit.js';
 import type { CallOptions, Payload, ProducerOptions, Schema, SendOptions } from './types.js';
-import { queryText } from './url.js';
+import { queryText, topicPath } from './url.js';
 
 /** Frames without an answer on one socket; what is sent meanwhile collects in larger ones. */
-const unansweredMax = 16;
+const framesInFlightDefault = 16;
 const queueBytesDefault = 64 * 1024 * 1024;
 /** `sendAll` takes no more from its source while more than this waits. */
 const readAheadBytes = 4 * 1024 * 1024;
@@ -35,6 +36,9 @@ export class Producer<T = Payload> {
   readonly #brokers: Brokers;
   readonly #connection: Connection;
   readonly #queueBytesMax: number;
+  readonly #framesInFlightMax: number;
+  /** Set while the current socket leads to a broker without binary frames. */
+  #textPublisher: TextPublisher | undefined;
   readonly #isBatching: boolean;
   readonly #schema: Schema<unknown> | undefined;
   #schemaVersion: number | undefined;
@@ -55,9 +59,16 @@ export class Producer<T = Payload> {
   #waiting: (() => void)[] = [];
 
   /** @internal Made by `client.producer()`. */
-  constructor(brokers: Brokers, topic: string, path: string, options: ProducerOptions & { schema?: Schema<unknown> }) {
+  constructor(
+    brokers: Brokers,
+    topic: string,
+    options: ProducerOptions & { schema?: Schema<unknown> },
+    framesInFlightMax: number = framesInFlightDefault,
+  ) {
+    const path = topicPath(topic);
     checkOptions('producer', options);
     this.topic = topic;
+    this.#framesInFlightMax = framesInFlightMax;
     this.name = options.name ?? `client-${randomName()}`;
     this.#brokers = brokers;
     brokers.sending.add(this);
@@ -79,8 +90,9 @@ export class Producer<T = Payload> {
         if (record !== undefined) this.#schemaVersion ??= await schemaVersionOf(brokers, topic, record);
       },
       opened: () => this.#sendAgain(),
-      message: (data) => this.#answered(JSON.parse(String(data)) as Answer | Answer[]),
+      message: (data) => this.#received(JSON.parse(String(data)) as Answer | Answer[]),
       lost: () => {
+        this.#textPublisher = undefined;
         this.#sentCount = 0;
         return false;
       },
@@ -234,7 +246,7 @@ export class Producer<T = Payload> {
 
   /** While many frames have no answer the batch grows. */
   #flush(): void {
-    if (this.#batch.senders.length > 0 && (this.#frames.length < unansweredMax || this.#batch.isFull)) this.#seal();
+    if (this.#batch.senders.length > 0 && (this.#frames.length < this.#framesInFlightMax || this.#batch.isFull)) this.#seal();
     this.#armTimer();
     this.#pump();
   }
@@ -247,10 +259,11 @@ export class Producer<T = Payload> {
 
   #pump(): void {
     const { socket } = this.#connection;
-    while (socket !== undefined && this.#sentCount < Math.min(this.#frames.length, unansweredMax)) {
+    while (socket !== undefined && this.#sentCount < Math.min(this.#frames.length, this.#framesInFlightMax)) {
       const frame = this.#frames[this.#sentCount++] as Frame;
       frame.sentCount++;
-      socket.send(frame.bytes);
+      if (this.#textPublisher === undefined) socket.send(frame.bytes);
+      else this.#textPublisher.send(socket, frame.bytes);
     }
   }
 
@@ -259,6 +272,15 @@ export class Producer<T = Payload> {
     this.#sentCount = 0;
     for (const frame of this.#frames.filter(({ senders }) => senders.length === 0)) this.#drop(frame);
     this.#pump();
+  }
+
+  #received(answer: Answer | Answer[]): void {
+    if (this.#textPublisher !== undefined) {
+      for (const answers of this.#textPublisher.answered(answer as Answer)) this.#answered(answers);
+    } else if (refusesBinaryFrames(answer)) {
+      this.#textPublisher = new TextPublisher();
+      this.#sendAgain();
+    } else this.#answered(answer);
   }
 
   /** A list for each frame, in order; one answer in its place when the frame as a whole was refused. */

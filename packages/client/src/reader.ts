@@ -4,8 +4,9 @@ import { Inbox } from './inbox.js';
 import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from './message.js';
 import { checkOptions } from './options.js';
 import { ReadingPlace } from './reading-place.js';
+import { messageInText } from './text-frames.js';
 import type { CallOptions, Message, ReaderOptions } from './types.js';
-import { fullTopicName, queryText } from './url.js';
+import { fullTopicName, queryText, topicPath } from './url.js';
 
 /** Reads a topic without a subscription, from any place. After a lost connection it goes on behind the last message that was taken. */
 export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
@@ -16,7 +17,8 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
   readonly #place: ReadingPlace;
 
   /** @internal Made by `client.reader()`. */
-  constructor(brokers: Brokers, topic: string, path: string, options: ReaderOptions) {
+  constructor(brokers: Brokers, topic: string, options: ReaderOptions) {
+    const path = topicPath(topic);
     checkOptions('reader', options);
     const { startAfter = 'latest', prefetchCount = 100, isCompacted, schema } = options;
     this.topic = topic;
@@ -31,7 +33,9 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
       opened: () => undefined,
       isReady: () => this.#place.isKnown,
       message: (data) => {
-        if (typeof data === 'string') {
+        const single = typeof data === 'string' ? messageInText(data, owner) : undefined;
+        if (single !== undefined) this.#inbox.put(single);
+        else if (typeof data === 'string') {
           this.#place.began((JSON.parse(data) as { start: string }).start);
           this.#connection.release();
         } else for (const message of messagesIn(data, owner)) this.#inbox.put(message);

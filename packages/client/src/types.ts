@@ -217,6 +217,8 @@ export type Topics = string | readonly string[] | { pattern: string };
 export interface Message<T = unknown> {
   /** Opaque. Begin a reader after it, or seek to it. */
   readonly id: string;
+  /** @deprecated Use `id`. */
+  readonly messageId: string;
   /** In full: `persistent://TENANT/NAMESPACE/TOPIC`. */
   readonly topic: string;
   readonly payload: Uint8Array;
