@@ -15,6 +15,8 @@ export async function publishAll(topic: Topic, texts: readonly string[], clock: 
   let entriesCount = 0;
   for (const left = [...texts]; left.length > 0; entriesCount++) {
     while (producer.isFull) {
+      // A process can be descheduled between the two calls.
+      if (random.chance(0.1)) await clock.sleep(random.between(0, 300));
       const drained = new Promise<boolean>((resolve) => producer.onDrain(() => resolve(true)));
       if (!(await Promise.race([drained, clock.sleep(quietMs)]))) throw new Error(`a producer of ${topic.name.local} was never woken`);
     }
