@@ -396,3 +396,15 @@ t.test('broker: its registration and its bundles are removed while it lives → 
   await world.publish(producer, 'm');
   t.equal(producer.positions.length, 1);
 });
+
+t.test('a subscription is created while the topic updates its own record → the broker does not fence itself', async (t) => {
+  const world = new ClusterWorld();
+  const { broker, metadata, clock } = await world.broker('a:8080');
+  const topic = await world.complete(broker.topics.load(topicName('t'), { create: true }));
+  metadata.lag = () => clock.sleep(100);
+  await world.complete(
+    Promise.all([topic.createSubscription('s', 'latest'), clock.sleep(50).then(() => topic.setProperties((all) => all.set('a', 'b')))]),
+  );
+  t.same(topic.subscriptionNames, ['s']);
+  t.same(world.warnings, []);
+});

@@ -77,9 +77,16 @@ export class LedgerList {
 
   /** Whether nobody has written since we did. The value is compared as well: a log that was deleted and made again starts its versions anew. */
   async isOwned(): Promise<boolean> {
+    const version = this.#version;
     const now = await this.#context.store.get(paths.managedLedger(this.name));
-    if (now === undefined) return this.#version === 'absent';
-    return now.version === this.#version && now.value.equals(this.#found ?? encodeManagedLedgerInfo(this.#info));
+    const isSame =
+      now === undefined
+        ? this.#version === 'absent'
+        : now.version === this.#version && now.value.equals(this.#found ?? encodeManagedLedgerInfo(this.#info));
+    if (isSame || (this.#turn === undefined && version === this.#version)) return isSame;
+    // A write of our own overlapped the read, and looks like somebody else's.
+    await this.#turn;
+    return this.isOwned();
   }
 
   /**
