@@ -2,6 +2,7 @@ export { type Broker, type BrokerParts, openBroker } from './broker.js';
 export { checkBrokerConfig } from './check-config.js';
 export { type BrokerConfig, brokerConfigSchema } from './config.js';
 export type { BrokerApi, Directory, Owner, TenantInfo, Topics } from './contract/broker.js';
+export type { RedriveStatus } from './contract/dead-letters.js';
 export { topicErrors } from './contract/errors.js';
 export type * from './contract/topic.js';
 export type { ConsumerStats, PublisherStats, SubscriptionStats, TopicStats } from './contract/topic-stats.js';

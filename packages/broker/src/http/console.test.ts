@@ -113,8 +113,12 @@ t.test('the console in a browser', { skip, timeout: 120_000 }, async (t) => {
     const before = await backlogOf(lettersTopic, 'review');
     await page.getByRole('button', { name: 'Move back' }).click();
     await dialog.getByRole('button', { name: 'Move back' }).click();
-    await page.getByText('1 message is in orders again').waitFor();
+    await page.getByText('Moved 1 message back').waitFor();
     t.equal(await backlogOf(lettersTopic, 'review'), Number(before) - 1);
+    await page.getByRole('button', { name: 'Move all back' }).click();
+    await dialog.getByRole('button', { name: 'Move back' }).click();
+    await page.getByText('0 dead letters are pending').waitFor();
+    t.equal(await backlogOf(lettersTopic, 'review'), 0);
 
     await page.goto(`http://${base}/console#/topic/${encodeURIComponent(ordersTopic)}`);
     const warehouse = page.locator('details', { hasText: 'warehouse' });

@@ -9,6 +9,7 @@ import { withJson } from '../shell/shell-options.js';
 import { peekCommand, skipCommand } from './backlog.js';
 import { type AdminCall, groups, topic } from './calls.js';
 import { contextsCommand } from './contexts.js';
+import { deadLettersCommand } from './dead-letters.js';
 import { argumentInput } from './json-argument.js';
 import { policiesCommand } from './policies.js';
 import { rebalanceCommand } from './rebalance.js';
@@ -28,6 +29,7 @@ export function command(): Command {
     .addCommand(topCommand())
     .addCommand(policiesCommand())
     .addCommand(schemasCommand())
+    .addCommand(deadLettersCommand())
     .addCommand(contextsCommand())
     .addCommand(anyCall())
     .addHelpText(

@@ -35,7 +35,7 @@ export function MessageDetail({ topic, message, subscriptions }: { topic: string
           {mayChange && subscriptions.length > 0 && (
             <ReplayDialog key={message.id} topic={topic} subscriptions={subscriptions} from={`${message.ledgerId}:${message.entryId}`} />
           )}
-          {mayChange && origin !== undefined && <MoveBackDialog topic={topic} letters={[message]} subscriptions={subscriptions} opener="Move back" />}
+          {mayChange && origin !== undefined && <MoveBackDialog topic={topic} letter={message} subscriptions={subscriptions} />}
         </div>
       </header>
       <dl className="facts">

@@ -6,7 +6,7 @@ import { bytes, count, plural, time } from '../ui/format.js';
 import { Failure } from '../ui/parts.js';
 import { useMayChange } from '../ui/rights.js';
 import { MessageDetail } from './message-detail.js';
-import { MoveBackDialog } from './move-back.js';
+import { DeadLetterStatus, MoveBackDialog } from './move-back.js';
 import { localTime, positionIn } from './replay.js';
 
 interface Wanted {
@@ -39,10 +39,8 @@ export function MessagesTab({ topic, subscriptions }: { topic: string; subscript
       <Failure error={error} />
       {letters.length > 0 && mayChange && (
         <div className="letters">
-          <span>
-            {plural(letters.length, 'message here is a dead letter', 'messages here are dead letters')}: consumers gave them back too often.
-          </span>
-          <MoveBackDialog topic={topic} letters={letters} subscriptions={subscriptions} opener="Move all back" />
+          <DeadLetterStatus topic={topic} />
+          <MoveBackDialog topic={topic} subscriptions={subscriptions} />
         </div>
       )}
       <p className="muted status" aria-live="polite">

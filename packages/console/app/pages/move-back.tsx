@@ -1,47 +1,58 @@
-import { moveBack, originOf } from '../api/dead-letters.js';
-import type { Message } from '../api/messages.js';
+import { useQuery } from '@tanstack/react-query';
+import type { ReactElement } from 'react';
+import { redrive, redriveStatus } from '../api/dead-letters.js';
+import { type Message, placeOf } from '../api/messages.js';
 import { refresh } from '../api/queries.js';
-import { partsOf } from '../api/rest.js';
 import { Field, FormDialog } from '../ui/form-dialog.js';
 import { plural } from '../ui/format.js';
 
 interface MoveBackDialogProps {
   topic: string;
-  letters: readonly Message[];
+  /** Undefined: all dead letters of the topic. */
+  letter?: Message;
   subscriptions: readonly string[];
-  opener: string;
 }
 
-/** Dead letters go back to the topics that they are from, for another try. */
-export function MoveBackDialog({ topic, letters, subscriptions, opener }: MoveBackDialogProps) {
-  const origins = [...new Set(letters.map((letter) => partsOf(originOf(letter) ?? '').name))].join(', ');
+/** Redrives dead letters to their original topics. */
+export function MoveBackDialog({ topic, letter, subscriptions }: MoveBackDialogProps): ReactElement {
   return (
     <FormDialog
-      opener={opener}
-      title={`Move ${plural(letters.length, 'message')} back to ${origins}?`}
-      description={
-        subscriptions.length === 0 ? (
-          <p>They are published there again. No subscription holds them here, so they stay until the retention of this topic ends.</p>
-        ) : (
-          <p>They are published there again, to all its subscriptions, and then acknowledged here.</p>
-        )
-      }
+      opener={letter === undefined ? 'Move all back' : 'Move back'}
+      title={letter === undefined ? 'Redrive all dead letters?' : 'Redrive this dead letter?'}
+      description={<p>Each message is published to its original topic, where every subscription receives it, and is then acknowledged here.</p>}
       submit="Move back"
       act={async (fields) => {
-        await moveBack(topic, letters, fields.get('subscription')?.toString());
+        const subscription = fields.get('subscription')?.toString() || undefined;
+        const { status, moved, skipped, lastError } = await redrive(topic, { subscription, messageIds: letter && [placeOf(letter)] });
         await refresh();
-        return `${plural(letters.length, 'message is', 'messages are')} in ${origins} again.`;
+        if (status === 'RUNNING') return 'The redrive continues in the broker.';
+        if (skipped > 0) throw new Error(`${moved} moved, ${skipped} skipped. ${lastError}`);
+        return moved === 0 ? 'Nothing was moved: already consumed or redriven.' : `Moved ${plural(moved, 'message')} back.`;
       }}
     >
       {subscriptions.length > 0 && (
-        <Field label="Acknowledge here for">
+        <Field label="Take from">
           <select name="subscription">
+            <option value="">pending dead letters</option>
             {subscriptions.map((name) => (
-              <option key={name}>{name}</option>
+              <option key={name} value={name}>
+                the backlog of {name}
+              </option>
             ))}
           </select>
         </Field>
       )}
     </FormDialog>
+  );
+}
+
+/** The number of pending dead letters, and the progress of a running redrive. */
+export function DeadLetterStatus({ topic }: { topic: string }): ReactElement {
+  const { data } = useQuery({ queryKey: ['redrive', topic], queryFn: () => redriveStatus(topic), refetchInterval: 2000 });
+  return (
+    <span>
+      {data && `${plural(data.pending, 'dead letter is', 'dead letters are')} pending.`}
+      {data?.status === 'RUNNING' && ` Redrive in progress: ${data.moved} moved. ${data.lastError}`}
+    </span>
   );
 }
