@@ -94,7 +94,6 @@ const edges: readonly (readonly [library: RegExp, allowed: RegExp])[] = [
   [/^prom-client$/, /^packages\/runtime\/src\/metrics\.ts$/],
   [/^pino$/, /^packages\/runtime\/src\/log[^/]*\.ts$/],
   [/^commander$/, /^packages\/cli\//],
-  [/^avsc$/, /^packages\/broker\/src\/schemas\/avro\.ts$/],
   [/^jose$/, /^packages\/broker\/src\/auth\//],
   [/^lru-cache$/, /^packages\/(bookie|broker)\//],
 ];

@@ -1,16 +1,24 @@
-import type { TopicName } from '@daybook/proto';
+import { type LiteralJson, NumberText, parseJson, parseLiteralJson, stringifyJson, type TopicName } from '@daybook/proto';
 import type { BrokerApi } from '../contract/broker.js';
 import type { Schema, StoredSchema } from '../contract/schemas.js';
 import { parseOffsetTime } from '../front-end/iso-time.js';
 import { schemaStrategy } from '../policies/schema-strategy.js';
 import { schemaErrors } from '../schemas/errors.js';
+import { schemaJsonLimits, withoutComments } from '../schemas/schema-json.js';
 import { encodersOf } from '../schemas/value-encoder.js';
 import type { Publishable } from './message-publisher.js';
 import type { JsonSchema } from './route.js';
 
-const text: JsonSchema = { type: ['string', 'null'] };
-/** Tools write numbers as texts, too. */
-const number: JsonSchema = { type: ['integer', 'string', 'null'] };
+const text = (name: string): JsonSchema => ({ type: ['string', 'null'], description: `${name} must be a string` });
+/** These list the types that are refused, because the validator has no type that matches a bigint. */
+const number = (name: string): JsonSchema => ({
+  not: { type: ['object', 'array', 'boolean'] },
+  description: `${name} must be an integer or a string`,
+});
+const scalar = (name: string, ...refused: string[]): JsonSchema => ({
+  not: { type: ['object', 'array', ...refused] },
+  description: `${name} must be a string, a number or a boolean`,
+});
 
 /** Pulsar's ProducerMessages. */
 export const givenMessages: JsonSchema = {
@@ -18,25 +26,30 @@ export const givenMessages: JsonSchema = {
   description: 'the body is {"messages": [{"payload": "a text", "key": "a text", "properties": {}}]}',
   required: ['messages'],
   properties: {
-    producerName: text,
-    keySchema: text,
-    valueSchema: text,
-    schemaVersion: number,
+    producerName: text('producerName'),
+    keySchema: text('keySchema'),
+    valueSchema: text('valueSchema'),
+    schemaVersion: number('schemaVersion'),
     messages: {
       type: 'array',
       items: {
         type: 'object',
         required: ['payload'],
+        description: 'each message must be an object with a payload',
         properties: {
-          payload: { type: 'string' },
-          key: text,
-          properties: { type: ['object', 'null'], additionalProperties: { type: 'string' } },
-          eventTime: number,
-          sequenceId: number,
-          deliverAt: number,
-          deliverAfterMs: number,
-          replicationClusters: { type: ['array', 'null'], items: { type: 'string' } },
-          disableReplication: { type: ['boolean', 'null'] },
+          payload: scalar('payload', 'null'),
+          key: scalar('key'),
+          properties: {
+            type: ['object', 'null'],
+            additionalProperties: scalar('a property', 'null'),
+            description: 'properties must be an object of strings, numbers or booleans',
+          },
+          eventTime: number('eventTime'),
+          sequenceId: number('sequenceId'),
+          deliverAt: number('deliverAt'),
+          deliverAfterMs: number('deliverAfterMs'),
+          replicationClusters: { type: ['array', 'null'], items: { type: 'string' }, description: 'replicationClusters must be an array of strings' },
+          disableReplication: { type: ['boolean', 'null'], description: 'disableReplication must be a boolean' },
         },
       },
     },
@@ -67,6 +80,23 @@ export interface GivenMessages {
   readonly messages: readonly GivenMessage[];
 }
 
+/** Turns numbers and booleans in payloads, keys and properties into strings, spelled as in `source`: 1.50 stays "1.50". */
+export function withScalarsAsText(body: GivenMessages, source: () => string): GivenMessages {
+  const isText = ({ payload, key, properties }: GivenMessage): boolean =>
+    [payload, key ?? '', ...Object.values(properties ?? {})].every((value) => typeof value === 'string');
+  if (body.messages.every(isText)) return body;
+  type Members = Map<string, LiteralJson>;
+  const literals = (parseLiteralJson(source(), Number.POSITIVE_INFINITY) as Members).get('messages') as Members[];
+  const spelled = (value: LiteralJson | undefined): string => (value instanceof NumberText ? value.text : String(value));
+  const messages = literals.map((literal, index) => ({
+    ...body.messages[index],
+    payload: spelled(literal.get('payload')),
+    key: (literal.get('key') ?? null) === null ? null : spelled(literal.get('key')),
+    properties: Object.fromEntries(Array.from((literal.get('properties') as Members | null) ?? [], ([name, value]) => [name, spelled(value)])),
+  }));
+  return { ...body, messages };
+}
+
 /** The schema that the body names, or brings; else the topic's own; else they are texts, and so is the topic from then on. */
 export async function schemaFor(
   { schemas, directory }: Pick<BrokerApi, 'schemas' | 'directory'>,
@@ -94,7 +124,7 @@ function givenSchema(keySchema: string | null | undefined, valueSchema: string |
   if (!keySchema) return valueSchema ? schemaIn(valueSchema) : undefined;
   const key = schemaIn(keySchema);
   const value = valueSchema ? schemaIn(valueSchema) : { type: 'STRING', data: '', properties: {} };
-  const definition = ({ data }: Schema) => (data === '' ? '""' : data);
+  const definition = ({ data }: Schema) => (data === '' ? '""' : withoutComments(data));
   return {
     type: 'KEY_VALUE',
     data: `{"key":${definition(key)},"value":${definition(value)}}`,
@@ -105,9 +135,13 @@ function givenSchema(keySchema: string | null | undefined, valueSchema: string |
 /** `{"type", "schema", "properties"}`; Pulsar's tools write the definition in base64. */
 function schemaIn(info: string): Schema {
   try {
-    const { type, schema, properties } = JSON.parse(info) as { type?: unknown; schema?: unknown; properties?: Schema['properties'] | null };
-    const data = typeof schema === 'string' ? schema : schema === undefined || schema === null ? '' : JSON.stringify(schema);
-    const isPlain = data === '' || /^\s*[{["]/.test(data);
+    const { type, schema, properties } = parseJson(info, schemaJsonLimits) as {
+      type?: unknown;
+      schema?: unknown;
+      properties?: Schema['properties'] | null;
+    };
+    const data = typeof schema === 'string' ? schema : schema === undefined || schema === null ? '' : stringifyJson(schema);
+    const isPlain = data === '' || /^\s*[{["/]/.test(data);
     return { type: String(type), data: isPlain ? data : Buffer.from(data, 'base64').toString('utf8'), properties: properties ?? {} };
   } catch (error) {
     throw schemaErrors.INVALID('it is {"type": "AVRO", "schema": "the definition", "properties": {}}, as a text', { cause: error });
@@ -158,8 +192,10 @@ function timeOf(value: Numeric | undefined): number | undefined {
 function wholeNumber(value: Numeric | undefined): bigint | undefined {
   if (value === undefined || value === null || value === '') return undefined;
   try {
-    return BigInt.asIntN(64, BigInt(value));
+    const whole = BigInt(value);
+    if (BigInt.asIntN(64, whole) !== whole) throw new RangeError('out of range');
+    return whole;
   } catch (error) {
-    throw schemaErrors.VALUE_INVALID('whole number', String(value).slice(0, 60), { cause: error });
+    throw schemaErrors.VALUE_INVALID('whole number of 64 bits', String(value).slice(0, 60), { cause: error });
   }
 }

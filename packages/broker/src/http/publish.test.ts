@@ -103,3 +103,13 @@ t.test('HTTP: a partitioned topic on two brokers gets each message once, those o
   t.equal((await publish(base, 'persistent/public/default/p/partitions/8', { messages: [{ payload: 'x' }] })).status, 404);
   t.match((await rest(base, 'GET', '/admin/v2/persistent/public/default/p/partitioned-stats')).json, { msgInCounter: 41 });
 });
+
+t.test('HTTP: numbers in place of strings keep their spelling; other types → an error that names the member', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  const path = '/topics/persistent/public/default/numbers';
+  const message = '{"payload":1.50,"key":9007199254740993,"properties":{"try":0,"last":true},"sequenceId":9007199254740993}';
+  t.match((await rest(base, 'POST', path, `{"messages":[${message}]}`)).json, { messagePublishResults: [{ errorCode: 0 }] });
+  t.match(await read(t, base, 'numbers', 1), [{ payload: btoa('1.50'), key: '9007199254740993', properties: { try: '0', last: 'true' } }]);
+  t.match(await rest(base, 'POST', path, '{"messages":[{"payload":"","key":{}}]}'), { status: 400, text: /key must be/ });
+  t.match((await rest(base, 'POST', path, '{"messages":[{"payload":"","sequenceId":18446744073709551617}]}')).text, /64 bits/);
+});

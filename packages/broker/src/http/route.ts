@@ -125,7 +125,7 @@ function nearestWords(schema: JsonSchema, value: unknown, path: string): string 
   let node: JsonSchema | undefined = schema;
   let part = value;
   for (const name of path.split('/').slice(1)) {
-    node = node.properties?.[name];
+    node = node.properties?.[name] ?? node.items;
     if (node === undefined) break;
     part = (part as Record<string, unknown>)[name];
     words = node.title === undefined ? (node.description ?? words) : `${String(part).slice(0, 60)} is no ${node.title}`;

@@ -1,6 +1,6 @@
 import t from 'tap';
 import type { Schema, SchemaStrategy } from '../contract/schemas.js';
-import { checkSchema, isSame, objectionTo } from './compatibility.js';
+import { checkSchema, findEquivalent, objectionTo } from './compatibility.js';
 import { schemaErrors } from './errors.js';
 
 function record(fields: string, { type = 'AVRO', name = 'R' } = {}): Schema {
@@ -56,7 +56,7 @@ t.test('schemas: what defines nothing is refused, in words', async (t) => {
   const wrong: readonly [string, string][] = [
     ['AVRO', 'not a schema'],
     ['JSON', '{"type":"record","name":"R"}'],
-    ['JSON', '{"type":"record","name":"R","fields":[{"name":"a","type":"int","default":"x"}]}'],
+    ['JSON', '{"type":"record","name":"R","fields":[{"name":"a","type":"integer"}]}'],
     ['STRING', 'x'],
     ['KEY_VALUE', '[]'],
     ['PROTOBUF_NATIVE', '{}'],
@@ -66,14 +66,24 @@ t.test('schemas: what defines nothing is refused, in words', async (t) => {
     await t.rejects(checkSchema({ type, data, properties: {} }), { code: schemaErrors.INVALID.code }, `${type} ${data}`);
   await checkSchema(record(`${a},${optionalB}`));
   await checkSchema({ type: 'INT32', data: '', properties: {} });
-  t.ok(isSame(record(a), { ...record(a), data: record(a).data.replaceAll(',', ' ,\n') }), 'white space says nothing');
+  t.ok(findEquivalent([record(a)], { ...record(a), data: record(a).data.replaceAll(',', ' ,\n') }), 'white space says nothing');
 });
 
-t.test('schemas: two that take minutes to compare → refused in time', async (t) => {
+t.test('schemas: unions of 1,500 records → compared', async (t) => {
   const union = (count: number): Schema => {
     const types = Array.from({ length: count }, (_, index) => `{"type":"record","name":"R${index}","fields":[${a}]}`);
     return record(`{"name":"x","type":[${types}]}`);
   };
-  const refusal = await objectionTo(union(1500), [union(1499)], 'BACKWARD').catch((error: Error) => error.message);
-  t.match(refusal, /too long/);
+  t.equal(await objectionTo(union(1500), [union(1499)], 'BACKWARD'), undefined);
+  t.match(await objectionTo(union(1500), [union(1499)], 'FORWARD'), /R1499/);
+});
+
+t.test('schemas: key-value pairs are equivalent by the types and definitions of both parts', async (t) => {
+  const pair = (keyType: string, fallback: string): Schema => ({
+    type: 'KEY_VALUE',
+    data: `{"key":"","value":${record(`{"name":"a","type":"long","default":${fallback}}`).data}}`,
+    properties: { 'key.schema.type': keyType },
+  });
+  const versions = [pair('STRING', '9007199254740993'), pair('INT32', '9007199254740992'), pair('INT32', '9007199254740993')];
+  t.equal(findEquivalent(versions, pair('INT32', '9007199254740993,"doc":"d"')), versions[2]);
 });

@@ -1,6 +1,10 @@
+import { parseJson, parseLiteralJson, stringifyJson } from '@daybook/proto';
 import type { Schema, SchemaStrategy } from '../contract/schemas.js';
-import { avroType, readingProblem } from './avro.js';
+import { canonicalForm } from './avro/canonical-form.js';
+import { parseAvro } from './avro/definition.js';
+import { readingProblem } from './avro/resolution.js';
 import { schemaErrors } from './errors.js';
+import { canonicalJson, schemaJsonLimits, withoutComments } from './schema-json.js';
 
 /** Described in Avro's language, also where messages are JSON or protobuf. */
 const withAvro: ReadonlySet<string> = new Set(['AVRO', 'JSON', 'PROTOBUF']);
@@ -17,7 +21,7 @@ export async function checkSchema(schema: Schema): Promise<void> {
   if (plain.has(type)) {
     if (data !== '') throw schemaErrors.INVALID(`${type} needs no definition: leave it empty`);
   } else if (withAvro.has(type)) {
-    await avroType(data);
+    parseAvro(data);
   } else if (type === 'KEY_VALUE') {
     for (const part of Object.values(partsOf(schema))) await checkSchema(part);
   } else if (type === 'PROTOBUF_NATIVE') {
@@ -27,15 +31,22 @@ export async function checkSchema(schema: Schema): Promise<void> {
   }
 }
 
-/** Whether two say the same, however it is written. */
-export function isSame(a: Schema, b: Schema): boolean {
-  return a.type === b.type && (a.data === b.data || (a.data !== '' && normalized(a.data) === normalized(b.data)));
+/** The version that is equivalent to `schema`. Where a topic has several, the one with the same text wins. */
+export function findEquivalent<Version extends Schema>(versions: readonly Version[], schema: Schema): Version | undefined {
+  const identity = identityOf(schema);
+  const isEquivalent = (version: Version): boolean => version.type === schema.type && identityOf(version) === identity;
+  return versions.find((version) => version.data === schema.data && isEquivalent(version)) ?? versions.find(isEquivalent);
 }
 
-function normalized(data: string): string {
+function identityOf(schema: Schema): string {
+  const { type, data, properties } = schema;
   try {
-    return JSON.stringify(JSON.parse(data));
+    if (withAvro.has(type)) return canonicalForm(parseAvro(data));
+    if (type !== 'KEY_VALUE') return data && canonicalJson(parseLiteralJson(data));
+    const { key, value } = partsOf(schema);
+    return JSON.stringify([properties['kv.encoding.type'] ?? 'INLINE', key.type, identityOf(key), value.type, identityOf(value)]);
   } catch {
+    // A malformed definition is equivalent only to itself.
     return data;
   }
 }
@@ -57,7 +68,7 @@ export async function objectionTo(schema: Schema, earlier: readonly Schema[], st
 async function problemOf({ reader, writer }: { reader: Schema; writer: Schema }): Promise<string | undefined> {
   const { type } = reader;
   if (type !== writer.type) return `${writer.type} cannot be read as ${type}`;
-  if (withAvro.has(type)) return readingProblem({ reader: reader.data, writer: writer.data });
+  if (withAvro.has(type)) return readingProblem({ reader: parseAvro(reader.data), writer: parseAvro(writer.data) });
   if (type === 'PROTOBUF_NATIVE') {
     const [read, written] = [rootMessageOf(reader), rootMessageOf(writer)];
     return read === written ? undefined : `the message ${written} cannot be read as ${read}`;
@@ -75,7 +86,7 @@ export function partsOf({ data, properties }: Schema): Readonly<Record<'key' | '
     const isText = typeof definition === 'string';
     return {
       type: properties[`${name}.schema.type`] ?? (isText ? 'STRING' : 'JSON'),
-      data: isText ? definition : JSON.stringify(definition),
+      data: isText ? definition : stringifyJson(definition),
       properties: {},
     };
   };
@@ -91,7 +102,7 @@ function rootMessageOf({ data }: Schema): string {
 function objectIn(data: string, shape: string): Readonly<Record<string, unknown>> {
   let parsed: unknown;
   try {
-    parsed = JSON.parse(data);
+    parsed = parseJson(withoutComments(data), schemaJsonLimits);
   } catch {
     parsed = undefined;
   }

@@ -3,7 +3,7 @@ import { formDecode, partitionedTopicOf, type TopicName, topicNameOf } from '@da
 import { type Clock, forEachOf } from '@daybook/runtime';
 import type { Schema, SchemaStrategy, Schemas, StoredSchema } from '../contract/schemas.js';
 import { createRecord, readRecord } from '../policies/records.js';
-import { checkSchema, isSame, objectionTo } from './compatibility.js';
+import { checkSchema, findEquivalent, objectionTo } from './compatibility.js';
 import { schemaErrors } from './errors.js';
 
 const versionsMax = 1000;
@@ -41,7 +41,7 @@ export class StoredSchemas implements Schemas {
     for (;;) {
       const next = ((await this.#numbers(topic)).at(-1) ?? -1) + 1;
       const current = await this.#current(topic);
-      const known = current.find((one) => isSame(one, schema));
+      const known = findEquivalent(current, schema);
       if (known !== undefined) return known.version;
       const objection = await objectionTo(schema, current, strategy);
       if (objection !== undefined) throw schemaErrors.INCOMPATIBLE(objection);
@@ -52,11 +52,11 @@ export class StoredSchemas implements Schemas {
   async objection(topic: TopicName, schema: Schema, strategy: SchemaStrategy): Promise<string | undefined> {
     await checkSchema(schema);
     const current = await this.#current(topic);
-    return current.some((one) => isSame(one, schema)) ? undefined : objectionTo(schema, current, strategy);
+    return findEquivalent(current, schema) !== undefined ? undefined : objectionTo(schema, current, strategy);
   }
 
   async versionOf(topic: TopicName, schema: Schema): Promise<number | undefined> {
-    return (await this.#current(topic)).find((one) => isSame(one, schema))?.version;
+    return findEquivalent(await this.#current(topic), schema)?.version;
   }
 
   async delete(topic: TopicName, { force }: { readonly force: boolean }): Promise<number | undefined> {

@@ -1,5 +1,6 @@
 import type { Schema } from '../contract/schemas.js';
-import { avroType } from './avro.js';
+import { parseAvro } from './avro/definition.js';
+import { encodeAvro } from './avro/encoding.js';
 import { partsOf } from './compatibility.js';
 import { schemaErrors } from './errors.js';
 
@@ -21,8 +22,8 @@ export async function encodersOf(schema: Schema): Promise<MessageEncoders> {
 
 async function encoderOf({ type, data }: Schema): Promise<ValueEncoder> {
   if (type === 'AVRO') {
-    const avro = await avroType(data);
-    return checked(type, (text) => avro.toBuffer(avro.fromString(text)));
+    const avro = parseAvro(data);
+    return checked(type, (text) => encodeAvro(avro, text));
   }
   const plain = encoders[type];
   if (plain === undefined) throw schemaErrors.UNWRITABLE(type);
@@ -77,7 +78,7 @@ function whole(bytes: number): ValueEncoder {
 
 function fraction(text: string, bytes: 4 | 8): Buffer {
   const value = Number(text);
-  if (text.trim() === '' || Number.isNaN(value)) throw new RangeError('it is a number');
+  if (text.trim() === '' || (Number.isNaN(value) && text !== 'NaN')) throw new RangeError('it is a number');
   const target = Buffer.alloc(bytes);
   if (bytes === 4) target.writeFloatBE(value);
   else target.writeDoubleBE(value);

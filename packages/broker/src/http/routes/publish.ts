@@ -5,7 +5,8 @@ import { Refused } from '../../front-end/error-mapping.js';
 import { forwardedHeader } from '../../front-end/forward.js';
 import { type Answer, jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
-import { type GivenMessage, type GivenMessages, givenMessages, messageReader, schemaFor } from '../given-messages.js';
+import { type GivenMessage, type GivenMessages, givenMessages, messageReader, schemaFor, withScalarsAsText } from '../given-messages.js';
+import { jsonBodyText } from '../json-body.js';
 import { type Published, publishMessages } from '../message-publisher.js';
 import { type JsonSchema, type Routes, tells } from '../route.js';
 import { textOfDone } from './each-partition.js';
@@ -69,7 +70,7 @@ function nameOf(call: Call): TopicName {
 function given(call: Call): GivenMessages {
   const body = call.json<GivenMessages>();
   if (body === undefined || body === null) throw new Refused(400, String(givenMessages.description));
-  return body;
+  return withScalarsAsText(body, () => jsonBodyText(call.headers['content-type'], call.body) ?? '');
 }
 
 class Publisher {
