@@ -6,7 +6,8 @@ const inPackage = (path: string) => fileURLToPath(new URL(path, import.meta.url)
 /** `npm run build` calls this. For work on the page: `npx vite packages/console/app -c packages/console/vite.config.ts`, with a broker on port 8080. */
 export default defineConfig({
   root: inPackage('app'),
-  base: '/console/',
+  // Relative, so that a reverse proxy can serve the console under any path prefix.
+  base: './',
   publicDir: inPackage('app/public'),
   // Other packages of the workspace bring an older React, which libraries would find first.
   resolve: { dedupe: ['react', 'react-dom'] },
@@ -22,6 +23,6 @@ export default defineConfig({
     rollupOptions: { onwarn: (warning, warn) => (warning.code === 'MODULE_LEVEL_DIRECTIVE' ? undefined : warn(warning)) },
   },
   server: {
-    proxy: { '/admin': 'http://127.0.0.1:8080', '/console/settings': 'http://127.0.0.1:8080', '/ws': { target: 'ws://127.0.0.1:8080', ws: true } },
+    proxy: { '/admin': 'http://127.0.0.1:8080', '/console/': 'http://127.0.0.1:8080', '/ws': { target: 'ws://127.0.0.1:8080', ws: true } },
   },
 });

@@ -1,7 +1,7 @@
 import { type FormEvent, type ReactNode, useEffect, useState } from 'react';
 import type { Settings } from '../src/answers.js';
 import { refresh, useCluster, useSettings } from './api/queries.js';
-import { CallFailed, token } from './api/rest.js';
+import { brokerUrl, CallFailed, token } from './api/rest.js';
 import { OverviewPage, problemsOf } from './pages/overview.js';
 import { PoliciesPage } from './pages/policies.js';
 import { TopicPage } from './pages/topic.js';
@@ -62,7 +62,7 @@ function SideBar({ settings, page }: { settings: Settings; page: string }) {
   return (
     <header className="side">
       <a className="brand" href="#/">
-        <img src={`${import.meta.env.BASE_URL}icon.svg`} alt="" width="24" height="24" />
+        <img src={brokerUrl('/console/icon.svg')} alt="" width="24" height="24" />
         <span>
           Daybook <small>{settings.clusterName}</small>
         </span>
@@ -141,7 +141,7 @@ function SignIn({ reason }: { reason: string }) {
   return (
     <main className="alone">
       <form onSubmit={submit} className="panel sign-in">
-        <img src={`${import.meta.env.BASE_URL}icon.svg`} alt="" width="40" height="40" />
+        <img src={brokerUrl('/console/icon.svg')} alt="" width="40" height="40" />
         <h1>Daybook</h1>
         <p>This broker wants to know who you are. Your token stays in this tab and is forgotten with it.</p>
         <label className="field">

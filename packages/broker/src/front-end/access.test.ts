@@ -103,3 +103,13 @@ t.test('access: a body that is not said to be JSON → 415, as any page may send
     t.match(answer, { status: 415, json: { reason: /application\/json/ } }, type);
   }
 });
+
+t.test('a proxy that rewrites Host → console files load; the API needs an allowed X-Forwarded-Host that matches Origin', async (t) => {
+  const { base } = await frontEndUnderTest(t, { allowedHosts: ['tools.test'] });
+  const status = async (path: string, page: string, proxy: string): Promise<number> =>
+    (await rest(base, 'GET', path, undefined, { headers: { origin: `https://${page}`, 'x-forwarded-host': proxy } })).status;
+  t.equal(await status('/admin/v2/tenants', 'tools.test', 'tools.test:443, inner'), 200);
+  t.equal(await status('/admin/v2/tenants', 'other.test', 'tools.test'), 403);
+  t.equal(await status('/console/settings', 'other.test', 'other.test'), 403);
+  t.equal(await status('/console/icon.svg', 'other.test', 'other.test'), 200);
+});

@@ -57,27 +57,37 @@ export class Access {
   }
 
   /** `ACCESS_HOST_REFUSED`, `ACCESS_ORIGIN_REFUSED`. */
-  check({ host, origin }: IncomingHttpHeaders): void {
-    // A broker that listens for others has names it cannot know: of services, ingresses, proxies.
-    if (this.#isLocal && host !== undefined && !isLoopback(nameIn(host)) && !this.#hosts.has(nameIn(host))) throw accessErrors.HOST_REFUSED(host);
-    if (origin !== undefined && !this.#isAllowed(origin, host)) throw accessErrors.ORIGIN_REFUSED(origin);
+  check(headers: IncomingHttpHeaders): void {
+    const { host, origin } = headers;
+    if (host !== undefined && !this.#isOwnHost(host)) throw accessErrors.HOST_REFUSED(host);
+    if (origin !== undefined && !this.#isAllowed(origin, headers)) throw accessErrors.ORIGIN_REFUSED(origin);
   }
 
   /** What every answer carries, so that allowed pages of other origins can read it. */
-  headers({ host, origin }: IncomingHttpHeaders): Record<string, string> {
-    return origin !== undefined && this.#isAllowed(origin, host) ? { 'access-control-allow-origin': origin, vary: 'origin' } : {};
+  headers(headers: IncomingHttpHeaders): Record<string, string> {
+    const { origin } = headers;
+    return origin !== undefined && this.#isAllowed(origin, headers) ? { 'access-control-allow-origin': origin, vary: 'origin' } : {};
   }
 
   get #isLocal(): boolean {
     return isLoopback(this.#options.boundAddress());
   }
 
-  #isAllowed(origin: string, host: string | undefined): boolean {
+  /** A broker that listens for others has names it cannot know: of services, ingresses, proxies. */
+  #isOwnHost(host: string): boolean {
+    return !this.#isLocal || isLoopback(nameIn(host)) || this.#hosts.has(nameIn(host));
+  }
+
+  #isAllowed(origin: string, { host, 'x-forwarded-host': forwarded }: IncomingHttpHeaders): boolean {
     if (this.#origins.has(origin.toLowerCase())) return true;
     const page = urlOf(origin);
     if (page === undefined) return false;
     // Read with the page's scheme, as the scheme's own port is left out on either side.
-    if (host !== undefined && urlOf(`${page.protocol}//${host}`)?.host === page.host) return true;
+    const isPageHost = (name: string): boolean => urlOf(`${page.protocol}//${name}`)?.host === page.host;
+    if (host !== undefined && isPageHost(host)) return true;
+    // A foreign page cannot forge this header: it needs a preflight request, which comes without it and is refused.
+    const proxyHost = forwarded?.toString().split(',')[0]?.trim();
+    if (proxyHost !== undefined && isPageHost(proxyHost) && this.#isOwnHost(proxyHost)) return true;
     return this.#isLocal && isLoopback(page.hostname);
   }
 }

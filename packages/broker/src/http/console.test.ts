@@ -6,6 +6,7 @@ import type { TopicStats } from '../contract/topic-stats.js';
 import { frontEndUnderTest, rest } from '../front-end/testing/front-end-under-test.js';
 import { lettersTopic, openShop, ordersTopic, stockTopic } from '../front-end/testing/shop.js';
 import { tokenOf, withTokens } from '../front-end/testing/tokens.js';
+import { startReverseProxy } from './testing/reverse-proxy.js';
 
 const chromiumFile = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome'].find((path) => existsSync(path));
 const skip = chromiumFile === undefined && 'no Chromium here: apt-get install chromium, and this runs';
@@ -42,8 +43,24 @@ async function violations(page: Page): Promise<string[]> {
 }
 
 t.test('the console in a browser', { skip, timeout: 120_000 }, async (t) => {
-  const browser = await chromium.launch({ executablePath: chromiumFile as string, args: ['--no-sandbox'] });
+  const browser = await chromium.launch({
+    executablePath: chromiumFile as string,
+    args: ['--no-sandbox', '--no-proxy-server', '--host-resolver-rules=MAP tools.test 127.0.0.1'],
+  });
   t.teardown(() => browser.close());
+
+  t.test('behind a reverse proxy with a path prefix → files, REST calls and WebSockets work', async (t) => {
+    const { base } = await frontEndUnderTest(t, { allowedHosts: ['tools.test'] });
+    await rest(base, 'PUT', '/admin/v2/persistent/public/default/proxied/subscription/s');
+    await rest(base, 'POST', '/topics/persistent/public/default/proxied', '{"messages":[{"payload":"through the proxy"}]}');
+    const port = await startReverseProxy(t, { upstream: base, prefix: '/console/eu' });
+    for (const path of ['/', '/console', '/console/', '/console/index.html']) {
+      const { page, complaints } = await look(t, browser);
+      await page.goto(`http://tools.test:${port}/console/eu${path}#/topic/${encodeURIComponent('persistent://public/default/proxied')}/messages`);
+      await page.waitForSelector('text=through the proxy');
+      t.same(complaints, [], path);
+    }
+  });
 
   t.test('every page, light, dark and on a phone → no complaint, nothing in anybody’s way', async (t) => {
     const { base } = await frontEndUnderTest(t);

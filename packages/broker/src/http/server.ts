@@ -129,7 +129,7 @@ async function createRestApp(options: HttpServerOptions): Promise<RestApp> {
     throw refusal;
   });
   app.addHook('preValidation', async (request, reply) => {
-    const refusal = refusalOf(request, options);
+    const refusal = refusalOf(request, options, request.routeOptions.url === '/console/*');
     if (refusal !== undefined) return send(reply, refusal, options);
     await admit(request, options.gate);
     const asked = request.routeOptions.schema?.body as JsonSchema | undefined;
@@ -188,9 +188,10 @@ async function readBody(payload: IncomingMessage, bytesMax: number): Promise<Buf
 const brokenEscape = reasonAnswer(400, 'Bad Message 400: the path or query has a broken escape');
 
 /** What is answered whatever the route: to pages that may not use this broker, to browsers that ask whether they may, and to what nobody can decode. */
-function refusalOf({ method, headers, originalUrl }: FastifyRequest, options: HttpServerOptions): Answer | undefined {
+function refusalOf({ method, headers, originalUrl }: FastifyRequest, options: HttpServerOptions, isStaticFile = false): Answer | undefined {
   try {
-    options.access.check(headers);
+    // Browsers send Origin for a page's own scripts, and behind a proxy it differs from Host. The files hold no secret.
+    options.access.check(isStaticFile ? { host: headers.host } : headers);
   } catch (error) {
     return answerOf(error, originalUrl, options);
   }

@@ -13,7 +13,16 @@ export class CallFailed extends Error {
   }
 }
 
-const tokenKey = 'daybook.token';
+/** The path under which a reverse proxy serves the broker; empty without one. */
+const prefix = location.pathname.replace(/\/+(console\/*)?(index\.html)?$/, '');
+
+/** The absolute URL of one of the broker's paths. */
+export function brokerUrl(path: string): string {
+  return location.origin + prefix + path;
+}
+
+/** Clusters behind one proxy share an origin, and must not be sent each other's tokens. */
+const tokenKey = `daybook.token${prefix}`;
 
 /** Kept by the browser until its tab is closed. */
 export const token = {
@@ -35,12 +44,15 @@ export async function call<T = null>(path: string, { method = 'GET', body, signa
     ...(shown !== null && { authorization: `Bearer ${shown}` }),
     ...(body !== undefined && { 'content-type': 'application/json' }),
   };
-  const response = await fetch(path, { method, headers, signal: signal ?? null, ...(body !== undefined && { body: JSON.stringify(body) }) }).catch(
-    (error: unknown) => {
-      if (signal?.aborted) throw error;
-      throw new CallFailed(0, 'The broker does not answer. This page goes on when it does.');
-    },
-  );
+  const response = await fetch(brokerUrl(path), {
+    method,
+    headers,
+    signal: signal ?? null,
+    ...(body !== undefined && { body: JSON.stringify(body) }),
+  }).catch((error: unknown) => {
+    if (signal?.aborted) throw error;
+    throw new CallFailed(0, 'The broker does not answer. This page goes on when it does.');
+  });
   const text = await response.text();
   if (!response.ok) throw new CallFailed(response.status, reasonIn(text) || `The broker answered ${response.status}`);
   return (text === '' ? null : JSON.parse(text)) as T;

@@ -1,4 +1,4 @@
-import { token, topicPath } from './rest.js';
+import { brokerUrl, token, topicPath } from './rest.js';
 
 /** Opens a WebSocket of the broker that this page came from. Rejects with words when it is refused. */
 export async function openSocket(
@@ -8,7 +8,7 @@ export async function openSocket(
 ): Promise<WebSocket> {
   const { subscription, query = {} } = options;
   const path = topicPath(topic, ...(subscription === undefined ? [] : [subscription]));
-  const url = new URL(`/ws/v2/${kind}/${path}?${new URLSearchParams(query)}`, location.href.replace(/^http/, 'ws'));
+  const url = brokerUrl(`/ws/v2/${kind}/${path}?${new URLSearchParams(query)}`).replace(/^http/, 'ws');
   const shown = token.get();
   const socket = new WebSocket(url, shown === null ? [] : ['daybook', `daybook.token.${shown}`]);
   await new Promise<void>((resolve, reject) => {

@@ -28,6 +28,8 @@ export function MessageDetail({ topic, message, subscriptions }: { topic: string
           <button
             type="button"
             className="button"
+            disabled={!isSecureContext}
+            title={isSecureContext ? undefined : 'Browsers allow copying only over HTTPS or on localhost'}
             onClick={() => void navigator.clipboard.writeText(textOf(payload) ?? payload).then(() => say('Copied.'))}
           >
             Copy

@@ -106,7 +106,7 @@ async function bundlesOf(call: Call, { broker, forwarder }: RouteContext): Promi
 
 /** Browsers are led to the console. */
 const welcomeSchema: RouteSchema = { summary: 'What this is, for whoever opens it', response: { 200: plainText, 302: done } };
-const toConsole: Answer = { status: 302, headers: { location: '/console' }, body: '' };
+const toConsole: Answer = { status: 302, headers: { location: './console' }, body: '' };
 
 /** For everybody else who asks there. */
 function welcome(version: string): string {

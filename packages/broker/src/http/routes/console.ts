@@ -29,6 +29,9 @@ const policy = [
   "frame-ancestors 'none'",
 ].join('; ');
 
+/** Key of the page as served at `/console`, where relative links start one level higher than at `/console/`. */
+const pageWithoutSlash = '';
+
 interface File {
   readonly plain: Answer;
   readonly compressed: Answer;
@@ -42,7 +45,8 @@ export function addConsoleRoutes(routes: Routes, { broker, isConsoleReadOnly = f
       files = undefined;
       throw error;
     });
-    const file = (await files).get(call.parameter('*') || 'index.html');
+    const hasSlash = call.url.split('?')[0]?.endsWith('/');
+    const file = (await files).get(call.parameter('*') || (hasSlash ? 'index.html' : pageWithoutSlash));
     if (file === undefined) throw new Refused(404, 'Not Found: the console has no such file');
     return /\bgzip\b/.test(String(call.headers['accept-encoding'])) ? file.compressed : file.plain;
   };
@@ -58,11 +62,16 @@ export function addConsoleRoutes(routes: Routes, { broker, isConsoleReadOnly = f
 async function readFiles(folder: URL): Promise<ReadonlyMap<string, File>> {
   const names = (await readdir(folder, { recursive: true }).catch(() => [])).filter((name) => extname(name) !== '');
   if (!names.includes('index.html')) throw new Refused(404, 'Not Found: the console is not built; npm run build does it');
-  return new Map(await Promise.all(names.map(async (name) => [name, await readOne(folder, name)] as const)));
+  const files = new Map<string, File>();
+  for (const name of names) {
+    const bytes = await readFile(new URL(name, folder));
+    files.set(name, await fileOf(name, bytes));
+    if (name === 'index.html') files.set(pageWithoutSlash, await fileOf(name, Buffer.from(String(bytes).replaceAll('="./', '="./console/'))));
+  }
+  return files;
 }
 
-async function readOne(folder: URL, name: string): Promise<File> {
-  const bytes = await readFile(new URL(name, folder));
+async function fileOf(name: string, bytes: Buffer): Promise<File> {
   const headers = {
     'content-type': types[extname(name)] ?? 'application/octet-stream',
     // Names of these contain a hash of what is in them.
