@@ -197,7 +197,7 @@ class RunningBroker implements Broker {
     this.#health = new HealthCheck({ brokerId, clock, random, topics: this.topics });
     if (parts.metrics !== undefined) {
       addTopicMetrics(parts.metrics, this.topics, clock);
-      addLabelledMetrics(parts.metrics, this.topics, { clock, topicsMax: config.topicMetricsMax });
+      addLabelledMetrics(parts.metrics, this.topics, { clock, logger, topicsMax: config.topicMetricsMax });
     }
   }
 

@@ -136,7 +136,9 @@ export const brokerConfigSchema = z.strictObject({
   ...policySettings,
   topicMetricsMax: limit()
     .default(1000)
-    .describe('Each topic and subscription has a line in `/metrics` while this broker serves at most so many topics; 0: never.'),
+    .describe(
+      'Maximum number of topics with their own series in `/metrics`. Above it, those with the largest backlogs are kept; 0 disables these series.',
+    ),
   brokerPublisherThrottlingMaxMessageRate: limit().describe('Messages a second that this broker takes, over all topics; 0: any number.'),
   brokerPublisherThrottlingMaxByteRate: limit(Number.MAX_SAFE_INTEGER).describe('The same in bytes.'),
   dispatchThrottlingRateInMsg: limit().describe('Messages a second that this broker delivers, over all topics; 0: any number.'),

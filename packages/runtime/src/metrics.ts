@@ -95,7 +95,7 @@ export class Metrics {
         ...settings,
         collect() {
           this.reset();
-          return collect((value, labels) => this.set(labels, value));
+          return collect((value, labels) => this.set(printable(labels), value));
         },
       });
       return undefined;
@@ -110,7 +110,7 @@ export class Metrics {
         ...settings,
         collect() {
           this.reset();
-          return collect((value, labels) => this.inc(labels, value));
+          return collect((value, labels) => this.inc(printable(labels), value));
         },
       });
       return undefined;
@@ -160,7 +160,19 @@ interface LabelledMetric<Child, Name extends string> {
 
 function family<Child, One, Name extends string>(metric: LabelledMetric<Child, Name>, one: (child: Child) => One): MetricFamily<One, Name> {
   return {
-    with: (labels) => one(metric.labels(labels)),
-    remove: (labels) => metric.remove(labels),
+    with: (labels) => one(metric.labels(printable(labels))),
+    remove: (labels) => metric.remove(printable(labels)),
   };
+}
+
+/** Control characters but the line feed, which the format escapes itself; and a backslash that looks like our escape. */
+const unprintable = /[^\P{Cc}\n]|[\u2028\u2029]|\\(?=u[0-9a-f]{4})/gu;
+
+/** Label values hold users' names, and pages end up in terminals. Different values stay different. */
+function printable<Name extends string>(labels: Labels<Name>): Labels<Name> {
+  const escaped: Record<Name, string> = { ...labels };
+  for (const name in escaped) {
+    escaped[name] = String(escaped[name]).replace(unprintable, (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  }
+  return escaped;
 }

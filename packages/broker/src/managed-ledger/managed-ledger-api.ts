@@ -45,6 +45,8 @@ export interface ManagedLedgers {
   describe(name: string): Promise<LogDescription | undefined>;
   /** Messages not acknowledged, over all cursors, without opening the log: as of what is stored now. */
   backlog(name: string): Promise<number>;
+  /** The same for each cursor. */
+  backlogs(name: string): Promise<CursorBacklog[]>;
   /** While no bookie has space: names of logs whose entries were all acknowledged, or that have no cursor; of those that nobody has open here. */
   consumed(options: ManagedLedgerOptions, stop: AbortSignal): AsyncIterable<string>;
   /** Names of logs that somebody began to delete. Those that nobody is at any more {@link finishDeletion} ends. */
@@ -231,4 +233,12 @@ export interface ManagedLedgerStats {
   cursors: ReadonlyMap<string, CursorStats>;
   /** Fewer bookies than configured take entries: E of the current ledger and what it should be. */
   ensemble: { size: number; configured: number };
+}
+
+/** The stored state of a cursor whose log is not open here. */
+export interface CursorBacklog {
+  readonly name: string;
+  readonly backlog: number;
+  /** Reads the first unacknowledged entry; undefined without a backlog. */
+  readOldest(): Promise<StoredEntry | undefined>;
 }

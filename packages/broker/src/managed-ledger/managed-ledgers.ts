@@ -7,10 +7,10 @@ import { type ChainLedger, LedgerChain } from './chain/ledger-chain.js';
 import { chainLedger, LedgerList, logNames, propertiesOf, withEnd, without, withProperties } from './chain/ledger-list.js';
 import { checkNotSwept, createLedger, discardLedger, dropLedgers, isOutOfSpace, recoveredEnd } from './chain/next-ledger.js';
 import { CursorRecord, cursorsOf } from './cursors/cursor-record.js';
-import { backlogOf, isConsumed } from './cursors/cursor-recovery.js';
+import { backlogOf, backlogsOf, isConsumed } from './cursors/cursor-recovery.js';
 import { managedLedgerErrors } from './errors.js';
 import { type LogKeeper, OpenManagedLedger } from './managed-ledger.js';
-import type { LogDescription, ManagedLedger, ManagedLedgerOptions, ManagedLedgers } from './managed-ledger-api.js';
+import type { CursorBacklog, LogDescription, ManagedLedger, ManagedLedgerOptions, ManagedLedgers } from './managed-ledger-api.js';
 import { EntryCache } from './read/entry-cache.js';
 import { LedgerReaders } from './read/log-reads.js';
 import { deleteLog, finishDeletion, removeUnnamedLedgers } from './removal.js';
@@ -126,6 +126,10 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
 
   backlog(name: string): Promise<number> {
     return backlogOf(this.#context, name);
+  }
+
+  backlogs(name: string): Promise<CursorBacklog[]> {
+    return backlogsOf(this.#context, name);
   }
 
   async *consumed(options: ManagedLedgerOptions, stop: AbortSignal): AsyncGenerator<string> {

@@ -2,8 +2,25 @@ import { managedLedgerName, type TopicName, topicNameOfManagedLedger } from '@da
 import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
 import type { ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import type { Ownership } from '../ownership/ownership.js';
+import { EntryDelivery } from '../subscription/consumer.js';
 
 const readAtOnceMax = 4;
+
+export interface SubscriptionBacklog {
+  readonly name: string;
+  readonly backlog: number;
+  /** Undefined without a backlog, or when its first message could not be read. */
+  readonly oldestPublishTimeMs: number | undefined;
+}
+
+interface IdleTopic {
+  readonly name: TopicName;
+  readonly subscriptions: readonly SubscriptionBacklog[];
+}
+
+export function totalBacklog(subscriptions: readonly SubscriptionBacklog[]): number {
+  return subscriptions.reduce((sum, { backlog }) => sum + backlog, 0);
+}
 
 export interface IdleBacklogsParts {
   clock: Clock;
@@ -19,9 +36,9 @@ export interface IdleBacklogsParts {
 export class IdleBacklogs {
   readonly #parts: IdleBacklogsParts;
   /** By full name; only those with a backlog. Undefined until all were read: half of a sum would look like good news. */
-  #counts: Map<string, number> | undefined;
+  #counts: Map<string, IdleTopic> | undefined;
   /** What becomes of {@link #counts}, while all are being read. */
-  #next: Map<string, number> | undefined;
+  #next: Map<string, IdleTopic> | undefined;
   /** Could not be read, as bookies are away for example. */
   readonly #unknown = new Map<string, TopicName>();
   #readAtMs = Number.NEGATIVE_INFINITY;
@@ -34,13 +51,17 @@ export class IdleBacklogs {
   total(isLoaded: (full: string) => boolean): number | undefined {
     if (this.#counts === undefined) return undefined;
     let total = 0;
-    for (const [full, count] of this.#counts) if (!isLoaded(full)) total += count;
+    for (const [full, count] of this.known()) if (!isLoaded(full)) total += count;
     return total;
   }
 
   /** Each that is known, by full name. */
   known(): ReadonlyMap<string, number> {
-    return this.#counts ?? new Map();
+    return new Map(this.subscriptions().map(([full, subscriptions]) => [full, totalBacklog(subscriptions)]));
+  }
+
+  subscriptions(): [topic: string, subscriptions: readonly SubscriptionBacklog[]][] {
+    return Array.from(this.#counts ?? [], ([full, { subscriptions }]) => [full, subscriptions]);
   }
 
   /** Since all were read. */
@@ -49,27 +70,28 @@ export class IdleBacklogs {
   }
 
   async readAll(stop: AbortSignal): Promise<void> {
-    const counts = new Map<string, number>();
+    const counts = new Map<string, IdleTopic>();
     this.#next = counts;
-    const namespaces = new Map<string, TopicName[]>();
+    const all: TopicName[] = [];
     for await (const log of this.#parts.ledgers.names(stop)) {
       const name = topicNameOfManagedLedger(log);
-      if (name === undefined) continue;
-      const others = namespaces.get(name.namespaceName);
-      if (others === undefined) namespaces.set(name.namespaceName, [name]);
-      else others.push(name);
+      if (name !== undefined) all.push(name);
     }
     this.#unknown.clear();
     const { ownership } = this.#parts;
-    for (const names of namespaces.values()) await this.#readOwn(await ownership.own(names), counts, stop);
+    for (const names of byNamespace(all)) await this.#readOwn(await ownership.own(names), counts, stop);
     if (stop.aborted || this.#next !== counts) return;
     this.#counts = counts;
     this.#next = undefined;
     this.#readAtMs = this.#parts.clock.monoMs();
   }
 
-  /** Those that could not be read the last time. */
+  /** Retries the topics that could not be read, and drops those that another broker owns by now. */
   async readUnknown(stop: AbortSignal): Promise<void> {
+    for (const known of byNamespace(Array.from(this.#counts?.values() ?? [], ({ name }) => name))) {
+      const own = new Set((await this.#parts.ownership.own(known)).map(({ full }) => full));
+      for (const { full } of known) if (!own.has(full)) this.forget(full);
+    }
     const names = [...this.#unknown.values()];
     this.#unknown.clear();
     if (this.#counts !== undefined) await this.#readOwn(names, this.#counts, stop);
@@ -100,7 +122,7 @@ export class IdleBacklogs {
     this.#readAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  async #readOwn(names: readonly TopicName[], counts: Map<string, number>, stop: AbortSignal): Promise<void> {
+  async #readOwn(names: readonly TopicName[], counts: Map<string, IdleTopic>, stop: AbortSignal): Promise<void> {
     let readCount = 0;
     await forEachOf(names, readAtOnceMax, async (name) => {
       // A store in this very process answers without a pause, and others want their turn.
@@ -116,15 +138,36 @@ export class IdleBacklogs {
   }
 
   /** What cannot be read now counts as it did before. */
-  async #read(name: TopicName, counts: Map<string, number>): Promise<void> {
-    let count = this.#counts?.get(name.full) ?? 0;
+  async #read(name: TopicName, counts: Map<string, IdleTopic>): Promise<void> {
+    let subscriptions = this.#counts?.get(name.full)?.subscriptions ?? [];
     try {
-      count = await this.#parts.ledgers.backlog(managedLedgerName(name));
+      const read: SubscriptionBacklog[] = [];
+      for (const cursor of await this.#parts.ledgers.backlogs(managedLedgerName(name))) {
+        const oldestPublishTimeMs = await cursor.readOldest().then(
+          (entry) => entry && new EntryDelivery(entry).message?.metadata.publishTimeMs,
+          () => {
+            this.#unknown.set(name.full, name);
+            return subscriptions.find((before) => before.name === cursor.name)?.oldestPublishTimeMs;
+          },
+        );
+        read.push({ name: cursor.name, backlog: cursor.backlog, oldestPublishTimeMs });
+      }
+      subscriptions = read;
     } catch (error) {
       this.#unknown.set(name.full, name);
       this.#parts.logger.debug({ topic: name.full, error }, 'the backlog of a topic that is not loaded cannot be read now');
     }
-    if (count > 0) counts.set(name.full, count);
+    if (totalBacklog(subscriptions) > 0) counts.set(name.full, { name, subscriptions });
     else counts.delete(name.full);
   }
+}
+
+function byNamespace(names: readonly TopicName[]): Iterable<TopicName[]> {
+  const namespaces = new Map<string, TopicName[]>();
+  for (const name of names) {
+    const others = namespaces.get(name.namespaceName);
+    if (others === undefined) namespaces.set(name.namespaceName, [name]);
+    else others.push(name);
+  }
+  return namespaces.values();
 }

@@ -12,7 +12,7 @@ async function lines(world: ClusterWorld, metrics: Metrics): Promise<string[]> {
   return text.split('\n').filter((line) => line.includes('{topic='));
 }
 
-t.test('metrics by topic and subscription: counts, backlog and its age; none above the number of topics that is set', async (t) => {
+t.test('metrics by topic and subscription: counts, backlog and its age; above the limit, only the largest backlogs', async (t) => {
   const world = new ClusterWorld();
   const metrics = new Metrics();
   const { broker } = await world.broker('a:8080', { topicMetricsMax: 1 }, metrics);
@@ -39,5 +39,34 @@ t.test('metrics by topic and subscription: counts, backlog and its age; none abo
   const age = page.find((line) => line.startsWith(`daybook_subscription_backlog_age_seconds{${label},subscription="idle"}`));
   t.ok(Math.abs(Number(age?.split(' ').at(-1)) - 5) < 0.5, `${age}`);
   await world.complete(broker.topics.load(topicName('second'), { create: true }));
-  t.same(await lines(world, metrics), []);
+  t.same(
+    (await lines(world, metrics)).filter((line) => !line.includes(label)),
+    [],
+  );
+  t.match(await world.complete(metrics.text()), /^daybook_topic_metrics_omitted 1$/m);
+});
+
+t.test('metrics of a topic that is not loaded after a restart: backlog, age and consumers, with printable labels', async (t) => {
+  const world = new ClusterWorld();
+  const { broker: before } = await world.broker('a:8080');
+  const topic = await world.complete(before.topics.load(orders, { create: true }));
+  for (const name of ['a/\u001b\r', 'a/\\u001b\r']) await world.complete(topic.createSubscription(name, 'earliest'));
+  const publishTimeMs = world.clock.wallMs();
+  (await world.producer(topic)).publish(new MessageEncoder('p').encode({ sequenceId: 0, publishTimeMs, payload: Buffer.from('m') }));
+  await world.settle(5000);
+  await world.complete(before.close());
+  const metrics = new Metrics();
+  const { broker } = await world.broker('b:8080', { topicMetricsMax: 1 }, metrics);
+  await world.settle(70_000);
+  await world.complete(broker.topics.load(topicName('empty'), { create: true }));
+  const page = await lines(world, metrics);
+  const values = (name: string): number[] =>
+    page.filter((line) => line.startsWith(`daybook_subscription_${name}{`)).map((line) => Number(line.split(' ').at(-1)));
+  t.same(values('backlog_messages'), [1, 1]);
+  t.same(values('consumers'), [0, 0]);
+  t.same(
+    values('backlog_age_seconds').map((seconds) => Math.abs(world.clock.wallMs() - publishTimeMs - seconds * 1000) < 1000),
+    [true, true],
+  );
+  t.notMatch(page.join(), /\p{Cc}/u);
 });

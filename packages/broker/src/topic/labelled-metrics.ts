@@ -1,76 +1,136 @@
-import { type Clock, forEachOf, type Metrics } from '@daybook/runtime';
+import { type Clock, forEachOf, type Logger, type Metrics } from '@daybook/runtime';
 import type { Subscription } from '../subscription/subscription.js';
+import { type SubscriptionBacklog, totalBacklog } from './idle-backlogs.js';
 import type { PersistentTopic } from './persistent-topic.js';
 import type { ServedTopics } from './topics.js';
 
-/** A page comes without the ages that cannot be read in time. */
+/** A scrape waits this long for publish times, then uses the last known ones. */
 const agesMaxMs = 500;
 const readAtOnceMax = 16;
 
-/** Metrics with a label for each topic and subscription, as long as this broker serves at most `topicsMax`: beyond that the page would be too long, and there is `stats`. */
-export function addLabelledMetrics(metrics: Metrics, topics: ServedTopics, { clock, topicsMax }: { clock: Clock; topicsMax: number }): void {
-  const served = () => {
-    const loaded = topics.loaded();
-    return loaded.length > topicsMax ? [] : loaded;
-  };
-  const ofTopic = (name: string, help: string, kind: 'gauge' | 'counter', measure: (topic: PersistentTopic) => number) => {
-    metrics[kind === 'gauge' ? 'computedGauge' : 'computedCounter']({
+interface LabelledMetricsOptions {
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'warn'>;
+  readonly topicsMax: number;
+}
+
+interface Reported {
+  readonly topic: string;
+  readonly backlog: number;
+  readonly loaded?: PersistentTopic;
+  /** Empty for a loaded topic. */
+  readonly idle: readonly SubscriptionBacklog[];
+}
+
+type Selection = () => { readonly reported: readonly Reported[]; readonly omittedCount: number };
+type Kind = 'computedGauge' | 'computedCounter';
+
+/** Metrics by topic and subscription, for the `topicsMax` topics with the largest backlogs. */
+export function addLabelledMetrics(metrics: Metrics, topics: ServedTopics, options: LabelledMetricsOptions): void {
+  const select = selection(topics, options);
+  metrics.computedGauge({
+    name: 'daybook_topic_metrics_omitted',
+    help: 'Topics without their own series because this broker has more than topicMetricsMax.',
+    collect: (set) => set(select().omittedCount, {}),
+  });
+  const ofTopic = (name: string, help: string, kind: Kind, measure: (topic: Reported) => number | undefined): void => {
+    metrics[kind]({
       ...{ name: `daybook_topic_${name}`, help, labels: ['topic'] },
       collect: (set) => {
-        for (const topic of served()) set(measure(topic), { topic: topic.name.full });
-      },
-    });
-  };
-  const ofSubscription = (name: string, help: string, kind: 'gauge' | 'counter', measure: (subscription: Subscription) => number) => {
-    metrics[kind === 'gauge' ? 'computedGauge' : 'computedCounter']({
-      ...{ name: `daybook_subscription_${name}`, help, labels: ['topic', 'subscription'] },
-      collect: (set) => {
-        for (const topic of served()) {
-          for (const one of topic.subscriptions.list()) set(measure(one), { topic: topic.name.full, subscription: one.name });
+        for (const one of select().reported) {
+          const value = measure(one);
+          if (value !== undefined) set(value, { topic: one.topic });
         }
       },
     });
   };
-  ofTopic('messages_in_total', 'Messages published since the topic was loaded.', 'counter', ({ inflow }) => inflow.messagesCount);
-  ofTopic('in_bytes_total', 'Bytes published since the topic was loaded.', 'counter', ({ inflow }) => inflow.bytesCount);
-  ofTopic('storage_bytes', 'Bytes of all messages that are kept.', 'gauge', ({ storageBytes }) => storageBytes);
-  ofTopic('producers', 'Connected producers.', 'gauge', ({ producers }) => producers.count);
-  ofSubscription('messages_out_total', 'Messages delivered since the topic was loaded.', 'counter', ({ traffic }) => traffic.messagesOutCount);
-  ofSubscription('backlog_messages', 'Messages not acknowledged.', 'gauge', ({ cursor }) => cursor.backlog);
-  ofSubscription('unacknowledged_messages', 'Messages that consumers hold.', 'gauge', ({ unackedCount }) => unackedCount);
-  ofSubscription('consumers', 'Connected consumers.', 'gauge', ({ consumers }) => consumers.length);
-  metrics.computedGauge({
-    name: 'daybook_topic_backlog_messages',
-    help: 'Messages not acknowledged, over all durable subscriptions of a topic, also of one that is not loaded.',
-    labels: ['topic'],
-    collect: (set) => {
-      const idle = topics.idleBacklogCounts();
-      if (topics.loaded().length + idle.size > topicsMax) return;
-      for (const [topic, count] of idle) set(count, { topic });
-      for (const topic of topics.loaded()) {
-        const durable = topic.subscriptions.list().filter(({ cursor }) => cursor.isDurable);
-        set(
-          durable.reduce((sum, { cursor }) => sum + cursor.backlog, 0),
-          { topic: topic.name.full },
-        );
-      }
-    },
-  });
+  ofTopic('messages_in_total', 'Messages published since the topic was loaded.', 'computedCounter', ({ loaded }) => loaded?.inflow.messagesCount);
+  ofTopic('in_bytes_total', 'Bytes published since the topic was loaded.', 'computedCounter', ({ loaded }) => loaded?.inflow.bytesCount);
+  ofTopic('storage_bytes', 'Bytes of all messages that are kept.', 'computedGauge', ({ loaded }) => loaded?.storageBytes);
+  ofTopic('producers', 'Connected producers.', 'computedGauge', ({ loaded }) => loaded?.producers.count ?? 0);
+  ofTopic('backlog_messages', 'Messages not acknowledged, over all durable subscriptions.', 'computedGauge', ({ backlog }) => backlog);
+  addSubscriptionMetrics(metrics, select);
+  addBacklogAges(metrics, select, options.clock);
+}
+
+function addSubscriptionMetrics(metrics: Metrics, select: Selection): void {
+  const add = (name: string, help: string, ofLoaded: (one: Subscription) => number, ofIdle: (one: SubscriptionBacklog) => number = () => 0): void => {
+    metrics[name.endsWith('_total') ? 'computedCounter' : 'computedGauge']({
+      ...{ name: `daybook_subscription_${name}`, help, labels: ['topic', 'subscription'] },
+      collect: (set) => {
+        for (const { topic, loaded, idle } of select().reported) {
+          for (const one of loaded?.subscriptions.list() ?? []) set(ofLoaded(one), { topic, subscription: one.name });
+          for (const one of idle) set(ofIdle(one), { topic, subscription: one.name });
+        }
+      },
+    });
+  };
+  add('messages_out_total', 'Messages delivered since the topic was loaded.', ({ traffic }) => traffic.messagesOutCount);
+  add(
+    'backlog_messages',
+    'Messages not acknowledged.',
+    ({ cursor }) => cursor.backlog,
+    ({ backlog }) => backlog,
+  );
+  add('unacknowledged_messages', 'Messages that consumers hold.', ({ unackedCount }) => unackedCount);
+  add('consumers', 'Connected consumers.', ({ consumers }) => consumers.length);
+}
+
+function addBacklogAges(metrics: Metrics, select: Selection, clock: Clock): void {
   metrics.computedGauge({
     name: 'daybook_subscription_backlog_age_seconds',
     help: 'How long ago the first message was published that a durable subscription has not acknowledged; 0 without one.',
     labels: ['topic', 'subscription'],
     collect: async (set) => {
-      const all = served();
+      const { reported } = select();
       const deadlineMs = clock.monoMs() + agesMaxMs;
-      await forEachOf(all, readAtOnceMax, (topic) => topic.lookAtAges(deadlineMs - clock.monoMs(), { ofAll: true }));
-      for (const topic of all) {
-        for (const { name, cursor } of topic.subscriptions.list()) {
-          const publishTimeMs = cursor.backlog === 0 ? clock.wallMs() : topic.oldest.knownMs(cursor);
-          if (!cursor.isDurable || publishTimeMs === undefined) continue;
-          set(Math.max(0, (clock.wallMs() - publishTimeMs) / 1000), { topic: topic.name.full, subscription: name });
+      await forEachOf(reported, readAtOnceMax, async ({ topic, loaded, idle }) => {
+        await loaded?.lookAtAges(deadlineMs - clock.monoMs(), { ofAll: true });
+        for (const { name: subscription, backlog, oldestPublishTimeMs } of loaded === undefined ? idle : durableOf(loaded)) {
+          if (backlog === 0) set(0, { topic, subscription });
+          else if (oldestPublishTimeMs !== undefined) set(Math.max(0, (clock.wallMs() - oldestPublishTimeMs) / 1000), { topic, subscription });
         }
-      }
+      });
     },
   });
+}
+
+function durableOf({ subscriptions, oldest }: PersistentTopic): SubscriptionBacklog[] {
+  return subscriptions
+    .list()
+    .filter(({ cursor }) => cursor.isDurable)
+    .map(({ name, cursor }) => ({ name, backlog: cursor.backlog, oldestPublishTimeMs: oldest.lastKnownMs(cursor) }));
+}
+
+function selection(topics: ServedTopics, { logger, topicsMax }: LabelledMetricsOptions): Selection {
+  let current: ReturnType<Selection> | undefined;
+  let hasWarned = false;
+  return () => {
+    if (current !== undefined) return current;
+    const all = topicsMax === 0 ? [] : largestBacklogFirst(topics);
+    const omittedCount = Math.max(0, all.length - topicsMax);
+    if (omittedCount > 0 && !hasWarned) {
+      logger.warn(
+        { topicMetricsMax: topicsMax, omittedCount },
+        'more topics than topicMetricsMax: /metrics lists only those with the largest backlogs',
+      );
+    }
+    hasWarned = omittedCount > 0;
+    current = { reported: all.slice(0, topicsMax), omittedCount };
+    // The collectors of one scrape start in the same turn, and share the ranking.
+    void Promise.resolve().then(() => {
+      current = undefined;
+    });
+    return current;
+  };
+}
+
+function largestBacklogFirst(topics: ServedTopics): Reported[] {
+  const all = new Map<string, Reported>();
+  for (const [topic, idle] of topics.idleBacklogs.subscriptions()) all.set(topic, { topic, backlog: totalBacklog(idle), idle });
+  for (const loaded of topics.loaded()) {
+    const topic = loaded.name.full;
+    all.set(topic, { topic, backlog: totalBacklog(durableOf(loaded)), loaded, idle: [] });
+  }
+  return [...all.values()].sort((a, b) => b.backlog - a.backlog);
 }

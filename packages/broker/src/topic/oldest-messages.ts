@@ -34,6 +34,11 @@ export class OldestMessages {
     return known !== undefined && comparePositions(known.markDelete, cursor.markDelete) === 0 ? known.publishTimeMs : undefined;
   }
 
+  /** The last time that was read, even if the mark has moved since: a gap in a metric would reset its alerts. */
+  lastKnownMs(cursor: Cursor): number | undefined {
+    return this.#known?.get(cursor)?.publishTimeMs;
+  }
+
   async #read(cursor: Cursor): Promise<number | undefined> {
     const { markDelete } = cursor;
     const known = this.#known?.get(cursor);

@@ -13,7 +13,7 @@ import { type ChainLedger, LedgerChain } from '../chain/ledger-chain.js';
 import { chainLedger, LedgerList } from '../chain/ledger-list.js';
 import { newestReadable, noPassword } from '../chain/next-ledger.js';
 import { managedLedgerErrors } from '../errors.js';
-import { isBrokersCursor } from '../managed-ledger-api.js';
+import { type CursorBacklog, isBrokersCursor, type StoredEntry } from '../managed-ledger-api.js';
 import type { LogContext } from '../settings.js';
 import { AckSet } from './ack-set.js';
 import { CursorRecord, cursorsOf } from './cursor-record.js';
@@ -174,11 +174,15 @@ const cursorsAtOnceMax = 4;
  * whoever may have the log open. Without a cursor it takes two reads.
  */
 export async function backlogOf(context: LogContext, name: string): Promise<number> {
+  return (await backlogsOf(context, name)).reduce((sum, { backlog }) => sum + backlog, 0);
+}
+
+export async function backlogsOf(context: LogContext, name: string): Promise<CursorBacklog[]> {
   const list = await LedgerList.read(context, name);
   const cursors = list.exists ? await cursorsOf(context, name) : [];
-  if (cursors.length === 0) return 0;
+  if (cursors.length === 0) return [];
   const chain = await chainOf(context, list);
-  let backlog = 0;
+  const backlogs: CursorBacklog[] = [];
   await forEachOf(cursors, cursorsAtOnceMax, async (cursor) => {
     if (isBrokersCursor(cursor.name)) return;
     const record = await CursorRecord.read(context, list, cursor.path);
@@ -187,9 +191,20 @@ export async function backlogOf(context: LogContext, name: string): Promise<numb
       { ledgers: context.ledgers, logger: silentLogger },
       { log: name, name: cursor.name, info: record.info, chain, isPeek: true },
     );
-    backlog += acks.backlog(chain.lastConfirmed);
+    const backlog = acks.backlog(chain.lastConfirmed);
+    backlogs.push({ name: cursor.name, backlog, readOldest: async () => (backlog === 0 ? undefined : peekEntry(context, chain.next(acks.mark))) });
   });
-  return backlog;
+  return backlogs;
+}
+
+async function peekEntry({ ledgers }: LogContext, position: Position): Promise<StoredEntry | undefined> {
+  const reader = await ledgers.openWithoutRecovery(position.ledgerId, { password: noPassword });
+  try {
+    const [found] = await reader.readUnconfirmed(position.entryId, position.entryId, 1);
+    return found && { position, payload: found.payload };
+  } finally {
+    await reader.close();
+  }
 }
 
 /** It has entries, and none that anybody needs. */
