@@ -93,3 +93,14 @@ t.test('a producer that may not add schemas → sends where its schema is there'
   await root.producer('orders', { schema: order }).ready();
   t.ok(await send());
 });
+
+t.test('longs of 64 bits → exact in payloads, values and defaults', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  const client = new Client(`http://${base}`);
+  t.teardown(() => client.close({ timeoutMs: 100 }));
+  const schema = recordSchema({ type: 'record', name: 'Tick', fields: [{ name: 'id', type: 'long', default: 2n ** 63n - 1n }] }, { longs: 'bigint' });
+  await client.producer('ticks', { schema }).send({ id: -9007199254740993n });
+  const message = await client.consumer('ticks', 's', { start: 'earliest', schema }).receive();
+  t.strictSame([message?.text, message?.value], ['{"id":-9007199254740993}', { id: -9007199254740993n }]);
+  t.match(await (await fetch(`http://${base}/admin/v2/schemas/public/default/ticks/schema`)).text(), ':9223372036854775807}');
+});

@@ -80,13 +80,13 @@ t.test('files of the console → with types, kept by browsers when they cannot c
   const get = (path: string, headers = {}) => rest(base, 'GET', path, undefined, { headers });
   const page = await get('/console');
   t.match(page, { status: 200, text: /<div id="root">/ });
-  t.equal((await get('/console/')).text, page.text);
+  t.equal((await get('/console/')).text, page.text.replaceAll('./console/', './'));
   t.match(Object.fromEntries(page.headers), {
     'content-type': /^text\/html/,
     'cache-control': 'no-cache',
     'content-security-policy': /default-src 'none'; script-src 'self';/,
   });
-  const script = /src="([^"]+\.js)"/.exec(page.text)?.[1] ?? '';
+  const script = /src="\.([^"]+\.js)"/.exec(page.text)?.[1] ?? '';
   t.match(Object.fromEntries((await get(script)).headers), { 'content-type': /^text\/javascript/, 'cache-control': /immutable/ });
   const [plain, compressed] = [await get(script), await get(script, { 'accept-encoding': 'gzip' })];
   t.ok(Number(compressed.headers.get('content-length')) < Number(plain.headers.get('content-length')) / 2);
