@@ -1,8 +1,10 @@
+import { once } from 'node:events';
+import { createServer } from 'node:net';
 import { RealClock } from '@daybook/runtime/real';
 import t, { type Test } from 'tap';
 import { createLedgerRecords } from './ledger-records.js';
 import { TcpProxy } from './testing/tcp-proxy.js';
-import { freePort, ZooKeeperServer } from './zookeeper-server.js';
+import { ZooKeeperServer } from './zookeeper-server.js';
 import { openZooKeeperStore, type ZooKeeperOptions, type ZooKeeperStore } from './zookeeper-store.js';
 
 const clock = new RealClock();
@@ -17,8 +19,19 @@ interface Ensemble {
   readonly link: TcpProxy;
 }
 
+/** Below the ephemeral range, where no other connection can take them while the servers start. */
+async function freePorts(count: number): Promise<number[]> {
+  const ports: number[] = [];
+  for (let port = 12_000 + (process.pid % 300) * 10; ports.length < count; port++) {
+    const probe = createServer().listen(port, '127.0.0.1');
+    if (await once(probe, 'listening').catch(() => false)) ports.push(port);
+    await new Promise((resolve) => probe.close(resolve));
+  }
+  return ports;
+}
+
 async function startEnsemble(t: Test): Promise<Ensemble> {
-  const ports = await Promise.all(Array.from({ length: 9 }, freePort));
+  const ports = await freePorts(9);
   const link = await TcpProxy.start(ports[1] as number);
   t.teardown(() => link.stop());
   const start = async (ensembleId: number): Promise<ZooKeeperServer> => {
@@ -86,6 +99,17 @@ function testSessions(t: Test, { leader, follower }: Ensemble): void {
     const address = `127.0.0.1:${silent.port},127.0.0.1:${silent.port},${leader.address}/silent`;
     const stores = await Promise.all(Array.from({ length: 12 }, () => open(t, address, { metadataSessionTimeoutMs: 6000 })));
     t.ok(stores.every(({ session }) => session === 'connected'));
+  });
+
+  t.test('the connected server falls silent → sessions move to another one before they expire', async (t) => {
+    const proxy = await TcpProxy.start(follower.port);
+    t.teardown(() => proxy.stop());
+    const address = `127.0.0.1:${proxy.port},${leader.address}/moving`;
+    const stores = await Promise.all(Array.from({ length: 12 }, () => open(t, address, { metadataSessionTimeoutMs: 6000 })));
+    await Promise.all(stores.map((store, index) => store.put(`/${index}`, value, 'absent', { ephemeral: true })));
+    proxy.silence();
+    const found = await Promise.all(stores.map((store, index) => store.get(`/${index}`)));
+    t.ok(found.every((one) => one?.ownEphemeral));
   });
 
   t.test('clusters with different credentials under one parent → each can use its own root only', async (t) => {
