@@ -44,5 +44,6 @@ async function transpile(project, sourceFolder) {
   await build({ entryPoints, outbase, outdir, platform: 'node', target: 'node20', sourcemap: true, banner: { js: guard }, logLevel: 'error' });
 }
 
-for (const name of readdirSync(join(root, 'packages'))) await transpile(join('packages', name), 'src');
+const packages = readdirSync(join(root, 'packages')).filter((name) => existsSync(join(root, 'packages', name, 'src')));
+for (const name of packages) await transpile(join('packages', name), 'src');
 for (const project of ['test', 'examples']) await transpile(project, '.');

@@ -12,10 +12,11 @@ t.test("broker config: nothing given → Pulsar's defaults", async (t) => {
   });
 });
 
-t.test('broker config: a message limit above what one entry holds → refused, with the largest that works', async (t) => {
+t.test('broker config: a message limit above what one entry holds → capped at the largest that works', async (t) => {
   const load = (maxMessageSize: number) => loadConfig({ schema: brokerConfigSchema, flags: { maxMessageSize } });
   t.equal(load(5_242_880).maxMessageSize, 5_242_880);
-  t.throws(() => load(5_242_881), { code: 'CONFIG_INVALID', message: /maxMessageSize = 5242881 \(.*\): must be .*5242880/ });
+  t.equal(load(67_108_864).maxMessageSize, 5_242_880);
+  t.throws(() => load(67_108_865), { code: 'CONFIG_INVALID', message: /maxMessageSize = 67108865/ });
 });
 
 t.test(

@@ -5,6 +5,8 @@ import { authSettings } from './auth/settings.js';
 const count = (max = Number.MAX_SAFE_INTEGER) => z.int().min(1).max(max);
 /** 0: none. */
 const limit = (max = 0x7fff_ffff) => z.int().min(0).max(max).default(0);
+/** Release c878d18 accepted values above `max`. They stay valid and count as `max`. */
+const cappedAt = (max: number, accepted: z.ZodInt) => accepted.overwrite((value) => Math.min(value, max));
 
 /** What holds for topics where neither they nor their namespaces have a policy. */
 const policySettings = {
@@ -13,7 +15,7 @@ const policySettings = {
   maxConsumersPerSubscription: limit().describe('Most consumers that a subscription has at a time; 0: any number.'),
   maxSubscriptionsPerTopic: limit().describe('Most subscriptions of a topic; 0: any number.'),
   maxTopicsPerNamespace: limit().describe('Most topics of a namespace; 0: any number.'),
-  maxUnackedMessagesPerConsumer: limit()
+  maxUnackedMessagesPerConsumer: cappedAt(0x7fff_ffff, z.int().min(0))
     .default(50_000)
     .describe('A consumer of a Shared or Key_Shared subscription that holds this many unacknowledged messages gets no more; 0: any number.'),
   maxUnackedMessagesPerSubscription: limit(1_000_000)
@@ -106,9 +108,9 @@ export const brokerConfigSchema = z.strictObject({
   managedLedgerMinLedgerRolloverTimeMinutes: z.int().min(0).default(10).describe('A ledger is not left before this age, unless a bookie failed.'),
   managedLedgerMaxLedgerRolloverTimeMinutes: count().default(240).describe('At this age a ledger is left, however little is in it.'),
   managedLedgerCacheSizeMB: count(1_000_000).default(64).describe('Memory for entries just written, shared by all topics.'),
-  maxMessageSize: count(messagePayloadBytesMax)
+  maxMessageSize: cappedAt(messagePayloadBytesMax, count(64 * 1024 * 1024))
     .default(messagePayloadBytesMax)
-    .describe('Largest payload of a message in bytes; key, properties and the like may add 64 KiB.'),
+    .describe('Largest payload of a message in bytes; key, properties and the like may add 64 KiB. Values above 5 MiB count as 5 MiB.'),
   inFlightMaxSizeMB: count(1_000_000)
     .default(256)
     .describe(

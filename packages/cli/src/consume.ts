@@ -21,7 +21,10 @@ export function command(): Command {
     .requiredOption('-s, --subscription <name>', 'subscription name; created if it does not exist')
     .addOption(new Option('-t, --type <type>', 'subscription type').choices(['Exclusive', 'Failover', 'Shared', 'Key_Shared']).default('Exclusive'))
     .addOption(
-      new Option('-p, --position <position>', 'initial position of a new subscription: Latest or Earliest').argParser(position).default('latest'),
+      new Option('-p, --position <position>', 'initial position of a new subscription')
+        .choices(['Latest', 'Earliest'])
+        .argParser(position)
+        .default('latest'),
     )
     .option('-n, --count <count>', 'exit after this many messages', wholeNumber(1))
     .option('--json', 'print one JSON object per line, with ID, key, properties and times; payloads that are not UTF-8 are base64')

@@ -125,9 +125,9 @@ export class Placement {
   }
 
   /** The writable bookies by name, for error texts. */
-  describeWritable(sizes: Placed): string {
-    const names = this.allowed(sizes, this.#writable()).map((bookie) => bookie.bookieId);
-    const groups = bookieGroupsOf(sizes.customMetadata);
+  describeWritable(sizes?: Placed): string {
+    const names = (sizes === undefined ? this.#writable() : this.allowed(sizes, this.#writable())).map((bookie) => bookie.bookieId);
+    const groups = bookieGroupsOf(sizes?.customMetadata);
     const rule = groups && `; only bookies of these groups may hold it: ${[...groups.first, ...groups.second].join(', ')}`;
     return `${names.join(', ') || 'none'}${rule ?? ''}`;
   }

@@ -47,3 +47,14 @@ t.test('departures: a record written by hand → an operator wants the bookie to
     t.match(await run(departures.read(b1)), { state: 'leaving', reason: 'operator' }, value);
   }
 });
+
+t.test('departures: a draining mark of release c878d18 → an operator’s departure, which can be cancelled', async (t) => {
+  const { store, departures, run } = world();
+  const mark = () => run(store.put('/daybook/draining-bookies/b1', Buffer.alloc(0), 'absent'));
+  await mark();
+  t.match(await run(departures.list()), [{ bookieId: b1, state: 'leaving', reason: 'operator' }]);
+  t.same(await run(store.children(paths.drainingBookies)), []);
+  await mark();
+  await run(departures.cancel(b1));
+  t.same(await run(departures.list()), []);
+});

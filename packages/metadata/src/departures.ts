@@ -60,11 +60,14 @@ export class Departures {
   }
 
   async list(): Promise<Departure[]> {
-    const ids = (await this.#store.children(paths.departures)).flatMap((name) => asBookieId(name) ?? []);
+    // In this order, so that a mark that is being migrated is in at least one of the lists.
+    const names = new Set([...(await this.#store.children(paths.drainingBookies)), ...(await this.#store.children(paths.departures))]);
+    const ids = [...names].sort().flatMap((name) => asBookieId(name) ?? []);
     return (await Promise.all(ids.map((id) => this.read(id)))).filter((found) => found !== undefined);
   }
 
   async read(bookieId: BookieId): Promise<Departure | undefined> {
+    await this.#migrate(bookieId);
     const found = await this.#store.get(paths.departure(bookieId));
     return found && { ...decode(found.value), bookieId, version: found.version };
   }
@@ -80,8 +83,9 @@ export class Departures {
   }
 
   /** Wanted again: whatever it still has stays there. */
-  cancel(bookieId: BookieId): Promise<void> {
-    return deleteKey(this.#store, paths.departure(bookieId));
+  async cancel(bookieId: BookieId): Promise<void> {
+    await deleteKey(this.#store, paths.drainingBookie(bookieId));
+    await deleteKey(this.#store, paths.departure(bookieId));
   }
 
   /** Writes state and progress, unless the wish was changed or taken back since `departure` was read: then false. */
@@ -96,6 +100,13 @@ export class Departures {
 
   watchOne(bookieId: BookieId, listener: () => void): Watch {
     return this.#store.watch(paths.departure(bookieId), listener);
+  }
+
+  /** Turns a draining mark of release c878d18 into a departure. Safe to repeat after a crash. */
+  async #migrate(bookieId: BookieId): Promise<void> {
+    if ((await this.#store.get(paths.drainingBookie(bookieId))) === undefined) return;
+    await this.#put(bookieId, { state: 'leaving', reason: 'operator', sinceMs: this.#clock.wallMs() }, 'absent');
+    await deleteKey(this.#store, paths.drainingBookie(bookieId));
   }
 
   async #put(bookieId: BookieId, value: Omit<Departure, 'bookieId' | 'version'>, expected: number | 'absent'): Promise<boolean> {

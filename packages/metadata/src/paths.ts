@@ -50,6 +50,9 @@ export const paths = {
   /** By which brokers know each other. */
   brokerKey: '/daybook/broker-key',
   revokedTokens: '/daybook/revoked-tokens',
+  /** Release c878d18 marked leaving bookies here. `Departures` migrates the marks. */
+  drainingBookies: '/daybook/draining-bookies',
+  drainingBookie: (id: BookieId) => `/daybook/draining-bookies/${namePart(id)}`,
   departure: (id: BookieId) => `/daybook/departures/${namePart(id)}`,
 
   managedLedgers: '/managed-ledgers',
@@ -71,6 +74,8 @@ export const paths = {
   failureDomains: (cluster: string) => `/admin/clusters/${namePart(cluster)}/failureDomain`,
   isolationRules: (cluster: string) => `/admin/clusters/${namePart(cluster)}/isolation`,
   resourceGroups: '/admin/resourcegroups',
+  /** @deprecated Use `record(resourceGroups, name)`. */
+  resourceGroup: (name: string) => `/admin/resourcegroups/${freePart(name)}`,
   resourceQuotas: '/daybook/resource-quotas',
   /** Settings that were changed for all brokers while they ran. */
   brokerSettings: '/admin/configuration',

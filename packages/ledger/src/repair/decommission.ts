@@ -4,6 +4,7 @@ import type { Clock, Logger } from '@daybook/runtime';
 import { repairErrors } from './errors.js';
 import { deleteCookieOf } from './recover-bookies.js';
 import type { RepairSettings } from './repair-settings.js';
+import type { UnderReplication } from './under-replication.js';
 
 export interface DecommissionRequest {
   bookieId: BookieId;
@@ -21,6 +22,8 @@ export interface DecommissionProgress {
   elapsedMs: number;
   /** Until the last one, from the speed so far; undefined at first. */
   remainingMs: number | undefined;
+  /** Time since a ledger was last moved. */
+  idleMs: number;
   /** What it waits for, and what to do. */
   heldUpBy: string | undefined;
 }
@@ -30,7 +33,10 @@ export interface DecommissionDependencies {
   records: LedgerRecords;
   registry: BookieRegistry;
   cookies: CookieRecords;
-  departures: Departures;
+  /** Defaults to those of `settings`. */
+  departures?: Departures;
+  /** @deprecated Unused: the auditor marks the ledgers. */
+  underReplication?: UnderReplication;
   settings: RepairSettings;
   logger: Logger;
 }
@@ -50,7 +56,7 @@ const pollMs = 1_000;
  * Rejects with `REPAIR_DISABLED`, `REPAIR_BOOKIE_UP` (its cookie cannot be deleted), `REPAIR_STOPPED`.
  */
 export async function decommissionBookie(dependencies: DecommissionDependencies, request: DecommissionRequest): Promise<DecommissionResult> {
-  const { settings, clock, registry, departures } = dependencies;
+  const { settings, clock, registry, departures = settings.departures(clock) } = dependencies;
   const { bookieId, deleteCookie = true, stop, onProgress } = request;
   // Better now than after hours of copying.
   if (deleteCookie && registry.get(bookieId) !== undefined) throw repairErrors.BOOKIE_UP(bookieId);
@@ -67,12 +73,18 @@ export async function decommissionBookie(dependencies: DecommissionDependencies,
         await deleteCookieOf(dependencies, bookieId, stop);
         await departures.cancel(bookieId);
       }
-      onProgress?.({ phase: 'done', ledgersTotal, ledgersLeft: 0, elapsedMs, remainingMs: 0, heldUpBy: undefined });
+      onProgress?.({ phase: 'done', ledgersTotal, ledgersLeft: 0, elapsedMs, remainingMs: 0, idleMs: 0, heldUpBy: undefined });
       return { ledgersMoved: ledgersTotal, isCookieDeleted: deleteCookie, elapsedMs };
     }
     const heldUpBy = departureObstacle(departure, clock.wallMs());
-    onProgress?.({ phase: ledgersTotal === 0 ? 'waiting' : 'moving', ledgersTotal, ledgersLeft, elapsedMs, remainingMs, heldUpBy });
+    const idleMs = departure.progress === undefined ? elapsedMs : Math.max(0, clock.wallMs() - departure.progress.movedAtMs);
+    onProgress?.({ phase: ledgersTotal === 0 ? 'waiting' : 'moving', ledgersTotal, ledgersLeft, elapsedMs, remainingMs, idleMs, heldUpBy });
     await clock.sleep(pollMs, stop);
     if (stop?.aborted === true) throw repairErrors.STOPPED();
   }
+}
+
+/** @deprecated Use `Departures.cancel`. */
+export function cancelDecommission({ settings }: Pick<DecommissionDependencies, 'settings'>, bookieId: BookieId): Promise<void> {
+  return settings.departures().cancel(bookieId);
 }

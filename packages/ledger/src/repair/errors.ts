@@ -47,6 +47,8 @@ export const repairErrors = defineErrors('REPAIR', {
     retry: 'never',
     text: (bookie: string) => `bookie ${bookie} does not leave any more: somebody took that back, and it keeps what it still has`,
   },
+  /** @deprecated No longer thrown: a writable bookie can be decommissioned. */
+  BOOKIE_WRITABLE: { retry: 'never', text: (bookie: string) => `bookie ${bookie} is writable: stop it or make it read-only` },
   BOOKIE_UP: { retry: 'never', text: (bookie: string) => `bookie ${bookie} is up: stop it before its cookie is deleted` },
   STILL_NAMED: {
     retry: 'later',

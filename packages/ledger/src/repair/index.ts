@@ -11,6 +11,7 @@ export {
   startAutoRecovery,
 } from './auto-recovery.js';
 export {
+  cancelDecommission,
   type DecommissionDependencies,
   type DecommissionProgress,
   type DecommissionRequest,

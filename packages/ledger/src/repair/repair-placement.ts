@@ -24,7 +24,7 @@ export interface RepairPlacement {
   problemOf(sizes: Placed, ensemble: readonly BookieId[]): string | undefined;
   /** How many bookies that take entries may hold such a ledger; and, for error texts, which. */
   writableCount(sizes: Placed): number;
-  describeWritable(sizes: Placed): string;
+  describeWritable(sizes?: Placed): string;
 }
 
 export interface RepairPlacementDependencies {
