@@ -14,13 +14,11 @@ const emptyOrDotPart = /\/(?:\.{0,2})(?:\/|$)/;
 /** Rejects what no store takes. The root itself (`/`) is a valid path to read. */
 export function checkPath(path: string): void {
   if (path === '/') return;
-  const isGood =
-    typeof path === 'string' &&
-    path.startsWith('/') &&
-    !emptyOrDotPart.test(path) &&
-    !forbiddenCharacters.test(path) &&
-    (path.length * 3 <= pathBytesMax || Buffer.byteLength(path) <= pathBytesMax);
+  const isGood = typeof path === 'string' && path.startsWith('/') && !emptyOrDotPart.test(path) && !forbiddenCharacters.test(path);
   if (!isGood) throw metadataErrors.BAD_PATH(String(path));
+  if (path.length * 3 > pathBytesMax && Buffer.byteLength(path) > pathBytesMax) {
+    throw metadataErrors.BAD_PATH(`${path.slice(0, 100)}...`, `its encoded names exceed ${pathBytesMax} bytes`);
+  }
 }
 
 /** For writes: the root is always there and belongs to nobody. */

@@ -3,6 +3,7 @@ import t from 'tap';
 import { codeOf } from './fixtures.test.support.js';
 import { topicHash } from './topic-hash.js';
 import {
+  checkNewTopicName,
   formDecode,
   formEncode,
   hasPartitionMark,
@@ -62,8 +63,6 @@ t.test('topic name: anything else -> a coded error', async (t) => {
     'persistent://a/b/\ud800',
     'persistent://a/b/x\0y',
     'persistent://a/b/ ',
-    `persistent://a/b/${'é'.repeat(nameBytesMax / 2)}x`,
-    `persistent://a/${'b'.repeat(nameBytesMax + 1)}/c`,
   ];
   for (const text of bad)
     t.equal(
@@ -135,4 +134,13 @@ t.test('topic hash: CRC-32 of the full name -> known values', async (t) => {
   // From Python: zlib.crc32(name.encode()).
   t.equal(topicHash(parseTopicName('orders')), 0xb135b9dc);
   t.equal(topicHash(parseTopicName('acme/plain/ünï')), 0xb0002fb0);
+});
+
+t.test('overlong names: stored ones parse, new ones are refused', async (t) => {
+  const namespace = 'b'.repeat(nameBytesMax + 1);
+  t.notOk(isValidName(namespace));
+  for (const local of ['x'.repeat(nameBytesMax + 1), `${'é'.repeat(nameBytesMax / 2)}x`]) {
+    const name = parseTopicName(`a/${namespace}/${local}`);
+    t.throws(() => checkNewTopicName(name), { code: 'PROTO_TOPIC_NAME_INVALID' });
+  }
 });

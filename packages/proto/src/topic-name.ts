@@ -22,17 +22,32 @@ const partitionMax = 0x7fff_ffff;
 const surrogate = /\p{Surrogate}/u;
 const utf8 = new TextEncoder();
 
-/** In UTF-8. Names are parts of metadata paths, some encoded twice, and those have a limit too. */
+/** The limit for new names, in UTF-8: they become parts of metadata paths. Release c878d18 stored longer ones. */
 export const nameBytesMax = 1024;
 
-/** Whether a tenant, namespace or cluster may have that name: letters, digits and `_ - = : .`, but not `.` or `..`, which no path can hold. */
+/** Whether a new tenant, namespace or cluster may have that name: letters, digits and `_ - = : .`, but not `.` or `..`, which no path can hold. */
 export function isValidName(name: string): boolean {
-  return entityPattern.test(name) && name !== '.' && name !== '..' && name.length <= nameBytesMax;
+  return isAddressableName(name) && name.length <= nameBytesMax;
 }
 
-/** Whether a subscription may have that name, and a topic as far as it allows (see {@link topicNameOf}): any text that is not blank. */
+/** Whether an existing tenant, namespace or cluster can have that name. */
+export function isAddressableName(name: string): boolean {
+  return entityPattern.test(name) && name !== '.' && name !== '..';
+}
+
+/** Whether an existing subscription or topic can have that name. */
+export function isAddressableFreeName(name: string): boolean {
+  return name.trim() !== '' && !surrogate.test(name) && !name.includes('\0');
+}
+
+/** Throws `PROTO_TOPIC_NAME_INVALID` if no topic may be created under that name. */
+export function checkNewTopicName({ local, full }: TopicName): void {
+  if (!isValidFreeName(local)) throw protoErrors.TOPIC_NAME_INVALID(full, `its name is longer than ${nameBytesMax} bytes`);
+}
+
+/** Whether a new subscription may have that name, and a topic as far as it allows (see {@link topicNameOf}): any text that is not blank. */
 export function isValidFreeName(name: string): boolean {
-  return name.trim() !== '' && !surrogate.test(name) && !name.includes('\0') && utf8.encode(name).length <= nameBytesMax;
+  return isAddressableFreeName(name) && utf8.encode(name).length <= nameBytesMax;
 }
 
 /**
@@ -60,11 +75,11 @@ export function topicNameOf(domain: string, tenant: string, namespace: string, l
   const full = `${domain}://${tenant}/${namespace}/${local}`;
   if (domain !== 'persistent' && domain !== 'non-persistent')
     throw protoErrors.TOPIC_NAME_INVALID(full, 'the domain is persistent or non-persistent');
-  if (!isValidName(tenant)) throw protoErrors.TOPIC_NAME_INVALID(full, 'a tenant has letters, digits and _ - = : . in its name');
-  if (!isValidName(namespace)) throw protoErrors.TOPIC_NAME_INVALID(full, 'a namespace has letters, digits and _ - = : . in its name');
+  if (!isAddressableName(tenant)) throw protoErrors.TOPIC_NAME_INVALID(full, 'a tenant has letters, digits and _ - = : . in its name');
+  if (!isAddressableName(namespace)) throw protoErrors.TOPIC_NAME_INVALID(full, 'a namespace has letters, digits and _ - = : . in its name');
   if (local.includes('/')) throw protoErrors.TOPIC_NAME_INVALID(full, 'a topic has no slash in its name');
   if (local === '.' || local === '..') throw protoErrors.TOPIC_NAME_INVALID(full, 'a topic cannot be called . or ..');
-  if (!isValidFreeName(local)) throw protoErrors.TOPIC_NAME_INVALID(full, `its name is blank, longer than ${nameBytesMax} bytes, or no valid text`);
+  if (!isAddressableFreeName(local)) throw protoErrors.TOPIC_NAME_INVALID(full, 'its name is blank or not valid text');
   return { domain, tenant, namespace, local, partition: partitionIn(local), full, namespaceName: `${tenant}/${namespace}` };
 }
 

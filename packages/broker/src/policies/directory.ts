@@ -5,7 +5,7 @@ import type { Directory, TenantInfo } from '../contract/broker.js';
 import { bundleRanges, bundlesOf } from './bundles.js';
 import { directoryErrors } from './errors.js';
 import { StoredRecords } from './named-records.js';
-import { checkEntityName, splitNamespaceName } from './names.js';
+import { checkEntityName, checkNewEntityName, splitNamespaceName } from './names.js';
 import { newPolicies, type Policies, shownPolicies } from './namespace-policies.js';
 import { changeRecord, createRecord, readRecord } from './records.js';
 
@@ -69,7 +69,7 @@ export class StoredDirectory implements Directory {
   }
 
   async createCluster(name: string, data: Record<string, unknown>): Promise<void> {
-    checkEntityName('Cluster', name);
+    checkNewEntityName('Cluster', name);
     if (!(await createRecord(this.#store, paths.cluster(name), clusterRecord(data)))) throw directoryErrors.CLUSTER_EXISTS();
   }
 
@@ -113,7 +113,7 @@ export class StoredDirectory implements Directory {
   }
 
   async createTenant(name: string, info: TenantInfo): Promise<void> {
-    checkEntityName('Tenant', name);
+    checkNewEntityName('Tenant', name);
     await this.#checkTenantInfo(info);
     if (!(await createRecord(this.#store, paths.tenant(name), tenantRecord(info)))) throw directoryErrors.TENANT_EXISTS();
   }
@@ -174,7 +174,8 @@ export class StoredDirectory implements Directory {
   }
 
   async createNamespace(namespaceName: string, asked: Policies): Promise<void> {
-    const { tenant } = splitNamespaceName(namespaceName);
+    const { tenant, namespace } = splitNamespaceName(namespaceName);
+    checkNewEntityName('Namespace', namespace);
     const info = await this.tenant(tenant);
     if (info === undefined) throw directoryErrors.TENANT_NOT_FOUND(tenant);
     const policies = newPolicies(asked, { ...this.#options, tenant, allowedClusters: info.allowedClusters });

@@ -1,8 +1,11 @@
 import { type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
-import { formDecode, isValidFreeName, nameBytesMax } from '@daybook/proto';
+import { formDecode, isAddressableFreeName, isValidFreeName, nameBytesMax } from '@daybook/proto';
 import type { NamedRecords } from '../contract/broker.js';
 import { directoryErrors } from './errors.js';
 import { changeRecord, createRecord, readRecord } from './records.js';
+
+/** These records are named after existing topics and namespaces, so the limit for new names does not apply. */
+const keyedByExistingNames: ReadonlySet<string> = new Set([paths.bundlePlaces, paths.redrives, paths.antiAffinity]);
 
 /** JSON objects of one kind, each below its own key. */
 export class StoredRecords implements NamedRecords {
@@ -21,17 +24,18 @@ export class StoredRecords implements NamedRecords {
   }
 
   async get(name: string): Promise<Record<string, unknown> | undefined> {
-    return isValidFreeName(name) ? (await readRecord(this.#store, paths.record(this.#parent, name)))?.record : undefined;
+    return isAddressableFreeName(name) ? (await readRecord(this.#store, paths.record(this.#parent, name)))?.record : undefined;
   }
 
   async set(name: string, record: Record<string, unknown>): Promise<void> {
-    if (!isValidFreeName(name)) throw directoryErrors.INVALID(`a name is not blank and has at most ${nameBytesMax} bytes`);
+    if (!keyedByExistingNames.has(this.#parent) && !isValidFreeName(name))
+      throw directoryErrors.INVALID(`a name is not blank and has at most ${nameBytesMax} bytes`);
     const path = paths.record(this.#parent, name);
     while (!(await createRecord(this.#store, path, record)) && !(await changeRecord(this.#store, path, () => record)));
   }
 
   async delete(name: string): Promise<boolean> {
-    if (!isValidFreeName(name)) return false;
+    if (!isAddressableFreeName(name)) return false;
     try {
       await this.#store.delete(paths.record(this.#parent, name), 'any');
       return true;

@@ -1,13 +1,22 @@
-import { isValidFreeName, isValidName, nameBytesMax, type TopicName } from '@daybook/proto';
+import { isAddressableFreeName, isAddressableName, isValidFreeName, isValidName, nameBytesMax, type TopicName } from '@daybook/proto';
 import { directoryErrors } from './errors.js';
 
 /** `DIRECTORY_INVALID` in Pulsar's words. */
 export function checkEntityName(kind: 'Cluster' | 'Tenant' | 'Namespace', name: string): void {
-  if (!isValidName(name)) throw directoryErrors.INVALID(`${kind} name is not valid`);
+  if (!isAddressableName(name)) throw directoryErrors.INVALID(`${kind} name is not valid`);
 }
 
-/** The same for a subscription, which may be called anything. */
+/** Length limits apply only at creation, so that everything stored stays reachable. */
+export function checkNewEntityName(kind: 'Cluster' | 'Tenant' | 'Namespace', name: string): void {
+  checkEntityName(kind, name);
+  if (!isValidName(name)) throw directoryErrors.INVALID(`${kind} name is not valid: it is longer than ${nameBytesMax} bytes`);
+}
+
 export function checkSubscriptionName(name: string): void {
+  if (!isAddressableFreeName(name)) checkNewSubscriptionName(name);
+}
+
+export function checkNewSubscriptionName(name: string): void {
   if (isValidFreeName(name)) return;
   throw directoryErrors.INVALID(`Subscription name is not valid: it is blank, longer than ${nameBytesMax} bytes, or no valid text`);
 }

@@ -1,5 +1,5 @@
 import { deleteKey, type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
-import { formDecode, managedLedgerName, partitionOf, type TopicName, topicNameOf, topicNameOfManagedLedger } from '@daybook/proto';
+import { checkNewTopicName, formDecode, managedLedgerName, partitionOf, type TopicName, topicNameOf, topicNameOfManagedLedger } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import type { DeletePartition, Growth, LastSequenceIds, PartitionedTopic, PartitionedTopics } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
@@ -55,6 +55,7 @@ export class StoredPartitions implements PartitionedTopics {
   create(name: TopicName, partitions: number, properties: ReadonlyMap<string, string>, caller?: Caller): Promise<void> {
     return this.#inTurn(async () => {
       checkCount(partitions);
+      checkNewTopicName(name);
       const { store, ledgers, logger, tombstones } = this.#parts;
       await this.#checkNamespace(name);
       await this.#parts.checkRoom(name, partitions);

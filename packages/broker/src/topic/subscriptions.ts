@@ -5,6 +5,7 @@ import { topicErrors } from '../contract/errors.js';
 import type { ConsumerSession, EndReason, InitialPosition, SeekTarget, SubscribeOptions } from '../contract/topic.js';
 import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import type { DeletionRules } from '../policies/deletion-rules.js';
+import { checkNewSubscriptionName } from '../policies/names.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { subscriptionDispatchRate, topicDispatchRate } from '../policies/rates.js';
 import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
@@ -152,6 +153,7 @@ export class Subscriptions implements SubscriptionHost {
         await busy;
       } else {
         if (this.#tombstones.has(name)) throw topicErrors.RECENTLY_DELETED(`subscription ${name} of ${this.#topic.full}`);
+        checkNewSubscriptionName(name);
         this.#checkPlace(options, undefined);
         if (options.isDurable) await this.#whileBusy(name, () => this.#open(name, options.initial));
         else this.#add(begun(this.#log.openTransientCursor(name, startOf(this.#log, options.initial)), options.initial), options.initial);
@@ -165,6 +167,7 @@ export class Subscriptions implements SubscriptionHost {
     while (this.#busy?.has(name)) await this.#busy.get(name);
     this.#assertOpen();
     if (this.#byName.has(name)) throw topicErrors.SUBSCRIPTION_EXISTS();
+    checkNewSubscriptionName(name);
     this.#checkSubscriptionsCount();
     this.#tombstones.lift(name);
     await this.#whileBusy(name, () => this.#open(name, initial));

@@ -1,5 +1,5 @@
 import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
-import { managedLedgerName, parseTopicName, partitionedTopicOf, type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
+import { checkNewTopicName, managedLedgerName, parseTopicName, partitionedTopicOf, type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
 import { type ByteBudget, type Clock, DaybookError, type Logger, type Random } from '@daybook/runtime';
 import type { NamedRecords, Topics } from '../contract/broker.js';
 import type { Letterbox } from '../contract/dead-letters.js';
@@ -463,6 +463,7 @@ export class ServedTopics implements Topics {
   async #checkCreatable(name: TopicName, creation: Creation): Promise<void> {
     if (creation === 'never') throw topicErrors.NOT_FOUND(name.full);
     if (heartbeatBroker(name) !== undefined) return;
+    checkNewTopicName(name);
     if (creation === 'automatic' && this.#tombstones.has(name.full)) throw topicErrors.RECENTLY_DELETED(name.full);
     const { policies: policiesOf, partitioned, brokerPolicies } = this.#parts;
     const policies = await policiesOf(name.namespaceName);

@@ -1,6 +1,8 @@
 import {
+  checkNewTopicName,
   decodeMessageIdText,
   type EncryptionKey,
+  isAddressableFreeName,
   isValidFreeName,
   messageIdText,
   parseTopicName,
@@ -112,7 +114,9 @@ function subscriptionOf(parts: readonly string[], { endsWithSlash }: RequestTarg
   if (parts.length === 4 && endsWithSlash) throw new InvalidParameter('Empty subscription name');
   if (subscription === undefined || parts.length > 5) throw new InvalidParameter('Invalid topic name format');
   const topic = topicOf(parts);
-  if (!isValidFreeName(subscription)) throw new InvalidParameter('Subscription name is not valid');
+  // A stored subscription may have a name that a new one cannot have. Its topic decides.
+  const isValid = topic.domain === 'persistent' ? isAddressableFreeName : isValidFreeName;
+  if (!isValid(subscription)) throw new InvalidParameter('Subscription name is not valid');
   return { topic, subscription };
 }
 
@@ -243,6 +247,7 @@ function deadLetters(query: Query, { topic, subscription }: Source): ConsumerPar
   const name = asked ?? defaultDeadLetterTopic({ topic, subscription });
   try {
     const target = parseTopicName(name);
+    checkNewTopicName(target);
     if (target.domain === 'persistent' && partitionedTopicOf(target).full !== partitionedTopicOf(topic).full)
       return { maxRedeliverCount, topic: target };
   } catch (error) {

@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
+import { protoErrors } from '@daybook/proto';
 import type { Clock, DaybookError, Logger, Random } from '@daybook/runtime';
 import { authErrors } from '../auth/errors.js';
 import type { BrokerApi } from '../contract/broker.js';
@@ -12,6 +13,7 @@ import type { ConnectionLimits } from '../front-end/connection-limits.js';
 import { credentialsOf, withoutQuery } from '../front-end/credentials.js';
 import { Refused, statusOf } from '../front-end/error-mapping.js';
 import { clientOf, type Forwarder, forwardedHeader, onceMoreWithoutOwner } from '../front-end/forward.js';
+import { directoryErrors } from '../policies/errors.js';
 import { isSystemTopic } from '../policies/names.js';
 import { attachSession, type SessionParts } from './attach-session.js';
 import { readCommand, readReaderCommand } from './command-frame.js';
@@ -234,6 +236,9 @@ export class WebSocketFrontEnd implements SessionHost {
 
   #refusalOf(error: unknown, { url }: IncomingMessage): Refused {
     if (error instanceof Refused) return error;
+    // A name that is too long for a new topic or subscription.
+    if (protoErrors.TOPIC_NAME_INVALID.is(error) || directoryErrors.INVALID.is(error))
+      return new Refused(400, `Invalid query params: ${error.message}`);
     const status = topicErrors.TOO_MANY_TOPICS.is(error) ? 409 : statusOf(error);
     if (status !== undefined) {
       // Who was let in, and failed then.
