@@ -72,6 +72,14 @@ export class Grants {
     return this.#with({ namespace_auth: withValue(this.inNamespace, role, granted) });
   }
 
+  withoutNamespaceRoles(): Policies {
+    return this.#with({ namespace_auth: {} });
+  }
+
+  withoutTopicRoles(full: string): Policies {
+    return this.#with({ destination_auth: withValue(this.#auth.destination_auth, full, undefined) });
+  }
+
   withOnTopic(full: string, role: string, granted: readonly Action[] | undefined): Policies {
     const before = this.#onTopic(full);
     if (granted === undefined && valueIn(before, role) === undefined) throw directoryErrors.INVALID('Permissions are not set at the topic level');

@@ -30,6 +30,17 @@ export function reasonAnswer(status: number, reason: string, code?: string): Ans
   return { status, headers: retryAfter === undefined ? json : { ...json, 'retry-after': retryAfter }, body: refusalBody(status, reason, code) };
 }
 
+/**
+ * Pulsar's Go admin client, whose user agent is `None`, cannot decode an error whose `code` is not an integer. It gets
+ * the HTTP status there. A forwarded request keeps its user agent, so the owner has already adapted a streamed body.
+ */
+export function forUserAgent(answer: Answer, userAgent: string = ''): Answer {
+  const { status, headers, body } = answer;
+  if (status < 400 || typeof body !== 'string' || headers['content-type'] !== json['content-type']) return answer;
+  if (!/^(None$|pulsar-admin-go|pulsarctl)/i.test(userAgent)) return answer;
+  return { ...answer, body: JSON.stringify({ ...(JSON.parse(body) as object), code: status }) };
+}
+
 export function textAnswer(status: number, text: string): Answer {
   return { status, headers: { 'content-type': 'text/plain; charset=utf-8' }, body: text };
 }

@@ -11,7 +11,7 @@ import { Refused, statusOf } from '../front-end/error-mapping.js';
 import { hangUpRefusing } from '../front-end/hang-up.js';
 import { parseQuery, parseRequestTarget } from '../front-end/request-target.js';
 import { admit } from './admit.js';
-import { type Answer, reasonAnswer, textAnswer, Unreadable } from './answer.js';
+import { type Answer, forUserAgent, reasonAnswer, textAnswer, Unreadable } from './answer.js';
 import { audit } from './audit.js';
 import { routedUrl } from './call.js';
 import { jsonBodyText, parseJsonBody, unquoteScalars } from './json-body.js';
@@ -246,7 +246,8 @@ function clientFault(error: unknown): Answer | undefined {
   return reasonAnswer(statusCode, 'Bad Request: the body cannot be read');
 }
 
-function send(reply: FastifyReply, { status, headers, body }: Answer, { access }: HttpServerOptions): FastifyReply {
+function send(reply: FastifyReply, answer: Answer, { access }: HttpServerOptions): FastifyReply {
+  const { status, headers, body } = forUserAgent(answer, reply.request.headers['user-agent']);
   for (const [name, value] of Object.entries({ ...headers, ...access.headers(reply.request.headers) })) {
     // Fastify writes names small, and Pulsar's Java library finds the properties of a message only under a name with capital letters.
     if (name.startsWith('X-')) reply.raw.setHeader(name, value);

@@ -495,8 +495,12 @@ export interface AdminCalls {
     "namespaces/{tenant}/{namespace}/property/{key}": { query: never; body: undefined; answer: string };
     /** Takes that back */
     "namespaces/{tenant}/{namespace}/permissions/{role}": { query: never; body: undefined; answer: undefined };
+    /** Revokes the namespace-level permissions of all roles */
+    "namespaces/{tenant}/{namespace}/permissions": { query: never; body: undefined; answer: undefined };
     /** Takes that back for one role */
     "namespaces/{tenant}/{namespace}/permissions/{subscription}/{role}": { query: never; body: undefined; answer: undefined };
+    /** Revokes the topic-level permissions of all roles */
+    "persistent/{tenant}/{namespace}/{topic}/permissions": { query: never; body: undefined; answer: undefined };
     /** Takes that back */
     "persistent/{tenant}/{namespace}/{topic}/permissions/{role}": { query: never; body: undefined; answer: undefined };
     /** Takes it out again */

@@ -29,6 +29,9 @@ export function addPermissionRoutes(routes: Routes, { broker }: RouteContext): v
     .add('DELETE', `${namespace}/:role`, 'tenant admin', does('Takes that back'), (call) =>
       change(call, (grants) => grants.withInNamespace(call.parameter('role'), undefined)),
     )
+    .add('DELETE', namespace, 'tenant admin', does('Revokes the namespace-level permissions of all roles'), (call) =>
+      change(call, (grants) => grants.withoutNamespaceRoles()),
+    )
     .add('GET', `${namespace}/subscription`, 'tenant admin', tells('Subscriptions that only some roles may use', byRole), async (call) =>
       jsonAnswer((await grantsOf(call)).ofSubscriptions),
     )
@@ -60,6 +63,10 @@ export function addPermissionRoutes(routes: Routes, { broker }: RouteContext): v
       const { full } = call.topic();
       const granted = given<Action>(call, actionsSchema);
       return change(call, (grants) => grants.withOnTopic(full, call.parameter('role'), granted));
+    })
+    .add('DELETE', topic, 'tenant admin', does('Revokes the topic-level permissions of all roles'), (call) => {
+      const { full } = call.topic();
+      return change(call, (grants) => grants.withoutTopicRoles(full));
     })
     .add('DELETE', `${topic}/:role`, 'tenant admin', does('Takes that back'), (call) => {
       const { full } = call.topic();
