@@ -113,7 +113,7 @@ t.test('acknowledged up to here, given back, paused', async (t) => {
   await take(4, consumer, (message) => got.push(message as ConsumerMessage));
   got[1]?.ackUpToHere();
   got[2]?.nack({ delayMs: 0 });
-  t.same(await take(2, consumer, ack), ['2', '3'], 'with a message comes what else of its batch is open');
+  t.same(await take(1, consumer, ack), ['2'], 'only that message of the batch is redelivered');
   const message = await shared.receive();
   t.throws(() => message?.ackUpToHere(), { code: 'BAD_ARGUMENT', message: /Shared/ });
   consumer.pause();

@@ -5,7 +5,7 @@ import { topicErrors } from '../contract/errors.js';
 import { mappedCodes, statusOf } from './error-mapping.js';
 
 /** Areas whose errors end a process or a command before there is a request to answer, or never leave their package. */
-const startUpAreas = new Set(['AUTH_CONFIG', 'BROKER_CONFIG', 'BYTES', 'CLUSTER', 'CONFIG', 'LIFECYCLE', 'TLS']);
+const startUpAreas = new Set(['AUTH_CONFIG', 'BROKER_CONFIG', 'BYTES', 'CLUSTER', 'CONFIG', 'LIFECYCLE', 'TEXT', 'TLS']);
 
 t.test('error mapping: every code that the broker can meet → has a status', async (t) => {
   const mapped = mappedCodes();
