@@ -5,6 +5,7 @@ import {
   LeaderElection,
   listBookieMembers,
   type MetadataStore,
+  ownFeatureLevel,
   paths,
   RebalancingRecord,
   readBookieRacks,
@@ -23,12 +24,14 @@ import type { Letterbox } from './contract/dead-letters.js';
 import { topicErrors } from './contract/errors.js';
 import type { MessageMemory } from './contract/message-memory.js';
 import { encryptedToBrokers, type ToBrokers } from './front-end/broker-connections.js';
+import { probeFeatureLevel } from './front-end/probe-feature-level.js';
 import { RemoteLetterbox } from './front-end/remote-letterbox.js';
 import { Housekeeping } from './housekeeping.js';
 import { brokerLimits } from './limits.js';
 import { isOutOfSpace } from './managed-ledger/chain/next-ledger.js';
 import type { ManagedLedgers } from './managed-ledger/managed-ledger-api.js';
 import { createManagedLedgers } from './managed-ledger/managed-ledgers.js';
+import { ClusterFeatures } from './ownership/cluster-features.js';
 import { Isolation } from './ownership/isolation.js';
 import { LiveBrokers } from './ownership/live-brokers.js';
 import { LoadBalance } from './ownership/load-balance.js';
@@ -65,6 +68,8 @@ export interface BrokerParts {
   registry: BookieRegistry;
   logger: Logger;
   metrics?: Metrics;
+  /** @deprecated Replaces the broker's own. These neither follow the feature level nor delete a topic's grants and schema. */
+  managedLedgers?: ManagedLedgers;
   /** There is no other bookie, and never will be: policies that want more copies have no effect. */
   hasOneBookie?: boolean;
   /** What the process may use at most; unknown: enough. */
@@ -103,6 +108,7 @@ class RunningBroker implements Broker {
   readonly brokerId: string;
   readonly clusterName: string;
   readonly version: string;
+  readonly features: ClusterFeatures;
   readonly settings: StoredSettings;
   readonly metadataStoreUrl: string;
   readonly topics: ServedTopics;
@@ -163,10 +169,12 @@ class RunningBroker implements Broker {
     this.#liveBrokers = new LiveBrokers(store, brokerId, clock);
     const tlsPortOf = (otherId: string) => this.#liveBrokers.tlsPortOf(otherId);
     this.toBrokers = parts.brokerTls === undefined ? {} : encryptedToBrokers({ ...parts.brokerTls, logger, tlsPortOf });
+    this.features = new ClusterFeatures({ ...this.#parts, probe: (otherId) => probeFeatureLevel(otherId, this.toBrokers) });
     this.#isolation = new Isolation(this.directory.isolationRules(config.clusterName), clock);
     this.#ownership = this.#newOwnership();
     const settings = { tailCacheBytesMax: limits.tailCacheBytesMax, totalAppendBytesMax: limits.memory.appendBytesMax };
-    this.#managedLedgers = createManagedLedgers({ ...this.#parts, settings, onDeleting: (log) => this.#logDeleted(log) });
+    this.#managedLedgers =
+      parts.managedLedgers ?? createManagedLedgers({ ...this.#parts, settings, features: this.features, onDeleting: (log) => this.#logDeleted(log) });
     const tombstones = new Tombstones(clock);
     const forget = (name: TopicName): Promise<void> => this.#forget(name);
     const ledgerOptions = parts.hasOneBookie ? () => limits.ledgers : ledgerOptionsBy(limits.ledgers);
@@ -278,6 +286,7 @@ class RunningBroker implements Broker {
     });
     await Promise.all([this.gate.start(), this.settings.load()]);
     await this.#register();
+    await this.features.start();
     this.#state = 'joined';
     this.#sessionWatch = store.onSession((state) => this.#onSession(state));
     // In the background: nothing that clients do waits for a leader.
@@ -380,7 +389,8 @@ class RunningBroker implements Broker {
   #register(): Promise<void> {
     const { brokerTls } = this.#parts;
     const webServiceUrlTls = brokerTls && `https://${this.brokerId.replace(/\d+$/, String(brokerTls.port))}`;
-    return this.#liveBrokers.register({ webServiceUrl: this.#webServiceUrl, webServiceUrlTls, brokerVersionString: this.version }, () => {
+    const record = { webServiceUrl: this.#webServiceUrl, webServiceUrlTls, brokerVersionString: this.version, featureLevel: ownFeatureLevel };
+    return this.#liveBrokers.register(record, () => {
       if (this.#state === 'joined') this.#joinAgain('joined again: somebody had removed the registration');
     });
   }
@@ -424,6 +434,7 @@ class RunningBroker implements Broker {
     this.#state = 'closed';
     this.#stop.abort();
     this.gate.close();
+    this.features.close();
     this.#sessionWatch?.stop();
     this.settings.close();
     await this.#joining;

@@ -4,6 +4,7 @@ export { type BrokerConfig, brokerConfigSchema } from './config.js';
 export type { BrokerApi, Directory, Owner, TenantInfo, Topics } from './contract/broker.js';
 export type { RedriveStatus } from './contract/dead-letters.js';
 export { topicErrors } from './contract/errors.js';
+export type { Features } from './contract/features.js';
 export type * from './contract/topic.js';
 export type { ConsumerStats, PublisherStats, SubscriptionStats, TopicStats } from './contract/topic-stats.js';
 export { isLoopback } from './front-end/access.js';

@@ -1,4 +1,5 @@
 import { type BookieEndpoint, type BookieId, decodeBookieServiceInfo, encodeBookieServiceInfo } from '@daybook/proto';
+import { ownFeatureLevel, unadvertisedLevelMax } from './feature-levels.js';
 
 /** A bookie that is up, as it registered itself. */
 export interface RegisteredBookie {
@@ -12,6 +13,8 @@ export interface RegisteredBookie {
   isWritable: boolean;
   /** Its gRPC service takes only encrypted connections, from who has a certificate of the cluster. */
   isEncrypted?: boolean;
+  /** Absent if it is the level of this build. */
+  featureLevel?: number;
 }
 
 /** BookKeeper's name for a bookie's HTTP service. */
@@ -21,13 +24,18 @@ const grpcEndpoint = { id: 'daybook-bookie', protocol: 'daybook-grpc' };
 /** The extension of a bookie's gRPC service by which others know that they have to encrypt. */
 const tlsExtension = 'tls';
 const incarnationProperty = 'daybook.incarnation';
+const featureLevelProperty = 'daybook.featureLevel';
 
 /** What a bookie writes at its ephemeral key: BookKeeper's BookieServiceInfo, with our endpoint and the incarnation as a property. */
 export function encodeBookieRecord(bookie: RegisteredBookie): Buffer {
   const endpoints: BookieEndpoint[] = [];
   if (bookie.httpAddress !== '') endpoints.push(endpointOf(httpEndpoint, bookie.httpAddress));
   if (bookie.address !== '') endpoints.push(endpointOf(grpcEndpoint, bookie.address, bookie.isEncrypted ? [tlsExtension] : []));
-  return encodeBookieServiceInfo({ endpoints, properties: new Map([[incarnationProperty, bookie.incarnation]]) });
+  const properties = new Map([
+    [incarnationProperty, bookie.incarnation],
+    [featureLevelProperty, String(bookie.featureLevel ?? ownFeatureLevel)],
+  ]);
+  return encodeBookieServiceInfo({ endpoints, properties });
 }
 
 /** Undefined for a bookie that is not one of ours (BookKeeper's own). Throws `PROTO_SERVICE_INFO_MALFORMED`. */
@@ -41,7 +49,9 @@ export function decodeBookieRecord(bookieId: BookieId, bytes: Uint8Array, isWrit
   };
   const isEncrypted = endpoints.some(({ id, extensions }) => id === grpcEndpoint.id && extensions.includes(tlsExtension));
   const at = { address: address(grpcEndpoint.id), httpAddress: address(httpEndpoint.id) };
-  return { bookieId, ...at, incarnation, isWritable, ...(isEncrypted && { isEncrypted }) };
+  // Levels 1 and 2 need the same from a bookie.
+  const featureLevel = Number(properties.get(featureLevelProperty)) || unadvertisedLevelMax;
+  return { bookieId, ...at, incarnation, isWritable, ...(isEncrypted && { isEncrypted }), ...(featureLevel !== ownFeatureLevel && { featureLevel }) };
 }
 
 function endpointOf(kind: { id: string; protocol: string }, address: string, extensions: readonly string[] = []): BookieEndpoint {

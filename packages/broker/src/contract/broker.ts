@@ -3,6 +3,7 @@ import type { BookieMember, BookieRacks, BookieRegistry, RebalancingRecord, Watc
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import type { ToBrokers } from '../front-end/broker-connections.js';
 import type { Letterbox } from './dead-letters.js';
+import type { Features } from './features.js';
 import type { Gate } from './gate.js';
 import type { MessageMemory } from './message-memory.js';
 import type { Schemas } from './schemas.js';
@@ -16,6 +17,8 @@ export interface BrokerApi {
   /** What its settings say of topics, by field of the policies: it holds where nobody sets a policy. */
   readonly policies: Readonly<Record<string, unknown>>;
   readonly version: string;
+  /** Ask before writing a format that an older member would misread. */
+  readonly features: Features;
   readonly topics: Topics;
   readonly partitionedTopics: PartitionedTopics;
   readonly directory: Directory;

@@ -30,6 +30,11 @@ export const topicErrors = defineErrors('TOPIC', {
     text: (detail: string) =>
       `Cannot create producer on topic with backlog quota exceeded: ${detail}. Consume what is there, expire it, or raise the policy backlogQuota`,
   },
+  UPGRADE_PENDING: {
+    retry: 'later',
+    text: (feature: string, needed: number, member: string, level: number) =>
+      `The feature ${feature} needs feature level ${needed} on every member of the cluster, but ${member} has level ${level}. Finish the rolling upgrade first`,
+  },
   TOO_MANY_PRODUCERS: {
     retry: 'later',
     text: (topic: string, max: number) => `Topic '${topic}' reached max producers limit: ${max} may be connected (policy maxProducersPerTopic)`,

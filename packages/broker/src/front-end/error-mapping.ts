@@ -39,6 +39,7 @@ const topicStatus: StatusTable<typeof topicErrors> = {
   CONSUMER_BUSY: 409,
   QUOTA_EXCEEDED: 503,
   PRODUCER_OVER_QUOTA: 503,
+  UPGRADE_PENDING: 412,
   TOO_MANY_PRODUCERS: 409,
   TOO_MANY_CONSUMERS: 409,
   TOO_MANY_CONSUMERS_OF_SUBSCRIPTION: 409,
@@ -120,7 +121,8 @@ const metadataStatus: StatusTable<typeof metadataErrors> = {
   NOT_FOUND: 404,
   BAD_VERSION: 409,
   NOT_EMPTY: 409,
-  BAD_PATH: 'internal',
+  // The names in the request are too long for a path.
+  BAD_PATH: 412,
   TOO_LARGE: 413,
   UNAVAILABLE: 503,
   NOT_ALLOWED: 503,

@@ -1,6 +1,7 @@
 import { MessageEncoder, messageMetadataBytesMax, type OutgoingMessage, type Position } from '@daybook/proto';
 import { type Clock, DaybookError } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
+import type { Features } from '../contract/features.js';
 import type { Caller, MessageFacts, ProducerSession, Topic, TopicProducer } from '../contract/topic.js';
 
 /** Without what its producer says. */
@@ -11,6 +12,7 @@ export type Published = Position | Error;
 
 export interface Publishing {
   readonly clock: Clock;
+  readonly features: Features;
   readonly caller: Caller;
   /** Undefined: the broker makes one. */
   readonly producerName: string | undefined;
@@ -21,7 +23,7 @@ export interface Publishing {
 const waitMaxMs = 30_000;
 
 /** Publishes some messages in order, as a producer of their own. What becomes of one concerns no other. */
-export async function publishMessages(topic: Topic, { clock, caller, producerName, messages }: Publishing): Promise<Published[]> {
+export async function publishMessages(topic: Topic, { clock, features, caller, producerName, messages }: Publishing): Promise<Published[]> {
   const answers = new Answers(messages.length);
   const producer = await topic.addProducer({ producerName, initialSequenceId: undefined, hasSchema: true, caller }, answers);
   const stop = new AbortController();
@@ -31,7 +33,8 @@ export async function publishMessages(topic: Topic, { clock, caller, producerNam
     for (const message of messages) {
       while (producer.isFull && !answers.isOver) await Promise.race([new Promise<void>((resolve) => producer.onDrain(resolve)), answers.done]);
       if (answers.isOver) break;
-      const fault = publish(producer, encoder, message, clock.wallMs());
+      const unsupported = (message.deliverAtMs ?? 0) > clock.wallMs() ? features.refusal('delayedDelivery') : undefined;
+      const fault = unsupported ?? publish(producer, encoder, message, clock.wallMs());
       if (fault === undefined) answers.wait();
       else answers.refuse(fault);
     }

@@ -2,6 +2,7 @@ import { type LedgerClient, type LedgerWriter, ledgerErrors } from '@daybook/led
 import { type BookieRegistry, type MetadataStore, metadataErrors, nameOfPart, paths } from '@daybook/metadata';
 import type { LedgerId } from '@daybook/proto';
 import { type Clock, type Logger, type Random, TaskSet, type Timer } from '@daybook/runtime';
+import type { Features } from '../contract/features.js';
 import { AppendBudget } from './append/payload-queue.js';
 import { type ChainLedger, LedgerChain } from './chain/ledger-chain.js';
 import { chainLedger, LedgerList, logNames, propertiesOf, withEnd, without, withProperties } from './chain/ledger-list.js';
@@ -17,6 +18,8 @@ import { deleteLog, finishDeletion, removeUnnamedLedgers } from './removal.js';
 import { defaultSettings, type LogContext, type ManagedLedgersSettings } from './settings.js';
 
 export interface ManagedLedgersParts {
+  /** Without it, every format may be written. */
+  features?: Pick<Features, 'supports'>;
   clock: Clock;
   random: Random;
   store: MetadataStore;
@@ -49,7 +52,7 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
   #timer: Timer | undefined;
   #isClosed = false;
 
-  constructor({ clock, random, store, ledgers, registry, logger, settings: given, onDeleting }: ManagedLedgersParts) {
+  constructor({ clock, random, store, ledgers, registry, logger, settings: given, onDeleting, features }: ManagedLedgersParts) {
     const settings = { ...defaultSettings, ...given };
     this.#tasks = new TaskSet((error, name) => logger.warn({ error }, `${name} failed`));
     const background = (task: Promise<unknown>) => {
@@ -60,7 +63,7 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     const cache = new EntryCache({ clock, bytesMax: settings.tailCacheBytesMax, ageMaxMs: settings.tailCacheAgeMaxMs });
     const budget = new AppendBudget(settings.totalAppendBytesMax);
     const { stop } = this.#tasks;
-    this.#context = { clock, random, store, ledgers, registry, logger, settings, readers, cache, budget, background, stop, onDeleting };
+    this.#context = { clock, random, store, ledgers, registry, logger, settings, readers, cache, budget, background, stop, features, onDeleting };
   }
 
   get openCount(): number {

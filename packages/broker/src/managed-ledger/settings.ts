@@ -1,6 +1,7 @@
 import type { LedgerClient } from '@daybook/ledger';
 import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
 import { Backoff, type Clock, type Logger, type Random } from '@daybook/runtime';
+import type { Features } from '../contract/features.js';
 import type { AppendBudget } from './append/payload-queue.js';
 import type { EntryCache } from './read/entry-cache.js';
 import type { LedgerReaders } from './read/log-reads.js';
@@ -14,6 +15,7 @@ export interface LogContext {
   readonly registry: BookieRegistry;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly settings: Readonly<ManagedLedgersSettings>;
+  readonly features?: Pick<Features, 'supports'> | undefined;
   readonly cache: EntryCache;
   readonly readers: LedgerReaders;
   readonly budget: AppendBudget;

@@ -228,7 +228,8 @@ export class ProducerSocket implements ProducerSession, SessionHandler {
     }
     const isDuplicate = ({ sequenceId }: PublishRequest) => producer.isDuplicate(sequenceId);
     // Clients encrypt message by message.
-    const bytesMax = this.#options.parameters.encryptionKeys === undefined ? this.#options.limits.messageBytesMax : 0;
+    const mayBatch = this.#options.parameters.encryptionKeys === undefined && this.#options.broker.features.supports('batches');
+    const bytesMax = mayBatch ? this.#options.limits.messageBytesMax : 0;
     for (const messages of groupIntoEntries(taken, bytesMax, isDuplicate)) this.#publishListed(messages, answer);
     this.#answers.end();
   }
@@ -280,8 +281,16 @@ export class ProducerSocket implements ProducerSession, SessionHandler {
     const messageBytesMax = Math.min(this.#options.limits.messageBytesMax, payloadBytesMax);
     if (payload.length > messageBytesMax) return { code: 8, text: topicErrors.TOO_LARGE(payload.length, messageBytesMax).message, context };
     if (deliverAtMs - this.#options.clock.wallMs() > delayMaxMs) return { code: 8, text: topicErrors.DELAY_TOO_LONG(delayMaxMs).message, context };
+    const unsupported = this.#unsupported(message);
+    if (unsupported !== undefined) return { code: 8, text: unsupported.message, context };
     const fault = this.#options.parameters.encryptionKeys === undefined ? undefined : encryptionFault(message);
     return fault === undefined ? undefined : { code: 7, text: fault, context };
+  }
+
+  #unsupported({ deliverAtMs }: PublishRequest): Error | undefined {
+    const { broker, clock, parameters } = this.#options;
+    const delayRefusal = deliverAtMs !== undefined && deliverAtMs > clock.wallMs() ? broker.features.refusal('delayedDelivery') : undefined;
+    return delayRefusal ?? (parameters.encryptionKeys === undefined ? undefined : broker.features.refusal('encryption'));
   }
 
   /** How many of the oldest `count` publishes were answered with a timeout before. */

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type Agent, request as httpRequest, type IncomingMessage } from 'node:http';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { MemoryCluster } from '@daybook/ledger/testing';
-import { createBookieTopology, type MemoryStore, MemoryTree, paths } from '@daybook/metadata';
+import { createBookieTopology, type MemoryStore, MemoryTree, ownFeatureLevel, paths } from '@daybook/metadata';
 import { type Clock, type Logger, silentLogger } from '@daybook/runtime';
 import { type CertificateFiles, RealClock, RealRandom } from '@daybook/runtime/real';
 import { WebSocket } from 'ws';
@@ -36,7 +36,7 @@ export class TestCluster {
   /** Metadata of a broker that answers nobody but is counted as alive, and as the owner of a topic's bundle. */
   async pretendOwner(brokerId: string, bundle: string): Promise<MemoryStore> {
     const store = this.tree.openSession({ clock: realClock });
-    await store.put(paths.broker(brokerId), Buffer.from('{}'), 'absent', { ephemeral: true });
+    await store.put(paths.broker(brokerId), Buffer.from(JSON.stringify({ featureLevel: ownFeatureLevel })), 'absent', { ephemeral: true });
     const owner = Buffer.from(JSON.stringify({ httpUrl: `http://${brokerId}` }));
     await store.put(paths.bundleOwner('public/default', bundle), owner, 'absent', { ephemeral: true });
     return store;

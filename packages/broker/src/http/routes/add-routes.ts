@@ -1,5 +1,6 @@
 import type { Metrics } from '@daybook/runtime';
 import { type DescribedRoute, noting } from '../api-document.js';
+import { withFeatureGates } from '../feature-gates.js';
 import type { Routes } from '../route.js';
 import { addAntiAffinity } from './anti-affinity.js';
 import { addApiRoutes } from './api.js';
@@ -32,7 +33,7 @@ import { addTopicRoutes } from './topics.js';
 /** Everything that REST answers. */
 export function addRoutes(server: Routes, context: RouteContext, metrics: Metrics | undefined): void {
   const shown: DescribedRoute[] = [];
-  const routes = noting(server, shown);
+  const routes = noting(withFeatureGates(server, context.broker), shown);
   addClusterRoutes(routes, context);
   addTenantRoutes(routes, context);
   addNamespaceRoutes(routes, context);

@@ -138,7 +138,7 @@ class Publisher {
     const messages = body.messages.map(read);
     const good = messages.flatMap((message) => (message instanceof Error ? [] : [message]));
     const producerName = body.producerName || undefined;
-    const publishing = () => publishMessages(topic, { clock, caller: call.caller, producerName, messages: good });
+    const publishing = () => publishMessages(topic, { clock, features: broker.features, caller: call.caller, producerName, messages: good });
     const published = await (producerName === undefined ? publishing() : this.#inTurn(`${name.full} ${producerName}`, publishing));
     const { version } = schema;
     const next = published.values();

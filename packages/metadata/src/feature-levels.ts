@@ -1,0 +1,29 @@
+/**
+ * The feature level that each stored format needs on every member of a cluster. Persisted: never change a number. Give
+ * a new format a level above that of the last release, and add it to docs/internals/stored-formats.md.
+ */
+export const featureLevels = {
+  // Release c878d18.
+  messages: 1,
+  // Release 5c16728.
+  batches: 2,
+  delayedDelivery: 2,
+  encryption: 2,
+  splitLedgerLists: 2,
+  partitions: 2,
+  compaction: 2,
+  deduplication: 2,
+  retention: 2,
+  schemas: 2,
+  termination: 2,
+  // The first level that is advertised.
+  redrive: 3,
+} as const;
+
+export type Feature = keyof typeof featureLevels;
+
+/** The level that brokers and bookies of this build advertise in their registrations. */
+export const ownFeatureLevel: number = Math.max(...Object.values(featureLevels));
+
+/** The highest level that a member can have without advertising it. */
+export const unadvertisedLevelMax: number = 2;
