@@ -1,0 +1,71 @@
+import { join } from 'node:path';
+import { ZooKeeperServer } from '@daybook/metadata/testing';
+import { type ChildProgram, freePort, until } from '../chaos/processes.js';
+import { missingHistory, runDaybook, scratchFolder, untilStarted } from './releases.js';
+
+/** A bookie or broker that keeps its ports and data across releases. */
+export class Member {
+  readonly url: string;
+  readonly #words: readonly string[];
+  #program: ChildProgram | undefined;
+
+  constructor(httpPort: number, words: readonly string[]) {
+    this.url = `http://127.0.0.1:${httpPort}`;
+    this.#words = words;
+  }
+
+  /** Shuts the process down gracefully, and starts it from the checkout at `root`. */
+  async restart(root: string): Promise<void> {
+    await this.stop();
+    this.#program = runDaybook(root, this.#words);
+    await untilStarted(this.#program, async () => (await this.#get('/readyz').catch(() => undefined))?.ok === true);
+  }
+
+  async stop(): Promise<void> {
+    await this.#program?.stop();
+  }
+
+  async kill(): Promise<void> {
+    await this.#program?.kill9();
+  }
+
+  async untilFeatureLevel(level: number): Promise<void> {
+    const line = `\ndaybook_cluster_feature_level ${level}\n`;
+    await until(`feature level ${level}`, 30_000, async () => (await (await this.#get('/metrics')).text()).includes(line));
+  }
+
+  #get(path: string): Promise<Response> {
+    return fetch(this.url + path, { signal: AbortSignal.timeout(10_000) });
+  }
+}
+
+export interface MixedCluster {
+  readonly bookies: readonly Member[];
+  readonly brokers: readonly Member[];
+}
+
+export function clusterTestOptions(release: string): { timeout: number; skip: string | false } {
+  return { timeout: 400_000, skip: process.env.DAYBOOK_WITHOUT_ZOOKEEPER === '1' ? 'needs ZooKeeper' : missingHistory(release) };
+}
+
+/** Starts ZooKeeper, three bookies with autorecovery and two brokers, all from the checkout at `root`. */
+export async function startCluster(t: { teardown(task: () => Promise<void>): void }, root: string): Promise<MixedCluster> {
+  const zooKeeper = await ZooKeeperServer.start();
+  const bookies: Member[] = [];
+  const brokers: Member[] = [];
+  t.teardown(async () => {
+    await Promise.all([...brokers, ...bookies].map((member) => member.kill()));
+    await zooKeeper.stop();
+  });
+  const folder = scratchFolder();
+  const common = ['--metadata', `zk://${zooKeeper.address}/daybook`, '--host', '127.0.0.1'];
+  for (const id of ['bookie-1', 'bookie-2', 'bookie-3']) {
+    const [port, httpPort] = await Promise.all([freePort(), freePort()]);
+    const own = ['--bookie-id', id, '--data', join(folder, id), '--port', `${port}`, '--http-port', `${httpPort}`];
+    bookies.push(new Member(httpPort, ['bookie', ...common, ...own, '--set', 'autoRecoveryDaemonEnabled=true']));
+  }
+  await Promise.all(bookies.map((member) => member.restart(root)));
+  for (const port of await Promise.all([freePort(), freePort()])) brokers.push(new Member(port, ['broker', ...common, '--port', `${port}`]));
+  await Promise.all(brokers.map((member) => member.restart(root)));
+  return { bookies, brokers };
+}

@@ -1,0 +1,30 @@
+// Records what a release promises. See docs/internals/stored-formats.md.
+//   node test/dist/compatibility/record.js surface [CHECKOUT]   adds the surface of a built checkout to the snapshot
+//   node test/dist/compatibility/record.js data COMMIT          stores a data folder that this commit has written
+import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { Client } from '@daybook/client';
+import { buildRelease, currentRoot, fixtures, scratchFolder, startStandalone } from './releases.js';
+import { readContents, writeSampleData } from './sample-data.js';
+import { formatSurface, parseSurface, surfaceOf, union } from './surface.js';
+
+async function recordSurface(root: string): Promise<void> {
+  const file = join(fixtures, 'surface.txt');
+  writeFileSync(file, formatSurface(union([...parseSurface(readFileSync(file, 'utf8')), ...(await surfaceOf(root))])));
+}
+
+async function recordData(release: string): Promise<void> {
+  const root = await buildRelease(release);
+  const data = scratchFolder();
+  await writeSampleData(release, root, data);
+  execFileSync('tar', ['-czf', join(fixtures, `${release}.tar.gz`), '-C', data, '.']);
+  const { url, program } = await startStandalone(root, data);
+  writeFileSync(join(fixtures, `${release}.json`), `${JSON.stringify(await readContents(new Client(url)), undefined, 2)}\n`);
+  await program.kill9();
+}
+
+const [what, argument] = process.argv.slice(2);
+if (what === 'surface') await recordSurface(resolve(argument ?? currentRoot));
+else if (what === 'data' && argument !== undefined) await recordData(argument);
+else throw new Error('usage: record.js surface [CHECKOUT] | data COMMIT');

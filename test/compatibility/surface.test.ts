@@ -1,0 +1,36 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { currentRoot, fixtures, missingHistory, releases } from './releases.js';
+import { missingFrom, parseSurface, surfaceOf, union } from './surface.js';
+
+const snapshot = parseSurface(readFileSync(join(fixtures, 'surface.txt'), 'utf8'));
+
+/** Replaced between the two releases. docs/upgrading.md explains each. */
+const superseded = parseSurface(`
+export @daybook/broker ProducerOptions: .remoteAddress
+export @daybook/broker SubscribeOptions: .remoteAddress
+export @daybook/broker Topic: .connectionsCount
+export @daybook/broker Topics: .loaded
+`);
+
+t.setTimeout(180_000);
+t.test('public surface: every released export, option, flag, setting, route and metric → still there', async (t) => {
+  t.same(missingFrom(union([...(await surfaceOf(currentRoot)), ...superseded]), snapshot), []);
+});
+
+t.test('public surface: the snapshot → has only grown', { skip: missingHistory(releases[0]) }, async (t) => {
+  const git = (...words: string[]): string => execFileSync('git', words, { cwd: fixtures, encoding: 'utf8' });
+  const commits = git('log', '--format=%h', '--', 'surface.txt').match(/\w+/g) ?? [];
+  t.same(
+    commits.flatMap((commit) => missingFrom(snapshot, parseSurface(git('show', `${commit}:./surface.txt`)))),
+    [],
+  );
+});
+
+t.test('public surface: a lost item, detail or value → reported; additions → accepted', async (t) => {
+  const promised = parseSurface('metric a:\ncommand b: --c -d\nsetting e: 1..10\nsetting f: 1..10');
+  const actual = parseSurface('command b: --c --new\nsetting e: 1..9\nsetting f: 0..Infinity\nmetric new:');
+  t.same(missingFrom(actual, promised), ['metric a', 'command b: -d', 'setting e: 1..10']);
+});
