@@ -43,7 +43,8 @@ async function commandsOf(root: string): Promise<Items> {
   };
   await (await import(entry.href)).main(['node', 'daybook', 'completion']);
   prototype.parseAsync = parseAsync;
-  return items;
+  const { shellProgram } = await import(new URL('shell/shell-program.js', entry).href);
+  return [...items, ...(shellProgram() as Command).commands.flatMap((command) => commandItems(command, 'command daybook shell'))];
 }
 
 function settingItems(item: string, { properties, enum: choices = [], minimum, maximum }: ValueSchema): Items {
