@@ -19,12 +19,14 @@ async function outputOf(root: string, words: readonly string[]): Promise<string>
 t.setTimeout(400_000);
 t.test(`a cluster with a broker of ${release} → nothing is stored that it would misread`, clusterTestOptions(release), async (t) => {
   const old = await buildRelease(release);
-  const [upgraded, remaining] = (await startCluster(t, old)).brokers;
+  const { bookies, brokers } = await startCluster(t, old);
+  const [upgraded, remaining] = brokers;
   await outputOf(currentRoot, ['produce', 'lines', '-u', remaining.url, '-m', ...texts]);
   const consumed = await outputOf(currentRoot, ['consume', 'lines', '-u', remaining.url, '-s', 's', '-p', 'Earliest', '-n', '3']);
   t.match(consumed, texts.join('\n'), 'the command falls back to text frames');
 
-  await upgraded.restart(currentRoot);
+  // The third bookie stays old, and holds the cluster at level 2.
+  for (const member of [bookies[0], bookies[1], upgraded]) await member.restart(currentRoot);
   const client = new Client([upgraded.url, remaining.url]);
   t.teardown(() => client.close({ timeoutMs: 1 }));
   const { admin } = new Client(upgraded.url);
