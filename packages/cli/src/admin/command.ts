@@ -11,6 +11,7 @@ import { type AdminCall, groups, topic } from './calls.js';
 import { contextsCommand } from './contexts.js';
 import { deadLettersCommand } from './dead-letters.js';
 import { argumentInput } from './json-argument.js';
+import { mergesPartitions, type PartitionOptions, withPartitionOptions } from './partition-options.js';
 import { policiesCommand } from './policies.js';
 import { rebalanceCommand } from './rebalance.js';
 import { schemasCommand } from './schemas.js';
@@ -82,10 +83,10 @@ function addCall(parent: Command, call: AdminCall): void {
   const command = withConnection(parent.command(call.name, { isDefault: call.isDefault === true })).description(call.description);
   for (const argument of call.arguments) command.argument(argument);
   if (call.text !== undefined) withJson(command);
-  if (call.merged !== undefined) command.option('--partitions', 'list each partition separately');
+  if (call.merged !== undefined) withPartitionOptions(command);
   if (call.hasForce) command.option('-f, --force', 'even while clients are connected');
   command.action(async (...given: unknown[]) => {
-    const options = given.at(-2) as ConnectionOptions & OutputOptions & { force?: boolean; partitions?: boolean };
+    const options = given.at(-2) as ConnectionOptions & OutputOptions & PartitionOptions & { force?: boolean };
     const values = given.slice(0, -2) as string[];
     // An empty name, as from an unset shell variable, would address the parent resource.
     const empty = call.arguments[values.indexOf('')];
@@ -98,6 +99,6 @@ function addCall(parent: Command, call: AdminCall): void {
     await call.check?.(admin, ...values);
     const answer = await (partitioned === undefined ? plain() : onEitherKind(admin, name, plain, () => send(`${topic(name)}/${partitioned}`)));
     if (call.text !== undefined) return printResult(options, answer, call.text);
-    printResponse(call.merged === undefined || options.partitions ? answer : call.merged(answer));
+    printResponse(call.merged !== undefined && mergesPartitions(options) ? call.merged(answer) : answer);
   });
 }

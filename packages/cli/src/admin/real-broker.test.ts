@@ -21,10 +21,13 @@ const json = async (words: string) => JSON.parse(await text(words));
 
 t.test('a partitioned topic is one topic', async (t) => {
   await text('topics create-partitioned wide 3');
-  t.same(await json('topics list public/default'), ['persistent://public/default/wide']);
+  t.same(await json('topics list public/default --merge-partitions'), ['persistent://public/default/wide']);
   await text('subscriptions create wide s');
   for (const index of [0, 2]) await client.producer(`wide-partition-${index}`).send('x');
-  t.match(await json('topics --json'), { length: 1, 0: { topic: /wide$/, msgBacklog: 2, subscriptions: 1 } });
+  t.equal((await json('topics list public/default')).length, 3, 'a pipe gets each partition');
+  t.equal((await json('topics --json')).length, 3);
+  t.match(await text('top --once'), /wide-partition-2/);
+  t.match(await json('topics --json --merge-partitions'), { length: 1, 0: { topic: /wide$/, msgBacklog: 2, subscriptions: 1 } });
   t.equal((await json('topics list public/default --partitions')).length, 3);
   t.match(await text('topics show wide'), /^s +\w+ +2 /m);
   for (const word of ['stats', 'internal-stats', 'lookup']) t.equal(Object.keys((await json(`topics ${word} wide`)).partitions).length, 3, word);

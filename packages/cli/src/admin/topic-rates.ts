@@ -3,6 +3,7 @@ import { type ConnectionOptions, clientOf, withConnection } from '../connection.
 import { wholeNumber } from '../option-values.js';
 import { bytesText, type OutputOptions, printResult, printWarning, tableText } from '../shell/output.js';
 import { withJson } from '../shell/shell-options.js';
+import { mergesPartitions, type PartitionOptions, withPartitionOptions } from './partition-options.js';
 
 /** The answer of `broker-stats/cluster/topics`: names, and a row for each topic; of one that is not loaded a row has less. */
 interface TopicRows {
@@ -14,10 +15,10 @@ interface TopicRows {
 
 type TopicRow = Readonly<Record<string, string | number | undefined>>;
 
-async function topicRows(options: ConnectionOptions & { partitions?: boolean }, filter: string): Promise<TopicRow[]> {
+async function topicRows(options: ConnectionOptions & PartitionOptions, filter: string): Promise<TopicRow[]> {
   const answer = (await clientOf(options).admin.call(
     'GET',
-    `/admin/v2/broker-stats/cluster/topics?filter=${encodeURIComponent(filter)}&mergePartitions=${options.partitions !== true}`,
+    `/admin/v2/broker-stats/cluster/topics?filter=${encodeURIComponent(filter)}&mergePartitions=${mergesPartitions(options)}`,
   )) as TopicRows;
   if (answer.total > answer.rows.length) printWarning(`showing only ${answer.rows.length} of ${answer.total} topics`);
   if (answer.silent?.length) printWarning(`statistics are incomplete: no response from ${answer.silent.join(', ')}`);
@@ -39,10 +40,9 @@ function rowsText(rows: readonly TopicRow[]): string {
 }
 
 export function topicsTableCommand(): Command {
-  return withJson(withConnection(new Command('table')))
+  return withJson(withConnection(withPartitionOptions(new Command('table'))))
     .description('list all topics with rates and backlogs (default)')
     .option('--filter <text>', 'only topics whose name contains this text', '')
-    .option('--partitions', 'list each partition separately')
     .usage('[options]')
     .argument('[word]')
     .action(async (word: string | undefined, options: ConnectionOptions & OutputOptions & { filter: string }, command: Command) => {
@@ -52,7 +52,7 @@ export function topicsTableCommand(): Command {
     });
 }
 
-interface TopOptions extends ConnectionOptions {
+interface TopOptions extends ConnectionOptions, PartitionOptions {
   count: number;
   every: number;
   once?: boolean;
@@ -60,11 +60,10 @@ interface TopOptions extends ConnectionOptions {
 
 /** Until it is interrupted; on no terminal one table after the other. */
 export function topCommand(): Command {
-  return withConnection(new Command('top'))
+  return withConnection(withPartitionOptions(new Command('top')))
     .description('Show the busiest topics, refreshed continuously.')
     .option('-n, --count <topics>', 'number of topics', wholeNumber(1), 20)
     .option('--every <seconds>', 'refresh interval', wholeNumber(1), 2)
-    .option('--partitions', 'list each partition separately')
     .option('--once', 'print one table and exit')
     .action(async (options: TopOptions) => {
       for (;;) {

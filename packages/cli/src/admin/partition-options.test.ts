@@ -1,0 +1,10 @@
+import t from 'tap';
+import { mergesPartitions } from './partition-options.js';
+
+t.test('partitions are merged on a terminal or on request', async (t) => {
+  t.equal(mergesPartitions({}, true), true);
+  t.equal(mergesPartitions({}, false), false);
+  t.equal(mergesPartitions({ json: true }, true), false);
+  t.equal(mergesPartitions({ partitions: true }, true), false);
+  t.equal(mergesPartitions({ mergePartitions: true, json: true }, false), true);
+});
