@@ -5,7 +5,7 @@ const size = (defaultMB: number, minMB: number, text: string) => z.int().min(min
 const share = (defaultShare: number, text: string) => z.number().min(0).max(0.99).default(defaultShare).describe(text);
 
 const durationMax = (kind: string) =>
-  z.int().min(-1).default(-1).describe(`Milliseconds after which a ${kind} compaction begins no further log; -1: no limit.`);
+  z.int().min(-1).default(-1).describe(`Milliseconds after which a ${kind} compaction starts no further entry log; -1: no limit.`);
 
 /** Settings of a bookie; names and units are BookKeeper's where the meaning is the same. */
 export const bookieConfigSchema = z
@@ -15,24 +15,26 @@ export const bookieConfigSchema = z
       .regex(/^[A-Za-z0-9._:-]+$/)
       .refine((id) => id !== 'readonly')
       .optional()
-      .describe('Name of this bookie, for the life of its disks. Default: made up at the first start and kept in the cookie.'),
+      .describe('Bookie ID, fixed for the life of its disks. Default: generated at the first start and stored in the cookie.'),
     journalDirectories: z
       .array(z.string().min(1))
       .min(1)
-      .describe('Where the journals go, one each: disks of their own, if there are some. The list never changes.'),
-    ledgerDirectories: z.array(z.string().min(1)).min(1).describe('Where entry logs and their indexes go.'),
+      .describe('Journal directories, with one journal each, preferably on dedicated disks. The list cannot be changed later.'),
+    ledgerDirectories: z.array(z.string().min(1)).min(1).describe('Directories for entry logs and their indexes.'),
     allowStorageExpansion: z.boolean().default(false).describe('Accept additional, empty ledger directories at this start.'),
     acceptOlderMetadata: z
       .boolean()
       .default(false)
       .describe(
-        'Accept at this start that the metadata is older than the disks, as after a restored backup. What it does not know is kept on the disks: see `daybook shell unknownledgers`.',
+        'For this start, accept metadata that is older than the disks, as after restoring a backup. Ledgers missing from ' +
+          'the metadata stay on disk: see `daybook shell unknownledgers`.',
       ),
     dataIntegrityChecking: z
       .boolean()
       .default(false)
       .describe(
-        'Accept that all disks of a known bookie are empty at this start: of the ledgers that name it, it proves nothing by what it lacks until they were copied back (limbo).',
+        'For this start, accept that all disks of a known bookie are empty. Its ledgers stay in limbo until they are ' +
+          're-replicated: the bookie reports none of their entries as absent.',
       ),
     journalSyncData: z
       .boolean()
@@ -43,62 +45,66 @@ export const bookieConfigSchema = z
       .int()
       .min(1000)
       .default(3_600_000)
-      .describe('A journal file older than this is followed by another one at the next entry, so that it can be used again.'),
-    journalMaxBackups: z.int().min(0).max(1000).default(2).describe('Used-up journal files that are kept, to be written over.'),
-    journalPreAllocSizeMB: size(4, 1, 'How far ahead of the data a journal file is filled with zeros.'),
+      .describe('Age after which the next entry starts a new journal file, so that the old file can be reused.'),
+    journalMaxBackups: z.int().min(0).max(1000).default(2).describe('Number of old journal files kept for reuse.'),
+    journalPreAllocSizeMB: size(4, 1, 'Journal space preallocated with zeros ahead of the data.'),
     journalMaxGroupWaitMSec: z
       .int()
       .min(0)
       .max(1000)
       .default(0)
-      .describe('How long an idle journal waits for more entries to write together. More saves CPU at low rates and costs latency.'),
-    writeCacheMaxSizeMB: size(64, 16, 'Entries not yet in an entry log; half of it takes new ones while the other half is written out.'),
-    readCacheMaxSizeMB: size(32, 1, 'Entries read ahead.'),
-    ledgerCacheMaxSizeMB: size(32, 2, 'Which ledger is in which entry log, and where in it: half for the former, half for index blocks.'),
+      .describe('Time an idle journal waits to group entries into one write. Higher values save CPU at low rates and add latency.'),
+    writeCacheMaxSizeMB: size(
+      64,
+      16,
+      'Size of the cache for entries not yet in an entry log. One half accepts new entries while the other is flushed.',
+    ),
+    readCacheMaxSizeMB: size(32, 1, 'Size of the read-ahead cache.'),
+    ledgerCacheMaxSizeMB: size(32, 2, 'Size of the index cache: half maps ledgers to entry logs, half holds index blocks.'),
     logSizeLimit: z
       .int()
       .min(16 * 1024 * 1024)
       .max(1024 * 1024 * 1024)
       .default(256 * 1024 * 1024)
       .describe('Size of an entry log, in bytes.'),
-    gcWaitTime: z.int().min(1000).default(600_000).describe('Milliseconds between two rounds of garbage collection.'),
+    gcWaitTime: z.int().min(1000).default(600_000).describe('Garbage collection interval, in milliseconds.'),
     gcOverreplicatedLedgerWaitTime: z
       .int()
       .min(0)
       .default(86_400_000)
-      .describe('Milliseconds between two searches for ledgers that belong to other bookies by now; 0: never.'),
-    gcMetadataOpRateLimit: z.int().min(0).default(1000).describe('Reads of metadata per second by garbage collection; 0: no limit.'),
+      .describe('Milliseconds between scans for over-replicated ledgers, which have moved to other bookies; 0: never.'),
+    gcMetadataOpRateLimit: z.int().min(0).default(1000).describe('Maximum metadata reads per second for garbage collection; 0: no limit.'),
     entryLogRollIdleMs: z
       .int()
       .min(0)
       .default(600_000)
-      .describe('A log that was not written for so long is closed if deleted ledgers are in it, so that their space comes back.'),
-    minorCompactionThreshold: share(0.2, 'Entry logs of which less than this share is needed are rewritten by minor compaction; 0: never.'),
-    minorCompactionInterval: z.int().min(0).default(3600).describe('Seconds between two minor compactions; 0: never by themselves.'),
+      .describe('Idle time after which an entry log that contains deleted ledgers is closed, so that their space can be reclaimed.'),
+    minorCompactionThreshold: share(0.2, 'Minor compaction rewrites entry logs whose fraction of live data is below this value; 0: never.'),
+    minorCompactionInterval: z.int().min(0).default(3600).describe('Seconds between minor compactions; 0: on request only.'),
     minorCompactionMaxTimeMillis: durationMax('minor'),
-    majorCompactionThreshold: share(0.8, 'Entry logs of which less than this share is needed are rewritten by major compaction; 0: never.'),
-    majorCompactionInterval: z.int().min(0).default(86_400).describe('Seconds between two major compactions; 0: never by themselves.'),
+    majorCompactionThreshold: share(0.8, 'Major compaction rewrites entry logs whose fraction of live data is below this value; 0: never.'),
+    majorCompactionInterval: z.int().min(0).default(86_400).describe('Seconds between major compactions; 0: on request only.'),
     majorCompactionMaxTimeMillis: durationMax('major'),
-    compactionRateByEntries: z.int().min(0).default(20_000).describe('Entries per second that compaction copies at most; 0: no limit.'),
-    compactionRateByBytes: z.int().min(0).default(10_000_000).describe('Bytes per second that compaction copies at most; 0: no limit.'),
+    compactionRateByEntries: z.int().min(0).default(20_000).describe('Compaction rate limit, in entries per second; 0: no limit.'),
+    compactionRateByBytes: z.int().min(0).default(10_000_000).describe('Compaction rate limit, in bytes per second; 0: no limit.'),
     diskUsageThreshold: z
       .number()
       .gt(0)
       .max(1)
       .default(0.95)
-      .describe('Share of a disk in use at which the bookie takes no entries any more. What is above it is left to garbage collection and repair.'),
-    diskUsageWarnThreshold: z.number().gt(0).max(1).default(0.9).describe('Share of a disk in use that is reported.'),
+      .describe('Disk usage fraction at which the bookie becomes read-only. The remaining space is for garbage collection and repair.'),
+    diskUsageWarnThreshold: z.number().gt(0).max(1).default(0.9).describe('Disk usage fraction at which the bookie logs a warning.'),
     diskUsageLwmThreshold: z
       .number()
       .gt(0)
       .max(1)
       .optional()
-      .describe('A full disk counts as full until less than this is in use. Default: diskUsageThreshold.'),
-    diskCheckIntervalMs: z.int().min(100).max(3_600_000).default(10_000).describe('How often the disks are looked at.'),
+      .describe('Low watermark: a disk counts as full until its usage falls below this fraction. Default: diskUsageThreshold.'),
+    diskCheckIntervalMs: z.int().min(100).max(3_600_000).default(10_000).describe('Interval between disk usage checks.'),
     diskReserveMB: size(
       16,
       0,
-      'Kept back in every directory for fences, checkpoints and garbage collection on a full disk; at most a fiftieth of it.',
+      'Space reserved in each directory for fences, checkpoints and garbage collection on a full disk; at most 2% of the disk.',
     ),
     readOnlyModeOnAnyDiskFullEnabled: z
       .boolean()
@@ -108,14 +114,14 @@ export const bookieConfigSchema = z
       .int()
       .min(0)
       .default(86_400_000)
-      .describe('From the end of one check of all entry logs and indexes to the next. 0: only when asked.'),
-    localScrubBytesPerSecond: z.int().min(1024).default(5_000_000).describe('How fast entry logs and indexes are checked.'),
-    forceReadOnlyBookie: z.boolean().default(false).describe('Take no entries, whatever the disks say.'),
-    flushIntervalMs: z.int().min(10).max(3_600_000).default(10_000).describe('How old an entry gets before it is written to an entry log.'),
+      .describe('Pause between scrubs, which verify all entry logs and indexes; 0: on request only.'),
+    localScrubBytesPerSecond: z.int().min(1024).default(5_000_000).describe('Rate limit for scrubbing entry logs and indexes.'),
+    forceReadOnlyBookie: z.boolean().default(false).describe('Keep the bookie read-only, regardless of disk usage.'),
+    flushIntervalMs: z.int().min(10).max(3_600_000).default(10_000).describe('Maximum age of an entry before it is flushed to an entry log.'),
   })
   .refine(({ diskUsageWarnThreshold, diskUsageThreshold, diskUsageLwmThreshold = diskUsageThreshold }) => {
     return diskUsageWarnThreshold <= diskUsageThreshold && diskUsageLwmThreshold <= diskUsageThreshold;
-  }, 'neither diskUsageWarnThreshold nor diskUsageLwmThreshold is above diskUsageThreshold')
+  }, 'diskUsageWarnThreshold and diskUsageLwmThreshold must not exceed diskUsageThreshold')
   .refine(({ ledgerDirectories }) => isEachNamedOnce(ledgerDirectories), {
     message: 'each ledger directory may be named once',
     path: ['ledgerDirectories'],
@@ -135,11 +141,11 @@ export const bookieConfigSchema = z
     },
   )
   .refine(({ minorCompactionInterval, gcWaitTime }) => isIntervalLongEnough(minorCompactionInterval, gcWaitTime), {
-    message: 'it cannot be shorter than gcWaitTime',
+    message: 'the interval cannot be shorter than gcWaitTime',
     path: ['minorCompactionInterval'],
   })
   .refine(({ majorCompactionInterval, gcWaitTime }) => isIntervalLongEnough(majorCompactionInterval, gcWaitTime), {
-    message: 'it cannot be shorter than gcWaitTime',
+    message: 'the interval cannot be shorter than gcWaitTime',
     path: ['majorCompactionInterval'],
   });
 

@@ -4,33 +4,32 @@ export const bookieErrors = defineErrors('BOOKIE', {
   JOURNAL_CORRUPT: {
     retry: 'never',
     text: (path: string, offset: number, detail: string) =>
-      `journal file ${path} is damaged at offset ${offset} (${detail}): acknowledged entries may be unreadable, so this bookie does not start. ` +
-      'Restore the file; or see with `daybook shell journal inspect` what is lost and give it up with `daybook shell journal repair`; ' +
-      'or wipe this bookie and let its ledgers be copied again from their other replicas',
+      `journal file ${path} is damaged at offset ${offset} (${detail}): acknowledged entries may be unreadable, so this bookie cannot start. ` +
+      'Restore the file; or list the lost data with `daybook shell journal inspect` and discard it with `daybook shell ' +
+      'journal repair`; or wipe this bookie and re-replicate its ledgers',
   },
   JOURNAL_MISSING: {
     retry: 'never',
     text: (directory: string, name: string, why: string) =>
-      `journal file ${name} is missing in ${directory} (${why}): acknowledged entries would be lost, so this bookie does not start. ` +
-      'Check that the right disk is mounted; if the file is gone, give up what was in it with `daybook shell journal repair`, ' +
-      'or wipe this bookie and let its ledgers be copied again from their other replicas',
+      `journal file ${name} is missing in ${directory} (${why}): acknowledged entries would be lost, so this bookie cannot start. Check that ` +
+      'the right disk is mounted; if the file is lost, discard its entries with `daybook shell journal repair`, or wipe ' +
+      'this bookie and re-replicate its ledgers',
   },
   FORMAT_VERSION: {
     retry: 'never',
     text: (path: string, version: number, known: number) =>
-      `${path} has format version ${version}, this program knows ${known}: use the version of Daybook that wrote it, or a newer one`,
+      `${path} has format version ${version}, but this release supports ${known}: use the version of Daybook that wrote it, or a newer one`,
   },
   CHECKPOINT_CORRUPT: {
     retry: 'never',
     text: (path: string, detail: string) =>
-      `${path} cannot be used (${detail}): this bookie does not start, as it cannot tell what its disks hold. ` +
-      'Restore the file from another ledger directory, or wipe this bookie and let its ledgers be copied again',
+      `${path} cannot be used (${detail}): the contents of the disks are unknown, so this bookie cannot start. Restore the file from ` +
+      'another ledger directory, or wipe this bookie and re-replicate its ledgers',
   },
   STATE_CORRUPT: {
     retry: 'never',
     text: (path: string, detail: string) =>
-      `${path} cannot be used (${detail}): fences would be forgotten, so this bookie does not start. ` +
-      'Restore the file, or wipe this bookie and let its ledgers be copied again',
+      `${path} cannot be used (${detail}): fences would be lost, so this bookie cannot start. Restore the file, or wipe this bookie and re-replicate its ledgers`,
   },
   LOG_DAMAGED: {
     retry: 'never',
@@ -43,11 +42,12 @@ export const bookieErrors = defineErrors('BOOKIE', {
   METADATA_OLDER: {
     retry: 'never',
     text: (why: string) =>
-      `the metadata is older than the disks of this bookie: ${why}. Topics and ledgers made since would be lost, so this bookie does not start. ` +
-      'Put the newest metadata back. Or go on without what it does not know: start once with acceptOlderMetadata=true (`--set acceptOlderMetadata=true`). ' +
-      'Entries of ledgers that it does not know stay on the disks until `daybook shell unknownledgers drop`',
+      `the metadata is older than the disks of this bookie: ${why}. Newer topics and ledgers would be lost, so this bookie ` +
+      'cannot start. Restore the latest metadata, or continue without them by starting once with acceptOlderMetadata=true ' +
+      '(`--set acceptOlderMetadata=true`). Ledgers missing from the metadata stay on disk until `daybook shell ' +
+      'unknownledgers drop`',
   },
-  COOKIE_REFUSED: { retry: 'never', text: (why: string, wayOut: string) => `this bookie does not start: ${why}. ${wayOut}` },
-  CLOSED: { retry: 'later', text: () => 'the bookie is being closed' },
+  COOKIE_REFUSED: { retry: 'never', text: (why: string, wayOut: string) => `this bookie cannot start: ${why}. ${wayOut}` },
+  CLOSED: { retry: 'later', text: () => 'the bookie is shutting down' },
   FAILED: { retry: 'never', text: (why: string) => `the bookie stopped itself: ${why}` },
 });

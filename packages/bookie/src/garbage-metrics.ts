@@ -16,9 +16,11 @@ export class GarbageMetrics {
 
   constructor(metrics: Metrics) {
     this.#metrics = metrics;
-    this.#roundSeconds = metrics.histogram({ name: 'daybook_bookie_gc_seconds', help: 'A round of garbage collection, without compaction' }).with({});
+    this.#roundSeconds = metrics
+      .histogram({ name: 'daybook_bookie_gc_seconds', help: 'Duration of a garbage collection run, excluding compaction' })
+      .with({});
     const counter = (name: string, help: string): Counter => metrics.counter({ name: `daybook_bookie_${name}`, help }).with({});
-    this.#failedRounds = counter('gc_failed_rounds_total', 'Rounds that could not find out which ledgers are gone');
+    this.#failedRounds = counter('gc_failed_rounds_total', 'Garbage collection runs that failed to determine the deleted ledgers');
     this.#copiedEntries = counter('compaction_entries_total', 'Entries copied by compaction');
     this.#copiedBytes = counter('compaction_bytes_total', 'Bytes copied by compaction');
   }
@@ -39,13 +41,17 @@ export class GarbageMetrics {
       this.#metrics.computedGauge({ name: `daybook_bookie_${name}`, help, collect: (set) => set(value(source.status()), {}) });
     };
     gauge('gc_deleted_ledgers', 'Ledgers deleted since the start', (now) => now.deletedLedgers);
-    gauge('gc_removed_entry_logs', 'Entry logs removed since the start as nothing in them was live', (now) => now.removedLogs);
-    gauge('gc_forced', '1 while a garbage collection that was asked for runs', (now) => (now.isForceGcRunning ? 1 : 0));
+    gauge('gc_removed_entry_logs', 'Entry logs without live data removed since startup', (now) => now.removedLogs);
+    gauge('gc_forced', '1 while a requested garbage collection runs', (now) => (now.isForceGcRunning ? 1 : 0));
     gauge('compaction_running', '1 while entry logs are compacted', (now) => (now.compacting === undefined ? 0 : 1));
-    gauge('compaction_failed_entry_logs', 'Entry logs that cannot be compacted: damaged, or tried too often', (now) => now.failedLogs.length);
+    gauge(
+      'compaction_failed_entry_logs',
+      'Entry logs that cannot be compacted because of damage or repeated failures',
+      (now) => now.failedLogs.length,
+    );
     this.#metrics.computedGauge({
       name: 'daybook_bookie_reclaimed_bytes',
-      help: 'Bytes of entry logs given back since the start, by removal of dead logs and by compaction',
+      help: 'Entry log bytes reclaimed since startup, by removal and by compaction',
       labels: ['by'],
       collect: (set) => {
         const { reclaimedBytes } = source.status();
@@ -69,7 +75,7 @@ export class GarbageMetrics {
   #observeLogs(source: GarbageSource): void {
     this.#metrics.computedGauge({
       name: 'daybook_bookie_entry_log_live_bytes',
-      help: 'Bytes of entry logs that are of ledgers that exist, as of the last round of garbage collection',
+      help: 'Live bytes in entry logs at the last garbage collection',
       collect: (set) =>
         set(
           source.logs().reduce((sum, log) => sum + (log.liveBytes ?? log.bytes), 0),
@@ -78,7 +84,7 @@ export class GarbageMetrics {
     });
     this.#metrics.computedGauge({
       name: 'daybook_bookie_entry_logs_by_live_share',
-      help: 'Entry logs by the share of them that is live: "0.2" counts those from 0.2 to below 0.3',
+      help: 'Entry logs by fraction of live data: "0.2" counts those from 0.2 to below 0.3',
       labels: ['share'],
       collect: (set) => {
         const counts = new Array<number>(11).fill(0);

@@ -71,7 +71,7 @@ export class MetadataAge {
     if (!isOlderAccepted) throw bookieErrors.METADATA_OLDER(why);
     await this.#history.ids.goOnAbove(Math.max(this.#seen.nextLedgerId, held.at(-1) ?? 0));
     this.#isAccepted = true;
-    logger.warn({ why }, 'older metadata is accepted: ledgers that it does not know are kept, see `daybook shell unknownledgers`');
+    logger.warn({ why }, 'accepted older metadata: ledgers missing from it are kept, see `daybook shell unknownledgers`');
   }
 
   /**
@@ -107,8 +107,7 @@ export class MetadataAge {
     // Made since the last checkpoint. The highest ones: they are the latest.
     const later = held.filter((id) => id >= next && blockOfLedgerId(id) === blockOfLedgerId(next)).slice(-lookedUpMax);
     for (const id of later.reverse()) {
-      if ((await ledgers.read(id as LedgerId)) === undefined)
-        return `it does not know ledger ${id}, which is on the disks, and would give that id away again`;
+      if ((await ledgers.read(id as LedgerId)) === undefined) return `it lacks ledger ${id}, which is on the disks, and would reuse that id`;
     }
     this.note(next);
     return undefined;
@@ -116,5 +115,5 @@ export class MetadataAge {
 }
 
 function whyIds(next: number, before: number): string {
-  return `the next ledger would get id ${next}, although ids up to ${before - 1} were given away before`;
+  return `the next ledger would get id ${next}, although ids up to ${before - 1} are already allocated`;
 }

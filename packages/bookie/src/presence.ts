@@ -38,7 +38,7 @@ export class Presence {
     const isBack = found?.reason === 'scale-down';
     if (isBack) {
       await departures?.cancel(bookieId);
-      this.#options.logger.info({ state: found.state }, 'this bookie is wanted again, and takes entries');
+      this.#options.logger.info({ state: found.state }, 'decommissioning was cancelled: this bookie accepts entries again');
     }
     if (asked === this.#asked) this.#options.onDeparture(isBack ? undefined : found);
     return isBack;
@@ -53,7 +53,7 @@ export class Presence {
     if ((await this.#metadata.cookies.read(bookie.bookieId)) !== undefined) return;
     throw bookieErrors.COOKIE_REFUSED(
       `bookie ${bookie.bookieId} was decommissioned while it started: its cookie is gone`,
-      'Start it again if it shall come back',
+      'Restart it to rejoin the cluster',
     );
   }
 
@@ -62,7 +62,7 @@ export class Presence {
     if (this.#registration === undefined || this.#told === isWritable) return;
     this.#told = isWritable;
     this.#registration.setWritable(isWritable).catch((error: unknown) => {
-      if (!this.#isClosed) this.#options.logger.error({ error, isWritable }, 'the cluster cannot be told whether this bookie is writable');
+      if (!this.#isClosed) this.#options.logger.error({ error, isWritable }, 'cannot register whether this bookie is writable');
     });
   }
 
@@ -79,7 +79,7 @@ export class Presence {
       if (!this.#isClosed && asked === this.#asked) this.#options.onDeparture(found);
     } catch (error) {
       // The watch calls again when the store is back.
-      if (!this.#isClosed) this.#options.logger.warn({ error }, 'it cannot be read now whether this bookie shall leave');
+      if (!this.#isClosed) this.#options.logger.warn({ error }, 'cannot check whether this bookie is being decommissioned');
     }
   }
 }

@@ -24,7 +24,7 @@ export interface OpenedDirectories {
 export async function openDirectories(options: BookieOptions, logger: Logger): Promise<OpenedDirectories> {
   const { disk, config } = options;
   const ledgers = new LedgerDirectories(disk, config.ledgerDirectories, ({ path, error }) => {
-    logger.error({ directory: path, error }, 'a ledger directory fails and is taken out: what lies there may not be readable. Replace the disk');
+    logger.error({ directory: path, error }, 'a ledger directory failed and is disabled: its data may be unreadable. Replace the disk');
   });
   const locks: DiskLock[] = [];
   try {

@@ -13,7 +13,7 @@ t.test('whyNamed: a ledger names the bookie, wherever it comes in the listing â†
   t.equal(await whyNamed(ledgers, b1), undefined);
   for (const id of [3, 2_400]) {
     ledgers.create(id, metadataOf([b2, b1]));
-    t.equal(await whyNamed(ledgers, b1), `ledger ${id} names it`);
+    t.equal(await whyNamed(ledgers, b1), `ledger ${id} references it`);
     ledgers.create(id, metadataOf([b2]));
   }
 });

@@ -13,10 +13,10 @@ export async function whyNamed(ledgers: LedgerListing, bookieId: BookieId): Prom
   const look = async (ledgerId: LedgerId): Promise<void> => {
     try {
       const found = await ledgers.read(ledgerId);
-      if (found?.metadata.segments.some(({ ensemble }) => ensemble.includes(bookieId))) why = `ledger ${ledgerId} names it`;
+      if (found?.metadata.segments.some(({ ensemble }) => ensemble.includes(bookieId))) why = `ledger ${ledgerId} references it`;
     } catch (error) {
       if (!metadataErrors.CORRUPT.is(error)) throw error;
-      why = `the record of ledger ${ledgerId} cannot be read, and may name it`;
+      why = `the metadata of ledger ${ledgerId} cannot be read, and may reference it`;
     }
   };
   for await (const ledgerId of ledgers.list()) {

@@ -39,7 +39,7 @@ t.test('daybook bookie: against a ZooKeeper server', { skip: process.env.DAYBOOK
     await first.end();
     const { code, errors } = await runDaybook([...wordsFor(temporaryFolder(t)), '--bookie-id', 'wiped']);
     t.equal(code, 1);
-    t.match(errors, /daybook: this bookie does not start: /);
+    t.match(errors, /daybook: this bookie cannot start: /);
   });
 
   await t.test('bookie: settings name its folders -> journal and ledgers are there', async (t) => {

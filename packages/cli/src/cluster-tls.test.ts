@@ -64,8 +64,8 @@ t.test(
     t.match(await ask(certificatesOf(t, strangers, 'broker')), { code: 'UNAVAILABLE', said: /certificate/ }, 'it does not trust the bookie either');
     const ca = readFileSync(authority.file('ca.pem'));
     const shown = [
-      { certificate: {}, told: /^127.0.0.1:\d+ refused somebody who has no certificate/ },
-      { certificate: strangers.sign('bookie'), told: /^127.0.0.1:\d+ refused somebody whose certificate is not one of this cluster/ },
+      { certificate: {}, told: /^127.0.0.1:\d+ refused a client without a certificate/ },
+      { certificate: strangers.sign('bookie'), told: /^127.0.0.1:\d+ refused a client whose certificate this cluster does not trust/ },
     ];
     for (const { certificate, told } of shown) {
       const socket = connect({ host: '127.0.0.1', port, ca, ALPNProtocols: ['h2'], ...certificate });

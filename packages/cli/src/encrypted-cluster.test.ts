@@ -51,7 +51,7 @@ t.test('metadata in a ZooKeeper with TLS: who trusts it is served; whoever canno
   }
   const refused = (message: RegExp) => ({ code: 'METADATA_UNAVAILABLE', message });
   await Promise.all([
-    t.rejects(open({}), refused(/takes only encrypted ones, set metadataTlsTrustCertsFilePath/)),
+    t.rejects(open({}), refused(/requires TLS, set metadataTlsTrustCertsFilePath/)),
     t.rejects(open({ metadataTlsTrustCertsFilePath: strangers.file('ca.pem') }), refused(/certificate/)),
     t.rejects(open({ ...trusting, ...showing(strangers) }), refused(/alert/)),
     t.rejects(open(trusting, '127.0.0.1'), refused(/127\.0\.0\.1 is not in the cert's list/)),

@@ -88,7 +88,7 @@ t.test('daybook standalone: its folder is in use -> exit code 1, one line that s
   const { code, output, errors } = await runDaybook(['standalone', '--port', '0', '--data', folder]);
   t.equal(code, 1);
   t.equal(output, '');
-  t.match(errors, /^daybook: .* is in use by another process: end it first, or choose another folder\n$/);
+  t.match(errors, /^daybook: .* is in use by another process: stop it first, or choose another directory\n$/);
   await first.end();
 });
 
@@ -99,7 +99,10 @@ t.test('daybook standalone: its port is in use -> exit code 1, one line, nothing
   const { port } = server.address() as { port: number };
   const { code, errors } = await runDaybook(['standalone', '--port', String(port), '--data', temporaryFolder(t)]);
   t.equal(code, 1);
-  t.equal(errors, `daybook: cannot listen on 127.0.0.1:${port}: the port is in use. Choose another port or address, or stop the process that uses it\n`);
+  t.equal(
+    errors,
+    `daybook: cannot listen on 127.0.0.1:${port}: the port is in use. Choose another port or address, or stop the process that uses it\n`,
+  );
 });
 
 t.test('daybook standalone: --log-format json -> each line of the log is an object', async (t) => {

@@ -58,7 +58,7 @@ export class EnsembleAdvWriter implements AdvLedgerWriter {
 
   async write(entryId: EntryId, payload: Uint8Array): Promise<EntryId> {
     if (this.#error !== undefined) throw this.#error;
-    if (!Number.isSafeInteger(entryId) || entryId < 0) throw ledgerErrors.BAD_RANGE(`${entryId} is no entry id: they are integers from 0`);
+    if (!Number.isSafeInteger(entryId) || entryId < 0) throw ledgerErrors.BAD_RANGE(`${entryId} is not an entry id: expected an integer from 0`);
     if (payload.length > entryPayloadBytesMax) throw ledgerErrors.TOO_LARGE(payload.length, entryPayloadBytesMax);
     if (entryId <= this.#writer.lastAddPushed || this.#held.has(entryId)) throw ledgerErrors.DUPLICATE_ENTRY(this.ledgerId, entryId);
     // The one that everybody else waits for always goes in.

@@ -289,7 +289,7 @@ export class EnsembleMender {
       // A new part with the same bookies: repair can give this one now what it missed, and not only when the ledger is closed.
       if (isLacking && this.#mayBeginPart()) return this.#change([{ index, from: bookieId, to: bookieId, incarnation }]);
       this.#isLackingCopies ||= isLacking;
-      logger.info({ ledgerId, bookieId, fromEntryId: state.lastConfirmed + 1 }, 'bookie takes entries again');
+      logger.info({ ledgerId, bookieId, fromEntryId: state.lastConfirmed + 1 }, 'bookie accepts entries again');
       writer.connect(index, identity);
       writer.apply({ kind: 'readmit', index, nowMs: clock.monoMs() });
     }

@@ -173,7 +173,7 @@ class EnsembleClient implements LedgerClient {
     const chosen = placement.pickEnsemble(sizes) ?? (options.orReadOnly === true ? placement.pickEnsemble(sizes, { orReadOnly: true }) : undefined);
     if (chosen === undefined) throw ledgerErrors.NOT_ENOUGH_BOOKIES(least, placement.describeWritable(options), placement.describeMissing());
     const bookieIds = chosen.members.map((member) => member.bookieId);
-    if (chosen.adherence === 'fail') logger.warn({ bookieIds }, 'an ensemble spans fewer racks or regions than the placement rule asks for');
+    if (chosen.adherence === 'fail') logger.warn({ bookieIds }, 'an ensemble spans fewer racks or regions than the placement policy requires');
     return { sizes, members: bookieIds.map((bookieId) => ({ bookieId, incarnation: registry.get(bookieId)?.incarnation ?? '' })) };
   }
 

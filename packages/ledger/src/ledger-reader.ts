@@ -95,7 +95,7 @@ export class EnsembleReader implements LedgerReader {
   }
 
   async readLastAddConfirmedAndEntry(after: EntryId, timeoutMs: number): Promise<TailRead> {
-    if (!Number.isSafeInteger(after) || after < -1) throw ledgerErrors.BAD_RANGE(`${after} is no entry id, and not -1 for none`);
+    if (!Number.isSafeInteger(after) || after < -1) throw ledgerErrors.BAD_RANGE(`${after} is neither an entry id nor -1 (none)`);
     const { clock } = this.#d;
     const deadlineMs = clock.monoMs() + timeoutMs;
     let entry: LedgerEntry | undefined;

@@ -117,7 +117,7 @@ t.test('ledger client: not enough bookies → each one that is missing is named 
     /b3 \(quarantined/,
     'b4 (read-only)',
     'b5 (down)',
-    /must span 2 racks .* stand in \/default-region\/a\. Bring them back, or start others$/,
+    /must span 2 racks .* are in \/default-region\/a\. Restore the unavailable bookies, or add new ones$/,
   ]) {
     t.match(error.message, part);
   }

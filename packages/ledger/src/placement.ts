@@ -144,7 +144,7 @@ export class Placement {
     const { enforceMinNumRacksPerWriteQuorum, minNumRacksPerWriteQuorum } = this.#rule;
     if (!enforceMinNumRacksPerWriteQuorum) return reasons.join(', ');
     const racks = new Set(this.#writable().map((bookie) => this.locationOf(bookie.bookieId).rack));
-    const rule = `each write quorum must span ${minNumRacksPerWriteQuorum} racks (enforceMinNumRacksPerWriteQuorum), the bookies that are up stand in ${[...racks].sort().join(', ') || 'none'}`;
+    const rule = `each write quorum must span ${minNumRacksPerWriteQuorum} racks (enforceMinNumRacksPerWriteQuorum), but the available bookies are in ${[...racks].sort().join(', ') || 'none'}`;
     return [...reasons, rule].join(', ');
   }
 
@@ -152,7 +152,7 @@ export class Placement {
     const registered = this.#registry.get(bookieId);
     if (registered === undefined) return 'down';
     if (!registered.isWritable) return 'read-only';
-    return this.#health.isQuarantined(bookieId) ? 'quarantined: it failed a moment ago' : undefined;
+    return this.#health.isQuarantined(bookieId) ? 'quarantined after a recent failure' : undefined;
   }
 
   #writable(): RegisteredBookie[] {

@@ -45,7 +45,7 @@ export async function recoverLedger(dependencies: RecoveryDependencies, ledgerId
       if (!metadataErrors.BAD_VERSION.is(error)) throw error;
     }
   }
-  throw ledgerErrors.RECOVERY_FAILED(ledgerId, 'others change its metadata again and again');
+  throw ledgerErrors.RECOVERY_FAILED(ledgerId, 'too many concurrent changes to its metadata');
 }
 
 class Recovery {

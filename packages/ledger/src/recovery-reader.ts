@@ -212,7 +212,7 @@ export class RecoveryReader {
 
   #unknownEntry(entryId: EntryId, indexes: readonly number[], answers: readonly ReplicaAnswer[]): Error {
     const said = indexes.map((index, place) => `${this.#ensemble[index]}: ${answers[place]}`).join(', ');
-    return ledgerErrors.RECOVERY_FAILED(this.#ledger.ledgerId, `too few bookies can tell whether there is an entry ${entryId} (${said})`);
+    return ledgerErrors.RECOVERY_FAILED(this.#ledger.ledgerId, `too few bookies can confirm whether entry ${entryId} exists (${said})`);
   }
 }
 

@@ -16,7 +16,7 @@ export function writerError<B extends PendingBatch>(
     case 'unauthorized':
       return ledgerErrors.UNAUTHORIZED(id);
     case 'bad-request':
-      return ledgerErrors.APPEND_FAILED(id, `bookie ${failure.bookieId} calls the request malformed (do both run the same version?)`);
+      return ledgerErrors.APPEND_FAILED(id, `bookie ${failure.bookieId} rejected the request as malformed (do both run the same version?)`);
     case 'stranded':
       return ledgerErrors.APPEND_FAILED(
         id,

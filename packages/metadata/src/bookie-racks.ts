@@ -60,7 +60,7 @@ function decodeRacks(stored: Versioned | undefined): BookieRacks {
     value = parseJson(stored.value.toString('utf8'));
   } catch (error) {
     if (!(error instanceof DaybookError) && !(error instanceof SyntaxError)) throw error;
-    throw metadataErrors.CORRUPT(paths.bookieRacks, 'it is no JSON', { cause: error });
+    throw metadataErrors.CORRUPT(paths.bookieRacks, 'it is not valid JSON', { cause: error });
   }
   const groups = Object.entries(asObject(value, 'the record')).map(([group, bookies]) => {
     const entries = Object.entries(asObject(bookies, `group ${group}`)).map(
@@ -148,7 +148,7 @@ class StoredTopology implements BookieTopology {
     } catch (error) {
       if (!(error instanceof DaybookError)) throw error;
       // After an outage the watch calls again.
-      this.#logger?.warn({ err: error }, 'the racks of bookies cannot be read: going on with what was known');
+      this.#logger?.warn({ err: error }, 'the racks of bookies cannot be read: using the last known racks');
     }
   }
 

@@ -119,7 +119,7 @@ class StoredRegistration implements BookieRegistration {
         return;
       } catch (error) {
         if (!isWorthRetrying(error) || clusterErrors.BOOKIE_ID_TAKEN.is(error)) throw error;
-        this.#options.logger?.warn({ bookieId: this.#bookie.bookieId, err: error }, 'cannot register now, trying again');
+        this.#options.logger?.warn({ bookieId: this.#bookie.bookieId, err: error }, 'registration failed; retrying');
         await this.#options.clock.sleep(retryMs, this.#stop.signal);
       }
     }
@@ -131,7 +131,7 @@ class StoredRegistration implements BookieRegistration {
     await this.#waitForOthers(other);
     await this.#put(wanted);
     this.#key?.stop();
-    this.#key = watchOwnKey(this.#store, wanted, () => this.#registerAgain('registered again: somebody had removed the registration'));
+    this.#key = watchOwnKey(this.#store, wanted, () => this.#registerAgain('registered again after the registration was deleted'));
     await this.#removeOwn(other);
     this.#isRegistered = true;
   }

@@ -120,7 +120,7 @@ class StoredBookieRegistry implements BookieRegistry {
     try {
       return await this.#read();
     } catch (error) {
-      this.#logger?.warn({ err: error }, 'the list of bookies cannot be read: going on with the last one');
+      this.#logger?.warn({ err: error }, 'the list of bookies cannot be read: using the last known list');
       return undefined;
     }
   }
@@ -168,7 +168,7 @@ class StoredBookieRegistry implements BookieRegistry {
       return record && decodeBookieRecord(known, record.value, isWritable);
     } catch (error) {
       if (!(error instanceof RangeError) && !protoErrors.SERVICE_INFO_MALFORMED.is(error)) throw error;
-      this.#logger?.warn({ bookieId: id, err: error }, 'this bookie has a registration that cannot be read, and is left out');
+      this.#logger?.warn({ bookieId: id, err: error }, 'ignoring a bookie whose registration cannot be read');
       return undefined;
     }
   }

@@ -81,7 +81,7 @@ t.test('embedded log format: headers -> what is wrong is said', async (tt) => {
   const header = encodeHeader('snapshot', 7);
   tt.equal(headerFault(header, 'snapshot', 7), undefined);
   tt.equal(headerGeneration(header), 7);
-  tt.match(headerFault(header, 'log'), /does not begin/);
+  tt.match(headerFault(header, 'log'), /no metadata file header/);
   tt.match(headerFault(header, 'snapshot', 8), /generation 7/);
   tt.match(headerFault(header.subarray(0, 10), 'snapshot'), /10 bytes/);
   const damaged = Buffer.from(header);

@@ -62,9 +62,9 @@ export function encodeHeader(kind: FileKind, generation: number): Buffer {
 /** What is wrong with the header of a file, or undefined. */
 export function headerFault(file: Buffer, kind: FileKind, generation?: number): string | undefined {
   if (file.length < headerBytes) return `it has ${file.length} bytes, fewer than its header`;
-  if (file.toString('latin1', 0, 4) !== magics[kind]) return 'it does not begin as a metadata file does';
+  if (file.toString('latin1', 0, 4) !== magics[kind]) return 'it has no metadata file header';
   if (file.readUInt32BE(16) !== crc32c(file.subarray(0, 16))) return 'the checksum of its header is wrong';
-  if (file.readUInt32BE(4) !== formatVersion) return `it has format ${file.readUInt32BE(4)}, this version of Daybook knows ${formatVersion}`;
+  if (file.readUInt32BE(4) !== formatVersion) return `it has format ${file.readUInt32BE(4)}, but this version of Daybook supports ${formatVersion}`;
   const found = headerGeneration(file);
   if (generation !== undefined && found !== generation) return `it belongs to generation ${found}, not ${generation}`;
   return undefined;

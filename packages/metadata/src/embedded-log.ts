@@ -179,7 +179,7 @@ export class EmbeddedLog {
     const content = Buffer.alloc(await file.bytes());
     const bytes = await file.readAt(0, content);
     await file.close();
-    if (bytes < content.length) throw corrupt(path, bytes, 'it ended while it was read');
+    if (bytes < content.length) throw corrupt(path, bytes, 'unexpected end of file');
     return content;
   }
 }
@@ -221,5 +221,5 @@ function apply(path: string, position: number, change: Exclude<StoredChange, { k
 }
 
 function corrupt(path: string, offset: number, detail: string): Error {
-  return metadataErrors.CORRUPT(`${path}, offset ${offset}`, `${detail}. Restore the folder from a copy; nothing was changed`);
+  return metadataErrors.CORRUPT(`${path}, offset ${offset}`, `${detail}. Restore the directory from a backup; nothing was changed`);
 }

@@ -151,7 +151,8 @@ export class EmbeddedStore implements MetadataStore {
   }
 
   #checkRoom(bytes: number): void {
-    if (this.#pendingBytes + bytes > pendingBytesMax) throw metadataErrors.UNAVAILABLE(`${this.#pendingBytes} bytes wait for the disk already`);
+    if (this.#pendingBytes + bytes > pendingBytesMax)
+      throw metadataErrors.UNAVAILABLE(`${this.#pendingBytes} bytes are already waiting for the disk`);
   }
 
   /** Answers when all that was seen is safe. When the disk is full, some of it is undone instead: then it looks again, as reading needs no space. */

@@ -139,6 +139,6 @@ class StoredLedgerRecords implements LedgerRecords {
 
 /** Left out of a listing it would look like a deleted ledger. */
 function checkedId(path: string, id: bigint): LedgerId {
-  if (id > BigInt(Number.MAX_SAFE_INTEGER)) throw metadataErrors.CORRUPT(path, 'Daybook knows ledger ids up to 2^53-1');
+  if (id > BigInt(Number.MAX_SAFE_INTEGER)) throw metadataErrors.CORRUPT(path, 'Daybook supports ledger ids up to 2^53-1');
   return ledgerId(id);
 }

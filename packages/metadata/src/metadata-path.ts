@@ -4,7 +4,7 @@ import { metadataErrors } from './errors.js';
 export const pathBytesMax = 16_384;
 
 /** Why no path leads below an ephemeral value. */
-export const underEphemeral = 'the value above it is ephemeral and takes no children';
+export const underEphemeral = 'its parent is ephemeral and cannot have children';
 
 /** What ZooKeeper refuses in names: control characters, surrogates, private use and non-characters. All stores refuse the same. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are exactly the ones to find.

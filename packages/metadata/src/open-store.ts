@@ -34,5 +34,5 @@ export async function openMetadataStore(url: string, options: OpenStoreOptions):
     return openEmbeddedStore({ disk, directory, ...(onFailure !== undefined && { onFailure }) });
   }
   if (url === 'memory:') return new MemoryTree().openSession({ clock });
-  throw clusterErrors.BAD_METADATA_URL(url, 'it begins with none of zk://, file: and memory:');
+  throw clusterErrors.BAD_METADATA_URL(url, 'it must start with zk://, file: or memory:');
 }

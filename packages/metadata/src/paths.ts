@@ -237,12 +237,12 @@ function namespacePart(namespaceName: string): string {
 }
 
 function freePart(name: string): string {
-  if (!wellFormed(name)) throw metadataErrors.BAD_PATH(name, 'it is no valid text');
+  if (!wellFormed(name)) throw metadataErrors.BAD_PATH(name, 'it is not valid Unicode');
   return withoutDots(formEncode(name));
 }
 
 function namePart(name: string): string {
-  if (!wellFormed(name)) throw metadataErrors.BAD_PATH(name, 'it is no valid text');
+  if (!wellFormed(name)) throw metadataErrors.BAD_PATH(name, 'it is not valid Unicode');
   return withoutDots(name.replace(/[^\w\-=:.]/gu, (character) => encodeURIComponent(character).replace(/[!'()*~]/g, hexEscape)));
 }
 

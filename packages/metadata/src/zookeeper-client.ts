@@ -311,7 +311,7 @@ export class ZooKeeperClient {
     socket.on('close', (hadError: boolean) => {
       timer.cancel();
       if (!hadError && manager.state === connectingState)
-        this.#obstacle = certificates === undefined ? endedPlain : 'the server ended the connection';
+        this.#obstacle = certificates === undefined ? endedPlain : 'the server closed the connection';
       manager.onSocketClosed(hadError);
     });
   }
@@ -369,7 +369,7 @@ export interface NodeData {
 export class ZooKeeperFailure extends Error {
   readonly reason: string;
   constructor(reason: string, cause?: unknown) {
-    super(`ZooKeeper says ${reason}`, { cause });
+    super(`ZooKeeper returned ${reason}`, { cause });
     this.reason = reason;
   }
 
@@ -387,8 +387,8 @@ const reconnectDelayMsMax = 250;
 const closeWaitMsMax = 2_000;
 const requestNumberMax = 0x7f00_0000;
 const frameBytesMax = 128 * 1024 * 1024;
-const silence = 'the server does not answer';
-const endedPlain = 'the server ended the connection. If it takes only encrypted ones, set metadataTlsTrustCertsFilePath';
+const silence = 'the server does not respond';
+const endedPlain = 'the server closed the connection. If it requires TLS, set metadataTlsTrustCertsFilePath';
 /** CONNECTING in the library. */
 const connectingState = 1;
 /** CLOSING in the library: the only state in which it does not connect again. */

@@ -33,7 +33,7 @@ export interface Write {
 export const unknownOutcome = 'UNKNOWN_OUTCOME';
 /** How often a write begins again because somebody removes what it has just found or made. */
 const roundsMax = 20;
-const tooManyRounds = 'others keep changing this path';
+const tooManyRounds = 'too many concurrent changes to this path';
 
 export interface Written {
   path: string;

@@ -6,6 +6,6 @@ t.test('deprecated text format: quoted values and blocks → read back', async (
   const [name, block] = parseTextFormat(`name: ${quoteText('é "x"')} # comment\nblock { size: -3 bytes: ${quoteText(bytes)} }`);
   const [size, quoted] = blockValue(block);
   t.same([textValue(name), numberValue(size), bytesValue(quoted)], ['é "x"', -3, bytes]);
-  t.throws(() => parseTextFormat('block {'), /does not end/);
+  t.throws(() => parseTextFormat('block {'), /is not closed/);
   t.equal(bookieCodeNumbers.FENCED, 504);
 });

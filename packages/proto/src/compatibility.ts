@@ -38,7 +38,7 @@ class TextParser {
     for (;;) {
       const name = this.#next();
       if (name === '' ? depth === 0 : depth > 0 && (name === '}' || name === '>')) return out;
-      if (!/^[A-Za-z_]/.test(name)) throw new Malformed(name === '' ? 'a block does not end' : `"${name}" is no field name`);
+      if (!/^[A-Za-z_]/.test(name)) throw new Malformed(name === '' ? 'a block is not closed' : `"${name}" is not a field name`);
       out.push({ name, value: this.#value(depth) });
     }
   }
@@ -46,7 +46,7 @@ class TextParser {
   #value(depth: number): TextField['value'] {
     let token = this.#next();
     if (token === '{' || token === '<') return this.fields(depth + 1);
-    if (token !== ':') throw new Malformed(`"${token}" where a colon should be`);
+    if (token !== ':') throw new Malformed(`expected a colon, found "${token}"`);
     token = this.#next();
     if (token === '{' || token === '<') return this.fields(depth + 1);
     if (token.startsWith('"') || token.startsWith("'")) return this.#strings(token);
@@ -71,7 +71,7 @@ class TextParser {
   #next(): string {
     tokenPattern.lastIndex = this.#at;
     const match = tokenPattern.exec(this.#text);
-    if (match === null) throw new Malformed(`character ${this.#at} cannot be understood`);
+    if (match === null) throw new Malformed(`unexpected character at position ${this.#at}`);
     this.#at = tokenPattern.lastIndex;
     return match[1] as string;
   }
@@ -123,22 +123,22 @@ export function quoteText(value: Uint8Array | string): string {
 
 /** The string of a text field. */
 export function textValue(field: TextField): string {
-  if (!(field.value instanceof Uint8Array)) throw new Malformed(`${field.name} is no string`);
+  if (!(field.value instanceof Uint8Array)) throw new Malformed(`${field.name} is not a string`);
   return new TextDecoder().decode(field.value);
 }
 
 export function bytesValue(field: TextField): Uint8Array {
-  if (!(field.value instanceof Uint8Array)) throw new Malformed(`${field.name} is no string`);
+  if (!(field.value instanceof Uint8Array)) throw new Malformed(`${field.name} is not a string`);
   return field.value;
 }
 
 export function numberValue(field: TextField): number {
   const value = typeof field.value === 'string' && /^[-+]?\d+$/.test(field.value) ? Number(field.value) : Number.NaN;
-  if (!Number.isSafeInteger(value)) throw new Malformed(`${field.name} is no number below 2^53`);
+  if (!Number.isSafeInteger(value)) throw new Malformed(`${field.name} is not a number below 2^53`);
   return value;
 }
 
 export function blockValue(field: TextField): readonly TextField[] {
-  if (typeof field.value === 'string' || field.value instanceof Uint8Array) throw new Malformed(`${field.name} is no block`);
+  if (typeof field.value === 'string' || field.value instanceof Uint8Array) throw new Malformed(`${field.name} is not a block`);
   return field.value;
 }

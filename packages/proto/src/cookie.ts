@@ -65,6 +65,6 @@ function countedList(directories: readonly string[]): string {
 
 function directoriesOf(text: string): string[] {
   const [count, ...directories] = text.split('\t');
-  if (count !== String(directories.length)) throw new Malformed(`a list says ${count} directories and has ${directories.length}`);
+  if (count !== String(directories.length)) throw new Malformed(`a list declares ${count} directories but has ${directories.length}`);
   return directories;
 }

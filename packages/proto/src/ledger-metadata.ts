@@ -152,7 +152,7 @@ function legalBookieId(text: string): BookieId {
   try {
     return bookieId(text);
   } catch {
-    throw new Malformed(`"${text}" is no bookie id`);
+    throw new Malformed(`"${text}" is not a bookie id`);
   }
 }
 
@@ -200,7 +200,7 @@ function readLines(body: string): Stored {
 
 function wholeNumber(text: string | undefined): number {
   const value = text !== undefined && /^-?\d+$/.test(text) ? Number(text) : Number.NaN;
-  if (!Number.isSafeInteger(value)) throw new Malformed(`"${text ?? ''}" where a number should be`);
+  if (!Number.isSafeInteger(value)) throw new Malformed(`expected a number, found "${text ?? ''}"`);
   return value;
 }
 

@@ -36,8 +36,8 @@ export function unescapedText(escaped: string): string {
     return JSON.parse(`"${escaped}"`) as string;
   } catch {
     const control = controlCharacter.exec(escaped)?.[0].charCodeAt(0);
-    if (control === undefined) throw new JsonSyntaxError('a backslash in a text begins no escape');
-    throw new JsonSyntaxError(`a text holds the control character ${control}: write it as an escape`);
+    if (control === undefined) throw new JsonSyntaxError('a string contains an invalid escape');
+    throw new JsonSyntaxError(`a string contains the control character ${control}: write it as an escape`);
   }
 }
 
@@ -121,7 +121,7 @@ class Parser {
   #string(): string {
     const start = this.#at + 1;
     const end = this.#text.indexOf('"', start);
-    if (end < 0) throw new JsonSyntaxError('a text is not closed');
+    if (end < 0) throw new JsonSyntaxError('a string is not closed');
     const plain = this.#text.slice(start, end);
     if (!notPlain.test(plain)) {
       this.#at = end + 1;
@@ -133,7 +133,7 @@ class Parser {
   /** Looks for the end only: what is in between the platform reads ten times as fast. */
   #escaped(start: number): string {
     const end = endOfString(this.#text, start);
-    if (end >= this.#text.length) throw new JsonSyntaxError('a text is not closed');
+    if (end >= this.#text.length) throw new JsonSyntaxError('a string is not closed');
     this.#at = end + 1;
     return unescapedText(this.#text.slice(start, end));
   }

@@ -123,7 +123,7 @@ export function encodeManagedCursorInfo({ cursorLedgerId = -1 as LedgerId, markD
 export function decodeManagedCursorInfo(bytes: Uint8Array): ManagedCursorInfo {
   return decodeRecord('ManagedCursorInfo', () => {
     const { cursorLedgerId, markDeleteLedgerId, markDeleteEntryId, ...info } = cursorFormat.decode(bytes);
-    if (cursorLedgerId < -1) throw new Malformed('it does not say where the state is');
+    if (cursorLedgerId < -1) throw new Malformed('the location of the state is missing');
     if ((markDeleteLedgerId === undefined) !== (markDeleteEntryId === undefined)) throw new Malformed('a position is not complete');
     const markDelete = markDeleteLedgerId === undefined ? undefined : ({ ledgerId: markDeleteLedgerId, entryId: markDeleteEntryId } as Position);
     checkPositions(info, markDelete);

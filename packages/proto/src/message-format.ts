@@ -76,7 +76,7 @@ export class MessageFormat<T extends object> {
     try {
       message = read(type);
     } catch (error) {
-      throw new Malformed(error instanceof RangeError ? 'it is cut off' : (error as Error).message);
+      throw new Malformed(error instanceof RangeError ? 'it is truncated' : (error as Error).message);
     }
     return plain(type, message) as T;
   }
@@ -143,7 +143,7 @@ function plain(type: protobuf.Type, message: object): Fields {
   if (unknown === undefined) return out;
   for (const field of unknown) {
     const known = type.fieldsById[protobuf.Reader.create(field).uint32() >>> 3];
-    if (known !== undefined) throw new Malformed(`${known.name} has a value that it cannot have`);
+    if (known !== undefined) throw new Malformed(`${known.name} has an invalid value`);
   }
   out.unknown = new Uint8Array(Buffer.concat(unknown));
   return out;

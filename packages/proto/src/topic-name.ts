@@ -74,10 +74,10 @@ export function parseTopicName(text: string): TopicName {
 export function topicNameOf(domain: string, tenant: string, namespace: string, local: string): TopicName {
   const full = `${domain}://${tenant}/${namespace}/${local}`;
   if (domain !== 'persistent' && domain !== 'non-persistent')
-    throw protoErrors.TOPIC_NAME_INVALID(full, 'the domain is persistent or non-persistent');
-  if (!isAddressableName(tenant)) throw protoErrors.TOPIC_NAME_INVALID(full, 'a tenant has letters, digits and _ - = : . in its name');
-  if (!isAddressableName(namespace)) throw protoErrors.TOPIC_NAME_INVALID(full, 'a namespace has letters, digits and _ - = : . in its name');
-  if (local.includes('/')) throw protoErrors.TOPIC_NAME_INVALID(full, 'a topic has no slash in its name');
+    throw protoErrors.TOPIC_NAME_INVALID(full, 'the domain must be persistent or non-persistent');
+  if (!isAddressableName(tenant)) throw protoErrors.TOPIC_NAME_INVALID(full, 'a tenant name may contain only letters, digits and _ - = : .');
+  if (!isAddressableName(namespace)) throw protoErrors.TOPIC_NAME_INVALID(full, 'a namespace name may contain only letters, digits and _ - = : .');
+  if (local.includes('/')) throw protoErrors.TOPIC_NAME_INVALID(full, 'a topic name must not contain a slash');
   if (local === '.' || local === '..') throw protoErrors.TOPIC_NAME_INVALID(full, 'a topic cannot be called . or ..');
   if (!isAddressableFreeName(local)) throw protoErrors.TOPIC_NAME_INVALID(full, 'its name is blank or not valid text');
   return { domain, tenant, namespace, local, partition: partitionIn(local), full, namespaceName: `${tenant}/${namespace}` };

@@ -2,8 +2,8 @@ import type { Clock, Timer } from './clock.js';
 import { defineErrors } from './errors.js';
 
 export const batcherErrors = defineErrors('BATCHER', {
-  FULL: { retry: 'later', text: (bytes: number, bytesMax: number) => `${bytes} bytes are waiting to be written, no more than ${bytesMax} may` },
-  CLOSED: { retry: 'never', text: () => 'it is closed, nothing more is written' },
+  FULL: { retry: 'later', text: (bytes: number, bytesMax: number) => `${bytes} bytes are waiting to be written; the limit is ${bytesMax}` },
+  CLOSED: { retry: 'never', text: () => 'the write queue is closed' },
 });
 
 export interface BatcherOptions<T> {

@@ -8,6 +8,6 @@ export function callWithin<T>(timeMaxMs: number, call: () => T): T {
     return script.runInContext(createContext({ call }), { timeout: timeMaxMs }) as T;
   } catch (error) {
     if ((error as { code?: unknown } | undefined)?.code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
-    throw new Error(`it takes too long: more than ${timeMaxMs} ms`, { cause: error });
+    throw new Error(`timed out after ${timeMaxMs} ms`, { cause: error });
   }
 }

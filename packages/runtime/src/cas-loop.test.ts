@@ -66,7 +66,7 @@ t.test('casLoop: always a conflict → CONTENDED after the attempts; another err
   await t.rejects(queue.complete(casLoop({ target: contended, clock, random, transform: (value) => value, attemptsMax: 3 })), {
     code: 'CAS_CONTENDED',
     retry: 'later',
-    message: /the list was changed by others 3 times/,
+    message: /the list conflicted with concurrent changes 3 times/,
   });
   t.equal(stored.reads, 3);
   const broken = { ...target, write: () => Promise.reject(new Error('lost')) };

@@ -6,7 +6,7 @@ import { Backoff } from './retry.js';
 export const casErrors = defineErrors('CAS', {
   CONTENDED: {
     retry: 'later',
-    text: (what: string, attempts: number) => `${what} was changed by others ${attempts} times in a row while being updated: try again`,
+    text: (what: string, attempts: number) => `the update of ${what} conflicted with concurrent changes ${attempts} times in a row: try again`,
   },
 });
 

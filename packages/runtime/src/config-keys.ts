@@ -119,7 +119,7 @@ function allowedText(value: ValueSchema): string {
     case 'array':
       return `a list${value.minItems === undefined ? '' : ` of at least ${value.minItems}`}${value.items === undefined ? '' : `, each ${allowedText(value.items)}`}`;
     case 'string':
-      return `${value.format === undefined ? 'a text' : `a ${value.format}`}${lengthText(value)}${value.pattern === undefined ? '' : ` that matches ${value.pattern}`}`;
+      return `${value.format === undefined ? 'a string' : `a ${value.format}`}${lengthText(value)}${value.pattern === undefined ? '' : ` that matches ${value.pattern}`}`;
     default:
       return value.type === undefined ? 'a value' : `an ${value.type}`;
   }

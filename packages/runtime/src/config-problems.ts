@@ -56,7 +56,7 @@ function wrongValue(issue: ZodError['issues'][number], keys: readonly ConfigKey[
   const isMissing = value === undefined && issue.code !== 'custom';
   const allowed = key === undefined || issue.code === 'custom' ? issue.message : `must be ${key.allowed}`;
   return {
-    key: name === '' ? 'the settings together' : name,
+    key: name === '' ? 'the combination of settings' : name,
     value: key?.isSecret || key === undefined ? undefined : value,
     source: value === undefined ? undefined : given.sourceOf(key?.name ?? name),
     text: isMissing ? `is required and ${allowed}` : allowed,

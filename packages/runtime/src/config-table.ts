@@ -6,7 +6,7 @@ export function configTable(schema: ZodObject, environmentPrefix?: string): stri
   const rows = configKeys(schema, environmentPrefix).map((key) =>
     [`\`${key.name}\``, unitText(key), defaultText(key), `${sentence(key.meaning)}${limitsText(key)}`].map(cell).join(' | '),
   );
-  return ['| key | unit or type | default | meaning |', '|---|---|---|---|', ...rows.map((row) => `| ${row} |`), ''].join('\n');
+  return ['| Key | Unit or type | Default | Description |', '|---|---|---|---|', ...rows.map((row) => `| ${row} |`), ''].join('\n');
 }
 
 /** The unit is in the name; a few old names of Pulsar and BookKeeper spell it differently. */

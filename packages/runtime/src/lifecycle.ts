@@ -1,7 +1,7 @@
 import { defineErrors } from './errors.js';
 
 export const lifecycleErrors = defineErrors('LIFECYCLE', {
-  CLOSED: { retry: 'never', text: (name: string) => `${name} was not started: everything is being closed` },
+  CLOSED: { retry: 'never', text: (name: string) => `${name} was not started: shutdown is in progress` },
 });
 
 /** Something with a beginning and an end. `close` may be called only after `start` resolved, and once. */

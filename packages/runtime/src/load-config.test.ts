@@ -138,7 +138,7 @@ t.test('withoutJsonComments: comment marks in strings → kept; positions → un
 
 t.test('configTable → unit from the name, default, meaning and range', async (t) => {
   const lines = configTable(schema).split('\n');
-  t.equal(lines[0], '| key | unit or type | default | meaning |');
+  t.equal(lines[0], '| Key | Unit or type | Default | Description |');
   t.ok(lines.includes('| `port` | whole number | `8080` | Where it listens. (from 1 to 65535) |'));
   t.ok(lines.includes('| `flushDelayMs` | milliseconds | `1.5` | Longest wait \\| for company. (from 0) |'));
   t.ok(lines.includes('| `digest` | `crc32c`, `mac` | `"crc32c"` |  |'));

@@ -91,20 +91,20 @@ async function lostCommit({ disk, lastCommit }: InspectOptions, directory: Journ
   if (lastCommit === undefined || lastCommit.offset === 0) return [];
   const path = directory.pathOf(lastCommit.fileId);
   if (directory.fileIds.includes(lastCommit.fileId) && (await beginsCommit(disk, path, lastCommit))) return [];
-  return [`${path}: what was at ${lastCommit.offset} when the last checkpoint was made is gone, and whatever came after it`];
+  return [`${path}: the record at ${lastCommit.offset}, present at the last checkpoint, is lost with all later data`];
 }
 
 function problemsOf(files: readonly InspectedFile[], firstId: number): string[] {
   const problems: string[] = [];
   for (const [i, { path, isThere, header, fileId, damages, end, isCutOff: isCut }] of files.entries()) {
-    if (!isThere) problems.push(`${path} is missing: what was in it is lost`);
+    if (!isThere) problems.push(`${path} is missing: its data is lost`);
     else if (header === undefined || header.fileId !== fileId) problems.push(`${path} has no valid header`);
     else if (i > 0) {
       const before = files[i - 1] as InspectedFile;
-      if (header.previousFileId !== before.fileId) problems.push(`the file before ${path} is missing: what was in it is lost`);
+      if (header.previousFileId !== before.fileId) problems.push(`the file before ${path} is missing: its data is lost`);
       else if (header.previousEnd !== before.end) problems.push(`${before.path} should end at ${header.previousEnd}, it ends at ${before.end}`);
     } else if (firstId === fileId && header.previousFileId !== 0 && fileId === 1) problems.push(`${path} is not the first file of its journal`);
-    if (isCut) problems.push(`${path} was longer: whatever came behind ${end} is lost`);
+    if (isCut) problems.push(`${path} is truncated: the data after ${end} is lost`);
     for (const { offset, bytes, before, after } of damages) {
       problems.push(`${path}: ${bytes} bytes at ${offset} cannot be read (after ${before ?? 'nothing'}, before ${after ?? 'nothing'})`);
     }

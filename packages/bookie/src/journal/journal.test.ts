@@ -198,7 +198,7 @@ t.test('journal: missing files → refuses', async (t) => {
   await world.queue.complete(world.disk.remove(world.path(3)));
   await t.rejects(world.replay(mark), { code: 'BOOKIE_JOURNAL_MISSING', message: /0000000000000003.journal is missing/ });
   await world.queue.complete(world.disk.remove(world.path(2)));
-  await t.rejects(world.replay(mark), { code: 'BOOKIE_JOURNAL_MISSING', message: /checkpoint names it/ });
+  await t.rejects(world.replay(mark), { code: 'BOOKIE_JOURNAL_MISSING', message: /checkpoint references it/ });
   await world.queue.complete(world.disk.remove(world.path(1)));
   await t.rejects(world.replay(), { code: 'BOOKIE_JOURNAL_MISSING', message: /first file/ });
 });

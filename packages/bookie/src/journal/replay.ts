@@ -68,17 +68,17 @@ function filesToReplay({ directory, mark }: ReplayOptions): number[] {
     if (first !== undefined && first !== 1) throw missing(directory, 1, 'there is no checkpoint, and this is the first file of any journal');
     return [...directory.fileIds];
   }
-  if (!directory.fileIds.includes(mark.fileId)) throw missing(directory, mark.fileId, 'the last checkpoint names it');
+  if (!directory.fileIds.includes(mark.fileId)) throw missing(directory, mark.fileId, 'the last checkpoint references it');
   return directory.fileIds.filter((id) => id >= mark.fileId);
 }
 
 async function checkLastCommit({ disk, directory, lastCommit }: ReplayOptions): Promise<void> {
   if (lastCommit === undefined) return;
   const { fileId, offset } = lastCommit;
-  if (!directory.fileIds.includes(fileId)) throw missing(directory, fileId, 'it was there at the last checkpoint');
+  if (!directory.fileIds.includes(fileId)) throw missing(directory, fileId, 'it existed at the last checkpoint');
   const path = directory.pathOf(fileId);
   if (offset > 0 && !(await beginsCommit(disk, path, lastCommit)))
-    throw bookieErrors.JOURNAL_CORRUPT(path, offset, 'what was there at the last checkpoint is gone');
+    throw bookieErrors.JOURNAL_CORRUPT(path, offset, 'data present at the last checkpoint is missing');
 }
 
 function missing(directory: JournalDirectory, fileId: number, why: string) {

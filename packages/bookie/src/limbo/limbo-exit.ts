@@ -67,7 +67,7 @@ export class LimboExit {
         isOver = await this.#step(stop);
       } catch (error) {
         if (!(error instanceof DaybookError) || bookieErrors.FAILED.is(error)) throw error;
-        if (!stop.aborted) logger.warn({ error }, 'it cannot be found out now which ledgers this bookie may have forgotten; it is tried again');
+        if (!stop.aborted) logger.warn({ error }, 'cannot determine which ledgers may have lost entries on this bookie; retrying');
       }
       if (!isOver) await clock.sleep(lookAgainMs, stop);
     }
@@ -88,11 +88,11 @@ export class LimboExit {
     if (stop.aborted) return false;
     limbo.narrow(left);
     if (before === 'everything')
-      logger.warn({ ledgers: left.size }, 'it is known which ledgers this bookie may have forgotten: all others are served as ever');
+      logger.warn({ ledgers: left.size }, 'identified the ledgers that may have lost entries on this bookie; all others are served normally');
     if (left.size === 0) {
       await forget();
       limbo.end();
-      logger.info({}, 'all ledgers of this bookie are whole again: it is in limbo no more');
+      logger.info({}, 'all ledgers of this bookie are repaired: it is no longer in limbo');
     }
     onNarrowed();
     return left.size === 0;
@@ -152,6 +152,7 @@ export class LimboExit {
   async #checkCluster(): Promise<void> {
     const { clusterId } = this.#options;
     const instanceId = await this.#options.instanceId();
-    if (instanceId !== clusterId) throw bookieErrors.LISTING_REFUSED(`the metadata is of cluster ${instanceId}, this bookie belongs to ${clusterId}`);
+    if (instanceId !== clusterId)
+      throw bookieErrors.LISTING_REFUSED(`the metadata belongs to cluster ${instanceId}, but this bookie belongs to ${clusterId}`);
   }
 }

@@ -10,7 +10,7 @@ export async function createLimbo({ options, ledgers, logger }: PartsContext): P
   if (limbo === undefined) return new Limbo('nothing');
   logger.warn(
     { limbo },
-    'this bookie may have forgotten entries: nothing it lacks counts as absent, and it takes no others until it knows of which ledgers',
+    'this bookie may have lost entries: it reports none as absent, and accepts no new ones until the affected ledgers are identified',
   );
   return new Limbo('everything');
 }

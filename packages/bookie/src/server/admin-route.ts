@@ -46,14 +46,14 @@ export function parseBody(text: string): unknown {
     return parseJson(text, { depthMax: 16, lengthMax: bodyBytesMax });
   } catch (error) {
     if (!(error instanceof DaybookError)) throw error;
-    throw bookieHttpErrors.BAD_REQUEST(`the body is no JSON: ${error.message}`, { cause: error });
+    throw bookieHttpErrors.BAD_REQUEST(`the body is not valid JSON: ${error.message}`, { cause: error });
   }
 }
 
 /** A parameter of the query that must be there: a whole number from 0 on. */
 export function numberParameter(query: URLSearchParams, name: string): number {
   const value = optionalNumber(query, name);
-  if (value === undefined) throw bookieHttpErrors.BAD_REQUEST(`say ${name}: a whole number`);
+  if (value === undefined) throw bookieHttpErrors.BAD_REQUEST(`${name} is required and must be a whole number`);
   return value;
 }
 
@@ -61,7 +61,8 @@ export function optionalNumber(query: URLSearchParams, name: string): number | u
   const text = query.get(name);
   if (text === null || text === '') return undefined;
   const value = Number(text);
-  if (!/^\d+$/.test(text) || !Number.isSafeInteger(value)) throw bookieHttpErrors.BAD_REQUEST(`${name}=${text} is no whole number from 0 to 2^53-1`);
+  if (!/^\d+$/.test(text) || !Number.isSafeInteger(value))
+    throw bookieHttpErrors.BAD_REQUEST(`${name}=${text} is not a whole number from 0 to 2^53-1`);
   return value;
 }
 
@@ -77,7 +78,7 @@ export function choiceParameter<Choice extends string>(query: URLSearchParams, n
   const text = query.get(name);
   if (text === null || text === '') return undefined;
   const choice = choices.find((each) => each === text);
-  if (choice === undefined) throw bookieHttpErrors.BAD_REQUEST(`${name}=${text} is none of ${choices.join(', ')}`);
+  if (choice === undefined) throw bookieHttpErrors.BAD_REQUEST(`${name}=${text} is not one of ${choices.join(', ')}`);
   return choice;
 }
 
@@ -86,7 +87,7 @@ export function objectBody(body: unknown, fields: readonly string[]): Readonly<R
   if (body === undefined) return {};
   if (typeof body !== 'object' || body === null || Array.isArray(body)) throw bookieHttpErrors.BAD_REQUEST(`the body must be a JSON object`);
   const unknown = Object.keys(body).find((key) => !fields.includes(key));
-  if (unknown !== undefined) throw bookieHttpErrors.BAD_REQUEST(`unknown field ${unknown}; there are: ${fields.join(', ')}`);
+  if (unknown !== undefined) throw bookieHttpErrors.BAD_REQUEST(`unknown field ${unknown}; valid fields: ${fields.join(', ')}`);
   return body as Record<string, unknown>;
 }
 

@@ -92,11 +92,11 @@ t.test('append session: against the rules → ended with a reason, nothing is ap
   const gap = new World();
   gap.hello();
   gap.batches(1, 1);
-  t.match(gap.ended?.refusal, /batch 1 came where 0 was due/);
+  t.match(gap.ended?.refusal, /received batch 1, expected 0/);
   const twice = new World();
   twice.hello();
   twice.hello();
-  t.match(twice.ended?.refusal, /one hello/);
+  t.match(twice.ended?.refusal, /duplicate hello/);
   t.strictSame(
     [early, gap, twice].map((world) => world.pending.length),
     [0, 0, 0],

@@ -78,7 +78,7 @@ export class AppendSession {
 
   #greet({ version, expected }: Extract<AppendRequest, { kind: 'hello' }>): void {
     if (this.#state === 'open') {
-      this.#refuse('there is only one hello');
+      this.#refuse('duplicate hello');
       return;
     }
     const { identity, channel } = this.#options;
@@ -90,7 +90,7 @@ export class AppendSession {
 
   #append(firstSequence: number, batches: readonly Buffer[]): void {
     if (firstSequence !== this.#nextSequence) {
-      this.#refuse(`batch ${firstSequence} came where ${this.#nextSequence} was due`);
+      this.#refuse(`received batch ${firstSequence}, expected ${this.#nextSequence}`);
       return;
     }
     this.#nextSequence += batches.length;

@@ -56,7 +56,7 @@ function stateRoutes({ bookie, clock, isReady, nextLedgerId }: BookieRoutesOptio
       GET: () => ({ readOnly: bookie.isReadOnly }),
       PUT: async ({ body }) => {
         const readOnly = booleanField(objectBody(body, ['readOnly']), 'readOnly');
-        if (readOnly === undefined) throw bookieHttpErrors.BAD_REQUEST('say {"readOnly": true} or {"readOnly": false}');
+        if (readOnly === undefined) throw bookieHttpErrors.BAD_REQUEST('expected {"readOnly": true} or {"readOnly": false}');
         await bookie.setReadOnly(readOnly);
         return { readOnly: bookie.isReadOnly, readOnlyReasons: bookie.status().readOnlyReasons };
       },
@@ -79,7 +79,7 @@ function diskRoutes({ bookie, disk, journalDirectories, ledgerDirectories }: Boo
       path: `${base}/info`,
       GET: async () => {
         const { code, freeBytes, totalBytes } = await bookie.service.info();
-        if (code !== 'OK') throw bookieHttpErrors.REFUSED(`the bookie answers ${code}`);
+        if (code !== 'OK') throw bookieHttpErrors.REFUSED(`the bookie returned ${code}`);
         return { freeSpace: freeBytes, totalSpace: totalBytes };
       },
     },
@@ -116,7 +116,7 @@ function diskRoutes({ bookie, disk, journalDirectories, ledgerDirectories }: Boo
         const ledgerId = numberParameter(query, 'ledger_id') as LedgerId;
         const { code, runs } = await bookie.service.listEntries(ledgerId);
         if (code === 'NO_LEDGER') throw bookieHttpErrors.NOT_FOUND(`ledger ${ledgerId} on this bookie`);
-        if (code !== 'OK') throw bookieHttpErrors.REFUSED(`the bookie answers ${code}: it cannot tell what it has of ledger ${ledgerId}`);
+        if (code !== 'OK') throw bookieHttpErrors.REFUSED(`the bookie returned ${code}: it cannot list its entries of ledger ${ledgerId}`);
         return { ledgerId, entriesCount: runs.reduce((sum, { first, last }) => sum + last - first + 1, 0), runs };
       },
     },
@@ -140,7 +140,7 @@ function scrubRoutes({ bookie, logger }: BookieRoutesOptions): AdminRoute[] {
             await bookie.scrub();
           } catch (error) {
             if (!(error instanceof DaybookError)) throw error;
-            logger.warn({ error }, 'a check of the entry logs that was asked for did not end');
+            logger.warn({ error }, 'a requested check of the entry logs did not finish');
           }
         });
         return report();
@@ -150,7 +150,7 @@ function scrubRoutes({ bookie, logger }: BookieRoutesOptions): AdminRoute[] {
 }
 
 function configRoute({ config }: BookieRoutesOptions): AdminRoute {
-  const PUT = refusal('settings are read at the start: change the configuration file, the environment or the flags, and start the bookie again');
+  const PUT = refusal('settings are read at startup: change the configuration file, the environment or the flags, and restart the bookie');
   return { path: '/api/v1/config/server_config', GET: () => config, PUT };
 }
 

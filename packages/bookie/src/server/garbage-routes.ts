@@ -23,7 +23,7 @@ const base = '/api/v1/bookie';
 
 /** BookKeeper's paths of garbage collection and compaction. */
 export function garbageRoutes(garbage: GarbageControl, logger: Logger): AdminRoute[] {
-  const tasks = new TaskSet((error) => logger.error({ error }, 'a garbage collection that was asked for failed'));
+  const tasks = new TaskSet((error) => logger.error({ error }, 'a requested garbage collection failed'));
   const suspended = () => {
     const { major, minor } = garbage.status().suspended;
     return { isMajorGcSuspended: major, isMinorGcSuspended: minor };
@@ -83,6 +83,6 @@ function chosenKinds(body: unknown, word: 'suspend' | 'resume'): Kind[] {
   const kinds: Kind[] = [];
   if (booleanField(fields, majorName) === true) kinds.push('major');
   if (booleanField(fields, minorName) === true) kinds.push('minor');
-  if (kinds.length === 0) throw bookieHttpErrors.BAD_REQUEST(`say which: {"${majorName}": true, "${minorName}": true}`);
+  if (kinds.length === 0) throw bookieHttpErrors.BAD_REQUEST(`specify the compaction type: {"${majorName}": true, "${minorName}": true}`);
   return kinds;
 }

@@ -38,7 +38,8 @@ import { ReadSession } from './read-session.js';
 export const bookieServerErrors = defineErrors('BOOKIE_SERVER', {
   LISTEN: {
     retry: 'never',
-    text: (address: string, detail: string) => `the bookie cannot listen on ${address}: ${detail}. Choose another port, or end what uses it`,
+    text: (address: string, detail: string) =>
+      `the bookie cannot listen on ${address}: ${detail}. Choose another port, or stop the process that uses it`,
   },
 });
 
@@ -243,7 +244,7 @@ function refusingStrangers(secret: string, options: BookieServerOptions): Server
       .withOnReceiveMetadata((metadata, next) => {
         if (isClusterProof(String(metadata.get(clusterProofHeader)[0] ?? ''), secret, options.identity)) return next(metadata);
         call.sendStatus({ code: status.UNAUTHENTICATED, details: 'clusterSecret differs' });
-        tell(call.getPeer(), 'refused somebody who does not have the clusterSecret of this bookie');
+        tell(call.getPeer(), 'refused a client without the clusterSecret of this bookie');
       })
       .build();
     return new ServerInterceptingCall(call, { start: (next) => next(listener) });
@@ -288,7 +289,7 @@ function readAdmission({ reads }: Admission): ServerInterceptor {
 function widenWindows(server: Server, logger: Logger): void {
   const http2Servers = http2ServersOf(server);
   if (http2Servers.length === 0) {
-    logger.warn({}, 'this version of grpc-js does not let its receive window be widened: large batches are slower');
+    logger.warn({}, 'cannot enlarge the receive window in this version of grpc-js: large batches are slower');
     return;
   }
   for (const http2Server of http2Servers) {

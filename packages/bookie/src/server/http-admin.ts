@@ -47,7 +47,7 @@ export async function startBookieHttp(options: BookieHttpOptions): Promise<Booki
     server.listen(options.port, options.host, resolve);
   });
   const { port } = server.address() as AddressInfo;
-  options.logger.info({ port }, 'bookie answers HTTP');
+  options.logger.info({ port }, 'bookie HTTP service is listening');
   const close = (): Promise<void> => closeServer(server);
   return { port, close, [Symbol.asyncDispose]: close };
 }
@@ -62,7 +62,7 @@ async function answer(
   const plain = await plainAnswer(options, path, new URLSearchParams(query));
   if (plain !== undefined) {
     const isRead = request.method === 'GET' || request.method === 'HEAD';
-    const { code, text, type } = isRead ? plain : { code: 405, text: 'only GET is answered here\n', type: textType };
+    const { code, text, type } = isRead ? plain : { code: 405, text: 'only GET is allowed\n', type: textType };
     if (!isRead) response.setHeader('allow', 'GET, HEAD');
     response.writeHead(code, { 'content-type': type }).end(request.method === 'HEAD' ? undefined : text);
     return;
@@ -90,7 +90,7 @@ async function plainAnswer(
     case '/healthz':
       return options.isHealthy()
         ? { code: 200, text: 'ok\n', type: textType }
-        : { code: 503, text: 'failed: it must be started again\n', type: textType };
+        : { code: 503, text: 'failed: the bookie must be restarted\n', type: textType };
     case '/readyz':
       return readiness(options.isReady() ? await obstacleFor(options, query.get('for')) : 'it is not registered, or its metadata session is lost');
     default:
@@ -116,12 +116,12 @@ async function answerRoute(
   if (handler === undefined) {
     const allowed = adminMethods.filter((each) => route[each] !== undefined);
     response.setHeader('allow', allowed.join(', '));
-    respondError(request, response, 405, bookieHttpErrors.BAD_REQUEST(`${request.method} is not answered here; ${allowed.join(', ')} is`));
+    respondError(request, response, 405, bookieHttpErrors.BAD_REQUEST(`method ${request.method} is not allowed; use ${allowed.join(', ')}`));
     return;
   }
   if (method !== 'GET' && !isFromHere(request)) {
     const text =
-      'changes are taken from this machine only, and from no web page, as nobody is asked who he is: run the command where the bookie runs';
+      "this API has no authentication, so it accepts changes from this machine only, and never from a web page: run the command on the bookie's host";
     respondError(request, response, 403, bookieHttpErrors.REFUSED(text));
     return;
   }
@@ -135,7 +135,7 @@ async function answerRoute(
     }
     // Its text is for the log alone.
     logger.error({ error, path: route.path }, 'an administration request failed');
-    respondJson(request, response, 500, { error: 'something unexpected happened; the log of the bookie says what' });
+    respondJson(request, response, 500, { error: "internal error; see the bookie's log" });
   }
 }
 

@@ -45,7 +45,7 @@ export class SanityCheck {
     const { service, isReadOnly } = this.#options;
     if (isReadOnly()) {
       const { code } = await service.info();
-      return { passed: code === 'OK', readOnly: true, ...(code !== 'OK' && { reason: `it answers ${code}` }) };
+      return { passed: code === 'OK', readOnly: true, ...(code !== 'OK' && { reason: `the bookie returned ${code}` }) };
     }
     const reason = await this.#writeAndRead();
     return { passed: reason === undefined, readOnly: false, ...(reason !== undefined && { reason }) };
@@ -66,7 +66,7 @@ export class SanityCheck {
     const { code, entries } = await service.read({ ledgerId, entryIds: [entryId], bytesMax: 64 * 1024 });
     const entry = entries[0];
     if (entry === undefined) return `the entry that was written cannot be read: ${code}`;
-    return decodeEntry(entry, digest, ledgerId, entryId).payload.equals(payload) ? undefined : 'what was read is not what was written';
+    return decodeEntry(entry, digest, ledgerId, entryId).payload.equals(payload) ? undefined : 'the entry read differs from the entry written';
   }
 
   #append(ledgerId: LedgerId, entryId: EntryId, payload: Buffer): Promise<BookieCode> {

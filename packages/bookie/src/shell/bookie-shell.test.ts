@@ -184,7 +184,7 @@ t.test('wipe and first use: a used folder or a known id → refused; wiped and u
   await t.rejects(check(undefined, undefined), { code: 'BOOKIE_SHELL_NOT_CLEAN', message: /holds .*bookieformat/ });
   t.ok((await sim.queue.complete(wipeFolder(bookie))) > 4);
   await t.rejects(check(known, undefined), { message: /daybook shell recover b1/ });
-  await t.rejects(check(undefined, 12), { message: /ledger 12 names bookie b1/ });
+  await t.rejects(check(undefined, 12), { message: /ledger 12 references bookie b1/ });
   await check(undefined, undefined);
   await sim.start();
   t.equal((await sim.read(5, [0])).code, 'NO_LEDGER', 'it starts as a new one');

@@ -41,7 +41,7 @@ async function checkOne({ disk }: StoppedBookie, log: LocalLog, problems: Proble
   try {
     const fileBytes = await disk.fileBytes(logPath);
     if (fileBytes === undefined || fileBytes < logBytes) {
-      problems.add(`${logPath}: ${logBytes} bytes expected, ${fileBytes ?? 'none'} there`);
+      problems.add(`${logPath}: ${logBytes} bytes expected, ${fileBytes ?? 'none'} found`);
       return { entriesCount: 0, bytes: 0 };
     }
     const { runs, damage } = await readRuns(disk, log);
@@ -52,7 +52,7 @@ async function checkOne({ disk }: StoppedBookie, log: LocalLog, problems: Proble
       { ...log, indexBytes: log.isSealed ? indexBytes : log.indexBytes },
       async () => undefined,
     );
-    if (isHeaderBad) problems.add(`${logPath}: damaged header; nothing is lost, the bookie writes it anew`);
+    if (isHeaderBad) problems.add(`${logPath}: damaged header; no data is lost, and the bookie rewrites it`);
     for (const { ledgerId, entryId, position } of badRecords)
       problems.add(`${logPath}: entry ${entryId} of ledger ${ledgerId} at ${position} is damaged`);
     return { entriesCount: runs.reduce((sum, run) => sum + run.count, 0), bytes };

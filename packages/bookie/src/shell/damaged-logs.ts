@@ -94,7 +94,7 @@ async function inspectLog(disk: Disk, log: LocalLog): Promise<DamagedLog | undef
     if (!isWhole) await readThrough(disk, logPath, logBytes);
     const newBytes = (holeBytes ?? 0) - log.givenUpBytes;
     if (newBytes <= 0) return undefined;
-    const why = `of ${newBytes} bytes of it nobody knows whose entries they were`;
+    const why = `${newBytes} bytes cannot be attributed to a ledger`;
     return { ...lost('holes', why, logBytes), lostBytes: newBytes, keptBytes: logBytes - newBytes, areLedgersKnown: false };
   } catch (error) {
     if (!(error instanceof DaybookError)) throw error;

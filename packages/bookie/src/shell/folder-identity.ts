@@ -80,18 +80,18 @@ export async function checkFirstUse({ disk, directories, bookieId, cookies, ledg
     const names = (await disk.list(directory)).filter((name) => name !== 'lock');
     if (names.length > 0)
       throw bookieShellErrors.NOT_CLEAN(
-        `${directory} holds ${names.slice(0, 3).join(', ')}. Name an empty folder, or wipe it with daybook shell bookieformat`,
+        `${directory} holds ${names.slice(0, 3).join(', ')}. Specify an empty directory, or wipe it with daybook shell bookieformat`,
       );
   }
   if ((await cookies?.read(bookieId)) !== undefined) {
     throw bookieShellErrors.NOT_CLEAN(
-      `there is a cookie of bookie ${bookieId} already. Choose another id; or, when its disks are lost, daybook shell recover ${bookieId} --deletecookie`,
+      `a cookie for bookie ${bookieId} already exists. Choose another id or, if its disks are lost, run daybook shell recover ${bookieId} --deletecookie`,
     );
   }
   const ledgerId = await ledgerNaming(bookieId);
   if (ledgerId !== undefined) {
     throw bookieShellErrors.NOT_CLEAN(
-      `ledger ${ledgerId} names bookie ${bookieId}: a new one under its id would say that entries are not there. Choose another id, or daybook shell recover ${bookieId}`,
+      `ledger ${ledgerId} references bookie ${bookieId}: a new bookie with that id would report its entries as absent. Choose another id, or run daybook shell recover ${bookieId}`,
     );
   }
 }

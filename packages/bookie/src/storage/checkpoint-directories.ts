@@ -54,7 +54,7 @@ export class CheckpointDirectories {
     const taken: string[] = [];
     let full: unknown;
     const tryIn = async (path: string): Promise<void> => {
-      if (this.#ledgers.isStopped) throw bookieErrors.FAILED('nothing is written any more');
+      if (this.#ledgers.isStopped) throw bookieErrors.FAILED('all writes have stopped');
       try {
         await task(path);
         taken.push(path);

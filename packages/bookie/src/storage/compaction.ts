@@ -151,7 +151,7 @@ export class Compactor {
     const isDamaged = bookieErrors.LOG_DAMAGED.is(error);
     this.#failures.set(logId, { logId, attempts, isDamaged, why: error.message, lastMs: this.#options.clock.monoMs() });
     if (isDamaged) this.#options.storage.noteDamagedIndex(logId);
-    this.#options.logger.error({ logId, attempts, error }, 'an entry log cannot be compacted: it stays as it is');
+    this.#options.logger.error({ logId, attempts, error }, 'an entry log cannot be compacted and is left unchanged');
   }
 
   async #compact(use: LogUse, run: CompactionRun, outcome: CompactionOutcome): Promise<void> {
@@ -245,7 +245,7 @@ export class Compactor {
     if (compacted !== undefined && (await this.#fits(use, compacted.directory))) return true;
     const directory = await storage.emptiestDirectory();
     if (directory === compacted?.directory || !(await this.#fits(use, directory))) {
-      logger.warn({ directory, liveBytes: use.liveBytes }, 'no entry log is compacted: there is too little space to copy what is live');
+      logger.warn({ directory, liveBytes: use.liveBytes }, 'compaction skipped: too little space to copy the live data');
       return false;
     }
     if (compacted !== undefined) await storage.publishLogs(() => storage.entryLogs.seal(true));

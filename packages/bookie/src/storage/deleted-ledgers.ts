@@ -131,7 +131,8 @@ export class DeletedLedgers {
   async #checkCluster(): Promise<void> {
     const { clusterId } = this.#options;
     const instanceId = await this.#options.instanceId();
-    if (instanceId !== clusterId) throw bookieErrors.LISTING_REFUSED(`the metadata is of cluster ${instanceId}, this bookie belongs to ${clusterId}`);
+    if (instanceId !== clusterId)
+      throw bookieErrors.LISTING_REFUSED(`the metadata belongs to cluster ${instanceId}, but this bookie belongs to ${clusterId}`);
   }
 
   #isOld(ledgerId: number): boolean {

@@ -180,7 +180,7 @@ export class OpenLog {
   }
 
   #requireWritable(): void {
-    if (!this.#isWritable()) throw diskErrors.IO(this.#log.path, 'its directory was taken out');
+    if (!this.#isWritable()) throw diskErrors.IO(this.#log.path, 'its directory is disabled');
   }
 
   async #sync(...files: DiskFile[]): Promise<void> {
@@ -209,7 +209,7 @@ async function openChecked(
   { path, logId, bytesMin, mode }: { path: string; logId: number; bytesMin: number; mode: 'read' | 'write' },
 ): Promise<DiskFile> {
   const bytes = await disk.fileBytes(path);
-  if (bytes === undefined || bytes < bytesMin) throw bookieErrors.LOG_DAMAGED(path, `${bytesMin} bytes expected, ${bytes ?? 'none'} there`);
+  if (bytes === undefined || bytes < bytesMin) throw bookieErrors.LOG_DAMAGED(path, `${bytesMin} bytes expected, ${bytes ?? 'none'} found`);
   const file = await disk.open(path, { mode });
   const header = Buffer.alloc(logHeaderBytes);
   await file.readAt(0, header);

@@ -199,7 +199,7 @@ export class EntryLogs {
 
   sealedIndex(logId: number): LogExtent {
     const log = this.#sealed.get(logId);
-    if (log === undefined) throw bookieErrors.LOG_DAMAGED(this.#options.files.logPath(logId), 'it is not there any more');
+    if (log === undefined) throw bookieErrors.LOG_DAMAGED(this.#options.files.logPath(logId), 'it no longer exists');
     return log;
   }
 

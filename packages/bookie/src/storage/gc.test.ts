@@ -258,7 +258,7 @@ t.test('garbage collection: decommissioned, and back with its old disks → what
   ledgers.create(3);
   await sim.queue.complete(sim.bookie!.close());
   ledgers.cookies.clear();
-  await t.rejects(sim.start(), { code: 'BOOKIE_COOKIE_REFUSED', message: /ledger 3 names it/ });
+  await t.rejects(sim.start(), { code: 'BOOKIE_COOKIE_REFUSED', message: /ledger 3 references it/ });
   ledgers.create(3, others);
   const back = await sim.restart('all');
   await sim.queue.complete(back.register({ address: 'h:1', httpAddress: '' }));

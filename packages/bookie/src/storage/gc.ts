@@ -43,8 +43,7 @@ export type Suspender = 'operator' | 'disk';
 const kinds = ['major', 'minor'] as const;
 /** How long the fence of a deleted ledger is remembered. */
 const deletedFenceAgeMs = 7 * 24 * 3_600_000;
-const unknownLedgersText =
-  'these ledgers are on the disks, and the older metadata that was accepted does not know them: they stay until they are dropped';
+const unknownLedgersText = 'these ledgers are on disk but missing from the accepted older metadata: they are kept until they are dropped';
 /** On a full disk, between two rounds: so many times as long as one takes, and at most this long; that long at least between compactions that nothing new calls for. */
 const hurryPauseFactor = 20;
 const hurryPauseMsMin = 1_000;
@@ -123,7 +122,7 @@ export class GarbageCollector {
   /** The bookie had left the cluster and is back: what it kept from before belongs to others, and goes now. */
   collectFormer(): void {
     this.#hasFormer = true;
-    this.#tasks.run('garbage collection of copies that others have', () => this.#begin('periodic'));
+    this.#tasks.run('garbage collection of over-replicated ledgers', () => this.#begin('periodic'));
   }
 
   /**
@@ -207,7 +206,7 @@ export class GarbageCollector {
   /** Resolves when the task is over, however it ends. */
   #inTask(task: (stop: AbortSignal) => Promise<void>): Promise<void> {
     return new Promise((resolve) => {
-      const guarded = (stop: AbortSignal) => this.#guarded('it stopped half-way', () => task(stop)).then(() => undefined);
+      const guarded = (stop: AbortSignal) => this.#guarded('the run was interrupted', () => task(stop)).then(() => undefined);
       const isRun = this.#tasks.run('garbage collection', (stop) => guarded(stop).finally(resolve));
       if (!isRun) resolve();
     });
@@ -217,11 +216,11 @@ export class GarbageCollector {
     const { clock, onRun, logger } = this.#options;
     const startMs = clock.monoMs();
     const isComplete = await this.#guarded('ledgers could not be collected', () => this.#collectLedgers(stop));
-    await this.#guarded('space could not be given back', () => this.#collectLogs(kind === 'forced', stop));
+    await this.#guarded('space could not be reclaimed', () => this.#collectLogs(kind === 'forced', stop));
     const durationMs = clock.monoMs() - startMs;
     this.#tally.noteRound({ durationMs, isComplete });
     onRun?.({ kind, durationMs, isComplete });
-    logger.debug({ kind, durationMs, isComplete }, 'garbage collection: a round is over');
+    logger.debug({ kind, durationMs, isComplete }, 'garbage collection finished');
   }
 
   /** False when the step failed and is tried again in the next round. Rejects when the bookie must stop. */
@@ -232,7 +231,7 @@ export class GarbageCollector {
     } catch (error) {
       if (!(error instanceof DaybookError) || bookieErrors.FAILED.is(error)) throw error;
       this.#tally.noteError(error);
-      this.#options.logger.warn({ error }, `garbage collection: ${text}, the next round tries again`);
+      this.#options.logger.warn({ error }, `garbage collection: ${text}; retrying in the next run`);
       return false;
     }
   }
@@ -278,7 +277,7 @@ export class GarbageCollector {
     for (const log of logs.sealed()) if (await this.#retireIfDead(log)) removed++;
     if (removed > 0) {
       await storage.publishLogs();
-      logger.info({ removed }, 'garbage collection: entry logs without anything live removed');
+      logger.info({ removed }, 'garbage collection: removed entry logs without live data');
     }
     await storage.map.tidy(() => logs.sealed(), stop);
   }
@@ -348,10 +347,10 @@ export class GarbageCollector {
     let outcome: CompactionOutcome | undefined;
     // Asked for by name although suspended: only a suspension that comes later ends it.
     const isSuspended = (): boolean => this.#isSuspended(kind) && this.#suspendCalls !== callsBefore;
-    await this.#guarded(`${kind} compaction stopped half-way`, async () => {
+    await this.#guarded(`${kind} compaction was interrupted`, async () => {
       outcome = await compactor.run({ threshold, durationMsMax, stop, isSuspended });
     });
     this.#tally.endCompaction(kind, outcome);
-    if (outcome !== undefined && (outcome.logs > 0 || outcome.is !== 'done')) logger.info({ kind, ...outcome }, 'compaction is over');
+    if (outcome !== undefined && (outcome.logs > 0 || outcome.is !== 'done')) logger.info({ kind, ...outcome }, 'compaction finished');
   }
 }

@@ -67,7 +67,7 @@ class IndexCheck implements CheckedIndex {
     const bytes = this.#bytes;
     const table = bytes.subarray(blocks.offset, blocks.offset + blocks.bytes);
     const ledgerTable = bytes.subarray(ledgers.offset, ledgers.offset + ledgers.bytes);
-    if (logBytes !== this.#log.logBytes) this.note('its trailer is about another length of the log');
+    if (logBytes !== this.#log.logBytes) this.note('its trailer records a different log length');
     if (crc32c(ledgerTable) !== ledgers.crc) this.note('its ledger table');
     if (ledgers.offset !== blocks.offset + blocks.bytes || ledgers.offset + ledgers.bytes + trailerBytes !== bytes.length)
       this.note('its tables do not fit');
@@ -95,14 +95,14 @@ class IndexCheck implements CheckedIndex {
     for (const { positions, at, count } of this.runs) {
       const start = positions[at] as number;
       if (start < end) {
-        this.note(`it names the bytes of the log before ${end} twice`);
+        this.note(`it indexes the log bytes before ${end} twice`);
         return;
       }
       missing += start - end;
       end = positions[at + count] as number;
     }
     missing += this.#log.logBytes - end;
-    if (missing !== holeBytes) this.note(`it says nothing of ${missing} bytes of the log, ${holeBytes} are known to be lost`);
+    if (missing !== holeBytes) this.note(`it omits ${missing} bytes of the log, and ${holeBytes} are known to be lost`);
   }
 
   #block(block: BlockPlace): void {

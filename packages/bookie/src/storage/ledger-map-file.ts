@@ -54,7 +54,7 @@ export class LedgerMapFile {
     const trailer = decodeMapTrailer(await read(Math.max(0, fileBytes - mapTrailerBytes), mapTrailerBytes));
     if (mapId === undefined || trailer === undefined || trailer.mapId !== mapId) throw bookieErrors.LOG_DAMAGED(path, 'no valid header or trailer');
     const layout = mapLayout(trailer);
-    if (layout.fileBytes !== fileBytes) throw bookieErrors.LOG_DAMAGED(path, `${layout.fileBytes} bytes expected, ${fileBytes} there`);
+    if (layout.fileBytes !== fileBytes) throw bookieErrors.LOG_DAMAGED(path, `${layout.fileBytes} bytes expected, ${fileBytes} found`);
     const tables = await read(layout.tablesAt, layout.tablesBytes);
     if (tables.length !== layout.tablesBytes || crc32c(tables) !== trailer.tablesCrc) throw bookieErrors.LOG_DAMAGED(path, 'its tables');
     return new LedgerMapFile(parts, path, { mapId, rowsCount: trailer.rowsCount, ...decodeTables(tables, layout.blocksCount) });

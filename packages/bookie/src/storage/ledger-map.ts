@@ -190,7 +190,7 @@ export class LedgerMap {
           else await disk.remove(path);
         } catch (error) {
           if (!bookieErrors.LOG_DAMAGED.is(error)) throw error;
-          logger.warn({ path, error }, 'a ledger map cannot be read: it is made again');
+          logger.warn({ path, error }, 'a ledger map cannot be read; rebuilding it');
           await disk.remove(path);
         }
       }
@@ -247,7 +247,7 @@ export class LedgerMap {
 
   /** Makes maps from the ledger tables of the logs that a map told of. */
   async #rebuild(map: LedgerMapFile, sealed: readonly LogExtent[]): Promise<void> {
-    this.#options.logger.warn({ path: map.path }, 'a ledger map cannot be read: it is made again');
+    this.#options.logger.warn({ path: map.path }, 'a ledger map cannot be read; rebuilding it');
     const made: LedgerMapFile[] = [];
     let gathered: Gathered = { ranges: new LogRanges(), logs: new Map() };
     const end = async (): Promise<void> => {

@@ -85,5 +85,5 @@ export class LedgerStateFile {
 /** The newest one may be where nobody can look. */
 function textOf({ inLedgers, inJournals }: UnreadCopies): string {
   const paths = [...inLedgers, ...inJournals];
-  return paths.length === 0 ? '' : `, and ${paths.join(', ')} cannot be read: bring that back`;
+  return paths.length === 0 ? '' : `, and ${paths.join(', ')} cannot be read: restore it`;
 }

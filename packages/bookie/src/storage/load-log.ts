@@ -24,7 +24,7 @@ export async function checkLogFiles(disk: Disk, files: LogFiles, { logId, logByt
     [files.indexPath(logId), isSealed ? 0 : indexBytes],
   ] as const) {
     const bytes = await disk.fileBytes(path);
-    if (bytes === undefined || bytes < expected) throw bookieErrors.LOG_DAMAGED(path, `${expected} bytes expected, ${bytes ?? 'none'} there`);
+    if (bytes === undefined || bytes < expected) throw bookieErrors.LOG_DAMAGED(path, `${expected} bytes expected, ${bytes ?? 'none'} found`);
   }
 }
 

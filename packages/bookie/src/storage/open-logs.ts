@@ -44,7 +44,7 @@ export async function openLogs(options: OpenLogsOptions, parts: Parts): Promise<
   const onDamaged = (logId: number, why: string): void => {
     logger.error(
       { logId, why },
-      'an entry log cannot be used: what is not found elsewhere is answered with an error, until it can be. `daybook shell entrylog inspect` says what it held',
+      'an entry log is unusable: until it is restored, reads of entries not found elsewhere fail. `daybook shell entrylog inspect` lists its contents',
     );
     options.onDamagedIndex?.(logId);
   };

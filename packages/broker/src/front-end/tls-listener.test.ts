@@ -147,6 +147,6 @@ t.test(
     await t.rejects(asked, { code: 'ECONNREFUSED' }, 'no broker is registered there');
 
     await t.rejects(get(Number(far.frontEnd.tlsPort), { ca: readFileSync(authority.file('ca.pem')), headers }));
-    t.match(warnings, [/refused somebody who has no certificate/]);
+    t.match(warnings, [/refused a client without a certificate/]);
   },
 );

@@ -77,7 +77,7 @@ t.test('repair routes: long works end in the background, with their reason', asy
   t.match(await call('PUT', '/api/v1/autorecovery/bookie', { bookie_src: ['b1'] }), { state: 'running', bookies: ['b1'] });
   await t.rejects(call('PUT', '/api/v1/autorecovery/bookie', { bookie_src: ['b2'] }), { code: 'BOOKIE_HTTP_REFUSED' });
   const work = await ended('/api/v1/autorecovery/bookie', (found) => found);
-  t.match(work, { state: 'failed', failed: [{ outcome: 'failed', reason: /no bookie can take the place of b1/ }] });
+  t.match(work, { state: 'failed', failed: [{ outcome: 'failed', reason: /no bookie can replace b1/ }] });
   await call('PUT', '/api/v1/autorecovery/decommission', { bookie_src: 'b1' });
   const drained = await ended('/api/v1/autorecovery/decommission', (works: Record<string, { state: string }>) => works.b1 as { state: string });
   t.match(drained, { state: 'failed', error: /b1 is up/ });

@@ -217,7 +217,7 @@ async function startProblems(bookie: StoppedBookie): Promise<string[]> {
     .filter((log) => log.isNamed)
     .map((log) => ({ disk: bookie.disk, ...log }))) {
     const bytes = await disk.fileBytes(logPath);
-    if (bytes === undefined || bytes < logBytes) problems.push(`${logPath}: ${logBytes} bytes expected, ${bytes ?? 'none'} there`);
+    if (bytes === undefined || bytes < logBytes) problems.push(`${logPath}: ${logBytes} bytes expected, ${bytes ?? 'none'} found`);
   }
   for (const inspection of await inspectJournals(bookie)) problems.push(...inspection.problems);
   return problems;

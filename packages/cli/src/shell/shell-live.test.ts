@@ -75,7 +75,7 @@ t.test('daybook shell: on a bookie that runs, then stopped', { skip: isSkipped, 
       ],
       [
         ['recover', 'b1', '-dr'],
-        [{ ledgerId: id, outcome: 'named', reason: /no bookie can take the place/ }, {}],
+        [{ ledgerId: id, outcome: 'named', reason: /no bookie can replace/ }, {}],
       ],
       [['cookie_get', 'b1'], [{ where: 'metadata', cookie: { bookieId: 'b1', journalDirectories: ['journal'] } }]],
     ];
@@ -129,7 +129,7 @@ t.test('daybook shell: on a bookie that runs, then stopped', { skip: isSkipped, 
       [['localconsistencycheck', ...folder], /is running: use daybook shell scrub/],
       [['bookieformat', ...folder, '--force'], /is running/],
       [['bookieformat', ...folder], /nothing was done\. This would remove every file of bookie b1/],
-      [['cookie_delete', 'b1'], /still named by 1 ledgers/],
+      [['cookie_delete', 'b1'], /still referenced by 1 ledgers/],
       [['recover', 'b1'], /nothing was done.*--force/],
       [['deleteledger', String(id)], /nothing was done.*ledger \d+ \(CLOSED, 16 B\)/],
       [['decommissionbookie', 'b1'], /stop it/],
@@ -198,14 +198,14 @@ t.test('daybook shell: on a bookie that runs, then stopped', { skip: isSkipped, 
     t.match(await json('cookie_create', 'b1', '-cf', file), { bookieId: 'b1' });
     t.match((await shell('cookie_update', 'b1', ...folder)).errors, /nothing was done/);
     t.match(await json('cookie_update', 'b1', ...folder, '--force'), { bookieId: 'b1' });
-    t.match((await shell('initbookie', '--bookieid', 'b1', '--data', temporaryFolder(t))).errors, /there is a cookie of bookie b1/);
+    t.match((await shell('initbookie', '--bookieid', 'b1', '--data', temporaryFolder(t))).errors, /a cookie for bookie b1 already exists/);
     t.match(await json('initbookie', '--bookieid', 'b2', '--data', temporaryFolder(t)), { isClean: true });
     t.match(await json('deleteledger', String(id), '--force'), { deleted: true });
     t.match(await json('bookieformat', ...folder, '--force', '--deletecookie'), { cookieDeleted: 'b1', filesRemoved: Number });
-    t.match((await shell('lastmark', ...folder)).errors, /is no folder of a bookie/);
+    t.match((await shell('lastmark', ...folder)).errors, /is not a bookie data directory/);
     t.match(await json('initbookie', '--bookieid', 'b1', ...folder), { isClean: true });
     t.match(await json('cookie_create', 'b1', '-cf', file), { bookieId: 'b1' });
-    t.match((await shell('bookieformat', ...folder, '--deletecookie')).errors, /is no folder of a bookie/);
+    t.match((await shell('bookieformat', ...folder, '--deletecookie')).errors, /is not a bookie data directory/);
     t.match(await json('bookieformat', ...folder, '--deletecookie', '--bookieid', 'b1', '--force'), { cookieDeleted: 'b1', filesRemoved: 0 });
   });
 });

@@ -136,7 +136,8 @@ class Fields {
   constructor(bytes: Uint8Array, path: string) {
     this.#path = path;
     this.#fields = this.#parse(bytes);
-    if (this.#fields.version !== version) throw blobErrors.MALFORMED(path, `version ${String(this.#fields.version)}, Daybook knows ${version}`);
+    if (this.#fields.version !== version)
+      throw blobErrors.MALFORMED(path, `version ${String(this.#fields.version)}, but Daybook supports ${version}`);
   }
 
   has(name: string): boolean {
@@ -182,7 +183,7 @@ class Fields {
     } catch (error) {
       throw blobErrors.MALFORMED(this.#path, (error as Error).message, { cause: error });
     }
-    throw blobErrors.MALFORMED(this.#path, 'it is no JSON object');
+    throw blobErrors.MALFORMED(this.#path, 'it is not a JSON object');
   }
 
   #bad(name: string) {

@@ -46,7 +46,7 @@ const labelBytesMax = 64 * 1024;
 export function blobStoreOptions(options: Partial<BlobStoreOptions> = {}): BlobStoreOptions {
   const all = { ...defaultBlobStoreOptions, ...options };
   if (!Number.isSafeInteger(all.chunkBytes) || all.chunkBytes < 1 || all.chunkBytes > chunkBytesMax) {
-    throw blobErrors.BAD_OPTIONS(`chunkBytes is ${all.chunkBytes}, from 1 to ${chunkBytesMax} is possible`);
+    throw blobErrors.BAD_OPTIONS(`chunkBytes is ${all.chunkBytes}, but must be from 1 to ${chunkBytesMax}`);
   }
   if (!(all.windowBytes > 0)) throw blobErrors.BAD_OPTIONS(`windowBytes is ${all.windowBytes}`);
   return all;
@@ -59,8 +59,8 @@ export function checkedLabels({ contentType, metadata }: BlobLabels): BlobLabels
     ...(metadata !== undefined && { metadata: { ...metadata } }),
   };
   if (!Object.values(labels.metadata ?? {}).every((text) => typeof text === 'string'))
-    throw blobErrors.BAD_OPTIONS('metadata has a value that is no text');
+    throw blobErrors.BAD_OPTIONS('metadata values must be strings');
   const bytes = Buffer.byteLength(JSON.stringify(labels));
-  if (bytes > labelBytesMax) throw blobErrors.BAD_OPTIONS(`content type and metadata have ${bytes} bytes, at most ${labelBytesMax} are possible`);
+  if (bytes > labelBytesMax) throw blobErrors.BAD_OPTIONS(`content type and metadata have ${bytes} bytes; the limit is ${labelBytesMax}`);
   return labels;
 }

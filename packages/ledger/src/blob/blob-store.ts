@@ -59,7 +59,9 @@ class LedgerBlobStore implements BlobStore {
     } catch (error) {
       // The store's failures leave what is there, to be resumed; the source's leave nothing.
       if (!blobErrors.INTERRUPTED.is(error)) {
-        await upload.abort().catch((failure) => this.#logger.warn({ uploadId: upload.uploadId, error: failure }, 'aborted upload is removed later'));
+        await upload
+          .abort()
+          .catch((failure) => this.#logger.warn({ uploadId: upload.uploadId, error: failure }, 'removal of an aborted upload is postponed'));
       }
       throw error;
     }
@@ -149,7 +151,7 @@ class LedgerBlobStore implements BlobStore {
     const { info, content } = await this.get(name);
     let bytes = 0;
     for await (const piece of content) bytes += piece.length;
-    if (bytes !== info.bytes) throw blobErrors.CORRUPT(name, `${bytes} of ${info.bytes} bytes are there`);
+    if (bytes !== info.bytes) throw blobErrors.CORRUPT(name, `only ${bytes} of ${info.bytes} bytes were found`);
     return info;
   }
 

@@ -11,15 +11,15 @@ export const blobErrors = defineErrors('BLOB', {
     text: (name: string, uploadId: string, bytes: number, why: string) =>
       `the upload of "${name}" was interrupted: resume upload ${uploadId} from byte ${bytes} on, or put the blob again. Cause: ${why}`,
   },
-  UPLOAD_TAKEN: { retry: 'never', text: (uploadId: string) => `upload ${uploadId} was resumed by somebody else: this one must stop` },
-  UPLOAD_CLOSED: { retry: 'never', text: (uploadId: string) => `upload ${uploadId} takes no more bytes: it was finished, aborted or has failed` },
+  UPLOAD_TAKEN: { retry: 'never', text: (uploadId: string) => `upload ${uploadId} was resumed by another client: this one must stop` },
+  UPLOAD_CLOSED: { retry: 'never', text: (uploadId: string) => `upload ${uploadId} is closed: it was finished, aborted or has failed` },
   GONE: { retry: 'later', text: (name: string) => `blob "${name}" was deleted or replaced while it was read: read it again from the beginning` },
   CORRUPT: { retry: 'never', text: (name: string, why: string) => `blob "${name}" is damaged: ${why}. Put it again from its source` },
   BAD_RANGE: {
     retry: 'never',
-    text: (name: string, offset: number, bytes: number) => `blob "${name}" has ${bytes} bytes, it cannot be read from byte ${offset} on`,
+    text: (name: string, offset: number, bytes: number) => `blob "${name}" has ${bytes} bytes: offset ${offset} is out of range`,
   },
-  BAD_OPTIONS: { retry: 'never', text: (why: string) => `these options of a blob cannot be: ${why}` },
+  BAD_OPTIONS: { retry: 'never', text: (why: string) => `invalid blob options: ${why}` },
   MALFORMED: { retry: 'never', text: (path: string, why: string) => `the record at ${path} cannot be read: ${why}` },
-  CONTENDED: { retry: 'later', text: (name: string) => `blob "${name}" is being replaced by others all the time: try again` },
+  CONTENDED: { retry: 'later', text: (name: string) => `too many concurrent replacements of blob "${name}": try again` },
 });

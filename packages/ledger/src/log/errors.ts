@@ -2,11 +2,11 @@ import { defineErrors } from '@daybook/runtime';
 
 export const logErrors = defineErrors('LOG', {
   NOT_FOUND: { retry: 'never', text: (name: string) => `there is no log "${name}": create it first` },
-  EXISTS: { retry: 'never', text: (name: string) => `log "${name}" exists already: open it, or choose another name` },
+  EXISTS: { retry: 'never', text: (name: string) => `log "${name}" already exists: open it, or choose another name` },
   LOCKED: {
     retry: 'later',
     text: (name: string, owner: string, waitedMs: number) =>
-      `log "${name}" is being written by ${owner} (waited ${waitedMs} ms): end that writer, or wait longer`,
+      `log "${name}" is being written by ${owner} (waited ${waitedMs} ms): stop that writer, or wait longer`,
   },
   LOCK_LOST: {
     retry: 'never',
@@ -19,28 +19,28 @@ export const logErrors = defineErrors('LOG', {
   TRANSACTION_ID_OUT_OF_ORDER: {
     retry: 'never',
     text: (name: string, txId: number, last: number) =>
-      `transaction id ${txId} is below ${last}, the last one in log "${name}": ids never go back (the same one again is fine)`,
+      `transaction id ${txId} is below ${last}, the last one in log "${name}": ids may repeat but must not decrease`,
   },
   BAD_TRANSACTION_ID: { retry: 'never', text: (txId: unknown) => `a transaction id is an integer from 0 to 2^53-1, not ${String(txId)}` },
-  RECORD_TOO_LARGE: { retry: 'never', text: (bytes: number, max: number) => `a record has at most ${max} bytes, this one ${bytes}: split it` },
-  END_OF_STREAM: { retry: 'never', text: (name: string) => `log "${name}" was marked as ended: nothing comes after its last record` },
+  RECORD_TOO_LARGE: { retry: 'never', text: (bytes: number, max: number) => `the record has ${bytes} bytes, but the limit is ${max}: split it` },
+  END_OF_STREAM: { retry: 'never', text: (name: string) => `log "${name}" is marked as ended: no records follow its last one` },
   WRITE_FAILED: {
     retry: 'later',
     text: (name: string, why: string) =>
-      `the record was not acknowledged, it may be in log "${name}" or not: open the log for writing again and look at its last transaction id. Cause: ${why}`,
+      `the record was not acknowledged and may or may not be in log "${name}": reopen the log for writing and check its last transaction id. Cause: ${why}`,
   },
   OVER_CAPACITY: {
     retry: 'later',
     text: (name: string, bytes: number) => `log "${name}" has ${bytes} bytes not acknowledged yet: wait for earlier writes before writing more`,
   },
-  BAD_OPTIONS: { retry: 'never', text: (why: string) => `these options of a log cannot be: ${why}` },
+  BAD_OPTIONS: { retry: 'never', text: (why: string) => `invalid log options: ${why}` },
   WRITER_CLOSED: { retry: 'never', text: (name: string) => `this writer of log "${name}" was closed: open the log for writing again` },
   READER_CLOSED: { retry: 'never', text: (name: string) => `this reader of log "${name}" was closed` },
-  BAD_POSITION: { retry: 'never', text: (text: string) => `"${text}" is no position in a log` },
+  BAD_POSITION: { retry: 'never', text: (text: string) => `"${text}" is not a valid log position` },
   TRUNCATED: {
     retry: 'never',
     text: (name: string, position: string, first: string) =>
-      `position ${position} of log "${name}" was truncated: the first record still there is at ${first}`,
+      `position ${position} of log "${name}" was truncated: the first remaining record is at ${first}`,
   },
   EMPTY: { retry: 'later', text: (name: string) => `log "${name}" has no record yet` },
   SEGMENT_LOST: {
@@ -51,9 +51,9 @@ export const logErrors = defineErrors('LOG', {
   MALFORMED: { retry: 'never', text: (what: string, why: string) => `${what} cannot be read: ${why}` },
   UNSUPPORTED_VERSION: {
     retry: 'never',
-    text: (what: string, version: number | bigint | string) => `${what} has version ${version}, which this Daybook does not know: use a newer one`,
+    text: (what: string, version: number | bigint | string) => `${what} has version ${version}, which this release does not support: upgrade Daybook`,
   },
-  CONTENDED: { retry: 'later', text: (name: string) => `log "${name}" is being changed by others all the time: try again` },
+  CONTENDED: { retry: 'later', text: (name: string) => `too many concurrent changes to log "${name}": try again` },
 });
 
 /** Texts begin as those of the name node's BookKeeperJournalManager. */
@@ -98,10 +98,10 @@ export const journalErrors = defineErrors('JOURNAL', {
   TAKEN_OVER: { retry: 'never', text: (name: string) => `journal "${name}" was taken over by another writer: this one must stop` },
   OUT_OF_ORDER: {
     retry: 'never',
-    text: (txId: number, expected: number) => `transaction ${txId} was written where ${expected} must come: ids are consecutive`,
+    text: (txId: number, expected: number) => `transaction ${txId} was written, but ${expected} was expected: ids must be consecutive`,
   },
   BAD_TRANSACTION_ID: { retry: 'never', text: (txId: unknown) => `a transaction id is an integer from 1 to 2^53-1, not ${String(txId)}` },
-  OPERATION_TOO_LARGE: { retry: 'never', text: (bytes: number, max: number) => `an operation has at most ${max} bytes, this one ${bytes}` },
+  OPERATION_TOO_LARGE: { retry: 'never', text: (bytes: number, max: number) => `the operation has ${bytes} bytes, but the limit is ${max}` },
   OVER_CAPACITY: {
     retry: 'later',
     text: (bytes: number, max: number) => `${bytes} bytes of operations are not acknowledged, ${max} is the limit: flush before writing more`,

@@ -48,7 +48,7 @@ export class LedgerJournalInput implements JournalInput {
       }
       if (operation.txId < this.#nextTxId) continue;
       if (operation.txId !== this.#nextTxId)
-        throw journalErrors.CORRUPT(this.#what, `transaction ${operation.txId} comes where ${this.#nextTxId} must be`);
+        throw journalErrors.CORRUPT(this.#what, `found transaction ${operation.txId}, expected ${this.#nextTxId}`);
       this.#nextTxId++;
       return operation;
     }

@@ -89,6 +89,6 @@ export function decodeCurrentInProgress(text: string, what: string): string | un
 /** Rejects with `JOURNAL_MALFORMED`. */
 export function decodeMaxTxId(text: string, what: string): number {
   if (!/^\d{1,16}$/.test(text) || !Number.isSafeInteger(Number(text)))
-    throw journalErrors.MALFORMED(what, `"${text.slice(0, 200)}" is no transaction id`);
+    throw journalErrors.MALFORMED(what, `"${text.slice(0, 200)}" is not a transaction id`);
   return Number(text);
 }

@@ -204,7 +204,7 @@ export class TailingLogReader implements LogReader {
   #skipTo(active: LogPosition): void {
     if (compareLogPositions(this.#position, active) >= 0) return;
     if (this.#ifTruncated === 'fail') throw logErrors.TRUNCATED(this.name, formatPosition(this.#position), formatPosition(active));
-    this.#d.logger.info({ log: this.name, from: formatPosition(this.#position), to: formatPosition(active) }, 'reader skips what was truncated');
+    this.#d.logger.info({ log: this.name, from: formatPosition(this.#position), to: formatPosition(active) }, 'reader skips truncated records');
     this.#position = active;
   }
 

@@ -293,7 +293,7 @@ export class SegmentedLogWriter implements LogWriter {
   #rollLater(error: unknown): void {
     if (!isWorthRetrying(error)) throw error;
     const { clock, logger } = this.#d;
-    logger.warn({ log: this.name, error }, 'no new segment can be started: going on with the present one');
+    logger.warn({ log: this.name, error }, 'cannot start a new segment: continuing with the current one');
     this.#rollNotBeforeMs = clock.monoMs() + rollRetryDelayMs;
     this.#rollTimer?.cancel();
     this.#rollTimer = clock.after(rollRetryDelayMs, () => this.#rollIfDue());
@@ -312,7 +312,7 @@ export class SegmentedLogWriter implements LogWriter {
       await purgeByAge(this.#d, clock);
     } catch (error) {
       if (!isWorthRetrying(error)) throw error;
-      logger.warn({ log: this.name, error }, 'old segments are purged later');
+      logger.warn({ log: this.name, error }, 'purge of old segments is postponed');
     }
   }
 

@@ -108,7 +108,7 @@ function decode(entry: Uint8Array, what: string): StoredRecord[] {
   const rawBytes = reader.u32();
   const storedBytes = reader.u32();
   if (rawBytes !== storedBytes || storedBytes !== reader.remaining) {
-    throw logErrors.MALFORMED(what, `it says ${rawBytes} and ${storedBytes} bytes, and has ${reader.remaining}`);
+    throw logErrors.MALFORMED(what, `it declares ${rawBytes} and ${storedBytes} bytes, but has ${reader.remaining}`);
   }
   const records: StoredRecord[] = [];
   while (reader.remaining > 0) records.push(decodeRecord(reader, what));

@@ -70,7 +70,7 @@ export function decodeSegment(text: string, what: string): LogSegment {
   if (isNumbers && (flags & 0xffn) !== version) throw logErrors.UNSUPPORTED_VERSION(what, flags & 0xffn);
   const segment = segmentOf(flags, values);
   // Whatever else is odd (numbers out of range, unknown flags, leading zeros) does not survive the way back.
-  if (segment === undefined || encodeSegment(segment) !== text) throw logErrors.MALFORMED(what, `"${text.slice(0, 200)}" is no segment`);
+  if (segment === undefined || encodeSegment(segment) !== text) throw logErrors.MALFORMED(what, `"${text.slice(0, 200)}" is not a valid segment`);
   return segment;
 }
 

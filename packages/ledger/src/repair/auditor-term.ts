@@ -149,7 +149,7 @@ export class AuditorTerm {
     } catch (error) {
       if (!(error instanceof DaybookError)) throw error;
       const isHeldBack = repairErrors.TOO_MANY_LOST.is(error);
-      const text = isHeldBack ? 'an audit is held back' : 'an audit was broken off and begins again';
+      const text = isHeldBack ? 'an audit is postponed' : 'an audit was interrupted; restarting it';
       if (!this.#tasks.stop.aborted) logger.warn({ error, task: name }, text);
       return isHeldBack ? heldBackMs : storeAwayMs;
     }
@@ -200,7 +200,10 @@ export class AuditorTerm {
     this.#pending = new Set(pending);
     if (!isNew) return;
     this.#d.metrics.auditsDelayed.add();
-    this.#d.logger.info({ bookies: pending, delaySeconds: this.#delay?.seconds }, 'a bookie is away: it is given time to come back');
+    this.#d.logger.info(
+      { bookies: pending, delaySeconds: this.#delay?.seconds },
+      'a bookie is unavailable; waiting before re-replicating its ledgers',
+    );
   }
 
   /** The same delay written again, or 0, asks for an audit at once. */
@@ -213,7 +216,7 @@ export class AuditorTerm {
     if (isFirst || now === undefined || before?.version === now.version) return;
     if (now.seconds === 0 || now.seconds === (before?.seconds ?? this.#options.lostBookieRecoveryDelaySeconds)) {
       this.#isForced = true;
-      this.#d.logger.info({}, 'an audit was asked for');
+      this.#d.logger.info({}, 'an audit was requested');
     }
   }
 
@@ -259,7 +262,7 @@ export class AuditorTerm {
       const progress = await rebalance(this.#d, { bytesPerSecond: asked.bytesPerSecond, stop: end.signal, onProgress });
       watch.stop();
       await tell('done', progress);
-      logger.info({ ledgers: progress.ledgersMoved, bytes: progress.bytesMoved }, 'the bookies have about the same now');
+      logger.info({ ledgers: progress.ledgersMoved, bytes: progress.bytesMoved }, 'the bookies are balanced');
       return lookAgainMs;
     } catch (error) {
       if (!over.signal.aborted) throw error;

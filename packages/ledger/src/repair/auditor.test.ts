@@ -162,8 +162,8 @@ t.test('auditor: more than half vanish at once → held back and said, until the
   await world.runFor(200_000);
   t.same(await marked(world, tools), []);
   t.match(await metrics.text(), /auditor_NUM_BOOKIE_AUDITS_HELD_BACK [1-9]/);
-  const said = node.log.lines.find(({ text }) => text.includes('held back'));
-  t.match(said?.fields.error, { code: 'REPAIR_TOO_MANY_LOST', message: /^3 of 5 bookies are gone at once \(b\d, b\d, b\d\)/ });
+  const said = node.log.lines.find(({ text }) => text.includes('postponed'));
+  t.match(said?.fields.error, { code: 'REPAIR_TOO_MANY_LOST', message: /^3 of 5 bookies are unavailable at once \(b\d, b\d, b\d\)/ });
   world.cluster.restart('b3');
   await world.runFor(1_000);
   t.same(await marked(world, tools), await naming(world, ids, 'b1', 'b2'));

@@ -51,7 +51,7 @@ export class Auditor {
       this.#term = undefined;
       metrics.isAuditor.set(isLeading ? 1 : 0);
       if (wasLeading !== isLeading)
-        logger.info({ name }, isLeading ? 'this is the auditor of the cluster now' : 'this is not the auditor of the cluster any more');
+        logger.info({ name }, isLeading ? "this process is now the cluster's auditor" : "this process is no longer the cluster's auditor");
       if (!isLeading) return;
       this.#term = new AuditorTerm(this.#d, this.#options);
       this.#term.start();

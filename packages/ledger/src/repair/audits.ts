@@ -136,7 +136,7 @@ export async function auditReplicas(dependencies: AuditDependencies, audit: Repl
     const isDamaged = bad.some(({ state }) => state === 'damaged');
     logger.warn(
       { ledgerId, bookies: [...new Set(bad.map(({ bookieId }) => bookieId))], isDamaged },
-      'copies of a ledger are missing or damaged: it is marked for repair',
+      'replicas of a ledger are missing or damaged: it is marked for repair',
     );
     await underReplication.mark(
       ledgerId,
@@ -166,11 +166,11 @@ export async function auditPlacement(dependencies: AuditDependencies, { problemO
     const problem = metadata.segments.map(({ ensemble }) => problemOf(metadata, ensemble)).find((text) => text !== undefined);
     if (problem === undefined) return;
     count++;
-    logger.debug({ ledgerId, problem }, 'the bookies of a ledger break the placement policy');
+    logger.debug({ ledgerId, problem }, 'a ledger violates the placement policy');
     const isMovable = fragmentsOf(metadata).some(({ isClosed, ensemble }) => isClosed && isImprovable?.(metadata, ensemble) === true);
     if (isMovable) await underReplication.mark(ledgerId, [], { isMisplaced: true });
   });
-  if (count > 0) logger.warn({ count }, 'the bookies of some ledgers break the placement policy');
+  if (count > 0) logger.warn({ count }, 'some ledgers violate the placement policy');
   metrics.ledgersMisplaced.set(count);
   return count;
 }

@@ -86,7 +86,7 @@ t.test('leaving: too few others → it stays, and says how many are needed; one 
   world.cluster.register(b1, { isWritable: false });
   const heldUpBy = async () => (await departures.read(b1))?.progress?.heldUpBy;
   t.ok(await world.until(async () => (await heldUpBy()) !== undefined, 30_000));
-  t.match(await world.run(heldUpBy()), /need 3 bookies, and only 2 others take entries \(b2, b3\)/);
+  t.match(await world.run(heldUpBy()), /need 3 bookies, and only 2 others are writable \(b2, b3\)/);
   await world.runFor(60_000);
   t.match(await world.run(departures.read(b1)), { state: 'leaving', progress: { ledgersLeft: 3, ledgersTotal: 3 } });
   t.ok(await world.areWhole(ids, 0));

@@ -94,14 +94,15 @@ export class DepartureAudit {
       const before = this.#leaving.get(bookieId);
       if (left.size === 0) {
         const progress = this.#progressOf({ total: before?.total ?? 0, left, startedMs: nowMs, movedMs: nowMs, markedMs: nowMs });
-        if (await wishes.update(departure, { state: 'left', progress })) logger.info({ bookieId }, 'a bookie has left: no ledger names it any more');
+        if (await wishes.update(departure, { state: 'left', progress }))
+          logger.info({ bookieId }, 'a bookie has left: no ledger references it any more');
         this.#leaving.delete(bookieId);
         continue;
       }
       const total = Math.max(left.size + (before?.total ?? 0), departure.progress?.ledgersTotal ?? 0);
       const startedMs = before?.startedMs ?? nowMs;
       this.#leaving.set(bookieId, { left, total, startedMs, movedMs: nowMs, markedMs: Number.NEGATIVE_INFINITY });
-      if (before === undefined) logger.info({ bookieId, ledgers: left.size }, 'a bookie is leaving: its copies are moved to others');
+      if (before === undefined) logger.info({ bookieId, ledgers: left.size }, 'a bookie is leaving: moving its replicas to other bookies');
     }
   }
 
@@ -168,11 +169,11 @@ export class DepartureAudit {
 
   #tooFewBookies({ metadata }: VersionedLedger): string {
     const { placement } = this.#d;
-    return `its ledgers need ${metadata.ensembleSize} bookies, and only ${placement.writableCount(metadata)} others take entries (${placement.describeWritable(metadata)}): start another one, or let this one stay`;
+    return `its ledgers need ${metadata.ensembleSize} bookies, and only ${placement.writableCount(metadata)} others are writable (${placement.describeWritable(metadata)}): add a bookie, or keep this one`;
   }
 
   #stillWritten({ metadata }: VersionedLedger, bookieId: BookieId, ledgerId: LedgerId): string | undefined {
     const isOpen = fragmentsOf(metadata).some(({ isClosed, ensemble }) => !isClosed && ensemble.includes(bookieId));
-    return isOpen ? `ledger ${ledgerId} is still written to: its writer is given time to replace the bookie, then it is closed` : undefined;
+    return isOpen ? `ledger ${ledgerId} is still open: it is closed after a grace period for its writer to replace the bookie` : undefined;
   }
 }

@@ -55,7 +55,7 @@ async function visitOne(
     stored = await records.read(ledgerId);
   } catch (error) {
     if (!metadataErrors.CORRUPT.is(error)) throw error;
-    logger.error({ ledgerId, error, code: errorCode(error) }, 'the record of a ledger cannot be read: it is left out of the check');
+    logger.error({ ledgerId, error, code: errorCode(error) }, 'the metadata of a ledger cannot be read: the check skips it');
   }
   if (stored !== undefined) await visit(ledgerId, stored);
 }

@@ -142,7 +142,7 @@ t.test('repair: no spare for a lost bookie → fails and says so; with one it go
   world.cluster.kill('b2');
   const { repair } = await repairing(world);
   const failed = await world.run(repair(ledgerId));
-  t.match(failed, { outcome: 'failed', problems: [{ code: 'REPAIR_NO_TARGET', message: /b2 .*start another one/ }] });
+  t.match(failed, { outcome: 'failed', problems: [{ code: 'REPAIR_NO_TARGET', message: /b2 .*add a bookie/ }] });
   world.cluster.addBookie('b9');
   t.match(await world.run(repair(ledgerId)), { outcome: 'whole' });
   t.same((await world.ensemble(ledgerId)).sort(), ['b1', 'b3', 'b9']);

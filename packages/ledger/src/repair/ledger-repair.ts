@@ -135,7 +135,7 @@ class LedgerRepair {
   async #close({ metadata }: VersionedLedger): Promise<void> {
     const { ledgerId } = this.#request;
     if (metadata.namesNoDigest === true) throw repairErrors.NEEDS_PASSWORD(ledgerId);
-    this.#d.logger.info({ ledgerId }, 'a bookie of an open ledger is lost and nobody replaces it: the ledger is recovered and closed');
+    this.#d.logger.info({ ledgerId }, 'the writer of an open ledger has not replaced a lost bookie: recovering and closing the ledger');
     const reader = await this.#d.ledgers.openWithRecovery(ledgerId, { password: metadata.password });
     await reader.close();
     this.#isChanged = true;
@@ -243,7 +243,7 @@ class LedgerRepair {
     const outcome = await storeMemberSwap(this.#d.records, swap);
     if (outcome !== 'stored') return;
     this.#isChanged = true;
-    this.#d.logger.info({ ...swap }, 'copies of a ledger are on another bookie now');
+    this.#d.logger.info({ ...swap }, 'ledger re-replicated to another bookie');
   }
 
   /** What a spare does not have yet. */

@@ -32,7 +32,7 @@ t.test('recover: query and dry-run → which ledgers, how many entries, what is 
   world.cluster.kill('b2');
   reports.length = 0;
   await world.run(recoverBookies(tools, { bookies: [b1], mode: 'dry-run', onLedger }));
-  t.ok(reports.some(({ reason }) => reason?.includes('no bookie can take the place of b1') === true));
+  t.ok(reports.some(({ reason }) => reason?.includes('no bookie can replace b1') === true));
   t.same(await naming(world, ids), named);
 });
 

@@ -45,10 +45,7 @@ export class RepairRequests {
       try {
         await this.#marks.mark(ledgerId, [...bookies], { isDamaged, isIncomplete: true });
       } catch (error) {
-        this.#logger.warn(
-          { ledgerId, error },
-          'repair could not be told of copies that are missing or damaged: the next check of all ledgers finds them',
-        );
+        this.#logger.warn({ ledgerId, error }, 'cannot request repair of missing or damaged replicas: the next check of all ledgers will find them');
       }
     });
   }

@@ -113,7 +113,7 @@ export class RepairTask {
       case 'deleted':
         if (outcome.outcome === 'whole' && outcome.isChanged) {
           this.#d.metrics.ledgersReplicated.add();
-          this.#d.logger.info({ ledgerId }, 'ledger has all its copies again');
+          this.#d.logger.info({ ledgerId }, 'ledger is fully replicated again');
         }
         this.#options.troubled.forget(ledgerId);
         await this.#done(marked);
@@ -151,7 +151,7 @@ export class RepairTask {
     // Of many troubled ledgers the worker tells in one line.
     const isOneOfMany = troubled.count > toldOneByOneMax;
     if (isGivenUp) {
-      const text = 'a ledger cannot be repaired: given up until bookies come or go, or an hour is over';
+      const text = 'a ledger cannot be repaired: retrying when the set of bookies changes, or in an hour';
       logger[isOneOfMany ? 'debug' : 'error']({ ledgerId, rounds, reason }, text);
       return;
     }

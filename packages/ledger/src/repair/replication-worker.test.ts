@@ -146,7 +146,7 @@ t.test('worker: no spare → tried less and less often, given up loudly with the
   t.ok(early >= 2 && early <= 4, `${early} tries in the first minute`);
   t.ok(await world.until(() => node.log.lines.some(({ level }) => level === 'error'), 400_000));
   const said = node.log.lines.find(({ level }) => level === 'error');
-  t.match(said?.fields, { ledgerId, rounds: 5, reason: /no bookie can take the place of b2/ });
+  t.match(said?.fields, { ledgerId, rounds: 5, reason: /no bookie can replace b2/ });
   t.match(worker.troubled, [{ ledgerId, isGivenUp: true, reason: /b2/ }]);
   t.equal(await world.run(tools.locks.holder(ledgerId)), undefined, 'others may try');
   await world.runFor(600_000);
@@ -223,7 +223,7 @@ t.test('worker: several workers, many ledgers → each is repaired once', async 
   for (const ledgerId of named) await world.run(tools.underReplication.mark(ledgerId, ['b1' as BookieId]));
   t.ok(await world.until(async () => (await tools.underReplication.count()) === 0, 20_000));
   for (const ledgerId of ledgerIds) t.same(await world.holes(ledgerId), []);
-  const repairs = workers.flatMap(({ node }) => node.log.lines.filter(({ text }) => text.includes('all its copies again')));
+  const repairs = workers.flatMap(({ node }) => node.log.lines.filter(({ text }) => text.includes('fully replicated again')));
   t.equal(repairs.length, named.length);
   await world.run(Promise.all(workers.map(({ worker }) => worker.close())));
 });

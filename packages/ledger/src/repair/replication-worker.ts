@@ -179,8 +179,7 @@ export class ReplicationWorker {
       await task.run();
     } catch (error) {
       if (!(error instanceof DaybookError)) throw error;
-      if (!this.#tasks.stop.aborted)
-        this.#d.logger.warn({ ledgerId: work.ledgerId, error }, 'the repair of a ledger was broken off and begins again');
+      if (!this.#tasks.stop.aborted) this.#d.logger.warn({ ledgerId: work.ledgerId, error }, 'a ledger repair was interrupted; restarting it');
       await this.#d.clock.sleep(storeAwayMs, this.#tasks.stop);
     } finally {
       await work.lock.release();

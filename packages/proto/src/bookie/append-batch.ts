@@ -126,7 +126,7 @@ class BatchView implements AppendBatch {
  */
 export function decodeAppendBatch(bytes: Buffer): AppendBatch {
   if (bytes.length < batchHeaderBytes) throw protoErrors.BATCH_MALFORMED(`${bytes.length} bytes, the header has ${batchHeaderBytes}`);
-  if (bytes[0] !== formatVersion) throw protoErrors.BATCH_MALFORMED(`format version ${bytes[0]}, this program knows ${formatVersion}`);
+  if (bytes[0] !== formatVersion) throw protoErrors.BATCH_MALFORMED(`format version ${bytes[0]}, but this release supports ${formatVersion}`);
   if ((bytes[1] as number) > deferredSyncFlag) throw protoErrors.BATCH_MALFORMED(`unknown flags ${bytes[1]}`);
   const batch = new BatchView(bytes);
   const distance = readUint32(bytes, distanceOffset);
@@ -141,14 +141,14 @@ export function decodeAppendBatch(bytes: Buffer): AppendBatch {
 function checkTable(batch: BatchView): void {
   const { bytes, count } = batch;
   let expectedOffset = batchHeaderBytes + count * batchTableEntryBytes;
-  if (expectedOffset > bytes.length) throw protoErrors.BATCH_MALFORMED('the table is cut off');
+  if (expectedOffset > bytes.length) throw protoErrors.BATCH_MALFORMED('the table is truncated');
   let previousId = -1;
   for (let index = 0; index < count; index++) {
     const id = batch.entryIdAt(index);
     const length = batch.lengthAt(index);
     if (!(id > previousId && id <= Number.MAX_SAFE_INTEGER)) throw protoErrors.BATCH_MALFORMED(`entry ids do not ascend at index ${index}`);
-    if (batch.offsetAt(index) !== expectedOffset) throw protoErrors.BATCH_MALFORMED(`entry ${id} is not at its place`);
-    if (length < entryHeaderBytes || length > bytes.length - expectedOffset) throw protoErrors.BATCH_MALFORMED(`entry ${id} is cut off`);
+    if (batch.offsetAt(index) !== expectedOffset) throw protoErrors.BATCH_MALFORMED(`entry ${id} is at the wrong offset`);
+    if (length < entryHeaderBytes || length > bytes.length - expectedOffset) throw protoErrors.BATCH_MALFORMED(`entry ${id} is truncated`);
     if (entryLedgerId(bytes, expectedOffset) !== batch.ledgerId || entryEntryId(bytes, expectedOffset) !== id) {
       throw protoErrors.BATCH_MALFORMED(`the entry listed as ${id} names another ledger or id in its header`);
     }

@@ -79,14 +79,14 @@ export const listEntriesReply = wireCodec<{ code: BookieCode; runs: number[] }, 
 
 /** Two numbers make a run: ids missing since the one before, ids that it has. */
 function runsOf(numbers: readonly number[]): ListEntriesReply['runs'] {
-  if (numbers.length % 2 !== 0) throw new Malformed('a run is cut off');
+  if (numbers.length % 2 !== 0) throw new Malformed('a run is truncated');
   const runs: ListEntriesReply['runs'][number][] = [];
   let next = 0;
   for (let i = 0; i < numbers.length; i += 2) {
     const first = next + (numbers[i] as number);
     const count = numbers[i + 1] as number;
     next = first + count;
-    if (count < 1 || (i > 0 && numbers[i] === 0) || !Number.isSafeInteger(next)) throw new Malformed('runs are not apart and ascending');
+    if (count < 1 || (i > 0 && numbers[i] === 0) || !Number.isSafeInteger(next)) throw new Malformed('runs must be disjoint and ascending');
     runs.push({ first: entryId(first), last: entryId(next - 1) });
   }
   return runs;

@@ -42,7 +42,7 @@ export function addressed<Request extends object>(name: string, check: (request:
 }
 
 export function legalIdentity(identity: BookieIdentity): BookieIdentity {
-  if (asBookieId(identity.bookieId) === undefined) throw new Malformed(`"${identity.bookieId}" is no bookie id`);
+  if (asBookieId(identity.bookieId) === undefined) throw new Malformed(`"${identity.bookieId}" is not a bookie id`);
   return identity;
 }
 

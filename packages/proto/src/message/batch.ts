@@ -59,10 +59,10 @@ export function batchIn({ metadata, payload }: Pick<StoredMessage, 'metadata' | 
 function readMessage(payload: Buffer, offset: number, into: BatchedMessage[]): number {
   const metadataStart = offset + 4;
   const metadataEnd = metadataStart <= payload.length ? metadataStart + readUint32(payload, offset) : Number.POSITIVE_INFINITY;
-  if (metadataEnd > payload.length) throw new Malformed('its batch is cut off');
+  if (metadataEnd > payload.length) throw new Malformed('its batch is truncated');
   const { metadata, payloadBytes } = readSingle(new WireReader(payload, metadataStart, metadataEnd));
   const end = metadataEnd + payloadBytes;
-  if (payloadBytes < 0 || end > payload.length) throw new Malformed('its batch is cut off');
+  if (payloadBytes < 0 || end > payload.length) throw new Malformed('its batch is truncated');
   into.push({ metadata, payload: payload.subarray(metadataEnd, end) });
   return end;
 }

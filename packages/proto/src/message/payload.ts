@@ -37,9 +37,9 @@ export function decodeMessage(entryPayload: Buffer): StoredMessage {
     const brokerEntryEnd = endOfBrokerEntry(entryPayload);
     const sizeOffset = hasChecksum(entryPayload, brokerEntryEnd) ? brokerEntryEnd + 6 : brokerEntryEnd;
     const metadataStart = sizeOffset + 4;
-    if (metadataStart > entryPayload.length) throw new Malformed('it is cut off');
+    if (metadataStart > entryPayload.length) throw new Malformed('it is truncated');
     const metadataEnd = metadataStart + readUint32(entryPayload, sizeOffset);
-    if (metadataEnd > entryPayload.length) throw new Malformed('it is cut off');
+    if (metadataEnd > entryPayload.length) throw new Malformed('it is truncated');
     return {
       brokerEntry: brokerEntryEnd === 0 ? undefined : readBrokerEntry(entryPayload, brokerEntryEnd),
       metadata: readMessageMetadata(entryPayload, metadataStart, metadataEnd),
@@ -71,7 +71,7 @@ function hasChecksum(bytes: Uint8Array, offset: number): boolean {
 function endOfBrokerEntry(bytes: Uint8Array): number {
   if (!hasMagic(bytes, 0, brokerEntryMagic)) return 0;
   const end = 6 + readUint32(bytes, 2);
-  if (end > bytes.length) throw new Malformed('its broker entry metadata is cut off');
+  if (end > bytes.length) throw new Malformed('its broker entry metadata is truncated');
   return end;
 }
 

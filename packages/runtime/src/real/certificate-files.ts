@@ -106,7 +106,7 @@ export class CertificateFiles {
         logger.info({ file: this.#paths.certificateFile }, 'new connections get the renewed certificate');
       }
     } catch (error) {
-      logger.warn({ error }, 'the files of the certificate have changed and cannot be used: the old one stays');
+      logger.warn({ error }, 'the changed certificate files cannot be used: keeping the old certificate');
     }
     this.#timer = clock.after(lookEveryMs, () => this.#look());
   }

@@ -13,7 +13,7 @@ export function diskFailure(path: string, cause: NodeJS.ErrnoException): Daybook
       return diskErrors.FULL(path, { cause });
     case 'EACCES':
     case 'EPERM':
-      return diskErrors.IO(path, 'this user may not use it: it belongs to somebody else, or is protected', { cause });
+      return diskErrors.IO(path, 'permission denied: it belongs to another user, or is protected', { cause });
     default:
       return diskErrors.IO(path, cause.message, { cause });
   }

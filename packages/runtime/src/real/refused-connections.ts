@@ -39,7 +39,7 @@ export function tellRefused(server: ServerWithTls, { settings, ...told }: Told &
 function refusalText({ code, message }: NodeJS.ErrnoException, { authorizationError }: TLSSocket, settings: string): string {
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER' || code === 'ERR_SSL_HTTP_REQUEST')
     return `refused a connection that is not encrypted: give that process a certificate of this cluster with ${settings}`;
-  if (code === 'ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE') return 'refused somebody who has no certificate';
-  if (authorizationError) return `refused somebody whose certificate is not one of this cluster (${authorizationError})`;
-  return `a connection ended before it was encrypted (${code ?? message}): the other side may not trust our certificate`;
+  if (code === 'ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE') return 'refused a client without a certificate';
+  if (authorizationError) return `refused a client whose certificate this cluster does not trust (${authorizationError})`;
+  return `a connection closed during the TLS handshake (${code ?? message}): the peer may not trust this server's certificate`;
 }
