@@ -19,6 +19,6 @@ for (const name of ['beach.jpg', 'harbour.jpg', 'sunset.jpg', 'friends.jpg', 'tr
 // Your work goes here. This one takes a while, and fails now and then.
 void startWorker(client, async () => {
   await setTimeout(500 + Math.random() * 2_000);
-  if (Math.random() < 0.4) throw new Error('bad luck');
+  if (Math.random() < 0.4) throw new Error('simulated failure');
 });
 console.log(`Add jobs and watch them at ${await listen(page)}`);

@@ -8,6 +8,6 @@ t.test(
     const outcome = await keyValueStory(undefined, (line) => lines.push(line));
     t.same(outcome.missing, []);
     t.ok(outcome.acknowledged > 20, `${outcome.acknowledged} keys, some of them written while it was killed`);
-    t.match(lines.at(-1), 'b goes on: key-0 is "changed by b"');
+    t.match(lines.at(-1), 'b accepts writes: key-0 is "changed by b"');
   },
 );

@@ -47,7 +47,7 @@ export async function keyValueStory(metadataUrl: string | undefined, print: (lin
     await clock.sleep(150);
     a.process.kill('SIGKILL');
     const killedMs = clock.monoMs();
-    print('kill -9 for a, in the middle of writing');
+    print('killing a with SIGKILL during a write');
     await writing;
 
     await untilPrimary(b);
@@ -58,7 +58,7 @@ export async function keyValueStory(metadataUrl: string | undefined, print: (lin
     print(`${acknowledged.size} keys were acknowledged, ${missing.length} of them are missing`);
 
     await put(b, 'key-0', 'changed by b', acknowledged);
-    print(`b goes on: key-0 is "${await get(b, 'key-0')}"`);
+    print(`b accepts writes: key-0 is "${await get(b, 'key-0')}"`);
     return { acknowledged: acknowledged.size, missing, takeOverMs };
   } finally {
     await Promise.all(nodes.map(stopNode));
@@ -70,7 +70,7 @@ async function startNode(name: string, metadataUrl: string): Promise<RunningNode
   const child = spawn(process.execPath, [file, '--metadata', metadataUrl, '--name', name], { stdio: ['pipe', 'pipe', 'inherit'] });
   const line = await new Promise<string>((resolve, reject) => {
     createInterface({ input: child.stdout }).once('line', resolve);
-    child.once('exit', (code) => reject(new Error(`node ${name} ended with ${code} before it was ready`)));
+    child.once('exit', (code) => reject(new Error(`node ${name} exited with ${code} before it was ready`)));
   });
   return { name, url: `http://127.0.0.1:${JSON.parse(line).port}`, process: child };
 }

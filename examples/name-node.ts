@@ -103,11 +103,11 @@ export async function nameNodeStory(connect: () => Promise<SampleNode>, print: (
   await third.catchUp({ inProgressOk: true });
   const expected = [...second.names].slice(0, third.names.size);
   print(
-    `nn3, new, reads it all: ${third.names.size} names, ${JSON.stringify([...third.names]) === JSON.stringify(expected) ? 'the same' : 'others!'}`,
+    `nn3 starts and replays the journal: ${third.names.size} names, ${JSON.stringify([...third.names]) === JSON.stringify(expected) ? 'the same' : 'others!'}`,
   );
 
   await second.journal.purgeLogsOlderThan(11);
-  print(`segments before edit 11 purged, ${await second.journal.numberOfTransactions(11)} finalized edits stay`);
+  print(`segments before edit 11 purged, ${await second.journal.numberOfTransactions(11)} finalized edits remain`);
   await first.close();
   await second.close();
   await second.journal.format();

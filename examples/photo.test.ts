@@ -13,7 +13,7 @@ t.test('photo: put on three bookies, fetched by range → the bytes of that rang
   t.equal(lines[1], 'it is image/x-portable-pixmap, taken in Lisbon');
   t.equal(lines[2], 'header: "P6 640 480 255"');
   t.equal(lines[3], 'line 240 from the middle: 1920 bytes, begins with 0 127 128 0 127 136');
-  t.equal(lines[4], 'all of it was read and is what was put');
+  t.equal(lines[4], 'the downloaded photo matches the upload');
   t.equal(lines[5], 'photos of 2024: photos/2024/sunset.ppm');
   t.same((await blobs.list()).blobs, []);
 });

@@ -37,7 +37,7 @@ export async function photoSample(blobs: BlobStore, print: (line: string) => voi
   print(`line ${height / 2} from the middle: ${line.length} bytes, begins with ${[...line.subarray(0, 6)].join(' ')}`);
 
   await blobs.verify(name);
-  print('all of it was read and is what was put');
+  print('the downloaded photo matches the upload');
 
   const { blobs: found } = await blobs.list({ prefix: 'photos/2024/' });
   print(`photos of 2024: ${found.map((blob) => blob.name).join(', ')}`);

@@ -164,7 +164,7 @@ class SharedMetadataStore implements MetadataStore {
   }
 
   #ask<T>(request: object): Promise<T> {
-    if (this.#session !== 'connected') return Promise.reject(metadataErrors.UNAVAILABLE('the example cluster has gone'));
+    if (this.#session !== 'connected') return Promise.reject(metadataErrors.UNAVAILABLE('the example cluster has stopped'));
     const id = ++this.#lastId;
     this.#socket.write(`${JSON.stringify({ id, ...request })}\n`);
     return new Promise<T>((resolve, reject) => this.#waiting.set(id, { resolve, reject }));
@@ -184,7 +184,7 @@ class SharedMetadataStore implements MetadataStore {
   #end(state: SessionState): void {
     if (this.#session !== 'connected') return;
     this.#session = state;
-    for (const { reject } of this.#waiting.values()) reject(metadataErrors.UNAVAILABLE('the connection to the example cluster has ended'));
+    for (const { reject } of this.#waiting.values()) reject(metadataErrors.UNAVAILABLE('the connection to the example cluster closed'));
     this.#waiting.clear();
     for (const listener of [...this.#sessionListeners]) listener(state);
   }

@@ -23,6 +23,7 @@ const bank = {
 void startPayments(client, bank);
 void startShipping(client, ({ item, customer }) => console.log(`shipping: a ${item} goes to ${customer}`));
 const url = await listen(startWebShop(client));
-console.log(`The shop is open. Order something, and ask with the id how far it is:
-  curl ${url}/orders -d '{ "customer": "Ada", "item": "teapot", "cents": 1999 }'
-  curl ${url}/orders/ID`);
+console.log(
+  `The shop is open. Place an order, then check its status by id:\n  curl ${url}/orders -d '{ "customer": "Ada", "item": ` +
+    `"teapot", "cents": 1999 }'\n  curl ${url}/orders/ID`,
+);

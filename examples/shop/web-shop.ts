@@ -21,7 +21,7 @@ export function startWebShop(client: Client): Server {
     const id = /^\/orders\/([\w-]+)$/.exec(request.url ?? '')?.[1];
     if (request.method === 'POST' && request.url === '/orders') {
       const order = readOrder(await text(request), randomUUID());
-      if (order === undefined) return answer(400, { reason: 'write { "customer": "...", "item": "...", "cents": 1 }' });
+      if (order === undefined) return answer(400, { reason: 'expected { "customer": "...", "item": "...", "cents": 1 }' });
       try {
         // The key keeps the orders of one customer in order.
         await orders.send(order, { key: order.customer });

@@ -29,9 +29,9 @@ t.test('admin calls by the paths of the documentation → names are put in, and 
   t.same(await admin.get('persistent/{tenant}/{namespace}', { tenant: 'public', namespace: 'default' }), []);
 
   // @ts-expect-error
-  await t.rejects(admin.get('persistent/{tenant}/{namespace}/{topic}/stats'), { code: 'BAD_ARGUMENT', message: /which topic is meant/ });
+  await t.rejects(admin.get('persistent/{tenant}/{namespace}/{topic}/stats'), { code: 'BAD_ARGUMENT', message: /parameter topic is missing/ });
   // @ts-expect-error
-  await t.rejects(admin.get('tenants/{tenant}', { topic }), { code: 'BAD_ARGUMENT', message: /which tenant is meant/ });
+  await t.rejects(admin.get('tenants/{tenant}', { topic }), { code: 'BAD_ARGUMENT', message: /parameter tenant is missing/ });
   // @ts-expect-error
   await t.rejects(admin.get('nothing/{like}/this', { like: 'x' }), { code: 'REFUSED', status: 404 });
 });

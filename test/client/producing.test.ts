@@ -65,7 +65,7 @@ t.test('nothing is answered → calls end in time, the queue has a bound, and al
   const given = await Promise.allSettled([producer.send('a'), producer.send(new Uint8Array(90_000)), producer.send(new Uint8Array(20_000))]);
   t.match(
     given.map((result) => result.status === 'rejected' && (result.reason as ClientError)),
-    [{ code: 'TIMEOUT', message: /stored or not/ }, { code: 'TIMEOUT' }, { code: 'QUEUE_FULL', message: /sendAll/ }],
+    [{ code: 'TIMEOUT', message: /may or may not be stored/ }, { code: 'TIMEOUT' }, { code: 'QUEUE_FULL', message: /sendAll/ }],
   );
   cluster.resume();
   const patient = new Client(`http://${base}`);

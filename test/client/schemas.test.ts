@@ -34,14 +34,14 @@ t.test('a record → its values have a type, and its versions are kept with the 
   // What the compiler refuses is refused without it, too.
   const wrong: [Promise<string>, RegExp][] = [
     // @ts-expect-error
-    [producer.send({ id: 'x', items: [] }), /id is no long: "x"/],
+    [producer.send({ id: 'x', items: [] }), /id is not a valid long: "x"/],
     // @ts-expect-error
-    [producer.send({ id: 1 }), /items is no array/],
+    [producer.send({ id: 1 }), /items is not an array/],
     // @ts-expect-error
-    [producer.send({ id: 1, items: [{ price: null }] }), /price is no double: null/],
+    [producer.send({ id: 1, items: [{ price: null }] }), /price is not a valid double: null/],
     // @ts-expect-error
-    [producer.send({ id: 1, items: [], state: 'old' }), /state is none of new, paid/],
-    [producer.send({ id: 1.5, items: [] }), /id is no long/],
+    [producer.send({ id: 1, items: [], state: 'old' }), /state is not one of new, paid/],
+    [producer.send({ id: 1.5, items: [] }), /id is not a valid long/],
   ];
   for (const [sending, text] of wrong) await t.rejects(sending, { code: 'BAD_ARGUMENT', message: text });
 
@@ -58,7 +58,7 @@ t.test('a record → its values have a type, and its versions are kept with the 
   t.match(await consumer.receive(), { schemaVersion: 1, value: { id: 9, note: 'x' } });
   const last = await consumer.receive();
   t.equal(last?.schemaVersion, undefined);
-  t.throws(() => last?.value, { code: 'BAD_VALUE', message: /is not what the schema says: id is no long/ });
+  t.throws(() => last?.value, { code: 'BAD_VALUE', message: /is not valid for the schema: id is not a valid long/ });
 });
 
 t.test('a schema of zod → values have its type, and are checked on both sides', async (t) => {

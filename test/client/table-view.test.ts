@@ -68,7 +68,7 @@ t.test('table view → the newest value of each key, also where the last message
     'who is slow gets the newest of each key',
   );
   await producer.send('{no JSON', { key: 'pear' });
-  await t.rejects(take(1, changes), { code: 'BAD_VALUE', message: /is no JSON/ });
+  await t.rejects(take(1, changes), { code: 'BAD_VALUE', message: /is not valid JSON/ });
   t.throws(() => view.get('pear'), { code: 'BAD_VALUE' });
   await producer.send('{no JSON', { key: 'pear' });
   await put('last', 9);

@@ -28,7 +28,7 @@ t.test('presence: registered as a member → fine; decommissioned on the way →
   const gone = cluster((cookies) => cookies.clear());
   await t.rejects(new Presence(gone, options).register(at), {
     code: 'BOOKIE_COOKIE_REFUSED',
-    message: /decommissioned while it started.*start it again/is,
+    message: /decommissioned while it started.*restart it/is,
   });
 });
 

@@ -16,12 +16,12 @@ type Given<Of extends Method, Path extends keyof AdminCalls[Of] & string> = { [N
   [Name in QueryOf<AdminCalls[Of][Path]>]?: Scalar;
 } & CallOptions;
 
-/** What a call needs beside its path: what stands there in braces, and what may follow it as a query. */
+/** The path parameters and query parameters of a call. */
 export type AdminOptions<Of extends Method, Path extends keyof AdminCalls[Of] & string> = [Needed<Path>] extends [never]
   ? [options?: Given<Of, Path>]
   : [options: Given<Of, Path>];
 
-/** A path that is complete. */
+/** A path without placeholders. */
 export type PlainPath<Path extends string> = Path extends `${string}{${string}` ? never : Path;
 
 const wholeTopic = /(persistent\/)?\{tenant\}\/\{namespace\}\/\{topic\}/;
@@ -32,7 +32,7 @@ export function completePath(path: string, options: CallOptions & Readonly<Recor
   const values: Record<string, unknown> = others;
   const take = (name: string): string => {
     const value = values[name];
-    if (value === undefined || value === '') throw badArgument(`say which ${name} is meant: { ${name}: ... }`);
+    if (value === undefined || value === '') throw badArgument(`the path parameter ${name} is missing: pass { ${name}: ... }`);
     delete values[name];
     return String(value);
   };

@@ -7,20 +7,21 @@ import { timerMsMax } from './time-limit.js';
 import type { CallOptions, PlainRequest, PlainResponse } from './types.js';
 
 /**
- * Calls to the REST API. Paths are below `/admin/v2/`, either as its documentation has them, with what stands there in braces among the options: `topic` is then the name of a
- * topic, and the answer has a type. Or complete: topics in them are what `topicPath` makes of their names.
+ * Client for the REST API. Paths are relative to `/admin/v2/`. Pass a documented path template with its parameters in
+ * the options (`topic` takes a topic name) to get a typed response. Or pass a complete path, using `topicPath` to
+ * encode topic names.
  */
 export class AdminClient {
   readonly #brokers: Brokers;
 
-  /** @internal Is there as `client.admin`. */
+  /** @internal Use `client.admin`. */
   constructor(brokers: Brokers) {
     this.#brokers = brokers;
   }
 
   /**
-   * Any call, `path` beginning with `/`. Resolves to the parsed JSON, to text, or to undefined for an empty answer; rejects with `REFUSED` and the broker's reason. A broker
-   * that is not there is passed over.
+   * Sends any request; `path` starts with `/`. Resolves to parsed JSON, text, or undefined for an empty response.
+   * Rejects with `REFUSED` and the broker's reason. Unreachable brokers are skipped.
    */
   async call(method: string, path: string, body?: unknown, options: CallOptions = {}): Promise<unknown> {
     const { timeoutMs = this.#brokers.timeoutMs, signal } = options;
@@ -43,7 +44,7 @@ export class AdminClient {
       } catch (error) {
         if (error instanceof ClientError) throw error;
         signal?.throwIfAborted();
-        if (limit.aborted) throw new ClientError('TIMEOUT', `${url} gave no answer to ${method} ${path} within ${timeoutMs} ms`);
+        if (limit.aborted) throw new ClientError('TIMEOUT', `${url} did not respond to ${method} ${path} within ${timeoutMs} ms`);
         this.#brokers.failed(url);
         // What is done twice is not always the same as done once.
         if (triesLeft > 1 && (method !== 'POST' || codeOf(error) === 'ECONNREFUSED')) continue;

@@ -26,7 +26,7 @@ export class Brokers {
     checkOptions('client', options);
     const given = typeof options.url === 'string' ? [options.url] : (options.url ?? []);
     for (const url of given.length === 0 ? [''] : given) {
-      if (!/^https?:\/\/[^/]/.test(url)) throw badArgument(`"${url}" is no address of a broker: write http://HOST:PORT`);
+      if (!/^https?:\/\/[^/]/.test(url)) throw badArgument(`"${url}" is not a broker URL: use http://HOST:PORT`);
     }
     this.options = options;
     this.tracing = options.openTelemetry === undefined ? undefined : new Tracing(options.openTelemetry);

@@ -12,8 +12,8 @@ t.test('client: what cannot be right → refused at once, with what to write ins
   t.throws(() => client.reader('a/b'), { code: 'BAD_ARGUMENT', message: /TENANT\/NAMESPACE\/TOPIC/ });
   const producer = client.producer('orders');
   const properties = { o: { a: 1 } } as unknown as Record<string, string>;
-  await t.rejects(producer.send('x', { properties }), { code: 'BAD_ARGUMENT', message: /property o is no text/ });
-  await t.rejects(producer.send(7 as unknown as string), { code: 'BAD_ARGUMENT', message: /text, bytes or an object/ });
+  await t.rejects(producer.send('x', { properties }), { code: 'BAD_ARGUMENT', message: /property o must be a string/ });
+  await t.rejects(producer.send(7 as unknown as string), { code: 'BAD_ARGUMENT', message: /a string, bytes or an object/ });
   await t.rejects(producer.send('x', { sequenceId: -1 }), { code: 'BAD_ARGUMENT', message: /sequence id/ });
   await client.close();
 });
@@ -24,18 +24,18 @@ t.test('client in a program without types: options and values that would be as i
     (...given: unknown[]) => Producer
   >;
   const table: [call: () => unknown, message: RegExp][] = [
-    [() => new Client({ url: 'http://x', tokne: 'x' } as ClientOptions), /client has no option "tokne": there are url, token/],
+    [() => new Client({ url: 'http://x', tokne: 'x' } as ClientOptions), /client has no option "tokne"; valid options: url, token/],
     [() => client.consumer('t', 's', { kind: 'Shared' }), /no option "kind"/],
-    [() => client.consumer('t', 's', { subscriptionType: 'shared' }), /subscriptionType of consumer is one of/],
-    [() => client.consumer('t', 's', { start: 'Earliest' }), /start of consumer is one of latest, earliest, not "Earliest"/],
-    [() => client.consumer('t', 's', { prefetchCount: Number.NaN }), /a whole number from 0 on, not NaN/],
-    [() => client.consumer('t', 's', { ackTimeoutMs: 10 }), /a whole number from 1000 on/],
-    [() => client.consumer('t', 's', { deadLetters: {} }), /maxRetries of deadLetters is a whole number from 1 on/],
-    [() => client.consumer('t', 's', { deadLetters: true }), /of the type object/],
+    [() => client.consumer('t', 's', { subscriptionType: 'shared' }), /subscriptionType of consumer must be one of/],
+    [() => client.consumer('t', 's', { start: 'Earliest' }), /start of consumer must be one of latest, earliest, not "Earliest"/],
+    [() => client.consumer('t', 's', { prefetchCount: Number.NaN }), /a whole number of at least 0, not NaN/],
+    [() => client.consumer('t', 's', { ackTimeoutMs: 10 }), /a whole number of at least 1000/],
+    [() => client.consumer('t', 's', { deadLetters: {} }), /maxRetries of deadLetters must be a whole number of at least 1/],
+    [() => client.consumer('t', 's', { deadLetters: true }), /of type object/],
     [() => client.consumer('t', 's', { schema: { type: 'record' } }), /recordSchema/],
-    [() => client.consumer(undefined, 's'), /name the topics/],
-    [() => client.consumer([], 's'), /name the topics/],
-    [() => client.reader('t', { start: 'earliest' }), /no option "start": there are schema, startAfter/],
+    [() => client.consumer(undefined, 's'), /a topic is required/],
+    [() => client.consumer([], 's'), /a topic is required/],
+    [() => client.reader('t', { start: 'earliest' }), /no option "start"; valid options: schema, startAfter/],
     [() => client.reader('t', { startAfter: '' }), /startAfter/],
     [() => client.tableView('t', { startAfter: 'earliest' }), /no option/],
     [() => client.producer(undefined), /undefined is not a topic/],

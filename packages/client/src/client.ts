@@ -15,20 +15,23 @@ import { TableView } from './table-view.js';
 import type { CallOptions, ClientOptions, Payload, Schema, TableViewOptions, Topics } from './types.js';
 import { fullTopicName, topicPath } from './url.js';
 
-/** The way in: producers, consumers and readers, each with a connection of its own, and calls to the REST API. Runs in Node, Deno, Bun and browsers. */
+/**
+ * Creates producers, consumers and readers, each with its own connection, and calls the REST API. Runs in Node, Deno,
+ * Bun and browsers.
+ */
 export class Client {
   readonly admin: AdminClient;
   readonly #brokers: Brokers;
 
-  /** `given`: a broker's address, `http://HOST:PORT`, several of them, or all options. */
+  /** `given` is a broker URL (`http://HOST:PORT`), a list of URLs, or an options object. */
   constructor(given: string | readonly string[] | ClientOptions) {
     this.#brokers = new Brokers(typeof given === 'string' || Array.isArray(given) ? { url: given } : ((given ?? {}) as ClientOptions));
     this.admin = new AdminClient(this.#brokers);
   }
 
   /**
-   * Topics are `TOPIC`, `TENANT/NAMESPACE/TOPIC` or `persistent://TENANT/NAMESPACE/TOPIC`. One that is new is made.
-   * With a schema, `null` is a message without a payload, which deletes its key in table views.
+   * Creates a producer for `TOPIC`, `TENANT/NAMESPACE/TOPIC` or `persistent://TENANT/NAMESPACE/TOPIC`. A missing topic
+   * is created. With a schema, `null` sends a tombstone: an empty message that deletes its key in table views.
    */
   producer<T>(topic: string, options: ProducerOptions & { schema: Schema<T> }): Awaitable<Producer<T | null>>;
   producer<T extends Payload = Payload>(topic: string, options?: ProducerOptions): Awaitable<Producer<T>>;
@@ -36,10 +39,11 @@ export class Client {
     return awaitable(new Producer(this.#brokers, topic, options));
   }
 
-  /** A subscription that is new is made. */
+  /** Creates a consumer, and the subscription if it does not exist. */
   consumer<T = unknown>(topics: Topics, subscription: string, options: ConsumerOptions<T> = {}): Awaitable<Consumer<T>> {
     // Programs without types: the name would be "undefined", and the subscription durable.
-    if (typeof subscription !== 'string' || subscription === '') throw badArgument(`name the subscription: consumer('my-topic', 'my-subscription')`);
+    if (typeof subscription !== 'string' || subscription === '')
+      throw badArgument("a subscription name is required: consumer('my-topic', 'my-subscription')");
     const name = encodeURIComponent(subscription);
     const common = { subscription, options };
     if (typeof topics === 'string') {
@@ -50,7 +54,7 @@ export class Client {
     }
     const { pattern } = Object(topics) as { pattern?: string };
     const what = pattern ?? (Array.isArray(topics) ? topics.join(',') : '');
-    if (what === '') throw badArgument(`name the topics: 'one', ['one', 'other'] or { pattern: 'persistent://public/default/order-.*' }`);
+    if (what === '') throw badArgument("a topic is required: 'one', ['one', 'other'] or { pattern: 'persistent://public/default/order-.*' }");
     const parameters = { topicNames: 'true', ...(pattern === undefined ? { topics: what } : { topicsPattern: what }) };
     return awaitable(
       new Consumer<T>(this.#brokers, { ...common, name: `consumer of ${what}`, topic: '', path: `/ws/v3/consumer/${name}`, parameters }),
@@ -66,7 +70,10 @@ export class Client {
     return new TableView(this.#brokers, topic, topicPath(topic), options);
   }
 
-  /** The graceful end: what was sent is stored, what is worked on is finished and acknowledged, then all connections end. Nothing takes longer than the time limit. */
+  /**
+   * Shuts down gracefully within the timeout: stores pending sends, finishes and acknowledges messages in progress,
+   * then closes all connections.
+   */
   async close(options: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
     for (const open of [this.#brokers.receiving, this.#brokers.sending]) await Promise.all([...open].map((one) => one.close(options)));
   }

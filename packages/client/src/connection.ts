@@ -112,7 +112,7 @@ export class Connection {
     for (const { reject } of this.#waiting.splice(0)) reject(this.#end);
     this.restart();
     // One that is being opened closes by itself.
-    if (this.#isRestarting) await within(this.#over, { timeoutMs: closeMaxMs }, () => 'nobody answers').catch(() => undefined);
+    if (this.#isRestarting) await within(this.#over, { timeoutMs: closeMaxMs }, () => 'no broker responds').catch(() => undefined);
   }
 
   async #keepOpen(): Promise<void> {

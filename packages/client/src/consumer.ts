@@ -36,7 +36,10 @@ export interface ConsumerTarget {
   readonly options: ConsumerOptions;
 }
 
-/** Receives the messages of a subscription. It connects by itself, also again; what is not acknowledged comes again, here or elsewhere. */
+/**
+ * Receives the messages of a subscription. Connects and reconnects automatically. Unacknowledged messages are
+ * redelivered to this or another consumer.
+ */
 export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> {
   readonly subscription: string;
   readonly #brokers: Brokers;
@@ -99,12 +102,12 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     brokers.receiving.add(this);
   }
 
-  /** Resolves once the consumer is connected and its subscription exists: what is published from then on will come. */
+  /** Resolves once the consumer is connected and its subscription exists. Messages published later are delivered. */
   async ready(options?: CallOptions): Promise<void> {
     await this.#connection.ready(options);
   }
 
-  /** The next message; undefined when none came in time, or the consumer was closed. */
+  /** Returns the next message, or undefined on timeout or when the consumer is closed. */
   async receive(options: CallOptions = {}): Promise<ConsumerMessage<T> | undefined> {
     const { tracing, timeoutMs } = this.#brokers;
     const begun = new Date();
@@ -113,7 +116,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     return message as ConsumerMessage<T> | undefined;
   }
 
-  /** Every message, until the consumer is closed. Acknowledge each one: what is not comes again. */
+  /** Yields messages until the consumer is closed. Acknowledge each one, or it is redelivered. */
   [Symbol.asyncIterator](): AsyncGenerator<ConsumerMessage<T>, void, undefined> {
     return this.#messages(undefined);
   }
@@ -133,8 +136,9 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   }
 
   /**
-   * Calls the handler for each message: when it is done the message is acknowledged, when it fails it is given back. Resolves when the consumer is closed. A handler must not
-   * wait for `close`, which waits for it.
+   * Calls the handler for each message. The message is acknowledged if the handler succeeds, and negatively
+   * acknowledged if it fails. Resolves when the consumer is closed. A handler must not await `close`, which waits for
+   * it.
    */
   async run(handler: (message: ConsumerMessage<T>) => unknown, options: RunOptions = {}): Promise<void> {
     if (typeof handler !== 'function') throw badArgument('run takes a function that is called for each message');
@@ -157,7 +161,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     await Promise.all(Array.from({ length: concurrency }, work));
   }
 
-  /** Nobody gets messages until `resume`. Those that are here already wait. */
+  /** Stops delivery until `resume`. Prefetched messages stay queued. */
   pause(): void {
     this.#inbox.pause();
   }
@@ -167,37 +171,37 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#ask();
   }
 
-  /** The subscription begins again with this message, at this time, or at an end of the topic, for all its consumers. */
+  /** Resets the subscription, for all its consumers, to a message, a time or either end of the topic. */
   async seek(to: 'earliest' | 'latest' | Date | { id: string }, options: CallOptions = {}): Promise<void> {
     const { id, getTime } = Object(to) as { id?: string; getTime?: () => number };
     const place = getTime?.call(to) ?? id ?? (typeof to === 'string' ? to : '');
     if (place === '' || Number.isNaN(place)) throw badArgument(`seek to 'earliest', 'latest', a valid Date or a message, not to ${to}`);
     await this.ready(options);
-    if (this.#seek !== undefined) throw badArgument('one seek after another: wait for the first');
+    if (this.#seek !== undefined) throw badArgument('a seek is already in progress: wait for it to finish');
     const target = typeof place === 'number' ? { publishTime: place } : { messageId: place };
     const done = new Promise<void>((resolve, reject) => {
       this.#seek = { text: JSON.stringify({ type: 'seek', ...target }), resolve, reject };
     });
     // On a new connection no message from before can be under way.
     this.#connection.restart();
-    const text = () => `no answer to the seek on ${this.subscription} in time: it may happen or not${this.#connection.trouble}`;
+    const text = () => `the seek on ${this.subscription} timed out and may or may not take effect${this.#connection.trouble}`;
     await within(done, { timeoutMs: this.#brokers.timeoutMs, ...options }, text).finally(() => {
       this.#seek = undefined;
     });
   }
 
-  /** Deletes the subscription, and closes. Only its last consumer may. */
+  /** Deletes the subscription and closes the consumer. Fails while other consumers are connected. */
   async unsubscribe(options: CallOptions = {}): Promise<void> {
     await this.ready(options);
     const done = new Promise<void>((resolve, reject) => {
       this.#unsubscribe = { text: '{"type":"unsubscribe"}', resolve, reject };
     });
     this.#connection.socket?.send('{"type":"unsubscribe"}');
-    await within(done, { timeoutMs: this.#brokers.timeoutMs, ...options }, () => `${this.subscription} may still be there: no answer in time`);
+    await within(done, { timeoutMs: this.#brokers.timeoutMs, ...options }, () => `unsubscribe timed out: ${this.subscription} may still exist`);
     await this.close();
   }
 
-  /** Gives out no more messages, waits for those that are worked on, sends the last acknowledgements, and ends the connection. */
+  /** Stops delivery, waits for messages in progress, flushes acknowledgements and closes the connection. */
   async close({ timeoutMs = this.#brokers.timeoutMs }: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
     this.#inbox.end('closed');
     if (this.#inWork.size > 0) {
@@ -296,7 +300,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       acknowledgeUpTo: (message) => {
         const { type = 'Exclusive' } = this.#options;
         if (type === 'Shared' || type === 'Key_Shared')
-          throw badArgument(`ackUpToHere is not for ${type}, whose other consumers may be at those before`);
+          throw badArgument(`ackUpToHere is not supported on ${type} subscriptions: other consumers may hold earlier messages`);
         if (owner !== this.#owner) return;
         this.#acknowledgements.addUpTo(message);
         this.#settled(message);
@@ -330,5 +334,5 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 }
 
 function printError(error: unknown, message: ConsumerMessage): void {
-  console.error(`a handler failed, and the message ${message.id} comes again:`, error);
+  console.error(`a handler failed, and message ${message.id} will be redelivered:`, error);
 }

@@ -1,24 +1,24 @@
 /**
- * What a program should look at when a call fails.
+ * Identifies why a call failed.
  *
- * | Code | |
+ * | Code | Meaning |
  * |---|---|
- * | `BAD_ARGUMENT` | the call cannot be right: the text says what to write instead |
- * | `UNREACHABLE` | no broker answers |
- * | `REFUSED` | a broker said no, see `status`; trying again does not help |
- * | `TIMEOUT` | it took too long. A message may be stored all the same |
- * | `SEND_FAILED` | this message was not stored, the producer goes on |
- * | `QUEUE_FULL` | more is sent than gets stored: wait for earlier calls, or use `sendAll` |
- * | `BAD_VALUE` | a message is not what its schema says, or no JSON |
- * | `CLOSED` | closed by this program, or by the broker for good |
+ * | `BAD_ARGUMENT` | An argument is invalid; the message says how to correct it. |
+ * | `UNREACHABLE` | No broker responds. |
+ * | `REFUSED` | A broker rejected the request; see `status`. Not retryable. |
+ * | `TIMEOUT` | The call timed out. A message may still have been stored. |
+ * | `SEND_FAILED` | This message was not stored. The producer remains usable. |
+ * | `QUEUE_FULL` | The send queue is full: await earlier calls, or use `sendAll`. |
+ * | `BAD_VALUE` | A message does not match its schema, or is not valid JSON. |
+ * | `CLOSED` | Closed by this program, or permanently by the broker. |
  */
 export type ClientErrorCode = 'BAD_ARGUMENT' | 'UNREACHABLE' | 'REFUSED' | 'TIMEOUT' | 'SEND_FAILED' | 'QUEUE_FULL' | 'BAD_VALUE' | 'CLOSED';
 
-/** Every error of this library: the text says what happened and what to do, `code` is for programs. */
+/** The error type of this library. `message` gives the cause and remedy; programs should match on `code`. */
 export class ClientError extends Error {
   override readonly name = 'ClientError';
   readonly code: ClientErrorCode;
-  /** Of a refusal the HTTP status, of a connection that the broker ended the close code. */
+  /** The HTTP status of a rejected request, or the close code of a connection that the broker closed. */
   readonly status: number | undefined;
 
   constructor(code: ClientErrorCode, text: string, status?: number, options?: ErrorOptions) {
@@ -29,7 +29,7 @@ export class ClientError extends Error {
 }
 
 export function unreachable(url: string, why: string, cause: unknown): ClientError {
-  const hint = /certificate/i.test(why) ? 'name who signed it in NODE_EXTRA_CA_CERTS' : 'is a broker running there?';
+  const hint = /certificate/i.test(why) ? "add the certificate's CA to NODE_EXTRA_CA_CERTS" : 'is a broker running there?';
   return new ClientError('UNREACHABLE', `${url} cannot be reached (${why}): ${hint}`, undefined, { cause });
 }
 

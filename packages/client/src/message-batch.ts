@@ -26,7 +26,7 @@ export function bytesOf(payload: Payload): Uint8Array {
   if (typeof payload === 'string') return encoder.encode(payload);
   if (payload instanceof Uint8Array) return payload;
   if (typeof payload !== 'object' || payload === null) {
-    throw badArgument(`a payload is text, bytes or an object, not ${payload === null ? 'null' : typeof payload}`);
+    throw badArgument(`a payload must be a string, bytes or an object, not ${payload === null ? 'null' : typeof payload}`);
   }
   // Also of another realm, as test runners have them.
   if (ArrayBuffer.isView(payload)) return new Uint8Array(payload.buffer, payload.byteOffset, payload.byteLength);
@@ -36,7 +36,7 @@ export function bytesOf(payload: Payload): Uint8Array {
 /** A value as JSON. Of a promise that nobody waited for, of a `Map` or a `Blob` that would be `{}`. */
 export function jsonBytesOf(value: unknown, acceptsBigints = false): Uint8Array {
   let text: string | undefined;
-  let why = 'JSON has nothing for it';
+  let why = 'it has no JSON representation';
   try {
     text = acceptsBigints ? stringifyExact(value) : JSON.stringify(value);
   } catch (error) {
@@ -44,7 +44,7 @@ export function jsonBytesOf(value: unknown, acceptsBigints = false): Uint8Array 
   }
   const kind = kindOf(value);
   if (text === undefined || (text === '{}' && kind !== 'Object'))
-    throw badArgument(`this ${kind} cannot be sent as JSON (${why}): send what is in it`);
+    throw badArgument(`this ${kind} cannot be sent as JSON (${why}): send its contents`);
   return encoder.encode(text);
 }
 
@@ -120,18 +120,18 @@ export function bytesWith(payload: Uint8Array, members: string): number {
 export function membersOf({ key, properties, eventTime, deliverAfterMs, deliverAt }: SendOptions): string {
   if (key === undefined && properties === undefined && eventTime === undefined && deliverAfterMs === undefined && deliverAt === undefined) return '';
   for (const [name, value] of Object.entries(properties ?? {})) {
-    if (typeof value !== 'string') throw badArgument(`property ${name} is no text: properties are texts, structured data belongs into the payload`);
+    if (typeof value !== 'string') throw badArgument(`property ${name} must be a string: put structured data in the payload`);
   }
   checkDate('eventTime', eventTime);
   checkDate('deliverAt', deliverAt);
-  if (Number.isNaN(deliverAfterMs)) throw badArgument('deliverAfterMs is a number of milliseconds, not NaN');
+  if (Number.isNaN(deliverAfterMs)) throw badArgument('deliverAfterMs must be a number of milliseconds, not NaN');
   const members = JSON.stringify({ key, properties, eventTime, deliverAfterMs, deliverAt: deliverAt?.getTime() });
   return members === '{}' ? '' : `,${members.slice(1, -1)}`;
 }
 
 /** JSON would have null for a wrong one, as if it was not there. */
 function checkDate(name: string, value: Date | undefined): void {
-  if (value !== undefined && !Number.isFinite(value?.getTime?.())) throw badArgument(`${name} is a valid Date, not ${value}`);
+  if (value !== undefined && !Number.isFinite(value?.getTime?.())) throw badArgument(`${name} must be a valid Date, not ${value}`);
 }
 
 /** Why the broker did not store a message. */

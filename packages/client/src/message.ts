@@ -115,7 +115,7 @@ export class ReceivedMessage implements ConsumerMessage {
       const value = schema?.acceptsBigints ? parseExact(this.text) : this.json();
       return schema === undefined ? value : schema.parse(value);
     } catch (error) {
-      const what = schema === undefined ? 'no JSON' : 'not what the schema says';
+      const what = schema === undefined ? 'not valid JSON' : 'not valid for the schema';
       throw new ClientError('BAD_VALUE', `message ${this.id} of ${this.topic} is ${what}: ${(error as Error).message}`, undefined, { cause: error });
     }
   }

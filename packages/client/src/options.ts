@@ -50,9 +50,11 @@ export function checkOptions(of: keyof typeof kindsOf, options: object): void {
 export function checkAgainst(kinds: Readonly<Record<string, Kind>>, of: string, options: object): void {
   for (const [name, value] of Object.entries(options)) {
     const kind = kinds[name];
-    if (kind === undefined) throw badArgument(`${of} has no option "${name}": there are ${Object.keys(kinds).join(', ')}`);
+    if (kind === undefined) throw badArgument(`${of} has no option "${name}"; valid options: ${Object.keys(kinds).join(', ')}`);
     if (value !== undefined && !isOf(kind, value)) {
-      throw badArgument(`the option ${name} of ${of} is ${textOf(kind)}, not ${typeof value === 'string' ? JSON.stringify(value) : String(value)}`);
+      throw badArgument(
+        `the option ${name} of ${of} must be ${textOf(kind)}, not ${typeof value === 'string' ? JSON.stringify(value) : String(value)}`,
+      );
     }
   }
 }
@@ -65,8 +67,8 @@ function isOf(kind: Kind, value: unknown): boolean {
 }
 
 function textOf(kind: Kind): string {
-  if (typeof kind === 'number') return `a whole number from ${kind} on`;
+  if (typeof kind === 'number') return `a whole number of at least ${kind}`;
   if (typeof kind !== 'string') return `one of ${kind.join(', ')}`;
-  if (kind === 'schema') return 'one of zod, or what recordSchema makes';
-  return kind === 'string' ? 'a text that is not empty' : `of the type ${kind}`;
+  if (kind === 'schema') return 'a zod schema or the result of recordSchema';
+  return kind === 'string' ? 'a non-empty string' : `of type ${kind}`;
 }

@@ -28,10 +28,10 @@ interface Frame {
   sentCount: number;
 }
 
-/** Publishes to one topic. It connects by itself, also again; what has no answer by then is sent again, in order. */
+/** Publishes to one topic. Connects and reconnects automatically, and resends unconfirmed messages in order. */
 export class Producer<T = Payload> {
   readonly topic: string;
-  /** By which the broker knows what it has stored already. */
+  /** The producer name, which the broker uses for deduplication. */
   readonly name: string;
   readonly #brokers: Brokers;
   readonly #connection: Connection;
@@ -104,14 +104,14 @@ export class Producer<T = Payload> {
     });
   }
 
-  /** Resolves once the producer is connected. `send` does not need it: this is for who wants to know early. */
+  /** Resolves once the producer is connected. Optional before `send`: use it to detect errors early. */
   async ready(options?: CallOptions): Promise<void> {
     await this.#connection.ready(options);
   }
 
   /**
-   * Resolves to the message's id once it is stored durably. Calls of one turn travel together, so send many before you wait. Leave the bytes of a payload as they are until
-   * then.
+   * Resolves to the message id once the message is stored durably. Calls in the same event loop turn are batched, so
+   * send many before awaiting them. Do not modify the payload's bytes until the promise settles.
    */
   send(payload: T, options: SendOptions = {}): Promise<string> {
     const { tracing } = this.#brokers;
@@ -131,11 +131,11 @@ export class Producer<T = Payload> {
   }
 
   /**
-   * Sends everything from a list or a stream, taking only as much ahead as is good. Resolves to their number when all are stored; rejects with the first error. `timeoutMs` is
-   * for all of it, and none by itself.
+   * Sends all payloads of a list or stream, with backpressure. Resolves to their count once all are stored, or rejects
+   * with the first error. `timeoutMs` covers the whole call and has no default.
    */
   async sendAll(payloads: Iterable<T> | AsyncIterable<T>, options: Omit<SendOptions, 'sequenceId'> = {}): Promise<number> {
-    if (Object(payloads) !== payloads) throw badArgument('sendAll takes a list or a stream of payloads: a single one goes with send');
+    if (Object(payloads) !== payloads) throw badArgument('sendAll takes a list or a stream of payloads: use send for a single payload');
     const { tracing } = this.#brokers;
     if (tracing === undefined) return await this.#sendAll(payloads, options);
     return await tracing.send(this.topic, options, (traced) => this.#sendAll(payloads, traced));
@@ -203,11 +203,11 @@ export class Producer<T = Payload> {
 
   #add(payload: Uint8Array, options: SendOptions, sender: Sender): void {
     if (this.#end !== undefined) throw this.#end;
-    if (this.#isClosing) throw new ClientError('CLOSED', `the producer of ${this.topic} is being closed: send before you close it`);
+    if (this.#isClosing) throw new ClientError('CLOSED', `the producer of ${this.topic} is closing and accepts no more messages`);
     const members = membersOf(options);
     const bytes = bytesWith(payload, members);
     if (this.#queuedBytes > 0 && this.#queuedBytes + bytes > this.#queueBytesMax) {
-      const text = `more than ${this.#queueBytesMax} bytes wait to be stored in ${this.topic}: wait for earlier calls of send, or use sendAll`;
+      const text = `more than ${this.#queueBytesMax} bytes are queued for ${this.topic}: await earlier calls of send, or use sendAll`;
       throw new ClientError('QUEUE_FULL', text + this.#connection.trouble);
     }
     const sequenceId = this.#sequenceIdFor(options.sequenceId);
@@ -229,7 +229,7 @@ export class Producer<T = Payload> {
     try {
       this.#schema.parse(payload);
     } catch (error) {
-      throw new ClientError('BAD_ARGUMENT', `this is not what the schema of ${this.topic} says: ${(error as Error).message}`, undefined, {
+      throw new ClientError('BAD_ARGUMENT', `the value does not match the schema of ${this.topic}: ${(error as Error).message}`, undefined, {
         cause: error,
       });
     }
@@ -238,7 +238,8 @@ export class Producer<T = Payload> {
 
   #sequenceIdFor(own: number | undefined): number {
     const sequenceId = own ?? this.#nextSequenceId;
-    if (!Number.isSafeInteger(sequenceId) || sequenceId < 0) throw badArgument(`a sequence id is a whole number from 0 on, not ${sequenceId}`);
+    if (!Number.isSafeInteger(sequenceId) || sequenceId < 0)
+      throw badArgument(`a sequence id must be a non-negative whole number, not ${sequenceId}`);
     this.#hasOwnSequence ||= own !== undefined;
     this.#nextSequenceId = sequenceId + 1;
     return sequenceId;
@@ -301,7 +302,7 @@ export class Producer<T = Payload> {
 
   /** The broker took a message for one it has, and this producer never sent it before. */
   #nameTaken(): ClientError {
-    const text = `the message was not stored: another process has used the name ${this.name} with higher sequence ids. Is a clock wrong? Choose another name`;
+    const text = `the message was not stored: another process has used the producer name ${this.name} with higher sequence ids. Check the clocks, or choose another name`;
     return new ClientError('SEND_FAILED', text);
   }
 
@@ -366,6 +367,6 @@ export class Producer<T = Payload> {
   }
 
   #timeoutText(timeoutMs: number | undefined): string {
-    return `no answer within ${timeoutMs} ms: the message may be stored or not${this.#connection.trouble}`;
+    return `no receipt within ${timeoutMs} ms: the message may or may not be stored${this.#connection.trouble}`;
   }
 }

@@ -8,7 +8,10 @@ import { messageInText } from './text-frames.js';
 import type { CallOptions, Message, ReaderOptions } from './types.js';
 import { fullTopicName, queryText, topicPath } from './url.js';
 
-/** Reads a topic without a subscription, from any place. After a lost connection it goes on behind the last message that was taken. */
+/**
+ * Reads a topic from any position, without a subscription. After reconnecting, it resumes after the last message that
+ * the application received.
+ */
 export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
   readonly topic: string;
   readonly #brokers: Brokers;
@@ -50,12 +53,12 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
     });
   }
 
-  /** Resolves once the reader is connected: one that begins at `latest` gets what is published from then on. */
+  /** Resolves once the reader is connected. A reader that starts at `latest` receives messages published later. */
   async ready(options?: CallOptions): Promise<void> {
     await this.#connection.ready(options);
   }
 
-  /** The next message; undefined when none came in time, or the reader was closed. */
+  /** Returns the next message, or undefined on timeout or when the reader is closed. */
   async receive(options: CallOptions = {}): Promise<Message<T> | undefined> {
     const { tracing, timeoutMs } = this.#brokers;
     const begun = new Date();

@@ -16,7 +16,7 @@ const text = '{"id":-9223372036854775808,"weight":10000000000000000,"links":{"a"
 
 t.test('recordSchema: a long beyond 2^53 → a bigint; other numbers stay numbers', async (t) => {
   t.strictSame(recordSchema(node).parse(parseExact(text)), { id: -(2n ** 63n), weight: 1e16, links: { a: [{ id: 1 }] } });
-  t.throws(() => recordSchema(node).parse({ id: 2n ** 63n }), /id is no long: 9223372036854775808/);
+  t.throws(() => recordSchema(node).parse({ id: 2n ** 63n }), /id is not a valid long: 9223372036854775808/);
 });
 
 t.test('recordSchema: longs as bigints → every long is one, and the value is written back unchanged', async (t) => {

@@ -42,11 +42,12 @@ type RecordValue<Fields extends readonly RecordField[], Long> = Simple<
 type Simple<Type> = { [Name in keyof Type]: Type[Name] };
 
 /**
- * A schema from a record as Avro defines it, which Pulsar's clients share: its versions are kept with the topic, and a new one must fit those that are there. Messages are plain
- * JSON. The type of the values follows from the definition. What may be null or has a default may be left out.
+ * Creates a schema from an Avro record definition, as Pulsar's clients use. Its versions are registered with the
+ * topic, and a new version must be compatible with the existing ones. Messages are plain JSON. The value type is
+ * inferred from the definition; nullable fields and fields with defaults are optional.
  *
- * A `long` is read as a number while that is exact, and as a bigint beyond 2^53. With `{ longs: 'bigint' }` it is always
- * a bigint, and typed as one.
+ * A `long` is read as a number while that is exact, and as a bigint beyond 2^53. With `{ longs: 'bigint' }` it is
+ * always a bigint, and typed as one.
  */
 export function recordSchema<const Definition extends RecordDefinition>(
   record: Definition,
@@ -136,7 +137,7 @@ const plainTypes: Readonly<Record<string, (value: unknown) => boolean>> = {
 
 /** What is wrong with a value, and where in it. */
 function problemOf(type: unknown, value: unknown, place: string): string | undefined {
-  if (typeof type === 'string') return (plainTypes[type]?.(value) ?? true) ? undefined : `${place} is no ${type}: ${stringifyExact(value)}`;
+  if (typeof type === 'string') return (plainTypes[type]?.(value) ?? true) ? undefined : `${place} is not a valid ${type}: ${stringifyExact(value)}`;
   if (Array.isArray(type)) {
     const problems = type.map((one) => problemOf(one, value, place));
     return problems.includes(undefined) ? undefined : problems.join(', and ');
@@ -144,18 +145,20 @@ function problemOf(type: unknown, value: unknown, place: string): string | undef
   const { type: kind, fields, symbols, items, values } = type as Readonly<Record<string, unknown>>;
   switch (kind) {
     case 'record':
-      if (!isObject(value)) return `${place} is no object`;
+      if (!isObject(value)) return `${place} is not an object`;
       return first(fields as readonly RecordField[], (field) =>
         value[field.name] === undefined && ('default' in field || problemOf(field.type, null, '') === undefined)
           ? undefined
           : problemOf(field.type, value[field.name], place === whole ? field.name : `${place}.${field.name}`),
       );
     case 'enum':
-      return (symbols as readonly unknown[]).includes(value) ? undefined : `${place} is none of ${(symbols as readonly unknown[]).join(', ')}`;
+      return (symbols as readonly unknown[]).includes(value) ? undefined : `${place} is not one of ${(symbols as readonly unknown[]).join(', ')}`;
     case 'array':
-      return Array.isArray(value) ? first(value, (item, index) => problemOf(items, item, `${place}[${index}]`)) : `${place} is no array`;
+      return Array.isArray(value) ? first(value, (item, index) => problemOf(items, item, `${place}[${index}]`)) : `${place} is not an array`;
     case 'map':
-      return isObject(value) ? first(Object.entries(value), ([name, item]) => problemOf(values, item, `${place}.${name}`)) : `${place} is no object`;
+      return isObject(value)
+        ? first(Object.entries(value), ([name, item]) => problemOf(values, item, `${place}.${name}`))
+        : `${place} is not an object`;
     default:
       return problemOf(kind, value, place);
   }

@@ -64,7 +64,7 @@ export async function openSocket(options: SocketOptions): Promise<Socket> {
       attempt.refusal().then((refused) => reject(refused ?? unreachable(new URL(url).origin, why, cause)), reject);
     };
     const timer = setTimeout(() => {
-      fail(`no answer within ${timeoutMs / 1000} s`);
+      fail(`no response within ${timeoutMs / 1000} s`);
       attempt.cut();
     }, timeoutMs);
     plain.onopen = () => {
@@ -72,7 +72,7 @@ export async function openSocket(options: SocketOptions): Promise<Socket> {
       clearTimeout(timer);
       if (!attempt.isWatched) {
         heartbeat = new Heartbeat(plain, silentMaxMs, () => {
-          end({ code: abnormal, reason: 'nothing was heard from it any more', isSilent: true });
+          end({ code: abnormal, reason: 'the heartbeat timed out', isSilent: true });
           // Its own end may take minutes, and nobody waits for that.
           plain.onmessage = null;
           plain.close();

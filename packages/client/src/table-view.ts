@@ -16,9 +16,9 @@ const askAgainMs = 20;
 const outrun = 1013;
 
 /**
- * The newest value of each key of a topic, kept in memory and up to date. After a lost connection it goes on behind the last message. Only where the broker has no longer all
- * that came since, or a compaction has left less of the whole topic, it is read again from its beginning, beside the rows that are there: a key may have been deleted, and nothing
- * be left of that.
+ * The latest value of each key of a topic, kept up to date in memory. After reconnecting, the view resumes after its
+ * last message. If the broker no longer has all later messages, or compaction has made a full read shorter, the view
+ * rereads the topic while serving its current rows: a key may have been deleted without leaving a tombstone.
  */
 export class TableView<T> implements Iterable<[key: string, value: T]> {
   readonly topic: string;
@@ -78,7 +78,10 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
     this.#acknowledgements = new Acknowledgements(() => this.#connection.socket);
   }
 
-  /** Resolves once everything is read that was in the topic. A large one may need a longer `timeoutMs`; reading goes on after that. */
+  /**
+   * Resolves once the existing messages are loaded. A large topic may need a longer `timeoutMs`; loading continues
+   * after a timeout.
+   */
   async ready(options: CallOptions = {}): Promise<void> {
     if (this.#rows === undefined || this.#end !== undefined) await this.#connection.ready(options);
   }
@@ -108,8 +111,8 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
   }
 
   /**
-   * Every change from now on, until the view is closed; before the view is ready, also what it begins with. Who takes them slowly gets of each key the newest one only, so
-   * that never more wait than there are keys.
+   * Yields changes until the view is closed, including the initial rows if the view is not ready yet. A slow caller
+   * receives only the latest change of each key, so at most one change per key is queued.
    */
   changes(): AsyncIterableIterator<TableChange<T>> {
     const changes: TableChanges<T> = new TableChanges(() => this.#changes.delete(changes));
@@ -118,7 +121,7 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
     return changes;
   }
 
-  /** What was read stays as it is. */
+  /** Stops updating the view. Loaded rows are kept. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#end ??= new ClientError('CLOSED', `the table view of ${this.topic} was closed`);
@@ -130,7 +133,7 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
   get #current(): ReadonlyMap<string, Row<T>> {
     // What is no longer kept up to date must not pass for the newest.
     if (this.#end !== undefined && !this.#isClosed) throw this.#end;
-    if (this.#rows === undefined) throw badArgument(`${this.topic} is not read to its end yet: wait for ready() first`);
+    if (this.#rows === undefined) throw badArgument(`the table view of ${this.topic} is still loading: wait for ready() first`);
     return this.#rows;
   }
 

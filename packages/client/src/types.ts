@@ -1,14 +1,14 @@
-/** What the client's calls take and give back. Begin with {@link ClientOptions}; the page docs/client.md shows each of them at work. */
+/** Argument and result types of the client. Start with {@link ClientOptions}; docs/client.md has examples. */
 
-/** Limits of one call. */
+/** Timeout and cancellation of one call. */
 export interface CallOptions {
-  /** After so long the call fails with the code `TIMEOUT`. Without it the `timeoutMs` of the client counts; `Infinity`: no limit. */
+  /** Time after which the call fails with `TIMEOUT`. Default: the client's `timeoutMs`. `Infinity` disables it. */
   timeoutMs?: number;
-  /** Ends the call early: it rejects with the signal's reason, as `fetch` does. */
+  /** Cancels the call, which rejects with the signal's reason, as `fetch` does. */
   signal?: AbortSignal;
 }
 
-/** What a call to the REST API is made of. */
+/** A request to the REST API. */
 export interface PlainRequest {
   readonly method: string;
   readonly headers: Record<string, string>;
@@ -24,28 +24,34 @@ export interface PlainResponse {
 }
 
 export interface ClientOptions {
-  /** Where brokers are, `http://HOST:PORT` or `https://...`. One is enough, as any broker of a cluster serves every topic; with several the client goes on when one dies. */
+  /**
+   * Broker URLs, `http://HOST:PORT` or `https://...`. One is enough, because any broker serves every topic. With
+   * several, the client fails over between them.
+   */
   url: string | readonly string[];
-  /** Who this program is, when the cluster asks: a JSON Web Token. A function is called for each new connection, so that a token may be renewed. */
+  /** Authentication token (a JSON Web Token). A function is called for each new connection, to allow renewal. */
   token?: string | (() => string | Promise<string>);
-  /** How long a call may take that has no `timeoutMs` of its own. Default 30,000. */
+  /** Timeout for calls without their own `timeoutMs`. Default 30,000. */
   timeoutMs?: number;
-  /** While no connection has ever been made, calls fail with `UNREACHABLE` after so long. Default 5,000. Later the client tries for as long as it takes. */
+  /**
+   * Time after which calls fail with `UNREACHABLE` if no connection was ever established. Default 5,000. After the
+   * first connection, the client retries indefinitely.
+   */
   connectTimeoutMs?: number;
-  /** Told of everything that happens to a connection. */
+  /** Called for every connection event. */
   onConnection?: (event: ConnectionEvent) => void;
   /**
-   * The module `@opentelemetry/api`, for traces that go on through messages. It is handed in, as bundlers cannot leave out a package that may be missing, and as the global by
-   * which its copies find each other has nothing but parts of it.
+   * The `@opentelemetry/api` module, to propagate traces through messages. It is passed in because bundlers cannot
+   * omit an optional package, and its global registration exposes only part of the API.
    */
   openTelemetry?: OpenTelemetryApi;
-  /** For calls to the REST API; default: the platform's. */
+  /** The `fetch` function for REST calls. Default: the platform's. */
   fetch?: ((url: string, request: PlainRequest) => Promise<PlainResponse>) | undefined;
   /** A class to use in place of the platform's own `WebSocket`. Node needs none. */
   WebSocket?: WebSocketClass;
 }
 
-/** What is used of the module `@opentelemetry/api`. */
+/** The subset of `@opentelemetry/api` that the client uses. */
 export interface OpenTelemetryApi {
   readonly context: { active(): OpenTelemetryContext; with<Result>(context: OpenTelemetryContext, task: () => Result): Result };
   readonly propagation: {
@@ -71,18 +77,20 @@ export interface OpenTelemetrySpan {
   end(): void;
 }
 
-/** What happened to the connection of a producer, a consumer or a reader. */
+/** A change in the connection of a producer, consumer or reader. */
 export interface ConnectionEvent {
   /**
-   * `connected`: it works, for the first time or again. `lost`: it broke, and a new one is being made. `failed`: a try to connect failed, and there will be another one.
-   * `ended`: the server said no for good; calls fail from now on.
+   * - `connected`: the connection is established or restored.
+   * - `lost`: the connection broke, and the client is reconnecting.
+   * - `failed`: a connection attempt failed and will be retried.
+   * - `ended`: the broker refused permanently; all further calls fail.
    */
   kind: 'connected' | 'lost' | 'failed' | 'ended';
-  /** Whose connection, as `producer of orders`. */
+  /** The connection's owner, such as `producer of orders`. */
   of: string;
   /** The broker's address. */
   url: string;
-  /** What went wrong, when something did. */
+  /** The cause of a failure. */
   error?: Error;
 }
 
@@ -90,19 +98,19 @@ export interface ConnectionEvent {
 export type Payload = string | Uint8Array | object;
 
 /**
- * What the values of a topic are, sent as JSON. Schemas of zod are such objects; `recordSchema` makes one that is also kept with the topic. Values are checked when they are sent,
- * and when somebody asks for a message's `value`.
+ * Describes a topic's values, which are sent as JSON. A zod schema fits this interface; `recordSchema` creates one
+ * that is also registered with the topic. Values are validated on send, and when a message's `value` is read.
  */
 export interface Schema<T> {
-  /** Gives the value back, or throws what is wrong with it. */
+  /** Returns the value, or throws a validation error. */
   parse(value: unknown): T;
-  /** Its versions are kept with the topic, and messages say theirs. */
+  /** The definition to register with the topic. Each message carries its schema version. */
   readonly record?: RecordDefinition;
   /** When true, bigints can be sent, and `parse` receives integers beyond 2^53 as bigints instead of rounded numbers. */
   readonly acceptsBigints?: boolean;
 }
 
-/** A record as Avro defines it. */
+/** An Avro record definition. */
 export interface RecordDefinition {
   readonly type: 'record';
   readonly name: string;
@@ -114,7 +122,7 @@ export interface RecordDefinition {
 
 export interface RecordField {
   readonly name: string;
-  /** As `'long'`, `['null', 'string']` or `{ type: 'array', items: 'string' }`. */
+  /** For example `'long'`, `['null', 'string']` or `{ type: 'array', items: 'string' }`. */
   readonly type: unknown;
   readonly default?: unknown;
   readonly doc?: string;
@@ -123,38 +131,43 @@ export interface RecordField {
 
 export interface ProducerOptions {
   /**
-   * A name of its own, for one that goes on where an earlier process left off. Only one producer of a topic may have it at a time. Without one each producer gets a new
-   * name.
+   * A stable producer name, for resuming the work of an earlier process. It must be unique among the topic's connected
+   * producers. Default: a generated name.
    */
   name?: string;
   /**
-   * Who else may publish. `Shared` (default): everybody. `Exclusive`: nobody, and it is refused while others are there. `WaitForExclusive`: nobody, and it waits for its turn.
-   * `ExclusiveWithFencing`: nobody, and it sends all others away.
+   * - `Shared` (default): other producers may publish too.
+   * - `Exclusive`: sole producer; refused while others are connected.
+   * - `WaitForExclusive`: sole producer; waits until the others have disconnected.
+   * - `ExclusiveWithFencing`: sole producer; disconnects all others.
    */
   accessMode?: 'Shared' | 'Exclusive' | 'WaitForExclusive' | 'ExclusiveWithFencing';
-  /** Of a partitioned topic, where messages without a key go: to each partition in turn (default), or all to one. */
+  /** Routing of messages without a key on a partitioned topic: round-robin (default), or all to one partition. */
   routing?: 'RoundRobinPartition' | 'SinglePartition';
   /**
-   * Messages of one turn are stored together (default), and a subscription's consumer gets them together. False: each alone, for jobs that take long and are to be spread over
-   * consumers one by one.
+   * By default, messages sent in one event loop turn are stored as a batch and delivered to one consumer together. Set
+   * false to spread long-running jobs over consumers individually.
    */
   isBatching?: boolean;
-  /** Bytes that may wait to be stored; beyond it `send` fails with `QUEUE_FULL`. Default 64 MiB. */
+  /** Size of the send queue in bytes; beyond it `send` fails with `QUEUE_FULL`. Default 64 MiB. */
   queueBytesMax?: number;
 }
 
 export interface SendOptions extends CallOptions {
   /** Messages with the same key keep their order on `Key_Shared` subscriptions and go to the same partition. */
   key?: string;
-  /** Whatever goes with the payload, names and texts. */
+  /** Application-defined string properties. */
   properties?: Readonly<Record<string, string>>;
-  /** When it happened, if that matters. */
+  /** The application-defined time of the event. */
   eventTime?: Date;
-  /** `Shared` and `Key_Shared` subscriptions get it so much later. */
+  /** Delivery delay, on `Shared` and `Key_Shared` subscriptions. */
   deliverAfterMs?: number;
-  /** The same as a point in time. */
+  /** Delivery time, on `Shared` and `Key_Shared` subscriptions. */
   deliverAt?: Date;
-  /** The message's place in the source it is from, counting upwards. With deduplication on, a message whose number is no higher than the last one's is not stored again. */
+  /**
+   * The message's ascending position in its source. With deduplication enabled, a message is not stored unless its
+   * sequence id is higher than the previous one.
+   */
   sequenceId?: number;
 }
 
@@ -162,25 +175,37 @@ export interface ConsumerOptions<T = unknown> {
   /** Gives messages a typed `value`. */
   schema?: Schema<T>;
   /**
-   * How consumers share the subscription. `Exclusive` (default): there is one. `Failover`: one gets everything, another takes over when it is gone. `Shared`: each message goes
-   * to one of them. `Key_Shared`: the same, and messages of one key stay in order.
+   * The subscription type.
+   * - `Exclusive` (default): a single consumer.
+   * - `Failover`: one active consumer; another takes over when it disconnects.
+   * - `Shared`: each message goes to one of the consumers.
+   * - `Key_Shared`: like `Shared`, but messages with the same key stay in order.
    */
   type?: 'Exclusive' | 'Failover' | 'Shared' | 'Key_Shared';
-  /** Where a subscription begins that is new: with the next message (default), or with the first one that is there. */
+  /** Initial position of a new subscription: the next published message (default), or the oldest stored one. */
   start?: 'latest' | 'earliest';
-  /** False: the subscription lives in memory, and ends with its last consumer. */
+  /** If false, the subscription is kept in memory and removed when its last consumer disconnects. */
   isDurable?: boolean;
-  /** Shown in statistics. */
+  /** The consumer name, shown in statistics. */
   name?: string;
-  /** Messages that may wait in this process, ready for the next call. Default 1,000. With slow work take few, so that other consumers get the rest; 0: each is fetched when somebody asks. */
+  /**
+   * Maximum number of prefetched messages. Default 1,000. Use a low value with slow handlers, so that other consumers
+   * get the rest. 0 fetches each message on demand.
+   */
   prefetchCount?: number;
-  /** When a message comes again that was given back, with `nack` or as its handler failed. Default 1,000. */
+  /** Redelivery delay after `nack` or a failed handler. Default 1,000. */
   retryDelayMs?: number;
-  /** The delay doubles each time a message is given back, up to this. Default 60,000. */
+  /** Upper limit of the redelivery delay, which doubles with each negative acknowledgement. Default 60,000. */
   retryDelayMaxMs?: number;
-  /** A message that was given back more than `maxRetries` times goes to another topic. Default `TOPIC-SUBSCRIPTION-DLQ`. */
+  /**
+   * Moves a message to a dead-letter topic after more than `maxRetries` negative acknowledgements. Default topic:
+   * `TOPIC-SUBSCRIPTION-DLQ`.
+   */
   deadLetters?: { maxRetries: number; topic?: string };
-  /** A message that is neither acknowledged nor given back within this time comes again. From 1,000; without it that happens when the consumer is gone. */
+  /**
+   * Redelivers a message that gets neither `ack` nor `nack` within this time. At least 1,000. By default, such a
+   * message is redelivered when the consumer disconnects.
+   */
   ackTimeoutMs?: number;
 }
 
@@ -188,13 +213,13 @@ export interface ReaderOptions<T = unknown> {
   /** Gives messages a typed `value`. */
   schema?: Schema<T>;
   /**
-   * `earliest`, `latest` (default), or the id of a message: reading begins after it. Of a partitioned topic `earliest` or `latest`, which the id of a message may follow for each
-   * partition that begins after one: `earliest,ID,ID`.
+   * `earliest`, `latest` (default), or a message id to start after. On a partitioned topic, use `earliest` or
+   * `latest`, optionally followed by one message id per partition: `earliest,ID,ID`.
    */
   startAfter?: string;
-  /** Of a compacted topic: only the last message of each key. */
+  /** Reads the compacted view of the topic: only the latest message of each key. */
   isCompacted?: boolean;
-  /** Messages that may wait in this process. Default 100. */
+  /** Maximum number of prefetched messages. Default 100. */
   prefetchCount?: number;
 }
 
@@ -206,52 +231,52 @@ export interface TableViewOptions<T = unknown> {
 /** A change of a table view. */
 export interface TableChange<T> {
   key: string;
-  /** Undefined: the key was deleted. Throws `BAD_VALUE` when it is not what the schema says, or no JSON. */
+  /** Undefined if the key was deleted. Throws `BAD_VALUE` if the value is not JSON or does not match the schema. */
   readonly value: T | undefined;
 }
 
-/** Several topics for one consumer: by name, or all of a namespace whose full name matches, also those that come later. */
+/** A consumer's topics: names, or a pattern for the full names in a namespace, including topics created later. */
 export type Topics = string | readonly string[] | { pattern: string };
 
-/** A message as a reader gets it. */
+/** A message received by a reader. */
 export interface Message<T = unknown> {
-  /** Opaque. Begin a reader after it, or seek to it. */
+  /** An opaque message id, for `startAfter` and `seek`. */
   readonly id: string;
   /** @deprecated Use `id`. */
   readonly messageId: string;
-  /** In full: `persistent://TENANT/NAMESPACE/TOPIC`. */
+  /** The full topic name: `persistent://TENANT/NAMESPACE/TOPIC`. */
   readonly topic: string;
   readonly payload: Uint8Array;
   /** The payload as text. */
   readonly text: string;
-  /** The payload as the schema has it, without one parsed as JSON. Throws `BAD_VALUE` when it is something else. */
+  /** The payload, parsed by the schema or else as JSON. Throws `BAD_VALUE` if it is invalid. */
   readonly value: T;
-  /** The payload, parsed as JSON. Throws a `SyntaxError` when it is none. */
+  /** The payload, parsed as JSON. Throws a `SyntaxError` if it is invalid. */
   json<T = unknown>(): T;
   readonly key: string | undefined;
   readonly properties: Readonly<Record<string, string>>;
   readonly publishTime: Date;
   readonly eventTime: Date | undefined;
-  /** Which of the topic's schemas it was written with, if its producer has one. */
+  /** The schema version of the message, if its producer has a schema. */
   readonly schemaVersion: number | undefined;
-  /** How often it was delivered before. */
+  /** The number of earlier deliveries. */
   readonly redeliveryCount: number;
 }
 
-/** A message as a consumer gets it: it comes again until it is acknowledged. */
+/** A message received by a consumer. It is redelivered until it is acknowledged. */
 export interface ConsumerMessage<T = unknown> extends Message<T> {
-  /** Done: it will not come again. Without a connection the acknowledgement waits for the next one. */
+  /** Acknowledges the message. While disconnected, the acknowledgement is queued for the next connection. */
   ack(): void;
-  /** Done with this one and all before it. For `Exclusive` and `Failover`. */
+  /** Cumulatively acknowledges this message and all earlier ones. For `Exclusive` and `Failover` subscriptions. */
   ackUpToHere(): void;
-  /** Not done: it comes again, after the consumer's `retryDelayMs` or its own. */
+  /** Negatively acknowledges the message. It is redelivered after `delayMs`, or the consumer's `retryDelayMs`. */
   nack(options?: { delayMs?: number }): void;
 }
 
 export interface RunOptions {
   /** How many messages are handled at once; default 1. Messages with the same key are handled one at a time, except on Shared subscriptions. */
   concurrency?: number;
-  /** Told when the handler failed; the message comes again. Default: the error is printed. */
+  /** Called when the handler fails; the message is redelivered. Default: prints the error. */
   onError?: (error: unknown, message: ConsumerMessage) => void;
 }
 

@@ -1,6 +1,6 @@
 import { badArgument, type ClientError } from './errors.js';
 
-/** `domain/tenant/namespace/topic`, each part percent-encoded, as it stands in WebSocket and REST paths. */
+/** Returns `domain/tenant/namespace/topic` with each part percent-encoded, for WebSocket and REST paths. */
 export function topicPath(name: string): string {
   // Programs without types: a setting that is missing.
   if (typeof name !== 'string') throw notTopic(name);
@@ -14,7 +14,7 @@ export function topicPath(name: string): string {
 }
 
 function notTopic(given: unknown): ClientError {
-  return badArgument(`${given} is not a topic: write TOPIC, TENANT/NAMESPACE/TOPIC or persistent://TENANT/NAMESPACE/TOPIC`);
+  return badArgument(`${given} is not a topic: use TOPIC, TENANT/NAMESPACE/TOPIC or persistent://TENANT/NAMESPACE/TOPIC`);
 }
 
 /** The name in full, `persistent://TENANT/NAMESPACE/TOPIC`. */

@@ -45,7 +45,7 @@ function Pages({ settings }: { settings: Settings }) {
   return (
     <MayChange value={!settings.isReadOnly}>
       <button type="button" className="skip" onClick={() => document.getElementById('content')?.focus()}>
-        To the content
+        Skip to content
       </button>
       <SideBar settings={settings} page={page === '' ? 'overview' : page === 'topic' ? 'topics' : page} />
       <main id="content" tabIndex={-1}>
@@ -143,12 +143,12 @@ function SignIn({ reason }: { reason: string }) {
       <form onSubmit={submit} className="panel sign-in">
         <img src={brokerUrl('/console/icon.svg')} alt="" width="40" height="40" />
         <h1>Daybook</h1>
-        <p>This broker wants to know who you are. Your token stays in this tab and is forgotten with it.</p>
+        <p>This broker requires authentication. Your token is kept only in this tab, until you close it.</p>
         <label className="field">
           <span>Token</span>
           <input name="token" type="password" required autoComplete="off" spellCheck={false} />
           <small>
-            Where there is none yet: <code>daybook tokens create NAME</code>
+            To create a token: <code>daybook tokens create NAME</code>
           </small>
         </label>
         {wasRefused && <Failure error={new Error(reason)} />}

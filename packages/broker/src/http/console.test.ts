@@ -67,7 +67,7 @@ t.test('the console in a browser', { skip, timeout: 120_000 }, async (t) => {
     const shop = await openShop(base);
     t.teardown(() => shop.close());
     const pages: [name: string, path: string, waitFor: string][] = [
-      ['overview', '', 'text=Everything works'],
+      ['overview', '', 'text=The cluster is healthy'],
       ['topics', 'topics', 'text=payments'],
       ['subscriptions', `topic/${encodeURIComponent(ordersTopic)}`, 'text=not acknowledged, among'],
       ['messages', `topic/${encodeURIComponent(ordersTopic)}/messages`, 'pre'],
@@ -140,13 +140,13 @@ t.test('the console in a browser', { skip, timeout: 120_000 }, async (t) => {
     await page.goto(`http://${base}/console#/topic/${encodeURIComponent(ordersTopic)}`);
     const warehouse = page.locator('details', { hasText: 'warehouse' });
     await warehouse.getByRole('button', { name: 'Skip all' }).click();
-    await dialog.getByRole('button', { name: 'Skip them' }).click();
-    await page.getByText('goes on with what is published').waitFor();
+    await dialog.getByRole('button', { name: 'Skip backlog' }).click();
+    await page.getByText('Skipped the backlog of').waitFor();
     const skipped = Number(await backlogOf(ordersTopic, 'warehouse'));
     await warehouse.getByRole('button', { name: 'Replay' }).click();
-    await dialog.getByLabel('From').selectOption('the oldest message that is stored');
+    await dialog.getByLabel('From').selectOption('the oldest stored message');
     await dialog.getByRole('button', { name: 'Replay' }).click();
-    await page.getByText('begins again there').waitFor();
+    await page.getByText('was reset to this position').waitFor();
     t.ok(Number(await backlogOf(ordersTopic, 'warehouse')) >= skipped + 120);
 
     await page.getByRole('tab', { name: 'Policies' }).click();
@@ -210,8 +210,8 @@ t.test('the console in a browser', { skip, timeout: 120_000 }, async (t) => {
     await page.getByLabel('Token').fill(await tokenOf('somebody'));
     await page.getByRole('button', { name: 'Sign in' }).click();
     await page.getByRole('link', { name: 'Topics' }).click();
-    await page.getByText('Your token may not see this').waitFor();
-    await page.getByLabel('Name of a topic').fill('shop/production/orders');
+    await page.getByText('Your token lacks permission to view this').waitFor();
+    await page.getByLabel('Topic name').fill('shop/production/orders');
     t.same(await violations(page), []);
     await page.getByRole('button', { name: 'Open' }).click();
     await page.getByRole('heading', { name: 'orders' }).waitFor();

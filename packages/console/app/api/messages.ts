@@ -130,7 +130,7 @@ class Reader {
     this.#socket.send(JSON.stringify({ type: 'seek', ...place }));
     for (;;) {
       const frame = await this.#frames.next(10_000);
-      if (frame === undefined) throw new Error('The broker has not found the place within 10 s: try again.');
+      if (frame === undefined) throw new Error('The broker did not find the position within 10 s: try again.');
       if (frame.startsWith('{"seek"')) break;
     }
     this.isAtEnd = false;
@@ -217,12 +217,13 @@ export async function publish(topic: string, messages: readonly NewMessage[]): P
     while (ids.length < messages.length) {
       while (sentCount < messages.length && sentCount - ids.length < unansweredMax) socket.send(JSON.stringify(messages[sentCount++]));
       const frame = await frames.next(storedMs);
-      const answer = JSON.parse(frame ?? '{"errorMsg":"the broker has not answered in time"}') as {
+      const answer = JSON.parse(frame ?? '{"errorMsg":"the broker did not respond in time"}') as {
         result?: string;
         messageId?: string;
         errorMsg?: string;
       };
-      if (answer.result !== 'ok') throw new Error(`${ids.length} of ${messages.length} are stored, then: ${answer.errorMsg ?? answer.result}`);
+      if (answer.result !== 'ok')
+        throw new Error(`Stored ${ids.length} of ${messages.length} messages, then failed: ${answer.errorMsg ?? answer.result}`);
       ids.push(answer.messageId ?? '');
     }
     return ids;

@@ -51,10 +51,10 @@ export async function call<T = null>(path: string, { method = 'GET', body, signa
     ...(body !== undefined && { body: JSON.stringify(body) }),
   }).catch((error: unknown) => {
     if (signal?.aborted) throw error;
-    throw new CallFailed(0, 'The broker does not answer. This page goes on when it does.');
+    throw new CallFailed(0, 'The broker is not responding. This page retries automatically.');
   });
   const text = await response.text();
-  if (!response.ok) throw new CallFailed(response.status, reasonIn(text) || `The broker answered ${response.status}`);
+  if (!response.ok) throw new CallFailed(response.status, reasonIn(text) || `The broker returned ${response.status}`);
   return (text === '' ? null : JSON.parse(text)) as T;
 }
 

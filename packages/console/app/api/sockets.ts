@@ -16,7 +16,7 @@ export async function openSocket(
     socket.onerror = () =>
       reject(
         new Error(
-          `The broker refused to ${kind === 'producer' ? 'take messages for' : 'read'} ${topic}. Its rights, a limit, or another client may be in the way.`,
+          `The broker refused to ${kind === 'producer' ? 'accept messages for' : 'read'} ${topic}. Check permissions, limits and conflicting clients.`,
         ),
       );
   });
@@ -35,7 +35,7 @@ export class Frames {
       this.#wake?.();
     };
     socket.onclose = ({ reason }) => {
-      this.#ended = new Error(reason || 'The connection to the broker ended.');
+      this.#ended = new Error(reason || 'The connection to the broker closed.');
       this.#wake?.();
     };
   }

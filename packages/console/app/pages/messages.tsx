@@ -44,7 +44,7 @@ export function MessagesTab({ topic, subscriptions }: { topic: string; subscript
         </div>
       )}
       <p className="muted status" aria-live="polite">
-        {isFetching ? 'Looking …' : data !== undefined && found(messages.length, data.seenCount, wanted.search)}
+        {isFetching ? 'Loading …' : data !== undefined && found(messages.length, data.seenCount, wanted.search)}
       </p>
       {chosen !== undefined && (
         <div className="messages">
@@ -57,8 +57,8 @@ export function MessagesTab({ topic, subscriptions }: { topic: string; subscript
 }
 
 function found(shownCount: number, seenCount: number, search: string): string {
-  if (shownCount === 0) return search === '' ? 'There is no message from there on.' : `None of ${plural(seenCount, 'message')} has that.`;
-  return search === '' ? plural(shownCount, 'message') : `${plural(shownCount, 'message')} of ${count(seenCount)} looked at`;
+  if (shownCount === 0) return search === '' ? 'No messages at or after this position.' : `No match in ${plural(seenCount, 'message')}.`;
+  return search === '' ? plural(shownCount, 'message') : `${plural(shownCount, 'message')} of ${count(seenCount)} scanned`;
 }
 
 function LookForm({ look: start }: { look(from: Start, search: string): void }) {
@@ -76,7 +76,7 @@ function LookForm({ look: start }: { look(from: Start, search: string): void }) 
   };
   return (
     <form className="look" onSubmit={submit}>
-      <select aria-label="Which messages" value={place} onChange={({ target }) => setPlace(target.value)}>
+      <select aria-label="Start position" value={place} onChange={({ target }) => setPlace(target.value)}>
         <option value="newest">Newest</option>
         <option value="oldest">Oldest</option>
         <option value="time">From a time</option>
@@ -93,9 +93,9 @@ function LookForm({ look: start }: { look(from: Start, search: string): void }) 
         />
       )}
       {place === 'position' && <input name="position" required aria-label="Message, as ledger:entry" placeholder="ledger:entry" />}
-      <input name="search" type="search" aria-label="With this in key, properties or text" placeholder="Search key, properties, text   /" />
+      <input name="search" type="search" aria-label="Search in key, properties or text" placeholder="Search key, properties, text   /" />
       <button type="submit" className="button">
-        Look
+        Search
       </button>
       <Failure error={error} />
     </form>

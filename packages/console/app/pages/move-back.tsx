@@ -31,7 +31,7 @@ export function MoveBackDialog({ topic, letter, subscriptions }: MoveBackDialogP
       }}
     >
       {subscriptions.length > 0 && (
-        <Field label="Take from">
+        <Field label="Source">
           <select name="subscription">
             <option value="">pending dead letters</option>
             {subscriptions.map((name) => (

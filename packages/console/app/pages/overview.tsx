@@ -16,7 +16,7 @@ export function OverviewPage() {
     <>
       <div className="title">
         <h1>Overview</h1>
-        {problems.length === 0 && <p className="all-well">Everything works.</p>}
+        {problems.length === 0 && <p className="all-well">The cluster is healthy.</p>}
       </div>
       <Failure error={error} />
       {problems.length > 0 && (
@@ -29,7 +29,7 @@ export function OverviewPage() {
         <Stat label="Messages out" value={rate(total('brk_out_rate'))} unit="/s" />
         <Stat label="Backlog" value={count(total('brk_msg_backlog'))} unit="messages" />
         <Stat label="Stored" value={bytes(total('brk_storage_size'))} />
-        <Stat label="Topics in use" value={count(total('brk_no_of_topics'))} />
+        <Stat label="Active topics" value={count(total('brk_no_of_topics'))} />
         <Stat label="Producers" value={count(total('brk_no_of_producers'))} />
         <Stat label="Consumers" value={count(total('brk_no_of_consumers'))} />
       </dl>
@@ -48,7 +48,7 @@ export function OverviewPage() {
           columns={namespaceColumns}
           rows={namespaces}
           keyOf={({ dimensions }) => dimensions.namespace}
-          empty="No topic is in use. Messages make one: daybook produce orders -m hello"
+          empty="No active topics. Publish a message to create one: daybook produce orders -m hello"
         />
       </Panel>
     </>
@@ -76,9 +76,9 @@ export function problemsOf({ brokers, bookies, ledgersMissingCopies }: ClusterSt
   const names = (some: readonly { bookieId: string }[]) => some.map(({ bookieId }) => bookieId).join(', ');
   return [
     ...silent.map(({ brokerId }) => ({
-      code: 'silent',
-      text: `broker ${brokerId} does not answer`,
-      wayOut: 'look at its log; others take its topics when it ends',
+      code: 'not responding',
+      text: `broker ${brokerId} is not responding`,
+      wayOut: 'check its log; other brokers take over its topics when it stops',
     })),
     ...(down.length === 0
       ? []
@@ -86,7 +86,7 @@ export function problemsOf({ brokers, bookies, ledgersMissingCopies }: ClusterSt
           {
             code: 'down',
             text: `${plural(down.length, 'bookie is', 'bookies are')} down: ${names(down)}`,
-            wayOut: 'start it again, or let autorecovery copy what it held',
+            wayOut: 'restart it, or let autorecovery re-replicate its ledgers',
           },
         ]),
     ...(readOnly.length === 0
@@ -94,14 +94,14 @@ export function problemsOf({ brokers, bookies, ledgersMissingCopies }: ClusterSt
       : [
           {
             code: 'read-only',
-            text: `${plural(readOnly.length, 'bookie takes', 'bookies take')} no new messages: ${names(readOnly)}`,
+            text: `${plural(readOnly.length, 'bookie accepts', 'bookies accept')} no new messages: ${names(readOnly)}`,
             wayOut: 'its disk is most likely full: consume messages, shorten the retention, or add a bookie',
           },
         ]),
     ...full.map((bookie) => ({
       code: 'full',
       text: `the disk of ${bookie.bookieId} is ${Math.round(usedShare(bookie) * 100)} % full`,
-      wayOut: 'make room before it takes no more messages',
+      wayOut: 'free disk space before the bookie becomes read-only',
     })),
     ...heldUp.map(({ bookieId, heldUpBy }) => ({ code: 'held-up', text: `bookie ${bookieId} cannot leave yet`, wayOut: String(heldUpBy) })),
     ...(ledgersMissingCopies === 0
@@ -109,8 +109,8 @@ export function problemsOf({ brokers, bookies, ledgersMissingCopies }: ClusterSt
       : [
           {
             code: 'copies',
-            text: `${plural(ledgersMissingCopies, 'ledger')} ${ledgersMissingCopies === 1 ? 'is' : 'are'} missing copies`,
-            wayOut: 'autorecovery makes them again; this number falls while it works',
+            text: `${plural(ledgersMissingCopies, 'ledger')} ${ledgersMissingCopies === 1 ? 'is' : 'are'} missing replicas`,
+            wayOut: 'autorecovery restores them; this number falls as it progresses',
           },
         ]),
   ];
@@ -143,7 +143,8 @@ const brokerColumns: readonly Column<Broker>[] = [
     name: 'Broker',
     cell: ({ brokerId, isLeader, namespaces }) => (
       <>
-        <span className="name">{brokerId}</span> {isLeader && <Badge>leader</Badge>} {namespaces === undefined && <Badge tone="bad">silent</Badge>}
+        <span className="name">{brokerId}</span> {isLeader && <Badge>leader</Badge>}{' '}
+        {namespaces === undefined && <Badge tone="bad">not responding</Badge>}
       </>
     ),
   },
@@ -161,7 +162,7 @@ const bookieColumns: readonly Column<Bookie>[] = [
     name: 'Disk',
     cell: (bookie) => {
       const { totalBytes, freeBytes = 0 } = bookie;
-      if (totalBytes === undefined) return <span className="muted">not known</span>;
+      if (totalBytes === undefined) return <span className="muted">unknown</span>;
       const share = usedShare(bookie);
       return (
         <div className="disk">

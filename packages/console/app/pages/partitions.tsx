@@ -10,7 +10,7 @@ export function Partitions({ byName }: { byName: Record<string, TopicStats> }) {
   const partitions = Object.entries(byName).map(([name, stats]) => ({ ...stats, topic: name }));
   return (
     <Panel title="Partitions">
-      <Table label="Partitions" columns={columns} rows={partitions} keyOf={({ topic: name }) => name} empty="No partition is in use yet." />
+      <Table label="Partitions" columns={columns} rows={partitions} keyOf={({ topic: name }) => name} empty="No active partitions yet." />
     </Panel>
   );
 }

@@ -52,14 +52,14 @@ export function PolicyTable({ path, readPath = path, level }: PolicyTableProps) 
     { name: 'Policy', cell: ({ name }) => <PolicyName name={name} /> },
     {
       name: 'In effect',
-      cell: ({ value, isObeyed }) => (isObeyed ? <Value value={value} /> : <span className="muted">kept, has no effect yet</span>),
+      cell: ({ value, isObeyed }) => (isObeyed ? <Value value={value} /> : <span className="muted">stored only, no effect</span>),
     },
-    { name: 'Comes from', cell: (policy) => <Source policy={policy} level={level} /> },
+    { name: 'Source', cell: (policy) => <Source policy={policy} level={level} /> },
     ...(mayChange ? [{ name: 'Change', cell: (policy: ExplainedPolicy) => <PolicyDialog path={path} policy={policy} level={level} /> }] : []),
   ];
   return (
     <Panel
-      title={level === 'topic' ? 'What holds for this topic' : 'What holds for its topics'}
+      title={level === 'topic' ? 'Effective topic policies' : 'Effective namespace policies'}
       actions={
         <input
           type="search"
@@ -71,7 +71,7 @@ export function PolicyTable({ path, readPath = path, level }: PolicyTableProps) 
       }
     >
       <Failure error={error} />
-      <Table label="Policies" columns={columns} rows={rows} keyOf={({ name }) => name} empty="No policy has such a name." />
+      <Table label="Policies" columns={columns} rows={rows} keyOf={({ name }) => name} empty="No matching policies." />
     </Panel>
   );
 }
@@ -103,9 +103,9 @@ function PolicyName({ name }: { name: string }) {
 
 /** A value for people: an object as its parts. */
 function Value({ value }: { value: unknown }) {
-  if (value === undefined || value === null) return <span className="muted">nothing</span>;
+  if (value === undefined || value === null) return <span className="muted">not set</span>;
   if (typeof value !== 'object') return <code>{String(value)}</code>;
-  if (Array.isArray(value)) return value.length === 0 ? <span className="muted">nothing</span> : <code>{value.join(', ')}</code>;
+  if (Array.isArray(value)) return value.length === 0 ? <span className="muted">not set</span> : <code>{value.join(', ')}</code>;
   return (
     <ul className="value">
       {partsOf(value).map(([name, part]) => (

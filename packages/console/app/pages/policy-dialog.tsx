@@ -29,7 +29,7 @@ export function PolicyDialog({ path, policy, level }: PolicyDialogProps) {
             body: parts === undefined ? jsonOf(fields.get('value'), accepts) : valuesOf(fields, parts),
           });
         await refresh();
-        return `${name} holds from now on.`;
+        return `${name} is saved and in effect.`;
       }}
     >
       {parts === undefined ? (
@@ -45,7 +45,7 @@ export function PolicyDialog({ path, policy, level }: PolicyDialogProps) {
       )}
       {own !== undefined && (
         <label className="check">
-          <input type="checkbox" name="unset" /> Say nothing here: what is above holds again
+          <input type="checkbox" name="unset" /> Unset here and use the inherited value
         </label>
       )}
     </FormDialog>
@@ -58,13 +58,13 @@ function Levels({ policy, level }: Omit<PolicyDialogProps, 'path'>) {
     <dl className="facts">
       {levels.map((each) => (
         <div key={each}>
-          <dt>{each === level ? `This ${each} says` : `Its ${each} says`}</dt>
+          <dt>{each === level ? `Set on this ${each}` : `Set on its ${each}`}</dt>
           <dd>{policy[each] === undefined ? 'nothing' : <code>{JSON.stringify(policy[each])}</code>}</dd>
         </div>
       ))}
       {policy.settings.length > 0 && (
         <div>
-          <dt>Settings of the broker</dt>
+          <dt>Broker settings</dt>
           <dd>{policy.settings.join(', ')}</dd>
         </div>
       )}
@@ -104,7 +104,7 @@ function jsonOf(given: FormDataEntryValue | null, accepts: string): unknown {
     return JSON.parse(text);
   } catch {
     if (accepts === '') return text;
-    throw new Error(`This is no JSON. It is ${accepts}.`);
+    throw new Error(`Invalid JSON. Expected ${accepts}.`);
   }
 }
 

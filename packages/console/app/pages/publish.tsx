@@ -39,7 +39,7 @@ export function PublishDialog({ topic }: { topic: string }) {
           <input name="delay" type="number" min="0" defaultValue="0" />
         </Field>
       </div>
-      <Field label="Properties" hint="one on each line: name=value">
+      <Field label="Properties" hint="one per line: name=value">
         <textarea name="properties" rows={2} spellCheck={false} />
       </Field>
     </FormDialog>
@@ -55,7 +55,7 @@ function propertiesIn(text: string): Record<string, string> {
   return Object.fromEntries(
     lines.map((line) => {
       const [, name, value] = /^\s*([^=]+?)\s*=(.*)$/.exec(line) ?? [];
-      if (name === undefined) throw new Error(`A property is name=value, not ${line}`);
+      if (name === undefined) throw new Error(`A property must be name=value, not ${line}`);
       return [name, value ?? ''];
     }),
   );

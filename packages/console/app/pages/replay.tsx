@@ -20,7 +20,7 @@ export function ReplayDialog({ topic, subscriptions, from }: ReplayDialogProps) 
     <FormDialog
       opener={from === undefined ? 'Replay' : 'Replay from here'}
       title={only === undefined ? 'Replay' : `Replay to ${only}`}
-      description={<p>It gets all messages from there on again, also those it has acknowledged. Consumers stay connected.</p>}
+      description={<p>All messages from this position are redelivered, including acknowledged ones. Consumers stay connected.</p>}
       submit="Replay"
       act={async (fields) => {
         const subscription = String(fields.get('subscription') ?? only);
@@ -31,7 +31,7 @@ export function ReplayDialog({ topic, subscriptions, from }: ReplayDialogProps) 
           for (const name of await physicalTopics(topic, position)) await call(path(name), { method: 'POST', body: position ?? 'earliest' });
         }
         await refresh();
-        return `${subscription} begins again there.`;
+        return `${subscription} was reset to this position.`;
       }}
     >
       {only === undefined && (
@@ -47,7 +47,7 @@ export function ReplayDialog({ topic, subscriptions, from }: ReplayDialogProps) 
         <select value={place} onChange={({ target }) => setPlace(target.value)}>
           <option value="time">a time</option>
           <option value="message">a message</option>
-          <option value="oldest">the oldest message that is stored</option>
+          <option value="oldest">the oldest stored message</option>
         </select>
       </Field>
       {place === 'time' && (
@@ -66,7 +66,7 @@ export function ReplayDialog({ topic, subscriptions, from }: ReplayDialogProps) 
 
 export function positionIn(text: string) {
   const position = parsePosition(text);
-  if (position === undefined) throw new Error(`A message is ledger:entry, such as ${positionText({ ledgerId: 7, entryId: 5 })}`);
+  if (position === undefined) throw new Error(`A message ID must be ledger:entry, such as ${positionText({ ledgerId: 7, entryId: 5 })}`);
   return position;
 }
 

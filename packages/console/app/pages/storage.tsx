@@ -59,7 +59,7 @@ export function StorageTab({ topic }: { topic: string }) {
       </Scroll>
       {ledgers.length > shownMax && (
         <button type="button" className="button" onClick={() => setShownMax(shownMax + shownAtOnce)}>
-          Show older ones
+          Show older ledgers
         </button>
       )}
     </Panel>
@@ -69,7 +69,7 @@ export function StorageTab({ topic }: { topic: string }) {
 type Ledger = LedgerInfo & ReturnType<typeof ledgerRecord>;
 
 function State({ state, underReplicated }: Ledger) {
-  if (underReplicated) return <Badge tone="warn">copies missing</Badge>;
+  if (underReplicated) return <Badge tone="warn">under-replicated</Badge>;
   return state === 'OPEN' ? <Badge tone="accent">being written</Badge> : <Badge>{state.toLowerCase()}</Badge>;
 }
 

@@ -17,7 +17,7 @@ export function SubscriptionsTab({ topic, stats }: { topic: string; stats: Topic
   return (
     <div className="subscriptions">
       <NewSubscription topic={topic} />
-      {subscriptions.length === 0 && <p className="empty">Nobody has subscribed: messages are kept as long as the retention says.</p>}
+      {subscriptions.length === 0 && <p className="empty">No subscriptions: the retention policy determines how long messages are kept.</p>}
       {subscriptions.map(([name, subscription]) => (
         <Subscription
           key={name}
@@ -48,8 +48,8 @@ function Subscription({ topic, name, subscription, internal, reasons, isOpen }: 
       <summary>
         <span className="name">{name}</span>
         <span>
-          <Badge>{type === 'None' ? 'no consumer' : type}</Badge> {keySharedMode === 'STICKY' && <Badge>chosen keys</Badge>}{' '}
-          {!isDurable && <Badge>in memory</Badge>}
+          <Badge>{type === 'None' ? 'no consumer' : type}</Badge> {keySharedMode === 'STICKY' && <Badge>sticky key ranges</Badge>}{' '}
+          {!isDurable && <Badge>non-durable</Badge>}
         </span>
         <Figure value={count(msgBacklog)} label="backlog" isRaised={needsHelp} />
         <Figure value={count(unackedMessages)} label="unacknowledged" />
@@ -115,7 +115,7 @@ function Holes({ internal, cursor }: { internal: InternalStats; cursor: CursorIn
 }
 
 const consumerColumns: readonly Column<ConsumerStats>[] = [
-  { name: 'Consumer', cell: ({ consumerName }) => <span className="name">{consumerName === '' ? 'without a name' : consumerName}</span> },
+  { name: 'Consumer', cell: ({ consumerName }) => <span className="name">{consumerName === '' ? 'unnamed' : consumerName}</span> },
   { name: 'Address', isExtra: true, cell: ({ address }) => address.replace(/^\//, '') },
   { name: 'Since', isExtra: true, cell: ({ connectedSince }) => time(connectedSince) },
   { name: 'Out /s', isNumber: true, cell: ({ msgRateOut }) => rate(msgRateOut) },
@@ -141,20 +141,22 @@ function SubscriptionActs({ topic, name, backlog }: { topic: string; name: strin
       <FormDialog
         opener="Skip all"
         title={`Skip the backlog of ${name}?`}
-        description={<p>{sentence(`${plural(backlog, 'message')} will count as acknowledged. Replay brings back what is still stored`)}</p>}
-        submit="Skip them"
+        description={
+          <p>{sentence(`${plural(backlog, 'message')} will be marked as acknowledged. Replay can redeliver those that are still stored`)}</p>
+        }
+        submit="Skip backlog"
         isDangerous
         act={async () => {
           await call(path('skip_all'), { method: 'POST' });
           await refresh();
-          return `${name} goes on with what is published from now on.`;
+          return `Skipped the backlog of ${name}.`;
         }}
       />
       <FormDialog
         opener="Delete"
         title={`Delete the subscription ${name}?`}
-        description={<p>Its place in the topic is forgotten. Messages that only it was waiting for may go.</p>}
-        submit="Delete it"
+        description={<p>Its position in the topic is lost. Messages kept only for this subscription may be deleted.</p>}
+        submit="Delete permanently"
         isDangerous
         act={async (fields) => {
           await call(`${path()}?force=${fields.has('force')}`, { method: 'DELETE' });
@@ -163,7 +165,7 @@ function SubscriptionActs({ topic, name, backlog }: { topic: string; name: strin
         }}
       >
         <label className="check">
-          <input type="checkbox" name="force" /> Also while consumers are connected
+          <input type="checkbox" name="force" /> Force, even with connected consumers
         </label>
       </FormDialog>
     </div>
@@ -177,21 +179,21 @@ function NewSubscription({ topic }: { topic: string }) {
       opener="New subscription"
       openerClass="new"
       title="New subscription"
-      submit="Make it"
+      submit="Create"
       act={async (fields) => {
         const name = String(fields.get('name'));
         await call(adminPath(topic, 'subscription', name), { method: 'PUT', body: fields.get('from') });
         await refresh();
-        return `${name} is there.`;
+        return `Created ${name}.`;
       }}
     >
       <Field label="Name">
         <input name="name" required autoComplete="off" spellCheck={false} />
       </Field>
-      <Field label="Begins with">
+      <Field label="Initial position">
         <select name="from">
-          <option value="earliest">the oldest message that is stored</option>
-          <option value="latest">what is published from now on</option>
+          <option value="earliest">the oldest stored message</option>
+          <option value="latest">the next published message</option>
         </select>
       </Field>
     </FormDialog>

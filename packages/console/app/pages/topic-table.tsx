@@ -74,7 +74,7 @@ export function TopicTable({ rows, order, sortBy }: TopicTableProps) {
           ))}
         </div>
       </div>
-      {rows.length === 0 && <p className="empty">No topic has such a name.</p>}
+      {rows.length === 0 && <p className="empty">No matching topics.</p>}
     </div>
   );
 }

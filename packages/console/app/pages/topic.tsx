@@ -29,7 +29,7 @@ export function TopicPage({ topic, tab }: { topic: string; tab: string }) {
   const partitionNames = Object.keys(stats?.partitions ?? {});
   return (
     <>
-      <nav aria-label="Where this is" className="crumbs">
+      <nav aria-label="Breadcrumb" className="crumbs">
         <a href={linkTo(['topics'])}>Topics</a> / <a href={linkTo(['topics'], { filter: `${namespace}/` })}>{namespace}</a>
       </nav>
       <div className="title">
@@ -88,7 +88,7 @@ function TopicNumbers({ topic, stats }: { topic: string; stats: TopicStats }) {
         <Stat label="Messages in" value={rate(stats.msgRateIn)} unit="/s" />
         <Stat label="Messages out" value={rate(stats.msgRateOut)} unit="/s" />
         <Stat label="Backlog" value={count(backlog)} unit="messages" />
-        <Stat label="Oldest waiting" value={ageS < 0 ? 'none' : duration(ageS * 1000)} />
+        <Stat label="Backlog age" value={ageS < 0 ? 'none' : duration(ageS * 1000)} />
         <Stat label="Stored" value={bytes(stats.storageSize)} />
         <Stat label="Producers" value={count(stats.publishers.length)} />
       </dl>
@@ -115,8 +115,8 @@ function DeleteTopic({ topic }: { topic: string }) {
     <FormDialog
       opener="Delete"
       title={`Delete ${partsOf(topic).name}?`}
-      description={<p>All its messages and subscriptions go. This cannot be taken back.</p>}
-      submit="Delete it"
+      description={<p>All its messages and subscriptions are deleted. This cannot be undone.</p>}
+      submit="Delete permanently"
       isDangerous
       act={async (fields) => {
         const { partitions } = await call<{ partitions: number }>(adminPath(topic, 'partitions'));
@@ -128,7 +128,7 @@ function DeleteTopic({ topic }: { topic: string }) {
       }}
     >
       <label className="check">
-        <input type="checkbox" name="force" /> Also while clients are connected
+        <input type="checkbox" name="force" /> Force, even with connected clients
       </label>
     </FormDialog>
   );

@@ -39,7 +39,7 @@ export function TopicsPage() {
       <Failure error={error} />
       {error instanceof CallFailed && error.isForbidden && <OpenByName />}
       {data !== undefined && data.silent.length > 0 && (
-        <Failure error={new Error(`${data.silent.join(', ')} did not answer: rates of its topics are missing`)} />
+        <Failure error={new Error(`${data.silent.join(', ')} did not respond: the rates of its topics are missing`)} />
       )}
       {data !== undefined && <TopicTable rows={rows} order={order} sortBy={sortBy} />}
     </div>
@@ -68,7 +68,7 @@ function OpenByName() {
   };
   return (
     <form className="look" onSubmit={open}>
-      <input name="name" required aria-label="Name of a topic" placeholder="tenant/namespace/topic" spellCheck={false} />
+      <input name="name" required aria-label="Topic name" placeholder="tenant/namespace/topic" spellCheck={false} />
       <button type="submit" className="button">
         Open
       </button>
@@ -89,20 +89,20 @@ function NewTopic() {
     <FormDialog
       opener="New topic"
       title="New topic"
-      submit="Make it"
+      submit="Create"
       act={async (fields) => {
         const topic = fullName(String(fields.get('name')));
         const partitions = Number(fields.get('partitions'));
         await call(adminPath(topic, ...(partitions > 0 ? ['partitions'] : [])), { method: 'PUT', ...(partitions > 0 && { body: partitions }) });
         await refresh();
         location.hash = linkToTopic(topic);
-        return `${topic} is there.`;
+        return `Created ${topic}.`;
       }}
     >
       <Field label="Name" hint="orders, or tenant/namespace/orders">
         <input name="name" required autoComplete="off" spellCheck={false} />
       </Field>
-      <Field label="Partitions" hint="0: none. Each partition is a topic that may be with another broker.">
+      <Field label="Partitions" hint="0 creates a non-partitioned topic. Each partition can be served by a different broker.">
         <input name="partitions" type="number" min="0" max="10000" defaultValue="0" />
       </Field>
     </FormDialog>

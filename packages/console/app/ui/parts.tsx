@@ -114,7 +114,7 @@ export function Failure({ error }: { error: Error | null }) {
   const isForbidden = error instanceof CallFailed && error.isForbidden;
   return (
     <p className="failure" role="alert">
-      {isForbidden && <strong>Your token may not see this. </strong>}
+      {isForbidden && <strong>Your token lacks permission to view this. </strong>}
       {sentence(error.message)}
     </p>
   );
