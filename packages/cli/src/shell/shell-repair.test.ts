@@ -87,7 +87,7 @@ t.test('daybook shell and HTTP: three bookies, one is lost, one retires', { skip
 
   const bad: readonly (readonly [method: string, path: string, body: object | undefined, status: number, says: RegExp])[] = [
     ['GET', '/api/v1/ledger/metadata?ledger_id=4242', undefined, 404, /no ledger 4242/],
-    ['GET', '/api/v1/ledger/metadata', undefined, 400, /say ledger_id/],
+    ['GET', '/api/v1/ledger/metadata', undefined, 400, /ledger_id is required/],
     ['GET', '/api/v1/ledger/read?ledger_id=x', undefined, 400, /whole number/],
     ['GET', '/api/v1/ledger/list?page=0', undefined, 400, /start at 1/],
     ['GET', '/api/v1/ledger/list?print_metadata=maybe', undefined, 400, /true nor false/],
