@@ -44,7 +44,7 @@ export async function keyValueStory(metadataUrl: string | undefined, print: (lin
 
     // Writes are under way when it is killed: some will have been acknowledged, for others nobody can say.
     const writing = Promise.all(Array.from({ length: 8 }, (_, writer) => writeUntilItFails(a, writer, acknowledged)));
-    await clock.sleep(150);
+    for (let waits = 0; waits < 200 && acknowledged.size <= 20; waits++) await clock.sleep(150);
     a.process.kill('SIGKILL');
     const killedMs = clock.monoMs();
     print('killing a with SIGKILL during a write');
