@@ -120,7 +120,7 @@ export class LocalCluster {
 
   #memberEnded({ role, name }: { role: MemberRole; name: string }, pid: number, how: string, command: readonly string[]): void {
     if (this.#isEnding) return;
-    this.#print(`${name} (pid ${pid}) ${how}; the rest goes on. Its log: ${this.#folder.logFile(name)}`);
+    this.#print(`${name} (pid ${pid}) ${how}; the other members keep running. Its log: ${this.#folder.logFile(name)}`);
     this.#print(`  to start it again: ${command.map((word) => quoted(withoutSecret(word))).join(' ')}`);
     this.#alive[role].delete(name);
     if (this.#isReady && Object.values(this.#alive).every((names) => names.size === 0))

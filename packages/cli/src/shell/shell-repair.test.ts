@@ -92,7 +92,7 @@ t.test('daybook shell and HTTP: three bookies, one is lost, one retires', { skip
     ['GET', '/api/v1/ledger/list?page=0', undefined, 400, /start at 1/],
     ['GET', '/api/v1/ledger/list?print_metadata=maybe', undefined, 400, /true nor false/],
     ['DELETE', '/api/v1/ledger/delete?ledger_id=4242', undefined, 404, /no ledger 4242/],
-    ['PUT', '/api/v1/ledger/delete?ledger_id=1', undefined, 405, /DELETE is/],
+    ['PUT', '/api/v1/ledger/delete?ledger_id=1', undefined, 405, /use DELETE$/],
     ['GET', '/api/v1/bookie/list_bookies?type=x', undefined, 400, /rw, ro, all/],
     ['PUT', '/api/v1/autorecovery/status', undefined, 400, /enabled=true/],
     ['PUT', '/api/v1/autorecovery/lost_bookie_recovery_delay', { delay_seconds: -1 }, 400, /whole number/],

@@ -101,7 +101,7 @@ t.test('recover: a ledger cannot be repaired → the first one ends it, or all s
   const reports: LedgerReport[] = [];
   const onLedger = (report: LedgerReport) => void reports.push(report);
   const skipping = recoverBookies(tools, { bookies: [b1], skipUnrecoverableLedgers: true, deleteCookie: true, onLedger });
-  t.match(await world.rejection(skipping), { code: 'REPAIR_STILL_NAMED', message: new RegExp(`ledger ${bad} among them`) });
+  t.match(await world.rejection(skipping), { code: 'REPAIR_STILL_NAMED', message: new RegExp(`including ledger ${bad}`) });
   t.match(
     reports.find(({ outcome }) => outcome === 'failed'),
     { ledgerId: bad, reason: /entry 3/ },
