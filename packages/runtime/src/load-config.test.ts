@@ -3,8 +3,8 @@ import { dirname } from 'node:path';
 import t, { type Test } from 'tap';
 import { z } from 'zod';
 import { configTable } from './config-table.js';
-import { withoutJsonComments } from './json-comments.js';
 import { loadConfig } from './load-config.js';
+import { strictJson } from './text/json.js';
 
 const schema = z
   .strictObject({
@@ -129,9 +129,9 @@ t.test('loadConfig: schema that would ignore unknown keys → broken invariant',
   t.throws(() => loadConfig({ schema: z.object({ a: z.string().default('') }) }), { name: 'BrokenInvariant' });
 });
 
-t.test('withoutJsonComments: comment marks in strings → kept; positions → unchanged', async (t) => {
+t.test('strictJson: comment marks in strings → kept; positions → unchanged', async (t) => {
   const text = '{"a": "x//y /* \\" */", /* one\n two */ "b": 1} // end';
-  const blanked = withoutJsonComments(text);
+  const blanked = strictJson(text, 'settings');
   t.same(JSON.parse(blanked), { a: 'x//y /* " */', b: 1 });
   t.equal(blanked.length, text.length);
 });
