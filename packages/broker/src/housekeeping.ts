@@ -75,7 +75,7 @@ export class Housekeeping {
           await chore.run(signal);
           chore.dueRound = round + chore.everyRounds;
         } catch (error) {
-          logger.info({ chore: chore.name, error }, 'housekeeping: this is tried again in a minute');
+          logger.info({ chore: chore.name, error }, 'a housekeeping task failed; retrying in a minute');
         }
       }
       await clock.sleep(roundMs, signal);

@@ -81,8 +81,8 @@ t.test('loadConfig: many problems → one error that names each key, value, sour
     const lines = (error as Error).message.split('\n').slice(1).sort();
     t.same(lines, [
       '  DAYBOOK_DIGST (environment): unknown setting; did you mean DAYBOOK_DIGEST?',
-      `  adminToken (file ${file}, line 1): must be a text of at least 8 characters`,
-      '  clusterName: is required and must be a text',
+      `  adminToken (file ${file}, line 1): must be a string of at least 8 characters`,
+      '  clusterName: is required and must be a string',
       '  digets (flag): unknown setting; did you mean digest?',
       `  flushDelayMs = -1 (file ${file}, line 1): must be a number from 0`,
       '  isReadOnly = "maybe" (flag --isReadOnly): must be true or false',

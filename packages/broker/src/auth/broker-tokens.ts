@@ -61,7 +61,7 @@ export class BrokerTokens {
     for (;;) {
       const found = await readRecord(store, paths.brokerKey);
       if (typeof found?.record.key === 'string') return Buffer.from(found.record.key, 'base64');
-      if (found !== undefined) throw metadataErrors.CORRUPT(paths.brokerKey, 'there is no key in it');
+      if (found !== undefined) throw metadataErrors.CORRUPT(paths.brokerKey, 'it contains no key');
       await createRecord(store, paths.brokerKey, { key: Buffer.from(random.bytes(32)).toString('base64') });
     }
   }

@@ -4,7 +4,7 @@ export const authErrors = defineErrors('AUTH', {
   MISSING: {
     retry: 'never',
     text: () =>
-      'Authentication required: send "Authorization: Bearer TOKEN" (daybook commands: --token or DAYBOOK_TOKEN); docs/security.md says who makes tokens',
+      'Authentication required: send "Authorization: Bearer TOKEN" (daybook commands: --token or DAYBOOK_TOKEN); see docs/security.md to create a token',
   },
   REFUSED: { retry: 'never', text: (why: string) => `Failed to authenticate: ${why}` },
   ISSUER_UNREACHABLE: { retry: 'later', text: (issuer: string) => `Failed to authenticate: the keys of ${issuer} cannot be fetched; try again` },
@@ -12,18 +12,22 @@ export const authErrors = defineErrors('AUTH', {
     retry: 'later',
     text: () => 'Failed to authenticate: too many attempts from this address have failed; try again in a minute',
   },
-  FORBIDDEN: { retry: 'never', text: (role: string, whose: string) => `Not authorized: this is for ${whose}, and role "${role}" is none of them` },
+  FORBIDDEN: {
+    retry: 'never',
+    text: (role: string, whose: string) => `Not authorized: role "${role}" lacks permission; access is limited to ${whose}`,
+  },
   TOO_MANY_REVOKED: {
     retry: 'never',
-    text: (max: number) => `${max} tokens are revoked already: make a new key (daybook tokens init), which ends all tokens of the old one`,
+    text: (max: number) =>
+      `The limit of ${max} revoked tokens is reached: create a new key (daybook tokens init), which invalidates all tokens of the old key`,
   },
 });
 
 export const authConfigErrors = defineErrors('AUTH_CONFIG', {
   NO_KEY: {
     retry: 'never',
-    text: () => 'authenticationEnabled needs a key for tokens: set tokenSecretKey or tokenPublicKey, which "daybook tokens init" makes',
+    text: () => 'authenticationEnabled needs a key for tokens: set tokenSecretKey or tokenPublicKey ("daybook tokens init" creates a key)',
   },
-  NO_SUPERUSER: { retry: 'never', text: () => 'adminToken needs superUserRoles: whoever shows it has the first of these roles' },
+  NO_SUPERUSER: { retry: 'never', text: () => 'adminToken needs superUserRoles: the token authenticates as the first of these roles' },
   BAD_KEY: { retry: 'never', text: (setting: string, detail: string) => `${setting} cannot be used: ${detail}` },
 });

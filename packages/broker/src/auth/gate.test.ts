@@ -123,7 +123,7 @@ t.test(
       [await tokenOf('alice'), /for "alice".*"root"/],
       [await tokenOf('root', { exp: 1 }), /expired/],
       ['x', /authenticate/],
-      [7, /"token", a text/],
+      [7, /requires a "token" string/],
     ] as const)
       t.match(await renew(lost, JSON.stringify({ type: 'authenticate', token: bad })), { authenticated: false, reason });
     await rest(near.base, 'PUT', '/admin/v2/tokens/revoked/old', undefined, { headers: await as('root') });

@@ -5,16 +5,16 @@ import { type Action, Grants } from './grants.js';
 export const rules = {
   /** Not even asked who they are. */
   anybody: 'anybody',
-  known: 'whoever says who they are',
+  known: 'authenticated clients',
   superuser: 'superusers',
   'tenant admin': 'admins of the tenant',
   /** The same people. Pulsar refuses what concerns one topic with another status. */
   'topic admin': 'admins of the tenant',
   'namespace user': 'roles that may produce or consume in the namespace',
   'namespace consumer': 'roles that may consume in the namespace',
-  'topic user': 'roles that may produce or consume there',
-  producer: 'roles that may produce there',
-  consumer: 'roles that may consume there, and use the subscription',
+  'topic user': 'roles that may produce or consume on the topic',
+  producer: 'roles that may produce on the topic',
+  consumer: 'roles that may consume on the topic and use the subscription',
 } as const;
 
 export type Rule = keyof typeof rules;

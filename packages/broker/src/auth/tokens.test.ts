@@ -56,22 +56,22 @@ t.test('tokens: forged, foreign, too early, too late → refused with the reason
   const [head, payload, signature] = good.split('.') as [string, string, string];
   const publicBytes = rsa.publicKey.export({ format: 'der', type: 'spki' });
   const table: [what: string, token: string, reason: RegExp, audience?: string][] = [
-    ['alg none', `${part({ alg: 'none' })}.${payload}.`, /none are not taken/],
-    ['alg none with a signature', `${part({ alg: 'none' })}.${payload}.${signature}`, /none are not taken/],
+    ['alg none', `${part({ alg: 'none' })}.${payload}.`, /none are not accepted/],
+    ['alg none with a signature', `${part({ alg: 'none' })}.${payload}.${signature}`, /none are not accepted/],
     ['another secret', await sign('HS256', Buffer.alloc(64, 'other')), /another key/],
     ['the public key as a secret', await sign('HS256', publicBytes), /another key/],
-    ['an algorithm without a key here', await sign('ES256', ec.privateKey), /ES256 are not taken/],
+    ['an algorithm without a key here', await sign('ES256', ec.privateKey), /ES256 are not accepted/],
     ['another payload', `${head}.${part({ sub: 'root' })}.${signature}`, /another key/],
-    ['no signature', `${head}.${payload}.`, /another key|no signed/],
+    ['no signature', `${head}.${payload}.`, /another key|not a signed/],
     ['expired', await sign('HS256', secret, { sub: 'alice', exp: nowS - 1 }), /expired/],
     ['not yet good', await sign('HS256', secret, { sub: 'alice', nbf: nowS + 60 }), /nbf/],
     ['no role', await sign('HS256', secret, {}), /names no role/],
     ['a role that is no text', await sign('HS256', secret, { sub: 7 as unknown as string }), /role|sub/],
     ['another audience', await sign('HS256', secret, { sub: 'alice', aud: 'there' }), /audience/, 'here'],
     ['no audience', good, /audience/, 'here'],
-    ['critical headers', `${part({ alg: 'HS256', crit: ['x'], x: 1 })}.${payload}.${signature}`, /no signed/],
+    ['critical headers', `${part({ alg: 'HS256', crit: ['x'], x: 1 })}.${payload}.${signature}`, /not a signed/],
     ...['', 'x', 'a.b.c', '..', `${head}.${payload}`, `${good}.x`, '\u0000', 'Basic dXNlcg==', '.'.repeat(10_000)].map(
-      (token) => [JSON.stringify(token.slice(0, 40)), token, /no signed|not taken/] as [string, string, RegExp],
+      (token) => [JSON.stringify(token.slice(0, 40)), token, /not a signed|not accepted/] as [string, string, RegExp],
     ),
   ];
   for (const [what, token, reason, audience] of table)

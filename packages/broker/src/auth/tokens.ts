@@ -22,7 +22,7 @@ export async function readToken(token: string, options: TokenOptions): Promise<I
   const payload = await readClaims(token, options);
   const { roleClaim, audienceClaim, audiences, clockSkewMs } = options;
   if (audiences !== undefined && ![payload[audienceClaim]].flat().some((named) => audiences.includes(String(named)))) {
-    throw authErrors.REFUSED(`the token is for another audience: its claim "${audienceClaim}" has to name this one`);
+    throw authErrors.REFUSED(`the token is for another audience: its claim "${audienceClaim}" must include this broker's audience`);
   }
   const role = [payload[roleClaim]].flat()[0];
   if (typeof role !== 'string' || role.trim() === '') throw authErrors.REFUSED(`the token names no role in its claim "${roleClaim}"`);
@@ -61,7 +61,7 @@ export async function readClaims(
       throw authErrors.REFUSED('the token was signed with another key');
     }
     if (error instanceof errors.JWTClaimValidationFailed) throw authErrors.REFUSED(`the token cannot be used: ${error.message}`);
-    throw authErrors.REFUSED('it is no signed JSON Web Token');
+    throw authErrors.REFUSED('the token is not a signed JSON Web Token');
   }
 }
 
@@ -86,7 +86,7 @@ async function verify(token: string, keys: JWTVerifyGetKey, options: JWTVerifyOp
 function keyAmong(keys: readonly TokenKey[]): ({ alg }: { alg: string }) => TokenKey['key'] {
   return ({ alg }) => {
     const found = keys.find(({ algorithms }) => algorithms.includes(alg));
-    if (found === undefined) throw authErrors.REFUSED(`tokens signed with ${alg.slice(0, 20)} are not taken here`);
+    if (found === undefined) throw authErrors.REFUSED(`tokens signed with ${alg.slice(0, 20)} are not accepted`);
     return found.key;
   };
 }

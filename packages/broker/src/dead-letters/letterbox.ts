@@ -196,6 +196,6 @@ class Answers implements ProducerSession {
   }
 
   ended(): void {
-    this.#reject(topicErrors.UNAVAILABLE('the topic for dead letters', 'it was unloaded or deleted'));
+    this.#reject(topicErrors.UNAVAILABLE('the dead-letter topic', 'it was unloaded or deleted'));
   }
 }

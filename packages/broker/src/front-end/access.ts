@@ -7,21 +7,22 @@ export const accessErrors = defineErrors('ACCESS', {
   ORIGIN_REFUSED: {
     retry: 'never',
     text: (origin: string) =>
-      `pages of ${origin} may not use this broker: name that origin in the setting allowedOrigins, or serve the page from the broker's own address`,
+      `the origin ${origin} is not allowed: add it to the setting allowedOrigins, or serve the page from the broker's own address`,
   },
   HOST_REFUSED: {
     retry: 'never',
     text: (host: string) =>
-      `this broker listens for its own machine only and does not know itself as ${host}: use localhost, or name that host in the setting allowedHosts`,
+      `this broker listens on loopback and does not accept the host name ${host}: use localhost, or add it to the setting allowedHosts`,
   },
   TOO_MANY_CONNECTIONS: {
     retry: 'later',
-    text: (max: number) => `this broker has ${max} connections and takes no more (setting brokerMaxConnections): use another one, or try again later`,
+    text: (max: number) =>
+      `this broker has reached its limit of ${max} connections (setting brokerMaxConnections): use another broker, or try again later`,
   },
   TOO_MANY_CONNECTIONS_OF_ADDRESS: {
     retry: 'later',
     text: (address: string, max: number) =>
-      `${address} has ${max} connections to this broker and gets no more (setting brokerMaxConnectionsPerIp): close some, or use them for several requests`,
+      `${address} has reached its limit of ${max} connections to this broker (setting brokerMaxConnectionsPerIp): close or reuse connections`,
   },
 });
 

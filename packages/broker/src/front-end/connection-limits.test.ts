@@ -23,13 +23,13 @@ t.test('more connections than an address may have → each refused with the reas
   const headers = await as('root');
   const [first, second] = [await TestClient.open(far.base, producer, headers), await TestClient.open(far.base, producer, headers)];
 
-  const reason = /127\.0\.0\.1 has 2 connections.*brokerMaxConnectionsPerIp/;
+  const reason = /127\.0\.0\.1 has reached its limit of 2 connections.*brokerMaxConnectionsPerIp/;
   const refusal = { status: 503, json: { reason } };
   t.match(await rest(far.base, 'GET', topics, undefined, { headers }), refusal);
   const posted = await rest(far.base, 'POST', '/topics/persistent/public/default/t', 'x'.repeat(3_000_000), { headers });
   t.match(posted, refusal, 'also after a large body');
   t.strictSame([posted.headers.get('retry-after'), posted.headers.get('connection')], ['1', 'close']);
-  await t.rejects(TestClient.open(far.base, producer, headers), { message: /refused with 503.*127\.0\.0\.1 has 2/ });
+  await t.rejects(TestClient.open(far.base, producer, headers), { message: /refused with 503.*127\.0\.0\.1 has reached its limit of 2/ });
   const encrypted = connect({ host: '127.0.0.1', port: Number(far.frontEnd.tlsPort), ca: readFileSync(authority.file('ca.pem')) });
   encrypted.write(`GET ${topics} HTTP/1.1\r\nhost: localhost\r\n\r\n`);
   t.match(String((await once(encrypted, 'data'))[0]), /^HTTP\/1.1 503/);
@@ -56,7 +56,10 @@ t.test('more connections than a broker may have → refused, whatever their addr
   const client = await TestClient.open(base, producer);
   const silent = connectPlain({ host: '127.0.0.1', port: frontEnd.port, localAddress: '127.0.0.2' });
   await once(silent.resume(), 'close');
-  t.match(await raw(base, 'GET /admin/v2/clusters HTTP/1.1\r\nhost: localhost\r\n\r\n'), /^HTTP\/1.1 503[\s\S]*this broker has 1 connections/);
+  t.match(
+    await raw(base, 'GET /admin/v2/clusters HTTP/1.1\r\nhost: localhost\r\n\r\n'),
+    /^HTTP\/1.1 503[\s\S]*this broker has reached its limit of 1 connections/,
+  );
   client.send({ payload: '' });
   t.match(await client.take(1), [{ result: 'ok' }]);
 });

@@ -13,11 +13,15 @@ export function explainLedger(ledgerId: LedgerId, metadata: LedgerMetadata, book
   if (reasons.length > 0) return reasons;
   const missing = [...new Set(segments.flatMap(({ ensemble }) => ensemble))].filter((one) => bookies.get(one) === undefined);
   if (missing.length > 0) {
-    const text = `ledger ${ledgerId} can be read, with fewer copies: ${missing.join(', ')} down`;
-    return [{ code: 'fewer-copies', text, wayOut: 'start them again; daybook autorecovery makes new copies by itself', bookies: missing }];
+    const text = `ledger ${ledgerId} is readable but under-replicated: ${missing.join(', ')} down`;
+    return [{ code: 'fewer-copies', text, wayOut: 'restart these bookies; daybook autorecovery restores replicas automatically', bookies: missing }];
   }
   return [
-    { code: 'healthy', text: `ledger ${ledgerId} has all its copies, and is ${state === 'OPEN' ? 'open for more' : 'complete'}`, wayOut: undefined },
+    {
+      code: 'healthy',
+      text: `ledger ${ledgerId} is fully replicated, and is ${state === 'OPEN' ? 'open for writes' : 'complete'}`,
+      wayOut: undefined,
+    },
   ];
 }
 
@@ -37,7 +41,7 @@ function unreadable(metadata: LedgerMetadata, segment: LedgerSegment, next: Ledg
     {
       code: 'unreadable',
       text: `${share} ${range} cannot be read: every bookie that has them is down (${missing.join(', ')})`,
-      wayOut: 'start one of them again with its disks',
+      wayOut: 'restart one of these bookies with its disks',
       bookies: missing,
       firstEntryId: segment.firstEntryId,
     },
@@ -55,8 +59,8 @@ function unwritable(metadata: LedgerMetadata, segment: LedgerSegment, bookies: B
   return [
     {
       code: 'write-quorum-lost',
-      text: `nothing can be stored: ${ackQuorumSize} bookies must have each entry, and of ${segment.ensemble.join(', ')} these take none: ${names}`,
-      wayOut: `start them, make room on their disks, or add ${missing.length - spares.length} more`,
+      text: `writes are blocked: the ack quorum is ${ackQuorumSize}, and of ${segment.ensemble.join(', ')} these are not writable: ${names}`,
+      wayOut: `start these bookies, free space on their disks, or add ${missing.length - spares.length} more`,
       bookies: missing,
       ackQuorumSize,
     },

@@ -181,8 +181,5 @@ t.test('forward: the owner is counted as dead while its connections stay open â†
 t.test('forward: explain, when the owner does not answer â†’ that is the reason', async (t) => {
   const { near } = await withPeer(t, frozen, fastClock(1000));
   const { status, json } = await rest(near.base, 'GET', `${path}/subscription/s/explain`);
-  t.match(
-    { status, json },
-    { status: 200, json: { reasons: [{ code: 'owner-elsewhere', text: /has not answered/, wayOut: /look at that broker/ }] } },
-  );
+  t.match({ status, json }, { status: 200, json: { reasons: [{ code: 'owner-elsewhere', text: /has not answered/, wayOut: /check that broker/ }] } });
 });

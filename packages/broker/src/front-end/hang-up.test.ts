@@ -10,7 +10,7 @@ const producer = upgrade('/ws/v2/producer/persistent/public/default/t');
 const endings: [name: string, bytes: string, lastWords: string][] = [
   ['bytes that are no request', 'nonsense\r\n\r\n', 'HTTP/1.1 400 '],
   ['an upgrade that is refused', upgrade('/ws/v2/nothing'), 'HTTP/1.1 404 '],
-  ['a frame that breaks the protocol', `${producer}\x81\x01x`, '\x03\xeaframes of clients are masked'],
+  ['a frame that breaks the protocol', `${producer}\x81\x01x`, '\x03\xeaclient frames must be masked'],
   ['a close', `${producer}\x88\x80\0\0\0\0`, '\x88\0'],
   ['pings without an answer', producer, '\x03\xf0two pings were left unanswered'],
 ];

@@ -117,7 +117,7 @@ t.test('resource groups → all topics of their namespaces share the rates; a ch
   const beganMs = performance.now();
   for (const producer of producers) for (let number = 0; number < 15; number++) producer.send({ payload: '' });
   for (let attempt = 0; attempt < 50 && !/resource group/.test(await why()); attempt++) await new Promise((resolve) => setTimeout(resolve, 20));
-  t.match(await why(), /the publish rate of the resource group is used up/);
+  t.match(await why(), /the publish rate limit of the resource group is reached/);
   await limit(100_000);
   await Promise.all(producers.map((producer) => producer.take(15)));
   t.ok(performance.now() - beganMs < 20_000, 'at one a second the 30 messages take half a minute');

@@ -29,8 +29,10 @@ export function areaOf(path: string): string {
   return first === 'lookup' ? first : third === 'persistent' ? 'topics' : third;
 }
 
-const about = `Any broker takes any call, and passes on what concerns a topic of another one. Paths below \`/admin/v2/persistent\` exist below \`/admin/v2/non-persistent\`, too.
-Refusals are \`{"reason": "...", "code": "TOPIC_NOT_FOUND"}\`, a text for people and a code for programs; a body that cannot be read is refused with a plain text.`;
+const about =
+  "Any broker accepts any request, and forwards it to the topic's owner if needed. Paths below `/admin/v2/persistent` " +
+  'also exist below `/admin/v2/non-persistent`.\nErrors are `{"reason": "...", "code": "TOPIC_NOT_FOUND"}`, with a ' +
+  'readable message and a code for programs. A malformed body gets a plain-text error.';
 
 /** OpenAPI 3.1, made when somebody asks for it. */
 export function apiDocument(routes: readonly DescribedRoute[], version: string): Record<string, unknown> {
@@ -61,7 +63,7 @@ function operation({ method, path, rule, schema }: DescribedRoute): Record<strin
   return {
     operationId: `${method.toLowerCase()} ${path}`.replace(/\W+/g, '_').replace(/_$/, ''),
     summary: schema.summary,
-    description: `For ${rules[rule]}.`,
+    description: `Access: ${rules[rule]}.`,
     tags: [areaOf(path)],
     security: rule === 'anybody' ? [] : [{ token: [] }, {}],
     parameters: [

@@ -23,7 +23,7 @@ const scalar = (name: string, ...refused: string[]): JsonSchema => ({
 /** Pulsar's ProducerMessages. */
 export const givenMessages: JsonSchema = {
   type: 'object',
-  description: 'the body is {"messages": [{"payload": "a text", "key": "a text", "properties": {}}]}',
+  description: 'the body must be {"messages": [{"payload": "a string", "key": "a string", "properties": {}}]}',
   required: ['messages'],
   properties: {
     producerName: text('producerName'),
@@ -144,7 +144,7 @@ function schemaIn(info: string): Schema {
     const isPlain = data === '' || /^\s*[{["/]/.test(data);
     return { type: String(type), data: isPlain ? data : Buffer.from(data, 'base64').toString('utf8'), properties: properties ?? {} };
   } catch (error) {
-    throw schemaErrors.INVALID('it is {"type": "AVRO", "schema": "the definition", "properties": {}}, as a text', { cause: error });
+    throw schemaErrors.INVALID('expected a string that contains {"type": "AVRO", "schema": "the definition", "properties": {}}', { cause: error });
   }
 }
 
@@ -196,6 +196,6 @@ function wholeNumber(value: Numeric | undefined): bigint | undefined {
     if (BigInt.asIntN(64, whole) !== whole) throw new RangeError('out of range');
     return whole;
   } catch (error) {
-    throw schemaErrors.VALUE_INVALID('whole number of 64 bits', String(value).slice(0, 60), { cause: error });
+    throw schemaErrors.VALUE_INVALID('64-bit integer', String(value).slice(0, 60), { cause: error });
   }
 }

@@ -29,7 +29,7 @@ export function jsonBodyText(contentType: string | undefined, body: Buffer): str
   if (!jsonType.test(contentType?.trim() ?? '')) {
     throw new Refused(
       415,
-      `${contentType === undefined ? 'A body without' : contentType.slice(0, 80)} Content-Type is not taken here: send application/json`,
+      `${contentType === undefined ? 'A body without' : contentType.slice(0, 80)} Content-Type is not supported: send application/json`,
     );
   }
   return text;

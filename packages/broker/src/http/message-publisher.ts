@@ -27,7 +27,9 @@ export async function publishMessages(topic: Topic, { clock, features, caller, p
   const answers = new Answers(messages.length);
   const producer = await topic.addProducer({ producerName, initialSequenceId: undefined, hasSchema: true, caller }, answers);
   const stop = new AbortController();
-  const late = clock.sleep(waitMaxMs, stop.signal).then(() => answers.end(topicErrors.UNAVAILABLE(topic.name.full, 'it was not stored within 30 s')));
+  const late = clock
+    .sleep(waitMaxMs, stop.signal)
+    .then(() => answers.end(topicErrors.UNAVAILABLE(topic.name.full, 'the message was not stored within 30 s')));
   try {
     const encoder = new MessageEncoder(producer.producerName);
     for (const message of messages) {
@@ -108,7 +110,7 @@ class Answers implements ProducerSession {
   }
 
   ended(): void {
-    this.end(topicErrors.UNAVAILABLE('the topic', 'it was closed meanwhile'));
+    this.end(topicErrors.UNAVAILABLE('the topic', 'it was closed during the request'));
   }
 
   /** Nothing more will be answered. */
@@ -119,6 +121,6 @@ class Answers implements ProducerSession {
   }
 
   #check(): void {
-    if (this.#results.length === this.#count && this.#waiting.length === 0) this.end(topicErrors.UNAVAILABLE('the topic', 'it did not answer'));
+    if (this.#results.length === this.#count && this.#waiting.length === 0) this.end(topicErrors.UNAVAILABLE('the topic', 'it did not respond'));
   }
 }

@@ -34,7 +34,7 @@ t.test('HTTP: messages are published as they are described, each with an answer 
     messagePublishResults: [
       { messageId: /^\d+:0:-1$/, errorCode: 0 },
       { messageId: /^\d+:1:-1$/, errorCode: 0 },
-      { errorCode: 2, errorMsg: /whole number/ },
+      { errorCode: 2, errorMsg: /64-bit integer/ },
     ],
     schemaVersion: 0,
   });
@@ -69,7 +69,10 @@ t.test('HTTP: values are written as the schema of the topic has them', async (t)
     valueSchema: JSON.stringify({ ...avro, schema: Buffer.from(avro.schema).toString('base64') }),
     messages: [{ payload: '{"a":3,"b":{"string":"x"}}' }, { payload: '{"a":"x"}' }],
   });
-  t.match(records.json, { messagePublishResults: [{ errorCode: 0 }, { errorCode: 2, errorMsg: /^This is no AVRO/ }], schemaVersion: 0 });
+  t.match(records.json, {
+    messagePublishResults: [{ errorCode: 0 }, { errorCode: 2, errorMsg: /^The value is not a valid AVRO/ }],
+    schemaVersion: 0,
+  });
   t.match(await read(t, base, 'avro', 1), [{ payload: Buffer.from([6, 2, 2, 0x78]).toString('base64') }]);
   t.match((await rest(base, 'GET', '/admin/v2/schemas/public/default/avro/schema')).json, { version: 0, type: 'AVRO', data: avro.schema });
   const other = { valueSchema: '{"type":"INT32"}', messages: [{ payload: '1' }] };
@@ -111,5 +114,5 @@ t.test('HTTP: numbers in place of strings keep their spelling; other types → a
   t.match((await rest(base, 'POST', path, `{"messages":[${message}]}`)).json, { messagePublishResults: [{ errorCode: 0 }] });
   t.match(await read(t, base, 'numbers', 1), [{ payload: btoa('1.50'), key: '9007199254740993', properties: { try: '0', last: 'true' } }]);
   t.match(await rest(base, 'POST', path, '{"messages":[{"payload":"","key":{}}]}'), { status: 400, text: /key must be/ });
-  t.match((await rest(base, 'POST', path, '{"messages":[{"payload":"","sequenceId":18446744073709551617}]}')).text, /64 bits/);
+  t.match((await rest(base, 'POST', path, '{"messages":[{"payload":"","sequenceId":18446744073709551617}]}')).text, /64-bit integer/);
 });

@@ -57,8 +57,8 @@ t.test('routes: what a schema does not allow → refused in its words, before th
   const table: [string, string | undefined, number, string][] = [
     ['/1', undefined, 200, '"nothing"'],
     ['/1?mode=B', '{"names":["a"],"other":9007199254740993}', 200, '{"names":["a"],"other":9007199254740993}'],
-    ['/x', undefined, 404, '{"reason":"Not Found: x is no whole number","code":"NOT_FOUND"}'],
-    ['/1?mode=b', undefined, 404, '{"reason":"Not Found: mode is A, B or C","code":"NOT_FOUND"}'],
+    ['/x', undefined, 404, '{"reason":"Not Found: x is not a valid whole number","code":"NOT_FOUND"}'],
+    ['/1?mode=b', undefined, 404, '{"reason":"Not Found: mode must be A, B or C","code":"NOT_FOUND"}'],
     ['/1', '[]', 400, 'the thing is a JSON object'],
     ['/1', '{"names":[1]}', 400, 'names is an array of texts'],
     ['/1', '{', 400, 'not valid JSON'],

@@ -96,7 +96,7 @@ export function object(description: string): JsonSchema {
 
 /** One of few words. */
 export function oneOf(name: string, ...words: readonly string[]): JsonSchema {
-  return { enum: words, description: `${name} is ${words.slice(0, -1).join(', ')} or ${words.at(-1)}` };
+  return { enum: words, description: `${name} must be ${words.slice(0, -1).join(', ')} or ${words.at(-1)}` };
 }
 
 /**
@@ -121,14 +121,14 @@ async function compile(schema: JsonSchema) {
 
 /** What the schema says of the wrong value, or of the nearest one around it that has a description or, among a path's parts, a title. */
 function nearestWords(schema: JsonSchema, value: unknown, path: string): string {
-  let words = schema.description ?? 'it is of another type';
+  let words = schema.description ?? 'the value has the wrong type';
   let node: JsonSchema | undefined = schema;
   let part = value;
   for (const name of path.split('/').slice(1)) {
     node = node.properties?.[name] ?? node.items;
     if (node === undefined) break;
     part = (part as Record<string, unknown>)[name];
-    words = node.title === undefined ? (node.description ?? words) : `${String(part).slice(0, 60)} is no ${node.title}`;
+    words = node.title === undefined ? (node.description ?? words) : `${String(part).slice(0, 60)} is not a valid ${node.title}`;
   }
   return words;
 }

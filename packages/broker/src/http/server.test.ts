@@ -234,7 +234,7 @@ t.test('REST: topics and subscriptions as a real Pulsar answers, or better', asy
     ['POST', `${ns}/t/subscription/s1/expireMessages/-1`, undefined, 412],
     ['POST', `${ns}/t/all_subscription/expireMessages/5`, undefined, 409],
     ['POST', `${ns}/t/subscription/s1/skip/7:5`, undefined, 204],
-    ['POST', `${ns}/t/subscription/s1/skip/0`, undefined, 400, { reason: /Which messages/ }],
+    ['POST', `${ns}/t/subscription/s1/skip/0`, undefined, 400, { reason: /Specify the messages/ }],
     ['POST', `${ns}/t/subscription/s1/skip/-1`, undefined, 400],
     ['POST', `${ns}/t/subscription/none/skip/1`, undefined, 404],
     ['GET', `${ns}/t/stats`, undefined, 200, { msgInCounter: 0, subscriptions: { s1: {} } }],
@@ -312,7 +312,7 @@ t.test('REST: brokers, bookies and probes', async (t) => {
   ]);
   for (const { bookieId } of broker.bookies.list()) cluster.bookies.register(bookieId, { isWritable: false });
   await play(t, base, [
-    ['GET', '/readyz', undefined, 503, { reason: 'publishing is refused, as too few bookies take entries (read-only: b1, b2, b3)' }],
+    ['GET', '/readyz', undefined, 503, { reason: 'publishing is refused because too few bookies are writable (read-only: b1, b2, b3)' }],
     ['GET', 'brokers/ready', undefined, 200, 'ok'],
   ]);
   await broker.announceEnd();

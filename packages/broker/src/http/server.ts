@@ -179,9 +179,9 @@ async function readBody(payload: IncomingMessage, bytesMax: number): Promise<Buf
       else parts.length = 0;
     }
   } catch {
-    throw new Refused(400, 'the connection ended before the body did');
+    throw new Refused(400, 'the connection closed before the body was complete');
   }
-  if (bytes > bytesMax) throw new Refused(413, `The body is too large: it may have ${bytesMax} bytes`);
+  if (bytes > bytesMax) throw new Refused(413, `The body is too large: the limit is ${bytesMax} bytes`);
   return Buffer.concat(parts, bytes);
 }
 

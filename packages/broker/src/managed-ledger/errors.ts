@@ -7,11 +7,11 @@ export const managedLedgerErrors = defineErrors('MANAGED_LEDGER', {
   APPEND_TIMED_OUT: {
     retry: 'later',
     text: (name: string, waitedMs: number, why: string) =>
-      `the message could not be stored in ${name} within ${waitedMs} ms (it may exist all the same): ${why}`,
+      `the message could not be stored in ${name} within ${waitedMs} ms (it may still have been written): ${why}`,
   },
   CURSOR_TIMED_OUT: {
     retry: 'later',
-    text: (name: string, cursor: string) => `acknowledgements of ${cursor} on ${name} could not be stored in time: they may come again`,
+    text: (name: string, cursor: string) => `acknowledgements of ${cursor} on ${name} could not be stored in time: the messages may be redelivered`,
   },
   LOST_ENTRIES: {
     retry: 'never',
@@ -21,7 +21,7 @@ export const managedLedgerErrors = defineErrors('MANAGED_LEDGER', {
   PROPERTIES_TOO_LARGE: {
     retry: 'never',
     text: (bytes: number, max: number) =>
-      `the properties of a topic or subscription have at most ${max} bytes together, and would have ${bytes}: make them shorter, or remove some first`,
+      `the properties of a topic or subscription are limited to ${max} bytes in total, and would have ${bytes}: shorten or remove some`,
   },
   BAD_CURSOR_STATE: { retry: 'never', text: (detail: string) => `a stored cursor state cannot be read: ${detail}` },
 });

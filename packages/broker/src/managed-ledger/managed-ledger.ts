@@ -300,7 +300,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     this.chain.dropFirst(count);
     this.#queue.dropBefore(this.chain.first.ledgerId);
     for (const ledgerId of gone) this.#context.readers.drop(ledgerId);
-    this.#context.logger.info({ log: this.name, ledgersCount: count, first: this.chain.first.ledgerId }, 'trimmed ledgers that nobody needs');
+    this.#context.logger.info({ log: this.name, ledgersCount: count, first: this.chain.first.ledgerId }, 'trimmed unused ledgers');
     dropLedgers(this.#context, this.name, gone);
   }
 
@@ -319,7 +319,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
 
   #trimFailed(error: Error): void {
     if (managedLedgerErrors.FENCED.is(error)) this.fenced(error);
-    else if (this.#ending === undefined) this.#context.logger.warn({ log: this.name, error }, 'ledgers that nobody needs could not be trimmed yet');
+    else if (this.#ending === undefined) this.#context.logger.warn({ log: this.name, error }, 'unused ledgers could not be trimmed yet');
   }
 
   #release(): void {

@@ -250,7 +250,7 @@ async function endOf(context: LogContext, name: string, last: ChainLedger): Prom
     return { ledgerId: last.ledgerId, entries: lastEntryId + 1, bytes: length, closedAtMs: context.clock.wallMs() };
   } catch (error) {
     if (!ledgerErrors.NOT_FOUND.is(error)) throw error;
-    context.logger.warn({ log: name, ledgerId: last.ledgerId }, 'the last ledger of a log is gone: going on without it');
+    context.logger.warn({ log: name, ledgerId: last.ledgerId }, 'the last ledger of a log is missing: continuing without it');
     return undefined;
   }
 }

@@ -69,7 +69,7 @@ export async function removeUnnamedLedgers(context: LogContext): Promise<number>
     if (blockOfLedgerId(ledgerId) < block) continue;
     if (!named.has(ledgerId) && (await removeUnnamed(context, ledgerId))) removedCount++;
   }
-  if (removedCount > 0) context.logger.info({ ledgersCount: removedCount }, 'removed ledgers that nothing names: something had stopped their broker');
+  if (removedCount > 0) context.logger.info({ ledgersCount: removedCount }, 'removed orphaned ledgers left by an interrupted broker');
   return removedCount;
 }
 
@@ -113,7 +113,7 @@ async function removeUnnamed(context: LogContext, ledgerId: LedgerId): Promise<b
     return true;
   } catch (error) {
     if (metadataErrors.UNAVAILABLE.is(error)) throw error;
-    context.logger.info({ ledgerId, code: errorCode(error), error }, 'a ledger that nothing names cannot be removed yet');
+    context.logger.info({ ledgerId, code: errorCode(error), error }, 'an orphaned ledger cannot be removed yet');
     return false;
   }
 }

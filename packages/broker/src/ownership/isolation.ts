@@ -15,7 +15,7 @@ export interface IsolationRule {
 export function isolationRule(record: Readonly<Record<string, unknown>>): IsolationRule {
   const policy = record.auto_failover_policy as { parameters?: { min_limit?: unknown } } | null | undefined;
   const primaryCountMin = Number(policy?.parameters?.min_limit ?? 1);
-  if (!Number.isInteger(primaryCountMin) || primaryCountMin < 0) throw directoryErrors.INVALID('min_limit is a number of brokers');
+  if (!Number.isInteger(primaryCountMin) || primaryCountMin < 0) throw directoryErrors.INVALID('min_limit must be a number of brokers');
   return {
     namespaces: expressions(record.namespaces),
     primary: expressions(record.primary),
@@ -30,14 +30,14 @@ const charactersMax = 1024;
 function expressions(list: unknown): RegExp[] {
   return (Array.isArray(list) ? list : []).map((item) => {
     const text = String(item);
-    if (text.length > charactersMax) throw directoryErrors.INVALID(`a regular expression has at most ${charactersMax} characters here`);
+    if (text.length > charactersMax) throw directoryErrors.INVALID(`a regular expression is limited to ${charactersMax} characters`);
     try {
       const expression = new RegExp(`^(?:${text})$`);
       // Some turn out to be none when they are used first: too large, nested too deep.
       expression.test('');
       return expression;
     } catch (cause) {
-      throw directoryErrors.INVALID(`"${text}" is no regular expression`, { cause });
+      throw directoryErrors.INVALID(`"${text}" is not a valid regular expression`, { cause });
     }
   });
 }

@@ -116,7 +116,7 @@ export class LoadBalance {
           const to = chooseBroker(brokerIds, bundle);
           if (to === undefined || brokerIds.includes(String(placed[bundle]?.brokerId))) continue;
           await places.set(bundle, { brokerId: to });
-          logger.info({ bundle, to, group }, 'a bundle has its place away from others of its anti-affinity group');
+          logger.info({ bundle, to, group }, 'assigned a bundle away from the rest of its anti-affinity group');
         }
       }
     }
@@ -142,7 +142,7 @@ export class LoadBalance {
     const move = chooseMove(known, (brokerId, bundle) => candidates.get(namespaceOf(bundle))?.includes(brokerId) === true);
     if (move === undefined) return;
     await places.set(move.bundle, { brokerId: move.to });
-    logger.info({ ...move }, 'a bundle moves from a busy broker to one that has less to do');
+    logger.info({ ...move }, 'moving a bundle to a less loaded broker');
   }
 }
 

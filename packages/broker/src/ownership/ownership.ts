@@ -63,7 +63,7 @@ export class Ownership {
   async owner(name: TopicName): Promise<Owner> {
     const brokerId = await this.#find(name);
     if (brokerId === undefined)
-      throw topicErrors.UNAVAILABLE(name.full, 'no broker is up that may serve its namespace, by a namespace isolation policy or by its name');
+      throw topicErrors.UNAVAILABLE(name.full, 'no active broker is eligible for its namespace, by namespace isolation policy or by name');
     return { brokerId, isSelf: brokerId === this.#parts.brokerId };
   }
 
@@ -178,7 +178,7 @@ export class Ownership {
       (error: unknown) => {
         // It may still be ours: as long as the key is there nobody else has it.
         this.#settle(path, epoch, { at: 'owned' });
-        this.#parts.logger.warn({ bundle: path, error }, 'a bundle could not be given up');
+        this.#parts.logger.warn({ bundle: path, error }, 'a bundle could not be released');
       },
     );
     // Our own doing: nobody puts it again.
@@ -222,7 +222,7 @@ export class Ownership {
     }
     if (epoch !== this.#epoch) throw topicErrors.UNAVAILABLE(name.full, 'the metadata session was lost');
     this.#settle(path, epoch, other === undefined ? { at: 'owned' } : undefined);
-    if (other !== undefined) throw topicErrors.OWNED_ELSEWHERE(name.full, holderOf(other) ?? 'of an unknown name');
+    if (other !== undefined) throw topicErrors.OWNED_ELSEWHERE(name.full, holderOf(other) ?? '(unknown)');
     logger.info({ bundle: path }, 'serving a bundle');
   }
 
@@ -243,13 +243,13 @@ export class Ownership {
     if (this.#bundles.get(path)?.at !== 'owned') return;
     try {
       const other = await this.#putKey(path);
-      logger.warn({ bundle: path, owner: other && holderOf(other) }, 'somebody had removed the key of a bundle that this broker serves');
+      logger.warn({ bundle: path, owner: other && holderOf(other) }, 'the ownership key of a bundle that this broker serves was deleted');
       if (other === undefined || epoch !== this.#epoch) return;
       this.#settle(path, epoch, undefined);
       taken(path);
     } catch (error) {
       // The watch calls again when the store is back.
-      logger.info({ bundle: path, error }, 'the key of a bundle cannot be put again yet');
+      logger.info({ bundle: path, error }, 'the ownership key of a bundle cannot be restored yet');
     }
   }
 
@@ -262,7 +262,7 @@ export class Ownership {
     } catch (error) {
       if (!metadataErrors.NOT_FOUND.is(error) && !metadataErrors.BAD_VERSION.is(error)) throw error;
     }
-    logger.info({ bundle: path }, 'gave a bundle up');
+    logger.info({ bundle: path }, 'released a bundle');
   }
 
   #settle(path: string, epoch: number, state: BundleState | undefined): void {

@@ -55,7 +55,7 @@ export function checkedRetention(value: unknown): RetentionPolicies {
   const megabytes = unquotedScalar(given?.retentionSizeInMB ?? 0);
   if (given === undefined || !isLimit(minutes) || !isLimit(megabytes)) {
     throw directoryErrors.POLICY_MALFORMED(
-      'Invalid retention policy: {"retentionTimeInMinutes":…,"retentionSizeInMB":…} are whole numbers, -1 for no limit',
+      'Invalid retention policy: {"retentionTimeInMinutes":…,"retentionSizeInMB":…} must be whole numbers, -1 for no limit',
     );
   }
   if ((minutes === 0) !== (megabytes === 0)) {

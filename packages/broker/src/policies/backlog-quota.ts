@@ -47,7 +47,7 @@ export function checkedQuota(value: unknown, where: string): StoredQuota {
     throw fault(`the attribute policy cannot be null: it is one of ${actions.join(', ')}`);
   }
   if (!Number.isSafeInteger(limitSize) || !Number.isSafeInteger(limitTime))
-    throw fault('limitSize (bytes) and limitTime (seconds) are whole numbers');
+    throw fault('limitSize (bytes) and limitTime (seconds) must be whole numbers');
   return { limit: limitSize, limitSize, limitTime, policy };
 }
 

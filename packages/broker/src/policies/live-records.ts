@@ -83,7 +83,7 @@ export class LiveRecords {
         followed.record = record;
         for (const listener of [...followed.listeners]) listener(record);
       } catch (error) {
-        logger.info({ name, error }, 'policies cannot be read right now: those before hold');
+        logger.info({ name, error }, 'cannot read the policies: using the last known values');
         followed.isChanged = true;
         await clock.sleep(retryMs);
       }

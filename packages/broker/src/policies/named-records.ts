@@ -29,7 +29,7 @@ export class StoredRecords implements NamedRecords {
 
   async set(name: string, record: Record<string, unknown>): Promise<void> {
     if (!keyedByExistingNames.has(this.#parent) && !isValidFreeName(name))
-      throw directoryErrors.INVALID(`a name is not blank and has at most ${nameBytesMax} bytes`);
+      throw directoryErrors.INVALID(`a name must not be blank or longer than ${nameBytesMax} bytes`);
     const path = paths.record(this.#parent, name);
     while (!(await createRecord(this.#store, path, record)) && !(await changeRecord(this.#store, path, () => record)));
   }

@@ -18,7 +18,7 @@ export function checkSubscriptionName(name: string): void {
 
 export function checkNewSubscriptionName(name: string): void {
   if (isValidFreeName(name)) return;
-  throw directoryErrors.INVALID(`Subscription name is not valid: it is blank, longer than ${nameBytesMax} bytes, or no valid text`);
+  throw directoryErrors.INVALID(`Subscription name is not valid: it is blank, longer than ${nameBytesMax} bytes, or not valid Unicode`);
 }
 
 /** `tenant/namespace` → its parts. */

@@ -15,7 +15,7 @@ t.test('policies: each path and field stands once, and what holds unset may be s
 t.test('policies: values of another type or out of range → refused with the name of the policy', async (t) => {
   const check = (path: string, value: unknown) => policyTable.find(({ namespace }) => namespace === path)?.kind?.check(value, path);
   const table: [string, unknown, string, RegExp][] = [
-    ['deduplication', 'yes', 'DIRECTORY_POLICY_MALFORMED', /^deduplication is true or false/],
+    ['deduplication', 'yes', 'DIRECTORY_POLICY_MALFORMED', /^deduplication must be true or false/],
     ['maxProducersPerTopic', -1, 'DIRECTORY_INVALID', /^maxProducersPerTopic must be 0 or more/],
     ['maxProducersPerTopic', 2n ** 60n, 'DIRECTORY_POLICY_MALFORMED', /whole number/],
     ['messageTTL', true, 'DIRECTORY_POLICY_MALFORMED', /seconds/],

@@ -57,7 +57,7 @@ const whole: Kind = {
   text: 'a whole number',
   check(given, name) {
     const value = unquotedScalar(given);
-    if (typeof value !== 'number' || !Number.isSafeInteger(value)) throw directoryErrors.POLICY_MALFORMED(`${name} is a whole number`);
+    if (typeof value !== 'number' || !Number.isSafeInteger(value)) throw directoryErrors.POLICY_MALFORMED(`${name} must be a whole number`);
     return value;
   },
 };
@@ -66,13 +66,13 @@ const number: Kind = {
   text: 'a number',
   check(given, name) {
     const value = unquotedScalar(given);
-    if (typeof value !== 'number') throw directoryErrors.POLICY_MALFORMED(`${name} is a number`);
+    if (typeof value !== 'number') throw directoryErrors.POLICY_MALFORMED(`${name} must be a number`);
     return value;
   },
 };
 
 const count: Kind = {
-  text: 'a whole number from 0 on',
+  text: 'a non-negative whole number',
   check(given, name) {
     const value = whole.check(given, name) as number;
     if (value < 0) throw directoryErrors.INVALID(`${name} must be 0 or more`);
@@ -84,7 +84,7 @@ const flag: Kind = {
   text: 'true or false',
   check(given, name) {
     const value = unquotedScalar(given);
-    if (typeof value !== 'boolean') throw directoryErrors.POLICY_MALFORMED(`${name} is true or false`);
+    if (typeof value !== 'boolean') throw directoryErrors.POLICY_MALFORMED(`${name} must be true or false`);
     return value;
   },
 };
@@ -92,7 +92,7 @@ const flag: Kind = {
 const text: Kind = {
   text: 'a text',
   check(value, name) {
-    if (typeof value !== 'string') throw directoryErrors.POLICY_MALFORMED(`${name} is a text`);
+    if (typeof value !== 'string') throw directoryErrors.POLICY_MALFORMED(`${name} must be a string`);
     return value;
   },
 };
@@ -102,7 +102,7 @@ function oneOf(...words: readonly string[]): Kind {
   return {
     text: `one of ${allowed}`,
     check(value, name) {
-      if (!words.includes(text.check(value, name) as string)) throw directoryErrors.POLICY_MALFORMED(`${name} is one of ${allowed}`);
+      if (!words.includes(text.check(value, name) as string)) throw directoryErrors.POLICY_MALFORMED(`${name} must be one of ${allowed}`);
       return value;
     },
   };
@@ -112,7 +112,7 @@ function listOf(kind: Kind): Kind {
   return {
     text: `a list, each ${kind.text}`,
     check(value, name) {
-      if (!Array.isArray(value)) throw directoryErrors.POLICY_MALFORMED(`${name} is a list`);
+      if (!Array.isArray(value)) throw directoryErrors.POLICY_MALFORMED(`${name} must be a list`);
       return [...new Set(value.map((item) => kind.check(item, name)))];
     },
   };
@@ -123,7 +123,8 @@ function fields(parts: Readonly<Record<string, readonly [Kind, unknown?]>>, chec
   return {
     text: `{${Object.keys(parts).join(', ')}}`,
     check(value, name) {
-      if (typeof value !== 'object' || value === null || Array.isArray(value)) throw directoryErrors.POLICY_MALFORMED(`${name} is a JSON object`);
+      if (typeof value !== 'object' || value === null || Array.isArray(value))
+        throw directoryErrors.POLICY_MALFORMED(`${name} must be a JSON object`);
       const given = new Map(Object.entries(value));
       const checked: Record<string, unknown> = {};
       for (const [key, [kind, unset]] of Object.entries(parts)) {
@@ -140,7 +141,7 @@ function checkedBy(words: string, check: (value: unknown) => unknown): Kind {
   return {
     text: words,
     check(value, name) {
-      if (typeof value === 'boolean') throw directoryErrors.POLICY_MALFORMED(`${name} is ${words}`);
+      if (typeof value === 'boolean') throw directoryErrors.POLICY_MALFORMED(`${name} must be ${words}`);
       return check(value);
     },
   };
@@ -218,13 +219,13 @@ const minutes: Kind = {
 const anyFields: Kind = {
   text: 'a JSON object',
   check(value, name) {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) throw directoryErrors.POLICY_MALFORMED(`${name} is a JSON object`);
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) throw directoryErrors.POLICY_MALFORMED(`${name} must be a JSON object`);
     return value;
   },
 };
 
 const noFilter: Kind = {
-  text: 'none: there are no filters to name',
+  text: 'none: Daybook has no entry filters',
   check(value) {
     const name = (value as { entryFilterNames?: unknown } | null)?.entryFilterNames;
     throw directoryErrors.POLICY_MALFORMED(`Entry filter '${String(name).slice(0, 60)}' not found: Daybook has none`);

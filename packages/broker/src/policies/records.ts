@@ -7,9 +7,9 @@ export function decodeRecord(path: string, { value }: Versioned): Record<string,
   try {
     parsed = parseJson(value.toString('utf8'));
   } catch (error) {
-    throw metadataErrors.CORRUPT(path, 'it is no JSON', { cause: error });
+    throw metadataErrors.CORRUPT(path, 'it is not valid JSON', { cause: error });
   }
-  if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) throw metadataErrors.CORRUPT(path, 'it is no JSON object');
+  if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) throw metadataErrors.CORRUPT(path, 'it is not a JSON object');
   return parsed as Record<string, unknown>;
 }
 

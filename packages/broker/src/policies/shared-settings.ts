@@ -104,7 +104,7 @@ export class StoredSettings implements SharedSettings {
         await this.load();
       } catch (error) {
         if (metadataErrors.CLOSED.is(error)) break;
-        logger.info({ error }, 'the settings for all brokers cannot be read right now: those before hold');
+        logger.info({ error }, 'cannot read the dynamic settings: using the last known values');
         this.#isChanged = true;
         await clock.sleep(retryMs);
       }
@@ -117,7 +117,7 @@ export class StoredSettings implements SharedSettings {
     try {
       return [[name, this.#parsed(name, text)]];
     } catch (error) {
-      this.#parts.logger.warn({ setting: name, error }, 'a setting for all brokers is left out');
+      this.#parts.logger.warn({ setting: name, error }, 'ignoring a dynamic setting');
       return [];
     }
   }

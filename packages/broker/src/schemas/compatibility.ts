@@ -27,7 +27,7 @@ export async function checkSchema(schema: Schema): Promise<void> {
   } else if (type === 'PROTOBUF_NATIVE') {
     rootMessageOf(schema);
   } else {
-    throw schemaErrors.INVALID(`type is one of ${schemaTypes.join(', ')}`);
+    throw schemaErrors.INVALID(`type must be one of ${schemaTypes.join(', ')}`);
   }
 }
 
@@ -54,7 +54,7 @@ function identityOf(schema: Schema): string {
 /** Why a schema must not follow those that are there, the oldest first; undefined when it may. */
 export async function objectionTo(schema: Schema, earlier: readonly Schema[], strategy: SchemaStrategy): Promise<string | undefined> {
   if (strategy === 'ALWAYS_COMPATIBLE' || earlier.length === 0) return undefined;
-  if (strategy === 'ALWAYS_INCOMPATIBLE') return 'this topic takes no other schema (ALWAYS_INCOMPATIBLE)';
+  if (strategy === 'ALWAYS_INCOMPATIBLE') return 'this topic accepts no schema changes (ALWAYS_INCOMPATIBLE)';
   const [direction, isTransitive] = strategy.split('_') as ['BACKWARD' | 'FORWARD' | 'FULL', string?];
   for (const before of isTransitive === undefined ? earlier.slice(-1) : [...earlier].reverse()) {
     const problem =
@@ -107,5 +107,5 @@ function objectIn(data: string, shape: string): Readonly<Record<string, unknown>
     parsed = undefined;
   }
   if (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed)) return parsed as Record<string, unknown>;
-  throw schemaErrors.INVALID(`it is ${shape}`);
+  throw schemaErrors.INVALID(`expected ${shape}`);
 }

@@ -10,12 +10,12 @@ export const schemaErrors = defineErrors('SCHEMA', {
   },
   REQUIRED: {
     retry: 'never',
-    text: (topic: string) => `${topic} has a schema, and takes no messages from producers without one (policy schemaValidationEnforced)`,
+    text: (topic: string) => `${topic} has a schema, and rejects producers without one (policy schemaValidationEnforced)`,
   },
   UNWRITABLE: { retry: 'never', text: (type: string) => `Messages of type ${type} cannot be written as text: publish them with a client` },
-  VALUE_INVALID: { retry: 'never', text: (type: string, detail: string) => `This is no ${type}: ${detail}` },
+  VALUE_INVALID: { retry: 'never', text: (type: string, detail: string) => `The value is not a valid ${type}: ${detail}` },
   TOO_MANY_VERSIONS: {
     retry: 'never',
-    text: (max: number) => `A topic's schema has at most ${max} versions: delete them with force, and begin again`,
+    text: (max: number) => `A topic's schema is limited to ${max} versions: delete them with force, then upload the schema again`,
   },
 });

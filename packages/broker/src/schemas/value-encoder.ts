@@ -52,7 +52,7 @@ const encoders: Readonly<Record<string, ValueEncoder>> = {
     return asText(text);
   },
   BOOLEAN: (text) => {
-    if (text !== 'true' && text !== 'false') throw new RangeError('it is true or false');
+    if (text !== 'true' && text !== 'false') throw new RangeError('expected true or false');
     return Buffer.from([text === 'true' ? 1 : 0]);
   },
   INT8: whole(1),
@@ -69,7 +69,7 @@ const encoders: Readonly<Record<string, ValueEncoder>> = {
 function whole(bytes: number): ValueEncoder {
   return (text) => {
     const value = BigInt(text);
-    if (text.trim() === '' || BigInt.asIntN(8 * bytes, value) !== value) throw new RangeError(`it is a whole number of ${8 * bytes} bits`);
+    if (text.trim() === '' || BigInt.asIntN(8 * bytes, value) !== value) throw new RangeError(`expected a whole number of ${8 * bytes} bits`);
     const target = Buffer.alloc(8);
     target.writeBigInt64BE(value);
     return target.subarray(8 - bytes);
@@ -78,7 +78,7 @@ function whole(bytes: number): ValueEncoder {
 
 function fraction(text: string, bytes: 4 | 8): Buffer {
   const value = Number(text);
-  if (text.trim() === '' || (Number.isNaN(value) && text !== 'NaN')) throw new RangeError('it is a number');
+  if (text.trim() === '' || (Number.isNaN(value) && text !== 'NaN')) throw new RangeError('expected a number');
   const target = Buffer.alloc(bytes);
   if (bytes === 4) target.writeFloatBE(value);
   else target.writeDoubleBE(value);

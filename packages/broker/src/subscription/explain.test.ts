@@ -28,7 +28,7 @@ const cases: [string, Partial<SubscriptionCounters>, unknown[]][] = [
   ['nobody connected', { consumers: [] }, [{ kind: 'no-consumers' }]],
   ['everything delivered', { heldCount: 10 }, [{ kind: 'all-delivered', heldCount: 10 }]],
   ['empty', { backlogCount: 0, consumers: [] }, [{ kind: 'nothing-to-deliver' }]],
-  ['began at the end', { backlogCount: 0, earlierCount: 5 }, [{ kind: 'began-at-end', earlierCount: 5 }]],
+  ['started at the end', { backlogCount: 0, earlierCount: 5 }, [{ kind: 'began-at-end', earlierCount: 5 }]],
   ['no permits', { consumers: [{ ...consumer, permitsAvailable: 0 }] }, [{ kind: 'no-permits', consumer: 'c' }]],
   ['no permits, but another has room', { consumers: [{ ...consumer, permitsAvailable: 0 }, consumer] }, []],
   ['not reading', { consumers: [{ ...consumer, isWritable: false }] }, [{ kind: 'not-reading', consumer: 'c' }]],

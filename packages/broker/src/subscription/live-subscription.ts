@@ -98,14 +98,15 @@ export class LiveSubscription {
   }
 
   explain(): Reason {
-    if (this.#consumers.length === 0) return { code: 'no-consumers', text: 'no consumer is connected: messages are dropped', wayOut: 'connect one' };
+    if (this.#consumers.length === 0)
+      return { code: 'no-consumers', text: 'no consumer is connected: messages are dropped', wayOut: 'connect a consumer' };
     if (this.#consumers.some(({ roomCount }) => roomCount > 0))
-      return { code: 'all-delivered', text: 'messages go out as they come', wayOut: undefined };
+      return { code: 'all-delivered', text: 'messages are delivered as they are published', wayOut: undefined };
     const consumers = this.#consumers.map(({ consumerName }) => consumerName);
     return {
       code: 'no-permits',
-      text: `no consumer has room (${consumers.join(', ')}): messages are dropped`,
-      wayOut: 'acknowledge what was received, or permit more',
+      text: `no consumer has permits (${consumers.join(', ')}): messages are dropped`,
+      wayOut: 'acknowledge received messages, or send more permits',
       consumers,
     };
   }

@@ -14,7 +14,7 @@ export function reasonOf(obstacles: readonly Obstacle[]): string | undefined {
 
 /** All of them, with the way out; without any, messages are on their way. */
 export function reasonsOf(obstacles: readonly Obstacle[]): Reason[] {
-  if (obstacles.length === 0) return [{ code: 'moving', text: 'messages go out, as fast as consumers take them', wayOut: undefined }];
+  if (obstacles.length === 0) return [{ code: 'moving', text: 'messages are delivered as fast as consumers accept them', wayOut: undefined }];
   return obstacles.map((obstacle) => {
     const { kind, ...numbers } = obstacle;
     const [text, wayOut] = wordsOf(obstacle);
@@ -26,68 +26,71 @@ export function reasonsOf(obstacles: readonly Obstacle[]): Reason[] {
 function wordsOf(obstacle: Obstacle): readonly [text: string, wayOut?: string] {
   switch (obstacle.kind) {
     case 'nothing-to-deliver':
-      return ['every message of the topic is acknowledged: nothing waits'];
+      return ['every message of the topic is acknowledged: the backlog is empty'];
     case 'began-at-end':
       return [
-        `it began at the end of the topic, behind ${obstacle.earlierCount} messages, and nothing was published since`,
-        'to get the earlier messages, move it: POST .../resetcursor/0',
+        `the subscription started at the end of the topic, after ${obstacle.earlierCount} messages, and nothing was published since`,
+        'to receive the earlier messages, reset the subscription: POST .../resetcursor/0',
       ];
     case 'all-delivered':
-      return [`all ${obstacle.heldCount} unacknowledged messages are with consumers`, 'they must acknowledge them, or be closed'];
+      return [`all ${obstacle.heldCount} unacknowledged messages are held by consumers`, 'acknowledge the messages, or close their consumers'];
     case 'no-consumers':
-      return ['no consumer is connected', 'connect one'];
+      return ['no consumer is connected', 'connect a consumer'];
     case 'no-permits':
       return [
-        `consumer ${obstacle.consumer} has not asked for more, or its receiver queue is full`,
-        'it must acknowledge what it has, or send a permit in pull mode',
+        `consumer ${obstacle.consumer} has no permits, or its receiver queue is full`,
+        'acknowledge its messages, or send a permit in pull mode',
       ];
     case 'not-reading':
-      return [`consumer ${obstacle.consumer} does not read what was sent to it`, 'its process is busy or stuck, or its network is slow: look there'];
+      return [
+        `consumer ${obstacle.consumer} is not reading from its connection`,
+        'check whether its process is busy or stuck, or its network is slow',
+      ];
     case 'handing-over':
       return [
-        `another consumer is active now: for up to a second it waits for the ${obstacle.heldCount} messages that consumer ${obstacle.consumer} holds`,
+        `the active consumer changed: the new one waits up to a second for the ${obstacle.heldCount} messages that consumer ${obstacle.consumer} holds`,
       ];
     case 'key-waits':
       return [
-        `${obstacle.messagesCount} messages wait for consumer ${obstacle.consumer}, which has their keys, since ${isoTime(obstacle.sinceMs)}`,
-        'it must acknowledge what it has; when it is closed, others get its keys',
+        `${obstacle.messagesCount} messages wait for consumer ${obstacle.consumer}, which owns their keys, since ${isoTime(obstacle.sinceMs)}`,
+        'acknowledge its messages, or close it to reassign its keys',
       ];
     case 'consumer-unacked-limit':
       return [
-        `consumer ${obstacle.consumer} holds ${obstacle.heldCount} unacknowledged messages, and may have ${obstacle.unackedMax}`,
-        'it must acknowledge some, or raise the policy maxUnackedMessagesPerConsumer',
+        `consumer ${obstacle.consumer} holds ${obstacle.heldCount} unacknowledged messages; the limit is ${obstacle.unackedMax}`,
+        'acknowledge messages, or raise the policy maxUnackedMessagesPerConsumer',
       ];
     case 'subscription-unacked-limit':
       return [
-        `${obstacle.unackedCount} delivered messages are unacknowledged, and ${obstacle.unackedMax} may be`,
-        'acknowledge some, or raise the policy maxUnackedMessagesPerSubscription',
+        `${obstacle.unackedCount} delivered messages are unacknowledged; the limit is ${obstacle.unackedMax}`,
+        'acknowledge messages, or raise the policy maxUnackedMessagesPerSubscription',
       ];
     case 'waiting-for-redelivery':
       return [`${obstacle.count} messages wait for their redelivery time, the first one for ${Math.ceil(obstacle.nextDueInMs)} ms`];
     case 'delayed':
       return [
-        `${obstacle.count} messages wait for the time their producer set, the first one until ${isoTime(obstacle.untilMs)} at least`,
-        'Exclusive and Failover subscriptions do not wait for that time',
+        `${obstacle.count} messages are delayed by their producer, the first one until ${isoTime(obstacle.untilMs)} at least`,
+        'Exclusive and Failover subscriptions ignore delivery delays',
       ];
     case 'rate-limit':
       return [
-        `the dispatch rate of the ${levelTexts[obstacle.level]} is used up for another ${obstacle.waitMs} ms`,
+        `the dispatch rate limit of the ${levelTexts[obstacle.level]} blocks delivery for another ${obstacle.waitMs} ms`,
         'to go faster, raise the policy dispatchRate or subscriptionDispatchRate, the rates of the resource group, or the setting dispatchThrottlingRateInMsg of the broker',
       ];
     case 'dead-letters':
       return [
-        `${obstacle.count} messages that were given back too often cannot be moved to their topic (${obstacle.detail}); it is tried again and again`,
-        'see why that topic takes nothing',
+        `${obstacle.count} messages that exceeded the redelivery limit cannot be moved to the dead-letter topic (${obstacle.detail}); the broker keeps retrying`,
+        'check why the dead-letter topic rejects messages',
       ];
     case 'memory':
       return [
-        'clients that read slowly use up the memory for messages on their way out (inFlightMaxSizeMB)',
-        'find those whose consumers do not read, or raise that setting',
+        'slow clients have filled the memory for outgoing messages (inFlightMaxSizeMB)',
+        'find the consumers that are not reading, or raise that setting',
       ];
     case 'storage':
       return [
-        `message ${obstacle.position} cannot be read (${obstacle.detail}); it is tried again and again, or skipped by hand`,
-        `start the bookies that have it, or go on without it: daybook admin subscriptions skip TOPIC SUBSCRIPTION ${obstacle.position}`,
+        `message ${obstacle.position} cannot be read (${obstacle.detail}); the broker retries until it succeeds or the message is skipped`,
+        `start the bookies that store it, or skip it: daybook admin subscriptions skip TOPIC SUBSCRIPTION ${obstacle.position}`,
       ];
   }
 }

@@ -68,7 +68,7 @@ export class Ageing {
       try {
         nextMs = Math.min(await this.#expire(limits), await this.#retain(limits));
       } catch (error) {
-        if (!this.#isClosed) logger.warn({ topic: topicName, error }, 'the age of messages cannot be looked at right now: they stay');
+        if (!this.#isClosed) logger.warn({ topic: topicName, error }, 'cannot check the age of messages: expiry is postponed');
         nextMs = pauseMinMs;
       }
       // They may have changed meanwhile.

@@ -6,7 +6,7 @@ import type { PublishControl } from './publish-control.js';
 /** Why producers of a topic wait or are refused; one reason at least. */
 export function explainPublishing(log: ManagedLedger, control: PublishControl | undefined, producersCount: number): Reason[] {
   if (log.terminatedAt !== undefined) {
-    return [{ code: 'terminated', text: 'the topic was terminated: it takes no more messages', wayOut: 'publish to another topic' }];
+    return [{ code: 'terminated', text: 'the topic was terminated: it accepts no more messages', wayOut: 'publish to another topic' }];
   }
   const reasons: Reason[] = [];
   const excess = control?.quota?.excess;
@@ -15,7 +15,7 @@ export function explainPublishing(log: ManagedLedger, control: PublishControl | 
     reasons.push({
       code: 'backlog-quota',
       text: `the backlog quota is exceeded: ${excess.detail}; producers ${isHeld ? 'wait' : 'get errors'}`,
-      wayOut: 'consume what is there, expire it, delete subscriptions that nobody uses, or raise the policy backlogQuota',
+      wayOut: 'consume or expire the backlog, delete unused subscriptions, or raise the policy backlogQuota',
       policy: excess.action,
       backlogBytes: control?.quota?.backlogBytes,
     });
@@ -24,7 +24,7 @@ export function explainPublishing(log: ManagedLedger, control: PublishControl | 
   if (rate !== undefined) {
     reasons.push({
       code: 'publish-rate',
-      text: `the publish rate of the ${levelTexts[rate.level]} is used up for another ${rate.waitMs} ms: producers wait`,
+      text: `the publish rate limit of the ${levelTexts[rate.level]} is reached for another ${rate.waitMs} ms: producers wait`,
       wayOut:
         'to go faster, raise the policy publishRate, the rates of the resource group, or the setting brokerPublisherThrottlingMaxMessageRate of the broker',
       level: rate.level,
@@ -36,19 +36,19 @@ export function explainPublishing(log: ManagedLedger, control: PublishControl | 
     reasons.push({
       code: 'storage',
       text: `${pendingAppendsCount} messages wait to be stored: ${writeFailure}`,
-      wayOut: 'start the bookies that are missing, or add some; what waits is stored then, or its producers are told that it was not',
+      wayOut: 'start the bookies that are missing, or add bookies; pending messages are then stored, or their producers get an error',
       pendingAppendsCount,
     });
   } else if (log.isFull) {
     reasons.push({
       code: 'append-memory',
-      text: `${pendingAppendsCount} messages with ${log.pendingBytes} bytes are being stored, and no more fit into the memory for that: producers wait`,
-      wayOut: 'the bookies are slow, or too few: look at their disks',
+      text: `${pendingAppendsCount} messages with ${log.pendingBytes} bytes are being stored and fill the write buffer: producers wait`,
+      wayOut: 'the bookies are slow, or too few: check their disks',
       pendingAppendsCount,
       pendingBytes: log.pendingBytes,
     });
   }
   if (reasons.length > 0) return reasons;
-  if (producersCount === 0) return [{ code: 'no-producers', text: 'no producer is connected', wayOut: 'connect one' }];
-  return [{ code: 'taking', text: 'messages are taken as they come', wayOut: undefined, producersCount }];
+  if (producersCount === 0) return [{ code: 'no-producers', text: 'no producer is connected', wayOut: 'connect a consumer' }];
+  return [{ code: 'taking', text: 'messages are accepted without delay', wayOut: undefined, producersCount }];
 }

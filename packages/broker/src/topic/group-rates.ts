@@ -72,7 +72,7 @@ export class GroupRates {
       this.#brokersCount = Math.max(1, (await this.#parts.liveBrokers()).length);
       this.#records.tellAgain();
     } catch (error) {
-      this.#parts.logger.info({ error }, 'brokers cannot be counted right now: the rates of resource groups stay as they are');
+      this.#parts.logger.info({ error }, 'cannot count the brokers: resource group rates are unchanged');
     }
   }
 }

@@ -85,9 +85,9 @@ export class InactiveTopics<T extends ObservedTopic> {
       if (await this.#parts.hasSchema(topic)) return;
       if (this.#lifeMs(topic) === undefined || topic.usage.publishedCount !== publishedCount) return;
       await this.#parts.delete(topic);
-      logger.info({ topic: topic.name.full }, 'a topic that nobody used was deleted');
+      logger.info({ topic: topic.name.full }, 'deleted an inactive topic');
     } catch (error) {
-      logger.info({ topic: topic.name.full, error }, 'a topic that nobody used stays for now');
+      logger.info({ topic: topic.name.full, error }, 'an inactive topic could not be deleted yet');
     }
   }
 }

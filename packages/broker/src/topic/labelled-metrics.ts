@@ -46,7 +46,7 @@ export function addLabelledMetrics(metrics: Metrics, topics: ServedTopics, optio
   };
   ofTopic('messages_in_total', 'Messages published since the topic was loaded.', 'computedCounter', ({ loaded }) => loaded?.inflow.messagesCount);
   ofTopic('in_bytes_total', 'Bytes published since the topic was loaded.', 'computedCounter', ({ loaded }) => loaded?.inflow.bytesCount);
-  ofTopic('storage_bytes', 'Bytes of all messages that are kept.', 'computedGauge', ({ loaded }) => loaded?.storageBytes);
+  ofTopic('storage_bytes', 'Bytes of stored messages.', 'computedGauge', ({ loaded }) => loaded?.storageBytes);
   ofTopic('producers', 'Connected producers.', 'computedGauge', ({ loaded }) => loaded?.producers.count ?? 0);
   ofTopic('backlog_messages', 'Messages not acknowledged, over all durable subscriptions.', 'computedGauge', ({ backlog }) => backlog);
   addSubscriptionMetrics(metrics, select);
@@ -72,14 +72,14 @@ function addSubscriptionMetrics(metrics: Metrics, select: Selection): void {
     ({ cursor }) => cursor.backlog,
     ({ backlog }) => backlog,
   );
-  add('unacknowledged_messages', 'Messages that consumers hold.', ({ unackedCount }) => unackedCount);
+  add('unacknowledged_messages', 'Messages delivered and not yet acknowledged.', ({ unackedCount }) => unackedCount);
   add('consumers', 'Connected consumers.', ({ consumers }) => consumers.length);
 }
 
 function addBacklogAges(metrics: Metrics, select: Selection, clock: Clock): void {
   metrics.computedGauge({
     name: 'daybook_subscription_backlog_age_seconds',
-    help: 'How long ago the first message was published that a durable subscription has not acknowledged; 0 without one.',
+    help: 'Age of the oldest message that a durable subscription has not acknowledged; 0 if there is none.',
     labels: ['topic', 'subscription'],
     collect: async (set) => {
       const { reported } = select();

@@ -219,7 +219,7 @@ export class LiveTopic implements Topic, ProducerOwner {
   }
 
   get storage(): TopicStorage {
-    throw topicErrors.NOT_PERSISTENT('Looking after stored messages');
+    throw topicErrors.NOT_PERSISTENT('Managing stored messages');
   }
 
   async setProperties(change: (properties: Map<string, string>) => void): Promise<void> {
@@ -227,7 +227,7 @@ export class LiveTopic implements Topic, ProducerOwner {
   }
 
   async setPolicy(): Promise<void> {
-    throw topicErrors.NOT_PERSISTENT('A policy of its own');
+    throw topicErrors.NOT_PERSISTENT('A topic-level policy');
   }
 
   stats(): TopicStats {
@@ -240,7 +240,7 @@ export class LiveTopic implements Topic, ProducerOwner {
 
   explain(): TopicExplanation {
     const publishing: Reason[] = [
-      { code: 'taking', text: 'messages are taken as they come', wayOut: undefined, producersCount: this.producers.count },
+      { code: 'taking', text: 'messages are accepted without delay', wayOut: undefined, producersCount: this.producers.count },
     ];
     return { publishing, subscriptions: Object.fromEntries(this.subscriptionNames.map((name) => [name, this.explainSubscription(name)])) };
   }

@@ -71,7 +71,7 @@ export class StoredPartitions implements PartitionedTopics {
         throw error;
       }
       tombstones.lift(name.full);
-      logger.info({ topic: name.full, partitions, caller: caller?.address }, 'partitioned topic made');
+      logger.info({ topic: name.full, partitions, caller: caller?.address }, 'partitioned topic created');
     });
   }
 

@@ -514,9 +514,9 @@ export class ServedTopics implements Topics {
     const { full } = topic.name;
     const entry = this.#entries.get(full);
     if (entry?.at !== 'served' || entry.topic !== topic) return;
-    this.#parts.logger.warn({ topic: full, error }, 'topic given up');
+    this.#parts.logger.warn({ topic: full, error }, 'topic released');
     this.#end(full, entry.bundle, () => topic.abandon(error)).catch((failure: unknown) =>
-      this.#parts.logger.debug({ topic: full, error: failure }, 'the log of a topic given up did not close cleanly'),
+      this.#parts.logger.debug({ topic: full, error: failure }, 'the log of a released topic did not close cleanly'),
     );
   }
 

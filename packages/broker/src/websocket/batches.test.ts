@@ -196,7 +196,7 @@ t.test('it is not known whether a list was stored → the socket is closed, so t
   await first.settled();
   const unloaded = broker.topics.unload(parseTopicName('persistent://public/default/batches'));
   first.send(lists[1]!);
-  t.match(await first.end(), { code: 1012, reason: /send again what has no answer/ });
+  t.match(await first.end(), { code: 1012, reason: /resend unconfirmed messages/ });
   t.same(first.frames, []);
   cluster.resume();
   await unloaded;

@@ -54,7 +54,7 @@ export function readReaderCommand(frame: Buffer): Command {
 function membersOf(frame: Buffer): Map<string, LiteralJson> | Command {
   try {
     const members = parseLiteralJson(frame.toString('utf8'));
-    return members instanceof Map ? members : malformed('Failed to de-serialize from JSON: a command is a JSON object');
+    return members instanceof Map ? members : malformed('Failed to de-serialize from JSON: a command must be a JSON object');
   } catch (error) {
     if (error instanceof JsonSyntaxError) return malformed(`Failed to de-serialize from JSON: ${error.message}`);
     throw error;
@@ -63,7 +63,7 @@ function membersOf(frame: Buffer): Map<string, LiteralJson> | Command {
 
 function consumerCommand(members: Map<string, LiteralJson>): Command {
   const type = members.get('type') ?? null;
-  if (type instanceof Map || Array.isArray(type)) return malformed('Failed to de-serialize from JSON: "type" is a text');
+  if (type instanceof Map || Array.isArray(type)) return malformed('Failed to de-serialize from JSON: "type" must be a string');
   switch (type) {
     case 'permit':
       return permit(members.get('permitMessages'));
@@ -85,7 +85,7 @@ function consumerCommand(members: Map<string, LiteralJson>): Command {
 function permit(value: LiteralJson | undefined): Command {
   const text = value instanceof NumberText ? value.text : typeof value === 'string' ? value.trim() : '';
   const count = text === '' ? Number.NaN : Math.trunc(Number(text));
-  if (!(count >= 0 && count <= permitsMax)) return malformed(`permitMessages is a number from 0 to ${permitsMax}`);
+  if (!(count >= 0 && count <= permitsMax)) return malformed(`permitMessages must be a number from 0 to ${permitsMax}`);
   return { kind: 'permit', count };
 }
 
@@ -108,7 +108,7 @@ function negativeAcknowledgement(members: Map<string, LiteralJson>): Command {
   const delay = members.get('delayMs') ?? null;
   if (command.kind !== 'negative-acknowledge' || delay === null) return command;
   const delayMs = delay instanceof NumberText ? Number(delay.text) : -1;
-  return delayMs >= 0 && delayMs <= Number.MAX_SAFE_INTEGER ? { ...command, delayMs } : malformed('delayMs is a number of milliseconds');
+  return delayMs >= 0 && delayMs <= Number.MAX_SAFE_INTEGER ? { ...command, delayMs } : malformed('delayMs must be a number of milliseconds');
 }
 
 /** To a message, or to a time in ms since 1970 or as the frames have it. */
@@ -117,7 +117,7 @@ function seek(members: Map<string, LiteralJson>): Command {
   if (time !== undefined && time !== null) {
     const publishTimeMs = time instanceof NumberText ? Number(time.text) : typeof time === 'string' ? parseOffsetTime(time) : undefined;
     if (publishTimeMs === undefined)
-      return malformed('publishTime is a time with an offset, such as 2026-01-31T12:00:00.5Z, or milliseconds since 1970');
+      return malformed('publishTime must be a time with an offset, such as 2026-01-31T12:00:00.5Z, or milliseconds since 1970');
     return { kind: 'seek', to: { publishTimeMs } };
   }
   const value = members.get('messageId');
@@ -129,7 +129,7 @@ function seek(members: Map<string, LiteralJson>): Command {
 
 function messageId(value: LiteralJson | undefined): ParsedMessageId | (Command & { kind: 'malformed' }) {
   if (value === undefined || value === null) return malformed('messageId is missing');
-  if (typeof value !== 'string') return malformed('messageId is a text');
+  if (typeof value !== 'string') return malformed('messageId must be a string');
   const id = parseMessageId(value);
   return id.kind === 'malformed' ? malformed(`messageId cannot be read: ${id.fault}`) : id;
 }

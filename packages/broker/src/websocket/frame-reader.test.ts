@@ -121,7 +121,7 @@ t.test('frame reader: what breaks the protocol → the code to close with, and n
     [frame(0x83, 'x'), /^close 1002 .*opcode 3/],
     [frame(0x80, 'x'), /^close 1002 .*never began/],
     [Buffer.concat([frame(0x01, 'x'), frame(0x81, 'y')]), /^close 1002 .*inside/],
-    [frame(0x09, 'x'), /^close 1002 .*one piece/],
+    [frame(0x09, 'x'), /^close 1002 .*unfragmented/],
     [frame(0x89, 'x'.repeat(126)), /^close 1002 .*125/],
     [frame(0x81, Buffer.from([0x61, 0xff])), /^close 1007 /],
     [Buffer.concat([frame(0x01, Buffer.from([0xc3])), frame(0x80, 'x')]), /^close 1007 /],

@@ -230,7 +230,7 @@ export class FrameReader {
     if (opcode !== opcodes.close) return true;
     if (length === 0) return this.#close(undefined, '');
     const code = length === 1 ? 0 : data.readUInt16BE(0);
-    if (!isClientCloseCode(code)) return this.#close(closeCodes.protocolError, `${code} is no close code`);
+    if (!isClientCloseCode(code)) return this.#close(closeCodes.protocolError, `${code} is not a valid close code`);
     return this.#close(code, '');
   }
 
@@ -289,7 +289,7 @@ function takePing(frame: Buffer, found: PingHandler): void {
 function headFault(first: number, second: number, isInMessage: boolean): string | undefined {
   const opcode = first & 0x0f;
   if ((first & 0x70) !== 0) return 'a reserved bit is set, and no extension was agreed on';
-  if ((second & 0x80) === 0) return 'frames of clients are masked';
+  if ((second & 0x80) === 0) return 'client frames must be masked';
   switch (opcode) {
     case opcodes.continuation:
       return isInMessage ? undefined : 'a frame continues a message that never began';
@@ -299,8 +299,8 @@ function headFault(first: number, second: number, isInMessage: boolean): string 
     case opcodes.close:
     case opcodes.ping:
     case opcodes.pong:
-      return first < lastFrame || (second & 0x7f) > 125 ? 'control frames come in one piece of at most 125 bytes' : undefined;
+      return first < lastFrame || (second & 0x7f) > 125 ? 'control frames must be unfragmented and at most 125 bytes' : undefined;
     default:
-      return `there is no opcode ${opcode}`;
+      return `unknown opcode ${opcode}`;
   }
 }

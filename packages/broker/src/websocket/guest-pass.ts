@@ -57,7 +57,7 @@ export class GuestPass {
       const token = tokenIn(frame);
       const identity = await gate.identify({ token, address: hostOf(session.caller) });
       if (identity.role !== before.role)
-        throw authErrors.REFUSED(`the token is for "${identity.role}", and this connection is that of "${before.role}"`);
+        throw authErrors.REFUSED(`the token is for "${identity.role}", but this connection is authenticated as "${before.role}"`);
       await check(identity);
       if (session.isEnded) return;
       this.#watch.stop();
@@ -100,6 +100,6 @@ function membersOf(frame: Buffer): { readonly type?: unknown; readonly token?: u
 
 function tokenIn(frame: Buffer): string {
   const token = membersOf(frame)?.token;
-  if (typeof token !== 'string') throw authErrors.REFUSED(`a frame of type "${kind}" has a "token", a text`);
+  if (typeof token !== 'string') throw authErrors.REFUSED(`a frame of type "${kind}" requires a "token" string`);
   return token;
 }

@@ -164,7 +164,7 @@ export class JoinedConsumer extends JoinedSocket {
     const last = this.#last.get(lost);
     if (last !== undefined) return startOf(last);
     // What was "the end" when it began is known to nobody any more.
-    if (subscribe.initial === 'latest') throw topicErrors.UNAVAILABLE(lost.topic.full, 'the broker that served it is gone');
+    if (subscribe.initial === 'latest') throw topicErrors.UNAVAILABLE(lost.topic.full, 'the broker that served it is unavailable');
     return undefined;
   }
 
@@ -241,7 +241,7 @@ export class JoinedConsumer extends JoinedSocket {
     const known = this.links.get(this.#topics.get(position.ledgerId) ?? '');
     const found = known === undefined ? this.#linksOfPartition(data) : [known];
     if (found.length === 1) this.#seekOn(found, data);
-    else this.session.close(closeCodes.commandFailed, 'seek failed: the id does not say which topic it is from: seek to a time, or on one topic');
+    else this.session.close(closeCodes.commandFailed, 'seek failed: the message id does not identify its topic: seek to a time, or on one topic');
   }
 
   #seekOn(links: readonly Link[], data: Buffer): void {

@@ -136,7 +136,7 @@ export abstract class JoinedSocket implements SessionHandler, LinkOwner {
 
   #fail(error: unknown): void {
     const isExpected = error instanceof DaybookError || error instanceof Refused;
-    if (!isExpected) this.options.logger.error({ error, topic: this.options.topic.full }, 'a topic could not be joined to a socket');
+    if (!isExpected) this.options.logger.error({ error, topic: this.options.topic.full }, 'a topic could not be attached to a multi-topic socket');
     this.session.close(closeCodes.serviceRestart, isExpected ? error.message : `Topic ${this.options.topic.full} cannot be served: connect again`);
   }
 

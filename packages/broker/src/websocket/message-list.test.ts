@@ -63,20 +63,23 @@ t.test('lists: a frame that is no list of messages → refused as a whole, with 
     'texts count as one value',
   );
   const wrong: [Buffer, RegExp][] = [
-    [Buffer.alloc(0), /begins with the size/],
-    [Buffer.from('{"payload":"YQ=="}'), /begins with the size/],
-    [list('[{"size":1},{"size":2}]', 'ab'), /have 3 bytes as their sizes say, but 2 came/],
-    [list('[{"size":1}]', 'ab'), /have 1 bytes as their sizes say, but 2 came/],
-    [list('[{"size":-1},{"size":1}]'), /has its "size"/],
-    [list('[{"size":"1"}]', 'a'), /has its "size"/],
-    [list('[null]'), /has its "size"/],
+    [Buffer.alloc(0), /must start with the size/],
+    [Buffer.from('{"payload":"YQ=="}'), /must start with the size/],
+    [list('[{"size":1},{"size":2}]', 'ab'), /add up to 3 bytes, but 2 were received/],
+    [list('[{"size":1}]', 'ab'), /add up to 1 bytes, but 2 were received/],
+    [list('[{"size":-1},{"size":1}]'), /requires the "size"/],
+    [list('[{"size":"1"}]', 'a'), /requires the "size"/],
+    [list('[null]'), /requires the "size"/],
     [list('[]'), /at least one/],
     [list('{"size":0}'), /at least one/],
-    [list('[{]'), /no JSON/],
-    [list(`[${'{"size":0},'.repeat(5_000)}{"size":0}]`), /at most 5000 messages/],
-    [list(`["${'x'.repeat(1024 * 1024)}"]`), /at most 1048576 bytes/],
+    [list('[{]'), /not valid JSON/],
+    [list(`[${'{"size":0},'.repeat(5_000)}{"size":0}]`), /limited to 5000 messages/],
+    [list(`["${'x'.repeat(1024 * 1024)}"]`), /limited to 1048576 bytes/],
     // Each would take a tenth of a second to read, or more.
-    ...['[', '{},', '1,', '"",', '{"a":'].map((part): [Buffer, RegExp] => [list(`[{"size":0,"x":[${part.repeat(200_000)}`), /at most 40000 values/]),
+    ...['[', '{},', '1,', '"",', '{"a":'].map((part): [Buffer, RegExp] => [
+      list(`[{"size":0,"x":[${part.repeat(200_000)}`),
+      /limited to 40000 values/,
+    ]),
     [Buffer.concat([Buffer.from([0, 0, 0, 1]), Buffer.from([0xff])]), /UTF-8/],
   ];
   for (const [frame, text] of wrong) t.match(readBinaryList(frame, nowMs), { code: 3, text });

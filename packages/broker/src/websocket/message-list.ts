@@ -29,7 +29,7 @@ export function readTextList(frame: Buffer, nowMs: number): readonly ListedMessa
   }
   const messages = list as Map<string, LiteralJson>[];
   if (messages.length === 0 || !messages.every((message) => message instanceof Map))
-    return unreadable('a list of messages has JSON objects, at least one');
+    return unreadable('a list of messages must contain only JSON objects, and at least one');
   return messages.map((members) => {
     const message = readListedMessage(members, members.get('payload'), nowMs);
     // What was decoded is overwritten with the next one.
@@ -49,8 +49,8 @@ export function readTextList(frame: Buffer, nowMs: number): readonly ListedMessa
  */
 export function readBinaryList(frame: Buffer, nowMs: number): readonly ListedMessage[] | PublishRefusal {
   const listEnd = frame.length < sizeBytes ? Number.POSITIVE_INFINITY : sizeBytes + frame.readUInt32BE(0);
-  if (listEnd > frame.length) return unreadable('a binary frame begins with the size of its list of messages, in 4 bytes, big-endian');
-  if (listEnd > listBytesMax) return unreadable(`the list of a binary frame has at most ${listBytesMax} bytes: send several frames`);
+  if (listEnd > frame.length) return unreadable('a binary frame must start with the size of its list of messages, in 4 bytes, big-endian');
+  if (listEnd > listBytesMax) return unreadable(`the list of a binary frame is limited to ${listBytesMax} bytes: send several frames`);
   const list = listOf(frame.subarray(sizeBytes, listEnd));
   if (!Array.isArray(list)) return unreadable(list);
   const messages: ListedMessage[] = [];
@@ -58,11 +58,11 @@ export function readBinaryList(frame: Buffer, nowMs: number): readonly ListedMes
   for (const members of list as unknown[]) {
     const size = (members as { size?: unknown } | null)?.size;
     if (typeof size !== 'number' || !Number.isInteger(size) || size < 0)
-      return unreadable('each message of a binary frame has its "size", that of its payload');
+      return unreadable('each message of a binary frame requires the "size" of its payload');
     messages.push(messageOf(members as object, frame.subarray(at, at + size), nowMs));
     at += size;
   }
-  if (at !== frame.length) return unreadable(`the payloads have ${at - listEnd} bytes as their sizes say, but ${frame.length - listEnd} came`);
+  if (at !== frame.length) return unreadable(`the payload sizes add up to ${at - listEnd} bytes, but ${frame.length - listEnd} were received`);
   return messages;
 }
 
@@ -70,15 +70,15 @@ export function readBinaryList(frame: Buffer, nowMs: number): readonly ListedMes
 function listOf(json: Buffer): unknown[] | string {
   if (!isUtf8(json)) return 'the list of messages is not valid UTF-8';
   if (json.length > 2 * valuesMax && valuesIn(json) > valuesMax)
-    return `the list of a binary frame has at most ${valuesMax} values: send several frames`;
+    return `the list of a binary frame is limited to ${valuesMax} values: send several frames`;
   let list: unknown;
   try {
     list = JSON.parse(json.toString('utf8'));
   } catch (error) {
-    return `the list of messages is no JSON: ${(error as Error).message}`;
+    return `the list of messages is not valid JSON: ${(error as Error).message}`;
   }
-  if (!Array.isArray(list) || list.length === 0) return 'a binary frame has a list of messages, at least one';
-  return list.length > messagesMax ? `a frame has at most ${messagesMax} messages` : list;
+  if (!Array.isArray(list) || list.length === 0) return 'a binary frame requires a list of at least one message';
+  return list.length > messagesMax ? `a frame is limited to ${messagesMax} messages` : list;
 }
 
 /** Counts what a value can follow, outside of texts: it takes a hundredth of the time of reading them. */

@@ -142,7 +142,7 @@ export class ProducerSocket implements ProducerSession, SessionHandler {
     if (!(error instanceof DaybookError)) this.#options.logger.error({ error, topic: this.#options.topic.full }, 'publishing failed unexpectedly');
     // What was not stored has to come again before what follows it, and that may be on its way here already.
     if (this.#answers.listsCount > 0) {
-      this.#session.close(closeCodes.serviceRestart, `Connect again, and send again what has no answer: ${text}`);
+      this.#session.close(closeCodes.serviceRestart, `Reconnect and resend unconfirmed messages: ${text}`);
       return;
     }
     this.#answers.failed(count - this.#skipExpired(count), text);
@@ -152,12 +152,12 @@ export class ProducerSocket implements ProducerSession, SessionHandler {
   ended(reason: EndReason | 'fenced'): void {
     this.#producer = undefined;
     this.#isDrainAwaited = false;
-    this.#answers.failed(this.#answers.unanswered.count, 'the topic was closed before the message was known to be stored');
+    this.#answers.failed(this.#answers.unanswered.count, 'the topic was closed before the message was confirmed');
     this.#expiredCount = 0;
     if (this.#session.isEnded) return;
     const { full } = this.#options.topic;
     if (reason === 'unloaded') this.#move();
-    else if (reason === 'fenced') this.#session.close(closeCodes.fenced, `Another producer has taken topic ${full} for itself`);
+    else if (reason === 'fenced') this.#session.close(closeCodes.fenced, `Another producer has taken exclusive access to topic ${full}`);
     else this.#session.close(closeCodes.topicDeleted, `Topic ${full} was deleted`);
   }
 
@@ -325,7 +325,7 @@ export class ProducerSocket implements ProducerSession, SessionHandler {
     const { unanswered } = this.#answers;
     while (unanswered.oldest !== undefined && unanswered.oldest.sentAtMs <= dueMs) {
       if (this.#producer?.withdraw(unanswered.count) !== true) this.#expiredCount++;
-      this.#answers.failed(1, `The message was not known to be stored within the send timeout of ${parameters.sendTimeoutMs} ms`);
+      this.#answers.failed(1, `The message was not confirmed within the send timeout of ${parameters.sendTimeoutMs} ms`);
     }
   }
 }

@@ -168,6 +168,6 @@ async function refusalIn(response: IncomingMessage): Promise<Refused> {
 function endOf(code: number, reason: string): [CloseCode, string] {
   const known = Object.values(closeCodes).find((one) => one === code);
   return known === undefined || known === closeCodes.goingAway
-    ? [closeCodes.serviceRestart, 'the broker that serves the topic is gone: connect again']
+    ? [closeCodes.serviceRestart, 'the broker that serves the topic is unavailable: connect again']
     : [known, reason];
 }

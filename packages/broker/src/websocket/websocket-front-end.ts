@@ -134,7 +134,7 @@ export class WebSocketFrontEnd implements SessionHost {
     const { broker } = this.#options;
     const session = new SessionSocket(this, socket, await clientOf(request, broker.gate, identity.role));
     const turn = turnOf(asked.query.get('session'), identity.role);
-    if (turn !== undefined && !this.#earlier.end(turn)) throw new Refused(409, 'a later connection of this client is there');
+    if (turn !== undefined && !this.#earlier.end(turn)) throw new Refused(409, 'a newer connection of this client has replaced this one');
     const handler = await this.#handlerFor({ ...this.#options, session, topic: asked.topic }, admitted);
     if (handler === undefined) return;
     if (socket.destroyed || this.#isClosing) {
@@ -185,7 +185,7 @@ export class WebSocketFrontEnd implements SessionHost {
     try {
       const done = await attachSession(parts, how, (found) => handler.attach(found));
       if (done.kind === 'here') return handler;
-      if (request.headers[forwardedHeader] !== undefined) throw new Refused(503, `${asked.topic.full} is changing hands: try again`);
+      if (request.headers[forwardedHeader] !== undefined) throw new Refused(503, `${asked.topic.full} is moving to another broker: try again`);
       await forwarder.upgrade(request, socket, head, { brokerId: done.brokerId, waitMaxMs: limits.handshakeMs, identity, caller });
       return undefined;
     } catch (error) {
@@ -212,7 +212,7 @@ export class WebSocketFrontEnd implements SessionHost {
     const { kind, parameters } = asked;
     if (kind === 'reader' && typeof parameters.initial === 'object') {
       throw new InvalidParameter(
-        'The partitioned topic startMessageId is illegal: begin at earliest or latest, which ids of partitions may follow, or read one partition',
+        'The partitioned topic startMessageId is illegal: use earliest or latest, optionally followed by a message id per partition, or read one partition',
       );
     }
     const { subscribe, ...how } = this.#subscriptionOf(asked);

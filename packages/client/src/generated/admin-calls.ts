@@ -149,77 +149,77 @@ export interface TopicStats {
 /** By method, and by path below /admin/v2/. */
 export interface AdminCalls {
   GET: {
-    /** Names of all clusters */
+    /** Lists the clusters */
     "clusters": { query: never; body: undefined; answer: string[] };
-    /** A cluster's addresses */
+    /** Returns a cluster's addresses */
     "clusters/{cluster}": { query: never; body: undefined; answer: { serviceUrl?: unknown; serviceUrlTls?: unknown; brokerServiceUrl?: unknown; brokerServiceUrlTls?: unknown } | null };
-    /** Its peer clusters */
+    /** Lists a cluster's peer clusters */
     "clusters/{cluster}/peers": { query: never; body: undefined; answer: unknown };
-    /** Brokers that fail together */
+    /** Failure domains */
     "clusters/{cluster}/failureDomains": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Brokers that fail together: one of them */
+    /** Failure domains: returns one */
     "clusters/{cluster}/failureDomains/{name}": { query: never; body: undefined; answer: { brokers?: string[] } };
-    /** What they say of each broker */
+    /** Returns the namespace isolation policies of each broker */
     "clusters/{cluster}/namespaceIsolationPolicies/brokers": { query: never; body: undefined; answer: (Record<string, unknown>)[] };
-    /** What they say of one broker */
+    /** Returns the namespace isolation policies of one broker */
     "clusters/{cluster}/namespaceIsolationPolicies/brokers/{broker}": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Which brokers serve which namespaces */
+    /** Namespace isolation policies */
     "clusters/{cluster}/namespaceIsolationPolicies": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Which brokers serve which namespaces: one of them */
+    /** Namespace isolation policies: returns one */
     "clusters/{cluster}/namespaceIsolationPolicies/{name}": { query: never; body: undefined; answer: { namespaces?: string[]; primary?: string[]; secondary?: string[]; auto_failover_policy?: Record<string, unknown> | null } };
-    /** Where a cluster has moved: none has */
+    /** Returns a cluster's migration state; clusters are never migrated */
     "clusters/{cluster}/migrate": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Names of all tenants */
+    /** Lists the tenants */
     "tenants": { query: never; body: undefined; answer: string[] };
-    /** Who administers a tenant, and which clusters it may use */
+    /** Returns a tenant's admin roles and allowed clusters */
     "tenants/{tenant}": { query: never; body: undefined; answer: { adminRoles?: string[] | null; allowedClusters?: string[] | null } | null };
-    /** Namespaces of a tenant */
+    /** Lists a tenant's namespaces */
     "namespaces/{tenant}": { query: never; body: undefined; answer: string[] };
-    /** All policies of a namespace */
+    /** Returns all policies of a namespace */
     "namespaces/{tenant}/{namespace}": { query: never; body: undefined; answer: { bundles?: { numBundles?: number | null } | null; replication_clusters?: string[] | null; properties?: Record<string, string> | null } | null };
-    /** Full names of its topics */
+    /** Lists the full names of a namespace's topics */
     "namespaces/{tenant}/{namespace}/topics": { query: "mode"; body: undefined; answer: string[] };
-    /** The parts by which brokers share its topics */
+    /** Returns a namespace's bundles */
     "namespaces/{tenant}/{namespace}/bundles": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Clusters that have it */
+    /** Lists a namespace's clusters */
     "namespaces/{tenant}/{namespace}/replication": { query: never; body: undefined; answer: string[] };
-    /** Its properties */
+    /** Returns a namespace's properties */
     "namespaces/{tenant}/{namespace}/properties": { query: never; body: undefined; answer: Record<string, string> };
-    /** One of them */
+    /** Returns a namespace property */
     "namespaces/{tenant}/{namespace}/property/{key}": { query: never; body: undefined; answer: string };
-    /** Namespaces of an anti-affinity group, of all tenants or of one */
+    /** Lists the namespaces of an anti-affinity group, optionally for one tenant */
     "namespaces/{cluster}/antiAffinity/{group}": { query: "tenant" | "property"; body: undefined; answer: string[] };
-    /** Where its topics lie in the hash space */
+    /** Returns the hash positions of a bundle's topics */
     "namespaces/{tenant}/{namespace}/{bundle}/topicHashPositions": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** What each role may do in a namespace */
+    /** Returns the permissions on a namespace, by role */
     "namespaces/{tenant}/{namespace}/permissions": { query: never; body: undefined; answer: Record<string, string[]> };
-    /** Subscriptions that only some roles may use */
+    /** Lists the subscriptions that are restricted to certain roles */
     "namespaces/{tenant}/{namespace}/permissions/subscription": { query: never; body: undefined; answer: Record<string, string[]> };
-    /** What each role may do with a topic */
+    /** Returns the permissions on a topic, by role */
     "persistent/{tenant}/{namespace}/{topic}/permissions": { query: never; body: undefined; answer: Record<string, string[]> };
-    /** What holds in a namespace, and who says so */
+    /** Returns a namespace's effective policies and their sources */
     "namespaces/{tenant}/{namespace}/policies/explain": { query: never; body: undefined; answer: (Record<string, unknown>)[] };
-    /** What holds for a topic, and who says so */
+    /** Returns a topic's effective policies and their sources */
     "persistent/{tenant}/{namespace}/{topic}/policies/explain": { query: never; body: undefined; answer: (Record<string, unknown>)[] };
-    /** How fast a subscription gets messages */
+    /** Returns a subscription's dispatch rate limit */
     "persistent/{tenant}/{namespace}/{topic}/{subscription}/dispatchRate": { query: never; body: undefined; answer: unknown };
-    /** Which groups of bookies hold the messages of a namespace */
+    /** Returns a namespace's bookie affinity groups */
     "namespaces/{tenant}/{namespace}/persistence/bookieAffinity": { query: never; body: undefined; answer: Record<string, unknown> | undefined };
-    /** What a policy of a namespace says */
+    /** Returns a namespace policy */
     "namespaces/{tenant}/{namespace}/{policy}": { query: "applied"; body: undefined; answer: unknown | undefined };
-    /** What a policy of a topic says */
+    /** Returns a topic policy */
     "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: "applied"; body: undefined; answer: unknown | undefined };
-    /** Why a subscription gets no messages */
+    /** Explains why a subscription receives no messages */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/explain": { query: never; body: undefined; answer: { topic: string; broker?: string; subscription?: string; backlog?: number; reasons: Reason[] } };
-    /** Why a topic takes or gives no messages */
+    /** Explains why publishing or delivery on a topic is stalled */
     "persistent/{tenant}/{namespace}/{topic}/explain": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Whether a ledger can be read and written */
+    /** Explains whether a ledger is readable and writable */
     "ledgers/{ledger}/explain": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Names of a topic's subscriptions */
+    /** Lists a topic's subscriptions */
     "persistent/{tenant}/{namespace}/{topic}/subscriptions": { query: never; body: undefined; answer: string[] };
-    /** A subscription's properties */
+    /** Returns a subscription's properties */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/properties": { query: never; body: undefined; answer: Record<string, string | number | boolean> | null };
-    /** Whether other clusters should have it */
+    /** Returns whether a subscription is marked as replicated */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/replicatedSubscriptionStatus": { query: never; body: undefined; answer: Record<string, boolean> };
     /** Lists unacknowledged messages as JSON, with batches unpacked; at most 1,000 entries or about 1 MiB per page */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/peek": { query: "start" | "count"; body: undefined; answer: Record<string, unknown> };
@@ -229,11 +229,11 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/ledger/{ledger}/entry/{entry}": { query: never; body: undefined; answer: string };
     /** Returns the number of pending dead letters and the progress of the last redrive */
     "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: undefined; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
-    /** The first message that was published then or later */
+    /** Finds the first message published at or after a time */
     "persistent/{tenant}/{namespace}/{topic}/messageid/{time}": { query: never; body: undefined; answer: { ledgerId: number; entryId: number; partitionIndex: number; batchSize?: number; batchIndex?: number } };
-    /** One message, counted from the first or the last one */
+    /** Returns the nth message from the start or end of a topic */
     "persistent/{tenant}/{namespace}/{topic}/examinemessage": { query: "initialPosition" | "messagePosition"; body: undefined; answer: string };
-    /** Why nothing was offloaded */
+    /** Returns the offload status, which explains that nothing is offloaded */
     "persistent/{tenant}/{namespace}/{topic}/offload": { query: never; body: undefined; answer: { status: "NOT_RUN" | "RUNNING" | "SUCCESS" | "ERROR"; lastError: string } };
     /** Those that are partitioned */
     "persistent/{tenant}/{namespace}/partitioned": { query: never; body: undefined; answer: string[] };
@@ -245,215 +245,215 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/internal-info": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Ledgers and cursors of each partition */
     "persistent/{tenant}/{namespace}/{topic}/partitioned-internalStats": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Full names of a namespace's topics */
+    /** Lists the full names of a namespace's topics */
     "persistent/{tenant}/{namespace}": { query: "bundle"; body: undefined; answer: string[] };
-    /** What goes through a topic, and who is connected */
+    /** Returns a topic's statistics and connected clients */
     "persistent/{tenant}/{namespace}/{topic}/stats": { query: "excludePublishers" | "excludeConsumers" | "getEarliestTimeInBacklog"; body: undefined; answer: TopicStats };
-    /** Its ledgers and cursors */
+    /** Returns a topic's ledgers and cursors */
     "persistent/{tenant}/{namespace}/{topic}/internalStats": { query: "metadata"; body: undefined; answer: Record<string, unknown> };
-    /** How far that is */
+    /** Returns the compaction status */
     "persistent/{tenant}/{namespace}/{topic}/compaction": { query: never; body: undefined; answer: { status: "NOT_RUN" | "RUNNING" | "SUCCESS" | "ERROR"; lastError: string } };
-    /** The id of its last message */
+    /** Returns the id of a topic's last message */
     "persistent/{tenant}/{namespace}/{topic}/lastMessageId": { query: never; body: undefined; answer: { ledgerId: number; entryId: number; partitionIndex: number; batchSize?: number; batchIndex?: number } };
-    /** A topic's properties */
+    /** Returns a topic's properties */
     "persistent/{tenant}/{namespace}/{topic}/properties": { query: never; body: undefined; answer: Record<string, string | number | boolean> | null };
-    /** A topic's newest schema */
+    /** Returns a topic's latest schema */
     "schemas/{tenant}/{namespace}/{topic}/schema": { query: never; body: undefined; answer: { version: number; type: string; timestamp: number; data: string; properties: Record<string, string> | null } };
-    /** A version of it */
+    /** Returns one schema version */
     "schemas/{tenant}/{namespace}/{topic}/schema/{version}": { query: never; body: undefined; answer: { version: number; type: string; timestamp: number; data: string; properties: Record<string, string> | null } };
-    /** All versions, the oldest first */
+    /** Returns all schema versions, oldest first */
     "schemas/{tenant}/{namespace}/{topic}/schemas": { query: never; body: undefined; answer: { getSchemaResponses: ({ version: number; type: string; timestamp: number; data: string; properties: Record<string, string> | null })[] } };
-    /** Which versions there are */
+    /** Returns the index of schema versions */
     "schemas/{tenant}/{namespace}/{topic}/metadata": { query: never; body: undefined; answer: unknown };
-    /** Brokers that are up */
+    /** Lists the active brokers */
     "brokers": { query: never; body: undefined; answer: string[] };
-    /** Publishes and reads one message */
+    /** Checks health with a test message */
     "brokers/health": { query: "topicVersion"; body: undefined; answer: string };
-    /** Whether the broker can serve */
+    /** Checks readiness to serve */
     "brokers/ready": { query: never; body: undefined; answer: string };
-    /** Its version */
+    /** Returns the broker's version */
     "brokers/version": { query: never; body: undefined; answer: string };
-    /** The broker that leads the others */
+    /** Returns the leader broker */
     "brokers/leaderBroker": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Looks for backlogs beyond their quota */
+    /** Triggers a backlog quota check */
     "brokers/backlog-quota-check": { query: never; body: undefined; answer: undefined };
-    /** Names of settings that can be changed while brokers run */
+    /** Lists the dynamic settings */
     "brokers/configuration": { query: never; body: undefined; answer: string[] };
-    /** Those that were changed so */
+    /** Returns overridden settings */
     "brokers/configuration/values": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** What all of them say */
+    /** Returns the current settings */
     "brokers/configuration/runtime": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Where the metadata is */
+    /** Returns the metadata store addresses */
     "brokers/internal-configuration": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Brokers that are up */
+    /** Lists the active brokers */
     "brokers/{cluster}": { query: never; body: undefined; answer: string[] };
-    /** Bundles that a broker serves */
+    /** Lists the bundles that a broker owns */
     "brokers/{cluster}/{broker}/ownedNamespaces": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Every bookie with its state */
+    /** Lists all bookies with their states */
     "bookies/members": { query: never; body: undefined; answer: (Record<string, unknown>)[] };
-    /** How far the moving of old ledgers is */
+    /** Returns the progress of the bookie rebalance */
     "bookies/rebalance": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Bookies that are up */
+    /** Lists the available bookies */
     "bookies/all": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Where bookies stand, by group */
+    /** Returns the rack placement of all bookies, by group */
     "bookies/racks-info": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Where a bookie stands */
+    /** Returns a bookie's rack placement */
     "bookies/racks-info/{bookie}": { query: never; body: undefined; answer: { rack?: unknown; hostname?: unknown } | null };
-    /** What a bundle is expected to need */
+    /** Returns the resource quota for a bundle */
     "resource-quotas": { query: never; body: undefined; answer: { msgRateIn?: number; msgRateOut?: number; bandwidthIn?: number; bandwidthOut?: number; memory?: number; dynamic?: boolean } };
-    /** What a bundle is expected to need */
+    /** Returns the resource quota for a bundle */
     "resource-quotas/{tenant}/{namespace}/{bundle}": { query: never; body: undefined; answer: { msgRateIn?: number; msgRateOut?: number; bandwidthIn?: number; bandwidthOut?: number; memory?: number; dynamic?: boolean } };
-    /** Names of the resource groups */
+    /** Lists the resource groups */
     "resourcegroups": { query: never; body: undefined; answer: string[] };
-    /** Rates that namespaces share */
+    /** Returns a resource group's rate limits, which its namespaces share */
     "resourcegroups/{group}": { query: never; body: undefined; answer: { publishRateInMsgs?: number; publishRateInBytes?: number; dispatchRateInMsgs?: number; dispatchRateInBytes?: number } };
-    /** Statistics of its topics */
+    /** Returns statistics of this broker's topics */
     "broker-stats/topics": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Sums by namespace; /metrics has more */
+    /** Returns metrics by namespace; /metrics has more */
     "broker-stats/metrics": { query: never; body: undefined; answer: (Record<string, unknown>)[] };
-    /** The same, for tools that ask for it */
+    /** Returns metrics by namespace, for tools that request MBeans */
     "broker-stats/mbeans": { query: never; body: undefined; answer: (Record<string, unknown>)[] };
-    /** Nothing: load is not reported */
+    /** Returns no content: load reports are not implemented */
     "broker-stats/load-report": { query: never; body: undefined; answer: undefined };
-    /** Memory of the broker's process, in bytes */
+    /** Returns the broker's memory usage, in bytes */
     "broker-stats/allocator-stats/{allocator}": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Nothing waits beyond what /metrics shows */
+    /** Returns an empty object: see /metrics for pending bookie operations */
     "broker-stats/bookieops": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Not known here */
+    /** Not supported: brokers do not report resource availability */
     "broker-stats/broker-resource-availability/{tenant}/{namespace}": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Brokers and bookies with what they do and hold */
+    /** Returns the load and storage of all brokers and bookies */
     "broker-stats/cluster": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Rates and backlogs of all topics */
+    /** Returns the rates and backlogs of all topics */
     "broker-stats/cluster/topics": { query: "filter" | "mergePartitions" | "max"; body: undefined; answer: Record<string, unknown> };
-    /** Ids of revoked tokens, with the second since 1970 when each expires */
+    /** Lists revoked token ids with their expiry, in Unix seconds */
     "tokens/revoked": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** This API as an OpenAPI 3.1 document */
+    /** Returns this API as an OpenAPI 3.1 document */
     "openapi.json": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** The same to read */
+    /** Returns the API reference as an HTML page */
     "docs": { query: never; body: undefined; answer: string };
   };
   PUT: {
-    /** Makes a cluster known */
+    /** Registers a cluster */
     "clusters/{cluster}": { query: never; body: { serviceUrl?: unknown; serviceUrlTls?: unknown; brokerServiceUrl?: unknown; brokerServiceUrlTls?: unknown } | null; answer: undefined };
-    /** Makes a tenant */
+    /** Creates a tenant */
     "tenants/{tenant}": { query: never; body: { adminRoles?: string[] | null; allowedClusters?: string[] | null } | null; answer: undefined };
-    /** Makes a namespace */
+    /** Creates a namespace */
     "namespaces/{tenant}/{namespace}": { query: never; body: { bundles?: { numBundles?: number | null } | null; replication_clusters?: string[] | null; properties?: Record<string, string> | null } | null; answer: undefined };
-    /** Sets some of them */
+    /** Adds or updates namespace properties */
     "namespaces/{tenant}/{namespace}/properties": { query: never; body: Record<string, string>; answer: undefined };
-    /** Sets one */
+    /** Sets a namespace property */
     "namespaces/{tenant}/{namespace}/property/{key}/{value}": { query: never; body: undefined; answer: undefined };
-    /** Topics are served anew, by whichever broker has room */
+    /** Unloads topics, so that they are assigned to brokers again */
     "namespaces/{tenant}/{namespace}/unload": { query: "destinationBroker"; body: undefined; answer: undefined };
-    /** Topics are served anew, by whichever broker has room */
+    /** Unloads topics, so that they are assigned to brokers again */
     "namespaces/{tenant}/{namespace}/{bundle}/unload": { query: "destinationBroker"; body: undefined; answer: undefined };
-    /** Makes two bundles of one */
+    /** Splits a bundle */
     "namespaces/{tenant}/{namespace}/{bundle}/split": { query: "unload" | "splitAlgorithmName"; body: unknown; answer: undefined };
     /** Sets a policy */
     "namespaces/{tenant}/{namespace}/{policy}": { query: never; body: unknown; answer: undefined };
     /** Sets a policy */
     "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: never; body: unknown; answer: undefined };
-    /** Makes a subscription; it begins at the end, or where the body says */
+    /** Creates a subscription at the end of the topic, or at the position in the body */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}": { query: "replicated"; body: null | "latest" | "earliest" | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null }; answer: undefined };
-    /** Bytes after a message */
+    /** Returns the backlog size in bytes after a message */
     "persistent/{tenant}/{namespace}/{topic}/backlogSize": { query: never; body: null | "latest" | "earliest" | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null }; answer: number };
-    /** Sets them, in place of those there were */
+    /** Replaces a subscription's properties */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/properties": { query: never; body: Record<string, string | number | boolean> | null; answer: undefined };
-    /** Has no effect: GET says why */
+    /** Has no effect: offloading is not implemented */
     "persistent/{tenant}/{namespace}/{topic}/offload": { query: never; body: Record<string, unknown> | null; answer: undefined };
     /** Makes a partitioned topic */
     "persistent/{tenant}/{namespace}/{topic}/partitions": { query: never; body: number | { partitions?: number; properties?: Record<string, string> | null }; answer: undefined };
-    /** Makes a topic */
+    /** Creates a topic */
     "persistent/{tenant}/{namespace}/{topic}": { query: never; body: Record<string, string | number | boolean> | null; answer: undefined };
-    /** Begins to compact a topic: readers may then have the last message of each key alone */
+    /** Starts compaction, which lets readers fetch only the latest message of each key */
     "persistent/{tenant}/{namespace}/{topic}/compaction": { query: never; body: undefined; answer: undefined };
-    /** Hands a topic over to whichever broker opens it next */
+    /** Unloads a topic, so that the next broker to open it serves it */
     "persistent/{tenant}/{namespace}/{topic}/unload": { query: never; body: undefined; answer: undefined };
-    /** Adds to them */
+    /** Adds or updates topic properties */
     "persistent/{tenant}/{namespace}/{topic}/properties": { query: never; body: Record<string, string | number | boolean> | null; answer: undefined };
-    /** Moves old ledgers to bookies that have less */
+    /** Starts a rebalance, which moves old ledgers to bookies with less data */
     "bookies/rebalance": { query: "bytesPerSecond"; body: undefined; answer: undefined };
-    /** Says where a bookie stands */
+    /** Sets a bookie's rack placement */
     "bookies/racks-info/{bookie}": { query: "group"; body: { rack?: unknown; hostname?: unknown } | null; answer: undefined };
-    /** Makes or changes a group */
+    /** Creates or updates a resource group */
     "resourcegroups/{group}": { query: never; body: { publishRateInMsgs?: number; publishRateInBytes?: number; dispatchRateInMsgs?: number; dispatchRateInBytes?: number }; answer: undefined };
     /** Revokes a token */
     "tokens/revoked/{id}": { query: "expires"; body: undefined; answer: undefined };
   };
   POST: {
-    /** Changes its addresses */
+    /** Updates a cluster's addresses */
     "clusters/{cluster}": { query: never; body: { serviceUrl?: unknown; serviceUrlTls?: unknown; brokerServiceUrl?: unknown; brokerServiceUrlTls?: unknown } | null; answer: undefined };
-    /** Says which clusters may take over */
+    /** Sets a cluster's peer clusters */
     "clusters/{cluster}/peers": { query: never; body: string[]; answer: undefined };
-    /** Brokers that fail together: sets one */
+    /** Failure domains: sets one */
     "clusters/{cluster}/failureDomains/{name}": { query: never; body: { brokers?: string[] }; answer: undefined };
-    /** Which brokers serve which namespaces: sets one */
+    /** Namespace isolation policies: sets one */
     "clusters/{cluster}/namespaceIsolationPolicies/{name}": { query: never; body: { namespaces?: string[]; primary?: string[]; secondary?: string[]; auto_failover_policy?: Record<string, unknown> | null }; answer: undefined };
-    /** Changes a tenant */
+    /** Updates a tenant */
     "tenants/{tenant}": { query: never; body: { adminRoles?: string[] | null; allowedClusters?: string[] | null } | null; answer: undefined };
-    /** Says which clusters have it */
+    /** Sets a namespace's replication clusters */
     "namespaces/{tenant}/{namespace}/replication": { query: never; body: string[]; answer: undefined };
-    /** Says which clusters may have it */
+    /** Sets a namespace's allowed clusters */
     "namespaces/{tenant}/{namespace}/allowedClusters": { query: never; body: string[]; answer: undefined };
-    /** Says that it has moved to another cluster */
+    /** Marks a namespace as migrated to another cluster */
     "namespaces/{tenant}/{namespace}/migration": { query: never; body: boolean; answer: undefined };
-    /** Puts it into a group of namespaces that should not share a broker */
+    /** Sets a namespace's anti-affinity group, whose members should not share a broker */
     "namespaces/{tenant}/{namespace}/antiAffinity": { query: never; body: unknown; answer: undefined };
-    /** All of its subscriptions go on with what is published from now on */
+    /** Clears the backlog of the matching subscriptions */
     "namespaces/{tenant}/{namespace}/clearBacklog": { query: never; body: undefined; answer: undefined };
-    /** All of its subscriptions go on with what is published from now on */
+    /** Clears the backlog of the matching subscriptions */
     "namespaces/{tenant}/{namespace}/clearBacklog/{subscription}": { query: never; body: undefined; answer: undefined };
-    /** Deletes the subscriptions of that name */
+    /** Deletes the named subscription from each topic */
     "namespaces/{tenant}/{namespace}/unsubscribe/{subscription}": { query: never; body: undefined; answer: undefined };
-    /** All of its subscriptions go on with what is published from now on */
+    /** Clears the backlog of the matching subscriptions */
     "namespaces/{tenant}/{namespace}/{bundle}/clearBacklog": { query: never; body: undefined; answer: undefined };
-    /** All of its subscriptions go on with what is published from now on */
+    /** Clears the backlog of the matching subscriptions */
     "namespaces/{tenant}/{namespace}/{bundle}/clearBacklog/{subscription}": { query: never; body: undefined; answer: undefined };
-    /** Deletes the subscriptions of that name */
+    /** Deletes the named subscription from each topic */
     "namespaces/{tenant}/{namespace}/{bundle}/unsubscribe/{subscription}": { query: never; body: undefined; answer: undefined };
-    /** Says what a role may do in a namespace */
+    /** Grants a role permissions on a namespace */
     "namespaces/{tenant}/{namespace}/permissions/{role}": { query: never; body: ("produce" | "consume" | "functions" | "sources" | "sinks" | "packages")[]; answer: undefined };
-    /** Says which roles may use a subscription */
+    /** Grants roles access to a subscription */
     "namespaces/{tenant}/{namespace}/permissions/subscription/{subscription}": { query: never; body: string[]; answer: undefined };
-    /** Says what a role may do with a topic */
+    /** Grants a role permissions on a topic */
     "persistent/{tenant}/{namespace}/{topic}/permissions/{role}": { query: never; body: ("produce" | "consume" | "functions" | "sources" | "sinks" | "packages")[]; answer: undefined };
-    /** Puts a namespace into a resource group */
+    /** Assigns a namespace to a resource group */
     "namespaces/{tenant}/{namespace}/resourcegroup/{group}": { query: never; body: undefined; answer: undefined };
-    /** Sets how much may be unacknowledged, and what happens beyond */
+    /** Sets a backlog quota and the action when it is exceeded */
     "namespaces/{tenant}/{namespace}/backlogQuota": { query: "backlogQuotaType"; body: unknown; answer: undefined };
-    /** Sets how much may be unacknowledged, and what happens beyond */
+    /** Sets a backlog quota and the action when it is exceeded */
     "persistent/{tenant}/{namespace}/{topic}/backlogQuota": { query: "backlogQuotaType"; body: unknown; answer: undefined };
-    /** Sets that */
+    /** Sets a subscription's dispatch rate limit */
     "persistent/{tenant}/{namespace}/{topic}/{subscription}/dispatchRate": { query: never; body: unknown; answer: undefined };
-    /** Says which clusters have a topic; without effect until clusters replicate */
+    /** Sets a topic's replication clusters. Stored only: geo-replication is not implemented */
     "persistent/{tenant}/{namespace}/{topic}/replication": { query: never; body: string[]; answer: undefined };
-    /** Says so */
+    /** Sets a namespace's bookie affinity groups */
     "namespaces/{tenant}/{namespace}/persistence/bookieAffinity": { query: never; body: { bookkeeperAffinityGroupPrimary?: string; bookkeeperAffinityGroupSecondary?: string } | null; answer: undefined };
     /** Sets a policy */
     "namespaces/{tenant}/{namespace}/{policy}": { query: never; body: unknown; answer: undefined };
     /** Sets a policy */
     "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: never; body: unknown; answer: undefined };
-    /** Goes on with what is published from now on */
+    /** Clears a subscription's backlog */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/skip_all": { query: never; body: undefined; answer: undefined };
-    /** Begins again with what was published at that time or later */
+    /** Resets a subscription to a publish time */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/resetcursor/{time}": { query: never; body: undefined; answer: undefined };
-    /** Begins again with a message, or after it */
+    /** Resets a subscription to a message, or to just after it */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/resetcursor": { query: never; body: null | "latest" | "earliest" | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null }; answer: undefined };
-    /** Goes on without messages older than that */
+    /** Expires a subscription's messages older than the given age */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/expireMessages/{seconds}": { query: never; body: undefined; answer: undefined };
-    /** Goes on after a message */
+    /** Expires a subscription's messages up to a message id */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/expireMessages": { query: never; body: null | "latest" | "earliest" | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null }; answer: undefined };
-    /** The same for all subscriptions */
+    /** Expires messages older than the given age on all subscriptions */
     "persistent/{tenant}/{namespace}/{topic}/all_subscription/expireMessages/{seconds}": { query: never; body: undefined; answer: undefined };
     /** Skips the entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/skip/{what}": { query: "exact"; body: undefined; answer: undefined };
-    /** Counts what a subscription has not acknowledged, or what there is from a message on */
+    /** Counts a subscription's backlog, optionally from a given message */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/analyzeBacklog": { query: never; body: null | "latest" | "earliest" | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null }; answer: Record<string, unknown> };
-    /** Says so; without effect until clusters replicate */
+    /** Marks a subscription as replicated. Stored only: geo-replication is not implemented */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/replicatedSubscriptionStatus": { query: never; body: boolean | null; answer: undefined };
     /** Starts moving dead letters back to their original topics */
     "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: { subscription?: string; messageIds?: string[] } | null; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
-    /** Gives back what nobody needs, at once */
+    /** Trims ledgers that are no longer needed, immediately */
     "persistent/{tenant}/{namespace}/{topic}/trim": { query: never; body: undefined; answer: unknown };
     /** Adds partitions: the body says how many there are then */
     "persistent/{tenant}/{namespace}/{topic}/partitions": { query: never; body: number | { partitions?: number; properties?: Record<string, string> | null }; answer: undefined };
@@ -461,87 +461,87 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/createMissedPartitions": { query: never; body: undefined; answer: undefined };
     /** Ends a partitioned topic: no partition takes more messages */
     "persistent/{tenant}/{namespace}/{topic}/terminate/partitions": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Ends a topic: it takes no more messages, for good */
+    /** Terminates a topic: it permanently stops accepting messages */
     "persistent/{tenant}/{namespace}/{topic}/terminate": { query: never; body: undefined; answer: { ledgerId: number; entryId: number; partitionIndex: number; batchSize?: number; batchIndex?: number } };
-    /** Which version a schema is; -1: none */
+    /** Returns the version of a given schema, or -1 if it is not registered */
     "schemas/{tenant}/{namespace}/{topic}/version": { query: never; body: { type?: string; schema?: string | null; properties?: Record<string, string> | null }; answer: { version: number } };
-    /** Adds a version, unless it is there already */
+    /** Registers a schema version, unless it already exists */
     "schemas/{tenant}/{namespace}/{topic}/schema": { query: never; body: { type?: string; schema?: string | null; properties?: Record<string, string> | null }; answer: { version: { version: number } } };
-    /** Whether a schema could be added */
+    /** Checks a schema's compatibility */
     "schemas/{tenant}/{namespace}/{topic}/compatibility": { query: never; body: { type?: string; schema?: string | null; properties?: Record<string, string> | null }; answer: { compatibility: boolean; schemaCompatibilityStrategy: string; reason?: string } };
-    /** Changes a setting of all brokers while they run */
+    /** Overrides a dynamic setting on all brokers */
     "brokers/configuration/{setting}/{value}": { query: never; body: undefined; answer: undefined };
-    /** Says where a bookie stands */
+    /** Sets a bookie's rack placement */
     "bookies/racks-info/{bookie}": { query: "group"; body: { rack?: unknown; hostname?: unknown } | null; answer: undefined };
-    /** Says what a bundle is expected to need (kept, without effect) */
+    /** Sets the resource quota for a bundle (stored only, no effect) */
     "resource-quotas": { query: never; body: { msgRateIn?: number; msgRateOut?: number; bandwidthIn?: number; bandwidthOut?: number; memory?: number; dynamic?: boolean }; answer: undefined };
-    /** Says what a bundle is expected to need (kept, without effect) */
+    /** Sets the resource quota for a bundle (stored only, no effect) */
     "resource-quotas/{tenant}/{namespace}/{bundle}": { query: never; body: { msgRateIn?: number; msgRateOut?: number; bandwidthIn?: number; bandwidthOut?: number; memory?: number; dynamic?: boolean }; answer: undefined };
   };
   DELETE: {
-    /** Forgets a cluster that nobody uses */
+    /** Deletes an unused cluster */
     "clusters/{cluster}": { query: never; body: undefined; answer: undefined };
-    /** Brokers that fail together: deletes one */
+    /** Failure domains: deletes one */
     "clusters/{cluster}/failureDomains/{name}": { query: never; body: undefined; answer: undefined };
-    /** Which brokers serve which namespaces: deletes one */
+    /** Namespace isolation policies: deletes one */
     "clusters/{cluster}/namespaceIsolationPolicies/{name}": { query: never; body: undefined; answer: undefined };
     /** Deletes a tenant without namespaces */
     "tenants/{tenant}": { query: "force"; body: undefined; answer: undefined };
     /** Deletes a namespace without topics */
     "namespaces/{tenant}/{namespace}": { query: "force"; body: undefined; answer: undefined };
-    /** Deletes all of them */
+    /** Deletes all namespace properties */
     "namespaces/{tenant}/{namespace}/properties": { query: never; body: undefined; answer: undefined };
-    /** Deletes one, and answers what it was */
+    /** Deletes a namespace property and returns its value */
     "namespaces/{tenant}/{namespace}/property/{key}": { query: never; body: undefined; answer: string };
-    /** Takes that back */
+    /** Revokes the permissions of a role on a namespace */
     "namespaces/{tenant}/{namespace}/permissions/{role}": { query: never; body: undefined; answer: undefined };
     /** Revokes the namespace-level permissions of all roles */
     "namespaces/{tenant}/{namespace}/permissions": { query: never; body: undefined; answer: undefined };
-    /** Takes that back for one role */
+    /** Revokes a role's access to a subscription */
     "namespaces/{tenant}/{namespace}/permissions/{subscription}/{role}": { query: never; body: undefined; answer: undefined };
     /** Revokes the topic-level permissions of all roles */
     "persistent/{tenant}/{namespace}/{topic}/permissions": { query: never; body: undefined; answer: undefined };
-    /** Takes that back */
+    /** Revokes the permissions of a role on a topic */
     "persistent/{tenant}/{namespace}/{topic}/permissions/{role}": { query: never; body: undefined; answer: undefined };
-    /** Takes it out again */
+    /** Removes a namespace from its resource group */
     "namespaces/{tenant}/{namespace}/resourcegroup": { query: never; body: undefined; answer: undefined };
-    /** Takes that back */
+    /** Removes a backlog quota */
     "namespaces/{tenant}/{namespace}/backlogQuota": { query: "backlogQuotaType"; body: undefined; answer: undefined };
-    /** Takes that back */
+    /** Removes a backlog quota */
     "persistent/{tenant}/{namespace}/{topic}/backlogQuota": { query: "backlogQuotaType"; body: undefined; answer: undefined };
-    /** Takes that back */
+    /** Removes a subscription's dispatch rate limit */
     "persistent/{tenant}/{namespace}/{topic}/{subscription}/dispatchRate": { query: never; body: undefined; answer: undefined };
-    /** Takes that back */
+    /** Removes a namespace's bookie affinity groups */
     "namespaces/{tenant}/{namespace}/persistence/bookieAffinity": { query: never; body: undefined; answer: undefined };
-    /** Takes back all policies of a topic */
+    /** Removes all policies of a topic */
     "persistent/{tenant}/{namespace}/{topic}/policies": { query: never; body: undefined; answer: undefined };
-    /** Takes back what was set */
+    /** Removes a policy */
     "namespaces/{tenant}/{namespace}/{policy}": { query: never; body: undefined; answer: undefined };
-    /** Takes back what was set */
+    /** Removes a policy */
     "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: never; body: undefined; answer: undefined };
-    /** Deletes a subscription without consumers, or any with force */
+    /** Deletes a subscription; requires force if it has consumers */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}": { query: "force"; body: undefined; answer: undefined };
     /** Cancels a running redrive */
     "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: undefined; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
-    /** Empties a topic: subscriptions go on with what is published from now on */
+    /** Truncates a topic: subscriptions continue with the next published message */
     "persistent/{tenant}/{namespace}/{topic}/truncate": { query: never; body: undefined; answer: undefined };
     /** Deletes a partitioned topic that nobody uses, or any with force */
     "persistent/{tenant}/{namespace}/{topic}/partitions": { query: "force"; body: undefined; answer: undefined };
-    /** Deletes a topic that nobody uses, or any with force */
+    /** Deletes a topic; requires force if it is in use */
     "persistent/{tenant}/{namespace}/{topic}": { query: "force"; body: undefined; answer: undefined };
-    /** Takes one away */
+    /** Deletes a topic property */
     "persistent/{tenant}/{namespace}/{topic}/properties": { query: "key"; body: undefined; answer: undefined };
-    /** The topic has no schema any more; with force older versions go, too */
+    /** Deletes a topic's schema; with force, also its older versions */
     "schemas/{tenant}/{namespace}/{topic}/schema": { query: "force"; body: undefined; answer: { version: number } };
-    /** Takes that back */
+    /** Removes the override of a dynamic setting */
     "brokers/configuration/{setting}": { query: never; body: undefined; answer: undefined };
-    /** Ends that */
+    /** Stops the bookie rebalance */
     "bookies/rebalance": { query: never; body: undefined; answer: undefined };
-    /** Forgets that */
+    /** Removes a bookie's rack placement */
     "bookies/racks-info/{bookie}": { query: never; body: undefined; answer: undefined };
-    /** Takes that back */
+    /** Removes the resource quota for a bundle */
     "resource-quotas/{tenant}/{namespace}/{bundle}": { query: never; body: undefined; answer: undefined };
-    /** Deletes a group that no namespace is in */
+    /** Deletes an unused resource group */
     "resourcegroups/{group}": { query: never; body: undefined; answer: undefined };
   };
 }

@@ -22,17 +22,23 @@ export function addAntiAffinity(routes: Routes, { broker }: RouteContext): void 
   // pulsar-admin calls the tenant a property.
   const querystring = { type: 'object', properties: { tenant: text, property: text } };
   routes
-    .add('POST', one, 'tenant admin', does('Puts it into a group of namespaces that should not share a broker', { body: bareName }), async (call) => {
-      const name = call.json<string>() ?? undefined;
-      if (name === undefined) throw new Refused(412, "antiAffinityGroup can't be empty");
-      await directory.updateNamespace(call.namespaceName(), (before) => ({ ...before, [field]: name }));
-      return noContent;
-    })
+    .add(
+      'POST',
+      one,
+      'tenant admin',
+      does("Sets a namespace's anti-affinity group, whose members should not share a broker", { body: bareName }),
+      async (call) => {
+        const name = call.json<string>() ?? undefined;
+        if (name === undefined) throw new Refused(412, "antiAffinityGroup can't be empty");
+        await directory.updateNamespace(call.namespaceName(), (before) => ({ ...before, [field]: name }));
+        return noContent;
+      },
+    )
     .add(
       'GET',
       '/admin/v2/namespaces/:cluster/antiAffinity/:group',
       'superuser',
-      tells('Namespaces of an anti-affinity group, of all tenants or of one', names, { querystring }),
+      tells('Lists the namespaces of an anti-affinity group, optionally for one tenant', names, { querystring }),
       members,
     );
 }

@@ -18,7 +18,7 @@ const bookieInfo: JsonSchema = {
 /** `/admin/v2/bookies`: who is there, and in which racks. Ledger clients and repair follow what is set here. */
 export function addBookieRoutes(routes: Routes, { broker }: RouteContext): void {
   const { bookies, racks } = broker;
-  const setRack = does('Says where a bookie stands', { querystring: { type: 'object', properties: { group: text } }, body: bookieInfo });
+  const setRack = does("Sets a bookie's rack placement", { querystring: { type: 'object', properties: { group: text } }, body: bookieInfo });
   const set = async (call: Call) => {
     const id = bookieOf(call);
     const group = call.query.group;
@@ -28,38 +28,42 @@ export function addBookieRoutes(routes: Routes, { broker }: RouteContext): void 
     return noContent;
   };
   routes
-    .add('GET', `${root}/members`, 'superuser', tells('Every bookie with its state', { type: 'array', items: object('a bookie') }), async () =>
-      jsonAnswer(await broker.bookieMembers()),
+    .add(
+      'GET',
+      `${root}/members`,
+      'superuser',
+      tells('Lists all bookies with their states', { type: 'array', items: object('a bookie') }),
+      async () => jsonAnswer(await broker.bookieMembers()),
     )
-    .add('GET', `${root}/rebalance`, 'superuser', tells('How far the moving of old ledgers is', object('state')), async () =>
+    .add('GET', `${root}/rebalance`, 'superuser', tells('Returns the progress of the bookie rebalance', object('state')), async () =>
       jsonAnswer((await broker.rebalancing.read()) ?? { state: 'none' }),
     )
     .add(
       'PUT',
       `${root}/rebalance`,
       'superuser',
-      does('Moves old ledgers to bookies that have less', {
-        querystring: { type: 'object', properties: { bytesPerSecond: { type: 'string', description: 'a whole number from 1000 on' } } },
+      does('Starts a rebalance, which moves old ledgers to bookies with less data', {
+        querystring: { type: 'object', properties: { bytesPerSecond: { type: 'string', description: 'a whole number of at least 1000' } } },
       }),
       async (call) => {
         await broker.rebalancing.start(rateOf(call));
         return noContent;
       },
     )
-    .add('DELETE', `${root}/rebalance`, 'superuser', does('Ends that'), async () => {
+    .add('DELETE', `${root}/rebalance`, 'superuser', does('Stops the bookie rebalance'), async () => {
       await broker.rebalancing.stop();
       return noContent;
     })
-    .add('GET', `${root}/all`, 'superuser', tells('Bookies that are up', object('bookies')), () =>
+    .add('GET', `${root}/all`, 'superuser', tells('Lists the available bookies', object('bookies')), () =>
       jsonAnswer({ bookies: bookies.list().map((bookie) => ({ bookieId: bookie.bookieId })) }),
     )
-    .add('GET', `${root}/racks-info`, 'superuser', tells('Where bookies stand, by group', object('groups')), async () =>
+    .add('GET', `${root}/racks-info`, 'superuser', tells('Returns the rack placement of all bookies, by group', object('groups')), async () =>
       jsonAnswer(await racks.read()),
     )
-    .add('GET', `${root}/racks-info/:bookie`, 'superuser', tells('Where a bookie stands', bookieInfo), async (call) =>
+    .add('GET', `${root}/racks-info/:bookie`, 'superuser', tells("Returns a bookie's rack placement", bookieInfo), async (call) =>
       jsonAnswer(existing(await racks.read(), bookieOf(call))),
     )
-    .add('DELETE', `${root}/racks-info/:bookie`, 'superuser', does('Forgets that'), async (call) => {
+    .add('DELETE', `${root}/racks-info/:bookie`, 'superuser', does("Removes a bookie's rack placement"), async (call) => {
       const id = bookieOf(call);
       await racks.update((all) => {
         existing(all, id);
@@ -91,7 +95,7 @@ const bytesPerSecondDefault = 20_000_000;
 function rateOf(call: Call): number {
   const text = call.query.bytesPerSecond;
   const rate = text === undefined ? bytesPerSecondDefault : Number(text);
-  if (!Number.isSafeInteger(rate) || rate < 1_000) throw new Refused(400, 'bytesPerSecond is a whole number from 1000 on');
+  if (!Number.isSafeInteger(rate) || rate < 1_000) throw new Refused(400, 'bytesPerSecond must be a whole number of at least 1000');
   return rate;
 }
 
@@ -100,13 +104,13 @@ const lengthMax = 255;
 /** Pulsar's BookieInfo. */
 function rackOf(call: Call): BookieRack {
   const body = call.json();
-  if (!isJsonObject(body)) throw new Refused(400, 'Say {"rack": "/region/rack", "hostname": "..."}');
+  if (!isJsonObject(body)) throw new Refused(400, 'The body must be {"rack": "/region/rack", "hostname": "..."}');
   const { rack } = body;
   // Pulsar's own tool sends null for one that was not said.
   const hostname = body.hostname ?? '';
   if (typeof rack !== 'string' || rack.split('/').every((part) => part.trim() === '') || rack.length > lengthMax) {
     throw new Refused(400, "rack name is invalid, it should not be null, empty or '/': /region/rack or /rack");
   }
-  if (typeof hostname !== 'string' || hostname.length > lengthMax) throw new Refused(400, 'hostname is a text');
+  if (typeof hostname !== 'string' || hostname.length > lengthMax) throw new Refused(400, 'hostname must be a string');
   return { rack, hostname };
 }

@@ -20,7 +20,7 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
     });
     return check;
   };
-  const brokersSchema = tells('Brokers that are up', names);
+  const brokersSchema = tells('Lists the active brokers', names);
   const brokers = async () => jsonAnswer(await broker.liveBrokers());
   routes
     .add('GET', root, 'superuser', brokersSchema, brokers)
@@ -28,7 +28,7 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
       'GET',
       `${root}/health`,
       'superuser',
-      tells('Publishes and reads one message', plainText, {
+      tells('Checks health with a test message', plainText, {
         querystring: { type: 'object', properties: { topicVersion: oneOf('topicVersion', 'V1', 'V2') } },
       }),
       async () => {
@@ -36,39 +36,31 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
         return textAnswer(200, 'ok');
       },
     )
-    .add('GET', `${root}/ready`, 'anybody', tells('Whether the broker can serve', plainText), () => ready(broker.isReady))
-    .add('GET', `${root}/version`, 'known', tells('Its version', plainText), () => textAnswer(200, broker.version))
-    .add('GET', `${root}/leaderBroker`, 'superuser', tells('The broker that leads the others', object('brokerId, serviceUrl')), async () => {
+    .add('GET', `${root}/ready`, 'anybody', tells('Checks readiness to serve', plainText), () => ready(broker.isReady))
+    .add('GET', `${root}/version`, 'known', tells("Returns the broker's version", plainText), () => textAnswer(200, broker.version))
+    .add('GET', `${root}/leaderBroker`, 'superuser', tells('Returns the leader broker', object('brokerId, serviceUrl')), async () => {
       const leader = await broker.leaderBroker();
       if (leader === undefined) throw new Refused(404, "Couldn't find leader broker");
       return jsonAnswer({ brokerId: leader, serviceUrl: `http://${leader}` });
     })
     // They are looked at with each message: a pass over them has nothing to do.
-    .add('GET', `${root}/backlog-quota-check`, 'superuser', does('Looks for backlogs beyond their quota'), () => noContent)
-    .add('GET', `${root}/configuration`, 'superuser', tells('Names of settings that can be changed while brokers run', names), () =>
-      jsonAnswer(settings.names),
-    )
-    .add('GET', `${root}/configuration/values`, 'superuser', tells('Those that were changed so', object('texts by name')), async () =>
+    .add('GET', `${root}/backlog-quota-check`, 'superuser', does('Triggers a backlog quota check'), () => noContent)
+    .add('GET', `${root}/configuration`, 'superuser', tells('Lists the dynamic settings', names), () => jsonAnswer(settings.names))
+    .add('GET', `${root}/configuration/values`, 'superuser', tells('Returns overridden settings', object('strings by name')), async () =>
       jsonAnswer(await settings.values()),
     )
-    .add('GET', `${root}/configuration/runtime`, 'superuser', tells('What all of them say', object('texts by name')), async () =>
+    .add('GET', `${root}/configuration/runtime`, 'superuser', tells('Returns the current settings', object('strings by name')), async () =>
       jsonAnswer({ ...settings.initial, ...(await settings.values()) }),
     )
-    .add(
-      'POST',
-      `${root}/configuration/:setting/:value`,
-      'superuser',
-      tells('Changes a setting of all brokers while they run', done),
-      async (call) => {
-        await settings.set(call.parameter('setting'), call.parameter('value'));
-        return emptyAnswer;
-      },
-    )
-    .add('DELETE', `${root}/configuration/:setting`, 'superuser', tells('Takes that back', done), async (call) => {
+    .add('POST', `${root}/configuration/:setting/:value`, 'superuser', tells('Overrides a dynamic setting on all brokers', done), async (call) => {
+      await settings.set(call.parameter('setting'), call.parameter('value'));
+      return emptyAnswer;
+    })
+    .add('DELETE', `${root}/configuration/:setting`, 'superuser', tells('Removes the override of a dynamic setting', done), async (call) => {
       await settings.unset(call.parameter('setting'));
       return emptyAnswer;
     })
-    .add('GET', `${root}/internal-configuration`, 'superuser', tells('Where the metadata is', object('addresses')), () => {
+    .add('GET', `${root}/internal-configuration`, 'superuser', tells('Returns the metadata store addresses', object('addresses')), () => {
       const { metadataStoreUrl } = broker;
       return jsonAnswer({
         zookeeperServers: metadataStoreUrl,
@@ -79,17 +71,17 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
       });
     })
     .add('GET', `${root}/:cluster`, 'superuser', brokersSchema, brokers)
-    .add('GET', `${root}/:cluster/:broker/ownedNamespaces`, 'superuser', tells('Bundles that a broker serves', object('by bundle')), (call) =>
+    .add('GET', `${root}/:cluster/:broker/ownedNamespaces`, 'superuser', tells('Lists the bundles that a broker owns', object('by bundle')), (call) =>
       bundlesOf(call, context),
     )
     .add('*', `${root}/*`, 'superuser', notYet, (call) => {
       throw notSupported(`${call.method} ${call.parameter('*')} of a broker`);
     })
-    .add('GET', '/healthz', 'anybody', tells('Whether the process lives', plainText), () => textAnswer(200, 'ok'))
+    .add('GET', '/healthz', 'anybody', tells('Liveness check: reports that the process is running', plainText), () => textAnswer(200, 'ok'))
     .add('GET', '/', 'anybody', welcomeSchema, ({ headers }) =>
       headers.accept?.includes('text/html') ? toConsole : textAnswer(200, welcome(broker.version)),
     )
-    .add('GET', '/readyz', 'anybody', tells('Whether the broker can serve', plainText), () => {
+    .add('GET', '/readyz', 'anybody', tells('Checks readiness to serve', plainText), () => {
       if (broker.isReady && broker.isOutOfSpace) throw new Refused(503, outOfSpace(broker.bookies));
       return ready(broker.isReady);
     });
@@ -105,7 +97,7 @@ async function bundlesOf(call: Call, { broker, forwarder }: RouteContext): Promi
 }
 
 /** Browsers are led to the console. */
-const welcomeSchema: RouteSchema = { summary: 'What this is, for whoever opens it', response: { 200: plainText, 302: done } };
+const welcomeSchema: RouteSchema = { summary: 'Returns a landing page with the version and main paths', response: { 200: plainText, 302: done } };
 const toConsole: Answer = { status: 302, headers: { location: './console' }, body: '' };
 
 /** For everybody else who asks there. */
@@ -124,16 +116,16 @@ In a terminal: daybook produce my-topic -m hello
 function outOfSpace(bookies: BookieRegistry): string {
   const readOnly = bookies.list().filter(({ isWritable }) => !isWritable);
   const names = readOnly.map(({ bookieId }) => bookieId).join(', ');
-  return `publishing is refused, as too few bookies take entries (read-only: ${names}). When their disks are full, messages that are consumed make room`;
+  return `publishing is refused because too few bookies are writable (read-only: ${names}). If their disks are full, consume messages to free space`;
 }
 
 function ready(isReady: boolean) {
-  if (!isReady) throw new Refused(503, 'the broker is not ready: it has no metadata session yet, or is ending');
+  if (!isReady) throw new Refused(503, 'the broker is not ready: it has no metadata session yet, or is shutting down');
   return textAnswer(200, 'ok');
 }
 
 export function addMetricsRoute(routes: Routes, metrics: Metrics | undefined): void {
-  routes.add('GET', '/metrics', 'anybody', tells('Metrics for Prometheus', plainText), async () =>
+  routes.add('GET', '/metrics', 'anybody', tells('Returns Prometheus metrics', plainText), async () =>
     metrics === undefined ? emptyAnswer : { status: 200, headers: { 'content-type': metrics.contentType }, body: await metrics.text() },
   );
 }

@@ -15,11 +15,11 @@ const ways = ['range_equally_divide', 'topic_count_equally_divide', 'specified_p
 /** What concerns all topics of a namespace, or of one of its bundles: the brokers that serve them do it. */
 export function addBundleRoutes(routes: Routes, context: RouteContext): void {
   const { topics } = context.broker;
-  const unload = does('Topics are served anew, by whichever broker has room', {
+  const unload = does('Unloads topics, so that they are assigned to brokers again', {
     querystring: { type: 'object', properties: { destinationBroker: text } },
   });
-  const clear = does('All of its subscriptions go on with what is published from now on');
-  const forget = does('Deletes the subscriptions of that name');
+  const clear = does('Clears the backlog of the matching subscriptions');
+  const forget = does('Deletes the named subscription from each topic');
   const skipAll = (topic: Topic, name: string, call: Call) => topic.skip(name, 'all', call.caller);
   const remove = (topic: Topic, name: string, call: Call) => topic.deleteSubscription(name, false, call.caller);
   for (const [path, bundleIn] of [
@@ -48,14 +48,12 @@ export function addBundleRoutes(routes: Routes, context: RouteContext): void {
   }
   const splitting = { type: 'object', properties: { unload: flag, splitAlgorithmName: text } };
   routes
-    .add('PUT', `${one}/:bundle/split`, 'tenant admin', does('Makes two bundles of one', { querystring: splitting, body: {} }), (call) =>
-      split(call, context),
-    )
+    .add('PUT', `${one}/:bundle/split`, 'tenant admin', does('Splits a bundle', { querystring: splitting, body: {} }), (call) => split(call, context))
     .add(
       'GET',
       `${one}/:bundle/topicHashPositions`,
       'tenant admin',
-      tells('Where its topics lie in the hash space', object('hashes by topic')),
+      tells("Returns the hash positions of a bundle's topics", object('hashes by topic')),
       async (call) => {
         const bundle = (await existing(context, call, call.parameter('bundle'))) as string;
         const names = await topicsIn(context, call, bundle);
@@ -71,7 +69,7 @@ async function place({ broker }: RouteContext, call: Call, bundle: string): Prom
   const name = `${call.namespaceName()}/${bundle}`;
   if (brokerId === undefined) await broker.directory.bundlePlaces.delete(name);
   else if ((await broker.liveBrokers()).includes(brokerId)) await broker.directory.bundlePlaces.set(name, { brokerId });
-  else throw new Refused(412, `${brokerId} is no broker that is up: ${(await broker.liveBrokers()).join(', ')} are`);
+  else throw new Refused(412, `${brokerId} is not an active broker; active brokers: ${(await broker.liveBrokers()).join(', ')}`);
 }
 
 /** A bundle is a part of the hash space, so there is nothing to delete; Pulsar's tools ask all the same. */
@@ -138,7 +136,7 @@ async function whereToSplit(call: Call, context: RouteContext, { way, bundle }: 
   const asked = call.json<unknown>();
   if (way === 'specified_positions_divide') {
     if (Array.isArray(asked) && asked.every((position) => typeof position === 'number')) return asked;
-    throw new Refused(400, 'the body is a list of places in the hash space, as topicHashPositions gives them');
+    throw new Refused(400, 'the body must be a list of hash positions, as returned by topicHashPositions');
   }
   const [lower = 0, upper = 0] = bundle.split('_').map(Number);
   const hashes = way === 'range_equally_divide' ? [] : (await topicsIn(context, call, bundle)).map(topicHash).sort((a, b) => a - b);

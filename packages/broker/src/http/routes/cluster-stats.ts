@@ -19,21 +19,21 @@ const rowsMax = 100_000;
 export function addClusterStatsRoutes(routes: Routes, context: RouteContext): void {
   const querystring = {
     type: 'object',
-    properties: { filter: text, mergePartitions: flag, max: { type: 'string', pattern: '^\\d{1,9}$', description: 'max is a number' } },
+    properties: { filter: text, mergePartitions: flag, max: { type: 'string', pattern: '^\\d{1,9}$', description: 'max must be a number' } },
   };
   routes
     .add(
       'GET',
       `${root}/cluster`,
       'superuser',
-      tells('Brokers and bookies with what they do and hold', object('brokers, bookies, missing copies')),
+      tells('Returns the load and storage of all brokers and bookies', object('brokers, bookies, under-replicated ledgers')),
       (call) => clusterStats(context, call),
     )
     .add(
       'GET',
       `${root}/cluster/topics`,
       'superuser',
-      tells('Rates and backlogs of all topics', object('total, columns, rows'), { querystring }),
+      tells('Returns the rates and backlogs of all topics', object('total, columns, rows'), { querystring }),
       async (call) => {
         const filter = call.query.filter?.toLowerCase() ?? '';
         const max = Math.min(Number(call.query.max ?? 20_000), rowsMax);

@@ -25,20 +25,21 @@ const schemes: Record<string, string> = {
 
 const clusterSchema: JsonSchema = {
   type: ['object', 'null'],
-  description: 'cluster data is a JSON object',
+  description: 'cluster data must be a JSON object',
   properties: Object.fromEntries(Object.entries(schemes).map(([field, scheme]) => [field, { description: `an address, ${scheme}//...` }])),
 };
 
 const one = '/admin/v2/clusters/:cluster';
 const domainSchema: JsonSchema = {
   type: 'object',
-  description: 'a failure domain is {"brokers": ["host:port", ...]}',
+  description: 'a failure domain must be {"brokers": ["host:port", ...]}',
   properties: { brokers: names },
 };
 const isolationSchema: JsonSchema = {
   type: 'object',
   description:
-    'a rule is {"namespaces": [...], "primary": [...], "secondary": [...], "auto_failover_policy": {...}}, the lists of regular expressions',
+    'an isolation policy must be {"namespaces": [...], "primary": [...], "secondary": [...], "auto_failover_policy": ' +
+    '{...}}, with lists of regular expressions',
   properties: { namespaces: names, primary: names, secondary: names, auto_failover_policy: { type: ['object', 'null'] } },
 };
 
@@ -51,30 +52,36 @@ export function addClusterRoutes(routes: Routes, { broker }: RouteContext): void
     return data;
   };
   routes
-    .add('GET', '/admin/v2/clusters', 'known', tells('Names of all clusters', names), async () =>
+    .add('GET', '/admin/v2/clusters', 'known', tells('Lists the clusters', names), async () =>
       jsonAnswer((await directory.clusters()).filter((name) => name !== 'global')),
     )
-    .add('GET', '/admin/v2/clusters/:cluster', 'superuser', tells("A cluster's addresses", clusterSchema), async (call) =>
+    .add('GET', '/admin/v2/clusters/:cluster', 'superuser', tells("Returns a cluster's addresses", clusterSchema), async (call) =>
       jsonAnswer({ ...clusterDefaults, ...(await existing(call.parameter('cluster'))) }),
     )
-    .add('PUT', '/admin/v2/clusters/:cluster', 'superuser', tells('Makes a cluster known', done, { body: clusterSchema }), async (call) => {
+    .add('PUT', '/admin/v2/clusters/:cluster', 'superuser', tells('Registers a cluster', done, { body: clusterSchema }), async (call) => {
       const name = call.cluster();
       await directory.createCluster(name, clusterData(call));
       return emptyAnswer;
     })
-    .add('POST', '/admin/v2/clusters/:cluster', 'superuser', tells('Changes its addresses', done, { body: clusterSchema }), async (call) => {
+    .add('POST', '/admin/v2/clusters/:cluster', 'superuser', tells("Updates a cluster's addresses", done, { body: clusterSchema }), async (call) => {
       await directory.updateCluster(call.cluster(), clusterData(call));
       return emptyAnswer;
     })
-    .add('DELETE', '/admin/v2/clusters/:cluster', 'superuser', does('Forgets a cluster that nobody uses'), async (call) => {
+    .add('DELETE', '/admin/v2/clusters/:cluster', 'superuser', does('Deletes an unused cluster'), async (call) => {
       await directory.deleteCluster(call.parameter('cluster'));
       return noContent;
     })
-    .add('GET', `${one}/peers`, 'superuser', tells('Its peer clusters', { description: 'their names, or nothing' }), async (call) => {
-      const { peerClusterNames } = await existing(call.parameter('cluster'));
-      return peerClusterNames === undefined ? emptyAnswer : jsonAnswer(peerClusterNames);
-    })
-    .add('POST', `${one}/peers`, 'superuser', does('Says which clusters may take over', { body: names }), async (call) => {
+    .add(
+      'GET',
+      `${one}/peers`,
+      'superuser',
+      tells("Lists a cluster's peer clusters", { description: 'cluster names, or an empty body' }),
+      async (call) => {
+        const { peerClusterNames } = await existing(call.parameter('cluster'));
+        return peerClusterNames === undefined ? emptyAnswer : jsonAnswer(peerClusterNames);
+      },
+    )
+    .add('POST', `${one}/peers`, 'superuser', does("Sets a cluster's peer clusters", { body: names }), async (call) => {
       const name = call.parameter('cluster');
       const data = await existing(name);
       const peers = call.json<string[]>() ?? [];
@@ -87,7 +94,7 @@ export function addClusterRoutes(routes: Routes, { broker }: RouteContext): void
     });
   addRecords(
     routes,
-    { path: 'failureDomains', what: 'Brokers that fail together', schema: domainSchema, deletedStatus: 200 },
+    { path: 'failureDomains', what: 'Failure domains', schema: domainSchema, deletedStatus: 200 },
     {
       records: (call) => directory.failureDomains(call.parameter('cluster')),
       existing,
@@ -99,7 +106,7 @@ export function addClusterRoutes(routes: Routes, { broker }: RouteContext): void
     'GET',
     '/admin/v2/clusters/:cluster/migrate',
     'superuser',
-    tells('Where a cluster has moved: none has', object('migrated, migratedClusterUrl')),
+    tells("Returns a cluster's migration state; clusters are never migrated", object('migrated, migratedClusterUrl')),
     async (call) => {
       await existing(call.parameter('cluster'));
       throw new Refused(404, 'The cluster has not migrated');
@@ -120,16 +127,22 @@ function addIsolationRoutes(routes: Routes, broker: RouteContext['broker'], exis
   };
   const ofBroker = object('brokerName, policyName, namespaceRegex, primary');
   routes
-    .add('GET', isolation, 'superuser', tells('What they say of each broker', { type: 'array', items: ofBroker }), async (call) => {
-      const policies = await policiesIn(call);
-      return jsonAnswer((await broker.liveBrokers()).map((brokerId) => isolationOf(brokerId, policies)));
-    })
-    .add('GET', `${isolation}/:broker`, 'superuser', tells('What they say of one broker', ofBroker), async (call) =>
+    .add(
+      'GET',
+      isolation,
+      'superuser',
+      tells('Returns the namespace isolation policies of each broker', { type: 'array', items: ofBroker }),
+      async (call) => {
+        const policies = await policiesIn(call);
+        return jsonAnswer((await broker.liveBrokers()).map((brokerId) => isolationOf(brokerId, policies)));
+      },
+    )
+    .add('GET', `${isolation}/:broker`, 'superuser', tells('Returns the namespace isolation policies of one broker', ofBroker), async (call) =>
       jsonAnswer(isolationOf(call.parameter('broker'), await policiesIn(call))),
     );
   addRecords(
     routes,
-    { path: 'namespaceIsolationPolicies', what: 'Which brokers serve which namespaces', schema: isolationSchema, deletedStatus: 204 },
+    { path: 'namespaceIsolationPolicies', what: 'Namespace isolation policies', schema: isolationSchema, deletedStatus: 204 },
     {
       records: (call) => directory.isolationRules(call.parameter('cluster')),
       existing,
@@ -165,7 +178,7 @@ function addRecords(
       await existing(call.parameter('cluster'));
       return jsonAnswer(await records(call).all());
     })
-    .add('GET', `${one}/${path}/:name`, 'superuser', tells(`${what}: one of them`, schema), async (call) => jsonAnswer(await found(call)))
+    .add('GET', `${one}/${path}/:name`, 'superuser', tells(`${what}: returns one`, schema), async (call) => jsonAnswer(await found(call)))
     .add('POST', `${one}/${path}/:name`, 'superuser', does(`${what}: sets one`, { body: schema }), async (call) => {
       await existing(call.parameter('cluster'));
       const record = call.json<Record<string, unknown>>() ?? {};
@@ -186,7 +199,7 @@ function clusterData(call: Call): Record<string, unknown> {
   for (const [field, scheme] of Object.entries(schemes)) {
     const url = body[field];
     if (url === undefined || url === null || url === '') continue;
-    if (typeof url !== 'string' || !url.startsWith(`${scheme}//`)) throw new Refused(400, `Illegal ${field}: it begins with ${scheme}//`);
+    if (typeof url !== 'string' || !url.startsWith(`${scheme}//`)) throw new Refused(400, `Illegal ${field}: it must start with ${scheme}//`);
   }
   return Object.fromEntries(Object.entries(body).filter(([, value]) => value !== null));
 }

@@ -50,18 +50,18 @@ export function addConsoleRoutes(routes: Routes, { broker, isConsoleReadOnly = f
     if (file === undefined) throw new Refused(404, 'Not Found: the console has no such file');
     return /\bgzip\b/.test(String(call.headers['accept-encoding'])) ? file.compressed : file.plain;
   };
-  const schema = { ...tells('The console, a page to look at the cluster', text), hide: true };
+  const schema = { ...tells('Serves the web console', text), hide: true };
   routes
     .add('GET', '/console', 'anybody', schema, serve)
     .add('GET', '/console/*', 'anybody', schema, serve)
-    .add('GET', '/console/settings', 'known', { ...tells('What the console needs to know first', object('settings')), hide: true }, () =>
+    .add('GET', '/console/settings', 'known', { ...tells("Returns the console's startup configuration", object('settings')), hide: true }, () =>
       jsonAnswer({ clusterName: broker.clusterName, version: broker.version, brokerId: broker.brokerId, isReadOnly: isConsoleReadOnly }),
     );
 }
 
 async function readFiles(folder: URL): Promise<ReadonlyMap<string, File>> {
   const names = (await readdir(folder, { recursive: true }).catch(() => [])).filter((name) => extname(name) !== '');
-  if (!names.includes('index.html')) throw new Refused(404, 'Not Found: the console is not built; npm run build does it');
+  if (!names.includes('index.html')) throw new Refused(404, 'Not Found: the console is not built; run npm run build');
   const files = new Map<string, File>();
   for (const name of names) {
     const bytes = await readFile(new URL(name, folder));

@@ -21,31 +21,36 @@ export function addExplainRoutes(routes: Routes, context: RouteContext): void {
       'GET',
       `${topicPath}/subscription/:subscription/explain`,
       'consumer',
-      tells('Why a subscription gets no messages', subscriptionReasons),
+      tells('Explains why a subscription receives no messages', subscriptionReasons),
       (call) => {
         const subscription = call.subscription();
         return explained(context, call, (topic) => ({ subscription, ...topic.explainSubscription(subscription) }));
       },
     )
-    .add('GET', `${topicPath}/explain`, 'topic user', tells('Why a topic takes or gives no messages', object('publishing, subscriptions')), (call) =>
-      explained(context, call, async (topic) => {
-        const current = topic.internalStats().log.ledgers.at(-1)?.ledgerId;
-        return { ...topic.explain(), ledger: current === undefined ? undefined : { ledgerId: current, reasons: await ofLedger(current) } };
-      }),
+    .add(
+      'GET',
+      `${topicPath}/explain`,
+      'topic user',
+      tells('Explains why publishing or delivery on a topic is stalled', object('publishing, subscriptions')),
+      (call) =>
+        explained(context, call, async (topic) => {
+          const current = topic.internalStats().log.ledgers.at(-1)?.ledgerId;
+          return { ...topic.explain(), ledger: current === undefined ? undefined : { ledgerId: current, reasons: await ofLedger(current) } };
+        }),
     )
     .add(
       'GET',
       '/admin/v2/ledgers/:ledger/explain',
       'superuser',
-      tells('Whether a ledger can be read and written', object('reasons')),
+      tells('Explains whether a ledger is readable and writable', object('reasons')),
       async (call) => {
         const text = call.parameter('ledger');
-        if (!/^\d{1,15}$/.test(text)) throw new Refused(404, `${text.slice(0, 60)} is no ledger: its id is a number`);
+        if (!/^\d{1,15}$/.test(text)) throw new Refused(404, `${text.slice(0, 60)} is not a ledger id: expected a number`);
         const id = ledgerId(Number(text));
         try {
           return jsonAnswer({ ledgerId: id, reasons: await ofLedger(id) });
         } catch (error) {
-          if (ledgerErrors.NOT_FOUND.is(error)) throw new Refused(404, `Ledger ${id} not found: it was deleted, or never made`);
+          if (ledgerErrors.NOT_FOUND.is(error)) throw new Refused(404, `Ledger ${id} not found: it was deleted, or never created`);
           throw error;
         }
       },
@@ -70,8 +75,8 @@ async function explained(context: RouteContext, call: Call, find: Found): Promis
       code: isSelf ? 'unavailable' : 'owner-elsewhere',
       text: isSelf
         ? `this broker cannot serve the topic: ${(error as Error).message}`
-        : `broker ${brokerId} has the topic: ${(error as Error).message}`,
-      wayOut: 'wait a moment, as topics go to another broker by themselves; then look at that broker and its log',
+        : `broker ${brokerId} owns the topic: ${(error as Error).message}`,
+      wayOut: 'wait for the topic to fail over automatically; then check that broker and its log',
       broker: brokerId,
     };
     return jsonAnswer({ topic: name.full, broker: brokerId, reasons: [reason] });

@@ -11,15 +11,15 @@ const one = '/admin/v2/namespaces/:tenant/:namespace';
 /** What the other fields may say is the directory's business. */
 const policiesSchema: JsonSchema = {
   type: ['object', 'null'],
-  description: 'Policies is a JSON object',
+  description: 'Policies must be a JSON object',
   properties: {
     bundles: {
       type: ['object', 'null'],
-      description: 'bundles is a JSON object, and its numBundles a whole number',
+      description: 'bundles must be a JSON object, and its numBundles a whole number',
       properties: { numBundles: { type: ['integer', 'null'] } },
     },
-    replication_clusters: { type: ['array', 'null'], items: text, description: 'replication_clusters is an array of texts' },
-    properties: { type: ['object', 'null'], additionalProperties: text, description: 'properties is an object of texts' },
+    replication_clusters: { type: ['array', 'null'], items: text, description: 'replication_clusters must be an array of strings' },
+    properties: { type: ['object', 'null'], additionalProperties: text, description: 'properties must be an object of strings' },
   },
 };
 
@@ -29,17 +29,17 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
   const { directory } = broker;
   const policiesOf = (call: Call) => requireNamespace(broker, call.namespaceName());
   routes
-    .add('GET', '/admin/v2/namespaces/:tenant', 'tenant admin', tells('Namespaces of a tenant', names), async (call) => {
+    .add('GET', '/admin/v2/namespaces/:tenant', 'tenant admin', tells("Lists a tenant's namespaces", names), async (call) => {
       const tenant = call.tenant();
       if ((await directory.tenant(tenant)) === undefined) throw new Refused(404, 'Tenant not found');
       return jsonAnswer(await directory.namespaces(tenant));
     })
-    .add('GET', one, 'tenant admin', tells('All policies of a namespace', policiesSchema), async (call) => {
+    .add('GET', one, 'tenant admin', tells('Returns all policies of a namespace', policiesSchema), async (call) => {
       const policies = await policiesOf(call);
       // Its older name, for older tools.
       return jsonAnswer({ ...policies, clusterDispatchRate: policies.topicDispatchRate ?? {} });
     })
-    .add('PUT', one, 'tenant admin', does('Makes a namespace', { body: policiesSchema }), async (call) => createNamespace(call, context))
+    .add('PUT', one, 'tenant admin', does('Creates a namespace', { body: policiesSchema }), async (call) => createNamespace(call, context))
     .add('DELETE', one, 'tenant admin', does('Deletes a namespace without topics', { querystring: force }), async (call) => {
       const name = call.namespaceName();
       if ((await directory.namespace(name)) === undefined) throw new Refused(404, `Namespace ${name} does not exist.`);
@@ -51,7 +51,7 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
       'GET',
       `${one}/topics`,
       'namespace user',
-      tells('Full names of its topics', names, {
+      tells("Lists the full names of a namespace's topics", names, {
         querystring: { type: 'object', properties: { mode: oneOf('mode', 'PERSISTENT', 'NON_PERSISTENT', 'ALL') } },
       }),
       async (call) => {
@@ -62,14 +62,10 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
         return jsonAnswer([...persistent, ...others]);
       },
     )
-    .add(
-      'GET',
-      `${one}/bundles`,
-      'namespace user',
-      tells('The parts by which brokers share its topics', object('boundaries, numBundles')),
-      async (call) => jsonAnswer((await policiesOf(call)).bundles),
+    .add('GET', `${one}/bundles`, 'namespace user', tells("Returns a namespace's bundles", object('boundaries, numBundles')), async (call) =>
+      jsonAnswer((await policiesOf(call)).bundles),
     )
-    .add('GET', `${one}/replication`, 'tenant admin', tells('Clusters that have it', names), async (call) =>
+    .add('GET', `${one}/replication`, 'tenant admin', tells("Lists a namespace's clusters", names), async (call) =>
       jsonAnswer((await policiesOf(call)).replication_clusters),
     );
   addPropertyRoutes(routes, context);
@@ -82,7 +78,7 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
 
 /** Texts that operators keep with a namespace. */
 function addPropertyRoutes(routes: Routes, { broker }: RouteContext): void {
-  const texts: JsonSchema = { type: 'object', additionalProperties: text, description: 'properties are an object of texts' };
+  const texts: JsonSchema = { type: 'object', additionalProperties: text, description: 'properties must be an object of strings' };
   const read = async (call: Call) => ((await requireNamespace(broker, call.namespaceName())).properties ?? {}) as Record<string, string>;
   const write = async (call: Call, change: (before: Record<string, string>) => Record<string, string>): Promise<Answer> => {
     const changed = (before: Record<string, unknown>) => ({ ...before, properties: change((before.properties ?? {}) as Record<string, string>) });
@@ -93,18 +89,18 @@ function addPropertyRoutes(routes: Routes, { broker }: RouteContext): void {
   // A name may be one that every object has.
   const own = (texts: Record<string, string>, name: string) => (Object.hasOwn(texts, name) ? (texts[name] ?? '') : '');
   routes
-    .add('GET', `${one}/properties`, 'tenant admin', tells('Its properties', texts), async (call) => jsonAnswer(await read(call)))
-    .add('PUT', `${one}/properties`, 'tenant admin', does('Sets some of them', { body: texts }), (call) =>
+    .add('GET', `${one}/properties`, 'tenant admin', tells("Returns a namespace's properties", texts), async (call) => jsonAnswer(await read(call)))
+    .add('PUT', `${one}/properties`, 'tenant admin', does('Adds or updates namespace properties', { body: texts }), (call) =>
       write(call, (before) => ({ ...before, ...call.json<Record<string, string>>() })),
     )
-    .add('DELETE', `${one}/properties`, 'tenant admin', does('Deletes all of them'), (call) => write(call, () => ({})))
-    .add('GET', `${one}/property/:key`, 'tenant admin', tells('One of them', plainText), async (call) =>
+    .add('DELETE', `${one}/properties`, 'tenant admin', does('Deletes all namespace properties'), (call) => write(call, () => ({})))
+    .add('GET', `${one}/property/:key`, 'tenant admin', tells('Returns a namespace property', plainText), async (call) =>
       textAnswer(200, own(await read(call), key(call))),
     )
-    .add('PUT', `${one}/property/:key/:value`, 'tenant admin', does('Sets one'), (call) =>
+    .add('PUT', `${one}/property/:key/:value`, 'tenant admin', does('Sets a namespace property'), (call) =>
       write(call, (before) => ({ ...before, [key(call)]: call.parameter('value') })),
     )
-    .add('DELETE', `${one}/property/:key`, 'tenant admin', tells('Deletes one, and answers what it was', plainText), async (call) => {
+    .add('DELETE', `${one}/property/:key`, 'tenant admin', tells('Deletes a namespace property and returns its value', plainText), async (call) => {
       const was = own(await read(call), key(call));
       await write(call, ({ [key(call)]: _, ...others }) => others);
       return textAnswer(200, was);
@@ -129,13 +125,25 @@ function addClusterListRoutes(routes: Routes, { broker }: RouteContext): void {
     return emptyAnswer;
   };
   routes
-    .add('POST', `${one}/replication`, 'tenant admin', tells('Says which clusters have it', done, { body: names }), set('replication_clusters'))
-    .add('POST', `${one}/allowedClusters`, 'tenant admin', tells('Says which clusters may have it', done, { body: names }), set('allowed_clusters'))
+    .add(
+      'POST',
+      `${one}/replication`,
+      'tenant admin',
+      tells("Sets a namespace's replication clusters", done, { body: names }),
+      set('replication_clusters'),
+    )
+    .add(
+      'POST',
+      `${one}/allowedClusters`,
+      'tenant admin',
+      tells("Sets a namespace's allowed clusters", done, { body: names }),
+      set('allowed_clusters'),
+    )
     .add(
       'POST',
       `${one}/migration`,
       'superuser',
-      does('Says that it has moved to another cluster', { body: { type: 'boolean', description: 'true or false' } }),
+      does('Marks a namespace as migrated to another cluster', { body: { type: 'boolean', description: 'true or false' } }),
       async (call) => {
         const migrated = call.json<boolean>() === true;
         await broker.directory.updateNamespace(call.namespaceName(), (before) => ({ ...before, migrated }));

@@ -8,8 +8,8 @@ import { type RouteContext, requireNamespace } from './route-context.js';
 const namespace = '/admin/v2/namespaces/:tenant/:namespace/permissions';
 const topic = '/admin/v2/persistent/:tenant/:namespace/:topic/permissions';
 
-const actionsSchema: JsonSchema = { type: 'array', items: { enum: actions }, description: `permissions are an array of ${actions.join(', ')}` };
-const rolesSchema: JsonSchema = { ...names, description: 'roles are an array of texts' };
+const actionsSchema: JsonSchema = { type: 'array', items: { enum: actions }, description: `permissions must be an array of ${actions.join(', ')}` };
+const rolesSchema: JsonSchema = { ...names, description: 'roles must be an array of strings' };
 
 /** Who was allowed what. They are kept with the namespace, those for a topic as well. */
 export function addPermissionRoutes(routes: Routes, { broker }: RouteContext): void {
@@ -19,34 +19,38 @@ export function addPermissionRoutes(routes: Routes, { broker }: RouteContext): v
     return noContent;
   };
   routes
-    .add('GET', namespace, 'tenant admin', tells('What each role may do in a namespace', byRole), async (call) =>
+    .add('GET', namespace, 'tenant admin', tells('Returns the permissions on a namespace, by role', byRole), async (call) =>
       jsonAnswer((await grantsOf(call)).inNamespace),
     )
-    .add('POST', `${namespace}/:role`, 'tenant admin', does('Says what a role may do in a namespace', { body: actionsSchema }), (call) => {
+    .add('POST', `${namespace}/:role`, 'tenant admin', does('Grants a role permissions on a namespace', { body: actionsSchema }), (call) => {
       const granted = given<Action>(call, actionsSchema);
       return change(call, (grants) => grants.withInNamespace(call.parameter('role'), granted));
     })
-    .add('DELETE', `${namespace}/:role`, 'tenant admin', does('Takes that back'), (call) =>
+    .add('DELETE', `${namespace}/:role`, 'tenant admin', does('Revokes the permissions of a role on a namespace'), (call) =>
       change(call, (grants) => grants.withInNamespace(call.parameter('role'), undefined)),
     )
     .add('DELETE', namespace, 'tenant admin', does('Revokes the namespace-level permissions of all roles'), (call) =>
       change(call, (grants) => grants.withoutNamespaceRoles()),
     )
-    .add('GET', `${namespace}/subscription`, 'tenant admin', tells('Subscriptions that only some roles may use', byRole), async (call) =>
-      jsonAnswer((await grantsOf(call)).ofSubscriptions),
+    .add(
+      'GET',
+      `${namespace}/subscription`,
+      'tenant admin',
+      tells('Lists the subscriptions that are restricted to certain roles', byRole),
+      async (call) => jsonAnswer((await grantsOf(call)).ofSubscriptions),
     )
     .add(
       'POST',
       `${namespace}/subscription/:subscription`,
       'tenant admin',
-      does('Says which roles may use a subscription', { body: rolesSchema }),
+      does('Grants roles access to a subscription', { body: rolesSchema }),
       (call) => {
         const roles = given<string>(call, rolesSchema);
         return change(call, (grants) => grants.withSubscription(call.subscription(), roles));
       },
     )
     // Pulsar's own path, unlike that of POST.
-    .add('DELETE', `${namespace}/:subscription/:role`, 'tenant admin', does('Takes that back for one role'), (call) => {
+    .add('DELETE', `${namespace}/:subscription/:role`, 'tenant admin', does("Revokes a role's access to a subscription"), (call) => {
       const role = call.parameter('role');
       return change(call, (grants) =>
         grants.withSubscription(
@@ -56,10 +60,10 @@ export function addPermissionRoutes(routes: Routes, { broker }: RouteContext): v
       );
     });
   routes
-    .add('GET', topic, 'tenant admin', tells('What each role may do with a topic', byRole), async (call) =>
+    .add('GET', topic, 'tenant admin', tells('Returns the permissions on a topic, by role', byRole), async (call) =>
       jsonAnswer((await grantsOf(call)).forTopic(call.topic().full)),
     )
-    .add('POST', `${topic}/:role`, 'tenant admin', does('Says what a role may do with a topic', { body: actionsSchema }), (call) => {
+    .add('POST', `${topic}/:role`, 'tenant admin', does('Grants a role permissions on a topic', { body: actionsSchema }), (call) => {
       const { full } = call.topic();
       const granted = given<Action>(call, actionsSchema);
       return change(call, (grants) => grants.withOnTopic(full, call.parameter('role'), granted));
@@ -68,7 +72,7 @@ export function addPermissionRoutes(routes: Routes, { broker }: RouteContext): v
       const { full } = call.topic();
       return change(call, (grants) => grants.withoutTopicRoles(full));
     })
-    .add('DELETE', `${topic}/:role`, 'tenant admin', does('Takes that back'), (call) => {
+    .add('DELETE', `${topic}/:role`, 'tenant admin', does('Revokes the permissions of a role on a topic'), (call) => {
       const { full } = call.topic();
       return change(call, (grants) => grants.withOnTopic(full, call.parameter('role'), undefined));
     });

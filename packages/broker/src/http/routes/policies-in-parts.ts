@@ -42,11 +42,11 @@ export function addBacklogQuota(routes: Routes, context: RouteContext): void {
   };
   const given = (where: (call: Call) => string) => (call: Call) => checkedQuota(call.json(), where(call));
   const none = () => undefined;
-  const sets = does('Sets how much may be unacknowledged, and what happens beyond', {
+  const sets = does('Sets a backlog quota and the action when it is exceeded', {
     ...params,
     body: { description: '{limitSize, limitTime, policy}' },
   });
-  const unsets = does('Takes that back', params);
+  const unsets = does('Removes a backlog quota', params);
   routes
     .add('POST', `${namespacePath}/backlogQuota`, 'tenant admin', sets, ofNamespace(given((call) => `namespace[${call.namespaceName()}]`)))
     .add('DELETE', `${namespacePath}/backlogQuota`, 'tenant admin', unsets, ofNamespace(none))
@@ -57,7 +57,7 @@ export function addBacklogQuota(routes: Routes, context: RouteContext): void {
 function quotaType(call: Call): QuotaType {
   const { backlogQuotaType: asked = 'destination_storage' } = call.query;
   const type = quotaTypes.find((one) => one === asked);
-  if (type === undefined) throw new Refused(404, `Not Found: backlogQuotaType is one of ${quotaTypes.join(', ')}`);
+  if (type === undefined) throw new Refused(404, `Not Found: backlogQuotaType must be one of ${quotaTypes.join(', ')}`);
   return type;
 }
 
@@ -76,21 +76,25 @@ export function addBookieAffinity(routes: Routes, { broker: { directory } }: Rou
       `${namespacePath}/${path}`,
       'tenant admin',
       {
-        summary: 'Which groups of bookies hold the messages of a namespace',
-        response: { 200: { type: 'object', description: 'as it was said' }, 204: { type: 'null', description: 'nothing was said' } },
+        summary: "Returns a namespace's bookie affinity groups",
+        response: { 200: { type: 'object', description: 'the configured groups' }, 204: { type: 'null', description: 'not set' } },
       },
       async (call) => {
         const { [field]: found } = await requireNamespace({ directory }, call.namespaceName());
         return found === undefined ? noContent : jsonAnswer(found);
       },
     )
-    .add('POST', `${namespacePath}/${path}`, 'tenant admin', does('Says so', { body: affinity }), (call) => change(call, call.json()))
-    .add('DELETE', `${namespacePath}/${path}`, 'tenant admin', does('Takes that back'), (call) => change(call, undefined));
+    .add('POST', `${namespacePath}/${path}`, 'tenant admin', does("Sets a namespace's bookie affinity groups", { body: affinity }), (call) =>
+      change(call, call.json()),
+    )
+    .add('DELETE', `${namespacePath}/${path}`, 'tenant admin', does("Removes a namespace's bookie affinity groups"), (call) =>
+      change(call, undefined),
+    );
 }
 
 const affinity: JsonSchema = {
   type: ['object', 'null'],
-  description: '{bookkeeperAffinityGroupPrimary, bookkeeperAffinityGroupSecondary}, each a text: groups of racks-info, with commas between them',
+  description: '{bookkeeperAffinityGroupPrimary, bookkeeperAffinityGroupSecondary}, each a comma-separated string of racks-info groups',
   properties: { bookkeeperAffinityGroupPrimary: text, bookkeeperAffinityGroupSecondary: text },
 };
 
@@ -100,8 +104,8 @@ export function addTopicReplication(routes: Routes, context: RouteContext): void
     'POST',
     `${topicPath}/replication`,
     'tenant admin',
-    does('Says which clusters have a topic; without effect until clusters replicate', {
-      body: { ...names, description: 'the clusters are an array of texts' },
+    does("Sets a topic's replication clusters. Stored only: geo-replication is not implemented", {
+      body: { ...names, description: 'the clusters must be an array of strings' },
     }),
     (call) => {
       const clusters = [...new Set(call.json<string[]>() ?? [])];
@@ -129,15 +133,25 @@ export function addSubscriptionRates(routes: Routes, context: RouteContext): voi
     });
   };
   routes
-    .add('GET', one, 'tenant admin', tells('How fast a subscription gets messages', { description: 'DispatchRate, or nothing' }), (call) => {
-      const name = call.subscription();
-      return onTopic(context, call, call.topic(), (topic) => {
-        const found = Object.entries(topic.policies[ownRatesField] ?? {}).find(([other]) => other === name);
-        return found === undefined ? emptyAnswer : jsonAnswer(found[1]);
-      });
-    })
-    .add('POST', one, 'tenant admin', does('Sets that', { body: { description: 'as dispatchRate of a topic' } }), (call) =>
-      change(call, kind?.check(call.json(), 'dispatchRate')),
+    .add(
+      'GET',
+      one,
+      'tenant admin',
+      tells("Returns a subscription's dispatch rate limit", { description: 'DispatchRate, or an empty body' }),
+      (call) => {
+        const name = call.subscription();
+        return onTopic(context, call, call.topic(), (topic) => {
+          const found = Object.entries(topic.policies[ownRatesField] ?? {}).find(([other]) => other === name);
+          return found === undefined ? emptyAnswer : jsonAnswer(found[1]);
+        });
+      },
     )
-    .add('DELETE', one, 'tenant admin', does('Takes that back'), (call) => change(call, undefined));
+    .add(
+      'POST',
+      one,
+      'tenant admin',
+      does("Sets a subscription's dispatch rate limit", { body: { description: "same format as a topic's dispatchRate" } }),
+      (call) => change(call, kind?.check(call.json(), 'dispatchRate')),
+    )
+    .add('DELETE', one, 'tenant admin', does("Removes a subscription's dispatch rate limit"), (call) => change(call, undefined));
 }

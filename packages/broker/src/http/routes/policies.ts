@@ -84,7 +84,7 @@ interface LevelActs {
 
 /** Takes back all that a topic says. */
 function addTopicPoliciesDeletion(routes: Routes, context: RouteContext): void {
-  routes.add('DELETE', `${topicPath}/policies`, 'tenant admin', does('Takes back all policies of a topic'), (call) =>
+  routes.add('DELETE', `${topicPath}/policies`, 'tenant admin', does('Removes all policies of a topic'), (call) =>
     onTopic(context, call, call.topic(), async (topic) => {
       for (const field of Object.keys(topic.policies)) await topic.setPolicy(field, undefined, call.caller);
       return noContent;
@@ -108,9 +108,9 @@ function addLevel(routes: Routes, level: Level, path: string, { require, get, se
   };
   const params = { type: 'object', properties: { policy: { type: 'string', description: [...policies.keys()].join(', ') } } };
   const querystring = { type: 'object', properties: { applied: flag } };
-  const nothing = { type: 'null', description: 'nothing is said, as a 200 without a body' };
-  const value = { description: 'what docs/policies.md says of the policy' };
-  const said = { description: `${value.description}; a bare name, when it was sent as one (antiAffinity, resourcegroup), comes back as text/plain` };
+  const nothing = { type: 'null', description: 'not set; sent as a 200 without a body' };
+  const value = { description: "the policy's value, as described in docs/policies.md" };
+  const said = { description: `${value.description}; a value sent as a bare name (antiAffinity, resourcegroup) is returned as text/plain` };
   const sets = { summary: 'Sets a policy', params, body: value, response: { 200: done, 204: done } };
   const one = `${path}/:policy`;
   routes
@@ -118,12 +118,12 @@ function addLevel(routes: Routes, level: Level, path: string, { require, get, se
       'GET',
       one,
       'tenant admin',
-      { ...tells(`What a policy of a ${level} says`, said, { params, querystring }), response: { 200: said, 204: nothing } },
+      { ...tells(`Returns a ${level} policy`, said, { params, querystring }), response: { 200: said, 204: nothing } },
       withPolicy(get),
     )
     .add('PUT', one, 'tenant admin', sets, withPolicy(set))
     .add('POST', one, 'tenant admin', sets, withPolicy(set))
-    .add('DELETE', one, 'tenant admin', does('Takes back what was set', { params }), withPolicy(unset));
+    .add('DELETE', one, 'tenant admin', does('Removes a policy', { params }), withPolicy(unset));
 }
 
 /** What nobody said is left to the broker, or to the default of a rate or strategy. */

@@ -12,7 +12,7 @@ export function addPolicySourceRoutes(routes: Routes, context: RouteContext): vo
       'GET',
       '/admin/v2/namespaces/:tenant/:namespace/policies/explain',
       'tenant admin',
-      tells('What holds in a namespace, and who says so', schema),
+      tells("Returns a namespace's effective policies and their sources", schema),
       async (call) => {
         const namespace = await requireNamespace(broker, call.namespaceName());
         return jsonAnswer(explainPolicies({ broker: broker.policies, namespace, topic: {} }, 'namespace'));
@@ -22,7 +22,7 @@ export function addPolicySourceRoutes(routes: Routes, context: RouteContext): vo
       'GET',
       '/admin/v2/persistent/:tenant/:namespace/:topic/policies/explain',
       'topic admin',
-      tells('What holds for a topic, and who says so', schema),
+      tells("Returns a topic's effective policies and their sources", schema),
       (call) =>
         onOneTopic(context, call, call.topic(), async (topic) => {
           const namespace = await requireNamespace(broker, topic.name.namespaceName);

@@ -10,7 +10,7 @@ import { type RouteContext, requireNamespace } from './route-context.js';
 const number: JsonSchema = { type: 'number' };
 const quotaSchema: JsonSchema = {
   type: 'object',
-  description: 'a quota is {"msgRateIn", "msgRateOut", "bandwidthIn", "bandwidthOut", "memory": numbers, "dynamic": true or false}',
+  description: 'a quota must be {"msgRateIn", "msgRateOut", "bandwidthIn", "bandwidthOut", "memory": numbers, "dynamic": true or false}',
   properties: { msgRateIn: number, msgRateOut: number, bandwidthIn: number, bandwidthOut: number, memory: number, dynamic: { type: 'boolean' } },
 };
 const groupSchema: JsonSchema = {
@@ -26,14 +26,14 @@ const groups = '/admin/v2/resourcegroups/:group';
 /** Resource groups, whose rates namespaces share, and quotas, which are kept and shown for Pulsar's tools: no broker moves a bundle for them. */
 export function addResourceRoutes(routes: Routes, { broker }: RouteContext): void {
   const { resourceGroups, resourceQuotas } = broker.directory;
-  const kept = ' (kept, without effect)';
+  const kept = ' (stored only, no effect)';
   const quotaOf = (call: Call) => (call.parameter('bundle') === '' ? 'default' : `${call.namespaceName()}/${call.parameter('bundle')}`);
   for (const path of [quotas, `${quotas}/:tenant/:namespace/:bundle`]) {
     routes
-      .add('GET', path, 'superuser', tells('What a bundle is expected to need', quotaSchema), async (call) =>
+      .add('GET', path, 'superuser', tells('Returns the resource quota for a bundle', quotaSchema), async (call) =>
         jsonAnswer((await resourceQuotas.get(quotaOf(call))) ?? (await resourceQuotas.get('default')) ?? defaultQuota),
       )
-      .add('POST', path, 'superuser', does(`Says what a bundle is expected to need${kept}`, { body: quotaSchema }), async (call) => {
+      .add('POST', path, 'superuser', does(`Sets the resource quota for a bundle${kept}`, { body: quotaSchema }), async (call) => {
         await resourceQuotas.set(quotaOf(call), call.json<Record<string, unknown>>() ?? defaultQuota);
         return noContent;
       });
@@ -44,22 +44,22 @@ export function addResourceRoutes(routes: Routes, { broker }: RouteContext): voi
     return group;
   };
   routes
-    .add('DELETE', `${quotas}/:tenant/:namespace/:bundle`, 'superuser', does('Takes that back'), async (call) => {
+    .add('DELETE', `${quotas}/:tenant/:namespace/:bundle`, 'superuser', does('Removes the resource quota for a bundle'), async (call) => {
       await resourceQuotas.delete(quotaOf(call));
       return noContent;
     })
-    .add('GET', '/admin/v2/resourcegroups', 'superuser', tells('Names of the resource groups', names), async () =>
+    .add('GET', '/admin/v2/resourcegroups', 'superuser', tells('Lists the resource groups', names), async () =>
       jsonAnswer(Object.keys(await resourceGroups.all())),
     )
-    .add('GET', groups, 'superuser', tells('Rates that namespaces share', groupSchema), async (call) =>
+    .add('GET', groups, 'superuser', tells("Returns a resource group's rate limits, which its namespaces share", groupSchema), async (call) =>
       jsonAnswer({ ...noRates, ...(await existing(call)) }),
     )
-    .add('PUT', groups, 'superuser', does('Makes or changes a group', { body: groupSchema }), async (call) => {
+    .add('PUT', groups, 'superuser', does('Creates or updates a resource group', { body: groupSchema }), async (call) => {
       const group = call.parameter('group');
       await resourceGroups.set(group, { ...(await resourceGroups.get(group)), ...call.json<Record<string, unknown>>() });
       return noContent;
     })
-    .add('DELETE', groups, 'superuser', does('Deletes a group that no namespace is in'), async (call) => {
+    .add('DELETE', groups, 'superuser', does('Deletes an unused resource group'), async (call) => {
       await existing(call);
       const group = call.parameter('group');
       for (const tenant of await broker.directory.tenants()) {
@@ -78,14 +78,14 @@ export function addResourceGroupOfNamespace(routes: Routes, { broker }: RouteCon
   const change = (call: Call, group: string | undefined) =>
     broker.directory.updateNamespace(call.namespaceName(), (before) => ({ ...before, resource_group_name: group }));
   routes
-    .add('POST', `${path}/:group`, 'superuser', does('Puts a namespace into a resource group'), async (call) => {
+    .add('POST', `${path}/:group`, 'superuser', does('Assigns a namespace to a resource group'), async (call) => {
       await requireNamespace(broker, call.namespaceName());
       const group = call.parameter('group');
       if ((await broker.directory.resourceGroups.get(group)) === undefined) throw new Refused(412, 'ResourceGroup does not exist');
       await change(call, group);
       return noContent;
     })
-    .add('DELETE', path, 'superuser', does('Takes it out again'), async (call) => {
+    .add('DELETE', path, 'superuser', does('Removes a namespace from its resource group'), async (call) => {
       await change(call, undefined);
       return noContent;
     });
@@ -118,33 +118,51 @@ export function addBrokerStatsRoutes(routes: Routes, { broker, clock }: RouteCon
   const metricsSchema: JsonSchema = { type: 'array', items: object('metrics, dimensions') };
   const byNamespace = async () => jsonAnswer(await namespaceMetrics(broker.topics.served(), clock));
   routes
-    .add('GET', `${stats}/topics`, 'superuser', tells('Statistics of its topics', object('by namespace, bundle, domain and topic')), () => {
-      const tree: Tree = {};
-      for (const topic of broker.topics.served()) {
-        const { namespaceName, domain, full } = topic.name;
-        const place = [namespaceName, broker.bundleOf(topic.name), domain].reduce(below, tree);
-        place[full] = topic.stats();
-      }
-      return jsonAnswer(tree);
-    })
-    .add('GET', `${stats}/metrics`, 'superuser', tells('Sums by namespace; /metrics has more', metricsSchema), byNamespace)
-    .add('GET', `${stats}/mbeans`, 'superuser', tells('The same, for tools that ask for it', metricsSchema), byNamespace)
+    .add(
+      'GET',
+      `${stats}/topics`,
+      'superuser',
+      tells("Returns statistics of this broker's topics", object('by namespace, bundle, domain and topic')),
+      () => {
+        const tree: Tree = {};
+        for (const topic of broker.topics.served()) {
+          const { namespaceName, domain, full } = topic.name;
+          const place = [namespaceName, broker.bundleOf(topic.name), domain].reduce(below, tree);
+          place[full] = topic.stats();
+        }
+        return jsonAnswer(tree);
+      },
+    )
+    .add('GET', `${stats}/metrics`, 'superuser', tells('Returns metrics by namespace; /metrics has more', metricsSchema), byNamespace)
+    .add('GET', `${stats}/mbeans`, 'superuser', tells('Returns metrics by namespace, for tools that request MBeans', metricsSchema), byNamespace)
     // Bundles lie where their hash says: no broker reports its load.
-    .add('GET', `${stats}/load-report`, 'superuser', does('Nothing: load is not reported'), () => noContent)
+    .add('GET', `${stats}/load-report`, 'superuser', does('Returns no content: load reports are not implemented'), () => noContent)
     .add(
       'GET',
       `${stats}/allocator-stats/:allocator`,
       'superuser',
-      tells("Memory of the broker's process, in bytes", object('usedHeapMemory, usedDirectMemory')),
+      tells("Returns the broker's memory usage, in bytes", object('usedHeapMemory, usedDirectMemory')),
       () => {
         const { heapUsed: usedHeapMemory, external: usedDirectMemory } = process.memoryUsage();
         return jsonAnswer({ ...noArenas, usedHeapMemory, usedDirectMemory });
       },
     )
-    .add('GET', `${stats}/bookieops`, 'superuser', tells('Nothing waits beyond what /metrics shows', object('empty')), () => jsonAnswer({}))
-    .add('GET', `${stats}/broker-resource-availability/:tenant/:namespace`, 'superuser', tells('Not known here', object('none')), () => {
-      throw new Refused(409, 'Topics are spread by the hash of their bundles: no broker reports what it has left');
-    });
+    .add(
+      'GET',
+      `${stats}/bookieops`,
+      'superuser',
+      tells('Returns an empty object: see /metrics for pending bookie operations', object('empty')),
+      () => jsonAnswer({}),
+    )
+    .add(
+      'GET',
+      `${stats}/broker-resource-availability/:tenant/:namespace`,
+      'superuser',
+      tells('Not supported: brokers do not report resource availability', object('none')),
+      () => {
+        throw new Refused(409, 'Topics are assigned by the hash of their bundles: brokers do not report resource availability');
+      },
+    );
 }
 
 interface NamespaceMetrics {

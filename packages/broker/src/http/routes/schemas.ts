@@ -10,10 +10,14 @@ import { onOwner, partitionsOf, type RouteContext } from './route-context.js';
 
 const one = '/admin/v2/schemas/:tenant/:namespace/:topic';
 
-const texts: JsonSchema = { type: ['object', 'null'], additionalProperties: { type: 'string' }, description: 'properties is an object of texts' };
+const texts: JsonSchema = {
+  type: ['object', 'null'],
+  additionalProperties: { type: 'string' },
+  description: 'properties must be an object of strings',
+};
 const givenSchema: JsonSchema = {
   type: 'object',
-  description: 'a schema is {"type": "AVRO", "schema": "the definition, as a text", "properties": {}}',
+  description: 'a schema must be {"type": "AVRO", "schema": "the definition, as a string", "properties": {}}',
   properties: { type: { type: 'string' }, schema: { type: ['string', 'null'] }, properties: texts },
 };
 const storedSchema: JsonSchema = {
@@ -27,14 +31,14 @@ const versionSchema: JsonSchema = { type: 'object', required: ['version'], prope
 export function addSchemaRoutes(routes: Routes, context: RouteContext): void {
   const { schemas } = context.broker;
   routes
-    .add('GET', `${one}/schema`, 'topic user', tells("A topic's newest schema", storedSchema), async (call) =>
+    .add('GET', `${one}/schema`, 'topic user', tells("Returns a topic's latest schema", storedSchema), async (call) =>
       jsonAnswer(shown(await schemas.find(call.topic()))),
     )
     .add(
       'GET',
       `${one}/schema/:version`,
       'topic user',
-      tells('A version of it', storedSchema, {
+      tells('Returns one schema version', storedSchema, {
         params: { type: 'object', properties: { version: { type: 'string', pattern: '^-?\\d{1,19}$', title: 'whole number' } } },
       }),
       async (call) => jsonAnswer(shown(await schemas.find(call.topic(), Number(call.parameter('version'))))),
@@ -43,20 +47,30 @@ export function addSchemaRoutes(routes: Routes, context: RouteContext): void {
       'GET',
       `${one}/schemas`,
       'topic user',
-      tells('All versions, the oldest first', {
+      tells('Returns all schema versions, oldest first', {
         type: 'object',
         required: ['getSchemaResponses'],
         properties: { getSchemaResponses: { type: 'array', items: storedSchema } },
       }),
       async (call) => jsonAnswer({ getSchemaResponses: (await schemas.list(call.topic())).map(shown) }),
     )
-    .add('GET', `${one}/metadata`, 'topic user', tells('Which versions there are', { description: 'info and index, or nothing' }), async (call) => {
-      // Schemas are in the metadata, and in no ledger.
-      const index = (await schemas.list(call.topic())).map(({ version }) => ({ ledgerId: -1, entryId: -1, version }));
-      return index.length === 0 ? emptyAnswer : jsonAnswer({ info: index.at(-1), index });
-    })
-    .add('POST', `${one}/version`, 'topic user', tells('Which version a schema is; -1: none', versionSchema, { body: givenSchema }), async (call) =>
-      jsonAnswer({ version: (await schemas.versionOf(call.topic(), given(call))) ?? -1 }),
+    .add(
+      'GET',
+      `${one}/metadata`,
+      'topic user',
+      tells('Returns the index of schema versions', { description: 'info and index, or an empty body' }),
+      async (call) => {
+        // Schemas are in the metadata, and in no ledger.
+        const index = (await schemas.list(call.topic())).map(({ version }) => ({ ledgerId: -1, entryId: -1, version }));
+        return index.length === 0 ? emptyAnswer : jsonAnswer({ info: index.at(-1), index });
+      },
+    )
+    .add(
+      'POST',
+      `${one}/version`,
+      'topic user',
+      tells('Returns the version of a given schema, or -1 if it is not registered', versionSchema, { body: givenSchema }),
+      async (call) => jsonAnswer({ version: (await schemas.versionOf(call.topic(), given(call))) ?? -1 }),
     );
   addChanges(routes, context);
 }
@@ -69,7 +83,7 @@ function addChanges(routes: Routes, context: RouteContext): void {
       `${one}/schema`,
       'topic admin',
       tells(
-        'Adds a version, unless it is there already',
+        'Registers a schema version, unless it already exists',
         { type: 'object', required: ['version'], properties: { version: versionSchema } },
         { body: givenSchema },
       ),
@@ -80,7 +94,7 @@ function addChanges(routes: Routes, context: RouteContext): void {
       'POST',
       `${one}/compatibility`,
       'topic admin',
-      { summary: 'Whether a schema could be added', body: givenSchema, response: { 202: object } },
+      { summary: "Checks a schema's compatibility", body: givenSchema, response: { 202: object } },
       (call) =>
         withStrategy(context, call, async (strategy) => {
           const reason = await schemas.objection(call.topic(), given(call), strategy);
@@ -91,7 +105,7 @@ function addChanges(routes: Routes, context: RouteContext): void {
       'DELETE',
       `${one}/schema`,
       'topic admin',
-      tells('The topic has no schema any more; with force older versions go, too', versionSchema, { querystring: force }),
+      tells("Deletes a topic's schema; with force, also its older versions", versionSchema, { querystring: force }),
       async (call) => {
         const version = await schemas.delete(call.topic(), { force: call.flag('force') });
         if (version === undefined) throw schemaErrors.NOT_FOUND();

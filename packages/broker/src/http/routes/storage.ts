@@ -18,7 +18,7 @@ export function addStorageRoutes(routes: Routes, context: RouteContext): void {
       'GET',
       `${one}/messageid/:time`,
       'consumer',
-      tells('The first message that was published then or later', messageId, { params: { type: 'object', properties: { time: wholeNumber } } }),
+      tells('Finds the first message published at or after a time', messageId, { params: { type: 'object', properties: { time: wholeNumber } } }),
       (call) =>
         onOneTopic(context, call, call.topic(), async ({ name, storage }) => {
           const position = await storage.positionAt(Number(call.parameter('time')));
@@ -29,7 +29,7 @@ export function addStorageRoutes(routes: Routes, context: RouteContext): void {
       'GET',
       `${one}/examinemessage`,
       'consumer',
-      tells('One message, counted from the first or the last one', rawMessage, {
+      tells('Returns the nth message from the start or end of a topic', rawMessage, {
         querystring: {
           type: 'object',
           properties: { initialPosition: oneOf('initialPosition', 'latest', 'earliest'), messagePosition: wholeNumber },
@@ -37,13 +37,13 @@ export function addStorageRoutes(routes: Routes, context: RouteContext): void {
       }),
       (call) => onOneTopic(context, call, call.topic(), (topic) => examine(topic, call)),
     )
-    .add('POST', `${one}/trim`, 'topic admin', tells('Gives back what nobody needs, at once', { description: 'done' }), (call) =>
+    .add('POST', `${one}/trim`, 'topic admin', tells('Trims ledgers that are no longer needed, immediately', { description: 'done' }), (call) =>
       onTopic(context, call, call.topic(), async ({ storage }) => {
         await storage.trim();
         return emptyAnswer;
       }),
     )
-    .add('DELETE', `${one}/truncate`, 'topic admin', does('Empties a topic: subscriptions go on with what is published from now on'), (call) =>
+    .add('DELETE', `${one}/truncate`, 'topic admin', does('Truncates a topic: subscriptions continue with the next published message'), (call) =>
       onTopic(context, call, call.topic(), async ({ storage }) => {
         await storage.truncate(call.caller);
         return noContent;
@@ -68,8 +68,8 @@ const neverOffloaded = {
 
 /** Pulsar's brokers count messages when they are told to, and have no such path otherwise. */
 function addIndex(routes: Routes): void {
-  routes.add('GET', `${one}/getMessageIdByIndex`, 'consumer', { ...notYet, summary: 'Messages have no index' }, () => {
-    throw new Refused(404, 'Messages have no index here: find one by its time, at messageid/{ms since 1970}');
+  routes.add('GET', `${one}/getMessageIdByIndex`, 'consumer', { ...notYet, summary: 'Not supported: messages have no index' }, () => {
+    throw new Refused(404, 'Messages have no index in Daybook: find one by publish time, at messageid/{ms since 1970}');
   });
 }
 
@@ -80,13 +80,13 @@ function addOffload(routes: Routes, context: RouteContext): void {
       'PUT',
       `${one}/offload`,
       'topic admin',
-      does('Has no effect: GET says why', { body: { type: ['object', 'null'], description: 'MessageId' } }),
+      does('Has no effect: offloading is not implemented', { body: { type: ['object', 'null'], description: 'MessageId' } }),
       (call) => {
         if ((call.json() ?? undefined) === undefined) throw new Refused(400, 'messageId is null');
         return onTopic(context, call, call.topic(), () => noContent);
       },
     )
-    .add('GET', `${one}/offload`, 'topic user', tells('Why nothing was offloaded', jobStatus), (call) =>
+    .add('GET', `${one}/offload`, 'topic user', tells('Returns the offload status, which explains that nothing is offloaded', jobStatus), (call) =>
       onTopic(context, call, call.topic(), () => jsonAnswer(neverOffloaded)),
     );
 }

@@ -11,24 +11,26 @@ const flags: JsonSchema = { type: 'object', additionalProperties: { type: 'boole
 /** What operators keep with a subscription. */
 export function addSubscriptionNotes(routes: Routes, context: RouteContext): void {
   routes
-    .add('GET', `${one}/properties`, 'consumer', tells("A subscription's properties", propertiesSchema), (call) =>
+    .add('GET', `${one}/properties`, 'consumer', tells("Returns a subscription's properties", propertiesSchema), (call) =>
       onTopic(context, call, call.topic(), ({ storage }) => jsonAnswer(Object.fromEntries(storage.notesOf(call.subscription()).properties))),
     )
-    .add('PUT', `${one}/properties`, 'consumer', does('Sets them, in place of those there were', { body: propertiesSchema }), (call) => {
+    .add('PUT', `${one}/properties`, 'consumer', does("Replaces a subscription's properties", { body: propertiesSchema }), (call) => {
       const properties = propertiesOf(call);
       return onTopic(context, call, call.topic(), async ({ storage }) => {
         await storage.setNotes(call.subscription(), { properties });
         return noContent;
       });
     })
-    .add('GET', `${one}/replicatedSubscriptionStatus`, 'consumer', tells('Whether other clusters should have it', flags), (call) =>
+    .add('GET', `${one}/replicatedSubscriptionStatus`, 'consumer', tells('Returns whether a subscription is marked as replicated', flags), (call) =>
       statusOf(context, call),
     )
     .add(
       'POST',
       `${one}/replicatedSubscriptionStatus`,
       'consumer',
-      does('Says so; without effect until clusters replicate', { body: { type: ['boolean', 'null'], description: 'the body is true or false' } }),
+      does('Marks a subscription as replicated. Stored only: geo-replication is not implemented', {
+        body: { type: ['boolean', 'null'], description: 'the body must be true or false' },
+      }),
       (call) => {
         const isReplicated = call.json() === true;
         return onTopic(context, call, call.topic(), async ({ storage }) => {

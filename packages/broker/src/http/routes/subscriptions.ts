@@ -13,7 +13,7 @@ const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 const one = `${topicPath}/subscription/:subscription`;
 
 const startSchema: JsonSchema = {
-  description: 'a start is "latest", "earliest" or a message id {"ledgerId":...,"entryId":...}',
+  description: 'the position must be "latest", "earliest" or a message id {"ledgerId":...,"entryId":...}',
   anyOf: [
     { enum: [null, 'latest', 'earliest'] },
     // Numbers are looked at later: they may have 64 bits.
@@ -29,20 +29,20 @@ function wholeNumber(unit: string): JsonSchema {
 /** `/admin/v2/persistent/.../subscription`: answered by the topic's owner. */
 export function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
   routes
-    .add('GET', `${topicPath}/subscriptions`, 'consumer', tells("Names of a topic's subscriptions", names), (call) =>
+    .add('GET', `${topicPath}/subscriptions`, 'consumer', tells("Lists a topic's subscriptions", names), (call) =>
       onTopic(context, call, call.topic(), (topic) => jsonAnswer(topic.subscriptionNames)),
     )
     .add(
       'PUT',
       one,
       'consumer',
-      does('Makes a subscription; it begins at the end, or where the body says', {
+      does('Creates a subscription at the end of the topic, or at the position in the body', {
         querystring: { type: 'object', properties: { replicated: flag } },
         body: startSchema,
       }),
       (call) => createSubscription(call, context),
     )
-    .add('DELETE', one, 'consumer', does('Deletes a subscription without consumers, or any with force', { querystring: force }), (call) =>
+    .add('DELETE', one, 'consumer', does('Deletes a subscription; requires force if it has consumers', { querystring: force }), (call) =>
       onTopic(context, call, call.topic(), async (topic) => {
         await topic.deleteSubscription(call.subscription(), call.flag('force'), call.caller);
         return noContent;
@@ -64,7 +64,7 @@ export function addSubscriptionRoutes(routes: Routes, context: RouteContext): vo
 /** Where a subscription goes on: further on, or back. */
 function addPlaceRoutes(routes: Routes, context: RouteContext): void {
   routes
-    .add('POST', `${one}/skip_all`, 'consumer', does('Goes on with what is published from now on'), (call) =>
+    .add('POST', `${one}/skip_all`, 'consumer', does("Clears a subscription's backlog"), (call) =>
       onTopic(context, call, call.topic(), async (topic) => {
         await topic.skip(call.subscription(), 'all', call.caller);
         return noContent;
@@ -74,7 +74,7 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
       'POST',
       `${one}/resetcursor/:time`,
       'consumer',
-      does('Begins again with what was published at that time or later', {
+      does('Resets a subscription to a publish time', {
         params: { type: 'object', properties: { time: wholeNumber('ms since 1970') } },
       }),
       (call) => {
@@ -85,9 +85,9 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
         });
       },
     )
-    .add('POST', `${one}/resetcursor`, 'consumer', does('Begins again with a message, or after it', { body: startSchema }), (call) => {
+    .add('POST', `${one}/resetcursor`, 'consumer', does('Resets a subscription to a message, or to just after it', { body: startSchema }), (call) => {
       const body = call.json();
-      if (body === undefined) throw new Refused(400, 'The request entity cannot be empty: it is a message id {"ledgerId":...,"entryId":...}');
+      if (body === undefined) throw new Refused(400, 'The request entity cannot be empty: expected a message id {"ledgerId":...,"entryId":...}');
       const to = initialPosition(body);
       return onOneTopic(context, call, call.topic(), async (topic) => {
         await topic.seek(call.subscription(), to, call.caller);
@@ -98,7 +98,7 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
       'POST',
       `${one}/expireMessages/:seconds`,
       'consumer',
-      does('Goes on without messages older than that', { params: { type: 'object', properties: { seconds: wholeNumber('s') } } }),
+      does("Expires a subscription's messages older than the given age", { params: { type: 'object', properties: { seconds: wholeNumber('s') } } }),
       (call) => {
         const publishTimeMs = secondsAgo(call, context);
         return onTopic(context, call, call.topic(), async (topic) => {
@@ -107,7 +107,7 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
         });
       },
     )
-    .add('POST', `${one}/expireMessages`, 'consumer', does('Goes on after a message', { body: startSchema }), (call) => {
+    .add('POST', `${one}/expireMessages`, 'consumer', does("Expires a subscription's messages up to a message id", { body: startSchema }), (call) => {
       const to = initialPosition(call.json());
       return onOneTopic(context, call, call.topic(), async (topic) => {
         if (to !== 'earliest') await topic.expire(call.subscription(), to === 'latest' ? topic.lastPosition : to.position, call.caller);
@@ -118,7 +118,9 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
       'POST',
       `${topicPath}/all_subscription/expireMessages/:seconds`,
       'topic admin',
-      does('The same for all subscriptions', { params: { type: 'object', properties: { seconds: wholeNumber('s') } } }),
+      does('Expires messages older than the given age on all subscriptions', {
+        params: { type: 'object', properties: { seconds: wholeNumber('s') } },
+      }),
       (call) => {
         const publishTimeMs = secondsAgo(call, context);
         return onTopic(context, call, call.topic(), async (topic) => {
@@ -150,16 +152,22 @@ function addSkipRoute(routes: Routes, context: RouteContext): void {
 /** How much is before a subscription. */
 function addBacklogRoutes(routes: Routes, context: RouteContext): void {
   routes
-    .add('PUT', `${topicPath}/backlogSize`, 'topic user', tells('Bytes after a message', { type: 'number' }, { body: startSchema }), (call) => {
-      const start = initialPosition(call.json());
-      const from = typeof start === 'string' ? start : { ...start, isInclusive: false };
-      return onTopic(context, call, call.topic('persistent'), (topic) => jsonAnswer(topic.bytesFrom(from)));
-    })
+    .add(
+      'PUT',
+      `${topicPath}/backlogSize`,
+      'topic user',
+      tells('Returns the backlog size in bytes after a message', { type: 'number' }, { body: startSchema }),
+      (call) => {
+        const start = initialPosition(call.json());
+        const from = typeof start === 'string' ? start : { ...start, isInclusive: false };
+        return onTopic(context, call, call.topic('persistent'), (topic) => jsonAnswer(topic.bytesFrom(from)));
+      },
+    )
     .add(
       'POST',
       `${one}/analyzeBacklog`,
       'consumer',
-      tells('Counts what a subscription has not acknowledged, or what there is from a message on', object('entries, messages'), {
+      tells("Counts a subscription's backlog, optionally from a given message", object('entries, messages'), {
         body: startSchema,
       }),
       (call) => {
@@ -226,7 +234,7 @@ function initialPosition(body: JsonValue | undefined): InitialPosition {
 
 function secondsAgo(call: Call, { clock }: RouteContext): number {
   const seconds = Number(call.parameter('seconds'));
-  if (seconds < 0) throw new Refused(412, 'Messages expire after 0 seconds or more');
+  if (seconds < 0) throw new Refused(412, 'The expiry time must be 0 seconds or more');
   return clock.wallMs() - seconds * 1000;
 }
 
@@ -234,7 +242,8 @@ function secondsAgo(call: Call, { clock }: RouteContext): number {
 function skipped(text: string): Position | number {
   const [, first = '', second] = /^(\d{1,15})(?::(\d{1,15}))?$/.exec(text) ?? [];
   if (second !== undefined) return { ledgerId: ledgerId(Number(first)), entryId: entryId(Number(second)) };
-  if (Number(first) === 0) throw new Refused(400, 'Which messages? skip/COUNT takes the first unacknowledged ones, skip/LEDGER:ENTRY that one');
+  if (Number(first) === 0)
+    throw new Refused(400, 'Specify the messages: skip/COUNT skips the oldest unacknowledged ones, skip/LEDGER:ENTRY one entry');
   return Number(first);
 }
 
@@ -242,7 +251,7 @@ const safeMax = BigInt(Number.MAX_SAFE_INTEGER);
 
 function long(value: JsonValue | undefined, name: string): bigint {
   const number = typeof value === 'number' && Number.isInteger(value) ? BigInt(value) : typeof value === 'bigint' ? value : undefined;
-  if (number === undefined) throw new Unreadable(`${name} is a whole number`);
+  if (number === undefined) throw new Unreadable(`${name} must be a whole number`);
   if (BigInt.asIntN(64, number) !== number) throw new Unreadable(`${name} is beyond 64 bits`);
   return number;
 }

@@ -7,12 +7,12 @@ import type { RouteContext } from './route-context.js';
 
 const tenantSchema: JsonSchema = {
   type: ['object', 'null'],
-  description: 'TenantInfo is a JSON object',
+  description: 'TenantInfo must be a JSON object',
   properties: { adminRoles: texts('adminRoles'), allowedClusters: texts('allowedClusters') },
 };
 
 function texts(name: string): JsonSchema {
-  return { type: ['array', 'null'], items: { type: 'string' }, description: `${name} is an array of texts` };
+  return { type: ['array', 'null'], items: { type: 'string' }, description: `${name} must be an array of strings` };
 }
 
 /** `/admin/v2/tenants`. */
@@ -25,24 +25,24 @@ export function addTenantRoutes(routes: Routes, { broker }: RouteContext): void 
     return info;
   };
   routes
-    .add('GET', '/admin/v2/tenants', 'superuser', tells('Names of all tenants', names), async () => jsonAnswer(await directory.tenants()))
+    .add('GET', '/admin/v2/tenants', 'superuser', tells('Lists the tenants', names), async () => jsonAnswer(await directory.tenants()))
     .add(
       'GET',
       '/admin/v2/tenants/:tenant',
       'superuser',
-      tells('Who administers a tenant, and which clusters it may use', tenantSchema),
+      tells("Returns a tenant's admin roles and allowed clusters", tenantSchema),
       async (call) => {
         const info = await directory.tenant(call.tenant());
         if (info === undefined) throw new Refused(404, 'Tenant does not exist');
         return jsonAnswer({ adminRoles: info.adminRoles, allowedClusters: info.allowedClusters });
       },
     )
-    .add('PUT', '/admin/v2/tenants/:tenant', 'superuser', does('Makes a tenant', { body: tenantSchema }), async (call) => {
+    .add('PUT', '/admin/v2/tenants/:tenant', 'superuser', does('Creates a tenant', { body: tenantSchema }), async (call) => {
       const name = call.tenant();
       await directory.createTenant(name, await infoOf(call));
       return noContent;
     })
-    .add('POST', '/admin/v2/tenants/:tenant', 'superuser', does('Changes a tenant', { body: tenantSchema }), async (call) => {
+    .add('POST', '/admin/v2/tenants/:tenant', 'superuser', does('Updates a tenant', { body: tenantSchema }), async (call) => {
       await directory.updateTenant(call.tenant(), await infoOf(call));
       return noContent;
     })

@@ -11,7 +11,7 @@ const neverS = 253_402_300_799;
 /** Tokens that are refused before they expire: on all brokers, and on connections that are open. */
 export function addTokenRoutes(routes: Routes, { broker: { gate } }: RouteContext): void {
   routes
-    .add('GET', root, 'superuser', tells('Ids of revoked tokens, with the second since 1970 when each expires', object('seconds by id')), async () =>
+    .add('GET', root, 'superuser', tells('Lists revoked token ids with their expiry, in Unix seconds', object('seconds by id')), async () =>
       jsonAnswer(await gate.revokedTokens.list()),
     )
     .add(
@@ -19,13 +19,13 @@ export function addTokenRoutes(routes: Routes, { broker: { gate } }: RouteContex
       `${root}/:id`,
       'superuser',
       does('Revokes a token', {
-        querystring: { type: 'object', properties: { expires: { type: 'string', description: 'the second since 1970 when the token expires' } } },
+        querystring: { type: 'object', properties: { expires: { type: 'string', description: "the token's expiry, in Unix seconds" } } },
       }),
       async (call) => {
         const id = call.parameter('id');
         const expiresAtS = Number(call.query.expires ?? neverS);
         if (id.length > idLengthMax) throw new Refused(400, `The id of a token has at most ${idLengthMax} characters`);
-        if (!Number.isSafeInteger(expiresAtS) || expiresAtS < 0) throw new Refused(400, 'expires is a whole number of seconds since 1970');
+        if (!Number.isSafeInteger(expiresAtS) || expiresAtS < 0) throw new Refused(400, 'expires must be a whole number of seconds since 1970');
         await gate.revokedTokens.add(id, expiresAtS);
         return noContent;
       },

@@ -7,28 +7,28 @@ const path = '/admin/v2/persistent/:tenant/:namespace/:topic/properties';
 
 export const propertiesSchema: JsonSchema = {
   type: ['object', 'null'],
-  description: 'the properties of a topic are a JSON object of texts',
+  description: 'the properties of a topic must be a JSON object of strings',
   additionalProperties: { not: { type: ['object', 'array', 'null'] } },
 };
 
 /** Texts that users keep with a topic. PUT adds to what is there, DELETE takes one key away. */
 export function addTopicProperties(routes: Routes, context: RouteContext): void {
   routes
-    .add('GET', path, 'topic user', tells("A topic's properties", propertiesSchema), async (call) => {
+    .add('GET', path, 'topic user', tells("Returns a topic's properties", propertiesSchema), async (call) => {
       const name = call.topic();
       const whole = (await partitionsOf(context, name)) > 0 ? await context.broker.partitionedTopics.find(name) : undefined;
       if (whole !== undefined) return jsonAnswer(Object.fromEntries(whole.properties));
       return onTopic(context, call, name, ({ properties }) => jsonAnswer(Object.fromEntries(properties)));
     })
-    .add('PUT', path, 'topic admin', does('Adds to them', { body: propertiesSchema }), (call) => {
+    .add('PUT', path, 'topic admin', does('Adds or updates topic properties', { body: propertiesSchema }), (call) => {
       const given = propertiesOf(call);
       return change(context, call, (properties) => {
         for (const [key, value] of given) properties.set(key, value);
       });
     })
-    .add('DELETE', path, 'topic admin', does('Takes one away', { querystring: { type: 'object', properties: { key: text } } }), (call) => {
+    .add('DELETE', path, 'topic admin', does('Deletes a topic property', { querystring: { type: 'object', properties: { key: text } } }), (call) => {
       const key = call.query.key;
-      if (key === undefined || key === '') throw new Unreadable('which property? DELETE .../properties?key=NAME');
+      if (key === undefined || key === '') throw new Unreadable('the key parameter is required: DELETE .../properties?key=NAME');
       return change(context, call, (properties) => properties.delete(key));
     });
 }

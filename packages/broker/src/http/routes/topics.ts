@@ -23,7 +23,7 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
       'GET',
       namespace,
       'namespace user',
-      tells("Full names of a namespace's topics", names, { querystring: { type: 'object', properties: { bundle: text } } }),
+      tells("Lists the full names of a namespace's topics", names, { querystring: { type: 'object', properties: { bundle: text } } }),
       async (call) => {
         const name = call.namespaceName();
         await requireNamespace(broker, name);
@@ -32,8 +32,8 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
         return jsonAnswer(bundle === undefined ? topics : topics.filter((full) => broker.bundleOf(parseTopicName(full)) === bundle));
       },
     )
-    .add('PUT', one, 'tenant admin', does('Makes a topic', { body: propertiesSchema }), (call) => createTopic(call, context))
-    .add('DELETE', one, 'tenant admin', does('Deletes a topic that nobody uses, or any with force', { querystring: force }), async (call) => {
+    .add('PUT', one, 'tenant admin', does('Creates a topic', { body: propertiesSchema }), (call) => createTopic(call, context))
+    .add('DELETE', one, 'tenant admin', does('Deletes a topic; requires force if it is in use', { querystring: force }), async (call) => {
       const name = call.topic();
       if ((await partitionsOf(context, name)) > 0) {
         throw new Refused(409, `${name.full} is a partitioned topic, instead of calling delete topic, please call delete-partitioned-topic.`);
@@ -47,7 +47,7 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
       'GET',
       `${one}/stats`,
       'topic user',
-      tells('What goes through a topic, and who is connected', topicStats, {
+      tells("Returns a topic's statistics and connected clients", topicStats, {
         querystring: { type: 'object', properties: { excludePublishers: flag, excludeConsumers: flag, getEarliestTimeInBacklog: flag } },
       }),
       (call) => onPlainTopic(context, call, (topic) => topicActs.stats(topic, call)),
@@ -56,7 +56,7 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
       'GET',
       `${one}/internalStats`,
       'topic user',
-      tells('Its ledgers and cursors', object('PersistentTopicInternalStats'), {
+      tells("Returns a topic's ledgers and cursors", object('PersistentTopicInternalStats'), {
         querystring: { type: 'object', properties: { metadata: flag } },
       }),
       (call) => onPlainTopic(context, call, (topic) => topicActs.internalStats(topic, call, context.broker)),
@@ -80,28 +80,23 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
 function addTopicActs(routes: Routes, context: RouteContext): void {
   const { broker } = context;
   routes
-    .add('POST', `${one}/terminate`, 'topic admin', tells('Ends a topic: it takes no more messages, for good', messageId), async (call) => {
+    .add('POST', `${one}/terminate`, 'topic admin', tells('Terminates a topic: it permanently stops accepting messages', messageId), async (call) => {
       const name = call.topic();
       if (name.domain === 'non-persistent') throw new Refused(406, 'Need to provide a persistent topic name');
       if (isSystemTopic(name)) throw new Refused(405, 'Termination of a system topic is not allowed');
       if ((await partitionsOf(context, name)) > 0) throw new Refused(405, 'Termination of a partitioned topic is not allowed');
       return onPlainTopic(context, call, (topic) => topicActs.terminate(topic, call));
     })
-    .add(
-      'PUT',
-      `${one}/compaction`,
-      'topic admin',
-      does('Begins to compact a topic: readers may then have the last message of each key alone'),
-      (call) =>
-        onTopic(context, call, call.topic(), (topic) => {
-          topic.compact(call.caller);
-          return noContent;
-        }),
+    .add('PUT', `${one}/compaction`, 'topic admin', does('Starts compaction, which lets readers fetch only the latest message of each key'), (call) =>
+      onTopic(context, call, call.topic(), (topic) => {
+        topic.compact(call.caller);
+        return noContent;
+      }),
     )
-    .add('GET', `${one}/compaction`, 'topic user', tells('How far that is', jobStatus), (call) =>
+    .add('GET', `${one}/compaction`, 'topic user', tells('Returns the compaction status', jobStatus), (call) =>
       onPlainTopic(context, call, (topic) => jsonAnswer(topic.compactionStatus)),
     )
-    .add('GET', `${one}/lastMessageId`, 'consumer', tells('The id of its last message', messageId), (call) =>
+    .add('GET', `${one}/lastMessageId`, 'consumer', tells("Returns the id of a topic's last message", messageId), (call) =>
       onPlainTopic(context, call, async (topic) => {
         const { name, lastPosition } = topic;
         const { ledgerId, entryId } = lastPosition;
@@ -110,7 +105,7 @@ function addTopicActs(routes: Routes, context: RouteContext): void {
         return jsonAnswer({ ledgerId, entryId, partitionIndex: name.partition ?? -1, batchSize, batchIndex: batchSize - 1 });
       }),
     )
-    .add('PUT', `${one}/unload`, 'topic admin', does('Hands a topic over to whichever broker opens it next'), (call) => {
+    .add('PUT', `${one}/unload`, 'topic admin', does('Unloads a topic, so that the next broker to open it serves it'), (call) => {
       const name = call.topic();
       return onOwners(context, call, name, async (topic) => {
         await requireTopic(broker, topic);

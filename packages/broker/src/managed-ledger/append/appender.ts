@@ -158,7 +158,7 @@ export class Appender implements RoomWaiter {
     this.#context.budget.remove(this.#queue.failAll().bytes);
     this.#context.budget.forget(this);
     this.#context.background(this.#current.writer.close().catch(() => undefined));
-    this.#context.logger.warn({ log: this.#log.name, error }, 'the log cannot go on here');
+    this.#context.logger.warn({ log: this.#log.name, error }, 'this broker can no longer write to the log');
     this.#log.fenced(error);
     this.#listener?.fenced(error);
   }
@@ -396,7 +396,7 @@ export class Appender implements RoomWaiter {
   }
 
   #timedOut(): Error {
-    const why = this.#next.lastFailure?.message ?? 'the bookies did not answer';
+    const why = this.#next.lastFailure?.message ?? 'the bookies did not respond';
     return managedLedgerErrors.APPEND_TIMED_OUT(this.#log.name, this.#context.settings.appendWaitMaxMs, why);
   }
 }

@@ -148,7 +148,7 @@ t.test('ledger list: as many properties as are taken, in large and small ones â†
       const error = await world.settle(log.setProperties(add)).catch((refusal: Error) => refusal);
       if (error === undefined) count += step;
       else {
-        t.match(error, { code: 'MANAGED_LEDGER_PROPERTIES_TOO_LARGE', message: /at most 262144 bytes together/ });
+        t.match(error, { code: 'MANAGED_LEDGER_PROPERTIES_TOO_LARGE', message: /limited to 262144 bytes in total/ });
         step = Math.floor(step / 2);
       }
     }

@@ -133,7 +133,7 @@ export class LedgerList {
     if (found !== undefined) return decodeManagedLedgerInfo(found.value).ledgers;
     // It goes after its ledgers.
     if (this.#info.isDeleting) return [];
-    throw metadataErrors.CORRUPT(path, 'it is gone, although the log names it');
+    throw metadataErrors.CORRUPT(path, 'it is missing, although the log references it');
   }
 
   async #write(changed: ManagedLedgerInfo, stop: AbortSignal): Promise<ManagedLedgerInfo> {

@@ -83,7 +83,7 @@ export class NextLedger {
       return await this.#make();
     } catch (error) {
       this.#notBeforeMs = this.#context.clock.monoMs() + this.#context.settings.rollRetryDelayMs;
-      this.#context.logger.warn({ log: this.#log.name, error }, 'no new ledger can be made: going on with the present one');
+      this.#context.logger.warn({ log: this.#log.name, error }, 'cannot create a new ledger: continuing with the current one');
       return undefined;
     }
   }
@@ -96,7 +96,7 @@ export class NextLedger {
       try {
         return await this.#make();
       } catch (error) {
-        this.#context.logger.warn({ log: this.#log.name, error }, 'no new ledger can be made: appends wait');
+        this.#context.logger.warn({ log: this.#log.name, error }, 'cannot create a new ledger: appends are waiting');
         await sleepOrBookieChange(this.#context, delay.nextDelayMs(), this.#stop);
       }
     }
@@ -302,10 +302,7 @@ export async function deleteLedgers(context: LogContext, ids: readonly LedgerId[
 /** Deletes ledgers that no record names any more, in the background. What it does not get to is found later (removal.ts). */
 export function dropLedgers(context: LogContext, name: string, ids: readonly LedgerId[]): void {
   const dropped = deleteLedgers(context, ids).catch((error: Error) => {
-    context.logger.info(
-      { log: name, ledgerIds: ids, error },
-      'ledgers that nobody needs could not be deleted yet: they are found again within hours',
-    );
+    context.logger.info({ log: name, ledgerIds: ids, error }, 'could not delete unused ledgers: retrying within hours');
   });
   context.background(dropped);
 }

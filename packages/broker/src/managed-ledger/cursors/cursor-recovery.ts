@@ -64,7 +64,7 @@ async function readState(context: Pick<LogContext, 'ledgers' | 'logger'>, cursor
     const now = await cursor.current?.();
     if (now === undefined || now.cursorLedgerId === ledgerId) {
       const { log, name } = cursor;
-      context.logger.warn({ log, cursor: name, ledgerId }, `a cursor goes back to an older position, messages come again: ${found}`);
+      context.logger.warn({ log, cursor: name, ledgerId }, `a cursor reverts to an older position, so messages are redelivered: ${found}`);
       return inline;
     }
     info = now;
@@ -142,7 +142,7 @@ async function readParts(reader: LedgerReader, last: number): Promise<{ read: Cu
 async function readPart(reader: LedgerReader, entry: number): Promise<CursorStatePart> {
   const id = entry as Position['entryId'];
   const [found] = await reader.readUnconfirmed(id, id, 1);
-  if (found === undefined) throw ledgerErrors.READ_FAILED(reader.ledgerId, entry, 'nothing came back');
+  if (found === undefined) throw ledgerErrors.READ_FAILED(reader.ledgerId, entry, 'the read returned no entries');
   return decodeCursorStatePart(found.payload);
 }
 

@@ -114,7 +114,10 @@ export class CursorStore {
       // Its ledger takes them without any metadata.
       if (this.#changes > this.#durable && !managedLedgerErrors.FENCED.is(error)) await this.#write();
       if (this.#changes > this.#durable)
-        this.#context.logger.warn({ ...this.#names, error }, 'a cursor could not be stored on close: the newest acknowledgements may come again');
+        this.#context.logger.warn(
+          { ...this.#names, error },
+          'a cursor could not be stored on close: recently acknowledged messages may be redelivered',
+        );
     }
     limit.cancel();
     this.#end(managedLedgerErrors.CLOSED(this.#log.name));
@@ -197,7 +200,7 @@ export class CursorStore {
       try {
         return await this.#append(this.#ledger.writer, entries);
       } catch (error) {
-        this.#context.logger.info({ ...this.#names, ledgerId: this.ledgerId, error }, "a cursor's ledger failed: going on in a new one");
+        this.#context.logger.info({ ...this.#names, ledgerId: this.ledgerId, error }, "a cursor's ledger failed: continuing in a new one");
         // The check comes before the new ledger: an owner that was replaced must not write the record any more.
         if (!(await this.#log.list.isOwned())) throw managedLedgerErrors.FENCED(this.#log.name);
       }

@@ -59,7 +59,7 @@ export class LogReads {
     // Unconfirmed: the owner knows what was acknowledged; the bookies may learn it later.
     const read = await this.#readers.use(ledgerId, (reader) => reader.readUnconfirmed(entryId, last, Math.max(1, bytesMax)));
     if (read.length === 0 || read.some((entry, index) => entry.entryId !== entryId + index)) {
-      throw ledgerErrors.READ_FAILED(ledgerId, entryId, 'the answer has other entries than asked for');
+      throw ledgerErrors.READ_FAILED(ledgerId, entryId, 'the response does not contain the requested entries');
     }
     return read.map((entry) => ({ position: { ledgerId, entryId: entry.entryId }, payload: entry.payload }));
   }
