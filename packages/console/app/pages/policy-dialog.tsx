@@ -45,7 +45,7 @@ export function PolicyDialog({ path, policy, level }: PolicyDialogProps) {
       )}
       {own !== undefined && (
         <label className="check">
-          <input type="checkbox" name="unset" /> Unset here and use the inherited value
+          <input type="checkbox" name="unset" /> Unset here and inherit the policy
         </label>
       )}
     </FormDialog>
