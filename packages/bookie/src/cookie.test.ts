@@ -146,7 +146,7 @@ const refusals: {
   },
   {
     name: 'another cluster',
-    text: /belong to cluster cluster-1.*delete the volume claims/s,
+    text: /belong to cluster cluster-1.*Keep these disks/s,
     damage: async () => {},
     options: { instanceId: 'cluster-2' },
   },

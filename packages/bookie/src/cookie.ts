@@ -254,10 +254,7 @@ function checkFields(known: Cookie, now: Cookie, mayExpand: boolean): void {
   if (known.instanceId !== now.instanceId) {
     const why = `these disks belong to cluster ${known.instanceId ?? '(none)'}, the metadata is that of ${now.instanceId ?? '(none)'}`;
     const mend = 'Correct the metadata address (`daybook shell whatisinstanceid` says which cluster it leads to), or mount the right disks';
-    throw refuse(
-      why,
-      `${mend}. If that cluster is gone for good, give it empty ones; on Kubernetes: delete the volume claims of this pod, then the pod`,
-    );
+    throw refuse(why, `${mend}. If ZooKeeper lost its data, restore it from a backup. Keep these disks: they still hold the messages`);
   }
   if (!sameList(known.journalDirectories, now.journalDirectories)) {
     throw refuse(

@@ -44,11 +44,12 @@ export class WaitingRoom {
     const credentials = readCredentials(config.metadataCredentials);
     const { metadata: url, metadataSessionTimeoutMs } = config;
     this.#reason = `waiting for the metadata store at ${url}`;
+    const onRefused = (error: Error): void => logger.error({ url, error }, 'refusing to use the metadata store');
     const deadlineMs = clock.monoMs() + config.metadataStartTimeoutMs;
     try {
       for (;;) {
         try {
-          return await openZooKeeperStore({ url, clock, credentials, certificates, metadataSessionTimeoutMs });
+          return await openZooKeeperStore({ url, clock, credentials, certificates, metadataSessionTimeoutMs, onRefused });
         } catch (error) {
           if (!metadataErrors.UNAVAILABLE.is(error) || clock.monoMs() >= deadlineMs) throw error;
           logger.warn({ url, error }, 'the metadata store is not responding; retrying');

@@ -32,6 +32,11 @@ export const clusterErrors = defineErrors('CLUSTER', {
       `the cluster keeps its ledgers in a layout Daybook does not know (${layout}); it knows HierarchicalLedgerManagerFactory:1. Choose another metadata path`,
   },
   NOT_INITIALISED: { retry: 'later', text: () => 'there is no cluster at this metadata path yet: initialise it first, or check the path' },
+  ID_MISMATCH: {
+    retry: 'later',
+    text: (expected: string, found: string) =>
+      `this process belongs to cluster ${expected}, but the cluster id in ZooKeeper is ${found}. Writes and garbage collection are stopped. Keep all volumes, and restore ZooKeeper's data or correct its address`,
+  },
   BOOKIE_ID_TAKEN: {
     retry: 'later',
     text: (bookieId: string, waitedMs: number) =>

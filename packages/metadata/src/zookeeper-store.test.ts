@@ -3,6 +3,7 @@ import { RealClock } from '@daybook/runtime/real';
 import t, { type Test } from 'tap';
 import { testMetadataStore } from './conformance.js';
 import type { MetadataStore, SessionState } from './metadata-store.js';
+import { paths } from './paths.js';
 import { TcpProxy } from './testing/tcp-proxy.js';
 import { ZooKeeperServer } from './zookeeper-server.js';
 import { openZooKeeperStore, type ZooKeeperStore } from './zookeeper-store.js';
@@ -19,6 +20,7 @@ if (process.env.DAYBOOK_WITHOUT_ZOOKEEPER === '1') {
   t.teardown(() => server.stop());
   await testConformance(server);
   await testCredentials(server);
+  await testClusterId(server);
   await testFaults(server);
   await testRestarts(server);
 }
@@ -43,6 +45,32 @@ async function testConformance(server: ZooKeeperServer): Promise<void> {
       },
     };
   });
+}
+
+async function testClusterId(server: ZooKeeperServer): Promise<void> {
+  for (const found of ['missing', 'other']) {
+    await t.test(`ZooKeeper store: cluster id ${found} after a reconnect -> no reads or writes until it is restored`, async (tt) => {
+      const proxy = await TcpProxy.start(server.port);
+      const admin = await openZooKeeperStore({ url: `zk://${server.address}/${found}`, clock });
+      const refusals: Error[] = [];
+      const url = `zk://127.0.0.1:${proxy.port}/${found}`;
+      const store = await openZooKeeperStore({ url, clock, metadataSessionTimeoutMs: 3_000, onRefused: (error) => refusals.push(error) });
+      tt.teardown(() => Promise.all([store.close(), admin.close()]).then(() => proxy.stop()));
+      const reaches = (wanted: SessionState) => new Promise<void>((resolve) => store.onSession((state) => state === wanted && resolve()));
+      // The cluster is initialised after the store has connected. Learning its id takes an event, a new watch and a read.
+      await admin.put(paths.instanceId, bytes('original'), 'absent');
+      for (let trip = 0; trip < 5; trip++) await store.get('/');
+      await (found === 'missing' ? admin.delete(paths.instanceId, 'any') : admin.put(paths.instanceId, bytes(found), 'any'));
+      proxy.cut();
+      await reaches('lost');
+      const refused = { code: 'METADATA_UNAVAILABLE', message: new RegExp(`cluster original.* is ${found}`) };
+      await Promise.all([tt.rejects(store.put('/a', bytes('x'), 'absent'), refused), tt.rejects(store.children('/ledgers'), refused)]);
+      tt.equal(store.session, 'lost');
+      tt.match(refusals, { length: 1, 0: { code: 'CLUSTER_ID_MISMATCH' } });
+      await Promise.all([reaches('connected'), admin.put(paths.instanceId, bytes('original'), 'any')]);
+      tt.equal(await store.get('/a'), undefined);
+    });
+  }
 }
 
 async function testCredentials(server: ZooKeeperServer): Promise<void> {

@@ -1,8 +1,9 @@
 import { type Clock, forEachOf } from '@daybook/runtime';
 import type { CertificateFiles } from '@daybook/runtime/real';
-import { metadataErrors } from './errors.js';
+import { clusterErrors, metadataErrors } from './errors.js';
 import { checkPath, checkWritablePath, underEphemeral } from './metadata-path.js';
 import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch } from './metadata-store.js';
+import { paths } from './paths.js';
 import { checkPut } from './put-checks.js';
 import { SessionListeners } from './session-listeners.js';
 import { type ClientState, ZooKeeperClient, ZooKeeperFailure } from './zookeeper-client.js';
@@ -20,6 +21,8 @@ export interface ZooKeeperOptions {
   credentials?: string | undefined;
   /** With them connections are encrypted, to servers for whose name or address somebody in them has signed. */
   certificates?: Pick<CertificateFiles, 'current'> | undefined;
+  /** Called when a connection is rejected because it does not lead to the original cluster. */
+  onRefused?: (error: Error) => void;
 }
 
 /** Connects; rejects with `METADATA_UNAVAILABLE` when no server answers within the session time-out. */
@@ -27,6 +30,7 @@ export async function openZooKeeperStore(options: ZooKeeperOptions): Promise<Zoo
   const store = new ZooKeeperStore(options);
   try {
     await store.makeRoot();
+    await store.pinCluster();
   } catch (error) {
     await store.close();
     throw error;
@@ -50,11 +54,15 @@ export class ZooKeeperStore implements MetadataStore {
   readonly #patienceMs: number;
   readonly #credentials: string | undefined;
   readonly #certificates: ZooKeeperOptions['certificates'];
+  readonly #onRefused: ZooKeeperOptions['onRefused'];
   readonly #listeners = new SessionListeners('suspended');
   readonly #watches = new ZooKeeperWatches((path) => this.#full(path));
   readonly #waiting = new Set<{ resolve: () => void }>();
   #client: ZooKeeperClient;
   #pendingBytes = 0;
+  #clusterId: string | undefined;
+  /** Why the last connection failed the cluster id check. */
+  #refusal: Error | undefined;
 
   constructor(options: ZooKeeperOptions) {
     const { servers, root } = parseZooKeeperUrl(options.url);
@@ -64,6 +72,7 @@ export class ZooKeeperStore implements MetadataStore {
     this.#patienceMs = options.metadataSessionTimeoutMs ?? 10_000;
     this.#credentials = options.credentials;
     this.#certificates = options.certificates;
+    this.#onRefused = options.onRefused;
     this.#client = this.#newClient();
   }
 
@@ -173,6 +182,25 @@ export class ZooKeeperStore implements MetadataStore {
     await this.#clock.sleep(heardMs);
   }
 
+  /**
+   * @internal Binds this store to the cluster that it holds now, or to the first one initialised in it. A later connection that
+   * finds another cluster id, or none, is never used: the session stays `lost` until the original data is back.
+   */
+  async pinCluster(): Promise<void> {
+    const learn = async (): Promise<void> => {
+      const found = await this.get(paths.instanceId);
+      if (found === undefined) return;
+      this.#clusterId ??= found.value.toString();
+      watch.stop();
+    };
+    // A failed read is repeated, because watches fire after each reconnect.
+    const watch = this.watch(paths.instanceId, () => void learn().catch(() => undefined));
+    // Missing credentials are reported by the caller's first operation.
+    await learn().catch((error) => {
+      if (!metadataErrors.NOT_ALLOWED.is(error)) throw error;
+    });
+  }
+
   /** @internal Makes the path that this store was opened with. */
   async makeRoot(): Promise<void> {
     await this.#perform(this.#full('/'), 0, (client) => createPath(client, this.#full('/')));
@@ -202,18 +230,49 @@ export class ZooKeeperStore implements MetadataStore {
   #clientState(client: ZooKeeperClient, state: ClientState): void {
     if (this.session === 'closed' || client !== this.#client) return;
     if (state === 'connected') {
-      this.#watches.connected(client);
-      this.#listeners.change('connected');
-      this.#wake();
+      if (this.#clusterId === undefined) this.#accept(client);
+      else void this.#checkCluster(client, this.#clusterId);
       return;
     }
     this.#watches.disconnected();
     if (state === 'disconnected') {
-      this.#listeners.change('suspended');
+      if (this.#refusal === undefined) this.#listeners.change('suspended');
       return;
     }
     this.#client = this.#newClient();
     this.#listeners.change('lost');
+  }
+
+  async #checkCluster(client: ZooKeeperClient, expected: string): Promise<void> {
+    let refusal: Error | undefined;
+    try {
+      const found = (await absentAs(undefined, client.getData(this.#full(paths.instanceId))))?.value.toString();
+      if (found !== expected) refusal = clusterErrors.ID_MISMATCH(expected, found ?? 'missing');
+    } catch (error) {
+      if (!(error instanceof ZooKeeperFailure)) throw error;
+      if (error.isLoss) return;
+      refusal = translate(paths.instanceId, error);
+    }
+    if (!client.isConnected) return;
+    if (refusal === undefined) this.#accept(client);
+    else await this.#refuse(client, refusal);
+  }
+
+  #accept(client: ZooKeeperClient): void {
+    this.#refusal = undefined;
+    this.#watches.connected(client);
+    this.#listeners.change('connected');
+    this.#wake();
+  }
+
+  /** Retries with a new session, because the right servers would not know this one. */
+  async #refuse(client: ZooKeeperClient, refusal: Error): Promise<void> {
+    if (refusal.message !== this.#refusal?.message) this.#onRefused?.(refusal);
+    this.#refusal = refusal;
+    this.#listeners.change('lost');
+    await client.close();
+    await this.#clock.sleep(recheckMs);
+    if (this.session !== 'closed') this.#client = this.#newClient();
   }
 
   #wake(): void {
@@ -243,7 +302,7 @@ export class ZooKeeperStore implements MetadataStore {
   }
 
   async #connected(deadlineMs: number): Promise<ZooKeeperClient> {
-    while (!this.#client.isConnected && this.session !== 'closed') {
+    while (!(this.#client.isConnected && this.session === 'connected') && this.session !== 'closed') {
       await this.#before(deadlineMs, new Promise<void>((resolve) => this.#waitForChange(resolve, deadlineMs)));
     }
     if (this.session === 'closed') throw metadataErrors.CLOSED();
@@ -268,7 +327,7 @@ export class ZooKeeperStore implements MetadataStore {
       timer = this.#clock.after(Math.max(0, deadlineMs - this.#clock.monoMs()), () => {
         const { obstacle } = this.#client;
         const why = obstacle === undefined ? '' : `: ${obstacle}`;
-        reject(metadataErrors.UNAVAILABLE(`no answer from ${this.#servers} within ${this.#patienceMs} ms${why}`));
+        reject(metadataErrors.UNAVAILABLE(this.#refusal?.message ?? `no answer from ${this.#servers} within ${this.#patienceMs} ms${why}`));
       });
     });
     try {
@@ -282,6 +341,7 @@ export class ZooKeeperStore implements MetadataStore {
 /** What ZooKeeper keeps for itself. */
 const serversOwn = '/zookeeper';
 const changesAtOnceMax = 64;
+const recheckMs = 1_000;
 const heardMs = 500;
 /** Bytes of values waiting for an answer. */
 const pendingBytesMax = 64 * 1024 * 1024;
