@@ -56,3 +56,14 @@ t.test('leaving: its place is wanted again → it takes the wish back and ends, 
   t.ok(state.hasEnded);
   t.same(await run(departures.list()), []);
 });
+
+t.test('leaving: stalled → outlasts an API outage, but shuts down once its access is revoked', async (t) => {
+  const { queue, state } = ending({ is: 'unwanted' });
+  await queue.runFor(5_000);
+  state.place = { is: 'unknown', why: 'unreachable' };
+  await queue.runFor(120_000);
+  t.notOk(state.hasEnded);
+  state.place = { is: 'unknown', why: '401', isDenied: true };
+  await queue.runFor(15_000);
+  t.ok(state.hasEnded);
+});

@@ -45,16 +45,23 @@ class Leaving {
   async run(): Promise<void> {
     const { clock, logger, place } = this.#o;
     logger.info({}, 'this bookie was scaled down; serving reads until its ledgers are re-replicated');
-    for (let askedMs = clock.monoMs(); ; await clock.sleep(lookMs)) {
+    for (let askAtMs = clock.monoMs() + askAgainMs; ; await clock.sleep(lookMs)) {
       const departure = await this.#look();
       if (departure?.state === 'left') {
         logger.info({ ledgers: departure.progress?.ledgersTotal }, 'no ledger references this bookie; shutting down');
         return;
       }
       this.#tell(departure);
-      if (clock.monoMs() - askedMs < askAgainMs) continue;
-      askedMs = clock.monoMs();
-      if ((await place.ask()).is !== 'wanted') continue;
+      if (clock.monoMs() < askAtMs) continue;
+      const answer = await place.ask();
+      askAtMs = clock.monoMs() + Math.max(askAgainMs, (answer.is === 'unknown' && answer.retryAfterMs) || 0);
+      // Uninstalling deletes the service account too, so the API server never reports the StatefulSet as deleted.
+      const isStalled = departure === undefined || departureObstacle(departure, clock.wallMs()) !== undefined;
+      if (answer.is === 'unknown' && answer.isDenied && isStalled) {
+        logger.warn({ why: answer.why }, 'API access was revoked and the decommission cannot proceed; shutting down with the remaining data');
+        return;
+      }
+      if (answer.is !== 'wanted') continue;
       // A start takes the wish back as well, should this fail.
       await this.#ignoringTheStore(() => this.#o.departures.cancel(this.#o.bookieId));
       logger.info({}, 'scale-down was cancelled; shutting down to restart with the remaining data');

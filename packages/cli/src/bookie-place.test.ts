@@ -19,7 +19,7 @@ function quickClock(): Clock {
 }
 
 /** An API server that knows one set, and answers what the test wants. */
-async function apiServer(t: Test, answers: (call: number) => { status: number; set?: object } | undefined) {
+async function apiServer(t: Test, answers: (call: number) => { status: number; set?: object; retryAfter?: string } | undefined) {
   const folder = t.testdir({ account: {} });
   const account = join(folder, 'account');
   mkdirSync(account, { recursive: true });
@@ -32,6 +32,7 @@ async function apiServer(t: Test, answers: (call: number) => { status: number; s
     const isKnown = request.url === '/apis/apps/v1/namespaces/messages/statefulsets/daybook-bookie';
     const answer = answers(++calls);
     if (answer === undefined) return void request.socket.destroy();
+    if (answer.retryAfter !== undefined) response.setHeader('retry-after', answer.retryAfter);
     response.writeHead(isAllowed ? (isKnown ? answer.status : 404) : 401).end(JSON.stringify(answer.set ?? {}));
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -40,10 +41,10 @@ async function apiServer(t: Test, answers: (call: number) => { status: number; s
     server.close();
   });
   const { port } = server.address() as AddressInfo;
-  const place = (podName: string) =>
+  const place = (podName: string, clock = quickClock()) =>
     kubernetesPlace({
       environment: { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: String(port), POD_NAME: podName },
-      clock: quickClock(),
+      clock,
       folder: account,
     });
   return { place, calls: () => calls };
@@ -75,7 +76,7 @@ t.test('place of a bookie: an API server that fails for a moment → asked again
   t.same(await busy.place('daybook-bookie-3')?.ask(), { is: 'unwanted' });
   t.equal(busy.calls(), 3);
   const forbidden = await apiServer(t, () => ({ status: 403 }));
-  t.match(await forbidden.place('daybook-bookie-3')?.ask(), { is: 'unknown', why: /403.*service account/ });
+  t.match(await forbidden.place('daybook-bookie-3')?.ask(), { is: 'unknown', why: /403.*service account/, isDenied: true });
   const silent = await apiServer(t, () => undefined);
   t.match(await silent.place('daybook-bookie-3')?.ask(), { is: 'unknown', why: /is unreachable/ });
 });
@@ -87,4 +88,14 @@ t.test('place of a bookie: no Kubernetes, no account, or no name of a set → no
   t.equal(kubernetesPlace({ environment: { KUBERNETES_SERVICE_HOST: '127.0.0.1', POD_NAME: 'b-1' }, clock, folder }), undefined);
   const { place } = await apiServer(t, () => ({ status: 200, set: set(1) }));
   t.equal(place('bookie'), undefined);
+});
+
+t.test('place of a bookie: 429 → waits for Retry-After, and does not blame permissions', async (t) => {
+  const clock = quickClock();
+  const once = await apiServer(t, (call) => (call === 1 ? { status: 429, retryAfter: '30' } : { status: 200, set: set(3) }));
+  t.same(await once.place('daybook-bookie-3', clock)?.ask(), { is: 'unwanted' });
+  t.equal(clock.monoMs(), 30_000);
+  const always = await apiServer(t, () => ({ status: 429, retryAfter: '3600' }));
+  t.match(await always.place('daybook-bookie-3')?.ask(), { is: 'unknown', why: /429: it is throttling requests$/, isDenied: false });
+  t.equal(always.calls(), 1);
 });
