@@ -62,7 +62,7 @@ export interface Bookie extends AsyncDisposable {
   readonly state: BookieState;
   readonly garbageCollector: GarbageCollector;
   /** Tells the cluster where it is; after the servers listen. */
-  register(at: Pick<RegisteredBookie, 'address' | 'httpAddress' | 'isEncrypted'>): Promise<void>;
+  register(at: Pick<RegisteredBookie, 'address' | 'ip' | 'httpAddress' | 'isEncrypted'>): Promise<void>;
   /** True while ordinary appends are refused (READ_ONLY); reads, fences and, as long as there is room, appends of a recovery are served. */
   readonly isReadOnly: boolean;
   status(): BookieStatus;

@@ -187,7 +187,7 @@ class RunningBookie implements Bookie {
     await this.#parts?.disks.noteNoRoom();
   }
 
-  async register(at: Pick<RegisteredBookie, 'address' | 'httpAddress' | 'isEncrypted'>): Promise<void> {
+  async register(at: Pick<RegisteredBookie, 'address' | 'ip' | 'httpAddress' | 'isEncrypted'>): Promise<void> {
     const { bookieId, incarnation, isBack } = this.identity;
     // What it kept from before it left belongs to others now.
     if ((await this.#presence.stay(bookieId)) || isBack) this.#parts?.garbageCollector.collectFormer();

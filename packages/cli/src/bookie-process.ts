@@ -13,6 +13,7 @@ import { bookieProcessConfigSchema } from './bookie-process-config.js';
 import { advertised, chosenPort, withPort } from './free-port.js';
 import { announceReady, beginServing, closeWhenSilent, untilAskedToEnd } from './life.js';
 import { exitAtOnce, type NodeParts, nodeParts } from './node-parts.js';
+import { podIpBehind } from './pod-network.js';
 import { loadSettings, type SettingOptions, settingsOf, withoutSecrets } from './settings.js';
 import { bookieAdmin } from './shell/bookie-admin.js';
 import { WaitingRoom } from './waiting-room.js';
@@ -94,7 +95,7 @@ async function start(config: Config, lifecycle: Lifecycle): Promise<() => Promis
     routes: admin.routes,
   });
   const httpAddress = withPort(address, httpPort);
-  await bookie.register({ address, httpAddress, isEncrypted: parts.certificates !== undefined });
+  await bookie.register({ address, ip: podIpBehind(address, process.env), httpAddress, isEncrypted: parts.certificates !== undefined });
   isRegistered = true;
   if (config.autoRecoveryDaemonEnabled) await startRepair(config, { parts, store, bookie }, lifecycle);
   const scheme = httpCertificates === undefined ? 'http' : 'https';

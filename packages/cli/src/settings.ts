@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import type { ZodObject, z } from 'zod';
 import { translateConf } from './config/pulsar-conf.js';
 import { property } from './option-values.js';
+import { adaptToIpv6 } from './pod-network.js';
 import { printWarning } from './shell/output.js';
 
 /** Variables with our prefix that are not settings of a server. */
@@ -72,7 +73,7 @@ export function loadSettings<Schema extends ZodObject>(
         port: flags.port ?? options.set.port ?? process.env.DAYBOOK_PORT,
         warn: printWarning,
       }),
-    environment: process.env,
+    environment: adaptToIpv6(process.env),
     // Set for `daybook ledger`, it says nothing to a process without a cluster.
     environmentIgnored: 'metadata' in schema.shape ? otherVariables : [...otherVariables, ...clusterVariables],
     flags: { ...options.set, ...given({ logFormat: options.logFormat, logLevel: options.logLevel, ...flags }) },

@@ -187,5 +187,5 @@ export class BookiePool implements BookieHealth {
 
 /** A bookie that has got a certificate takes no plain connections any more. */
 function isSameWay(one: RegisteredBookie, other: RegisteredBookie): boolean {
-  return one.incarnation === other.incarnation && one.address === other.address && one.isEncrypted === other.isEncrypted;
+  return one.incarnation === other.incarnation && one.address === other.address && one.ip === other.ip && one.isEncrypted === other.isEncrypted;
 }

@@ -308,6 +308,10 @@ t.test('grpc bookie: its name stands for another machine since it was restarted 
   nameIs('127.0.0.2');
   registry.register(registered);
   t.equal(await info(), 'OK', 'a connection that works is kept');
+  registry.register({ ...registered, ip: '127.0.0.2' });
+  t.equal(await info(), 'UNAVAILABLE', 'another IP address replaces the connection');
+  registry.register({ ...registered, ip: '127.0.0.1' });
+  t.equal(await info(), 'OK', 'a registered IP address bypasses stale DNS');
 });
 
 t.test('ledger client over gRPC: append, lose a bookie, recover from another client, read', async (t) => {

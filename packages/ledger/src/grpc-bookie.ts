@@ -142,6 +142,12 @@ function inLog({ address }: RegisteredBookie, { clock, logger = silentLogger }: 
   return (reason) => tell(address, reason.message);
 }
 
+/** The certificate is still verified against the registered name. */
+function dialAddress({ address, ip }: RegisteredBookie): string {
+  if (ip === undefined) return address;
+  return `${isIP(ip) === 6 ? `[${ip}]` : ip}${address.slice(address.lastIndexOf(':'))}`;
+}
+
 function hostOf(address: string): string {
   return address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
 }
@@ -185,7 +191,7 @@ class GrpcBookie implements BookieService {
     this.#onRefused = options.onRefused ?? inLog(bookie, options);
     this.#expected = { bookieId: bookie.bookieId, incarnation: bookie.incarnation };
     const proof = options.clusterSecret === undefined ? undefined : clusterProof(options.clusterSecret, this.#expected);
-    this.#way = { address: bookie.address, proof, credentials: credentialsFor(bookie, options, this.#onRefused) };
+    this.#way = { address: dialAddress(bookie), proof, credentials: credentialsFor(bookie, options, this.#onRefused) };
     this.#client = newClient(this.#way);
     this.#requestTimeoutMs = options.requestTimeoutMs ?? 5_000;
     this.#appends = new AppendStream({

@@ -6,6 +6,8 @@ export interface RegisteredBookie {
   bookieId: BookieId;
   /** Where its gRPC service listens, `host:port`; empty when it runs in this process. */
   address: string;
+  /** The IP address behind the name in `address`. Clients connect to it, because DNS caches lag behind a restart. */
+  ip?: string | undefined;
   /** Where its HTTP service listens, `host:port`; empty without one. */
   httpAddress: string;
   /** Identity of its disks, new whenever they are formatted: another incarnation under the same id is another bookie. */
@@ -24,6 +26,7 @@ const grpcEndpoint = { id: 'daybook-bookie', protocol: 'daybook-grpc' };
 /** The extension of a bookie's gRPC service by which others know that they have to encrypt. */
 const tlsExtension = 'tls';
 const incarnationProperty = 'daybook.incarnation';
+const ipProperty = 'daybook.ip';
 const featureLevelProperty = 'daybook.featureLevel';
 
 /** What a bookie writes at its ephemeral key: BookKeeper's BookieServiceInfo, with our endpoint and the incarnation as a property. */
@@ -35,6 +38,7 @@ export function encodeBookieRecord(bookie: RegisteredBookie): Buffer {
     [incarnationProperty, bookie.incarnation],
     [featureLevelProperty, String(bookie.featureLevel ?? ownFeatureLevel)],
   ]);
+  if (bookie.ip !== undefined) properties.set(ipProperty, bookie.ip);
   return encodeBookieServiceInfo({ endpoints, properties });
 }
 
@@ -48,7 +52,8 @@ export function decodeBookieRecord(bookieId: BookieId, bytes: Uint8Array, isWrit
     return endpoint === undefined ? '' : `${endpoint.host}:${endpoint.port}`;
   };
   const isEncrypted = endpoints.some(({ id, extensions }) => id === grpcEndpoint.id && extensions.includes(tlsExtension));
-  const at = { address: address(grpcEndpoint.id), httpAddress: address(httpEndpoint.id) };
+  const ip = properties.get(ipProperty);
+  const at = { address: address(grpcEndpoint.id), ...(ip !== undefined && { ip }), httpAddress: address(httpEndpoint.id) };
   // Levels 1 and 2 need the same from a bookie.
   const featureLevel = Number(properties.get(featureLevelProperty)) || unadvertisedLevelMax;
   return { bookieId, ...at, incarnation, isWritable, ...(isEncrypted && { isEncrypted }), ...(featureLevel !== ownFeatureLevel && { featureLevel }) };
