@@ -20,7 +20,7 @@ ENV NODE_ENV=production MALLOC_MMAP_THRESHOLD_=1048576 MALLOC_TRIM_THRESHOLD_=41
 USER 1000:1000
 WORKDIR /data
 VOLUME /data
-EXPOSE 8080 3181 8000 8001
+EXPOSE 8080 6650 3181 8000 8001
 # No shell: the program is the first process, and gets the signals.
 ENTRYPOINT ["node", "--max-semi-space-size=8", "/daybook/packages/cli/bin/daybook.js"]
 CMD ["--help"]

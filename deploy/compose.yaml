@@ -1,6 +1,7 @@
 # A cluster on one machine: ZooKeeper, three bookies, two brokers, and what repairs copies. From the repository:
 #   docker compose -f deploy/compose.yaml up
-# then http://127.0.0.1:8080 and http://127.0.0.1:8081. `down` keeps the data, `down --volumes` deletes it.
+# then http://127.0.0.1:8080 and http://127.0.0.1:8081, or pulsar://127.0.0.1:6650 and pulsar://127.0.0.1:6651.
+# `down` keeps the data, `down --volumes` deletes it.
 # Brokers ask who you are. The token of an admin:
 #   export DAYBOOK_TOKEN=$(docker compose -f deploy/compose.yaml exec -T broker-1 cat /data/admin.token)
 name: daybook
@@ -75,11 +76,11 @@ services:
   broker-1:
     <<: *broker
     environment: { <<: *broker-environment, DAYBOOK_ADVERTISED_ADDRESS: "broker-1:8080" }
-    ports: ["127.0.0.1:8080:8080"]
+    ports: ["127.0.0.1:8080:8080", "127.0.0.1:6650:6650"]
   broker-2:
     <<: *broker
     environment: { <<: *broker-environment, DAYBOOK_ADVERTISED_ADDRESS: "broker-2:8080" }
-    ports: ["127.0.0.1:8081:8080"]
+    ports: ["127.0.0.1:8081:8080", "127.0.0.1:6651:6650"]
 
 volumes:
   keys:

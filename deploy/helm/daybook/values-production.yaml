@@ -28,7 +28,7 @@ networkPolicy:
   enabled: true
   # Set this to your API server's address: kubectl get endpoints kubernetes
   apiServerCidrs: [10.0.0.0/8]
-podMonitor: { enabled: true }
-alerts: { enabled: true }
+podMonitor: { enabled: auto }
+alerts: { enabled: auto }
 dashboards: { enabled: true }
 spread: { hosts: DoNotSchedule, zones: DoNotSchedule }

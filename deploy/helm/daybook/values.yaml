@@ -15,8 +15,10 @@ zookeeper:
   # Set to false to use an external ZooKeeper (metadata.url).
   enabled: true
   image: docker.io/library/zookeeper:3.9
-  # 1 or 3. Do not scale it after installation.
+  # 1, 3 or 5. The only supported change after installation is from 1 to 3: see "Grow ZooKeeper" in docs/kubernetes.md.
   replicas: 1
+  # Confirms that change.
+  grow: false
   persistence: { size: 2Gi, storageClass: "" }
   # About half of the memory limit.
   heap: 256m
@@ -32,8 +34,7 @@ metadata:
 # Token authentication. The chart generates a signing key and an admin token in the Secret RELEASE-keys.
 auth:
   enabled: true
-  # An existing Secret with secret.key (at least 32 bytes) and admin.token (at least 24). Required when the chart is
-  # rendered without cluster access (helm template, many GitOps tools), because each render would generate new keys.
+  # An existing Secret with secret.key (at least 32 bytes) and admin.token (at least 24).
   existingSecret: ""
 
 # Mutual TLS for bookies: a Secret with tls.crt, tls.key and ca.crt, as written by cert-manager. The certificate must
@@ -70,7 +71,7 @@ broker:
   replicas: 1
   image: { tag: "" }
   config: {}
-  service: { type: ClusterIP, port: 8080, annotations: {} }
+  service: { type: ClusterIP, port: 8080, pulsarPort: 6650, annotations: {} }
   ingress: { enabled: false, className: "", host: "", annotations: {}, tlsSecret: "" }
   # With autoscaling enabled, broker.replicas is ignored.
   autoscaling: { enabled: false, minReplicas: 2, maxReplicas: 10, targetCpuPercent: 70 }
@@ -95,7 +96,8 @@ serviceAccount:
   name: ""
   annotations: {}
 rbac:
-  # If false, bookies cannot detect a scale-down: run `daybook bookie leave` before scaling.
+  # If false, bookies cannot detect a scale-down: run `daybook bookie leave` before scaling. The chart's jobs
+  # cannot run either: see docs/kubernetes.md.
   create: true
 
 networkPolicy:
@@ -107,7 +109,7 @@ networkPolicy:
   # NetworkPolicy `to` entries for an external ZooKeeper. Empty allows any destination on the ports of metadata.url.
   zookeeper: []
 
-# podMonitor and alerts require the Prometheus operator.
+# podMonitor and alerts require the Prometheus operator. `enabled: auto` creates them only if its CRDs are installed.
 podMonitor: { enabled: false, labels: {}, interval: 30s }
 alerts: { enabled: false, labels: {} }
 # ConfigMaps for Grafana's dashboard sidecar.
@@ -121,4 +123,5 @@ podAnnotations: {}
 podLabels: {}
 # Topology spread: ScheduleAnyway is best effort; DoNotSchedule leaves a pod pending if it cannot be spread.
 spread: { hosts: ScheduleAnyway, zones: ScheduleAnyway }
+# For brokers, bookies and autorecovery. An entry replaces the chart's variable of the same name.
 extraEnv: []

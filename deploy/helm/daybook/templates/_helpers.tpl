@@ -175,12 +175,26 @@ annotations: {{ toYaml . | nindent 2 }}
 {{- end -}}
 
 {{/*
-How many bookies: the last word wins. The set remembers what the values said at the last upgrade; unchanged since, whatever `kubectl scale` said stays.
-Without a cluster to look at (helm template, many GitOps tools) the values count: let those tools ignore spec.replicas.
+A role's variables merged with extraEnv, because server-side apply rejects duplicates. Call with (list . "bookie").
+$(NAME) sees only earlier entries, so POD_NAME and POD_IP are replaced in place and the rest keeps its order.
 */}}
-{{- define "daybook.bookieReplicas" -}}
-{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-bookie" (include "daybook.name" .)) -}}
-{{- $said := "" -}}
-{{- if $live -}}{{- $said = index ($live.metadata.annotations | default dict) "daybook/replicas-in-values" | default "" -}}{{- end -}}
-{{- if and $live (eq $said (toString .Values.bookie.replicas)) -}}{{ $live.spec.replicas }}{{- else -}}{{ .Values.bookie.replicas }}{{- end -}}
+{{- define "daybook.env" -}}
+{{- $root := index . 0 -}}
+{{- $extra := dict -}}
+{{- range $root.Values.extraEnv }}{{ $_ := set $extra .name . }}{{ end -}}
+{{- $all := list -}}
+{{- range include (printf "daybook.%sEnvironment" (index . 1)) $root | fromYamlArray -}}
+  {{- if or (hasPrefix "POD_" .name) (not (hasKey $extra .name)) -}}
+    {{- $all = append $all (get $extra .name | default .) -}}
+  {{- end -}}
+{{- end -}}
+{{- range $root.Values.extraEnv }}{{ $all = append $all (get $extra .name) }}{{ end -}}
+{{- uniq $all | toYaml -}}
+{{- end -}}
+
+{{/* Non-empty if a resource of the Prometheus operator is wanted. Call with (list . .Values.alerts "PrometheusRule"). */}}
+{{- define "daybook.monitors" -}}
+{{- $enabled := toString (index . 1).enabled -}}
+{{- $isInstalled := (index . 0).Capabilities.APIVersions.Has (printf "monitoring.coreos.com/v1/%s" (index . 2)) -}}
+{{- if or (eq $enabled "true") (and (eq $enabled "auto") $isInstalled) }}true{{ end -}}
 {{- end -}}

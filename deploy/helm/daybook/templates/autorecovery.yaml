@@ -1,12 +1,25 @@
+{{- define "daybook.autorecoveryEnvironment" -}}
+{{ include "daybook.environment" . }}
+- name: DAYBOOK_NAME
+  value: $(POD_NAME)
+{{- if .Values.tls.existingSecret }}
+- name: DAYBOOK_HTTP_SERVER_TLS_ENABLE
+  value: "true"
+{{- end }}
+{{- end -}}
+
 {{- $name := printf "%s-autorecovery" (include "daybook.name" .) -}}
 {{- $scheme := include "daybook.scheme" . -}}
+{{- $scale := include "daybook.scale" (list . "autorecovery") | fromYaml -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}
   labels: {{- include "daybook.labels" (list . "autorecovery") | nindent 4 }}
+  annotations:
+    daybook/replicas-in-values: {{ $scale.inValues | quote }}
 spec:
-  replicas: {{ .Values.autorecovery.replicas }}
+  replicas: {{ $scale.wanted }}
   selector:
     matchLabels: {{- include "daybook.selector" (list . "autorecovery") | nindent 6 }}
   template:
@@ -28,15 +41,7 @@ spec:
             - --set
             - lostBookieRecoveryDelay={{ .Values.autorecovery.lostBookieRecoveryDelay }}
             {{- include "daybook.settings" .Values.autorecovery.config | nindent 12 }}
-          env:
-            {{- include "daybook.environment" . | nindent 12 }}
-            - name: DAYBOOK_NAME
-              value: $(POD_NAME)
-            {{- if .Values.tls.existingSecret }}
-            - name: DAYBOOK_HTTP_SERVER_TLS_ENABLE
-              value: "true"
-            {{- end }}
-            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+          env: {{- include "daybook.env" (list . "autorecovery") | nindent 12 }}
           ports:
             - { name: {{ $scheme }}, containerPort: 8001 }
           startupProbe:

@@ -1,15 +1,37 @@
+{{- define "daybook.bookieEnvironment" -}}
+{{ include "daybook.environment" . }}
+- name: DAYBOOK_BOOKIE_ID
+  value: $(POD_NAME)
+- name: DAYBOOK_ADVERTISED_ADDRESS
+  value: $(POD_NAME).{{ include "daybook.name" . }}-bookie.{{ .Release.Namespace }}.svc:3181
+- name: DAYBOOK_DATA_DIRECTORY
+  value: /data/bookie
+{{- if .Values.bookie.persistence.journal.enabled }}
+- name: DAYBOOK_JOURNAL_DIRECTORIES
+  value: /journal/bookie
+{{- end }}
+# The kubelet never starts a pod without its volume: an empty one means that its data is lost, and copied back.
+- name: DAYBOOK_DATA_INTEGRITY_CHECKING
+  value: "true"
+{{- if .Values.tls.existingSecret }}
+- name: DAYBOOK_HTTP_SERVER_TLS_ENABLE
+  value: "true"
+{{- end }}
+{{- end -}}
+
 {{- $name := printf "%s-bookie" (include "daybook.name" .) -}}
 {{- $scheme := include "daybook.scheme" . -}}
 {{- $journal := .Values.bookie.persistence.journal -}}
+{{- $scale := include "daybook.scale" (list . "bookie") | fromYaml -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "daybook.labels" (list . "bookie") | nindent 4 }}
   annotations:
-    daybook/replicas-in-values: {{ .Values.bookie.replicas | quote }}
+    daybook/replicas-in-values: {{ $scale.inValues | quote }}
 spec:
-  replicas: {{ include "daybook.bookieReplicas" . }}
+  replicas: {{ $scale.wanted }}
   serviceName: {{ $name }}
   # Bookies need no order, and after a power cut one that cannot start must not keep the others from starting.
   podManagementPolicy: Parallel
@@ -35,26 +57,7 @@ spec:
           args:
             - bookie
             {{- include "daybook.settings" .Values.bookie.config | nindent 12 }}
-          env:
-            {{- include "daybook.environment" . | nindent 12 }}
-            - name: DAYBOOK_BOOKIE_ID
-              value: $(POD_NAME)
-            - name: DAYBOOK_ADVERTISED_ADDRESS
-              value: $(POD_NAME).{{ $name }}.{{ .Release.Namespace }}.svc:3181
-            - name: DAYBOOK_DATA_DIRECTORY
-              value: /data/bookie
-            {{- if $journal.enabled }}
-            - name: DAYBOOK_JOURNAL_DIRECTORIES
-              value: /journal/bookie
-            {{- end }}
-            # The kubelet never starts a pod without its volume: an empty one means that its data is lost, and copied back.
-            - name: DAYBOOK_DATA_INTEGRITY_CHECKING
-              value: "true"
-            {{- if .Values.tls.existingSecret }}
-            - name: DAYBOOK_HTTP_SERVER_TLS_ENABLE
-              value: "true"
-            {{- end }}
-            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+          env: {{- include "daybook.env" (list . "bookie") | nindent 12 }}
           ports:
             - { name: grpc, containerPort: 3181 }
             - { name: {{ $scheme }}, containerPort: 8000 }

@@ -1,12 +1,27 @@
+{{- define "daybook.brokerEnvironment" -}}
+{{ include "daybook.environment" . }}
+- name: DAYBOOK_ADVERTISED_ADDRESS
+  value: $(POD_IP):8080
+# Until every node has heard that this pod ends, clients still arrive here.
+- name: DAYBOOK_END_DELAY_MS
+  value: "5000"
+{{- if .Values.auth.enabled }}
+{{ include "daybook.auth" . }}
+{{- end }}
+{{- end -}}
+
 {{- $name := printf "%s-broker" (include "daybook.name" .) -}}
+{{- $scale := include "daybook.scale" (list . "broker") | fromYaml -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}
   labels: {{- include "daybook.labels" (list . "broker") | nindent 4 }}
+  annotations:
+    daybook/replicas-in-values: {{ $scale.inValues | quote }}
 spec:
-  {{- if not .Values.broker.autoscaling.enabled }}
-  replicas: {{ .Values.broker.replicas }}
+  {{- if or (hasKey $scale "live") (not .Values.broker.autoscaling.enabled) }}
+  replicas: {{ $scale.wanted }}
   {{- end }}
   # A new one first: clients find one that is ready at any time.
   strategy: { type: RollingUpdate, rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } }
@@ -38,19 +53,10 @@ spec:
             - --set
             - managedLedgerDefaultAckQuorum={{ .Values.ackQuorum }}
             {{- include "daybook.settings" .Values.broker.config | nindent 12 }}
-          env:
-            {{- include "daybook.environment" . | nindent 12 }}
-            - name: DAYBOOK_ADVERTISED_ADDRESS
-              value: $(POD_IP):8080
-            # Until every node has heard that this pod ends, clients still arrive here.
-            - name: DAYBOOK_END_DELAY_MS
-              value: "5000"
-            {{- if .Values.auth.enabled }}
-            {{- include "daybook.auth" . | nindent 12 }}
-            {{- end }}
-            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+          env: {{- include "daybook.env" (list . "broker") | nindent 12 }}
           ports:
             - { name: http, containerPort: 8080 }
+            - { name: pulsar, containerPort: 6650 }
           startupProbe:
             httpGet: { path: /healthz, port: http }
             periodSeconds: 2
@@ -95,6 +101,7 @@ spec:
   selector: {{- include "daybook.selector" (list . "broker") | nindent 4 }}
   ports:
     - { name: http, port: {{ .Values.broker.service.port }}, targetPort: http }
+    - { name: pulsar, port: {{ .Values.broker.service.pulsarPort | default 6650 }}, targetPort: pulsar }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

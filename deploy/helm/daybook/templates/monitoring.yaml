@@ -1,4 +1,4 @@
-{{- if .Values.podMonitor.enabled }}
+{{- if include "daybook.monitors" (list . .Values.podMonitor "PodMonitor") }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -20,7 +20,7 @@ spec:
       tlsConfig: { ca: { secret: { name: {{ . }}, key: ca.crt } }, serverName: any.{{ include "daybook.name" $ }}-bookie.{{ $.Release.Namespace }}.svc }
     {{- end }}
 {{- end }}
-{{- if .Values.alerts.enabled }}
+{{- if include "daybook.monitors" (list . .Values.alerts "PrometheusRule") }}
 ---
 # What each alert means and what to do: docs/kubernetes.md
 apiVersion: monitoring.coreos.com/v1

@@ -42,7 +42,7 @@ spec:
     matchLabels: {{- include "daybook.selector" (list . "broker") | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{ port: 8080 }]
+    - ports: [{ port: 8080 }, { port: 6650 }]
       {{- with .Values.networkPolicy.clients }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}

@@ -1,6 +1,7 @@
 {{- if .Values.zookeeper.enabled }}
 {{- $name := printf "%s-zookeeper" (include "daybook.name" .) -}}
 {{- $isEnsemble := gt (int .Values.zookeeper.replicas) 1 -}}
+{{- include "daybook.checkZooKeeperSize" . -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -18,6 +19,8 @@ data:
     admin.enableServer=false
     4lw.commands.whitelist=ruok,srvr,mntr
     {{- if $isEnsemble }}
+    # After a restart, a server's own name may still resolve to its previous address.
+    quorumListenOnAllIPs=true
     {{- range $i := until (int .Values.zookeeper.replicas) }}
     server.{{ add $i 1 }}={{ $name }}-{{ $i }}.{{ $name }}.{{ $.Release.Namespace }}.svc:2888:3888
     {{- end }}
@@ -43,14 +46,38 @@ spec:
       terminationGracePeriodSeconds: 30
       securityContext: {{- include "daybook.podSecurity" . | nindent 8 }}
       {{- include "daybook.scheduling" (list . "zookeeper") | nindent 6 }}
+      {{- if $isEnsemble }}
+      # Empty servers must never form a quorum among themselves, which would erase the metadata. Only the first
+      # majority may start empty, so the first election always includes server 0. The others wait for a leader.
+      initContainers:
+        - name: await-leader
+          image: {{ .Values.zookeeper.image }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command:
+            - bash
+            - -c
+            - |
+              trap 'exit 1' TERM
+              ordinal=${HOSTNAME##*-}
+              echo $((ordinal + 1)) >/data/myid
+              if [ -e /data/version-2/currentEpoch ] || [ "$ordinal" -le {{ div .Values.zookeeper.replicas 2 }} ]; then exit 0; fi
+              echo 'This server is empty and waits for a leader. To finish growing from one server, delete the pod {{ $name }}-0.'
+              while sleep 2; do
+                for peer in {{ until (int .Values.zookeeper.replicas) | join " " }}; do
+                  timeout 5 bash -c "exec 3<>/dev/tcp/{{ $name }}-$peer.{{ $name }}.{{ .Release.Namespace }}.svc/2181 &&
+                    printf srvr >&3 && grep -q '^Mode: leader' <&3" 2>/dev/null && exit 0
+                done
+              done
+              exit 1
+          resources: {{- toYaml .Values.zookeeper.resources | nindent 12 }}
+          securityContext: {{- include "daybook.containerSecurity" . | nindent 12 }}
+          volumeMounts:
+            - { name: data, mountPath: /data }
+      {{- end }}
       containers:
         - name: zookeeper
           image: {{ .Values.zookeeper.image }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          {{- if $isEnsemble }}
-          # Each server has a number of its own: that of its pod, plus one.
-          command: [sh, -c, "ZOO_MY_ID=$((${HOSTNAME##*-} + 1)) exec /docker-entrypoint.sh zkServer.sh start-foreground"]
-          {{- end }}
           env:
             - name: JVMFLAGS
               value: -Xmx{{ .Values.zookeeper.heap }}

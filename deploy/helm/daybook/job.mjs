@@ -1,0 +1,37 @@
+// The program of the chart's jobs. Kubernetes restarts it after a failure.
+//   keys SECRET                   creates the signing key and the admin token, unless the Secret exists
+//   scale RESOURCE/NAME=COUNT...  sets replica counts
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { request } from 'node:https';
+import { text } from 'node:stream/consumers';
+
+const account = (file) => readFileSync(`/var/run/secrets/kubernetes.io/serviceaccount/${file}`, 'utf8');
+
+async function call(method, api, resource, body, accepted) {
+  const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
+  const options = {
+    method,
+    host: process.env.KUBERNETES_SERVICE_HOST,
+    port: process.env.KUBERNETES_SERVICE_PORT,
+    path: `${api}/namespaces/${account('namespace')}/${resource}?fieldManager=daybook-job`,
+    ca: account('ca.crt'),
+    headers: { authorization: `Bearer ${account('token')}`, 'content-type': type },
+    signal: AbortSignal.timeout(30_000),
+  };
+  const [response] = await once(request(options).end(JSON.stringify(body)), 'response');
+  const detail = await text(response);
+  if (!accepted.includes(response.statusCode)) throw new Error(`${method} ${resource} returned ${response.statusCode}: ${detail}`);
+}
+
+const [task, ...args] = process.argv.slice(1);
+if (task === 'keys') {
+  const metadata = { name: args[0], labels: { 'app.kubernetes.io/managed-by': 'daybook-job' } };
+  const stringData = { 'secret.key': randomBytes(32).toString('hex'), 'admin.token': randomBytes(24).toString('hex') };
+  await call('POST', '/api/v1', 'secrets', { metadata, stringData }, [201, 409]);
+} else {
+  for (const [workload, count] of args.map((arg) => arg.split('='))) {
+    await call('PATCH', '/apis/apps/v1', `${workload}/scale`, { spec: { replicas: Number(count) } }, [200]);
+  }
+}
