@@ -1,4 +1,4 @@
-# The acceptance rows of the Helm chart on a real cluster: what the player in test/kubernetes cannot show, and whether it plays right.
+# The acceptance rows of the Helm chart on kind, with the official base images.
 name: kubernetes
 on:
   push: { branches: [main] }
@@ -12,19 +12,21 @@ jobs:
       - run: test/kubernetes/lint-chart.sh
   rows:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
-    strategy:
-      fail-fast: false
-      matrix:
-        helm: [v3.19.0, v4.1.4]
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
+        with: { fetch-depth: 0 }
       - uses: actions/setup-node@v4
         with: { node-version: 22 }
       - uses: azure/setup-helm@v4
-        with: { version: "${{ matrix.helm }}" }
+        with: { version: v3.19.0 }
+      - run: sudo cp "$(command -v helm)" /usr/local/bin/helm3
+      - uses: azure/setup-helm@v4
+        with: { version: v4.1.4 }
       - uses: helm/kind-action@v1
         with: { cluster_name: kind }
       - run: npm ci && npm run build
       - run: docker build -f deploy/Dockerfile -t daybook:0.1.0 . && kind load docker-image daybook:0.1.0
+      - run: git archive 5c16728 | docker build -f deploy/Dockerfile -t daybook:5c16728 - && kind load docker-image daybook:5c16728
+      - run: test/kubernetes/check-chart.sh kind-kind
       - run: test/kubernetes/run.sh --context kind-kind

@@ -1,4 +1,9 @@
-import type { ApiMood } from './api-server.js';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { get, type IncomingMessage } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { promisify } from 'node:util';
+import { scratchFolder } from '../compatibility/releases.js';
 
 export type Role = 'zookeeper' | 'bookie' | 'broker' | 'autorecovery';
 export const release = 'daybook';
@@ -13,45 +18,184 @@ export interface PodStatus {
 /** Of the chart, as after `--set`. */
 export type Values = Readonly<Record<string, string | number>>;
 
-export function helmValues(values: Values): string[] {
-  return Object.entries(values).map(([name, value]) => `--set=${name}=${value}`);
+export const chart = 'deploy/helm/daybook';
+const outside = 'outside';
+
+interface Items<T> {
+  items: T[];
 }
 
-/** One release of the chart in a cluster, and what an operator, or bad luck, does to it. */
-export interface Cluster {
-  /** `helm upgrade --install`; resolves when the objects are taken, not when pods are ready. */
-  install(values: Values, helm?: string): Promise<void>;
-  /** The versions of Helm that there are, as commands; the first is used otherwise. */
-  readonly helms: readonly [string, ...string[]];
-  /** `helm uninstall`: claims stay. */
-  uninstall(): Promise<void>;
-  /** `kubectl scale`. */
-  scale(role: Role, replicas: number): Promise<void>;
-  /** `spec.replicas` now. */
-  replicas(role: Role): Promise<number>;
-  pods(role: Role): Promise<PodStatus[]>;
-  /** `kubectl rollout status`: as many pods as wanted, all of them ready and made from the template of now. */
-  isRolledOut(role: Role): Promise<boolean>;
-  /** `kubectl delete pod`, with another time to end if one is given: 0 is a SIGKILL. A pod that ends already can only be given less time. */
-  deletePod(pod: string, graceSeconds?: number): Promise<void>;
-  /** As `kubectl drain` does with each pod; false when a budget forbids it. */
-  evict(pod: string): Promise<boolean>;
-  /** `kubectl delete pvc` for all pods named; a claim in use goes when its pod has ended. */
-  deleteClaims(pods: readonly string[]): Promise<void>;
-  /** `kubectl exec`: resolves to what the command printed. */
-  exec(pod: string, command: readonly string[]): Promise<string>;
-  /** What a pod answers on one of its ports. */
-  get(pod: string, port: number, path: string): Promise<string>;
-  log(pod: string): Promise<string>;
-  /** Where the logs of all pods are, those that are gone included. */
-  readonly logFolder?: string;
-  /** Where clients outside reach the service of the brokers. */
-  readonly url: string;
-  /** Only where the cluster is played. */
-  readonly misfortunes?: {
-    api(mood: ApiMood): void;
-    /** The machine of a pod is gone, and its volume cannot be attached elsewhere for that long. */
-    loseNode(pod: string, volumeHeldMs: number): void;
-  };
-  close(): Promise<void>;
+interface PodObject {
+  metadata: { name: string; deletionTimestamp?: string };
+  status: { conditions?: { type: string; status: string }[]; containerStatuses?: { restartCount: number }[] };
+}
+
+interface WorkloadObject {
+  metadata: { generation: number };
+  spec: { replicas: number };
+  status: { observedGeneration?: number; replicas?: number; updatedReplicas?: number; readyReplicas?: number };
+}
+
+/** One release of the chart in its own namespace, which admits only restricted pods. The nodes must be reachable. */
+export class Cluster {
+  readonly #context: string;
+  readonly namespace: string;
+  /** Polling goes through `kubectl proxy`, which is much cheaper than a process per request. */
+  readonly #socketPath = `${scratchFolder()}/api`;
+  #url = '';
+
+  private constructor(context: string, namespace: string) {
+    this.#context = context;
+    this.namespace = namespace;
+  }
+
+  static async start(context: string, namespace: string): Promise<Cluster> {
+    const cluster = new Cluster(context, namespace);
+    const proxy = spawn('kubectl', [`--context=${context}`, 'proxy', `--unix-socket=${cluster.#socketPath}`], {
+      stdio: ['ignore', 'pipe', 'ignore'],
+    });
+    process.once('exit', () => proxy.kill());
+    await once(proxy.stdout, 'data', { signal: AbortSignal.timeout(60_000) });
+    await cluster.kubectl('delete', 'namespace', namespace, '--ignore-not-found');
+    await cluster.kubectl('create', 'namespace', namespace);
+    await cluster.kubectl('label', 'namespace', namespace, 'pod-security.kubernetes.io/enforce=restricted');
+    // Beside the chart's own service, so that the chart is installed as it is.
+    const selector = `app.kubernetes.io/name=daybook,app.kubernetes.io/instance=${release},app.kubernetes.io/component=broker`;
+    await cluster.kubectl('create', 'service', 'nodeport', outside, '--tcp=8080:8080');
+    await cluster.kubectl('set', 'selector', 'service', outside, selector);
+    const port = await cluster.kubectl('get', 'service', outside, '--output=jsonpath={.spec.ports[0].nodePort}');
+    const addresses = await cluster.kubectl('get', 'nodes', '--output=jsonpath={.items[0].status.addresses[?(@.type=="InternalIP")].address}');
+    cluster.#url = `http://${addresses.split(' ')[0]}:${port}`;
+    return cluster;
+  }
+
+  get url(): string {
+    return this.#url;
+  }
+
+  /** Resolves when the objects are applied, not when pods are ready. */
+  async install(values: Values, { helm = 'helm', from = chart } = {}): Promise<void> {
+    await this.helm(['upgrade', '--install', '--reset-values', release, from], values, helm);
+  }
+
+  async upgrade(changes: Values, helm = 'helm'): Promise<void> {
+    await this.helm(['upgrade', '--reuse-values', release, chart], changes, helm);
+  }
+
+  async helm(words: readonly string[], values: Values = {}, command = 'helm'): Promise<string> {
+    const sets = Object.entries(values).map(([name, value]) => `--set=${name}=${value}`);
+    return (await run(command, [...words, ...sets, `--kube-context=${this.#context}`, `--namespace=${this.namespace}`], limits)).stdout;
+  }
+
+  async uninstall(): Promise<void> {
+    await this.helm(['uninstall', release, '--ignore-not-found']);
+  }
+
+  async scale(role: Role, replicas: number): Promise<void> {
+    await this.kubectl('scale', workload(role), `--replicas=${replicas}`);
+  }
+
+  async replicas(role: Role): Promise<number> {
+    return (await this.#workload(role)).spec.replicas;
+  }
+
+  async pods(role: Role): Promise<PodStatus[]> {
+    const { items } = JSON.parse(await this.#read('/api/v1', `pods?labelSelector=app.kubernetes.io/component=${role}`)) as Items<PodObject>;
+    return items.map(({ metadata, status }) => ({
+      name: metadata.name,
+      isReady: status.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') === true,
+      isTerminating: metadata.deletionTimestamp !== undefined,
+      restarts: status.containerStatuses?.[0]?.restartCount ?? 0,
+    }));
+  }
+
+  async isRolledOut(role: Role): Promise<boolean> {
+    const { metadata, spec, status } = await this.#workload(role);
+    const counts = [status.replicas, status.updatedReplicas, status.readyReplicas].map((count) => count ?? 0);
+    const isSeen = (status.observedGeneration ?? 0) >= metadata.generation && counts.every((count) => count === spec.replicas);
+    return isSeen && (await this.pods(role)).length === spec.replicas;
+  }
+
+  async deletePod(pod: string): Promise<void> {
+    await this.kubectl('delete', 'pod', pod, '--wait=false');
+  }
+
+  /** Signals Daybook's process directly, because a shorter grace period does not stop a terminating pod. */
+  async signal(pod: string, signal: 'TERM' | 'KILL'): Promise<void> {
+    const script = `cd /proc; for id in [0-9]*; do if grep -qs 'bin/daybook[.]js' $id/cmdline; then kill -${signal} $id; exit; fi; done; exit 1`;
+    await this.exec(pod, ['sh', '-c', script]).catch((error: { code: number }) => {
+      // The shell may die with its container.
+      if (error.code !== 137) throw error;
+    });
+  }
+
+  /** As `kubectl drain` does; false if a disruption budget forbids it. */
+  async evict(pod: string): Promise<boolean> {
+    const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: pod } };
+    try {
+      await this.submit(JSON.stringify(eviction), 'create', '--raw', `/api/v1/namespaces/${this.namespace}/pods/${pod}/eviction`);
+      return true;
+    } catch (error) {
+      if (/disruption budget/.test(String(error))) return false;
+      throw error;
+    }
+  }
+
+  async deleteClaims(pods: readonly string[]): Promise<void> {
+    const names = (await this.kubectl('get', 'persistentvolumeclaims', '--output=name')).split('\n');
+    const doomed = names.filter((name) => pods.some((pod) => name.endsWith(`-${pod}`)));
+    if (doomed.length > 0) await this.kubectl('delete', '--wait=false', ...doomed);
+  }
+
+  async exec(pod: string, command: readonly string[]): Promise<string> {
+    return await this.kubectl('exec', pod, '--', ...command);
+  }
+
+  async get(pod: string, port: number, path: string): Promise<string> {
+    return await this.#read('/api/v1', `pods/${pod}:${port}/proxy${path}`);
+  }
+
+  async log(pod: string): Promise<string> {
+    return await this.#read('/api/v1', `pods/${pod}/log`);
+  }
+
+  async close(): Promise<void> {
+    await this.kubectl('delete', 'namespace', this.namespace, '--wait=false');
+  }
+
+  /** Runs kubectl with a manifest on standard input. */
+  async submit(manifest: string, ...words: string[]): Promise<void> {
+    const running = this.#run([...words, '--filename=-']);
+    running.child.stdin?.end(manifest);
+    await running;
+  }
+
+  async kubectl(...words: string[]): Promise<string> {
+    return (await this.#run(words)).stdout;
+  }
+
+  async #workload(role: Role): Promise<WorkloadObject> {
+    return JSON.parse(await this.#read('/apis/apps/v1', workload(role))) as WorkloadObject;
+  }
+
+  async #read(api: string, resource: string): Promise<string> {
+    const path = `${api}/namespaces/${this.namespace}/${resource}`;
+    const [response] = (await once(get({ socketPath: this.#socketPath, path, signal: AbortSignal.timeout(30_000) }), 'response')) as [
+      IncomingMessage,
+    ];
+    const body = await text(response);
+    if (response.statusCode !== 200) throw new Error(`${path} returned ${response.statusCode}: ${body}`);
+    return body;
+  }
+
+  #run(words: readonly string[]) {
+    return run('kubectl', [`--context=${this.#context}`, `--namespace=${this.namespace}`, ...words], limits);
+  }
+}
+
+const run = promisify(execFile);
+const limits = { encoding: 'utf8', maxBuffer: 64 << 20, timeout: 330_000 } as const;
+
+function workload(role: Role): string {
+  return `${role === 'bookie' || role === 'zookeeper' ? 'statefulsets' : 'deployments'}/${release}-${role}`;
 }

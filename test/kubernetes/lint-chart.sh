@@ -4,7 +4,7 @@
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 . test/kubernetes/tools.sh
-ensure_helm 4 && ensure_schemas || { echo '0 passed, 1 failed'; exit 1; }
+{ command -v helm >/dev/null || ensure_helm; } && ensure_schemas || { echo '0 passed, 1 failed'; exit 1; }
 chart=deploy/helm/daybook oldest=1.27 newest=1.37 passed=0 failed=0
 rendered=$(mktemp --suffix=.yaml) && trap 'rm -f "$rendered"' EXIT
 
@@ -12,7 +12,7 @@ rendered=$(mktemp --suffix=.yaml) && trap 'rm -f "$rendered"' EXIT
 validate() {
   local version=$1
   shift
-  helm4 template daybook $chart --kube-version "$version.0" "$@" >"$rendered" || return 1
+  helm template daybook $chart --kube-version "$version.0" "$@" >"$rendered" || return 1
   ! "$tools/python/bin/kubernetes-validate" --strict --quiet --kubernetes-version "$version" "$rendered" 2>&1 | grep .
 }
 
@@ -21,12 +21,11 @@ check() {
   if output=$("$@" 2>&1); then passed=$((passed + 1)); else failed=$((failed + 1)) && printf 'FAILED %s\n%s\n' "$*" "$output"; fi
 }
 
-# What the Prometheus operator knows is not Kubernetes' own.
-production="--values=$chart/values-production.yaml --set=podMonitor.enabled=false,alerts.enabled=false"
+production="--values=$chart/values-production.yaml"
 options='--set=broker.ingress.enabled=true,broker.autoscaling.enabled=true,dashboards.enabled=true,zookeeper.replicas=3'
 for values in '' "$production" "$options"; do
   # shellcheck disable=SC2086 # several words
-  check helm4 lint --strict $chart $values
+  check helm lint --strict $chart $values
   for version in $oldest $newest; do
     # shellcheck disable=SC2086
     check validate $version $values

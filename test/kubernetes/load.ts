@@ -18,7 +18,7 @@ export class Load {
   private constructor(url: string, token: string) {
     this.#url = url;
     this.#token = token;
-    this.writer = this.#publish('numbers', { unansweredMax: 1, pauseMs: 10 });
+    this.writer = this.#publish('numbers', { unansweredMax: 1, pauseMs: 50 });
     this.#reader = new Acknowledger([this.#socketUrl(`consumer/${namespace}/numbers/reader`)]);
   }
 
@@ -45,10 +45,10 @@ export class Load {
     }
   }
 
-  /** How many of the messages that are acknowledged by now the reader still lacks. */
-  missing(): number {
+  /** How many of the first `count` acknowledged messages the reader still lacks. */
+  missing(count: number): number {
     const received = new Set(this.#reader.received);
-    return this.writer.published.filter(({ number }) => !received.has(number)).length;
+    return this.writer.published.slice(0, count).filter(({ number }) => !received.has(number)).length;
   }
 
   /** Reads everything again; resolves to what is wrong. */

@@ -1,28 +1,33 @@
 import { parseArgs } from 'node:util';
-import type { Cluster } from './cluster.js';
-import { KubectlCluster } from './kubectl-cluster.js';
-import { PlayedCluster } from './player.js';
-import { rows, World } from './rows.js';
+import { Cluster } from './cluster.js';
+import { rows } from './rows.js';
+import { World } from './world.js';
 
-const chart = 'deploy/helm/daybook';
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { context: { type: 'string' }, megabytes: { type: 'string', default: '0' }, 'keep-logs': { type: 'boolean' } },
+  options: {
+    context: { type: 'string' },
+    suffix: { type: 'string', default: '' },
+    'start-until': { type: 'string', default: 'Infinity' },
+    megabytes: { type: 'string', default: '0' },
+    'keep-logs': { type: 'boolean' },
+  },
 });
 const wanted = positionals.length > 0 ? positionals.map(Number) : [...rows.keys()];
 const unknown = wanted.filter((number) => !rows.has(number));
 if (unknown.length > 0) throw new Error(`there are no rows ${unknown}, but ${[...rows.keys()]}`);
 
 const { context } = values;
-const cluster: Cluster =
-  context === undefined ? await PlayedCluster.start({ chart, helms: ['helm4', 'helm3'] }) : await KubectlCluster.start({ context, chart });
+if (context === undefined) throw new Error('--context is required');
+const namespace = `daybook-test${values.suffix}`;
+const cluster = await Cluster.start(context, namespace);
 const world = new World(cluster, Number(values.megabytes));
 const counts = { passed: 0, failed: 0 };
 
 async function play(number: number): Promise<void> {
-  const { title, bookies, values: settings, needsMisfortunes, play } = rows.get(number) as NonNullable<ReturnType<typeof rows.get>>;
+  const { title, bookies, values: settings, play } = rows.get(number) as NonNullable<ReturnType<typeof rows.get>>;
   const name = `row ${number}, ${title}`;
-  if (needsMisfortunes && cluster.misfortunes === undefined) return console.log(`left out: ${name} (only where the cluster is played)`);
+  if (performance.now() / 1_000 > Number(values['start-until'])) return console.log(`SKIPPED ${name}: out of time`);
   const beganMs = performance.now();
   try {
     if (bookies === undefined) await world.clear();
@@ -61,6 +66,6 @@ try {
   console.log('FAILED', error);
 }
 if (counts.failed === 0 && !values['keep-logs']) await cluster.close();
-else if (cluster.logFolder !== undefined) console.log(`All logs are in ${cluster.logFolder}`);
+else console.log(`The namespace ${namespace} was not deleted.`);
 console.log(`${counts.passed} passed, ${counts.failed} failed`);
 process.exit(counts.failed === 0 ? 0 : 1);

@@ -1,27 +1,46 @@
 #!/usr/bin/env bash
-# run.sh [--context NAME] [--megabytes N] [--keep-logs] [ROW ...]: plays the rows of docs/internals/kubernetes-tests.md, all of them or those named, and ends with `N passed, N failed`.
-# Without --context the cluster is played with Podman's containers on this machine; with it, it is a real one that kubectl and helm reach, and that has the image.
-# --megabytes: data to begin with, for measurements. --keep-logs: also of a run that passed.
-# DAYBOOK_KUBERNETES_TOOLS: a folder for what is made once (images, Helm); by default in ~/.cache.
+# run.sh [OPTIONS] [ROW ...]: runs the chart's acceptance rows, by default all of them on a temporary local cluster.
+# The last line is `N passed, N failed`. Options: docs/internals/kubernetes-tests.md.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
-. test/kubernetes/tools.sh
+context='' image=build start_until=86400 options=() rows=()
+while [ $# -gt 0 ]; do
+  case $1 in
+    --context) context=$2 && shift ;;
+    --bundle) image=load ;;
+    --start-until) start_until=$2 && shift ;;
+    --megabytes | --suffix) options+=("$1" "$2") && shift ;;
+    -*) options+=("$1") ;;
+    *) rows+=("$1") ;;
+  esac
+  shift
+done
+[ -d test/dist/kubernetes ] || { npm install --no-audit --no-fund && npm run build; } >/dev/null || exit 1
+main=(node test/dist/kubernetes/main.js "${options[@]}" "${rows[@]}")
+[ -z "$context" ] || exec "${main[@]}" --context "$context" --start-until "$start_until"
 
-give_up() {
-  echo "The Kubernetes rows are left out: $1."
-  echo '0 passed, 0 failed'
+if ! command -v micromamba >/dev/null; then
+  printf 'SKIPPED all Kubernetes tests: install micromamba, or pass --context.\n0 passed, 0 failed\n'
   exit 0
+fi
+cluster=test/kubernetes/local/cluster.sh
+if ! reason=$($cluster check 2>&1); then
+  echo "SKIPPED the rows, because a kubelet cannot run here: $reason. Checking the chart against an API server only."
+  exec test/kubernetes/local/with-api-server.sh test/kubernetes/check-chart.sh local
+fi
+
+scratch=$(mktemp -d) && chmod 711 "$scratch" || exit 1
+export DAYBOOK_KUBERNETES_STATE=$scratch/cluster
+trap '$cluster down && rm -rf "$scratch"' EXIT
+trap 'printf "FAILED: interrupted\n0 passed, 1 failed\n"; exit 1' INT TERM
+[[ " ${options[*]} " != *' --keep-logs '* ]] || { trap - EXIT; echo "The cluster stays up: DAYBOOK_KUBERNETES_STATE=$scratch/cluster"; }
+
+previous_image() {
+  [[ " ${rows[*]:-32} " == *' 32 '* ]] || return 0
+  mkdir "$scratch/previous" && git archive 5c16728 | tar -xC "$scratch/previous" && $cluster build 5c16728 "$scratch/previous"
 }
 
-[ -d test/dist/kubernetes ] || { npm install --no-audit --no-fund && npm run build; } >/dev/null || exit 1
-if [ "${1:-}" != --context ]; then
-  . test/kubernetes/containers.sh
-  ensure_containers || give_up 'this machine cannot run containers'
-  exec 9>"$tools/lock" && flock --timeout 900 9 || give_up 'another run takes too long'
-  ensure_helm 4 && ensure_helm 3 && ensure_base_images && ensure_program_image || { echo '0 passed, 1 failed'; exit 1; }
-  remove_containers
-  trap remove_containers EXIT
-fi
-node test/dist/kubernetes/main.js "$@" &
-trap 'kill $!' INT TERM
-wait $!
+$cluster up && $cluster $image && previous_image && $cluster exec test/kubernetes/check-chart.sh local ||
+  { echo '0 passed, 1 failed'; exit 1; }
+echo "The cluster is ready and accepts the chart after $SECONDS s."
+$cluster exec "${main[@]}" --context local --start-until=$((start_until - SECONDS))
