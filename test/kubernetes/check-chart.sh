@@ -32,6 +32,9 @@ check kube scale "${workloads[@]}" --replicas=6
 check upgrade --set 'image.tag=next,broker.ingress.enabled=true,extraEnv[0].name=DAYBOOK_LOG_FORMAT,extraEnv[0].value=text'
 check test "$(kube get "${workloads[@]}" --output=jsonpath='{.items[*].spec.replicas}')" = '6 6 6'
 check test "${before:-missing}" = "$(keys)"
+check kube autoscale deployment/daybook-broker --min=6 --max=9
+check upgrade --set broker.replicas=2
+check test "$(kube get deployment/daybook-broker --output=jsonpath='{.spec.replicas}')" = 6
 check refused 'from 3 to 1' --set zookeeper.replicas=1
 check refused 'scale statefulsets/daybook-bookie --replicas=4' --set rbac.create=false,bookie.replicas=4
 echo "$passed passed, $failed failed"

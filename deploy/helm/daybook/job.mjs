@@ -1,6 +1,6 @@
 // The program of the chart's jobs. Kubernetes restarts it after a failure.
 //   keys SECRET                   creates the signing key and the admin token, unless the Secret exists
-//   scale RESOURCE/NAME=COUNT...  sets replica counts
+//   scale RESOURCE/NAME=COUNT...  sets replica counts; an argument without a count names an autoscaler to delete
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -32,6 +32,7 @@ if (task === 'keys') {
   await call('POST', '/api/v1', 'secrets', { metadata, stringData }, [201, 409]);
 } else {
   for (const [workload, count] of args.map((arg) => arg.split('='))) {
-    await call('PATCH', '/apis/apps/v1', `${workload}/scale`, { spec: { replicas: Number(count) } }, [200]);
+    if (count === undefined) await call('DELETE', '/apis/autoscaling/v2', workload, undefined, [200, 404]);
+    else await call('PATCH', '/apis/apps/v1', `${workload}/scale`, { spec: { replicas: Number(count) } }, [200]);
   }
 }

@@ -18,7 +18,7 @@ const call = (method, path, body) =>
 /** Returns a function that lists the objects of one kind as they are now. */
 function watch(path) {
   let known = new Map();
-  (async () => {
+  void (async () => {
     for (; ; await pause(500)) {
       try {
         const { items, metadata } = await json(await call('GET', path));

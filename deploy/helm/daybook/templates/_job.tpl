@@ -1,4 +1,4 @@
-{{/* A Job that runs a task of job.mjs under one RBAC rule. Call with a dict of root, task, args, rule and optionally hook. */}}
+{{/* A Job that runs a task of job.mjs with its own role. Call with a dict of root, task, args, rules and optionally hook. */}}
 {{- define "daybook.job" -}}
 {{- $name := printf "%s-%s" (include "daybook.name" .root) .task -}}
 {{- $pod := include "daybook.jobPod" . -}}
@@ -13,7 +13,7 @@ kind: Role
 metadata:
   name: {{ $name }}
   {{- include "daybook.jobMetadata" (list . 0) | nindent 2 }}
-rules: [{{ toJson .rule }}]
+rules: {{ toJson .rules }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -24,6 +24,7 @@ value at the last upgrade, and while the value is unchanged the live count stays
   inValues  the annotation to render
   live      the current count; absent without a workload
   conflict  the workload's API path, if the count changes while kubectl or an autoscaler owns the field
+  obsolete  the name of the chart's autoscaler, if it is being removed and would undo that change
 */}}
 {{- define "daybook.scale" -}}
 {{- $root := index . 0 -}}{{- $role := index . 1 -}}
@@ -43,6 +44,15 @@ value at the last upgrade, and while the value is unchanged the live count stays
   {{- /* Earlier charts did not annotate their Deployments. */ -}}
   {{- $before := dig "metadata" "annotations" "daybook/replicas-in-values" ($isScaled | ternary $result.inValues "") $live -}}
   {{- if and (ne $role "zookeeper") (or $isAutoscaled (eq $before $result.inValues)) }}{{ $wanted = $current }}{{ end -}}
+  {{- if and (eq $kind "Deployment") (ne $wanted $current) -}}
+    {{- range (lookup "autoscaling/v2" "HorizontalPodAutoscaler" $root.Release.Namespace "").items -}}
+      {{- if eq .spec.scaleTargetRef.name $name -}}
+        {{- $isOwn := and (eq .metadata.name $name) (eq (dig "metadata" "labels" "app.kubernetes.io/name" "" .) "daybook") -}}
+        {{- /* The user's own autoscaler keeps control of the count. */ -}}
+        {{- if $isOwn }}{{ $_ := set $result "obsolete" $name }}{{ $isScaled = or $isScaled $root.Values.rbac.create }}{{ else }}{{ $wanted = $current }}{{ end -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
   {{- if and $isScaled (ne $wanted $current) }}{{ $_ := set $result "conflict" (printf "%ss/%s" (lower $kind) $name) }}{{ end -}}
 {{- else if eq $role "bookie" -}}
   {{- /* The count was lost with the StatefulSet. Orphaned pods show it; otherwise any remaining claim may hold data. */ -}}

@@ -9,7 +9,7 @@
 {{- end }}
 {{- /* Each offline render would produce new keys, so they are generated in the cluster. */ -}}
 {{- $rule := dict "apiGroups" (list "") "resources" (list "secrets") "verbs" (list "create") }}
-{{ include "daybook.job" (dict "root" . "task" "keys" "args" (list $name) "rule" $rule) }}
+{{ include "daybook.job" (dict "root" . "task" "keys" "args" (list $name) "rules" (list $rule)) }}
 {{- else if ne (dig "metadata" "labels" "app.kubernetes.io/managed-by" "" $secret) "daybook-job" }}
 # Made once: upgrades keep it, and so does uninstalling, as volumes stay as well.
 apiVersion: v1

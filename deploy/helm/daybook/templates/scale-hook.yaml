@@ -2,18 +2,21 @@
 Helm 4 applies on the server, which rejects a new replica count while kubectl or an autoscaler owns the field. Applying
 an equal count is no conflict, so a hook scales first. It is rendered only for such an upgrade.
 */ -}}
-{{- $changes := list -}}{{- $names := list -}}
+{{- $changes := list -}}{{- $rules := list -}}
 {{- range concat (list "bookie" "broker" "autorecovery") (.Values.zookeeper.enabled | ternary (list "zookeeper") list) -}}
   {{- $scale := include "daybook.scale" (list $ .) | fromYaml -}}
   {{- if and $scale.conflict (not (hasPrefix "v3." $.Capabilities.HelmVersion.Version)) -}}
     {{- if not $.Values.rbac.create -}}
       {{- fail (printf "%s was scaled outside Helm, and rbac.create is false. First run: kubectl --namespace %s scale %s --replicas=%v" $scale.conflict $.Release.Namespace $scale.conflict $scale.wanted) -}}
     {{- end -}}
+    {{- with $scale.obsolete -}}
+      {{- $changes = prepend $changes (printf "horizontalpodautoscalers/%s" .) -}}
+      {{- $rules = append $rules (dict "apiGroups" (list "autoscaling") "resources" (list "horizontalpodautoscalers") "resourceNames" (list .) "verbs" (list "delete")) -}}
+    {{- end -}}
     {{- $changes = append $changes (printf "%s=%v" $scale.conflict $scale.wanted) -}}
-    {{- $names = append $names (base $scale.conflict) -}}
+    {{- $rules = append $rules (dict "apiGroups" (list "apps") "resources" (list (printf "%s/scale" (dir $scale.conflict))) "resourceNames" (list (base $scale.conflict)) "verbs" (list "patch")) -}}
   {{- end -}}
 {{- end -}}
 {{- if $changes }}
-{{- $rule := dict "apiGroups" (list "apps") "resources" (list "statefulsets/scale" "deployments/scale") "resourceNames" $names "verbs" (list "patch") }}
-{{ include "daybook.job" (dict "root" . "task" "scale" "args" $changes "rule" $rule "hook" "pre-upgrade") }}
+{{ include "daybook.job" (dict "root" . "task" "scale" "args" $changes "rules" $rules "hook" "pre-upgrade") }}
 {{- end }}
