@@ -41,7 +41,7 @@ interface Scenario {
 }
 
 /** So that something can happen while copies are on their way. */
-const slowly: Values = { 'autorecovery.config.replicationRateByBytes': 300_000 };
+const slowly: Values = { 'autorecovery.config.replicationRateByBytes': 600_000 };
 
 export const rows: ReadonlyMap<number, Scenario> = new Map<number, Scenario>([
   [1, { title: 'install without values', play: install }],

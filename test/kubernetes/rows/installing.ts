@@ -20,14 +20,18 @@ export async function install(world: World): Promise<string> {
 /** Everybody waits for a ZooKeeper that is a minute late, says so, and is not restarted for it. */
 export async function lateZooKeeper(world: World): Promise<string> {
   const { cluster } = world;
+  // A claim that cannot be bound keeps ZooKeeper pending.
+  const spec = { storageClassName: 'missing', accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
+  const claim = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: 'data-daybook-zookeeper-0' }, spec };
+  await cluster.submit(JSON.stringify(claim), 'create');
   await cluster.install({});
-  await cluster.scale('zookeeper', 0);
   await pause(60_000);
   const [pod] = await cluster.pods('bookie');
   const ask = "fetch('http://127.0.0.1:8000/readyz').then(async (answer) => console.log(answer.status, await answer.text()))";
   const answer = await cluster.exec(pod?.name ?? '', ['node', '-e', ask]);
   if (!/^503 .*zookeeper/.test(answer)) throw new Error(`/readyz does not name what is missing: ${answer}`);
-  await cluster.scale('zookeeper', 1);
+  await cluster.kubectl('delete', 'persistentvolumeclaim', claim.metadata.name);
+  await cluster.deletePod('daybook-zookeeper-0');
   await world.until('all pods are ready', 120_000, () => world.isRolledOut());
   await noRestarts(world);
   return `meanwhile /readyz said: ${answer.trim()}`;
