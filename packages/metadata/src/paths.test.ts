@@ -54,6 +54,7 @@ t.test('paths: topics, cursors, policies -> where Pulsar has them', async (tt) =
     '/admin/partitioned-topics/acme/plain/non-persistent/np-parts',
   );
   tt.equal(paths.bundleOwner('acme/orders', '0x00000000_0x40000000'), '/namespace/acme/orders/0x00000000_0x40000000');
+  tt.equal(paths.broker('[fd00::1]:8080'), '/loadbalance/brokers/[fd00::1]:8080');
   tt.equal(paths.broker('127.0.0.1:28080'), '/loadbalance/brokers/127.0.0.1:28080');
   tt.equal(paths.schema(topicNameOf('persistent', 'acme', 'plain', 'with-schema')), '/schemas/acme/plain/with-schema');
   tt.equal(paths.schemaVersion(topicNameOf('persistent', 'acme', 'plain', 'with-schema'), 3), '/schemas/acme/plain/with-schema/0000000003');

@@ -114,8 +114,8 @@ export const paths = {
   producerNames: '/counters/producer-name/-',
 
   brokers: '/loadbalance/brokers',
-  /** Ephemeral: a broker that is up. */
-  broker: (brokerId: string) => `/loadbalance/brokers/${namePart(brokerId)}`,
+  /** Ephemeral: a broker that is up. Children are read as ids, so the brackets of an IPv6 address are not encoded. */
+  broker: (brokerId: string) => `/loadbalance/brokers/${namePart(brokerId).replace(/^%5B(.*)%5D/, '[$1]')}`,
   brokerElection: { leader: '/loadbalance/leader', term: '/loadbalance/leader-term' },
   /** Ephemeral: whoever has it serves the topics of the bundle (`0x40000000_0x80000000`). */
   bundleOwner: (namespaceName: string, bundle: string) => `/namespace/${namespacePart(namespaceName)}/${namePart(bundle)}`,
