@@ -191,7 +191,7 @@ export class World {
     try {
       return lines(await this.daybook('shell', 'readledger', String(ledgerId), '-b', bookieId, '--json')).length;
     } catch (error) {
-      if (/there is no ledger|does not exist/.test(String(error))) return undefined;
+      if (/there is no ledger/.test(String(error))) return undefined;
       throw error;
     }
   }

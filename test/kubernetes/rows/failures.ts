@@ -1,5 +1,4 @@
 import { match } from 'node:assert/strict';
-import { pause } from '../../chaos/processes.js';
 import { bookie, lines, seconds, type World } from '../world.js';
 
 /** An empty disk under a known name: filled up where it is, and not counted as ready before. */
@@ -88,16 +87,17 @@ export async function foreignMetadata(world: World): Promise<string> {
 /** A node is gone and its volume cannot move yet: nothing is copied before the delay, and in the end every copy is there. */
 export async function lostNode(world: World): Promise<string> {
   const { cluster } = world;
+  const [worker] = await cluster.pods('autorecovery');
+  const copiedBytes = (): Promise<number> => world.metric(worker?.name ?? '', 8001, 'replication_worker_NUM_BYTES_REPLICATED');
+  const bytesBefore = await copiedBytes();
   // The quota keeps the pod from being recreated.
   await cluster.kubectl('create', 'quota', 'no-pods', '--hard=pods=0');
   const beganMs = performance.now();
   await cluster.signal(bookie(2), 'KILL');
   await cluster.deletePod(bookie(2));
-  while (performance.now() - beganMs < 25_000) {
-    if ((await world.marks()) > 0) throw new Error(`ledgers are marked for repair after ${seconds(beganMs)}, before the delay is over`);
-    await pause(1_000);
-  }
-  await world.until('copies are made', 60_000, async () => (await world.marks()) > 0 || (await world.ledgersOf(bookie(2))).length === 0);
+  // The writer has the few entries that were in flight repaired at once. Stored data is far larger.
+  await world.until('stored data is copied', 120_000, async () => (await copiedBytes()) - bytesBefore > 500_000);
+  if (performance.now() - beganMs < 30_000) throw new Error(`data was copied after ${seconds(beganMs)}, before the delay was over`);
   const copiedAfter = seconds(beganMs);
   await cluster.kubectl('delete', 'quota', 'no-pods');
   await world.until('the bookie is back', 240_000, () => world.isRolledOut());

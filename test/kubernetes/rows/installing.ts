@@ -30,8 +30,7 @@ export async function lateZooKeeper(world: World): Promise<string> {
   const ask = "fetch('http://127.0.0.1:8000/readyz').then(async (answer) => console.log(answer.status, await answer.text()))";
   const answer = await cluster.exec(pod?.name ?? '', ['node', '-e', ask]);
   if (!/^503 .*zookeeper/.test(answer)) throw new Error(`/readyz does not name what is missing: ${answer}`);
-  await cluster.kubectl('delete', 'persistentvolumeclaim', claim.metadata.name);
-  await cluster.deletePod('daybook-zookeeper-0');
+  await cluster.deleteClaims(['daybook-zookeeper-0']);
   await world.until('all pods are ready', 120_000, () => world.isRolledOut());
   await noRestarts(world);
   return `meanwhile /readyz said: ${answer.trim()}`;
