@@ -74,7 +74,7 @@ class RunningBookie implements Bookie {
     this.#logger = options.logger.child({ component: 'bookie', bookieId: opened.identity.bookieId });
     this.#context = { options, limits, ledgers: opened.ledgers, logger: this.#logger };
     this.#badEntries = new BadEntries(options.clock, (bad) => {
-      this.#logger.error({ ...bad }, 'an entry is damaged on this disk: it has to be copied again from another replica');
+      this.#logger.error({ ...bad }, 'an entry is damaged on this disk and must be restored from another replica');
       options.onBadEntry?.(bad);
     });
     this.#metadataAge = new MetadataAge(options.metadata?.history);
@@ -285,7 +285,7 @@ class RunningBookie implements Bookie {
     const parts = this.#parts;
     if (parts === undefined) return;
     const { isReadOnly, reasons } = parts.readOnly;
-    this.#logger.warn({ isReadOnly, reasons }, isReadOnly ? 'the bookie takes no entries any more' : 'the bookie takes entries again');
+    this.#logger.warn({ isReadOnly, reasons }, isReadOnly ? 'the bookie is no longer writable' : 'the bookie is writable again');
     if (isReadOnly) parts.appends.refuseHeld('READ_ONLY');
     this.#presence.tell(!isReadOnly);
   }
@@ -406,7 +406,7 @@ class RunningBookie implements Bookie {
   #fail(error: unknown): void {
     if (this.#state === 'failed' || this.#state === 'closed') return;
     this.#state = 'failed';
-    this.#logger.error({ error }, 'the bookie cannot go on: what it wrote last may not be on disk. It must be started again');
+    this.#logger.error({ error }, 'the bookie failed and must be restarted: its last writes may not be on disk');
     this.#opened.ledgers.stop();
     this.#parts?.journals.stop();
     this.#parts?.flushLoop.stop();

@@ -126,7 +126,7 @@ const refusals: {
   },
   {
     name: 'cookie deleted from the store, and nobody can say whether ledgers name it',
-    text: /nobody can say/,
+    text: /it is unknown whether/,
     damage: async (world) => world.records.cookies.clear(),
     options: { whyNamed: undefined },
   },
@@ -175,7 +175,7 @@ const refusals: {
   },
   {
     name: 'another bookie with the same id in the store',
-    text: /the metadata store has another cookie/,
+    text: /the metadata store has a different cookie/,
     damage: async (world) => {
       const bytes = Buffer.from(String(world.records.cookies.get('b1')?.bytes).replace('/d/one', '/e/one'));
       world.records.cookies.set('b1', { bytes, version: 4 });

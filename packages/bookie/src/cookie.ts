@@ -153,8 +153,8 @@ async function readDirectory({ disk, journalDirectories }: IdentityOptions, path
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     throw bookieErrors.COOKIE_REFUSED(
-      `${path}/${cookieFileName} says nothing to this program: ${why}`,
-      'If a newer version of Daybook wrote it, use that one; if it is damaged, copy it from another directory of this bookie, as all have the same one',
+      `${path}/${cookieFileName} cannot be parsed: ${why}`,
+      'If a newer version of Daybook wrote it, use that version; if it is damaged, copy it from another directory of this bookie, as all copies are identical',
       { cause: error },
     );
   }
@@ -183,7 +183,7 @@ async function stampNew(options: IdentityOptions, directories: readonly Director
 async function stampWiped(options: IdentityOptions, directories: readonly DirectoryCookie[], cookie: Cookie, recorded: Buffer): Promise<Identity> {
   if (!sameCookie(decodeCookie(recorded), cookie)) {
     throw bookieErrors.COOKIE_REFUSED(
-      `the metadata store has another cookie of bookie ${cookie.bookieId}:\n${recorded.toString('utf8')}`,
+      `the metadata store has a different cookie for bookie ${cookie.bookieId}:\n${recorded.toString('utf8')}`,
       'Start it with the same journalDirectories and ledgerDirectories as before, on new disks',
     );
   }
@@ -223,8 +223,9 @@ function checkSame(options: IdentityOptions, directory: DirectoryCookie, first: 
   if ((sameCookie(cookie, first.cookie as Cookie) || isHalfDone) && directory.incarnation === first.incarnation) return;
   throw bookieErrors.COOKIE_REFUSED(
     `${directory.path} and ${first.path} do not belong to the same bookie`,
-    'Mount the disks of one bookie, or correct journalDirectories and ledgerDirectories: `daybook shell cookie_get` shows whose they are. ' +
-      'If it died while ledger directories were added, start it with allowStorageExpansion=true again',
+    'Mount the disks of one bookie, or correct journalDirectories and ledgerDirectories: `daybook shell cookie_get` ' +
+      'shows their owners. If the bookie crashed while adding ledger directories, start it with ' +
+      'allowStorageExpansion=true again',
   );
 }
 
@@ -252,8 +253,8 @@ function checkFields(known: Cookie, now: Cookie, mayExpand: boolean): void {
     );
   }
   if (known.instanceId !== now.instanceId) {
-    const why = `these disks belong to cluster ${known.instanceId ?? '(none)'}, the metadata is that of ${now.instanceId ?? '(none)'}`;
-    const mend = 'Correct the metadata address (`daybook shell whatisinstanceid` says which cluster it leads to), or mount the right disks';
+    const why = `these disks belong to cluster ${known.instanceId ?? '(none)'}, but the metadata belongs to ${now.instanceId ?? '(none)'}`;
+    const mend = 'Correct the metadata address (`daybook shell whatisinstanceid` shows its cluster), or mount the right disks';
     throw refuse(why, `${mend}. If ZooKeeper lost its data, restore it from a backup. Keep these disks: they still hold the messages`);
   }
   if (!sameList(known.journalDirectories, now.journalDirectories)) {
@@ -283,12 +284,12 @@ function checkFields(known: Cookie, now: Cookie, mayExpand: boolean): void {
 async function checkReturn({ records, whyNamed }: IdentityOptions, bookieId: BookieId, isUnused: boolean): Promise<boolean> {
   // Without a store there is nothing to come back to; one that died between stamping its directories and the store was never there.
   if (records === undefined || isUnused) return false;
-  const why = whyNamed === undefined ? 'nobody can say whether ledgers name it' : await whyNamed(bookieId);
+  const why = whyNamed === undefined ? 'it is unknown whether ledgers reference it' : await whyNamed(bookieId);
   if (why === undefined) return true;
   throw bookieErrors.COOKIE_REFUSED(
     `the metadata store has no cookie of bookie ${bookieId}, but its disks do, and ${why}`,
-    'If these are its latest disks, put the cookie back with `daybook shell cookie_create`. If not, have its ledgers copied from their other replicas ' +
-      '(`daybook shell recover`): then it comes back by itself',
+    'If these are its latest disks, restore the cookie with `daybook shell cookie_create`. If not, re-replicate its ' +
+      'ledgers (`daybook shell recover`): it then rejoins automatically',
   );
 }
 
@@ -302,15 +303,14 @@ function checkRecord(
   // Adding directories was interrupted between the last of them and the store.
   if (options.allowStorageExpansion && sameCookie(known, now) && isExpansionOf(now, recorded)) return;
   throw bookieErrors.COOKIE_REFUSED(
-    `the metadata store has another cookie of bookie ${bookieId}:\n${record.bytes.toString('utf8')}`,
+    `the metadata store has a different cookie for bookie ${bookieId}:\n${record.bytes.toString('utf8')}`,
     'Another bookie uses this id, or directories were moved: give this one another bookieId, or put the directories back. ' +
       '`daybook shell cookie_get` shows both cookies',
   );
 }
 
 const wayOutOfLoss =
-  'have its ledgers copied again from their other replicas (`daybook shell recover`), then forget it with `daybook shell bookieformat --deletecookie` ' +
-  'and start it as a new bookie';
+  're-replicate its ledgers (`daybook shell recover`), then remove it with `daybook shell bookieformat --deletecookie` and start it as a new bookie';
 
 function refusedWiped(bookieId: BookieId) {
   return bookieErrors.COOKIE_REFUSED(
@@ -322,7 +322,7 @@ function refusedWiped(bookieId: BookieId) {
 function refusedForeign(path: string) {
   return bookieErrors.COOKIE_REFUSED(
     `${path} holds files, but no cookie of a Daybook bookie`,
-    'Name an empty directory, or the right one; `daybook shell initbookie` says whether it can be used',
+    'Specify an empty directory, or the correct one; `daybook shell initbookie` checks whether it is usable',
   );
 }
 

@@ -37,7 +37,7 @@ t.test('leaving: scaled away → it stays until it has left; nobody at work on i
   const { queue, departures, state, warnings, run } = ending({ is: 'unwanted' });
   await queue.runFor(60_000);
   t.notOk(state.hasEnded);
-  t.match(warnings.join(), /no autorecovery is at work/);
+  t.match(warnings.join(), /autorecovery is not running/);
   const departure = await run(departures.read(b3));
   if (departure === undefined) throw new Error('it did not write down that it leaves');
   t.equal(departure.reason, 'scale-down');

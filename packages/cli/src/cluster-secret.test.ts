@@ -64,7 +64,7 @@ t.test(
       for (const environment of strangers) {
         const startMs = Date.now();
         const { code, errors } = await runDaybook(command, environment);
-        t.match({ code, errors }, { code: 1, errors: /^daybook: bookie \S+ takes calls only from who has the secret.*DAYBOOK_CLUSTER_SECRET\n$/ });
+        t.match({ code, errors }, { code: 1, errors: /^daybook: bookie \S+ requires the cluster secret.*DAYBOOK_CLUSTER_SECRET\n$/ });
         t.ok(Date.now() - startMs < 15_000, `${command.join(' ')}: ${Date.now() - startMs} ms`);
       }
       t.match(await runDaybook(command, { ...own, DAYBOOK_CLUSTER_SECRET }), { code: 0, errors: '' });

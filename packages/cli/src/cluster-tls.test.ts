@@ -81,7 +81,7 @@ t.test('a plain connection to a bookie with a certificate → refused; the one l
   const authority = new Authority(t);
   authority.sign('bookie');
   const { ask, lines } = await encryptedBookie(t, certificatesOf(t, authority, 'bookie'));
-  t.match(await ask(undefined), { code: 'UNAVAILABLE', said: /takes only encrypted connections.*bookkeeperTLSCertificateFilePath/ });
+  t.match(await ask(undefined), { code: 'UNAVAILABLE', said: /requires TLS with a cluster certificate.*bookkeeperTLSCertificateFilePath/ });
   t.match(lines.texts, [/^127.0.0.1:\d+ refused a connection that is not encrypted: .*bookkeeperTLSCertificateFilePath/]);
 });
 

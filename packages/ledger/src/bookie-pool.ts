@@ -112,7 +112,7 @@ export class BookiePool implements BookieHealth {
     const quarantine = this.#quarantine.get(bookieId);
     if (quarantine === undefined || (quarantine.isOfAppends && !isAppend)) return;
     this.#quarantine.delete(bookieId);
-    this.#logger.info({ bookieId }, 'bookie answers again');
+    this.#logger.info({ bookieId }, 'bookie is responding again');
   }
 
   #isSlow(bookieId: BookieId): boolean {
@@ -157,7 +157,7 @@ export class BookiePool implements BookieHealth {
     const failuresCount = (before?.failuresCount ?? 0) + 1;
     const untilMs = nowMs + Math.min(quarantineMsMax, quarantineMsMin * 2 ** (failuresCount - 1));
     this.#quarantine.set(bookieId, { failuresCount, untilMs, isOfAppends: isAppend || before?.isOfAppends === true });
-    if (failuresCount === 1) this.#logger.warn({ bookieId, code }, 'bookie fails: others are preferred for a while');
+    if (failuresCount === 1) this.#logger.warn({ bookieId, code }, 'bookie is failing and is temporarily quarantined');
   }
 
   #registryChanged(): void {

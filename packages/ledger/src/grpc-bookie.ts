@@ -49,16 +49,17 @@ export const bookieAccessErrors = defineErrors('BOOKIE_ACCESS', {
   NO_CERTIFICATE: {
     retry: 'never',
     text: (bookieId: string) =>
-      `bookie ${bookieId} takes only encrypted connections from who has a certificate of the cluster: give this process one with bookkeeperTLSCertificateFilePath, bookkeeperTLSKeyFilePath and bookkeeperTLSTrustCertsFilePath`,
+      `bookie ${bookieId} requires TLS with a cluster certificate: configure this process with bookkeeperTLSCertificateFilePath, ` +
+      'bookkeeperTLSKeyFilePath and bookkeeperTLSTrustCertsFilePath',
   },
   BAD_CERTIFICATE: {
     retry: 'never',
-    text: (bookieId: string, detail: string) => `there is no encrypted connection to bookie ${bookieId}: ${detail}`,
+    text: (bookieId: string, detail: string) => `the TLS connection to bookie ${bookieId} failed: ${detail}`,
   },
   OTHER_SECRET: {
     retry: 'never',
     text: (bookieId: string) =>
-      `bookie ${bookieId} takes calls only from who has the secret of its cluster, and this process has none or another one: give it the same clusterSecret, or DAYBOOK_CLUSTER_SECRET`,
+      `bookie ${bookieId} requires the cluster secret, which is missing or different in this process: set the same clusterSecret, or DAYBOOK_CLUSTER_SECRET`,
   },
 });
 

@@ -212,7 +212,7 @@ t.test(
     await tt.rejects(queue.complete(registerBookie(open(), b(1), { clock })), {
       code: 'CLUSTER_BOOKIE_ID_TAKEN',
       retry: 'later',
-      message: /still holds it after 12000 ms: end it first/,
+      message: /still holds it after 12000 ms: stop it first/,
     });
     tt.equal(registration.isRegistered, true, 'the first one stays');
     const other = open();

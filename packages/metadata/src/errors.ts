@@ -1,19 +1,19 @@
 import { defineErrors } from '@daybook/runtime';
 
 export const metadataErrors = defineErrors('METADATA', {
-  EXISTS: { retry: 'never', text: (path: string) => `${path} exists already` },
+  EXISTS: { retry: 'never', text: (path: string) => `${path} already exists` },
   NOT_FOUND: { retry: 'never', text: (path: string) => `there is no ${path}` },
-  BAD_VERSION: { retry: 'never', text: (path: string) => `${path} was changed by somebody else` },
+  BAD_VERSION: { retry: 'never', text: (path: string) => `${path} was modified concurrently` },
   NOT_EMPTY: { retry: 'never', text: (path: string) => `${path} still has children` },
   BAD_PATH: { retry: 'never', text: (path: string, why?: string) => `"${path}" is not a valid metadata path${why === undefined ? '' : `: ${why}`}` },
   TOO_LARGE: {
     retry: 'never',
-    text: (path: string, bytes: number) => `the value for ${path} has ${bytes} bytes, more than the metadata store takes`,
+    text: (path: string, bytes: number) => `the value for ${path} has ${bytes} bytes, which exceeds the metadata store's limit`,
   },
   UNAVAILABLE: { retry: 'later', text: (detail: string) => `the metadata store cannot be reached: ${detail}` },
   NOT_ALLOWED: {
     retry: 'never',
-    text: (path: string) => `the metadata store shows ${path} only to who has the credentials of the cluster: give them in metadataCredentials`,
+    text: (path: string) => `access to ${path} in the metadata store requires the cluster's credentials: set metadataCredentials`,
   },
   CLOSED: { retry: 'never', text: () => 'the metadata store was closed' },
   CORRUPT: { retry: 'never', text: (path: string, detail: string) => `the record at ${path} cannot be read: ${detail}` },
@@ -29,7 +29,7 @@ export const clusterErrors = defineErrors('CLUSTER', {
   UNKNOWN_LAYOUT: {
     retry: 'never',
     text: (layout: string) =>
-      `the cluster keeps its ledgers in a layout Daybook does not know (${layout}); it knows HierarchicalLedgerManagerFactory:1. Choose another metadata path`,
+      `the cluster uses an unsupported ledger layout (${layout}); Daybook supports HierarchicalLedgerManagerFactory:1. Choose another metadata path`,
   },
   NOT_INITIALISED: { retry: 'later', text: () => 'there is no cluster at this metadata path yet: initialise it first, or check the path' },
   ID_MISMATCH: {
@@ -40,6 +40,6 @@ export const clusterErrors = defineErrors('CLUSTER', {
   BOOKIE_ID_TAKEN: {
     retry: 'later',
     text: (bookieId: string, waitedMs: number) =>
-      `another process has registered bookie ${bookieId} and still holds it after ${waitedMs} ms: end it first, or start this one with another --bookie-id`,
+      `another process has registered bookie ${bookieId} and still holds it after ${waitedMs} ms: stop it first, or start this one with another --bookie-id`,
   },
 });

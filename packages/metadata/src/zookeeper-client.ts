@@ -279,7 +279,7 @@ export class ZooKeeperClient {
         }
       } catch {
         // Not ZooKeeper's protocol, or a code from a newer server: begin again with a new connection; what is outstanding counts as lost.
-        manager.socket?.destroy(new Error('what the server says cannot be understood'));
+        manager.socket?.destroy(new Error("the server's response is malformed"));
       }
     };
     manager.onSocketTimeout = () => undefined;

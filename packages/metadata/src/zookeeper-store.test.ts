@@ -281,7 +281,7 @@ async function testFaults(server: ZooKeeperServer): Promise<void> {
     await new Promise<void>((resolve) => impostor.listen(0, '127.0.0.1', resolve));
     const { port } = impostor.address() as { port: number };
     const opening = openZooKeeperStore({ url: `zk://127.0.0.1:${port}/x`, clock, metadataSessionTimeoutMs: 300 });
-    await tt.rejects(opening, { code: 'METADATA_UNAVAILABLE', message: /cannot be understood/ });
+    await tt.rejects(opening, { code: 'METADATA_UNAVAILABLE', message: /response is malformed/ });
     await new Promise((resolve) => impostor.close(resolve));
   });
 }

@@ -327,7 +327,7 @@ export class ZooKeeperStore implements MetadataStore {
       timer = this.#clock.after(Math.max(0, deadlineMs - this.#clock.monoMs()), () => {
         const { obstacle } = this.#client;
         const why = obstacle === undefined ? '' : `: ${obstacle}`;
-        reject(metadataErrors.UNAVAILABLE(this.#refusal?.message ?? `no answer from ${this.#servers} within ${this.#patienceMs} ms${why}`));
+        reject(metadataErrors.UNAVAILABLE(this.#refusal?.message ?? `no response from ${this.#servers} within ${this.#patienceMs} ms${why}`));
       });
     });
     try {
@@ -374,7 +374,7 @@ function translate(path: string, failure: ZooKeeperFailure): Error {
     case 'BAD_ARGUMENTS':
       return metadataErrors.BAD_PATH(path, 'the server refuses it', { cause: failure });
     case unknownOutcome:
-      return metadataErrors.UNAVAILABLE(`the answer to a write of ${path} was lost, and what is there now does not tell whether it happened`);
+      return metadataErrors.UNAVAILABLE(`the response to a write of ${path} was lost, and the current value does not show whether it succeeded`);
     default:
       return metadataErrors.UNAVAILABLE(failure.message, { cause: failure });
   }
