@@ -25,6 +25,7 @@ export const protoErrors = defineErrors('PROTO', {
   SERVICE_INFO_MALFORMED: { retry: 'never', text: (detail: string) => `a bookie's registration record cannot be read: ${detail}` },
   COOKIE_MALFORMED: { retry: 'never', text: (detail: string) => `the cookie cannot be read: ${detail}` },
   MESSAGE_MALFORMED: { retry: 'never', text: (detail: string) => `not a message: ${detail}` },
+  COMMAND_MALFORMED: { retry: 'never', text: (detail: string) => `Malformed binary-protocol command: ${detail}` },
   MESSAGE_CHECKSUM_MISMATCH: { retry: 'never', text: () => 'the message fails its checksum: send it again' },
   MESSAGE_ID_MALFORMED: { retry: 'never', text: (detail: string) => `not a message id: ${detail}` },
   MANAGED_LEDGER_MALFORMED: { retry: 'never', text: (record: string, detail: string) => `the ${record} record cannot be read: ${detail}` },

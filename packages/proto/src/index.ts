@@ -68,6 +68,8 @@ export {
 } from './message/payload.js';
 export { MessageFormat } from './message-format.js';
 export * from './message-id.js';
+export type { Command, CommandType, ServerError, WireMessageId, WireSchema } from './pulsar/commands.js';
+export { decodePulsarFrame, encodePulsarFrame, type PulsarFrame } from './pulsar/frame.js';
 export { type StripingSizes, storesAnyOf, storesEntry } from './striping.js';
 export { topicHash } from './topic-hash.js';
 export * from './topic-name.js';

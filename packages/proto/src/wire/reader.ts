@@ -72,8 +72,21 @@ export class WireReader {
     return this.#low | 0;
   }
 
+  /** A signed 64-bit number, rounded when its size is beyond 2^53. */
+  intRounded(): number {
+    this.#varintField();
+    return (this.#high | 0) * 0x1_0000_0000 + this.#low;
+  }
+
+  double(): number {
+    if (this.#wireType !== wireType.fixed64) throw new Malformed(`field ${this.field} has wire type ${this.#wireType}, not 1`);
+    this.#advance(8);
+    return new DataView(this.#bytes.buffer, this.#bytes.byteOffset).getFloat64(this.#position - 8, true);
+  }
+
   uint64(): bigint {
     this.#varintField();
+    if (this.#high === 0) return BigInt(this.#low);
     return (BigInt(this.#high) << 32n) | BigInt(this.#low);
   }
 

@@ -1,0 +1,71 @@
+import { decoding, Malformed, protoErrors } from '../errors.js';
+import { readUint32, writeUint32 } from '../wire/int64.js';
+import { WireReader } from '../wire/reader.js';
+import { type Command, type CommandType, commandTable } from './commands.js';
+import { FieldCodec, WireWriter } from './fields.js';
+
+/**
+ * A frame of Pulsar's binary protocol. Integers are big-endian.
+ *
+ * | size | field |
+ * |---|---|
+ * | 4 | size of everything that follows |
+ * | 4 | size of the command |
+ * | n | BaseCommand: field 1 is the type, and the field with the type's number is the command |
+ * | rest | SEND and MESSAGE only: the message as it is stored (message/payload.ts) |
+ */
+export type PulsarFrame = { [T in CommandType]: { readonly type: T; readonly command: Command<T>; readonly payload: Buffer } }[CommandType];
+
+const headBytes = 8;
+/** Enough for tens of thousands of ids in one ACK. Decoding multiplies this size. */
+const commandBytesMax = 2 * 1024 * 1024;
+const types = new Map<number, CommandType>(Object.entries(commandTable).map(([type, [id]]) => [id, type as CommandType]));
+const codecs: (FieldCodec | undefined)[] = [];
+const scratch = new WireWriter();
+
+function codecOf(type: CommandType): FieldCodec {
+  const [id, fields] = commandTable[type];
+  codecs[id] ??= new FieldCodec(fields);
+  return codecs[id];
+}
+
+/** `frame` includes its size. Bytes in the result are views of it. Throws `PROTO_COMMAND_MALFORMED`. */
+export function decodePulsarFrame(frame: Buffer): PulsarFrame {
+  return decoding(protoErrors.COMMAND_MALFORMED, () => {
+    if (frame.length < headBytes) throw new Malformed('it is truncated');
+    const end = headBytes + readUint32(frame, 4);
+    if (end > frame.length) throw new Malformed('it is truncated');
+    if (end > commandBytesMax) throw new Malformed(`it is larger than ${commandBytesMax} bytes`);
+    const reader = new WireReader(frame, headBytes, end);
+    let id = 0;
+    let body: WireReader | undefined;
+    let bodyId = 0;
+    while (reader.next()) {
+      if (reader.field === 1) id = reader.int32();
+      else if (types.has(reader.field)) {
+        bodyId = reader.field;
+        body = reader.message();
+      } else reader.skip();
+    }
+    const type = types.get(id);
+    if (type === undefined || body === undefined || bodyId !== id) throw new Malformed(`type ${id} is unknown or has no body`);
+    return { type, command: codecOf(type).read(body), payload: frame.subarray(end) } as PulsarFrame;
+  });
+}
+
+/** The payload is copied. */
+export function encodePulsarFrame<T extends CommandType>(type: T, command: Command<T>, payload?: Uint8Array): Buffer {
+  const [id] = commandTable[type];
+  scratch.end = headBytes;
+  scratch.varint(8);
+  scratch.varint(id);
+  scratch.varint(id * 8 + 2);
+  codecOf(type).write(command, scratch);
+  const { bytes, end } = scratch;
+  const frame = Buffer.allocUnsafe(end + (payload?.length ?? 0));
+  writeUint32(frame, 0, frame.length - 4);
+  writeUint32(frame, 4, end - headBytes);
+  for (let at = headBytes; at < end; at++) frame[at] = bytes[at] as number;
+  if (payload !== undefined) frame.set(payload, end);
+  return frame;
+}
