@@ -12,6 +12,7 @@ export const tasks = {
     ['Concepts', 'docs/concepts.md'],
     ['Command line', 'docs/cli.md'],
     ['Migrate from another broker', 'docs/moving.md'],
+    ['Pulsar clients', 'docs/pulsar-clients.md'],
   ],
   'Write applications': [
     ['Client library', 'docs/client.md'],

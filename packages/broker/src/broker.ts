@@ -19,7 +19,7 @@ import { Backoff, type Clock, type Logger, type Metrics, type Random } from '@da
 import type { CertificateFiles } from '@daybook/runtime/real';
 import { BrokerGate } from './auth/gate.js';
 import type { BrokerConfig } from './config.js';
-import type { BookieRackRecord, BrokerApi, Owner, StorageState } from './contract/broker.js';
+import type { BinaryAddresses, BookieRackRecord, BrokerApi, Owner, StorageState } from './contract/broker.js';
 import type { Letterbox } from './contract/dead-letters.js';
 import { topicErrors } from './contract/errors.js';
 import type { MessageMemory } from './contract/message-memory.js';
@@ -350,6 +350,14 @@ class RunningBroker implements Broker {
 
   liveBrokers(): Promise<readonly string[]> {
     return this.#liveBrokers.list();
+  }
+
+  advertise(addresses: BinaryAddresses): Promise<void> {
+    return this.#liveBrokers.advertise(addresses);
+  }
+
+  binaryAddressesOf(brokerId: string): Promise<BinaryAddresses | undefined> {
+    return this.#liveBrokers.binaryAddressesOf(brokerId);
   }
 
   whenGone(brokerId: string, listener: () => void): Watch {

@@ -1,5 +1,6 @@
 import { authConfigErrors } from './auth/errors.js';
-import { tokenKeys } from './auth/token-keys.js';
+import { Passwords } from './auth/passwords.js';
+import { needsTokenKey, tokenKeys } from './auth/token-keys.js';
 import type { BrokerConfig } from './config.js';
 import { brokerLimits } from './limits.js';
 
@@ -8,5 +9,6 @@ export function checkBrokerConfig(config: BrokerConfig): void {
   brokerLimits(config);
   if (!config.authenticationEnabled) return;
   if (config.adminToken !== undefined && config.superUserRoles.length === 0) throw authConfigErrors.NO_SUPERUSER();
-  tokenKeys(config, { isNeeded: config.openIDAllowedTokenIssuers.length === 0 });
+  if (config.basicAuthConf !== undefined) new Passwords(config.basicAuthConf);
+  tokenKeys(config, { isNeeded: needsTokenKey(config) });
 }

@@ -145,6 +145,11 @@ export const brokerConfigSchema = z.strictObject({
   brokerPublisherThrottlingMaxByteRate: limit(Number.MAX_SAFE_INTEGER).describe('The same in bytes.'),
   dispatchThrottlingRateInMsg: limit().describe('Messages a second that this broker delivers, over all topics; 0: any number.'),
   dispatchThrottlingRateInByte: limit(Number.MAX_SAFE_INTEGER).describe('The same in bytes.'),
+  backlogQuotaCheckIntervalInSeconds: z
+    .int()
+    .min(1)
+    .default(1)
+    .describe('How often age-based backlog quotas that stop producers read the oldest message. Size quotas are checked on every publish.'),
   brokerDeleteInactiveTopicsFrequencySeconds: count(86_400).default(60).describe('How often is looked for topics that nobody uses.'),
   brokerDeduplicationProducerInactivityTimeoutMinutes: count()
     .default(360)

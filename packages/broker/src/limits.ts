@@ -54,6 +54,7 @@ export function brokerLimits(config: BrokerConfig, usableMemoryBytes = Number.PO
       rolloverTimeMaxMs,
     },
     dispatch: {
+      quotaCheckMs: config.backlogQuotaCheckIntervalInSeconds * 1000,
       readEntriesMax: config.dispatcherMaxReadBatchSize,
       readBytesMax: config.dispatcherMaxReadSizeBytes,
       delayedBytesMax,

@@ -1,6 +1,9 @@
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Clock, Logger, Metrics, Random } from '@daybook/runtime';
+import type { BinaryOptions } from './binary/binary-front-end.js';
+import { BinaryFrontEnd } from './binary/binary-front-end.js';
+import { relayPath } from './binary/relay.js';
 import type { BrokerApi } from './contract/broker.js';
 import { Access } from './front-end/access.js';
 import { ConnectionLimits } from './front-end/connection-limits.js';
@@ -42,6 +45,8 @@ export interface FrontEndOptions {
   consoleReadOnly?: boolean | undefined;
   /** Encrypted connections, on a port of their own. */
   tls?: TlsOptions | undefined;
+  /** Pulsar's binary protocol; undefined: not served. */
+  binary?: BinaryOptions | undefined;
 }
 
 export interface FrontEnd {
@@ -50,6 +55,8 @@ export interface FrontEnd {
   readonly port: number;
   /** Of encrypted connections. */
   readonly tlsPort: number | undefined;
+  /** The URLs and the listener of the binary protocol. */
+  readonly binary: Pick<BinaryFrontEnd, 'urls' | 'server'>;
   /** Open WebSockets. */
   readonly sessionsCount: number;
   /** What listens, without encryption: for whoever cuts connections in a test. */
@@ -60,7 +67,7 @@ export interface FrontEnd {
 
 const closeGraceMs = 2000;
 
-/** REST and WebSocket on one port. */
+/** REST and WebSocket on one port, and the binary protocol on another. */
 export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd> {
   const { broker, clock, random, logger } = options;
   const limits = { ...frontEndLimitsDefault, ...options.limits };
@@ -71,6 +78,7 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
   const forwarder = new Forwarder(broker, clock);
   const parts = { broker, clock, random, logger, forwarder, access, connections };
   const webSockets = new WebSocketFrontEnd({ ...parts, limits: webSocketLimits(limits.messageBytesMax) });
+  const binary = new BinaryFrontEnd({ ...parts, messageBytesMax: limits.messageBytesMax }, connections);
   const app = createHttpServer({
     addRoutes: (routes) => addRoutes(routes, { broker, clock, forwarder, isConsoleReadOnly: options.consoleReadOnly }, options.metrics),
     clock,
@@ -80,24 +88,29 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
     access,
     connections,
     gate: broker.gate,
-    upgrade: (request, socket, head) => webSockets.upgrade(request, socket, head),
+    upgrade: (request, socket, head) =>
+      request.url === relayPath && options.binary !== undefined
+        ? void binary.acceptRelayed(request, socket)
+        : webSockets.upgrade(request, socket, head),
   });
   await app.listen({ host: options.host, port: options.port });
   const tls = options.tls && (await listenWithTls(app.server, { host: options.host, ...options.tls }, { clock, logger }).catch(closeFirst(app)));
   const { address, port } = app.server.address() as AddressInfo;
   let closing: Promise<void> | undefined;
   const close = async () => {
-    const closed = Promise.all([app.close(), tls?.close()]);
+    const closed = Promise.all([app.close(), tls?.close(), binary.close()]);
     await webSockets.close(closeGraceMs);
     forwarder.close();
     const force = clock.after(closeGraceMs, () => app.server.closeAllConnections());
     await closed;
     force.cancel();
   };
+  if (options.binary !== undefined) await binary.listen(options.host, options.binary).catch(closeFirst({ close }));
   return {
     address: address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`,
     port,
     tlsPort: tls?.port,
+    binary,
     server: app.server,
     get sessionsCount() {
       return webSockets.sessionsCount;

@@ -1,10 +1,11 @@
-import { type BrokerConfig, openBroker, startFrontEnd } from '@daybook/broker';
+import { type BrokerConfig, type FrontEndOptions, openBroker, startFrontEnd } from '@daybook/broker';
 import type { ConnectBookie, LedgerClientOptions } from '@daybook/ledger';
 import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
 import { Lifecycle } from '@daybook/runtime';
 import { usableMemoryBytes } from '@daybook/runtime/real';
 import { brokerCertificates, checkBrokerTls, tlsOptions } from './broker-tls.js';
 import { connectLedgers } from './connect-ledgers.js';
+import { chosenPort } from './free-port.js';
 import type { NodeParts } from './node-parts.js';
 import { version } from './package-files.js';
 
@@ -26,6 +27,8 @@ export interface BrokerNodeOptions {
 
 export interface BrokerNode {
   address: string;
+  /** For the ready line: where Pulsar clients connect. Empty if the binary protocol is disabled. */
+  binaryText: string;
   announceEnd(): Promise<void>;
   close(): Promise<void>;
 }
@@ -37,7 +40,7 @@ export async function startBrokerNode(options: BrokerNodeOptions): Promise<Broke
   const lifecycle = new Lifecycle();
   try {
     checkBrokerTls(config, parts);
-    const tls = await tlsOptions(config, options.host);
+    const tls = await tlsOptions(config, options.host, config.webServicePortTls);
     const brokerTls = config.brokerClientTlsEnabled ? brokerCertificates(config, { clock, logger, port: tls?.port }) : undefined;
     lifecycle.onClose('certificates', () => brokerTls?.certificates.close());
     const { ledgers } = await connectLedgers(lifecycle, { parts, store, registry, connect: options.connect, client: placementOptions(config) });
@@ -74,11 +77,15 @@ export async function startBrokerNode(options: BrokerNodeOptions): Promise<Broke
       allowedOrigins: config.allowedOrigins,
       allowedHosts: config.allowedHosts,
       consoleReadOnly: config.consoleReadOnly,
+      binary: await binaryOptions(config, options.host),
       tls,
     });
     await lifecycle.start({ name: 'front end', close: () => frontEnd.close() });
     await lifecycle.start({ name: 'announcement', close: () => broker.announceEnd() });
-    return { address: frontEnd.address, announceEnd: () => broker.announceEnd(), close: () => lifecycle.close() };
+    const binaryText = Object.values(frontEnd.binary.urls)
+      .map((url) => (url === undefined ? '' : `, ${url}`))
+      .join('');
+    return { address: frontEnd.address, binaryText, announceEnd: () => broker.announceEnd(), close: () => lifecycle.close() };
   } catch (error) {
     await lifecycle.close();
     throw error;
@@ -91,4 +98,13 @@ function placementOptions(config: BrokerConfig): Partial<LedgerClientOptions> {
     minNumRacksPerWriteQuorum: config.bookkeeperClientMinNumRacksPerWriteQuorum,
     enforceMinNumRacksPerWriteQuorum: config.bookkeeperClientEnforceMinNumRacksPerWriteQuorum,
   };
+}
+
+async function binaryOptions(config: BrokerConfig, host: string): Promise<FrontEndOptions['binary']> {
+  const { brokerServicePort: port, advertisedListeners } = config;
+  const tls = await tlsOptions(config, host, config.brokerServicePortTls);
+  if (port === -1) return tls && { port: undefined, tls, advertisedListeners };
+  // For its message if the port is in use.
+  if (port !== undefined) await chosenPort(host, port);
+  return { port: port ?? 6650, mayChangePort: port === undefined, tls, advertisedListeners };
 }

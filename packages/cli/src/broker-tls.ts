@@ -10,18 +10,19 @@ export function checkBrokerTls(config: BrokerConfig, { clock, logger }: Pick<Nod
   if (config.tlsRequireTrustedClientCertOnConnect && trustedFile === undefined)
     throw cliErrors.USAGE('tlsRequireTrustedClientCertOnConnect needs tlsTrustCertsFilePath');
   if (config.brokerClientTlsEnabled) brokerCertificates(config, { clock, logger, port }).certificates.close();
-  if (port === undefined) return;
+  if ((port ?? config.brokerServicePortTls) === undefined) return;
   const settings = 'tlsCertificateFilePath and tlsKeyFilePath';
-  if (certificateFile === undefined || keyFile === undefined) throw tlsErrors.BAD_FILES(settings, 'webServicePortTls needs both');
+  if (certificateFile === undefined || keyFile === undefined)
+    throw tlsErrors.BAD_FILES(settings, `${port === undefined ? 'brokerServicePortTls' : 'webServicePortTls'} needs both`);
   new CertificateFiles({ certificateFile, keyFile, trustedFile }, { clock, logger, settings }).close();
 }
 
 /** With a port that is known: the other brokers are told of it. */
-export async function tlsOptions(config: BrokerConfig, host: string): Promise<FrontEndOptions['tls']> {
-  const { webServicePortTls, tlsCertificateFilePath: certificateFile, tlsKeyFilePath: keyFile, tlsTrustCertsFilePath: trustedFile } = config;
+export async function tlsOptions(config: BrokerConfig, host: string, wantedPort: number | undefined): Promise<FrontEndOptions['tls']> {
+  const { tlsCertificateFilePath: certificateFile, tlsKeyFilePath: keyFile, tlsTrustCertsFilePath: trustedFile } = config;
   const isCertificateRequired = config.tlsRequireTrustedClientCertOnConnect;
-  if (webServicePortTls === undefined) return undefined;
-  const port = await chosenPort(host, webServicePortTls);
+  if (wantedPort === undefined) return undefined;
+  const port = await chosenPort(host, wantedPort);
   return { port, certificateFile: certificateFile ?? '', keyFile: keyFile ?? '', trustedFile, isCertificateRequired };
 }
 

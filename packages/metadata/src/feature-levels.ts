@@ -18,6 +18,7 @@ export const featureLevels = {
   termination: 2,
   // The first level that is advertised.
   redrive: 3,
+  binaryProtocol: 3,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

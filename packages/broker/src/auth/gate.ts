@@ -9,10 +9,11 @@ import { BrokerTokens } from './broker-tokens.js';
 import { authConfigErrors, authErrors } from './errors.js';
 import { FailedAttempts } from './failed-attempts.js';
 import { OpenIdIssuers } from './open-id.js';
+import { Passwords } from './passwords.js';
 import { PermissionWatches } from './permission-watches.js';
 import { RevokedTokens } from './revoked-tokens.js';
 import { isAllowed, type Rule, rules } from './rules.js';
-import { tokenKeys } from './token-keys.js';
+import { needsTokenKey, tokenKeys } from './token-keys.js';
 import { readToken, type TokenOptions } from './tokens.js';
 
 export interface GateParts {
@@ -40,6 +41,7 @@ export class BrokerGate implements Gate {
   readonly #tokens: TokenOptions | undefined;
   readonly #brokerTokens: BrokerTokens;
   readonly #issuers: OpenIdIssuers;
+  readonly #passwords: Passwords | undefined;
   readonly #permissions: PermissionWatches;
   readonly #failedAttempts: FailedAttempts;
   readonly #failuresCounter: Counter | undefined;
@@ -59,9 +61,10 @@ export class BrokerGate implements Gate {
     this.revokedTokens = new RevokedTokens(parts, () => this.#sendRevokedAway());
     if (!config.authenticationEnabled) return;
     if (config.adminToken !== undefined && config.superUserRoles.length === 0) throw authConfigErrors.NO_SUPERUSER();
+    this.#passwords = config.basicAuthConf === undefined ? undefined : new Passwords(config.basicAuthConf);
     this.#tokens = {
       clock,
-      keys: tokenKeys(config, { isNeeded: config.openIDAllowedTokenIssuers.length === 0 }),
+      keys: tokenKeys(config, { isNeeded: needsTokenKey(config) }),
       roleClaim: config.tokenAuthClaim,
       audienceClaim: config.tokenAudienceClaim,
       audiences: config.tokenAudience === undefined ? undefined : [config.tokenAudience],
@@ -97,6 +100,7 @@ export class BrokerGate implements Gate {
 
   async #identityOf(token: string, options: TokenOptions): Promise<Identity> {
     if (this.#isAdminToken(token)) return { role: this.#parts.config.superUserRoles[0] };
+    if (this.#passwords !== undefined && /^Basic /i.test(token)) return this.#passwords.identify(token.slice('Basic '.length));
     if (BrokerTokens.isOne(token)) return this.#brokerTokens.read(token);
     const identity = await readToken(token, await this.#optionsFor(token, options));
     if (this.#isRevoked(identity)) throw authErrors.REFUSED(revoked);

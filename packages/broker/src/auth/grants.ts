@@ -1,3 +1,4 @@
+import { z } from 'zod';
 import { directoryErrors } from '../policies/errors.js';
 
 /** What a role can be allowed to do in a namespace or with a topic. */
@@ -109,4 +110,22 @@ function valueIn<T>(all: Readonly<Record<string, T>>, name: string): T | undefin
 function withValue<T>(all: Readonly<Record<string, T>>, name: string, value: T | undefined): Record<string, T> {
   const others = Object.entries(all).filter(([key]) => key !== name);
   return Object.fromEntries(value === undefined ? others : [...others, [name, value]]);
+}
+
+/** Checks the `auth_policies` of a new namespace. `DIRECTORY_POLICY_MALFORMED`. */
+export function checkedGrants(value: unknown): AuthPolicies {
+  const byName = <T extends z.ZodType>(inner: T) =>
+    z
+      .record(z.string(), inner)
+      .nullish()
+      .transform((found) => found ?? {});
+  const byRole = byName(z.array(z.enum(actions)));
+  const parsed = z
+    .object({ namespace_auth: byRole, destination_auth: byName(byRole), subscription_auth_roles: byName(z.array(z.string())) })
+    .safeParse(value);
+  if (!parsed.success)
+    throw directoryErrors.POLICY_MALFORMED(
+      `Invalid auth_policies at ${parsed.error.issues[0]?.path.join('.')}: expected lists of permissions by role`,
+    );
+  return parsed.data;
 }

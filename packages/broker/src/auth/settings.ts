@@ -30,6 +30,25 @@ export const authSettings = {
       'An address that showed so many bad tokens within a minute is refused (429) until the minute is over, whatever it shows; 0: never. Not for brokers behind a proxy, where all clients have its address.',
     ),
   anonymousUserRole: z.string().min(1).optional().describe('The role of clients that do not say who they are; without it they are refused.'),
+  brokerServicePort: z
+    .int()
+    .min(-1)
+    .max(65_535)
+    .optional()
+    .describe("Port of Pulsar's binary protocol. Default: 6650, or a free port if that is in use. 0 takes a free port; -1 disables the listener."),
+  brokerServicePortTls: z.int().min(0).max(65_535).optional().describe('Port of the binary protocol with TLS; 0 takes a free port.'),
+  advertisedListeners: z
+    .array(z.string().refine((text) => /^[\w-]+:pulsar(\+ssl)?:\/\/\S+:\d+$/.test(text), 'expected NAME:pulsar://HOST:PORT'))
+    .default([])
+    .describe(
+      'Addresses at which binary-protocol clients reach this broker directly, as `NAME:pulsar://HOST:PORT`. Without any, clients stay on their service URL and brokers relay.',
+    ),
+  basicAuthConf: z
+    .string()
+    .min(1)
+    .meta({ secret: true })
+    .optional()
+    .describe('Enables basic authentication: an htpasswd file with MD5 (`$apr1$`) or crypt hashes. The user name is the role.'),
   webServicePortTls: z
     .int()
     .min(0)

@@ -78,3 +78,12 @@ function keyBytes(setting: string, value: string): Buffer {
   if (!/^[\w+/-]+={0,2}$/.test(text)) throw authConfigErrors.BAD_KEY(setting, 'write file:///PATH, data:;base64,... or the base64 alone');
   return Buffer.from(text, 'base64');
 }
+
+/** Authentication needs a token key unless another method is configured. */
+export function needsTokenKey(config: {
+  openIDAllowedTokenIssuers: readonly string[];
+  basicAuthConf?: string | undefined;
+  tlsTrustCertsFilePath?: string | undefined;
+}): boolean {
+  return config.openIDAllowedTokenIssuers.length === 0 && config.basicAuthConf === undefined && config.tlsTrustCertsFilePath === undefined;
+}

@@ -1,7 +1,10 @@
-import { comparePositions, type Position } from '@daybook/proto';
+import type { Position } from '@daybook/proto';
+import { comparePositions } from '@daybook/proto';
 import { topicErrors } from '../contract/errors.js';
 import type { ConsumerSession, CreditPool, Delivery, EndReason, MessageIds, SubscribeOptions, TopicConsumer } from '../contract/topic.js';
 import { EntryDelivery } from '../subscription/consumer.js';
+import { positionText } from '../subscription/explain.js';
+import { indexesExcept } from '../subscription/split-batches.js';
 import { decodeCompactedEntry } from './compacted-entry.js';
 
 export type Subscribe = (options: SubscribeOptions, session: ConsumerSession) => Promise<TopicConsumer>;
@@ -9,26 +12,32 @@ export type Subscribe = (options: SubscribeOptions, session: ConsumerSession) =>
 export interface CompactedReaderParts {
   readonly options: SubscribeOptions;
   readonly session: ConsumerSession;
-  /** What a compaction left of everything up to a position. */
+  /** The compacted view of everything up to a position. */
   readonly compacted: { readonly subscribe: Subscribe; readonly entriesCount: number; readonly upTo: Position };
-  /** The topic itself. */
+  /** Subscribes to the topic itself. */
   readonly subscribe: Subscribe;
+  /** The client has acknowledged the whole compacted view. */
+  consumed(): void;
   closed(): void;
 }
 
+/** The index of a message that is not part of a batch. */
+const single = -1;
+
 /**
- * A reader that gets what a compaction left, and then everything behind it. Two consumers take turns for it; it keeps their room itself, as acknowledgements name places in
- * the topic.
+ * A consumer that gets the compacted view, and then the rest of the topic. Two inner consumers take turns, with one
+ * pool of permits. On a durable subscription, the second also acknowledges the entries that compaction has dropped.
  */
 export class CompactedReader implements TopicConsumer {
   readonly #parts: CompactedReaderParts;
-  /** Messages that its client has, by entry; those of a batch by their indexes. */
-  readonly #held = new Map<string, Set<number>>();
+  /** The unacknowledged messages of each delivered entry, in the order of the log. */
+  readonly #held = new Map<string, { readonly position: Position; readonly indexes: Set<number>; readonly slots: 0 | 1 }>();
   #available: number;
-  /** Entries that the compacted log has and that did not come yet. */
+  /** Entries of the compacted view that are still to be read. */
   #leftCount: number;
   #first: TopicConsumer | undefined;
   #second!: TopicConsumer;
+  #isActive = true;
   #isClosed = false;
 
   private constructor(parts: CompactedReaderParts) {
@@ -41,11 +50,15 @@ export class CompactedReader implements TopicConsumer {
   static async open(parts: CompactedReaderParts): Promise<CompactedReader> {
     const reader = new CompactedReader(parts);
     const { options, compacted, subscribe } = parts;
-    const after = { position: compacted.upTo, isInclusive: false };
-    reader.#second = await subscribe({ ...options, initial: after, flow: reader.#flow(() => reader.#leftCount === 0) }, reader.#session(false));
+    const initial = options.isDurable ? options.initial : { position: compacted.upTo, isInclusive: false };
+    reader.#second = await subscribe({ ...options, initial, flow: reader.#flow(() => reader.#leftCount === 0) }, reader.#session(false));
     try {
       if (reader.#leftCount > 0) {
-        reader.#first = await compacted.subscribe({ ...options, initial: 'earliest', flow: reader.#flow(() => true) }, reader.#session(true));
+        const flow = reader.#flow(() => reader.#isActive);
+        reader.#first = await compacted.subscribe(
+          { ...options, type: 'Exclusive', isDurable: false, initial: 'earliest', flow },
+          reader.#session(true),
+        );
       }
     } catch (error) {
       reader.close();
@@ -72,20 +85,23 @@ export class CompactedReader implements TopicConsumer {
     this.#second.writable();
   }
 
-  acknowledge(ids: readonly MessageIds[]): void {
+  acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void {
     let count = 0;
     for (const id of ids) {
-      const held = this.#held.get(keyOf(id));
-      for (const index of id.batchIndexes ?? [...(held ?? [])]) if (held?.delete(index)) count++;
-      if (held?.size === 0) this.#held.delete(keyOf(id));
+      for (const { position } of options?.isCumulative ? this.#held.values() : []) {
+        if (comparePositions(position, id) >= 0) break;
+        count += this.#release(position);
+      }
+      count += this.#release(id);
     }
-    if (this.#parts.options.flow.kind !== 'window' || count === 0) return;
-    this.#available += count;
-    this.writable();
+    if (this.#parts.options.isDurable) this.#second.acknowledge(ids, options);
+    this.#checkConsumed();
+    if (this.#parts.options.flow.kind === 'window' && count > 0) this.permit(count);
   }
 
+  /** The client subscribes again, and so receives whatever it has not acknowledged. */
   negativeAcknowledge(): void {
-    throw topicErrors.UNSUPPORTED('a negative acknowledgement of a reader');
+    this.ended('unloaded');
   }
 
   async seek(): Promise<void> {
@@ -93,6 +109,7 @@ export class CompactedReader implements TopicConsumer {
   }
 
   async unsubscribe(): Promise<void> {
+    await this.#second.unsubscribe();
     this.close();
   }
 
@@ -108,15 +125,37 @@ export class CompactedReader implements TopicConsumer {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#first?.close();
-    this.#second.close();
+    this.#second.close({ isClean: true });
     this.#parts.closed();
   }
 
-  /** What it reads is gone, or the topic is. */
+  /** The compacted view was replaced, or the topic is gone. */
   ended(reason: EndReason | 'outrun'): void {
     if (this.#isClosed) return;
     this.close();
     this.#parts.session.ended(reason);
+  }
+
+  /** Returns how many slots become free. */
+  #release(id: MessageIds): number {
+    const held = this.#held.get(positionText(id));
+    if (held === undefined) return 0;
+    const count = (id.batchIndexes ?? [...held.indexes]).filter((index) => held.indexes.delete(index)).length;
+    if (held.indexes.size === 0) {
+      this.#held.delete(positionText(id));
+      // This covers the messages of the batch that compaction has dropped.
+      this.#second.acknowledge([held.position]);
+    }
+    return count * held.slots;
+  }
+
+  #checkConsumed(): void {
+    const [oldest] = this.#held.values();
+    if (this.#leftCount === 0 && (oldest === undefined || !this.#isInView(oldest.position))) this.#parts.consumed();
+  }
+
+  #isInView(position: Position): boolean {
+    return comparePositions(position, this.#parts.compacted.upTo) <= 0;
   }
 
   #flow(isOpen: () => boolean): SubscribeOptions['flow'] {
@@ -141,19 +180,37 @@ export class CompactedReader implements TopicConsumer {
       },
       deliver: (deliveries) => this.#deliver(deliveries, isCompacted),
       ended: (reason) => this.ended(reason),
+      repositioned: () => session.repositioned?.(),
+      reachedEnd: () => this.#leftCount === 0 && session.reachedEnd?.(),
+      activeChanged: (isActive) => {
+        this.#isActive = isActive;
+        this.#first?.writable();
+        session.activeChanged?.(isActive);
+      },
     };
   }
 
   #deliver(deliveries: readonly Delivery[], isCompacted: boolean): void {
-    // Nothing comes again: a reader that comes back says where it was.
-    const inner = isCompacted ? this.#first : this.#second;
-    inner?.acknowledge(deliveries.map(({ entry }) => entry.position));
-    const wanted = isCompacted ? this.#unpacked(deliveries) : deliveries;
-    for (const { entry, message, acknowledgedIndexes = [] } of wanted) {
-      const count = message?.metadata.messagesInBatch;
-      const indexes =
-        count === undefined ? [single] : Array.from({ length: count }, (_, index) => index).filter((index) => !acknowledgedIndexes.includes(index));
-      this.#held.set(keyOf(entry.position), new Set(indexes));
+    const positions = deliveries.map(({ entry }) => entry.position);
+    const isDropped = (position: Position): boolean => this.#isInView(position) && !this.#held.has(positionText(position));
+    // A reader gets nothing twice: when it reconnects, it says where it was.
+    if (isCompacted) this.#first?.acknowledge(positions);
+    else this.#second.acknowledge(this.#parts.options.isDurable ? positions.filter(isDropped) : positions);
+    const wanted = isCompacted
+      ? deliveries.flatMap((delivery) => this.#unpacked(delivery) ?? [])
+      : deliveries.filter(({ entry }) => !this.#isInView(entry.position));
+    for (const { messagesCount } of deliveries) this.#available += messagesCount;
+    for (const {
+      entry: { position },
+      message,
+      acknowledgedIndexes,
+      messagesCount,
+    } of wanted) {
+      const size = message?.metadata.messagesInBatch;
+      const indexes = new Set(size === undefined ? [single] : indexesExcept(size, acknowledgedIndexes));
+      this.#available -= messagesCount;
+      const { isDurable, flow } = this.#parts.options;
+      if (isDurable || flow.kind === 'window') this.#held.set(positionText(position), { position, indexes, slots: messagesCount === 0 ? 0 : 1 });
     }
     if (wanted.length > 0) this.#parts.session.deliver(wanted);
     if (!isCompacted || this.#isClosed) return;
@@ -161,29 +218,14 @@ export class CompactedReader implements TopicConsumer {
     if (this.#leftCount === 0) this.#second.writable();
   }
 
-  /** As they were in the topic; those before the place where it begins are not for this reader. */
-  #unpacked(deliveries: readonly Delivery[]): Delivery[] {
+  /** The entry as it was in the topic; undefined if it lies before this consumer's start. */
+  #unpacked({ entry: stored, messagesCount }: Delivery): Delivery | undefined {
     const { initial } = this.#parts.options;
-    const start = typeof initial === 'object' ? initial : undefined;
-    const wanted: Delivery[] = [];
-    for (const { entry: stored, message } of deliveries) {
-      const { entry, droppedIndexes } = decodeCompactedEntry(stored.payload);
-      const order = start === undefined ? 1 : comparePositions(entry.position, start.position);
-      const isWanted = order > 0 || (order === 0 && start?.isInclusive === true);
-      // They were counted as if all of them came.
-      this.#available += isWanted ? droppedIndexes.length : (message?.metadata.messagesInBatch ?? 1);
-      if (!isWanted) continue;
-      const delivery = new EntryDelivery(entry);
-      delivery.acknowledgedIndexes = droppedIndexes;
-      wanted.push(delivery);
+    const { entry, droppedIndexes } = decodeCompactedEntry(stored.payload);
+    if (typeof initial === 'object') {
+      const order = comparePositions(entry.position, initial.position);
+      if (order < 0 || (order === 0 && !initial.isInclusive)) return undefined;
     }
-    return wanted;
+    return Object.assign(new EntryDelivery(entry), { acknowledgedIndexes: droppedIndexes, messagesCount: messagesCount - droppedIndexes.length });
   }
-}
-
-/** A message that is no part of a batch. */
-const single = -1;
-
-function keyOf({ ledgerId, entryId }: Position): string {
-  return `${ledgerId}:${entryId}`;
 }

@@ -39,6 +39,10 @@ export interface BrokerApi {
   readonly rebalancing: RebalancingRecord;
   /** Where bookies stand, as the whole cluster sees it. */
   readonly racks: BookieRackRecord;
+  /** Publishes where this broker serves the binary protocol. */
+  advertise(addresses: BinaryAddresses): Promise<void>;
+  /** Undefined for a broker that is down or does not serve the binary protocol. */
+  binaryAddressesOf(brokerId: string): Promise<BinaryAddresses | undefined>;
   /** Ids of all live brokers, sorted. */
   liveBrokers(): Promise<readonly string[]>;
   /**
@@ -61,6 +65,18 @@ export interface BrokerApi {
   /** Bookies are up, and too few of them take entries, most likely as their disks are full: publishing is refused then, all else works. */
   readonly isOutOfSpace: boolean;
   readonly memory: MessageMemory;
+}
+
+export interface Listener {
+  readonly brokerServiceUrl?: string | undefined;
+  readonly brokerServiceUrlTls?: string | undefined;
+}
+
+export interface BinaryAddresses {
+  /** The broker's advertised host with the ports that it listens on. */
+  readonly own: Listener;
+  /** From the setting `advertisedListeners`, by name. */
+  readonly listeners: Readonly<Record<string, Listener>>;
 }
 
 export interface StorageState {

@@ -116,3 +116,6 @@ export const topicErrors = defineErrors('TOPIC', {
     text: (max: number) => `Context, key and properties of a message have at most ${max} bytes: put what is larger into the payload`,
   },
 });
+
+/** The cause of a `TOPIC_CONSUMER_BUSY` that is about Key_Shared hash ranges. */
+export const keyRangesConflict = 'key-ranges';

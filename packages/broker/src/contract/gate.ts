@@ -4,7 +4,7 @@ import type { Rule } from '../auth/rules.js';
 
 /** What a client shows to say who it is. */
 export interface Credentials {
-  /** A JSON Web Token. */
+  /** A JSON Web Token, or `Basic ` followed by `user:password` in base64. */
   readonly token?: string | undefined;
   /** A client certificate that somebody trusted has signed: whom it names, and until when. */
   readonly certificate?: { readonly role: string; readonly expiresAtMs: number } | undefined;

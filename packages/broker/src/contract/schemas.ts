@@ -32,3 +32,10 @@ export interface Schemas {
   /** The topic has no schema any more; older versions can still be found by their number, unless forced. Resolves with the version that says so; undefined when there was none. */
   delete(topic: TopicName, options: { readonly force: boolean }): Promise<number | undefined>;
 }
+
+/** As Pulsar's schema registry numbers them. */
+export function schemaVersionBytes(version: bigint): Uint8Array {
+  const bytes = Buffer.alloc(8);
+  bytes.writeBigInt64BE(version);
+  return bytes;
+}

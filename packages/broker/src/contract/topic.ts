@@ -11,6 +11,8 @@ export interface Caller {
   /** `/10.0.0.1:5000`, as statistics show it. */
   readonly address: string;
   readonly clientVersion?: string | undefined;
+  /** Properties of a producer or consumer, for the statistics. */
+  readonly metadata?: Readonly<Record<string, string>>;
 }
 
 /** What front ends may ask of any topic served by this broker: docs/internals/front-ends.md. Errors: `topicErrors`. */
@@ -69,6 +71,10 @@ export interface TopicStorage {
   lastSequenceIds(): Promise<ReadonlyMap<string, bigint>>;
   /** The first entry that was published then or later; where the next one comes when there is none. */
   positionAt(publishTimeMs: number): Promise<Position>;
+  /** Resolves a seek target to the start of a new subscription. */
+  startOf(to: SeekTarget): Promise<InitialPosition>;
+  /** The last message that a consumer can receive; undefined if there is none. `batchIndex` is -1 outside a batch. */
+  lastMessage(options: { readonly isCompacted: boolean }): Promise<(Position & { readonly batchIndex: number }) | undefined>;
   /** The `number`th entry from that end, from 1 on; the last one of so many when there are fewer. Undefined: there is none at all. */
   examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined>;
   /** Gives back whole ledgers that nobody needs, without waiting for the time when that happens by itself. */
@@ -142,6 +148,10 @@ export interface ProducerOptions {
   topicEpoch?: number | undefined;
   /** Aborted when nobody waits for its turn any more. */
   giveUp?: AbortSignal | undefined;
+  /** Called when a `WaitForExclusive` producer has to wait. */
+  queued?: () => void;
+  /** Above the backlog quota, `publish` throws instead of waiting. For connections that also carry the acknowledgements that lift it. */
+  failsOverQuota?: boolean;
   caller: Caller;
 }
 
@@ -253,10 +263,12 @@ export interface SubscribeOptions {
   /** Messages that came again so often without being acknowledged go to another topic. */
   deadLetters?: { readonly maxRedeliverCount: number; readonly topic: TopicName } | undefined;
   flow: Flow;
-  /** Of what was compacted, only the last message of each key. Readers alone can want it. */
+  /** Of what was compacted, only the last message of each key. For Exclusive and Failover. */
   isCompacted?: boolean | undefined;
   /** A compacted reader that begins behind a message gets everything since, with what deleted keys, or is `outrun` where some of it is gone, or less is left of all. */
   needsDeletions?: boolean | undefined;
+  /** The session reassembles chunked messages, so only the last chunk takes a slot or permit. */
+  joinsChunks?: boolean | undefined;
   caller: Caller;
 }
 
@@ -280,6 +292,12 @@ export interface ConsumerSession {
   readonly isWritable: boolean;
   /** `outrun`: messages that a reader of a compacted topic has not got were removed. It has to begin again, as it may have missed that a key was deleted. */
   ended(reason: EndReason | 'outrun'): void;
+  /** Failover: whether this consumer is the active one; on joining and on each change. */
+  activeChanged?(isActive: boolean): void;
+  /** The subscription was moved by a seek or reset. */
+  repositioned?(): void;
+  /** The topic is terminated and fully acknowledged. May be called repeatedly. */
+  reachedEnd?(): void;
 }
 
 /** A stored entry on its way to somebody. */

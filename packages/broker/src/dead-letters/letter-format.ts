@@ -1,7 +1,8 @@
 import type { KeyValue, Position, StoredMessage, TopicName } from '@daybook/proto';
-import { batchIn, parseTopicName, partitionedTopicOf, protoErrors } from '@daybook/proto';
+import { parseTopicName, partitionedTopicOf, protoErrors } from '@daybook/proto';
 import type { Letter, MessageRef, Sender } from '../contract/dead-letters.js';
 import type { MessageIds } from '../contract/topic.js';
+import { readableBatch } from '../payloads/decompress.js';
 import { positionText } from '../subscription/explain.js';
 
 /** The properties that Pulsar's clients give a dead letter, including their misspelt one, and ours for a redriven message. */
@@ -30,9 +31,9 @@ export function idsOf({ ledgerId, entryId, batch }: MessageRef): MessageIds {
 
 /** The messages of an entry, each complete in itself. An encrypted batch cannot be split and counts as one message. */
 export function lettersIn({ ledgerId, entryId }: Position, message: StoredMessage): Letter[] {
-  const batch = message.metadata.encryptionKeys.length === 0 ? batchIn(message) : undefined;
+  const batch = readableBatch(message);
   if (batch === undefined) return [{ position: { ledgerId, entryId }, message }];
-  const { messagesInBatch: _count, uncompressedBytes: _bytes, eventTimeMs: _time, ...shared } = message.metadata;
+  const { messagesInBatch: _count, uncompressedBytes: _bytes, compression: _codec, eventTimeMs: _time, ...shared } = message.metadata;
   return batch.map(({ metadata, payload }, index) => ({
     position: { ledgerId, entryId, batch: { index, size: batch.length } },
     message: { ...message, metadata: { ...shared, ...metadata }, payload },

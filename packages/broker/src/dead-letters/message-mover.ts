@@ -99,13 +99,17 @@ export class MessageMover {
       if (arrived.has(refText(position)) || !this.#parts.isWanted(position)) continue;
       if (last === undefined || comparePositions(last.position, position) !== 0) {
         const entry = await this.#parts.log.readOne(position);
-        bytes += entry?.payload.length ?? 0;
-        if (bytes > letterBytesMax && letters.length > 0) return { letters, count };
+
         last = { position, letters: entry === undefined ? [] : lettersIn(position, decodeMessage(entry.payload)) };
+        bytes += entry?.payload.length ?? 0;
       }
       // A note from an earlier release may stand for a whole batch.
       const { batch } = position;
-      letters.push(...(batch === undefined ? unacknowledgedOf(last.letters, this.#parts.cursor) : last.letters.slice(batch.index, batch.index + 1)));
+      const next = batch === undefined ? unacknowledgedOf(last.letters, this.#parts.cursor) : last.letters.slice(batch.index, batch.index + 1);
+      // Out of a compressed batch, they may be larger than their entry.
+      if (batch !== undefined) bytes += next[0]?.message.payload.length ?? 0;
+      if (bytes > letterBytesMax && letters.length > 0) return { letters, count };
+      letters.push(...next);
     }
     return { letters, count: moves.length };
   }

@@ -68,6 +68,12 @@ export class ConnectionLimits {
     return refusal;
   }
 
+  /** The same for a connection that cannot be another broker's. */
+  refusalOfClient(socket: Socket): DaybookError | undefined {
+    if (this.#refusals.has(socket)) this.#refusedCount++;
+    return this.#refusals.get(socket);
+  }
+
   #refusalFor(address: string): DaybookError | undefined {
     const { connectionsMax, connectionsPerAddressMax } = this.#options;
     if (connectionsMax > 0 && this.#count >= connectionsMax) return accessErrors.TOO_MANY_CONNECTIONS(connectionsMax);

@@ -164,6 +164,7 @@ const managedLedgerStatus: StatusTable<typeof managedLedgerErrors> = {
 };
 
 const protoStatus: StatusTable<typeof protoErrors> = {
+  COMMAND_MALFORMED: 400,
   ENTRY_TOO_SHORT: 'internal',
   ENTRY_DIGEST_MISMATCH: 'internal',
   ENTRY_MISPLACED: 'internal',

@@ -161,6 +161,25 @@ export class Forwarder {
     if (error !== undefined) throw await this.#failure(error, brokerId);
   }
 
+  /** Opens a byte stream to another broker on behalf of a client. That broker sends nothing before it has received something. */
+  async tunnel(path: string, brokerId: string, caller: Caller): Promise<Socket> {
+    const upgrade = { connection: 'Upgrade', upgrade: 'websocket' };
+    const headers = { ...(await this.#onward({ headers: upgrade, identity: null }, brokerId)), ...clientHeaders(caller) };
+    const onward = httpRequest({ ...addressOf(brokerId), path, headers, agent: false, ...this.#broker.toBrokers });
+    const timer = this.#clock.after(5000, () => onward.destroy(new Error('no response')));
+    const peer = await new Promise<Socket | Error>((resolve) => {
+      onward.on('error', resolve).once('upgrade', (_, socket: Socket) => resolve(socket));
+      onward.once('response', (response) => resolve(new Error(`status ${response.resume().statusCode}`))).end();
+    });
+    timer.cancel();
+    if (peer instanceof Error) throw await this.#failure(peer, brokerId);
+    const life = this.#broker.whenGone(brokerId, () => peer.destroy());
+    return peer
+      .setNoDelay(true)
+      .on('error', () => peer.destroy())
+      .once('close', () => life.stop());
+  }
+
   /** Forwarded sockets get a legal close and are cut a moment later. */
   close(): void {
     for (const finish of [...this.#pairs]) finish();

@@ -30,7 +30,7 @@ export class PartitionRouter {
   /** Routes messages without a key. */
   #next: number;
 
-  constructor(parameters: RoutingParameters, random: Random, topic: Pick<PartitionedTopic, 'growths'>) {
+  constructor(parameters: RoutingParameters, random: Pick<Random, 'u32'>, topic: Pick<PartitionedTopic, 'growths'>) {
     this.#parameters = parameters;
     this.#topic = topic;
     this.#next = parameters.producerName === undefined ? random.u32() : murmur3(Buffer.from(parameters.producerName));

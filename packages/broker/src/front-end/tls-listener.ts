@@ -1,4 +1,4 @@
-import type { Server } from 'node:http';
+import type { EventEmitter } from 'node:events';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, TLSSocket } from 'node:tls';
 import type { Clock, Logger } from '@daybook/runtime';
@@ -24,9 +24,9 @@ export interface TlsListener {
 
 const handshakeMs = 10_000;
 
-/** Takes encrypted connections for an HTTP server, which serves them as it does the plain ones. `TLS_BAD_FILES`. */
+/** Takes encrypted connections for a server, which serves them as it does the plain ones. `TLS_BAD_FILES`. */
 export async function listenWithTls(
-  http: Server,
+  plain: Pick<EventEmitter, 'emit'>,
   { host, ...options }: TlsOptions & { readonly host: string },
   { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<TlsListener> {
@@ -39,12 +39,12 @@ export async function listenWithTls(
     minVersion: 'TLSv1.2',
     handshakeTimeout: handshakeMs,
   } as const;
-  const server = createServer(settings, (socket) => http.emit('connection', socket));
+  const server = createServer(settings, (socket) => plain.emit('connection', socket));
   if (options.isCertificateRequired) tellRefused(server, { clock, logger, settings: 'brokerClientTlsEnabled, if it is a broker' });
   await new Promise<void>((resolve, reject) => server.once('error', reject).listen(options.port, host, resolve));
   files.onChange((found) => server.setSecureContext(found));
   const { port } = server.address() as AddressInfo;
-  logger.info({ port }, 'WebSocket and REST with TLS');
+  logger.info({ port }, 'accepting TLS connections');
   return {
     port,
     close: () => {

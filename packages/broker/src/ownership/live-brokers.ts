@@ -1,5 +1,6 @@
 import { type MetadataStore, metadataErrors, paths, type Watch, watchOwnKey } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
+import type { BinaryAddresses } from '../contract/broker.js';
 import { changeRecord, encodeRecord, readRecord } from '../policies/records.js';
 
 /** One that lives all the same puts its key again at once, and is believed for so long. */
@@ -14,6 +15,7 @@ export class LiveBrokers {
   readonly #awaited = new Set<{ readonly brokerId: string; readonly listener: () => void }>();
   #watch: Watch | undefined;
   #own: Watch | undefined;
+  #binary: BinaryAddresses | undefined;
   /** Kept up to date from the first {@link whenGone} on. */
   #known: ReadonlySet<string> = new Set();
 
@@ -27,9 +29,19 @@ export class LiveBrokers {
   async register(record: Record<string, unknown>, removed: () => void = () => undefined): Promise<void> {
     const path = paths.broker(this.#brokerId);
     this.#own?.stop();
-    await claimEphemeral(this.#store, path, record, () => true);
+    await claimEphemeral(this.#store, path, { ...record, binary: this.#binary }, () => true);
     // One that took its place has the same address: it is what clients reach now.
     this.#own = watchOwnKey(this.#store, path, (isTaken) => (isTaken ? undefined : removed()));
+  }
+
+  async advertise(binary: BinaryAddresses): Promise<void> {
+    this.#binary = binary;
+    await changeRecord(this.#store, paths.broker(this.#brokerId), (record) => ({ ...record, binary }));
+  }
+
+  async binaryAddressesOf(brokerId: string): Promise<BinaryAddresses | undefined> {
+    if (brokerId === this.#brokerId) return this.#binary;
+    return (await readRecord(this.#store, paths.broker(brokerId)))?.record.binary as BinaryAddresses | undefined;
   }
 
   /** From now on its address may refuse connections although it still closes what it has: nobody may {@link strikeOff} it for that. */

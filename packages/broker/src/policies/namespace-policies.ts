@@ -1,3 +1,4 @@
+import { checkedGrants } from '../auth/grants.js';
 import { type Bundles, bundlesMax, evenBundles } from './bundles.js';
 import { directoryErrors } from './errors.js';
 import { policyTable } from './policy-table.js';
@@ -60,6 +61,7 @@ export function newPolicies(asked: Policies, options: NewPoliciesOptions): Polic
     if (value === null || value === undefined) continue;
     if (key === 'bundles') policies.bundles = askedBundles(value, options.bundlesCount);
     else if (key === 'replication_clusters') policies.replication_clusters = askedClusters(value, policies, options);
+    else if (key === 'auth_policies') policies.auth_policies = checkedGrants(value);
     else if (key === 'properties') policies.properties = askedProperties(value);
     else if (settable.has(key)) policies[key] = settable.get(key)?.(value);
     else if (knownPolicies.has(key) && !isUnset(value) && plain(value) !== plain(policies[key])) throw directoryErrors.POLICY_UNSUPPORTED(key);

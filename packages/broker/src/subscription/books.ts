@@ -33,7 +33,7 @@ export class Books {
   readonly redelivery = this.#entries.redelivery;
   /** Entries with messages that go to a dead-letter topic: their batch indexes, or -1 for the whole entry. */
   readonly #leaving = new PositionMap<Set<number>>();
-  /** Batches that a consumer holds as a whole. */
+  /** Batches that a consumer holds as a whole, and chunks that take no slot. */
   readonly #batches = new PositionMap<HeldBatch>();
   /** Created when the first batch is split. */
   #split: SplitBatches | undefined;
@@ -98,6 +98,7 @@ export class Books {
     const size = message?.metadata.messagesInBatch;
     if (size !== undefined)
       this.#batches.set(position, { size, isOpaque: message?.metadata.encryptionKeys.length !== 0, outstandingCount: messagesCount });
+    else if (messagesCount === 0) this.#batches.set(position, { size: 0, isOpaque: true, outstandingCount: 0 });
     handout.holder.take(messagesCount);
     this.pending.add(position, handout);
     this.#dispatcher?.gave?.(position, handout.holder);
@@ -179,7 +180,7 @@ export class Books {
 
   /** Everything that the consumer holds becomes ready. Only a failure raises the redelivery count. */
   takeBack(consumer: Consumer, { isFailure }: { isFailure: boolean }): void {
-    if (consumer.heldCount > 0) for (const level of this.#levels) level.takeBack(consumer, isFailure);
+    for (const level of this.#levels) level.takeBack(consumer, isFailure);
   }
 
   /** The consumer has left. Its negatively acknowledged messages keep their delay. */

@@ -84,6 +84,7 @@ export class Consumer implements TopicConsumer {
   readonly #negativeAckDelayMaxMs: number;
   readonly ackTimeoutMs: number;
   readonly isCompacted: boolean;
+  readonly joinsChunks: boolean;
   readonly caller: Caller;
   readonly connectedSinceMs: number;
   readonly permits: Permits;
@@ -95,14 +96,14 @@ export class Consumer implements TopicConsumer {
   /** Messages taken in this turn, and where they are booked. */
   turn: { deliveries: Delivery[]; handout: Handout<Consumer> | undefined } | undefined;
   readonly #owner: ConsumerOwner;
-  readonly #session: ConsumerSession;
+  readonly session: ConsumerSession;
   readonly #isInOrder: boolean;
   #isClosed = false;
 
   constructor(parts: ConsumerParts) {
     const { options } = parts;
     this.#owner = parts.owner;
-    this.#session = parts.session;
+    this.session = parts.session;
     this.consumerName = parts.consumerName;
     this.priorityLevel = options.priorityLevel;
     this.keyRanges = options.keyRanges;
@@ -112,6 +113,7 @@ export class Consumer implements TopicConsumer {
     this.#negativeAckDelayMaxMs = options.negativeAckDelayMaxMs ?? options.negativeAckDelayMs;
     this.ackTimeoutMs = options.ackTimeoutMs;
     this.isCompacted = options.isCompacted === true;
+    this.joinsChunks = options.joinsChunks === true;
     this.caller = options.caller;
     this.connectedSinceMs = parts.connectedSinceMs;
     if (options.flow.kind === 'window') this.traffic.lastFlowMs = parts.connectedSinceMs;
@@ -125,7 +127,7 @@ export class Consumer implements TopicConsumer {
 
   /** How many messages it may get right now. */
   get roomCount(): number {
-    if (this.#isClosed || !this.#session.isWritable) return 0;
+    if (this.#isClosed || !this.session.isWritable) return 0;
     return Math.max(0, Math.min(this.permits.available, this.unackedMax - this.heldCount));
   }
 
@@ -139,7 +141,7 @@ export class Consumer implements TopicConsumer {
   }
 
   get isWritable(): boolean {
-    return this.#session.isWritable;
+    return this.session.isWritable;
   }
 
   /** How long a message waits that was given back `count` times before. */
@@ -163,7 +165,7 @@ export class Consumer implements TopicConsumer {
   flush(): void {
     const turn = this.turn;
     this.turn = undefined;
-    if (turn !== undefined && !this.#isClosed) this.#session.deliver(turn.deliveries);
+    if (turn !== undefined && !this.#isClosed) this.session.deliver(turn.deliveries);
   }
 
   permit(count: number): void {
@@ -214,7 +216,7 @@ export class Consumer implements TopicConsumer {
   end(reason: EndReason | 'outrun'): void {
     if (this.#isClosed) return;
     this.close();
-    this.#session.ended(reason);
+    this.session.ended(reason);
   }
 }
 

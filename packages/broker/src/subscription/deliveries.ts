@@ -1,6 +1,7 @@
 import type { MessageRef } from '../contract/dead-letters.js';
 import type { Delivery } from '../contract/topic.js';
 import { idsOf, lettersIn } from '../dead-letters/letter-format.js';
+import { isLeadingChunk } from '../payloads/chunks.js';
 import type { Books } from './books.js';
 import { type Consumer, EntryDelivery } from './consumer.js';
 import { DeadLetters } from './dead-letters.js';
@@ -41,6 +42,7 @@ export class Deliveries {
     }
     if (message !== undefined && this.#divert(position, delivery.redeliveryCount, consumer)) return;
     this.messagesPerEntry += (delivery.messagesCount - this.messagesPerEntry) / 16;
+    if (consumer.joinsChunks && message !== undefined && isLeadingChunk(message.metadata)) delivery.messagesCount = 0;
     const turn = turnOf(consumer, touched);
     turn.handout ??= this.#books.pending.open(consumer, this.#deadlineMs(consumer));
     this.#books.give(delivery, turn.handout);

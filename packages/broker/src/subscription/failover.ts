@@ -49,8 +49,10 @@ export class FailoverDispatcher implements Dispatcher {
   }
 
   #become(consumers: readonly Consumer[]): void {
+    const [known, before] = [this.#consumers, this.#active];
     this.#consumers = consumers;
     this.#active = this.#choose();
+    for (const one of consumers) if (this.#active !== before || !known.includes(one)) one.session.activeChanged?.(one === this.#active);
     // Only one consumer holds messages at a time, and the active one never waits for itself.
     this.#former = consumers.find((one) => one !== this.#active && one.heldCount > 0);
   }

@@ -1,5 +1,5 @@
 import { mixed, murmur3, type Position } from '@daybook/proto';
-import { topicErrors } from '../contract/errors.js';
+import { keyRangesConflict, topicErrors } from '../contract/errors.js';
 import type { KeyRange, ReadEntry } from '../contract/topic.js';
 import type { Consumer } from './consumer.js';
 import type { Dispatcher } from './dispatcher.js';
@@ -30,7 +30,7 @@ export class KeySharedDispatcher implements Dispatcher {
         throw topicErrors.CONSUMER_BUSY('The consumers of this subscription either all name their key ranges, or none does');
       }
       if (consumer.keyRanges?.some((range) => other.keyRanges?.some((taken) => range.first <= taken.last && taken.first <= range.last))) {
-        throw topicErrors.CONSUMER_BUSY(`Consumer ${other.consumerName} has some of these key ranges`);
+        throw topicErrors.CONSUMER_BUSY(`Consumer ${other.consumerName} has some of these key ranges`, { cause: keyRangesConflict });
       }
     }
     // Consumers may share a name.

@@ -1,6 +1,11 @@
+import type { ReadEntry } from '../contract/topic.js';
+import { isLeadingChunk } from '../payloads/chunks.js';
 import type { Consumer } from './consumer.js';
 import type { Dispatcher } from './dispatcher.js';
 import { ReadyQueue } from './ready-messages.js';
+
+/** Bounds the chunked messages whose producers died before the last chunk. */
+const chunkedMax = 1000;
 
 /** Consumers of one priority level and whose turn it is. */
 interface Level {
@@ -16,6 +21,10 @@ export class SharedDispatcher implements Dispatcher {
   readonly ready = new ReadyQueue();
   readonly activeConsumer = undefined;
   readonly #levels: Level[] = [];
+  /** The consumer of each chunked message in progress, by uuid: it needs all chunks. */
+  readonly #chunked = new Map<string, Consumer>();
+  /** The next entry is a chunk for this consumer, so nothing is read until it has room. */
+  #awaited: Consumer | undefined;
 
   get consumers(): readonly Consumer[] {
     return this.#levels.flatMap((level) => level.consumers);
@@ -31,6 +40,8 @@ export class SharedDispatcher implements Dispatcher {
   }
 
   remove(consumer: Consumer): void {
+    if (this.#awaited === consumer) this.#awaited = undefined;
+    for (const [uuid, owner] of this.#chunked) if (owner === consumer) this.#chunked.delete(uuid);
     const index = this.#levels.findIndex((level) => level.consumers.includes(consumer));
     const level = this.#levels[index];
     if (level === undefined) return;
@@ -42,12 +53,28 @@ export class SharedDispatcher implements Dispatcher {
   }
 
   get roomCount(): number {
+    if (this.#awaited?.roomCount === 0) return 0;
     let total = 0;
     for (const level of this.#levels) for (const consumer of level.consumers) total += consumer.roomCount;
     return total;
   }
 
-  next(): Consumer | undefined {
+  next({ message }: ReadEntry): Consumer | undefined {
+    this.#awaited = undefined;
+    const uuid = message?.metadata.uuid;
+    if (message === undefined || uuid === undefined) return this.#nextInTurn();
+    const consumer = this.#chunked.get(uuid) ?? this.#nextInTurn();
+    if (consumer === undefined || consumer.roomCount === 0) {
+      this.#awaited = consumer;
+      return undefined;
+    }
+    if (isLeadingChunk(message.metadata)) this.#chunked.set(uuid, consumer);
+    else this.#chunked.delete(uuid);
+    if (this.#chunked.size > chunkedMax) this.#chunked.delete(this.#chunked.keys().next().value as string);
+    return consumer;
+  }
+
+  #nextInTurn(): Consumer | undefined {
     for (const level of this.#levels) {
       const { consumers } = level;
       for (let tried = 0; tried < consumers.length; tried++) {

@@ -10,6 +10,8 @@ export interface DispatchLimits {
   readBytesMax: number;
   /** For the places of messages that wait for their time, in each subscription; what goes beyond is read again from the log. */
   delayedBytesMax: number;
+  /** How often an age-based backlog quota reads the oldest message. */
+  quotaCheckMs: number;
 }
 
 /** The topic, as its subscriptions see it. */

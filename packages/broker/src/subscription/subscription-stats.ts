@@ -75,6 +75,7 @@ export function consumerStats(consumer: MeasuredConsumer, monoMs: number): Consu
     avgMessagesPerEntry: Math.round(traffic.messagesOutCount / Math.max(1, traffic.entriesOutCount)),
     blockedConsumerOnUnackedMsgs: consumer.unackedMax !== undefined && consumer.heldCount >= consumer.unackedMax,
     address: caller.address,
+    metadata: { ...caller.metadata },
     connectedSince: isoTime(consumer.connectedSinceMs),
     clientVersion: caller.clientVersion ?? '',
     lastAckedTime: isoTime(traffic.lastAckedMs),

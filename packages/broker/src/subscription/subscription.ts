@@ -232,6 +232,7 @@ export class Subscription implements ConsumerOwner {
     const isDurable = set(this.cursor);
     this.#readAgainFrom(this.cursor.markDelete);
     this.#reader.retry(Number.POSITIVE_INFINITY);
+    for (const { session } of [...this.consumers]) session.repositioned?.();
     await isDurable;
   }
 
@@ -389,6 +390,7 @@ export class Subscription implements ConsumerOwner {
   /** Starts the next read if there is room for what it brings: given-back messages first, then new ones. */
   #step(): void {
     if (this.#isClosed || !this.#reader.canRead) return;
+    if (this.#parts.log.terminatedAt !== undefined && this.cursor.backlog === 0) for (const { session } of this.consumers) session.reachedEnd?.();
     const roomCount = Math.ceil(this.#allow(this.#dispatcher?.roomCount ?? 0) / this.#deliveries.messagesPerEntry);
     if (roomCount === 0) return;
     if (this.#delayed.nextDueMs !== undefined) {

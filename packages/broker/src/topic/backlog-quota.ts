@@ -7,7 +7,7 @@ import type { OldestMessages } from './oldest-messages.js';
 
 /** While producers wait for the end of it. */
 const excessPauseMs = 100;
-const agePauseMs = 1000;
+
 /** An eviction leaves some room, so that not every message needs one. */
 const leftByEviction = 0.9;
 
@@ -15,6 +15,7 @@ export interface BacklogQuotaParts {
   readonly clock: Clock;
   readonly log: ManagedLedger;
   readonly oldest: OldestMessages;
+  readonly agePauseMs: number;
   /** Of durable subscriptions. */
   cursors(): readonly Cursor[];
   /** Every subscription passes what is up to here. */
@@ -113,7 +114,7 @@ export class BacklogQuota {
       // What cannot be read right now is as old as it was.
       this.#oldestMs = await oldest.publishTimeMs().catch(() => this.#oldestMs);
       if (this.#isClosed) return;
-      this.#timer.arm(clock.monoMs() + (this.#isTooOld ? excessPauseMs : agePauseMs));
+      this.#timer.arm(clock.monoMs() + (this.#isTooOld ? excessPauseMs : this.#parts.agePauseMs));
     }
     if (this.excess === undefined) lifted();
   }

@@ -3,6 +3,7 @@ import type { Clock, Logger } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
 import type { MessageFacts } from '../contract/topic.js';
 import { type Cursor, deduplicationCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import { isLeadingChunk } from '../payloads/chunks.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { DueTimer } from '../subscription/due-timer.js';
 import { Deduplication } from './deduplication.js';
@@ -22,9 +23,9 @@ export interface DeduplicationSettings {
 
 type SequenceFacts = Pick<MessageFacts, 'producerName' | 'sequenceId' | 'highestSequenceId' | 'chunkId' | 'chunksCount'>;
 
-/** Chunks of a message share its sequence id, which counts with the last one. */
-function isComplete({ chunkId, chunksCount = 1 }: SequenceFacts): boolean {
-  return chunkId === undefined || chunkId === chunksCount - 1;
+/** Clients may send 0 for "no highest id". */
+function highestOf({ sequenceId, highestSequenceId }: SequenceFacts): bigint {
+  return highestSequenceId || sequenceId;
 }
 
 /** Of policies that are in effect. */
@@ -120,14 +121,13 @@ export class DeduplicationLog {
     this.#known?.disconnected(producerName, this.#parts.clock.monoMs());
   }
 
-  isDuplicate({ producerName, sequenceId, highestSequenceId = sequenceId }: SequenceFacts): boolean {
-    return this.#known?.isDuplicate(producerName, highestSequenceId) === true;
+  isDuplicate(facts: SequenceFacts): boolean {
+    return this.#known?.isDuplicate(facts.producerName, highestOf(facts)) === true;
   }
 
-  /** An append: of what is no duplicate. */
+  /** An append that is no duplicate. The chunks of a message share its sequence id, which counts with the last one. */
   published(facts: SequenceFacts): void {
-    const { producerName, sequenceId, highestSequenceId = sequenceId } = facts;
-    if (isComplete(facts)) this.#known?.published(producerName, highestSequenceId);
+    if (!isLeadingChunk(facts)) this.#known?.published(facts.producerName, highestOf(facts));
     else this.#known?.begin(1);
   }
 
@@ -186,8 +186,7 @@ export class DeduplicationLog {
       for (const entry of entries) {
         at = entry.position;
         const metadata = new EntryDelivery(entry).message?.metadata;
-        if (metadata !== undefined && isComplete(metadata))
-          found.found(metadata.producerName, metadata.highestSequenceId ?? metadata.sequenceId, clock.monoMs());
+        if (metadata !== undefined && !isLeadingChunk(metadata)) found.found(metadata.producerName, highestOf(metadata), clock.monoMs());
       }
       if (entries.length === 0) break;
     }

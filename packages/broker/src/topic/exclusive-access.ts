@@ -46,7 +46,7 @@ export class ExclusiveAccess {
   }
 
   /** `join` is called when the topic is this producer's, in the same turn. `TOPIC_PRODUCER_FENCED`. */
-  async take({ accessMode, topicEpoch, giveUp }: ProducerOptions, join: (epoch: number) => Producer): Promise<Producer> {
+  async take({ accessMode, topicEpoch, giveUp, queued }: ProducerOptions, join: (epoch: number) => Producer): Promise<Producer> {
     const { producers, epoch, raiseEpoch } = this.#parts;
     if (topicEpoch !== undefined && topicEpoch < epoch()) {
       throw topicErrors.PRODUCER_FENCED(`Topic epoch has already moved. Current epoch: ${epoch()}, Producer epoch: ${topicEpoch}`);
@@ -54,8 +54,10 @@ export class ExclusiveAccess {
     const turn: Turn = { producer: undefined };
     if (accessMode === 'ExclusiveWithFencing') this.#takeFromAll(turn);
     else if (this.#turn === undefined && this.#waiting.length === 0 && producers().length === 0) this.#turn = turn;
-    else if (accessMode === 'WaitForExclusive') await this.#wait(turn, giveUp);
-    else throw topicErrors.PRODUCER_FENCED(this.#holder);
+    else if (accessMode === 'WaitForExclusive') {
+      queued?.();
+      await this.#wait(turn, giveUp);
+    } else throw topicErrors.PRODUCER_FENCED(this.#holder);
     try {
       const taken = topicEpoch === epoch() ? topicEpoch : await raiseEpoch();
       if (this.#turn !== turn) throw topicErrors.PRODUCER_FENCED('Another producer has taken the topic');

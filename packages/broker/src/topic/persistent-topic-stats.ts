@@ -130,6 +130,7 @@ export function publisherStats({ inflow, producerId, producerName, caller, conne
     producerId,
     producerName,
     address: caller.address,
+    metadata: { ...caller.metadata },
     connectedSince: isoTime(connectedSinceMs),
     clientVersion: caller.clientVersion ?? '',
   };

@@ -254,6 +254,7 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
         topicName: this.name.full,
         log: this.#log,
         oldest: this.oldest,
+        agePauseMs: this.#host.limits.quotaCheckMs,
         evict: (upTo) => this.subscriptions.evict(upTo),
         cursors: () => this.subscriptions.durableCursors(),
         publish: (held) => this.#publishHeld(held),
@@ -291,6 +292,7 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
     this.#assertOpen();
     this.#assertNotTerminated();
     if (this.producers.count >= producersMax) throw topicErrors.TOO_MANY_PRODUCERS(this.name.full, producersMax);
+    this.#control?.quota?.publishing();
     const excess = this.#control?.quota?.excess;
     if (excess !== undefined) throw topicErrors.PRODUCER_OVER_QUOTA(excess.detail);
     const join = (topicEpoch: number | undefined) => {
@@ -421,6 +423,7 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
     this.#assertOpen();
     const isNew = this.#log.terminatedAt === undefined;
     const last = await this.#log.terminate();
+    for (const subscription of this.subscriptions.list()) subscription.wake();
     if (isNew)
       this.#host.logger.info({ topic: this.name.full, last, caller: caller?.address }, 'the topic was terminated: it takes no more messages');
     return last;

@@ -23,6 +23,7 @@ export class Producer implements TopicProducer {
   readonly caller: Caller;
   readonly connectedSinceMs: number;
   readonly accessMode: AccessMode;
+  readonly failsOverQuota: boolean;
   readonly topicEpoch: number | undefined;
   readonly inflow = new Inflow();
   readonly session: ProducerSession;
@@ -49,6 +50,7 @@ export class Producer implements TopicProducer {
     this.caller = parts.options.caller;
     this.connectedSinceMs = parts.connectedSinceMs;
     this.accessMode = parts.options.accessMode ?? 'Shared';
+    this.failsOverQuota = parts.options.failsOverQuota === true;
     this.topicEpoch = parts.topicEpoch;
     const lastSequenceId = parts.owner.deduplication.joined(parts.producerName);
     this.#nextSequenceId = (parts.options.initialSequenceId ?? lastSequenceId ?? -1n) + 1n;

@@ -66,7 +66,8 @@ export class PublishControl {
   admit(producer: Producer, entry: Uint8Array, facts: MessageFacts): boolean {
     this.quota?.publishing();
     const excess = this.quota?.excess;
-    if (excess?.action === 'producer_exception') throw topicErrors.QUOTA_EXCEEDED(this.#parts.topicName, excess.detail);
+    if (excess !== undefined && (excess.action === 'producer_exception' || producer.failsOverQuota))
+      throw topicErrors.QUOTA_EXCEEDED(this.#parts.topicName, excess.detail);
     if (excess === undefined && this.#held.length === 0) return true;
     if (entry.length > entryPayloadBytesMax) throw ledgerErrors.TOO_LARGE(entry.length, entryPayloadBytesMax);
     this.#held.push({ producer, entry: Uint8Array.from(entry), facts: keptFacts(facts) });

@@ -1,8 +1,9 @@
 import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
-import type { InitialPosition, MessageIds } from '../contract/topic.js';
+import type { InitialPosition, MessageIds, SeekTarget } from '../contract/topic.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { EntryDelivery } from '../subscription/consumer.js';
+import { lastPublishedBefore } from './publish-times.js';
 
 /** After which position a new subscription begins; what lies outside the log begins at its nearer end. */
 export function startOf(log: ManagedLedger, initial: InitialPosition): Position {
@@ -31,6 +32,8 @@ export async function withBatchSize(log: ManagedLedger, id: MessageIds): Promise
   return batchSize === undefined ? { ledgerId: id.ledgerId, entryId: id.entryId } : { ...id, batchSize };
 }
 
-export async function resolvedStart(log: ManagedLedger, start: InitialPosition): Promise<InitialPosition> {
-  return typeof start === 'string' ? start : { ...start, position: await withBatchSize(log, start.position) };
+export async function resolvedStart(log: ManagedLedger, start: SeekTarget): Promise<InitialPosition> {
+  if (typeof start === 'string') return start;
+  if ('publishTimeMs' in start) return { position: await lastPublishedBefore(log, start.publishTimeMs), isInclusive: false };
+  return { ...start, position: await withBatchSize(log, start.position) };
 }

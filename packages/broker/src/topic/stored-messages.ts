@@ -1,15 +1,26 @@
 import { comparePositions, entryId, type LedgerId, type Position, type TopicName } from '@daybook/proto';
+import { decodeCompactedEntry } from '../compaction/compacted-entry.js';
 import type { Compaction } from '../compaction/compaction.js';
 import type { TopicDeadLetters } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
-import type { BacklogAnalysis, Caller, InitialPosition, MessageIds, ReadEntry, SubscriptionNotes, TopicStorage } from '../contract/topic.js';
+import type {
+  BacklogAnalysis,
+  Caller,
+  InitialPosition,
+  MessageIds,
+  ReadEntry,
+  SeekTarget,
+  SubscriptionNotes,
+  TopicStorage,
+} from '../contract/topic.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { deadLetterCursor } from '../managed-ledger/managed-ledger-api.js';
 import { EntryDelivery } from '../subscription/consumer.js';
+import { indexesExcept } from '../subscription/split-batches.js';
 import { isReplicated, replicatedMark } from '../subscription/subscription-stats.js';
 import type { DeduplicationLog } from './deduplication-log.js';
 import { lastPublishedBefore } from './publish-times.js';
-import { startOf, withBatchSize } from './start-position.js';
+import { resolvedStart, startOf, withBatchSize } from './start-position.js';
 import type { Subscriptions } from './subscriptions.js';
 import type { TopicHost } from './topic-host.js';
 
@@ -78,6 +89,22 @@ export class StoredMessages implements TopicStorage {
     return before.ledgerId === log.lastConfirmed.ledgerId && before.entryId === log.lastConfirmed.entryId
       ? { ledgerId: before.ledgerId, entryId: entryId(before.entryId + 1) }
       : log.next(before);
+  }
+
+  startOf(to: SeekTarget): Promise<InitialPosition> {
+    return resolvedStart(this.#log, to);
+  }
+
+  async lastMessage({ isCompacted }: { isCompacted: boolean }): ReturnType<TopicStorage['lastMessage']> {
+    const compacted = isCompacted ? await this.#topic.compaction.open(() => {}) : undefined;
+    compacted?.stop();
+    const isInCompacted = compacted !== undefined && (this.#log.entriesCount === 0 || comparePositions(this.#log.lastConfirmed, compacted.upTo) <= 0);
+    const log = isInCompacted ? compacted.log : this.#log;
+    const stored = await log.readOne(log.lastConfirmed);
+    if (stored === undefined) return undefined;
+    const { entry, droppedIndexes } = isInCompacted ? decodeCompactedEntry(stored.payload) : { entry: stored, droppedIndexes: [] };
+    const size = new EntryDelivery(entry).message?.metadata.messagesInBatch ?? 0;
+    return { ...entry.position, batchIndex: indexesExcept(size, droppedIndexes).at(-1) ?? -1 };
   }
 
   async examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {

@@ -15,7 +15,6 @@ import { Subscription } from '../subscription/subscription.js';
 import type { DispatchLimits, SubscriptionHost } from '../subscription/subscription-parts.js';
 import type { Inflow } from '../subscription/traffic.js';
 import type { GroupRate } from './group-rates.js';
-import { lastPublishedBefore } from './publish-times.js';
 import { begun, resolvedStart, startOf } from './start-position.js';
 import { Tombstones } from './tombstones.js';
 
@@ -205,10 +204,7 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   async placeOf(to: SeekTarget): Promise<(cursor: Cursor) => Promise<void>> {
-    const isTime = typeof to === 'object' && 'publishTimeMs' in to;
-    const start = isTime
-      ? { position: await lastPublishedBefore(this.#log, to.publishTimeMs), isInclusive: false }
-      : await resolvedStart(this.#log, to);
+    const start = await resolvedStart(this.#log, to);
     const mark = startOf(this.#log, start);
     return async (cursor) => {
       const isDurable = cursor.reset(mark);

@@ -13,6 +13,7 @@ import type {
   TopicConsumer,
 } from '../contract/topic.js';
 import { type CloseCode, closeCodes } from '../front-end/close-codes.js';
+import { ChunkJoiner } from '../payloads/chunks.js';
 import { caughtUpAnswer, endOfTopicAnswer, seekAnswer, startAnswer } from './answer-frames.js';
 import { moveSession, type SessionParts } from './attach-session.js';
 import { type Command, scanAcknowledgement } from './command-frame.js';
@@ -43,6 +44,7 @@ export class ConsumerSocket implements ConsumerSession, SessionHandler {
   readonly #options: ConsumerSocketOptions;
   readonly #session: ClientSession;
   readonly #writer: DeliveryWriter;
+  readonly #chunks = new ChunkJoiner((ids) => this.#chunksLost(ids));
   /** Messages handed over and not sent yet: between those with many properties others get their turn. */
   #unsent: readonly Delivery[] = nothing;
   /** Messages of the first one of these that went out: in pull mode the rest of a batch waits for permits. */
@@ -76,6 +78,7 @@ export class ConsumerSocket implements ConsumerSession, SessionHandler {
         initial: subscribe.isDurable ? subscribe.initial : this.#resumeAt,
         consumerName: this.#consumerName,
         caller: this.#session.caller,
+        joinsChunks: true,
       },
       this,
     );
@@ -105,7 +108,7 @@ export class ConsumerSocket implements ConsumerSession, SessionHandler {
       return;
     }
     const acknowledged = scanAcknowledgement(data);
-    if (acknowledged !== undefined) consumer.acknowledge([acknowledged]);
+    if (acknowledged !== undefined) consumer.acknowledge(this.#chunks.withChunks([acknowledged]));
     else this.#obey(this.#options.readCommand(data), consumer);
   }
 
@@ -138,8 +141,18 @@ export class ConsumerSocket implements ConsumerSession, SessionHandler {
   }
 
   deliver(deliveries: readonly Delivery[]): void {
-    this.#unsent = deliveries;
+    this.#unsent = this.#chunks.join(deliveries);
     this.#send();
+  }
+
+  /** A subscription keeps them unacknowledged. A reader, which may have started in the middle of the message, moves on. */
+  #chunksLost(ids: readonly Position[]): void {
+    const { topic, logger, subscribe } = this.#options;
+    logger.warn({ topic: topic.full, position: ids.at(-1) }, 'a chunked message is incomplete or too large, and is not delivered');
+    if (!subscribe.isDurable) this.#consumer?.acknowledge(ids);
+    // The client will not use the permit that the last chunk has taken.
+    if (subscribe.flow.kind === 'credit' && subscribe.flow.pool !== undefined) subscribe.flow.pool.take(-1);
+    else if (this.#isPulling) this.#consumer?.permit(1);
   }
 
   /** As many as take no longer than others can wait; in pull mode as many as were asked for, also of a batch. */
@@ -212,13 +225,13 @@ export class ConsumerSocket implements ConsumerSession, SessionHandler {
   #obey(command: Command, consumer: TopicConsumer): void {
     switch (command.kind) {
       case 'acknowledge':
-        consumer.acknowledge(command.ids);
+        consumer.acknowledge(this.#chunks.withChunks(command.ids));
         break;
       case 'acknowledge-up-to':
         this.#acknowledgeUpTo(command.ids, consumer);
         break;
       case 'negative-acknowledge':
-        consumer.negativeAcknowledge(command.ids, command.delayMs);
+        consumer.negativeAcknowledge(this.#chunks.withChunks(command.ids), command.delayMs);
         break;
       case 'seek':
         this.#seek(command.to, consumer);
@@ -275,6 +288,7 @@ export class ConsumerSocket implements ConsumerSession, SessionHandler {
   #acknowledgeUpTo(ids: readonly MessageIds[], consumer: TopicConsumer): void {
     try {
       consumer.acknowledge(ids, { isCumulative: true });
+      this.#chunks.forgetUpTo(consumer.markDelete);
     } catch (error) {
       this.#commandFailed('acknowledgeCumulative', error);
     }

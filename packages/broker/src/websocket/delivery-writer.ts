@@ -1,14 +1,7 @@
-import {
-  type BatchedMessage,
-  batchIn,
-  type MessageMetadata,
-  messageIdText,
-  partitionedTopicOf,
-  type StoredMessage,
-  type TopicName,
-} from '@daybook/proto';
+import { type BatchedMessage, type MessageMetadata, messageIdText, partitionedTopicOf, type StoredMessage, type TopicName } from '@daybook/proto';
 import type { Delivery } from '../contract/topic.js';
 import { eventTimeMsOf } from '../front-end/entry-codec.js';
+import { decompressed, readableBatch } from '../payloads/decompress.js';
 import { type DeliveredMessage, deliveryText, jsonText } from './answer-frames.js';
 import type { ClientSession } from './session-socket.js';
 
@@ -54,8 +47,10 @@ export class DeliveryWriter {
     }
     const { ledgerId, entryId } = entry.position;
     const messageId = messageIdText(ledgerId, entryId, this.#partition, -1, 0);
+    const plain = decompressed(message);
+    if (plain === undefined) return undefined;
     const eventTimeMs = eventTimeMsOf(entry.payload, message);
-    this.#add({ messageId, properties, publishTimeMs, redeliveryCount, eventTimeMs, partitionKey, metadata: message.metadata }, message.payload);
+    this.#add({ messageId, properties, publishTimeMs, redeliveryCount, eventTimeMs, partitionKey, metadata: message.metadata }, plain.payload);
     return properties.length;
   }
 
@@ -76,7 +71,7 @@ export class DeliveryWriter {
   #messagesOf(delivery: Delivery, message: StoredMessage): readonly IndexedMessage[] | undefined {
     if (this.#batch?.delivery === delivery) return this.#batch.messages;
     const acknowledged = new Set(delivery.acknowledgedIndexes);
-    const messages = batchIn(message)
+    const messages = readableBatch(message)
       ?.map((one, index) => ({ ...one, index }))
       .filter(({ index }) => !acknowledged.has(index));
     this.#batch = messages && { delivery, messages };

@@ -1,6 +1,7 @@
 import { JsonSyntaxError, type LiteralJson, messageMetadataBytesMax, NumberText, parseLiteralJson, unescapedText } from '@daybook/proto';
 import { topicErrors } from '../contract/errors.js';
 import { smallMessageBytes } from '../contract/message-memory.js';
+import { schemaVersionBytes } from '../contract/schemas.js';
 import { PublishRequest } from '../front-end/entry-codec.js';
 import { parseOffsetTime } from '../front-end/iso-time.js';
 import { base64Fault, decodeBase64, paddingOf } from '../front-end/strict-base64.js';
@@ -207,13 +208,6 @@ function fill(members: Map<string, LiteralJson>, payload: LiteralJson | Buffer |
   }
   const dueMs = deliverAfterMs > 0n ? BigInt.asIntN(64, BigInt(nowMs) + deliverAfterMs) : deliverAtMs;
   if (deliverAfterMs > 0n || deliverAtMs > 0n) request.deliverAtMs = Number(dueMs);
-}
-
-/** As Pulsar's schema registry numbers them. */
-export function schemaVersionBytes(version: bigint): Uint8Array {
-  const bytes = Buffer.alloc(8);
-  bytes.writeBigInt64BE(version);
-  return bytes;
 }
 
 /** A lower bound of the bytes it takes in an entry. */

@@ -11,12 +11,12 @@ import {
   type TopicName,
   topicNameOf,
 } from '@daybook/proto';
+import { schemaVersionBytes } from '../contract/schemas.js';
 import type { AccessMode, Flow, InitialPosition, KeyRange, SubscribeOptions, SubscriptionType } from '../contract/topic.js';
 import { readEncryptionKeys } from '../front-end/encryption.js';
 import { Refused } from '../front-end/error-mapping.js';
 import { parseMessageId } from '../front-end/message-id-text.js';
 import { parseRequestTarget, type RequestTarget } from '../front-end/request-target.js';
-import { schemaVersionBytes } from './producer-frame.js';
 
 /** A path or parameter that cannot be taken, in Pulsar's words. */
 export class InvalidParameter extends Refused {

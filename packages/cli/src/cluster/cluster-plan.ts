@@ -57,6 +57,9 @@ export function planMembers(request: ClusterRequest): MemberPlan[] {
   });
   const brokers = request.ports.brokers.map((port, index): MemberPlan => {
     const settings = { ...choices.broker, ...given.broker.settings };
+    // Like HTTP ports, these count up from the given one.
+    for (const name of ['brokerServicePort', 'brokerServicePortTls'])
+      if (Number(settings[name]) > 0) settings[name] = String(Number(settings[name]) + index);
     const words = ['broker', ...place(request.host, port), ...common, ...assignments(settings)];
     return { role: 'broker', name: `broker-${index + 1}`, arguments: words, environment: given.broker.environment };
   });

@@ -15,7 +15,8 @@ const harmless: readonly RegExp[] = [
 ];
 
 /** Built-in Pulsar classes whose behaviour Daybook has. */
-const builtIn = /^org\.apache\.pulsar\.[a-z.]+\.(AuthenticationProvider(Token|Tls|OpenID)|PulsarAuthorizationProvider|DefaultPulsarSslFactory)$/;
+const builtIn =
+  /^org\.apache\.pulsar\.[a-z.]+\.(AuthenticationProvider(Token|Tls|OpenID|Basic)|PulsarAuthorizationProvider|DefaultPulsarSslFactory)$/;
 
 /** Protections whose names do not mention security. */
 const others =

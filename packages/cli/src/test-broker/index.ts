@@ -67,6 +67,10 @@ class RunningDaybook implements TestDaybook {
     return `http://127.0.0.1:${this.port}`;
   }
 
+  get serviceUrl(): string {
+    return this.#broker.serviceUrl;
+  }
+
   async advance(duration: Duration): Promise<void> {
     const ms = durationMs(duration);
     this.#checkOpen();
@@ -96,7 +100,12 @@ class RunningDaybook implements TestDaybook {
 
   async #restart(): Promise<void> {
     await this.#broker.kill();
-    this.#broker = await openMemoryBroker(this.#world, this.#config, this.#faults, this.port);
+    this.#broker = await openMemoryBroker(
+      this.#world,
+      { ...this.#config, brokerServicePort: Number(new URL(this.serviceUrl).port) },
+      this.#faults,
+      this.port,
+    );
   }
 
   close(): Promise<void> {

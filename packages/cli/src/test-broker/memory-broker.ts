@@ -44,6 +44,7 @@ const logger: Logger = {
 
 /** One life of a broker. */
 export interface MemoryBroker {
+  readonly serviceUrl: string;
   close(): Promise<void>;
   /** As by kill -9: connections break, and what was not stored is lost. */
   kill(): Promise<void>;
@@ -69,6 +70,7 @@ export async function openMemoryBroker(world: MemoryWorld, config: BrokerConfig,
     logger,
     host,
     port,
+    binary: { port: Math.max(0, config.brokerServicePort ?? 0) },
     limits: { messageBytesMax: config.maxMessageSize },
     allowedOrigins: config.allowedOrigins,
     allowedHosts: config.allowedHosts,
@@ -77,14 +79,17 @@ export async function openMemoryBroker(world: MemoryWorld, config: BrokerConfig,
     throw error;
   });
   const sockets = new Set<Socket>();
-  frontEnd.server.on('connection', (socket: Socket) => {
-    sockets.add(socket);
-    socket.once('close', () => sockets.delete(socket));
-    socket.unref();
-  });
-  // A test that forgets to close it ends all the same.
-  frontEnd.server.unref();
+  for (const server of [frontEnd.server, frontEnd.binary.server]) {
+    server.on('connection', (socket: Socket) => {
+      sockets.add(socket);
+      socket.once('close', () => sockets.delete(socket));
+      socket.unref();
+    });
+    // A test that forgets to close it ends all the same.
+    server.unref();
+  }
   return {
+    serviceUrl: frontEnd.binary.urls.brokerServiceUrl as string,
     close: async () => {
       await frontEnd.close();
       await closeBroker();

@@ -29,6 +29,8 @@ export interface StartOptions {
 export interface TestDaybook {
   /** `http://127.0.0.1:PORT`, for clients. */
   readonly url: string;
+  /** `pulsar://127.0.0.1:PORT`, for Pulsar's own clients. */
+  readonly serviceUrl: string;
   readonly port: number;
   /**
    * Moves the broker's time on: delayed messages come, old ones expire, time-outs pass, in their order. Consumers get a moment for what comes to them meanwhile.

@@ -1,4 +1,5 @@
 import { topicErrors } from '../../contract/errors.js';
+import { listenerOf } from '../../front-end/listeners.js';
 import { jsonAnswer, textAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { object, plainText, type Routes, tells } from '../route.js';
@@ -6,7 +7,7 @@ import type { RouteContext } from './route-context.js';
 
 const one = '/lookup/v2/topic/:domain/:tenant/:namespace/:topic';
 
-/** `/lookup/v2`: which broker serves a topic. There is no binary protocol yet, so that the addresses for it are empty. */
+/** `/lookup/v2`: which broker serves a topic. */
 export function addLookupRoutes(routes: Routes, { broker }: RouteContext): void {
   const nameOf = (call: Call) => call.topic(call.parameter('domain'));
   routes
@@ -14,7 +15,10 @@ export function addLookupRoutes(routes: Routes, { broker }: RouteContext): void 
       const name = nameOf(call);
       if ((await broker.directory.namespace(name.namespaceName)) === undefined) throw topicErrors.NAMESPACE_NOT_FOUND();
       const owner = await broker.owner(name);
-      return jsonAnswer({ brokerUrl: '', httpUrl: `http://${owner.brokerId}`, nativeUrl: '', brokerUrlSsl: '' });
+      const addresses = await broker.binaryAddressesOf(owner.brokerId);
+      const { brokerServiceUrl: brokerUrl = '', brokerServiceUrlTls: brokerUrlTls } =
+        addresses === undefined ? {} : listenerOf(addresses, call.query.listenerName);
+      return jsonAnswer({ brokerUrl, brokerUrlTls, httpUrl: `http://${owner.brokerId}`, nativeUrl: brokerUrl, brokerUrlSsl: brokerUrlTls ?? '' });
     })
     .add('GET', `${one}/bundle`, 'topic admin', tells('The bundle that a topic is in', plainText), (call) =>
       textAnswer(200, broker.bundleOf(nameOf(call))),

@@ -2,6 +2,7 @@ import { hasPartitionMark, type TopicName, topicUrlPath } from '@daybook/proto';
 import { topicErrors } from '../../contract/errors.js';
 import type { TopicStats } from '../../contract/topic-stats.js';
 import { Refused, statusOf } from '../../front-end/error-mapping.js';
+import { partitionsForClient } from '../../front-end/partitions-for-client.js';
 import { isSystemTopic } from '../../policies/names.js';
 import { type Answer, jsonAnswer, noContent, Unreadable } from '../answer.js';
 import { partitionedStats, partitionsInfo } from '../answer-schemas.js';
@@ -45,6 +46,7 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
       }),
       async (call) => {
         const name = call.topic();
+        if (call.flag('checkAllowAutoCreation')) await partitionsForClient(broker, name, { mayCreate: true, caller: call.caller });
         const found = await partitionedTopics.find(name);
         const isThere = found !== undefined && !found.isDeleting;
         if (!isThere && !call.flag('checkAllowAutoCreation')) await requireTopic(broker, name);

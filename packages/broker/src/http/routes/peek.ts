@@ -2,6 +2,7 @@ import { entryId, ledgerId } from '@daybook/proto';
 import type { ReadEntry } from '../../contract/topic.js';
 import { Refused } from '../../front-end/error-mapping.js';
 import { isoTime } from '../../front-end/iso-time.js';
+import { decompressed } from '../../payloads/decompress.js';
 import { type Answer, jsonAnswer } from '../answer.js';
 import { type JsonSchema, object, type Routes, tells } from '../route.js';
 import { backlogPage } from './backlog-page.js';
@@ -57,7 +58,7 @@ export function addPeekRoutes(routes: Routes, context: RouteContext): void {
 
 export function messageAnswer(found: ReadEntry | undefined, missing: string): Answer {
   if (found?.message === undefined) throw new Refused(404, missing);
-  const { metadata, payload } = found.message;
+  const { metadata, payload } = decompressed(found.message) ?? found.message;
   const { ledgerId: ledger, entryId: entry } = found.entry.position;
   const optional = {
     'X-Pulsar-event-time': metadata.eventTimeMs && isoTime(metadata.eventTimeMs),

@@ -1,8 +1,9 @@
-import { javaStringHash, type Position, partitionOf, stringifyJson, type TopicName } from '@daybook/proto';
+import { type Position, partitionOf, stringifyJson, type TopicName } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import { topicErrors } from '../../contract/errors.js';
 import { Refused } from '../../front-end/error-mapping.js';
 import { forwardedHeader } from '../../front-end/forward.js';
+import { PartitionRouter } from '../../front-end/partition-router.js';
 import { type Answer, jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { type GivenMessage, type GivenMessages, givenMessages, messageReader, schemaFor, withScalarsAsText } from '../given-messages.js';
@@ -101,11 +102,18 @@ class Publisher {
     return onOwner(this.#context, call, name, async () => jsonAnswer(await this.#publishHere(call, name, body)));
   }
 
-  /** Messages with a key go where other producers send them, the others to each partition in turn. */
+  /** Messages with a key or sequence id go where other producers send them, the others to each partition in turn. */
   async #spread(call: Call, { name, partitions }: { name: TopicName; partitions: number }, body: GivenMessages): Promise<Answer> {
     const places = new Map<number, number[]>();
-    for (const [place, { key }] of body.messages.entries()) {
-      const index = (key === undefined || key === null ? this.#next++ : javaStringHash(String(key))) % partitions;
+    const { broker } = this.#context;
+    const parameters = { producerName: body.producerName ?? undefined, hashingScheme: 'JavaStringHash', isRoundRobin: true } as const;
+    const router = new PartitionRouter(parameters, { u32: () => 0 }, (await broker.partitionedTopics.find(name)) ?? {});
+    for (const [place, { key, sequenceId }] of body.messages.entries()) {
+      const routed = { partitionKey: key?.toString(), ownSequenceId: /^\d+$/.test(String(sequenceId)) ? BigInt(String(sequenceId)) : undefined };
+      const index =
+        (routed.partitionKey ?? routed.ownSequenceId) === undefined
+          ? this.#next++ % partitions
+          : (router.routeList([routed], partitions)[0] as number);
       places.set(index, [...(places.get(index) ?? []), place]);
     }
     const all: PublishResult[] = [];

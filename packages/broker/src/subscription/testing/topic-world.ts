@@ -27,6 +27,7 @@ import type { TopicHost } from '../../topic/topic-host.js';
 import type { DispatchLimits } from '../subscription-parts.js';
 
 export const testLimits: DispatchLimits = {
+  quotaCheckMs: 1000,
   readEntriesMax: 100,
   readBytesMax: 5 * 1024 * 1024,
   delayedBytesMax: 64 * 1024 * 1024,

@@ -1,0 +1,42 @@
+import { timingSafeEqual } from 'node:crypto';
+import { decodeText } from '@daybook/runtime/text';
+import type { Identity } from '../contract/gate.js';
+import { authConfigErrors, authErrors } from './errors.js';
+
+type Hash = (password: string, salt: string) => string;
+
+/** The cost of an MD5 hash grows with the length of the password. */
+const passwordLengthMax = 255;
+
+/** The users of basic authentication, from an htpasswd file. */
+export class Passwords {
+  readonly #hashes = new Map<string, string>();
+
+  /** `setting` is the file's content as a base64 `data:` URL. `AUTH_CONFIG_BAD_KEY`. */
+  constructor(setting: string) {
+    if (!setting.startsWith('data:')) throw authConfigErrors.BAD_KEY('basicAuthConf', 'there is no such file');
+    const bytes = Buffer.from(setting.slice(setting.indexOf(',') + 1), 'base64');
+    for (const [index, line] of decodeText(bytes, 'basicAuthConf')
+      .split(/\r\n?|\n/)
+      .entries()) {
+      if (/^\s*(#|$)/.test(line)) continue;
+      const [, user, hash] = /^([^:]+):(\$apr1\$\S+|[\w./]{13})$/.exec(line.trim()) ?? [];
+      if (user === undefined || hash === undefined)
+        throw authConfigErrors.BAD_KEY('basicAuthConf', `line ${index + 1} is not USER:HASH with an MD5 or crypt hash (htpasswd -m)`);
+      this.#hashes.set(user, hash);
+    }
+  }
+
+  /** `credentials` is `user:password` in base64. `AUTH_REFUSED`. */
+  async identify(credentials: string): Promise<Identity> {
+    const [, user = '', password = ''] = /^([^:]*):(.*)$/s.exec(Buffer.from(credentials, 'base64').toString('latin1')) ?? [];
+    const role = Buffer.from(user, 'latin1').toString('utf8');
+    // An unknown user costs the same time as a known one.
+    const expected = this.#hashes.get(role) ?? '$apr1$unknown$';
+    const { default: hash } = await (expected.startsWith('$') ? import('apache-md5') : import('apache-crypt'));
+    const actual = Buffer.from(password.length > passwordLengthMax ? '' : (hash as unknown as Hash)(password, expected));
+    const wanted = Buffer.from(expected);
+    if (actual.length !== wanted.length || !timingSafeEqual(actual, wanted)) throw authErrors.REFUSED('unknown user or wrong password');
+    return { role };
+  }
+}

@@ -1,0 +1,112 @@
+import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
+import type { Timer } from '@daybook/runtime';
+import type { Listener } from '../contract/broker.js';
+import { callerOf } from '../front-end/access.js';
+import type { ConnectionLimits } from '../front-end/connection-limits.js';
+import { clientOf, forwardedHeader, isFromBroker } from '../front-end/forward.js';
+import { hangUpRefusing } from '../front-end/hang-up.js';
+import { parseListeners } from '../front-end/listeners.js';
+import type { TlsListener, TlsOptions } from '../front-end/tls-listener.js';
+import { listenWithTls } from '../front-end/tls-listener.js';
+import type { Arrival } from './connection.js';
+import { Connection } from './connection.js';
+import type { BinaryParts } from './peer.js';
+
+export interface BinaryOptions {
+  /** 0: a free port. Undefined: no unencrypted listener. */
+  readonly port: number | undefined;
+  /** Takes a free port if `port` is in use. */
+  readonly mayChangePort?: boolean;
+  readonly tls?: TlsOptions | undefined;
+  /** Each as `name:pulsar://host:port`. */
+  readonly advertisedListeners?: readonly string[];
+}
+
+const tickMs = 15_000;
+const drainMs = 1000;
+
+/** Serves Pulsar's binary protocol. */
+export class BinaryFrontEnd {
+  /** Where this broker listens; empty before {@link listen}. */
+  urls: Listener = {};
+  readonly #parts: BinaryParts;
+  readonly #limits: ConnectionLimits;
+  readonly #connections = new Set<Connection>();
+  readonly server = createServer((socket) => this.#accept(socket));
+  #tls: TlsListener | undefined;
+  #timer: Timer | undefined;
+  #isClosed = false;
+
+  constructor(parts: Omit<BinaryParts, 'holders'>, limits: ConnectionLimits) {
+    this.#parts = { ...parts, holders: new Map() };
+    this.#limits = limits;
+  }
+
+  async listen(host: string, { port, mayChangePort, tls, advertisedListeners = [] }: BinaryOptions): Promise<void> {
+    const { broker, logger } = this.#parts;
+    const bind = (at: number): Promise<unknown> => once(this.server.listen({ port: at, host, backlog: 4096 }), 'listening');
+    if (port !== undefined) {
+      await bind(port).catch((error: NodeJS.ErrnoException) => (mayChangePort && error.code === 'EADDRINUSE' ? bind(0) : Promise.reject(error)));
+      this.server.on('error', (error) => logger.warn({ error }, 'cannot accept a binary-protocol connection'));
+    }
+    this.#tls = tls && (await listenWithTls(this.server, { host, ...tls }, this.#parts));
+    const urlOf = (scheme: string, at: number | undefined): string | undefined =>
+      at === undefined ? undefined : `${scheme}://${broker.brokerId.replace(/\d+$/, String(at))}`;
+    this.urls = {
+      brokerServiceUrl: urlOf('pulsar', (this.server.address() as AddressInfo | null)?.port),
+      brokerServiceUrlTls: urlOf('pulsar+ssl', this.#tls?.port),
+    };
+    await broker.advertise({ own: this.urls, listeners: parseListeners(advertisedListeners) });
+    logger.info({ ...this.urls }, 'serving the binary protocol');
+  }
+
+  /** Takes a client connection that another broker relays. */
+  async acceptRelayed(request: IncomingMessage, socket: Socket): Promise<void> {
+    const { broker, clock } = this.#parts;
+    socket.on('error', () => socket.destroy());
+    if (!(await isFromBroker(request, broker.gate))) return hangUpRefusing(socket, clock, 403, 'Only brokers may relay connections');
+    // Tells the limits that this is a broker.
+    await this.#limits.refusalOf(request);
+    const { address } = await clientOf(request, broker.gate, undefined);
+    if (socket.destroyed) return;
+    const life = broker.whenGone(String(request.headers[forwardedHeader]), () => socket.destroy());
+    socket.once('close', () => life.stop());
+    socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n');
+    this.#add({ socket, address, isRelayed: true, refusal: undefined });
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    const closed = Promise.all([new Promise((resolve) => this.server.close(resolve)), this.#tls?.close()]);
+    const stop = new AbortController();
+    const deadline = this.#parts.clock.sleep(drainMs, stop.signal);
+    await Promise.all([...this.#connections].map((connection) => connection.shutDown(deadline)));
+    stop.abort();
+    await closed;
+  }
+
+  #accept(socket: Socket): void {
+    this.#limits.opened(socket);
+    this.#add({ socket, address: callerOf(socket, undefined).address, isRelayed: false, refusal: this.#limits.refusalOfClient(socket) });
+  }
+
+  #add(arrival: Arrival): void {
+    if (this.#isClosed) return void arrival.socket.destroy();
+    const connection = new Connection(this.#parts, arrival);
+    this.#connections.add(connection);
+    arrival.socket.once('close', () => this.#connections.delete(connection));
+    this.#arm();
+  }
+
+  /** One timer for all connections, and none while there are none. */
+  #arm(): void {
+    this.#timer ??= this.#parts.clock.after(tickMs, () => {
+      this.#timer = undefined;
+      for (const connection of this.#connections) connection.tick();
+      if (this.#connections.size > 0) this.#arm();
+    });
+  }
+}

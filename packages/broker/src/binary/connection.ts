@@ -1,0 +1,205 @@
+import type { Socket } from 'node:net';
+import type { Watch } from '@daybook/metadata';
+import type { Command, CommandType, PulsarFrame } from '@daybook/proto';
+import { decodePulsarFrame, encodePulsarFrame, protoErrors } from '@daybook/proto';
+import { authErrors } from '../auth/errors.js';
+import type { Identity } from '../contract/gate.js';
+import { smallMessageBytes } from '../contract/message-memory.js';
+import type { Caller } from '../contract/topic.js';
+import { certificateOf } from '../front-end/tls-listener.js';
+import type { FrameHandler } from './frame-socket.js';
+import { FrameSocket } from './frame-socket.js';
+import type { BinaryParts, Peer } from './peer.js';
+import { noRequest } from './peer.js';
+import { openRelay, relay } from './relay.js';
+import { Requests } from './requests.js';
+import { failureOf, Rejection } from './server-errors.js';
+
+/** Older clients would need the checksum cut off every message. */
+const protocolVersionMin = 11;
+const protocolVersionMax = 21;
+/** A frame may exceed the message size limit by this much. */
+const framePaddingBytes = 10 * 1024;
+const livenessMs = 5000;
+const refreshMs = 10_000;
+
+/** How a connection reached this broker. */
+export interface Arrival {
+  readonly socket: Socket;
+  /** The client's own address, also when another broker relays it. */
+  readonly address: string;
+  readonly isRelayed: boolean;
+  /** Set when a connection limit is exceeded. */
+  readonly refusal: Error | undefined;
+}
+
+/** One client connection: handshake, authentication and keep-alive. States: new -> connected or relayed -> closed. */
+export class Connection implements Peer, FrameHandler {
+  readonly parts: BinaryParts;
+  readonly socket: FrameSocket;
+  identity: Identity = { role: undefined };
+  caller: Caller;
+  protocolVersion = 0;
+  readonly #arrival: Arrival;
+  readonly #requests = new Requests(this);
+  #state: 'new' | 'connected' | 'relayed' | 'closed' = 'new';
+  #challenge: Command<'AUTH_CHALLENGE'> | undefined;
+  #credentialsWatch: Watch | undefined;
+  #silentTicks = 0;
+  #probe: AbortController | undefined;
+
+  constructor(parts: BinaryParts, arrival: Arrival) {
+    this.parts = parts;
+    this.#arrival = arrival;
+    this.caller = { role: undefined, address: arrival.address };
+    this.socket = new FrameSocket(arrival.socket, { clock: parts.clock, memory: parts.broker.memory }, this);
+    arrival.socket.once('close', () => this.#closed());
+  }
+
+  get frameBytesMax(): number {
+    return this.#state === 'new' ? smallMessageBytes : this.parts.messageBytesMax + framePaddingBytes;
+  }
+
+  send<T extends CommandType>(type: T, command: Command<T>): void {
+    this.socket.send(encodePulsarFrame(type, command), 'response');
+  }
+
+  writable(): void {
+    this.#requests.writable();
+  }
+
+  frame(bytes: Buffer): void {
+    if (this.#state === 'connected') this.#silentTicks = 0;
+    this.#probe?.abort();
+    this.#probe = undefined;
+    try {
+      const frame = decodePulsarFrame(bytes);
+      if (!this.#handle(frame)) throw protoErrors.COMMAND_MALFORMED(`${frame.type} is not expected now`);
+    } catch (error) {
+      this.parts.logger[protoErrors.COMMAND_MALFORMED.is(error) ? 'debug' : 'error'](
+        { error, caller: this.caller.address },
+        'closing a binary-protocol connection',
+      );
+      this.#end();
+    }
+  }
+
+  /** Called every 15 s. A client is pinged after 30 s of silence and dropped after 60 s; the handshake gets 30 s. */
+  tick(): void {
+    if (this.#state === 'relayed') return;
+    // The client's pings are not being read, and it must not take the broker for dead.
+    if (this.#state === 'connected' && this.socket.isHeldByBroker) this.send('PONG', {});
+    else if (++this.#silentTicks >= (this.#state === 'new' ? 2 : 4)) this.#end();
+    else if (this.#silentTicks === 2) this.send('PING', {});
+  }
+
+  async isAlive(): Promise<boolean> {
+    this.#probe ??= new AbortController();
+    const { signal } = this.#probe;
+    this.send('PING', {});
+    await this.parts.clock.sleep(livenessMs, signal);
+    if (!signal.aborted && !this.socket.isHeldByBroker) this.#end();
+    return this.#state !== 'closed';
+  }
+
+  /** Waits for the receipts of sends in flight, so that clients need not repeat them, then closes. */
+  async shutDown(deadline: Promise<void>): Promise<void> {
+    await Promise.race([this.#requests.drain(), deadline]);
+    if (this.#state === 'relayed') this.#arrival.socket.destroy();
+    else this.#end();
+  }
+
+  #handle(frame: PulsarFrame): boolean {
+    const { type, command } = frame;
+    if (type === 'PING') this.send('PONG', {});
+    else if (type === 'CONNECT' && this.#state === 'new') void this.#exclusively(() => this.#connect(command));
+    else if (this.#state !== 'connected') return false;
+    else if (type === 'AUTH_RESPONSE') void this.#exclusively(() => this.#refresh(command));
+    else if (type !== 'PONG') return this.#requests.handle(frame);
+    return true;
+  }
+
+  /** No other command is handled meanwhile, and a failure ends the connection. */
+  async #exclusively(work: () => Promise<void>): Promise<void> {
+    this.socket.hold(this);
+    try {
+      await work();
+      this.socket.release(this);
+    } catch (error) {
+      this.send('ERROR', { requestId: noRequest, ...failureOf(error, this.parts.logger) });
+      this.#end();
+    }
+  }
+
+  async #connect(command: Command<'CONNECT'>): Promise<void> {
+    const { broker, messageBytesMax } = this.parts;
+    const { refusal, isRelayed, socket, address } = this.#arrival;
+    if (refusal !== undefined) throw new Rejection('NotAllowedError', refusal.message);
+    const protocolVersion = Math.min(protocolVersionMax, command.protocolVersion ?? 0);
+    if (protocolVersion < protocolVersionMin)
+      throw new Rejection('UnsupportedVersionError', `Protocol version ${protocolVersionMin} or later is required`);
+    const identity = await this.#identify(command);
+    // Ignoring the field would give the client all permissions of the proxy.
+    if (command.originalPrincipal && identity.role !== undefined)
+      throw new Rejection('AuthorizationError', 'Proxy roles are not supported: connect to a broker');
+    this.caller = { role: identity.role, address, clientVersion: command.clientVersion.slice(0, 200).replace(/[^ -~]/g, '?') };
+    const onward = isRelayed ? undefined : await openRelay(this.parts, command, identity, this.caller);
+    if (this.#state === 'closed') return void onward?.destroy();
+    if (onward !== undefined) {
+      this.#state = 'relayed';
+      return relay(socket, this.socket.detach(), onward);
+    }
+    this.#state = 'connected';
+    this.protocolVersion = protocolVersion;
+    if (command.featureFlags?.supportsAuthRefresh)
+      this.#challenge = { challenge: { authMethodName: command.authMethodName, authData: Buffer.from('PulsarAuthRefresh') }, protocolVersion };
+    const featureFlags = { supportsTopicWatchers: true, supportsGetPartitionedMetadataWithoutAutoCreation: true };
+    this.send('CONNECTED', { serverVersion: `Daybook ${broker.version}`, protocolVersion, maxMessageSize: messageBytesMax, featureFlags });
+    this.#adopt(identity);
+  }
+
+  #identify({ authMethodName, authData = Buffer.alloc(0) }: Pick<Command<'CONNECT'>, 'authMethodName' | 'authData'>): Promise<Identity> {
+    const { socket, isRelayed, address } = this.#arrival;
+    const data = Buffer.from(authData);
+    const token =
+      authMethodName === 'basic' ? `Basic ${data.toString('base64')}` : authMethodName === 'token' ? data.toString('utf8').trim() : undefined;
+    // The certificate on a relayed connection is the other broker's.
+    return this.parts.broker.gate.identify({
+      token,
+      certificate: isRelayed ? undefined : certificateOf(socket),
+      address: address.slice(1, address.lastIndexOf(':')),
+    });
+  }
+
+  async #refresh({ response = {} }: Command<'AUTH_RESPONSE'>): Promise<void> {
+    const identity = await this.#identify(response);
+    if (identity.role !== this.identity.role) throw authErrors.REFUSED('the new credentials belong to another role');
+    if (this.#state === 'connected') this.#adopt(identity);
+  }
+
+  #adopt(identity: Identity): void {
+    const { broker, clock } = this.parts;
+    this.identity = identity;
+    this.#credentialsWatch?.stop();
+    this.#credentialsWatch = broker.gate.watch(identity, () => {
+      const hasExpired = (identity.expiresAtMs ?? Number.POSITIVE_INFINITY) <= clock.wallMs() + 1000;
+      if (!hasExpired || this.#challenge === undefined || identity.isByCertificate) return this.#end();
+      this.send('AUTH_CHALLENGE', this.#challenge);
+      const timer = clock.after(refreshMs, () => this.#end());
+      this.#credentialsWatch = { stop: () => timer.cancel() };
+    });
+  }
+
+  #end(): void {
+    if (this.#state === 'closed') return;
+    this.socket.end();
+    this.#closed();
+  }
+
+  #closed(): void {
+    this.#state = 'closed';
+    this.#probe?.abort();
+    this.#credentialsWatch?.stop();
+    this.#requests.close();
+  }
+}

@@ -1,0 +1,241 @@
+import type { Watch } from '@daybook/metadata';
+import type { Command } from '@daybook/proto';
+import { encodePulsarFrame } from '@daybook/proto';
+import { keyRangesConflict, topicErrors } from '../contract/errors.js';
+import type { ConsumerSession, Delivery, InitialPosition, SubscribeOptions, Topic, TopicConsumer } from '../contract/topic.js';
+import { allOf } from '../contract/watches.js';
+import { checkSubscriptionName } from '../policies/names.js';
+import { acknowledgedBy, ackSetOf, bitsCountOf, entryPositionOf, startAt } from './message-ids.js';
+import type { Peer } from './peer.js';
+import { authorized, callerWith, evictDeadHolders, holdPlace, noRequest, ownTopic, recordOf } from './peer.js';
+import { checkConsumerSchema } from './schemas.js';
+import type { Failure } from './server-errors.js';
+import { noTransactions, Rejection } from './server-errors.js';
+
+/** Bounds the work for one ACK, whose ids may claim any batch size. */
+const ackBitsMax = 4_000_000;
+
+interface Attached {
+  readonly topic: Topic;
+  readonly consumer: TopicConsumer;
+}
+
+/** One consumer or reader of a connection. */
+export class BinaryConsumer implements ConsumerSession {
+  readonly #peer: Peer;
+  readonly #command: Command<'SUBSCRIBE'>;
+  readonly #removed: (nextStart: InitialPosition | undefined) => void;
+  readonly #isOrdered: boolean;
+  readonly #watches: Watch[] = [];
+  #attached: Attached | undefined;
+  /** Commands and notices that came before the subscription was confirmed. */
+  #earlyPermits = 0;
+  #isActive: boolean | undefined;
+  #epoch: bigint | undefined;
+  #isEndTold = false;
+  #isClosed = false;
+
+  /** `removed` gets the position at which a reader that has sought starts when its client subscribes again. */
+  constructor(peer: Peer, command: Command<'SUBSCRIBE'>, removed: (nextStart: InitialPosition | undefined) => void) {
+    this.#peer = peer;
+    this.#command = command;
+    this.#removed = removed;
+    this.#isOrdered = command.subType === 'Exclusive' || command.subType === 'Failover';
+    this.#epoch = command.consumerEpoch;
+  }
+
+  async open(start: InitialPosition | undefined): Promise<void> {
+    const peer = this.#peer;
+    const command = this.#command;
+    const { subscription, subType, subscriptionProperties } = command;
+    checkSubscriptionName(subscription);
+    const target = await authorized(peer, 'consumer', command.topic, subscription);
+    const topic = await ownTopic(peer, target.topic, command.forceTopicCreation !== false);
+    const options = await subscribeOptions(peer, topic, command);
+    await checkConsumerSchema(peer.parts.broker, topic, command.schema);
+    const place = JSON.stringify(['subscription', topic.name.full, subscription]);
+    await evictDeadHolders(peer, [place]);
+    const consumer = await topic.subscribe({ ...options, initial: start ?? options.initial }, this).catch((error: Error) => {
+      throw topicErrors.CONSUMER_BUSY.is(error) && error.cause === keyRangesConflict ? new Rejection('ConsumerAssignError', error.message) : error;
+    });
+    try {
+      if (
+        subscriptionProperties !== undefined &&
+        options.isDurable &&
+        topic.name.domain === 'persistent' &&
+        topic.storage.notesOf(subscription).properties.size === 0
+      ) {
+        await topic.storage.setNotes(subscription, { properties: new Map(Object.entries(recordOf(subscriptionProperties))) });
+      }
+      if (this.#isClosed) throw new Rejection('ServiceNotReady', 'The consumer was closed while it was being created');
+    } catch (error) {
+      consumer.close({ isClean: true });
+      throw error;
+    }
+    this.#attached = { topic, consumer };
+    this.#watches.push(peer.parts.broker.gate.watchPermission('consumer', peer.identity, target, () => this.ended()));
+    if (subType === 'Exclusive') this.#watches.push(holdPlace(peer, place));
+    peer.send('SUCCESS', command);
+    if (this.#isActive !== undefined) this.activeChanged(this.#isActive);
+    consumer.permit(this.#earlyPermits);
+  }
+
+  /** The client has repeated its SUBSCRIBE command. */
+  confirm(requestId: bigint): void {
+    this.#ready();
+    this.#peer.send('SUCCESS', { requestId });
+  }
+
+  get isWritable(): boolean {
+    return this.#peer.socket.isWritable;
+  }
+
+  writable(): void {
+    this.#attached?.consumer.writable();
+  }
+
+  permit(count: number): void {
+    if (this.#attached === undefined) this.#earlyPermits += count;
+    else this.#attached.consumer.permit(count);
+  }
+
+  deliver(deliveries: readonly Delivery[]): void {
+    const { consumerId } = this.#command;
+    const partition = this.#attached?.topic.name.partition ?? -1;
+    const consumerEpoch = this.#isOrdered ? this.#epoch : undefined;
+    for (const delivery of deliveries) {
+      const { position, payload } = delivery.entry;
+      const messageId = { ledgerId: position.ledgerId, entryId: position.entryId, partition };
+      const redeliveryCount = this.#isOrdered ? undefined : delivery.redeliveryCount || undefined;
+      this.#peer.socket.send(
+        encodePulsarFrame('MESSAGE', { consumerId, messageId, redeliveryCount, ackSet: ackSetOf(delivery), consumerEpoch }, payload),
+        'delivery',
+      );
+    }
+  }
+
+  acknowledge({ ackType, messageId = [], txnidMostBits }: Command<'ACK'>): Failure | undefined {
+    if (txnidMostBits !== undefined) return noTransactions;
+    if (messageId.reduce((sum, id) => sum + bitsCountOf(id), 0) > ackBitsMax)
+      return { error: 'NotAllowedError', message: `One acknowledgement may cover at most ${ackBitsMax} batched messages` };
+    const isCumulative = ackType === 'Cumulative';
+    if (isCumulative && !this.#isOrdered) return undefined;
+    const ids = (isCumulative ? messageId.slice(0, 1) : messageId).map((id) => acknowledgedBy(id, isCumulative));
+    this.#attached?.consumer.acknowledge(
+      ids.filter((id) => id !== undefined),
+      { isCumulative },
+    );
+    return undefined;
+  }
+
+  /** Clients keep their own redelivery delays. Ordered subscriptions rewind, because the client has dropped its queue. */
+  redeliver({ messageIds, consumerEpoch }: Command<'REDELIVER_UNACKNOWLEDGED_MESSAGES'>): void {
+    if (consumerEpoch !== undefined && consumerEpoch > (this.#epoch ?? -1n)) this.#epoch = consumerEpoch;
+    const ids = this.#isOrdered || messageIds === undefined ? 'all' : messageIds.flatMap((id) => entryPositionOf(id) ?? []);
+    this.#attached?.consumer.negativeAcknowledge(ids, 0);
+  }
+
+  async seek({ requestId, messageId, messagePublishTime: publishTimeMs }: Command<'SEEK'>): Promise<void> {
+    const { topic } = this.#ready();
+    const to = messageId === undefined ? (publishTimeMs === undefined ? undefined : { publishTimeMs }) : startAt(messageId);
+    if (to === undefined) throw new Rejection('MetadataError', 'A seek needs a message id or a publish time');
+    // A reader's subscription ends with its consumer, so the connection remembers the position.
+    if (this.#command.durable === false) this.#dismiss(await topic.storage.startOf(to));
+    else await topic.seek(this.#command.subscription, to, this.#peer.caller);
+    this.#peer.send('SUCCESS', { requestId });
+  }
+
+  async unsubscribe({ requestId, force }: Command<'UNSUBSCRIBE'>): Promise<void> {
+    const { topic, consumer } = this.#ready();
+    const { subscription } = this.#command;
+    if (force !== true) await consumer.unsubscribe();
+    this.close();
+    if (force === true && topic.subscriptionNames.includes(subscription)) await topic.deleteSubscription(subscription, true, this.#peer.caller);
+    this.#peer.send('SUCCESS', { requestId });
+  }
+
+  async lastMessageId(requestId: bigint): Promise<void> {
+    const { topic, consumer } = this.#ready();
+    const last = await topic.storage.lastMessage({ isCompacted: this.#command.readCompacted === true });
+    const lastMessageId = { ledgerId: -1, entryId: -1, batchIndex: -1, ...last, partition: topic.name.partition ?? -1 };
+    this.#peer.send('GET_LAST_MESSAGE_ID_RESPONSE', { requestId, lastMessageId, consumerMarkDeletePosition: consumer.markDelete });
+  }
+
+  stats(requestId: bigint): void {
+    const { topic, consumer } = this.#ready();
+    const { consumers = [], type, msgBacklog, msgRateExpired } = topic.stats().subscriptions[this.#command.subscription] ?? {};
+    const own = consumers.find(({ consumerName, address }) => consumerName === consumer.consumerName && address === this.#peer.caller.address);
+    this.#peer.send('CONSUMER_STATS_RESPONSE', { ...own, requestId, type, msgBacklog, msgRateExpired });
+  }
+
+  activeChanged(isActive: boolean): void {
+    this.#isActive = isActive;
+    if (this.#attached !== undefined && this.#peer.protocolVersion >= 12)
+      this.#peer.send('ACTIVE_CONSUMER_CHANGE', { consumerId: this.#command.consumerId, isActive });
+  }
+
+  reachedEnd(): void {
+    if (this.#attached === undefined || this.#isEndTold) return;
+    this.#isEndTold = true;
+    this.#peer.send('REACHED_END_OF_TOPIC', this.#command);
+  }
+
+  /** Only a reconnect makes the client drop its prefetched messages and send new permits. */
+  repositioned(): void {
+    this.ended();
+  }
+
+  ended(): void {
+    this.#dismiss(undefined);
+  }
+
+  /** As in Pulsar, leaving never raises redelivery counts: clients dead-letter by them. */
+  close(nextStart?: InitialPosition): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#attached?.consumer.close({ isClean: true });
+    allOf(this.#watches).stop();
+    this.#removed(nextStart);
+  }
+
+  #dismiss(nextStart: InitialPosition | undefined): void {
+    if (!this.#isClosed && this.#attached !== undefined)
+      this.#peer.send('CLOSE_CONSUMER', { consumerId: this.#command.consumerId, requestId: noRequest });
+    this.close(nextStart);
+  }
+
+  #ready(): Attached {
+    if (this.#attached === undefined) throw new Rejection('ServiceNotReady', 'The consumer is still being created');
+    return this.#attached;
+  }
+}
+
+async function subscribeOptions(peer: Peer, topic: Topic, command: Command<'SUBSCRIBE'>): Promise<SubscribeOptions> {
+  const { subType: type, durable: isDurable = true, startMessageId, startMessageRollbackDurationSec: rollbackS = 0, keySharedMeta } = command;
+  if (command.readCompacted && (type === 'Shared' || type === 'Key_Shared' || topic.name.domain !== 'persistent')) {
+    throw new Rejection('NotAllowedError', 'readCompacted needs an Exclusive or Failover subscription on a persistent topic');
+  }
+  const keyRanges =
+    keySharedMeta?.keySharedMode === 'STICKY' ? (keySharedMeta.hashRanges ?? []).map(({ start, end }) => ({ first: start, last: end })) : undefined;
+  if (
+    keyRanges?.length === 0 ||
+    (keyRanges?.length ?? 0) > 1000 ||
+    keyRanges?.some(({ first, last }) => first < 0 || first > last || last > 65_535)
+  ) {
+    throw new Rejection('ConsumerAssignError', 'A sticky consumer needs 1 to 1000 hash ranges within 0 to 65535');
+  }
+  if (keyRanges !== undefined && type !== 'Key_Shared') throw new Rejection('NotAllowedError', 'Hash ranges need a Key_Shared subscription');
+  let initial: InitialPosition = command.initialPosition === 'Earliest' ? 'earliest' : 'latest';
+  if (rollbackS > 0) initial = await topic.storage.startOf({ publishTimeMs: peer.parts.clock.wallMs() - rollbackS * 1000 });
+  else if (!isDurable && startMessageId !== undefined) initial = startAt({ ...startMessageId, ackSet: undefined });
+  return {
+    ...{ subscription: command.subscription, type, isDurable, initial, keyRanges },
+    consumerName: command.consumerName || undefined,
+    priorityLevel: command.priorityLevel ?? 0,
+    negativeAckDelayMs: 0,
+    ackTimeoutMs: 0,
+    flow: { kind: 'credit' },
+    isCompacted: command.readCompacted,
+    caller: callerWith(peer, command.metadata),
+  };
+}

@@ -1,0 +1,183 @@
+import type { Socket } from 'node:net';
+import type { BudgetWaiter, Clock } from '@daybook/runtime';
+import type { MessageMemory } from '../contract/message-memory.js';
+import { smallMessageBytes } from '../contract/message-memory.js';
+import { hangUp } from '../front-end/hang-up.js';
+
+export interface FrameHandler {
+  /** The largest frame that the peer may send now, including its size field. */
+  readonly frameBytesMax: number;
+  /** A whole frame. Its bytes are never reused. */
+  frame(bytes: Buffer): void;
+  /** The peer has read enough for more deliveries. */
+  writable(): void;
+}
+
+/** Deliveries stop when so much waits for one peer, and reading stops when so many bytes of responses do. */
+const outgoingBytesMax = 2 * 1024 * 1024;
+const sizeBytes = 4;
+
+/** Size-prefixed frames over a socket: one write per turn, and back-pressure in both directions. */
+export class FrameSocket {
+  readonly #socket: Socket;
+  readonly #clock: Clock;
+  readonly #memory: MessageMemory;
+  readonly #handler: FrameHandler;
+  /** Received bytes that have not been handled, from `#offset` on. */
+  #input: Buffer = Buffer.alloc(0);
+  #offset = 0;
+  /** A frame that spans several reads. */
+  #partial: { readonly bytes: Buffer; filled: number } | undefined;
+  #memoryWaiter: BudgetWaiter | undefined;
+  readonly #holds = new Set<unknown>();
+  #isReading = false;
+  #output: Buffer[] = [];
+  #turnBytes = 0;
+  #turnResponseBytes = 0;
+  /** Queued, or written and not yet taken by the kernel. */
+  #waitingBytes = 0;
+  #waitingResponseBytes = 0;
+  #wasUnwritable = false;
+
+  constructor(socket: Socket, { clock, memory }: { clock: Clock; memory: MessageMemory }, handler: FrameHandler) {
+    this.#socket = socket;
+    this.#clock = clock;
+    this.#memory = memory;
+    this.#handler = handler;
+    socket.setNoDelay(true).setTimeout(0);
+    socket.on('error', () => socket.destroy());
+    socket.on('end', () => socket.destroySoon());
+    socket.on('data', (bytes: Buffer) => {
+      this.#input = this.#offset === this.#input.length ? bytes : Buffer.concat([this.#input.subarray(this.#offset), bytes]);
+      this.#offset = 0;
+      this.#read();
+    });
+    socket.once('close', () => {
+      this.#memoryWaiter?.cancel();
+      this.#endPartial();
+    });
+  }
+
+  /** True while the broker does not read for reasons of its own, so that the peer's silence means nothing. */
+  get isHeldByBroker(): boolean {
+    return this.#holds.size > (this.#holds.has('responses') ? 1 : 0);
+  }
+
+  get isWritable(): boolean {
+    if (this.#waitingBytes < (this.#memory.delivering.isFull ? smallMessageBytes : outgoingBytesMax)) return true;
+    this.#wasUnwritable = true;
+    return false;
+  }
+
+  /** No frame is handled until every reason has been released. */
+  hold(reason: unknown): void {
+    this.#holds.add(reason);
+    this.#socket.pause();
+  }
+
+  release(reason: unknown): void {
+    if (!this.#holds.delete(reason) || this.#holds.size > 0) return;
+    this.#read();
+    if (this.#holds.size === 0) this.#socket.resume();
+  }
+
+  /** Hands the socket over to the caller, and returns the bytes that were not handled. */
+  detach(): Buffer {
+    this.hold('detached');
+    this.#socket.removeAllListeners('data');
+    return this.#input.subarray(this.#offset);
+  }
+
+  /** The caller bounds deliveries with {@link isWritable}. Responses are bounded here, by not reading further requests. */
+  send(frame: Buffer, kind: 'response' | 'delivery'): void {
+    if (this.#output.push(frame) === 1) this.#clock.endOfTurn(() => this.#flush());
+    this.#turnBytes += frame.length;
+    this.#waitingBytes += frame.length;
+    if (kind === 'delivery') return;
+    this.#turnResponseBytes += frame.length;
+    this.#waitingResponseBytes += frame.length;
+    if (this.#waitingResponseBytes >= outgoingBytesMax) this.hold('responses');
+  }
+
+  /** Sends what is queued, then closes. */
+  end(): void {
+    this.#flush();
+    this.#holds.add('ended');
+    hangUp(this.#socket, this.#clock, '');
+  }
+
+  #flush(): void {
+    const [frames, bytes, responseBytes] = [this.#output, this.#turnBytes, this.#turnResponseBytes];
+    this.#output = [];
+    this.#turnBytes = 0;
+    this.#turnResponseBytes = 0;
+    if (bytes === 0 || !this.#socket.writable) return;
+    const chunks = frames.length > 1 && bytes < frames.length * 4096 ? [Buffer.concat(frames, bytes)] : frames;
+    const last = chunks.pop() as Buffer;
+    this.#memory.delivering.take(bytes);
+    this.#socket.cork();
+    for (const chunk of chunks) this.#socket.write(chunk);
+    // The callback also runs when the socket is destroyed.
+    this.#socket.write(last, () => this.#written(bytes, responseBytes));
+    this.#socket.uncork();
+  }
+
+  #written(bytes: number, responseBytes: number): void {
+    this.#waitingBytes -= bytes;
+    this.#waitingResponseBytes -= responseBytes;
+    this.#memory.delivering.release(bytes);
+    if (this.#waitingResponseBytes < outgoingBytesMax / 2) this.release('responses');
+    if (!this.#wasUnwritable || !this.isWritable) return;
+    this.#wasUnwritable = false;
+    this.#handler.writable();
+  }
+
+  #read(): void {
+    if (this.#isReading) return;
+    this.#isReading = true;
+    while (this.#holds.size === 0 && !this.#socket.destroyed && this.#step());
+    this.#isReading = false;
+  }
+
+  /** False when more input is needed. */
+  #step(): boolean {
+    const partial = this.#partial;
+    if (partial !== undefined) {
+      const count = this.#input.copy(partial.bytes, partial.filled, this.#offset);
+      partial.filled += count;
+      this.#offset += count;
+      if (partial.filled < partial.bytes.length) return false;
+      this.#handler.frame(partial.bytes);
+      this.#endPartial();
+      return true;
+    }
+    const start = this.#offset;
+    if (this.#input.length - start < sizeBytes) return false;
+    const size = sizeBytes + this.#input.readUInt32BE(start);
+    if (size > this.#handler.frameBytesMax) this.#socket.destroy();
+    else if (start + size > this.#input.length) this.#beginPartial(size);
+    else {
+      this.#offset += size;
+      this.#handler.frame(this.#input.subarray(start, start + size));
+    }
+    return true;
+  }
+
+  #beginPartial(size: number): void {
+    const begin = (): void => {
+      this.#partial = { bytes: Buffer.allocUnsafe(size), filled: 0 };
+      this.release('memory');
+    };
+    if (size <= smallMessageBytes || this.#memory.receiving.tryAcquire(size)) begin();
+    else {
+      this.hold('memory');
+      this.#memoryWaiter = this.#memory.receiving.acquireThen(size, begin);
+    }
+  }
+
+  #endPartial(): void {
+    const size = this.#partial?.bytes.length ?? 0;
+    this.#partial = undefined;
+    if (size > smallMessageBytes) this.#memory.receiving.release(size);
+  }
+}

@@ -1,0 +1,57 @@
+import type { Position, WireMessageId } from '@daybook/proto';
+import { batchMessagesMax } from '@daybook/proto';
+import type { Delivery, InitialPosition, MessageIds } from '../contract/topic.js';
+import { indexesExcept } from '../subscription/split-batches.js';
+
+const wordBits = 64;
+
+/** The ack set of a delivery: a set bit for each message of the batch that the client is to take. */
+export function ackSetOf({ acknowledgedIndexes, message }: Delivery): bigint[] | undefined {
+  if (acknowledgedIndexes.length === 0) return undefined;
+  const size = message?.metadata.messagesInBatch ?? 0;
+  const words = new BigInt64Array(Math.ceil(size / wordBits));
+  for (const index of indexesExcept(size, acknowledgedIndexes)) words[Math.floor(index / wordBits)]! |= 1n << BigInt(index % wordBits);
+  return [...words];
+}
+
+/** How many batch indexes an id covers. Java leaves out trailing words that are 0. */
+export function bitsCountOf({ ackSet, batchSize = 0 }: WireMessageId): number {
+  return ackSet === undefined ? 0 : Math.min(batchMessagesMax, Math.max(batchSize, ackSet.length * wordBits));
+}
+
+function isSet(ackSet: readonly bigint[], index: number): boolean {
+  return (((ackSet[Math.floor(index / wordBits)] ?? 0n) >> BigInt(index % wordBits)) & 1n) === 1n;
+}
+
+/** -1 when no bit is set. */
+function firstSet(ackSet: readonly bigint[] = []): number {
+  const word = ackSet.findIndex((one) => one !== 0n);
+  if (word < 0) return -1;
+  let index = word * wordBits;
+  while (!isSet(ackSet, index)) index++;
+  return index;
+}
+
+/** Undefined for an id that no entry can have. */
+export function entryPositionOf({ ledgerId, entryId }: WireMessageId): Position | undefined {
+  return ledgerId >= 0 && entryId >= 0 && Math.max(ledgerId, entryId) <= Number.MAX_SAFE_INTEGER ? ({ ledgerId, entryId } as Position) : undefined;
+}
+
+/** The messages that an id in an ACK acknowledges; for a cumulative one, the last of them. */
+export function acknowledgedBy(id: WireMessageId, isCumulative: boolean): MessageIds | undefined {
+  const position = entryPositionOf(id);
+  const { ackSet, batchSize } = id;
+  if (position === undefined || ackSet === undefined || firstSet(ackSet) < 0) return position;
+  const batchIndexes: number[] = isCumulative ? [firstSet(ackSet) - 1] : [];
+  if (!isCumulative) for (let index = 0, count = bitsCountOf(id); index < count; index++) if (!isSet(ackSet, index)) batchIndexes.push(index);
+  return { ...position, batchIndexes, batchSize: Math.max(0, batchSize ?? 0) };
+}
+
+/** Where a reader or a seek starts: with the entry itself, because the client drops what it does not want. */
+export function startAt(id: WireMessageId): InitialPosition {
+  if (id.ledgerId < 0) return 'earliest';
+  const position = entryPositionOf({ ...id, entryId: Math.max(0, id.entryId) });
+  if (position === undefined) return 'latest';
+  const first = firstSet(id.ackSet);
+  return { position: first > 0 ? { ...position, batchIndexes: [first] } : position, isInclusive: true };
+}

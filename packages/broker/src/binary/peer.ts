@@ -1,0 +1,81 @@
+import type { Watch } from '@daybook/metadata';
+import type { Command, CommandType, KeyValue, TopicName } from '@daybook/proto';
+import { parseTopicName } from '@daybook/proto';
+import type { Clock, Logger, Random } from '@daybook/runtime';
+import type { Rule } from '../auth/rules.js';
+import type { BrokerApi } from '../contract/broker.js';
+import { topicErrors } from '../contract/errors.js';
+import type { Identity, Target } from '../contract/gate.js';
+import type { Caller, Topic } from '../contract/topic.js';
+import type { Forwarder } from '../front-end/forward.js';
+import type { FrameSocket } from './frame-socket.js';
+import { Rejection } from './server-errors.js';
+
+/** What all connections of the binary front end share. */
+export interface BinaryParts {
+  readonly broker: BrokerApi;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly forwarder: Forwarder;
+  readonly messageBytesMax: number;
+  /** The connection that holds each producer name or exclusive place. */
+  readonly holders: Map<string, Peer>;
+}
+
+/** An authenticated connection, as its producers, consumers and requests see it. */
+export interface Peer {
+  readonly parts: BinaryParts;
+  readonly socket: FrameSocket;
+  readonly identity: Identity;
+  readonly caller: Caller;
+  readonly protocolVersion: number;
+  send<T extends CommandType>(type: T, command: Command<T>): void;
+  /** Pings the client, and closes the connection unless it responds within five seconds. */
+  isAlive(): Promise<boolean>;
+}
+
+/** The request id of commands that the broker sends by itself. */
+export const noRequest = -1n;
+
+const metadataLengthMax = 1024;
+
+export function callerWith({ caller }: Peer, metadata: readonly KeyValue[] = []): Caller {
+  if (metadata.reduce((sum, { key, value }) => sum + key.length + value.length, 0) > metadataLengthMax) {
+    throw new Rejection('NotAllowedError', `Producer and consumer metadata may have at most ${metadataLengthMax} characters`);
+  }
+  return { ...caller, metadata: recordOf(metadata) };
+}
+
+export function recordOf(pairs: readonly KeyValue[] = []): Record<string, string> {
+  return Object.fromEntries(pairs.map(({ key, value }) => [key, value]));
+}
+
+/** Parses a topic name and checks the client's permission on it. */
+export async function authorized(peer: Peer, rule: Rule, topic: string, subscription?: string): Promise<Target & { topic: TopicName }> {
+  const name = parseTopicName(topic);
+  const target = { tenant: name.tenant, namespaceName: name.namespaceName, topic: name, subscription };
+  await peer.parts.broker.gate.check(rule, peer.identity, () => target);
+  return target;
+}
+
+/** `TOPIC_OWNED_ELSEWHERE` makes the client repeat its lookup. */
+export async function ownTopic({ parts: { broker }, caller }: Peer, name: TopicName, create: boolean): Promise<Topic> {
+  const { isSelf, brokerId } = await broker.owner(name);
+  if (!isSelf) throw topicErrors.OWNED_ELSEWHERE(name.full, brokerId);
+  return broker.topics.load(name, { create }, caller);
+}
+
+/** Frees these places if their holder is dead. A client that lost its network reconnects before its old connection has timed out. */
+export async function evictDeadHolders(peer: Peer, places: readonly string[]): Promise<void> {
+  for (const place of places) {
+    const holder = peer.parts.holders.get(place);
+    if (holder !== peer) await holder?.isAlive();
+  }
+}
+
+export function holdPlace(peer: Peer, place: string): Watch {
+  const { holders } = peer.parts;
+  holders.set(place, peer);
+  return { stop: () => holders.get(place) === peer && holders.delete(place) };
+}

@@ -1,0 +1,213 @@
+import type { Watch } from '@daybook/metadata';
+import type { Command, Position } from '@daybook/proto';
+import { batchMessagesMax, decodeMessage, messageMetadataBytesMax, verifyMessageChecksum } from '@daybook/proto';
+import { topicErrors } from '../contract/errors.js';
+import type { MessageFacts, ProducerOptions, ProducerSession, Topic, TopicProducer } from '../contract/topic.js';
+import { allOf } from '../contract/watches.js';
+import { checkSubscriptionName, isSystemTopic } from '../policies/names.js';
+import type { Peer } from './peer.js';
+import { authorized, callerWith, evictDeadHolders, holdPlace, noRequest, ownTopic } from './peer.js';
+import { registerSchema } from './schemas.js';
+import type { Failure } from './server-errors.js';
+import { failureOf, noTransactions, Rejection } from './server-errors.js';
+
+/** Beyond so many sends without a response, the connection is not read. */
+const pendingMax = 10_000;
+
+interface PendingSend {
+  readonly command: Command<'SEND'>;
+  /** Set for a message that was refused and only waits for its turn. */
+  readonly failure: Failure | undefined;
+}
+
+/** One producer of a connection. Responses go out in the order of the sends. */
+export class BinaryProducer implements ProducerSession {
+  readonly #peer: Peer;
+  readonly #id: bigint;
+  readonly #removed: () => void;
+  readonly #leaving = new AbortController();
+  readonly #watches: Watch[] = [];
+  readonly #pending: PendingSend[] = [];
+  #producer: TopicProducer | undefined;
+  #success: Command<'PRODUCER_SUCCESS'> | undefined;
+  /** Set while closing: sends are dropped, and this runs after the last response. */
+  #whenDrained: (() => void) | undefined;
+
+  constructor(peer: Peer, id: bigint, removed: () => void) {
+    this.#peer = peer;
+    this.#id = id;
+    this.#removed = removed;
+  }
+
+  async open(command: Command<'PRODUCER'>): Promise<void> {
+    const peer = this.#peer;
+    const target = await authorized(peer, 'producer', command.topic);
+    if (isSystemTopic(target.topic)) throw new Rejection('NotAllowedError', `${target.topic.full} is a system topic: clients cannot publish to it`);
+    const upgradePending = peer.parts.broker.features.refusal('binaryProtocol');
+    if (upgradePending !== undefined) throw upgradePending;
+    const topic = await ownTopic(peer, target.topic, true);
+    const schemaVersion = await registerSchema(peer.parts.broker, topic, command.schema);
+    if (command.initialSubscriptionName) await this.#createSubscription(topic, command.initialSubscriptionName);
+    // Java's client names its dead-letter producers like this, whatever the topic is called.
+    if (command.producerName?.endsWith('-DLQ') && topic.name.domain === 'persistent') await topic.storage.deadLetters.hold();
+    const placeOf = (name: string | undefined): string => JSON.stringify(['producer', topic.name.full, name]);
+    await evictDeadHolders(peer, [placeOf(command.producerName), placeOf(undefined)]);
+    const producer = await this.#join(topic, command, schemaVersion);
+    if (this.#leaving.signal.aborted) {
+      producer.close();
+      throw new Rejection('ServiceNotReady', 'The producer was closed while it was being created');
+    }
+    this.#producer = producer;
+    const { producerName, topicEpoch } = producer;
+    this.#watches.push(
+      holdPlace(peer, placeOf(topicEpoch === undefined ? producerName : undefined)),
+      peer.parts.broker.gate.watchPermission('producer', peer.identity, target, () => this.#dismiss()),
+    );
+    this.#success = {
+      requestId: command.requestId,
+      producerName,
+      lastSequenceId: producer.nextSequenceId() - 1n,
+      schemaVersion,
+      topicEpoch,
+      producerReady: true,
+    };
+    peer.send('PRODUCER_SUCCESS', this.#success);
+  }
+
+  /** The client has repeated its PRODUCER command. */
+  confirm(requestId: bigint): void {
+    if (this.#success === undefined || this.#whenDrained !== undefined)
+      throw new Rejection('ServiceNotReady', 'The producer is being created or closed');
+    this.#peer.send('PRODUCER_SUCCESS', { ...this.#success, requestId });
+  }
+
+  send(command: Command<'SEND'>, entry: Buffer): void {
+    const producer = this.#producer;
+    if (producer === undefined || this.#whenDrained !== undefined) return;
+    let failure: Failure | undefined;
+    try {
+      producer.publish(entry, this.#factsOf(command, entry, producer));
+    } catch (error) {
+      // The next PRODUCER command reports these. A SEND_ERROR would make some clients close the whole connection.
+      if (topicErrors.TERMINATED.is(error) || topicErrors.QUOTA_EXCEEDED.is(error)) return void this.#dismiss();
+      failure = failureOf(error, this.#peer.parts.logger, 'NotAllowedError');
+    }
+    this.#pending.push({ command, failure });
+    if (failure !== undefined) this.#respond(undefined, 0);
+    if (this.#pending.length >= pendingMax) this.#peer.socket.hold(this.#pending);
+    if (!producer.isFull) return;
+    this.#peer.socket.hold(this);
+    producer.onDrain(() => this.#peer.socket.release(this));
+  }
+
+  published(first: Position, count: number): void {
+    this.#respond(first, count);
+  }
+
+  /** Nothing may overtake a failed message. The client reconnects and resends all that is pending. */
+  publishFailed(): void {
+    this.ended();
+  }
+
+  ended(): void {
+    if (this.#leaving.signal.aborted) return;
+    this.#pending.length = 0;
+    if (this.#whenDrained === undefined) this.#dismiss();
+    else this.#respond(undefined, 0);
+  }
+
+  /** Closes once the pending sends have their responses, then calls `done`. */
+  drain(done: () => void): void {
+    const before = this.#whenDrained;
+    this.#whenDrained = () => {
+      before?.();
+      done();
+    };
+    this.#respond(undefined, 0);
+  }
+
+  close(): void {
+    if (this.#leaving.signal.aborted) return;
+    this.#leaving.abort();
+    this.#producer?.close();
+    allOf(this.#watches).stop();
+    this.#removed();
+    this.#peer.parts.clock.endOfTurn(() => this.#peer.socket.release(this));
+  }
+
+  #dismiss(): void {
+    if (this.#whenDrained === undefined) this.drain(() => this.#peer.send('CLOSE_PRODUCER', { producerId: this.#id, requestId: noRequest }));
+  }
+
+  /** Responds to the oldest `count` stored sends, and to the refused ones among and directly behind them. */
+  #respond(first: Position | undefined, count: number): void {
+    const producerId = this.#id;
+    const wasAtLimit = this.#pending.length >= pendingMax;
+    let doneCount = 0;
+    let storedCount = 0;
+    for (const { command, failure } of this.#pending) {
+      const { sequenceId, highestSequenceId = 0n } = command;
+      if (failure !== undefined)
+        this.#peer.send('SEND_ERROR', { producerId, sequenceId: highestSequenceId > 0n ? highestSequenceId : sequenceId, ...failure });
+      else if (first === undefined || storedCount === count) break;
+      else {
+        // Duplicates all have the id -1:-1.
+        const messageId = { ledgerId: first.ledgerId, entryId: first.ledgerId < 0 ? -1 : first.entryId + storedCount };
+        this.#peer.send('SEND_RECEIPT', { producerId, sequenceId, highestSequenceId, messageId });
+        storedCount++;
+      }
+      doneCount++;
+    }
+    this.#pending.splice(0, doneCount);
+    const isDrained = this.#pending.length === 0 && this.#whenDrained !== undefined;
+    if ((wasAtLimit && doneCount > 0) || isDrained) this.#peer.parts.clock.endOfTurn(() => this.#peer.socket.release(this.#pending));
+    if (!isDrained) return;
+    this.close();
+    this.#whenDrained?.();
+  }
+
+  #factsOf(command: Command<'SEND'>, entry: Buffer, { payloadBytesMax, delayMaxMs }: TopicProducer): MessageFacts {
+    if (command.txnidMostBits !== undefined) throw new Rejection(noTransactions.error, noTransactions.message);
+    verifyMessageChecksum(entry);
+    const { metadata, payload, brokerEntry } = decodeMessage(entry);
+    const { messagesInBatch = 1, deliverAtMs, markerType, chunkId } = metadata;
+    if ((brokerEntry ?? markerType ?? command.messageId) !== undefined)
+      throw new Rejection('NotAllowedError', 'Markers, broker metadata and shadow topics are not supported');
+    if (messagesInBatch < 1 || messagesInBatch > batchMessagesMax)
+      throw new Rejection('NotAllowedError', `A batch has 1 to ${batchMessagesMax} messages`);
+    if (entry.length - payload.length > messageMetadataBytesMax) throw topicErrors.METADATA_TOO_LARGE(messageMetadataBytesMax);
+    if (payload.length > payloadBytesMax && chunkId === undefined) throw topicErrors.TOO_LARGE(payload.length, payloadBytesMax);
+    if (deliverAtMs !== undefined && deliverAtMs - this.#peer.parts.clock.wallMs() > delayMaxMs) throw topicErrors.DELAY_TOO_LONG(delayMaxMs);
+    return metadata;
+  }
+
+  async #join(topic: Topic, command: Command<'PRODUCER'>, schemaVersion: Uint8Array): Promise<TopicProducer> {
+    const { requestId, producerName = '' } = command;
+    const options: ProducerOptions = {
+      producerName: producerName || undefined,
+      initialSequenceId: undefined,
+      isEncrypted: command.encrypted === true,
+      hasSchema: schemaVersion.length > 0,
+      accessMode: command.producerAccessMode,
+      topicEpoch: command.topicEpoch,
+      giveUp: this.#leaving.signal,
+      queued: () => this.#peer.send('PRODUCER_SUCCESS', { requestId, producerName, schemaVersion, producerReady: false }),
+      failsOverQuota: true,
+      caller: callerWith(this.#peer, command.metadata),
+    };
+    return topic.addProducer(options, this).catch((error: Error) => {
+      if (!topicErrors.PRODUCER_OVER_QUOTA.is(error)) throw error;
+      const isHeld = topic.explain().publishing.some(({ policy }) => policy === 'producer_request_hold');
+      throw new Rejection(isHeld ? 'ProducerBlockedQuotaExceededError' : 'ProducerBlockedQuotaExceededException', error.message);
+    });
+  }
+
+  async #createSubscription(topic: Topic, name: string): Promise<void> {
+    if (topic.name.domain !== 'persistent' || topic.subscriptionNames.includes(name)) return;
+    checkSubscriptionName(name);
+    await authorized(this.#peer, 'consumer', topic.name.full, name);
+    await topic.createSubscription(name, 'earliest', this.#peer.caller).catch((error: unknown) => {
+      if (!topicErrors.SUBSCRIPTION_EXISTS.is(error)) throw error;
+    });
+  }
+}

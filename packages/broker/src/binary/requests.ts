@@ -1,0 +1,168 @@
+import type { Command, CommandType, PulsarFrame, ServerError } from '@daybook/proto';
+import type { InitialPosition } from '../contract/topic.js';
+import { BinaryConsumer } from './consumer-session.js';
+import { lookup, partitionedMetadata } from './lookups.js';
+import type { Peer } from './peer.js';
+import { BinaryProducer } from './producer-session.js';
+import { getOrCreateSchema, getSchema } from './schemas.js';
+import { failureOf, noTransactions, Rejection } from './server-errors.js';
+import { getTopics, TopicListWatcher } from './topic-lists.js';
+
+/** Beyond so many requests in progress, the connection is not read. */
+const runningMax = 5000;
+/** Producers, consumers and topic watchers of one connection together. */
+const sessionsMax = 50_000;
+
+/** The producers, consumers and watchers of one authenticated connection, and the routing of its commands to them. */
+export class Requests {
+  readonly #peer: Peer;
+  readonly #producers = new Map<bigint, BinaryProducer>();
+  readonly #consumers = new Map<bigint, BinaryConsumer>();
+  readonly #watchers = new Map<bigint, TopicListWatcher>();
+  /** Where readers that have sought start when they subscribe again, by consumer id. */
+  readonly #nextStarts = new Map<bigint, InitialPosition>();
+  #runningCount = 0;
+
+  constructor(peer: Peer) {
+    this.#peer = peer;
+  }
+
+  /** False for a command that clients must not send. Commands for unknown ids are dropped: they may have crossed a close by the broker. */
+  handle(frame: PulsarFrame): boolean {
+    const { type, command, payload } = frame;
+    if (type === 'SEND') this.#producers.get(command.producerId)?.send(command, payload);
+    else if (type === 'ACK') this.#acknowledge(command);
+    else if (type === 'FLOW') this.#consumers.get(command.consumerId)?.permit(command.messagePermits);
+    else if (type === 'REDELIVER_UNACKNOWLEDGED_MESSAGES') this.#consumers.get(command.consumerId)?.redeliver(command);
+    else {
+      const work = this.#workFor(frame);
+      if (work === undefined) return false;
+      void this.#run(type, (command as { requestId: bigint }).requestId, work);
+    }
+    return true;
+  }
+
+  writable(): void {
+    const [first] = this.#consumers;
+    for (const consumer of this.#consumers.values()) consumer.writable();
+    // Whichever is woken first can fill the socket, so they take turns.
+    if (first !== undefined && this.#consumers.delete(first[0])) this.#consumers.set(...first);
+  }
+
+  /** Resolves when all sends in flight have their responses. */
+  async drain(): Promise<void> {
+    await Promise.all([...this.#producers.values()].map((producer) => new Promise<void>((resolve) => producer.drain(resolve))));
+  }
+
+  close(): void {
+    for (const sessions of [this.#producers, this.#consumers, this.#watchers]) for (const session of sessions.values()) session.close();
+  }
+
+  #workFor({ type, command }: PulsarFrame): (() => Promise<void> | void) | undefined {
+    const peer = this.#peer;
+    if (type === 'LOOKUP') return () => lookup(peer, command);
+    if (type === 'PARTITIONED_METADATA') return () => partitionedMetadata(peer, command);
+    if (type === 'GET_TOPICS_OF_NAMESPACE') return () => getTopics(peer, command);
+    if (type === 'GET_SCHEMA') return () => getSchema(peer, command);
+    if (type === 'GET_OR_CREATE_SCHEMA') return () => getOrCreateSchema(peer, command);
+    if (type === 'PRODUCER') return () => this.#addProducer(command);
+    if (type === 'CLOSE_PRODUCER') return () => this.#closeProducer(command);
+    if (type === 'SUBSCRIBE') return () => this.#subscribe(command);
+    if (type === 'CLOSE_CONSUMER') return () => this.#closeConsumer(command);
+    if (type === 'SEEK') return () => this.#consumer(command).seek(command);
+    if (type === 'UNSUBSCRIBE') return () => this.#consumer(command).unsubscribe(command);
+    if (type === 'GET_LAST_MESSAGE_ID') return () => this.#consumer(command).lastMessageId(command.requestId);
+    if (type === 'CONSUMER_STATS') return () => this.#consumer(command, 'ConsumerNotFound').stats(command.requestId);
+    if (type === 'WATCH_TOPIC_LIST') return () => this.#watch(command);
+    if (type === 'WATCH_TOPIC_LIST_CLOSE') return () => this.#closeWatcher(command);
+    if (/TXN|^TC_/.test(type)) return () => Promise.reject(new Rejection(noTransactions.error, noTransactions.message));
+    return undefined;
+  }
+
+  async #run(type: CommandType, requestId: bigint, work: () => Promise<void> | void): Promise<void> {
+    const peer = this.#peer;
+    if (++this.#runningCount === runningMax) peer.socket.hold(this);
+    try {
+      await work();
+    } catch (error) {
+      const isLookup = type === 'LOOKUP' || type === 'PARTITIONED_METADATA';
+      const failure = { requestId, ...failureOf(error, peer.parts.logger, isLookup ? 'MetadataError' : 'ServiceNotReady') };
+      if (isLookup) peer.send(`${type}_RESPONSE`, { ...failure, response: 'Failed' });
+      else if (type === 'GET_SCHEMA' || type === 'GET_OR_CREATE_SCHEMA' || type === 'CONSUMER_STATS') peer.send(`${type}_RESPONSE`, failure);
+      else peer.send('ERROR', failure);
+    }
+    this.#runningCount--;
+    peer.socket.release(this);
+  }
+
+  #acknowledge(command: Command<'ACK'>): void {
+    const { consumerId, requestId } = command;
+    const consumer = this.#consumers.get(consumerId);
+    const failure = consumer === undefined ? ({ error: 'ConsumerNotFound', message: 'Consumer not found' } as const) : consumer.acknowledge(command);
+    if (requestId !== undefined) this.#peer.send('ACK_RESPONSE', { consumerId, requestId, ...failure });
+  }
+
+  #consumer({ consumerId }: { readonly consumerId: bigint }, error: ServerError = 'MetadataError'): BinaryConsumer {
+    const consumer = this.#consumers.get(consumerId);
+    if (consumer === undefined) throw new Rejection(error, 'Consumer not found');
+    return consumer;
+  }
+
+  async #addProducer(command: Command<'PRODUCER'>): Promise<void> {
+    const { producerId: id } = command;
+    const known = this.#producers.get(id);
+    if (known !== undefined) return known.confirm(command.requestId);
+    const producer = new BinaryProducer(this.#peer, id, () => this.#producers.delete(id));
+    await this.#add(this.#producers, id, producer, () => producer.open(command));
+  }
+
+  async #closeProducer(command: Command<'CLOSE_PRODUCER'>): Promise<void> {
+    const producer = this.#producers.get(command.producerId);
+    if (producer !== undefined) await new Promise<void>((resolve) => producer.drain(resolve));
+    this.#peer.send('SUCCESS', command);
+  }
+
+  async #subscribe(command: Command<'SUBSCRIBE'>): Promise<void> {
+    const { consumerId: id } = command;
+    const known = this.#consumers.get(id);
+    if (known !== undefined) return known.confirm(command.requestId);
+    const consumer = new BinaryConsumer(this.#peer, command, (nextStart) => {
+      this.#consumers.delete(id);
+      if (nextStart !== undefined) this.#nextStarts.set(id, nextStart);
+    });
+    await this.#add(this.#consumers, id, consumer, () => consumer.open(this.#nextStarts.get(id)));
+    this.#nextStarts.delete(id);
+  }
+
+  #closeConsumer(command: Command<'CLOSE_CONSUMER'>): void {
+    this.#consumers.get(command.consumerId)?.close();
+    this.#nextStarts.delete(command.consumerId);
+    this.#peer.send('SUCCESS', command);
+  }
+
+  #watch(command: Command<'WATCH_TOPIC_LIST'>): Promise<void> {
+    this.#watchers.get(command.watcherId)?.close();
+    const watcher = new TopicListWatcher(this.#peer, command);
+    return this.#add(this.#watchers, command.watcherId, watcher, () => watcher.open());
+  }
+
+  #closeWatcher(command: Command<'WATCH_TOPIC_LIST_CLOSE'>): void {
+    this.#watchers.get(command.watcherId)?.close();
+    this.#watchers.delete(command.watcherId);
+    this.#peer.send('SUCCESS', command);
+  }
+
+  async #add<S extends { close(): void }>(sessions: Map<bigint, S>, id: bigint, session: S, open: () => Promise<void>): Promise<void> {
+    if (this.#producers.size + this.#consumers.size + this.#watchers.size + this.#nextStarts.size >= sessionsMax) {
+      throw new Rejection('NotAllowedError', `A connection may have at most ${sessionsMax} producers, consumers and watchers`);
+    }
+    sessions.set(id, session);
+    try {
+      await open();
+    } catch (error) {
+      session.close();
+      if (sessions.get(id) === session) sessions.delete(id);
+      throw error;
+    }
+  }
+}

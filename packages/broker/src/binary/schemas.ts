@@ -1,0 +1,91 @@
+import type { Command, TopicName, WireSchema } from '@daybook/proto';
+import { partitionedTopicOf } from '@daybook/proto';
+import type { BrokerApi } from '../contract/broker.js';
+import type { Schema } from '../contract/schemas.js';
+import { schemaVersionBytes } from '../contract/schemas.js';
+import type { Topic } from '../contract/topic.js';
+import { schemaStrategy } from '../policies/schema-strategy.js';
+import { partsOf } from '../schemas/compatibility.js';
+import { schemaErrors } from '../schemas/errors.js';
+import type { Peer } from './peer.js';
+import { authorized, ownTopic, recordOf } from './peer.js';
+import { Rejection } from './server-errors.js';
+
+const noVersion = new Uint8Array(0);
+const withDefinition: ReadonlySet<string> = new Set(['AVRO', 'JSON', 'PROTOBUF', 'PROTOBUF_NATIVE']);
+
+/** Undefined for plain bytes, and for a consumer that takes any schema. */
+function storedForm(wire: WireSchema | undefined): Schema | undefined {
+  if (wire?.type === undefined || wire.type === 'NONE' || wire.type === 'AUTO_CONSUME') return undefined;
+  const { type } = wire;
+  const bytes = Buffer.from(wire.schemaData);
+  const properties = recordOf(wire.properties);
+  if (type !== 'KEY_VALUE') return { type, data: withDefinition.has(type) ? bytes.toString('utf8') : '', properties };
+  // On the wire: two definitions with their lengths, where -1 means empty. Stored: the JSON of the REST API.
+  let at = 0;
+  const [key, value] = ['key', 'value'].map((part) => {
+    if (at + 4 > bytes.length) throw schemaErrors.INVALID('the key-value schema is truncated');
+    const start = at + 4;
+    at = start + Math.max(0, bytes.readInt32BE(at));
+    return (withDefinition.has(properties[`${part}.schema.type`] ?? 'JSON') && bytes.toString('utf8', start, at)) || '""';
+  });
+  return { type, data: `{"key":${key},"value":${value}}`, properties };
+}
+
+function wireForm(name: TopicName, schema: Schema): WireSchema {
+  const sized = ({ data }: Schema): Buffer => {
+    const bytes = Buffer.concat([Buffer.alloc(4), Buffer.from(data)]);
+    bytes.writeInt32BE(bytes.length - 4);
+    return bytes;
+  };
+  return {
+    name: `${name.namespaceName}/${partitionedTopicOf(name).local}`,
+    type: schema.type === 'BYTES' ? 'NONE' : (schema.type as WireSchema['type']),
+    schemaData: schema.type === 'KEY_VALUE' ? Buffer.concat(Object.values(partsOf(schema)).map(sized)) : Buffer.from(schema.data),
+    properties: Object.entries(schema.properties).map(([key, value]) => ({ key, value })),
+  };
+}
+
+/** Returns the version of a producer's schema, which is added if the policies allow that; empty without a schema. */
+export async function registerSchema(
+  { schemas, directory }: BrokerApi,
+  { name, policies }: Topic,
+  wire: WireSchema | undefined,
+): Promise<Uint8Array> {
+  const schema = storedForm(wire);
+  if (schema === undefined) return noVersion;
+  const namespace = (await directory.namespace(name.namespaceName)) ?? {};
+  const version = await (namespace.is_allow_auto_update_schema === false
+    ? schemas.versionOf(name, schema)
+    : schemas.add(name, schema, schemaStrategy(policies, namespace)));
+  if (version === undefined) throw schemaErrors.UPDATES_DISABLED();
+  return schemaVersionBytes(BigInt(version));
+}
+
+/** A consumer must be able to read the topic's schema. An empty topic without a schema takes the consumer's. */
+export async function checkConsumerSchema(broker: BrokerApi, topic: Topic, wire: WireSchema | undefined): Promise<void> {
+  const schema = storedForm(wire);
+  if (schema === undefined) return;
+  if ((await broker.schemas.find(topic.name)) === undefined) {
+    if (topic.bytesFrom('earliest') === 0) await registerSchema(broker, topic, wire);
+    return;
+  }
+  const strategy = schemaStrategy(topic.policies, (await broker.directory.namespace(topic.name.namespaceName)) ?? {});
+  const reading = strategy === 'FULL_TRANSITIVE' || strategy === 'BACKWARD_TRANSITIVE' ? 'BACKWARD_TRANSITIVE' : 'BACKWARD';
+  const objection = await broker.schemas.objection(topic.name, schema, strategy.startsWith('ALWAYS') ? strategy : reading);
+  if (objection !== undefined) throw schemaErrors.INCOMPATIBLE(objection);
+}
+
+export async function getSchema(peer: Peer, { requestId, topic, schemaVersion }: Command<'GET_SCHEMA'>): Promise<void> {
+  const { topic: name } = await authorized(peer, 'topic user', topic);
+  if (schemaVersion !== undefined && schemaVersion.length !== 8) throw new Rejection('IncompatibleSchema', 'A schema version has 8 bytes');
+  const version = schemaVersion === undefined ? -1 : Number(Buffer.from(schemaVersion).readBigInt64BE());
+  const found = await peer.parts.broker.schemas.find(name, version < 0 ? undefined : version);
+  if (found === undefined) throw schemaErrors.NOT_FOUND();
+  peer.send('GET_SCHEMA_RESPONSE', { requestId, schema: wireForm(name, found), schemaVersion: schemaVersionBytes(BigInt(found.version)) });
+}
+
+export async function getOrCreateSchema(peer: Peer, { requestId, topic, schema }: Command<'GET_OR_CREATE_SCHEMA'>): Promise<void> {
+  const loaded = await ownTopic(peer, (await authorized(peer, 'producer', topic)).topic, false);
+  peer.send('GET_OR_CREATE_SCHEMA_RESPONSE', { requestId, schemaVersion: await registerSchema(peer.parts.broker, loaded, schema) });
+}

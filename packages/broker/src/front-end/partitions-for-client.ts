@@ -1,0 +1,31 @@
+import type { TopicName } from '@daybook/proto';
+import { hasPartitionMark } from '@daybook/proto';
+import type { BrokerApi } from '../contract/broker.js';
+import { topicErrors } from '../contract/errors.js';
+import type { Caller } from '../contract/topic.js';
+import { topicCreation } from '../policies/auto-creation.js';
+import { isSystemTopic } from '../policies/names.js';
+import { effectivePolicies } from '../policies/policy-table.js';
+
+/**
+ * The partition count for a client that connects to each partition by itself; 0 for a plain topic. Where topics are
+ * created as partitioned ones automatically, that has to happen now. `TOPIC_NOT_FOUND` unless `mayCreate`.
+ */
+export async function partitionsForClient(
+  broker: BrokerApi,
+  name: TopicName,
+  { mayCreate, caller }: { mayCreate: boolean; caller: Caller },
+): Promise<number> {
+  const { partitionedTopics, topics, directory } = broker;
+  const found = name.partition === undefined ? await partitionedTopics.find(name) : undefined;
+  if (found !== undefined) return found.isDeleting ? 0 : found.partitions;
+  if (await topics.exists(name)) return 0;
+  if (!mayCreate) throw topicErrors.NOT_FOUND(name.full);
+  const namespace = await directory.namespace(name.namespaceName);
+  const rule = namespace && topicCreation(effectivePolicies({ broker: broker.policies, namespace, topic: {} }));
+  if (typeof rule !== 'object' || hasPartitionMark(name.local) || isSystemTopic(name)) return 0;
+  await partitionedTopics.create(name, rule.partitions, new Map(), caller).catch((error: unknown) => {
+    if (!topicErrors.EXISTS.is(error)) throw error;
+  });
+  return (await partitionedTopics.find(name))?.partitions ?? 0;
+}
