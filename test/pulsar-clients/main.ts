@@ -1,0 +1,47 @@
+// node test/dist/pulsar-clients/main.js [java] [python] [go]
+// Runs programs on Pulsar's own clients against standalone and against a cluster. Needs Maven, Python and Go.
+import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
+import { RealCluster } from '../chaos/real-cluster.js';
+import { toolchains } from './toolchains.js';
+
+const wanted = process.argv.slice(2);
+const programs = Object.entries(toolchains)
+  .filter(([name]) => wanted.length === 0 || wanted.includes(name))
+  .map(([name, install]) => ({ name, command: install() }));
+const total = { passed: 0, failed: 0 };
+
+async function runAll(where: string, httpUrl: string): Promise<void> {
+  const { brokerUrl } = (await (await fetch(`${httpUrl}/lookup/v2/topic/persistent/public/default/any`)).json()) as { brokerUrl: string };
+  for (const {
+    name,
+    command: [file = '', ...words],
+  } of programs) {
+    const program = new ChildProgram(file, [...words, brokerUrl, httpUrl]);
+    await until(`${name} has ended`, 240_000, () => !program.isRunning).catch(() => program.kill9());
+    const passed = program.output.match(/^PASS /gm)?.length ?? 0;
+    const failed = program.output.match(/^FAIL /gm)?.length ?? Number(program.exitCode !== 0 || passed === 0);
+    console.log(`${name} on ${where}: ${passed} of ${passed + failed}${failed === 0 ? '' : `\n${program.output}`}`);
+    total.passed += passed;
+    total.failed += failed;
+  }
+}
+
+const folder = temporaryFolder();
+const standalone = new DaybookProcess(['standalone', '--port', '0', '--data', folder.path]);
+try {
+  const url = (): string | undefined => /is ready: (http:\S+)/.exec(standalone.output)?.[1];
+  await until('standalone is ready', 60_000, () => url() !== undefined);
+  await runAll('standalone', url() as string);
+} finally {
+  await standalone.stop();
+  folder.remove();
+}
+const cluster = new RealCluster(console.log);
+try {
+  await cluster.start();
+  await runAll('a cluster', `http://${cluster.brokers[0]?.address}`);
+} finally {
+  await cluster.end();
+}
+console.log(`${total.passed} passed, ${total.failed} failed`);
+process.exitCode = total.failed === 0 ? 0 : 1;
