@@ -3,21 +3,13 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { currentRoot, fixtures, missingHistory, releases } from './releases.js';
-import { missingFrom, parseSurface, surfaceOf, union } from './surface.js';
+import { missingFrom, parseSurface, surfaceOf } from './surface.js';
 
 const snapshot = parseSurface(readFileSync(join(fixtures, 'surface.txt'), 'utf8'));
 
-/** Replaced between the two releases. docs/upgrading.md explains each. */
-const superseded = parseSurface(`
-export @daybook/broker ProducerOptions: .remoteAddress
-export @daybook/broker SubscribeOptions: .remoteAddress
-export @daybook/broker Topic: .connectionsCount
-export @daybook/broker Topics: .loaded
-`);
-
 t.setTimeout(180_000);
 t.test('public surface: every released export, option, flag, setting, route and metric → still there', async (t) => {
-  t.same(missingFrom(union([...(await surfaceOf(currentRoot)), ...superseded]), snapshot), []);
+  t.same(missingFrom(await surfaceOf(currentRoot), snapshot), []);
 });
 
 t.test('public surface: the snapshot → has only grown', { skip: missingHistory(releases[0]) }, async (t) => {

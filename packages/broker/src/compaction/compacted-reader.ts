@@ -1,5 +1,6 @@
 import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
+import { idList } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
 import type { ConsumerSession, CreditPool, Delivery, EndReason, MessageIds, SubscribeOptions, TopicConsumer } from '../contract/topic.js';
 import { EntryDelivery } from '../subscription/consumer.js';
@@ -85,7 +86,8 @@ export class CompactedReader implements TopicConsumer {
     this.#second.writable();
   }
 
-  acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void {
+  acknowledge(given: MessageIds | readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void {
+    const ids = idList(given);
     let count = 0;
     for (const id of ids) {
       for (const { position } of options?.isCumulative ? this.#held.values() : []) {

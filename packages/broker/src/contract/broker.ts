@@ -101,13 +101,13 @@ export interface Topics {
    * Loads a topic. With `create` it is made when it is new (`TOPIC_NAMESPACE_NOT_FOUND`, `TOPIC_RECENTLY_DELETED`); otherwise `TOPIC_NOT_FOUND`. Claims the
    * ownership first: `TOPIC_OWNED_ELSEWHERE`, `TOPIC_UNAVAILABLE`.
    */
-  load(name: TopicName, options: { create: boolean }, caller: Caller): Promise<Topic>;
+  load(name: TopicName, options: { create: boolean }, caller?: Caller): Promise<Topic>;
   /** Creates a topic by name; `TOPIC_EXISTS`. */
-  create(name: TopicName, properties: ReadonlyMap<string, string>, caller: Caller): Promise<void>;
+  create(name: TopicName, properties: ReadonlyMap<string, string>, caller?: Caller): Promise<void>;
   /** `TOPIC_NOT_FOUND`; `TOPIC_IN_USE` unless forced (then all sessions end with `topic-deleted`). Refuses automatic creation for a few seconds afterwards. */
-  delete(name: TopicName, options: { force: boolean }, caller: Caller): Promise<void>;
+  delete(name: TopicName, options: { force: boolean }, caller?: Caller): Promise<void>;
   /** Sessions get `unloaded`; the topic's state is made durable; the ownership is given up. `TOPIC_NOT_FOUND`. */
-  unload(name: TopicName, caller: Caller): Promise<void>;
+  unload(name: TopicName, caller?: Caller): Promise<void>;
   /** Unloads whatever this broker serves of a namespace, or of one of its bundles. */
   unloadAll(namespaceName: string, bundle: string | undefined, caller: Caller): Promise<void>;
   /** Of all topics of a namespace, or of one of its bundles, those that this broker serves, or would. */
@@ -118,7 +118,7 @@ export interface Topics {
   served(): readonly Topic[];
   /** Messages that subscriptions have not acknowledged, of topics that this broker would serve and has not loaded; by full name, where there are any. */
   idleBacklogCounts(): ReadonlyMap<string, number>;
-  createSubscription(name: TopicName, subscription: string, initial: InitialPosition, caller: Caller): Promise<void>;
+  createSubscription(name: TopicName, subscription: string, initial: InitialPosition, caller?: Caller): Promise<void>;
   /** Full names of all topics of a namespace, sorted, from the metadata: any broker can answer. */
   list(namespaceName: string, caller?: Caller): Promise<string[]>;
   /** Calls when a namespace may have other topics. */
@@ -126,6 +126,8 @@ export interface Topics {
   /** Full names of the namespace's non-persistent topics that this broker serves, sorted: nobody else knows them. */
   live(namespaceName: string): string[];
   exists(name: TopicName): Promise<boolean>;
+  /** The loaded persistent topics. */
+  loaded(): readonly Topic[];
 }
 
 /**

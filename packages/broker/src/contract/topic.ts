@@ -15,18 +15,26 @@ export interface Caller {
   readonly metadata?: Readonly<Record<string, string>>;
 }
 
+export interface SessionOrigin {
+  caller?: Caller;
+  /** @deprecated Use `caller`. */
+  remoteAddress?: string;
+}
+
 /** What front ends may ask of any topic served by this broker: docs/internals/front-ends.md. Errors: `topicErrors`. */
 export interface Topic {
   readonly name: TopicName;
+  /** Producers and consumers. */
+  readonly connectionsCount: number;
   /** `TOPIC_PRODUCER_BUSY` when a live producer has that name, `TOPIC_TOO_MANY_PRODUCERS`; `TOPIC_TAKEN` and `TOPIC_PRODUCER_FENCED` when one has the topic for itself. `WaitForExclusive` resolves when it is its turn. */
   addProducer(options: ProducerOptions, session: ProducerSession): Promise<TopicProducer>;
   /** `TOPIC_CONSUMER_BUSY` (Exclusive taken, other type connected), `TOPIC_TYPE_DISABLED`, `TOPIC_TOO_MANY_...`. Creates the subscription when it is new. */
   subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer>;
   readonly subscriptionNames: readonly string[];
   /** `TOPIC_SUBSCRIPTION_EXISTS`. */
-  createSubscription(name: string, initial: InitialPosition, caller: Caller): Promise<void>;
+  createSubscription(name: string, initial: InitialPosition, caller?: Caller): Promise<void>;
   /** `TOPIC_SUBSCRIPTION_NOT_FOUND`; `TOPIC_SUBSCRIPTION_IN_USE` unless forced (then its sessions end with `subscription-deleted`). */
-  deleteSubscription(name: string, force: boolean, caller: Caller): Promise<void>;
+  deleteSubscription(name: string, force: boolean, caller?: Caller): Promise<void>;
   /** Acknowledges one message, so many of the first that are unacknowledged, or all, also what cannot be read. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
   skip(subscription: string, what: SkipTarget, caller: Caller): Promise<void>;
   /** Moves a subscription, see {@link TopicConsumer.seek}. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
@@ -35,7 +43,7 @@ export interface Topic {
   expire(subscription: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller: Caller): Promise<void>;
   readonly properties: ReadonlyMap<string, string>;
   /** Durable when it resolves. */
-  setProperties(change: (properties: Map<string, string>) => void, caller: Caller): Promise<void>;
+  setProperties(change: (properties: Map<string, string>) => void, caller?: Caller): Promise<void>;
   /** What is said for this topic alone, by field. */
   readonly policies: Readonly<Record<string, unknown>>;
   /** Durable when it resolves, and holds at once; undefined takes it back: then its namespace's word holds. */
@@ -134,7 +142,7 @@ export interface SubscriptionReading {
   hasConsumers: boolean;
 }
 
-export interface ProducerOptions {
+export interface ProducerOptions extends SessionOrigin {
   /** Undefined: the broker makes one. */
   producerName: string | undefined;
   initialSequenceId: bigint | undefined;
@@ -152,7 +160,6 @@ export interface ProducerOptions {
   queued?: () => void;
   /** Above the backlog quota, `publish` throws instead of waiting. For connections that also carry the acknowledgements that lift it. */
   failsOverQuota?: boolean;
-  caller: Caller;
 }
 
 /**
@@ -210,7 +217,7 @@ export interface TopicProducer {
    * Appends one entry (MessageMetadata + payload, encoded by the session or its client), of which the session knows the facts. Both may be used again when it
    * returns. Throws `LEDGER_TOO_LARGE` and `TOPIC_TERMINATED`: then this entry is not under way, and all others are not concerned.
    */
-  publish(entry: Uint8Array, facts: MessageFacts): void;
+  publish(entry: Uint8Array, facts?: MessageFacts): void;
   /** True while the topic takes no more: stop reading the socket until `onDrain`. Rate limits depend on the clock, so read it once per decision. */
   readonly isFull: boolean;
   /** Calls `task` once when there may be room, even if {@link isFull} has turned false since it was read. */
@@ -243,7 +250,7 @@ export type InitialPosition = 'earliest' | 'latest' | { readonly position: Messa
 /** With a time: the first message published then or later. */
 export type SeekTarget = InitialPosition | { readonly publishTimeMs: number };
 
-export interface SubscribeOptions {
+export interface SubscribeOptions extends SessionOrigin {
   subscription: string;
   type: SubscriptionType;
   /** False: lives in memory, ends with its last consumer, holds nothing back (readers). */
@@ -269,7 +276,6 @@ export interface SubscribeOptions {
   needsDeletions?: boolean | undefined;
   /** The session reassembles chunked messages, so only the last chunk takes a slot or permit. */
   joinsChunks?: boolean | undefined;
-  caller: Caller;
 }
 
 /**
@@ -334,12 +340,12 @@ export interface TopicConsumer {
    * Any messages of this subscription, whoever holds them; cumulative: and everything before them. What is not outstanding (unknown, foreign, already
    * acknowledged) has no effect. `TOPIC_CUMULATIVE_REFUSED` on Shared and Key_Shared.
    */
-  acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
+  acknowledge(ids: MessageIds | readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
   /**
    * They come again after `delayMs`, or the consumer's negative-ack delay, never earlier; `all`: whatever it holds. What is not outstanding has no effect. The other
    * messages of a batch stay with their consumer.
    */
-  negativeAcknowledge(ids: readonly MessageIds[] | 'all', delayMs?: number): void;
+  negativeAcknowledge(ids: MessageIds | readonly MessageIds[] | 'all', delayMs?: number): void;
   /** The subscription begins there again, whatever was acknowledged. Its consumers stay, hold nothing any more, and get what comes from there. Durable when it resolves. */
   seek(to: SeekTarget): Promise<void>;
   /** Deletes the subscription when this is its only consumer, else `TOPIC_SUBSCRIPTION_IN_USE`. */

@@ -1,5 +1,6 @@
 import { decodeMessage, type Position, protoErrors, type StoredMessage } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
+import { callerIn, idList } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
 import type {
   Caller,
@@ -114,7 +115,7 @@ export class Consumer implements TopicConsumer {
     this.ackTimeoutMs = options.ackTimeoutMs;
     this.isCompacted = options.isCompacted === true;
     this.joinsChunks = options.joinsChunks === true;
-    this.caller = options.caller;
+    this.caller = callerIn(options);
     this.connectedSinceMs = parts.connectedSinceMs;
     if (options.flow.kind === 'window') this.traffic.lastFlowMs = parts.connectedSinceMs;
     this.permits = new Permits(options.flow);
@@ -178,15 +179,15 @@ export class Consumer implements TopicConsumer {
     if (!this.#isClosed) this.#owner.wake();
   }
 
-  acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void {
+  acknowledge(ids: MessageIds | readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void {
     if (options?.isCumulative && !this.#isInOrder) throw topicErrors.CUMULATIVE_REFUSED();
     if (this.#isClosed) return;
-    if (!options?.isCumulative) this.#owner.acknowledge(this, ids);
-    else for (const id of ids) this.#owner.acknowledgeUpTo(this, id);
+    if (!options?.isCumulative) this.#owner.acknowledge(this, idList(ids));
+    else for (const id of idList(ids)) this.#owner.acknowledgeUpTo(this, id);
   }
 
-  negativeAcknowledge(ids: readonly MessageIds[] | 'all', delayMs?: number): void {
-    if (!this.#isClosed) this.#owner.negativeAcknowledge(this, ids, delayMs);
+  negativeAcknowledge(ids: MessageIds | readonly MessageIds[] | 'all', delayMs?: number): void {
+    if (!this.#isClosed) this.#owner.negativeAcknowledge(this, ids === 'all' ? ids : idList(ids), delayMs);
   }
 
   async seek(to: SeekTarget): Promise<void> {

@@ -1,5 +1,6 @@
 import { type EntryId, type LedgerId, mixed, murmur3, type Position } from '@daybook/proto';
 import type { Clock, Random } from '@daybook/runtime';
+import { callerIn, idList } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
 import type { Reason } from '../contract/explanation.js';
 import type {
@@ -166,7 +167,7 @@ export class LiveConsumer implements TopicConsumer {
     this.consumerName = parts.consumerName;
     this.priorityLevel = options.priorityLevel;
     this.keyRanges = options.keyRanges;
-    this.caller = options.caller;
+    this.caller = callerIn(options);
     this.connectedSinceMs = parts.clock.wallMs();
     this.permits = new Permits(options.flow);
   }
@@ -191,14 +192,15 @@ export class LiveConsumer implements TopicConsumer {
     // What came meanwhile is gone.
   }
 
-  acknowledge(ids: readonly MessageIds[]): void {
+  acknowledge(given: MessageIds | readonly MessageIds[]): void {
+    const ids = idList(given);
     const count = this.#release(messagesIn(ids));
     if (count > 0) countAcknowledged(count, this.#clock, [this.traffic, this.#subscription.traffic]);
   }
 
   /** Nothing comes again: it only makes room. */
-  negativeAcknowledge(ids: readonly MessageIds[] | 'all'): void {
-    this.#release(ids === 'all' ? this.heldCount : messagesIn(ids));
+  negativeAcknowledge(ids: MessageIds | readonly MessageIds[] | 'all'): void {
+    this.#release(ids === 'all' ? this.heldCount : messagesIn(idList(ids)));
   }
 
   #release(count: number): number {

@@ -1,3 +1,4 @@
+import { callerIn, factsIn } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
 import type { AccessMode, Caller, EndReason, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../contract/topic.js';
 import { Inflow } from '../subscription/traffic.js';
@@ -47,7 +48,7 @@ export class Producer implements TopicProducer {
     this.session = parts.session;
     this.producerName = parts.producerName;
     this.producerId = parts.producerId;
-    this.caller = parts.options.caller;
+    this.caller = callerIn(parts.options);
     this.connectedSinceMs = parts.connectedSinceMs;
     this.accessMode = parts.options.accessMode ?? 'Shared';
     this.failsOverQuota = parts.options.failsOverQuota === true;
@@ -69,7 +70,7 @@ export class Producer implements TopicProducer {
     return this.#owner.deduplication.isDuplicate({ producerName: this.producerName, sequenceId });
   }
 
-  publish(entry: Uint8Array, facts: MessageFacts): void {
+  publish(entry: Uint8Array, facts: MessageFacts = factsIn(entry)): void {
     if (!this.#isClosed) this.#owner.append(this, entry, facts);
   }
 

@@ -1,6 +1,7 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { ByteBudget, Clock, Logger, Random } from '@daybook/runtime';
 import type { Letterbox } from '../contract/dead-letters.js';
+import { callerIn } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
 import type { ConsumerSession, EndReason, InitialPosition, SeekTarget, SubscribeOptions } from '../contract/topic.js';
 import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
@@ -235,13 +236,13 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   /** Who has no name cannot be told from others at the same address. */
-  #countArrival({ consumerName, caller }: SubscribeOptions): void {
+  #countArrival({ consumerName, ...origin }: SubscribeOptions): void {
     const { count, periodMs } = this.limits.subscribeRate;
     if (count === Number.POSITIVE_INFINITY || consumerName === undefined) return;
     const nowMs = this.#host.clock.monoMs();
     if (this.#arrivals === undefined || nowMs >= this.#arrivals.untilMs) this.#arrivals = { untilMs: nowMs + periodMs, counts: new Map() };
     const { counts } = this.#arrivals;
-    const consumer = `${consumerName} at ${caller.address.replace(/:\d+$/, '')}`;
+    const consumer = `${consumerName} at ${callerIn(origin).address.replace(/:\d+$/, '')}`;
     const before = counts.get(consumer) ?? 0;
     if (before >= count) throw topicErrors.SUBSCRIBED_TOO_OFTEN(consumer, count, periodMs / 1000);
     counts.set(consumer, before + 1);
