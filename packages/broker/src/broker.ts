@@ -272,7 +272,7 @@ class RunningBroker implements Broker {
       await this.#liveBrokers.announceEnd();
     } catch (error) {
       // Its topics may change hands while they are being closed: then some messages come twice, and none is lost.
-      this.#parts.logger.debug({ error }, 'the other brokers could not be told that this one ends');
+      this.#parts.logger.debug({ error }, 'could not notify the other brokers of the shutdown');
     }
   }
 
@@ -399,7 +399,7 @@ class RunningBroker implements Broker {
     const webServiceUrlTls = brokerTls && `https://${this.brokerId.replace(/\d+$/, String(brokerTls.port))}`;
     const record = { webServiceUrl: this.#webServiceUrl, webServiceUrlTls, brokerVersionString: this.version, featureLevel: ownFeatureLevel };
     return this.#liveBrokers.register(record, () => {
-      if (this.#state === 'joined') this.#joinAgain('joined again: somebody had removed the registration');
+      if (this.#state === 'joined') this.#joinAgain('rejoined the cluster after the registration was deleted');
     });
   }
 
@@ -407,11 +407,11 @@ class RunningBroker implements Broker {
     if (this.#state === 'closed') return;
     if (state === 'lost') {
       this.#state = 'apart';
-      this.#parts.logger.warn({}, 'the metadata session is lost: all topics are given up');
+      this.#parts.logger.warn({}, 'the metadata session is lost: releasing all topics');
       this.#ownership.forgetAll();
       this.topics.abandonAll(topicErrors.UNAVAILABLE('the topic', 'this broker lost its metadata session'));
     } else if (state === 'connected' && this.#state === 'apart') {
-      this.#joinAgain('joined again under a new metadata session');
+      this.#joinAgain('rejoined the cluster with a new metadata session');
     }
   }
 
@@ -432,7 +432,7 @@ class RunningBroker implements Broker {
         logger.info({}, text);
         return;
       } catch (error) {
-        logger.warn({ error }, 'joining again failed');
+        logger.warn({ error }, 'failed to rejoin the cluster');
       }
       await clock.sleep(backoff.nextDelayMs(), this.#stop.signal);
     }
@@ -455,7 +455,7 @@ class RunningBroker implements Broker {
     await this.#ownership.releaseAll();
     await this.#liveBrokers.leave().catch((error: unknown) => {
       // The key goes with the session anyway.
-      this.#parts.logger.debug({ error }, 'could not say good-bye');
+      this.#parts.logger.debug({ error }, 'could not deregister the broker');
     });
     this.#parts.logger.info({ broker: this.brokerId }, 'broker closed');
   }

@@ -8,7 +8,7 @@ import type { DispatchLimits } from './subscription/subscription-parts.js';
 import { webSocketLimits } from './websocket/limits.js';
 
 export const brokerConfigErrors = defineErrors('BROKER_CONFIG', {
-  INVALID: { retry: 'never', text: (detail: string) => `these settings do not go together: ${detail}` },
+  INVALID: { retry: 'never', text: (detail: string) => `conflicting settings: ${detail}` },
 });
 
 const mebibyte = 1024 * 1024;

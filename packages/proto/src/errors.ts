@@ -20,7 +20,7 @@ export const protoErrors = defineErrors('PROTO', {
   LEDGER_METADATA_MALFORMED: { retry: 'never', text: (detail: string) => `the ledger's metadata record cannot be read: ${detail}` },
   LEDGER_METADATA_UNWRITABLE: {
     retry: 'never',
-    text: (version: number, detail: string) => `a metadata record of format ${version} cannot say that ${detail}: create the ledger with format 3`,
+    text: (version: number, detail: string) => `metadata format ${version} cannot record that ${detail}: create the ledger with format 3`,
   },
   SERVICE_INFO_MALFORMED: { retry: 'never', text: (detail: string) => `a bookie's registration record cannot be read: ${detail}` },
   COOKIE_MALFORMED: { retry: 'never', text: (detail: string) => `the cookie cannot be read: ${detail}` },
@@ -34,7 +34,7 @@ export const protoErrors = defineErrors('PROTO', {
   JSON_TOO_DEEP: { retry: 'never', text: (depthMax: number) => `the JSON text is nested more than ${depthMax} deep` },
   JSON_TOO_LONG: {
     retry: 'never',
-    text: (length: number, lengthMax: number) => `the JSON text has ${length} characters, at most ${lengthMax} are taken`,
+    text: (length: number, lengthMax: number) => `the JSON text has ${length} characters; the limit is ${lengthMax}`,
   },
 });
 

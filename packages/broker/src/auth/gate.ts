@@ -56,7 +56,7 @@ export class BrokerGate implements Gate {
     this.#issuers = new OpenIdIssuers(config.openIDAllowedTokenIssuers, parts);
     this.#failedAttempts = new FailedAttempts(clock, config.maxFailedAuthenticationsPerIpPerMinute);
     this.#failuresCounter = parts.metrics
-      ?.counter({ name: 'daybook_authentication_failures_total', help: 'Calls refused as their token is bad, or as too many before had one.' })
+      ?.counter({ name: 'daybook_authentication_failures_total', help: 'Requests refused for an invalid token, or after too many failed attempts.' })
       .with({});
     this.revokedTokens = new RevokedTokens(parts, () => this.#sendRevokedAway());
     if (!config.authenticationEnabled) return;
@@ -132,7 +132,7 @@ export class BrokerGate implements Gate {
     };
     const leave = (why: string) => {
       stop();
-      ended(`${why}: connect again with another one`);
+      ended(`${why}: reconnect with a new token`);
     };
     const guest: Guest = { identity, leave };
     if (identity.tokenId !== undefined) this.#guests.add(guest);

@@ -4,32 +4,34 @@ const roles = () => z.array(z.string().min(1));
 
 /** Who may use a broker, and how they show who they are: docs/security.md. Names and meaning are Pulsar's. */
 export const authSettings = {
-  authenticationEnabled: z.boolean().default(false).describe('Clients have to say who they are, with a token.'),
+  authenticationEnabled: z.boolean().default(false).describe('Require clients to authenticate with a token.'),
   authorizationEnabled: z
     .boolean()
     .default(true)
-    .describe('With `authenticationEnabled`: each role may do only what it was allowed to. `false`: whoever is known may do everything.'),
+    .describe("With `authenticationEnabled`, enforce each role's permissions. If `false`, every authenticated client has full access."),
   allowAnonymous: z
     .boolean()
     .default(false)
-    .describe('A broker without `authenticationEnabled` listens also where other machines reach it. Without this it refuses to start there.'),
-  superUserRoles: roles().default([]).describe('Roles that may do everything.'),
+    .describe('Allow listening on a non-loopback address without `authenticationEnabled`. Otherwise the broker refuses to start.'),
+  superUserRoles: roles().default([]).describe('Roles with full access.'),
   adminToken: z
     .string()
-    .refine((text) => text.startsWith('file:') || text.length >= 24, 'write 24 characters or more, or file:PATH')
+    .refine((text) => text.startsWith('file:') || text.length >= 24, 'expected 24 characters or more, or file:PATH')
     .meta({ secret: true })
     .optional()
     .describe(
-      'A token that is a mere text, 24 characters or more, or `file:PATH`: whoever shows it has the first role of `superUserRoles`. For installations that cannot sign one, as the Helm chart.',
+      'Static token of at least 24 characters, or `file:PATH`, that authenticates as the first role of `superUserRoles`. ' +
+        'For installations that cannot sign a token, such as the Helm chart.',
     ),
   maxFailedAuthenticationsPerIpPerMinute: z
     .int()
     .min(0)
     .default(0)
     .describe(
-      'An address that showed so many bad tokens within a minute is refused (429) until the minute is over, whatever it shows; 0: never. Not for brokers behind a proxy, where all clients have its address.',
+      'Failed authentications per minute after which all requests from an address are refused (429) for the rest of that ' +
+        'minute; 0: no limit. Do not use behind a proxy, where all clients share one address.',
     ),
-  anonymousUserRole: z.string().min(1).optional().describe('The role of clients that do not say who they are; without it they are refused.'),
+  anonymousUserRole: z.string().min(1).optional().describe('Role of unauthenticated clients. If unset, they are refused.'),
   brokerServicePort: z
     .int()
     .min(-1)
@@ -54,47 +56,51 @@ export const authSettings = {
     .min(0)
     .max(65_535)
     .optional()
-    .describe('Port of WebSocket and REST with TLS, besides the plain one; 0 takes a free one.'),
+    .describe('TLS port for WebSocket and REST, in addition to the plaintext port; 0 picks a free port.'),
   tlsCertificateFilePath: z
     .string()
     .min(1)
     .optional()
-    .describe('Certificate of the broker (PEM, with those between it and its root). Read again when it changes.'),
-  tlsKeyFilePath: z.string().min(1).optional().describe('Its private key.'),
+    .describe("The broker's TLS certificate (PEM, with intermediate certificates). Reloaded when it changes."),
+  tlsKeyFilePath: z.string().min(1).optional().describe("Private key of the broker's TLS certificate."),
   tlsTrustCertsFilePath: z
     .string()
     .min(1)
     .optional()
-    .describe('Certificates (PEM) of those who sign for clients: a client certificate then says who somebody is, and its common name is the role.'),
+    .describe('CA certificates (PEM) for client certificate authentication. The common name of a client certificate is its role.'),
   tlsRequireTrustedClientCertOnConnect: z
     .boolean()
     .default(false)
-    .describe('Encrypted connections only from who has such a certificate; the other brokers show theirs.'),
+    .describe('Require a trusted client certificate on TLS connections, including those from other brokers.'),
   brokerClientTlsEnabled: z
     .boolean()
     .default(false)
-    .describe('Brokers reach each other on `webServicePortTls`, and show the certificate of `tlsCertificateFilePath` there.'),
+    .describe('Use TLS between brokers: they connect to `webServicePortTls` and present the certificate of `tlsCertificateFilePath`.'),
   brokerClientTrustCertsFilePath: z
     .string()
     .min(1)
     .optional()
-    .describe('Certificates (PEM) of those who sign for brokers; default: those of `tlsTrustCertsFilePath`, or else the usual authorities.'),
+    .describe('CA certificates (PEM) for verifying other brokers. Default: `tlsTrustCertsFilePath`, or else the standard root CAs.'),
   tokenSecretKey: z
     .string()
     .min(1)
     .meta({ secret: true })
     .optional()
     .describe('Key of tokens signed with HS256, HS384 or HS512: `file:///PATH`, `data:;base64,...` or the base64 alone; 32 bytes or more.'),
-  tokenPublicKey: z.string().min(1).optional().describe('Public key of tokens signed with RS, PS, ES or EdDSA, written the same way; DER or PEM.'),
-  tokenPublicAlg: z.string().min(1).optional().describe('The only algorithm taken with that key; default: all that fit it.'),
+  tokenPublicKey: z
+    .string()
+    .min(1)
+    .optional()
+    .describe('Public key for tokens signed with RS, PS, ES or EdDSA: DER or PEM, in the same notation as `tokenSecretKey`.'),
+  tokenPublicAlg: z.string().min(1).optional().describe('The only algorithm accepted with `tokenPublicKey`. Default: all that match the key.'),
   openIDAllowedTokenIssuers: z
-    .array(z.string().regex(/^(?:https:\/\/|http:\/\/(?:127\.0\.0\.1|localhost)[:/])/, 'write https://...'))
+    .array(z.string().regex(/^(?:https:\/\/|http:\/\/(?:127\.0\.0\.1|localhost)[:/])/, 'expected https://...'))
     .default([])
-    .describe('Outside providers (OpenID Connect) whose tokens are taken, as they write themselves in the claim `iss`. Their keys are fetched.'),
-  openIDAllowedAudiences: z.array(z.string().min(1)).default([]).describe('Tokens of these providers must be for one of these audiences.'),
-  openIDRoleClaim: z.string().min(1).default('sub').describe('The claim that names the role in tokens of these providers.'),
+    .describe('Trusted OpenID Connect issuers, exactly as in the `iss` claim. The broker fetches their keys.'),
+  openIDAllowedAudiences: z.array(z.string().min(1)).default([]).describe('Accepted audiences of OpenID Connect tokens.'),
+  openIDRoleClaim: z.string().min(1).default('sub').describe('The claim that contains the role in OpenID Connect tokens.'),
   tokenAuthClaim: z.string().min(1).default('sub').describe('The claim of a token that names the role.'),
   tokenAudienceClaim: z.string().min(1).default('aud').describe('The claim of a token that names its audience.'),
-  tokenAudience: z.string().min(1).optional().describe('Only tokens for this audience are taken.'),
-  tokenAllowedClockSkewSeconds: z.int().min(0).max(3600).default(0).describe('By so much the clocks of those who make tokens may differ.'),
+  tokenAudience: z.string().min(1).optional().describe('Accept only tokens for this audience.'),
+  tokenAllowedClockSkewSeconds: z.int().min(0).max(3600).default(0).describe('Allowed clock skew between token issuers and the broker.'),
 };

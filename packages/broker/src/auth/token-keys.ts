@@ -52,10 +52,10 @@ function publicKey(setting: string, asked: string | undefined): TokenKey {
       ? createPublicKey(normalizePem(text, 'tokenPublicKey'))
       : createPublicKey({ key: text === undefined ? bytes : Buffer.from(text, 'base64'), format: 'der', type: 'spki' });
   } catch (error) {
-    throw authConfigErrors.BAD_KEY('tokenPublicKey', 'it is no public key in DER (SubjectPublicKeyInfo) or PEM', { cause: error });
+    throw authConfigErrors.BAD_KEY('tokenPublicKey', 'it is not a public key in DER (SubjectPublicKeyInfo) or PEM', { cause: error });
   }
   const fitting = algorithmsOf(key);
-  if (fitting.length === 0) throw authConfigErrors.BAD_KEY('tokenPublicKey', `take an RSA key of ${rsaBitsMin} bits or more, an EC key, or Ed25519`);
+  if (fitting.length === 0) throw authConfigErrors.BAD_KEY('tokenPublicKey', `use an RSA key of ${rsaBitsMin} bits or more, an EC key, or Ed25519`);
   if (asked !== undefined && !fitting.includes(asked)) {
     throw authConfigErrors.BAD_KEY('tokenPublicKey', `tokenPublicAlg is ${asked}, and the key is for ${fitting.join(', ')}`);
   }
@@ -75,7 +75,7 @@ function algorithmsOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): r
 function keyBytes(setting: string, value: string): Buffer {
   if (value.includes('-----BEGIN') && setting === 'tokenPublicKey') return Buffer.from(value);
   const text = (/^data:[^,]*;base64,(.*)$/s.exec(value)?.[1] ?? value).trim().replaceAll(/\s*\n\s*/g, '');
-  if (!/^[\w+/-]+={0,2}$/.test(text)) throw authConfigErrors.BAD_KEY(setting, 'write file:///PATH, data:;base64,... or the base64 alone');
+  if (!/^[\w+/-]+={0,2}$/.test(text)) throw authConfigErrors.BAD_KEY(setting, 'expected file:///PATH, data:;base64,... or plain base64');
   return Buffer.from(text, 'base64');
 }
 

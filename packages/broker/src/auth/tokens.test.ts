@@ -98,7 +98,7 @@ t.test('token keys: weak, missing and unreadable ones → refused at the start, 
     [{ tokenSecretKey: Buffer.from('hunter2').toString('base64') }, { message: /tokenSecretKey .* 32 or more/ }],
     [{ tokenSecretKey: 'hunter2!' }, { message: /file:/ }],
     [{ tokenPublicKey: der(weak) }, { message: /2048/ }],
-    [{ tokenPublicKey: secret.toString('base64') }, { message: /no public key/ }],
+    [{ tokenPublicKey: secret.toString('base64') }, { message: /not a public key/ }],
     [{ tokenPublicKey: der(ec.publicKey), tokenPublicAlg: 'RS256' }, { message: /ES256/ }],
   ];
   for (const [settings, error] of table) {

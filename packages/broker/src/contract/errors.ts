@@ -6,7 +6,7 @@ export const topicErrors = defineErrors('TOPIC', {
   NAMESPACE_NOT_FOUND: { retry: 'never', text: () => 'Namespace not found' },
   RECENTLY_DELETED: {
     retry: 'later',
-    text: (topic: string) => `${topic} was deleted a moment ago and is not created by itself again yet: create it, or wait a few seconds`,
+    text: (topic: string) => `${topic} was just deleted and cannot be auto-created yet: create it, or wait a few seconds`,
   },
   IN_USE: { retry: 'never', text: (count: number) => `Topic has ${count} connected producers/consumers` },
   PRODUCER_BUSY: {
@@ -23,12 +23,12 @@ export const topicErrors = defineErrors('TOPIC', {
   QUOTA_EXCEEDED: {
     retry: 'later',
     text: (topic: string, detail: string) =>
-      `The backlog quota of the topic ${topic} is exceeded: ${detail}. Consume what is there, expire it, or raise the policy backlogQuota`,
+      `The backlog quota of the topic ${topic} is exceeded: ${detail}. Consume or expire the backlog, or raise the policy backlogQuota`,
   },
   PRODUCER_OVER_QUOTA: {
     retry: 'later',
     text: (detail: string) =>
-      `Cannot create producer on topic with backlog quota exceeded: ${detail}. Consume what is there, expire it, or raise the policy backlogQuota`,
+      `Cannot create producer on topic with backlog quota exceeded: ${detail}. Consume or expire the backlog, or raise the policy backlogQuota`,
   },
   UPGRADE_PENDING: {
     retry: 'later',
@@ -70,7 +70,7 @@ export const topicErrors = defineErrors('TOPIC', {
   },
   CUMULATIVE_REFUSED: {
     retry: 'never',
-    text: () => 'Messages of a Shared or Key_Shared subscription are acknowledged one by one: those before this one may be with other consumers',
+    text: () => 'Cumulative acknowledgement is not allowed on a Shared or Key_Shared subscription: other consumers may hold earlier messages',
   },
   NOTHING_TO_EXPIRE: {
     retry: 'later',
@@ -80,10 +80,10 @@ export const topicErrors = defineErrors('TOPIC', {
   SUBSCRIPTION_IN_USE: { retry: 'never', text: () => 'Subscription has active connected consumers' },
   NOT_CREATED: {
     retry: 'never',
-    text: (topic: string) => `Topic ${topic} not found: it has to be made first, as clients make none by connecting here`,
+    text: (topic: string) => `Topic ${topic} not found: create it first, as automatic topic creation is disabled`,
   },
   NOT_PARTITIONED: { retry: 'never', text: (topic: string) => `Topic ${topic} is not the partitioned topic.` },
-  IS_PARTITIONED: { retry: 'never', text: (topic: string) => `${topic} is a partitioned topic: this is done with one of its partitions` },
+  IS_PARTITIONED: { retry: 'never', text: (topic: string) => `${topic} is a partitioned topic: use one of its partitions for this operation` },
   PARTITIONS_INVALID: { retry: 'never', text: (range: string) => `Number of partitions should be ${range}` },
   FEWER_PARTITIONS: {
     retry: 'never',
@@ -98,7 +98,7 @@ export const topicErrors = defineErrors('TOPIC', {
   COMPACTION_RUNNING: { retry: 'later', text: () => 'Compaction already in progress' },
   NOT_PERSISTENT: { retry: 'never', text: (what: string) => `${what} on a non-persistent topic is not allowed` },
   ONLY_BY_CLIENTS: { retry: 'never', text: () => 'Create subscription on non-persistent topic can only be done through client' },
-  TERMINATED: { retry: 'never', text: (topic: string) => `${topic} was terminated: it takes no more messages` },
+  TERMINATED: { retry: 'never', text: (topic: string) => `${topic} was terminated: it accepts no more messages` },
   UNSUPPORTED: { retry: 'never', text: (what: string) => `${what} is not supported by this version of Daybook` },
   UNAVAILABLE: { retry: 'later', text: (topic: string, why: string) => `${topic} cannot be served right now: ${why}` },
   OWNED_ELSEWHERE: { retry: 'later', text: (topic: string, broker: string) => `${topic} is served by broker ${broker}` },
@@ -113,7 +113,7 @@ export const topicErrors = defineErrors('TOPIC', {
   },
   METADATA_TOO_LARGE: {
     retry: 'never',
-    text: (max: number) => `Context, key and properties of a message have at most ${max} bytes: put what is larger into the payload`,
+    text: (max: number) => `Context, key and properties of a message are limited to ${max} bytes: put larger data in the payload`,
   },
 });
 

@@ -151,14 +151,14 @@ t.test('forward: the owner is frozen → a new socket is told soon to try again;
   while (!/^GET \/admin/m.test(arrived) || !/^PUT \/admin/m.test(arrived)) await new Promise((resolve) => setTimeout(resolve, 5));
   await peer.close();
   for (const answer of await Promise.all(calls)) {
-    t.match(answer, { status: 503, json: { reason: /gone.*try again/ } });
+    t.match(answer, { status: 503, json: { reason: /unavailable.*try again/ } });
     t.ok(Number(answer.headers.get('retry-after')) > 0);
   }
 });
 
 t.test('forward: the owner does not answer a call, though it lives → the call has an end', async (t) => {
   const { near } = await withPeer(t, frozen, fastClock(1000));
-  t.match(await rest(near.base, 'GET', `${path}/stats`), { status: 504, json: { reason: /has not answered/ } });
+  t.match(await rest(near.base, 'GET', `${path}/stats`), { status: 504, json: { reason: /has not responded/ } });
 });
 
 t.test('forward: the broker in between is counted as dead while its connections stay open → its consumer makes room at the owner', async (t) => {
@@ -181,5 +181,8 @@ t.test('forward: the owner is counted as dead while its connections stay open �
 t.test('forward: explain, when the owner does not answer → that is the reason', async (t) => {
   const { near } = await withPeer(t, frozen, fastClock(1000));
   const { status, json } = await rest(near.base, 'GET', `${path}/subscription/s/explain`);
-  t.match({ status, json }, { status: 200, json: { reasons: [{ code: 'owner-elsewhere', text: /has not answered/, wayOut: /check that broker/ }] } });
+  t.match(
+    { status, json },
+    { status: 200, json: { reasons: [{ code: 'owner-elsewhere', text: /has not responded/, wayOut: /check that broker/ }] } },
+  );
 });

@@ -48,7 +48,7 @@ const answerMs = 60_000;
 /** The broker that served the topic was dead before it got anything: nothing has been done, and another one serves the topic by now. */
 export class OwnerDead extends Refused {
   constructor(brokerId: string) {
-    super(503, `broker ${brokerId}, which served the topic, is gone: try again`);
+    super(503, `broker ${brokerId}, which served the topic, is unavailable: try again`);
   }
 }
 
@@ -102,7 +102,7 @@ export class Forwarder {
 
   /** The other broker's answer; its body is streamed. Rejects with {@link OwnerDead} when the call may be made again. */
   async rest(call: ForwardedCall, brokerId: string): Promise<{ status: number; headers: Record<string, string>; body: IncomingMessage }> {
-    if (call.headers[forwardedHeader] !== undefined) throw new Refused(503, 'the topic is changing hands: try again');
+    if (call.headers[forwardedHeader] !== undefined) throw new Refused(503, 'the topic is moving to another broker: try again');
     const headers: OutgoingHttpHeaders = {};
     for (const [name, value] of Object.entries(await this.#onward(call, brokerId))) {
       if (value !== undefined && !hopHeaders.includes(name) && name !== 'content-length' && name !== 'expect') headers[name] = value;
@@ -114,9 +114,9 @@ export class Forwarder {
         reject(new Refused(status, reason));
         request.destroy();
       };
-      const peer = this.#broker.whenGone(brokerId, () => giveUp(503, `broker ${brokerId}, which served the topic, is gone: try again`));
+      const peer = this.#broker.whenGone(brokerId, () => giveUp(503, `broker ${brokerId}, which served the topic, is unavailable: try again`));
       const timer = this.#clock.after(answerMs, () =>
-        giveUp(504, `broker ${brokerId}, which serves the topic, has not answered for ${answerMs / 1000} s: it may still do what was asked`),
+        giveUp(504, `broker ${brokerId}, which serves the topic, has not responded for ${answerMs / 1000} s: the request may still take effect`),
       );
       request.once('response', (response) => {
         timer.cancel();
@@ -240,7 +240,7 @@ export class Forwarder {
   }
 }
 
-const ownerLostFrame = closeFrame(closeCodes.serviceRestart, 'the broker that serves the topic is gone: connect again');
+const ownerLostFrame = closeFrame(closeCodes.serviceRestart, 'the broker that serves the topic is unavailable: connect again');
 
 function addressOf(brokerId: string): { host: string; port: number } {
   const colon = brokerId.lastIndexOf(':');

@@ -85,7 +85,7 @@ export class LiveBrokers {
   /** Where that broker takes encrypted connections; undefined: it says that it takes none. Rejects as if nobody listened there when the broker is gone. */
   async tlsPortOf(brokerId: string): Promise<number | undefined> {
     const found = await readRecord(this.#store, paths.broker(brokerId));
-    if (found === undefined) throw Object.assign(new Error(`broker ${brokerId} is gone`), { code: 'ECONNREFUSED' });
+    if (found === undefined) throw Object.assign(new Error(`broker ${brokerId} is unavailable`), { code: 'ECONNREFUSED' });
     const port = /:(\d+)$/.exec(String(found.record.webServiceUrlTls))?.[1];
     return port === undefined ? undefined : Number(port);
   }

@@ -79,7 +79,7 @@ const settable = new Map(
 );
 
 function mapValues(value: unknown, change: (one: unknown) => unknown): unknown {
-  if (typeof value !== 'object' || value === null) throw directoryErrors.POLICY_MALFORMED('rates are a JSON object with one for each cluster');
+  if (typeof value !== 'object' || value === null) throw directoryErrors.POLICY_MALFORMED('rates must be a JSON object with one rate per cluster');
   return Object.fromEntries(Object.entries(value).map(([cluster, one]) => [cluster, change(one)]));
 }
 
@@ -115,7 +115,7 @@ function askedClusters(value: unknown, policies: Policies, { tenant, allowedClus
 
 function askedProperties(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || !Object.values(value).every((one) => typeof one === 'string')) {
-    throw directoryErrors.INVALID('properties must be an object of texts');
+    throw directoryErrors.INVALID('properties must be an object of strings');
   }
   return value;
 }

@@ -27,10 +27,10 @@ export class KeySharedDispatcher implements Dispatcher {
   add(consumer: Consumer): void {
     for (const other of this.#shares.keys()) {
       if ((other.keyRanges === undefined) !== (consumer.keyRanges === undefined)) {
-        throw topicErrors.CONSUMER_BUSY('The consumers of this subscription either all name their key ranges, or none does');
+        throw topicErrors.CONSUMER_BUSY('Either all consumers of this subscription must specify key ranges, or none');
       }
       if (consumer.keyRanges?.some((range) => other.keyRanges?.some((taken) => range.first <= taken.last && taken.first <= range.last))) {
-        throw topicErrors.CONSUMER_BUSY(`Consumer ${other.consumerName} has some of these key ranges`, { cause: keyRangesConflict });
+        throw topicErrors.CONSUMER_BUSY(`These key ranges overlap those of consumer ${other.consumerName}`, { cause: keyRangesConflict });
       }
     }
     // Consumers may share a name.

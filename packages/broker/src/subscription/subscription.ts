@@ -359,7 +359,7 @@ export class Subscription implements ConsumerOwner {
     const { topicName, logger } = this.#parts;
     logger.warn(
       { topic: topicName, subscription: this.name, missedCount: count },
-      'messages were removed before a reader got them: it goes on behind them',
+      'messages were removed before a reader received them: it continues after them',
     );
     // What a compaction left has the rest. Not now: a read is under way.
     const outrun = this.consumers.filter(({ isCompacted }) => isCompacted);

@@ -13,7 +13,7 @@ t.test('backlog quota: producer_exception → refused beyond it, message by mess
   for (const text of padded(names('m', 10))) p.publish(text);
   t.throws(() => p.publish('x'), {
     code: 'TOPIC_QUOTA_EXCEEDED',
-    message: /backlog quota of the topic .* 1000 bytes are unacknowledged, and 1000 may be/,
+    message: /backlog quota of the topic .* 1000 bytes are unacknowledged, and the limit is 1000/,
   });
   await world.settle();
   t.equal(p.positions.length, 10);
@@ -75,7 +75,10 @@ t.test('backlog quota: by age → as soon as the oldest message is too old, unti
     await world.advance(9000);
     const p = await world.producer();
     await world.advance(2000);
-    await t.rejects(world.producer(), { code: 'TOPIC_PRODUCER_OVER_QUOTA', message: /oldest unacknowledged message is 1\d s old, and may be 10 s/ });
+    await t.rejects(world.producer(), {
+      code: 'TOPIC_PRODUCER_OVER_QUOTA',
+      message: /oldest unacknowledged message is 1\d s old, and the limit is 10 s/,
+    });
     if (policy === 'producer_exception') t.throws(() => p.publish('x'), { code: 'TOPIC_QUOTA_EXCEEDED' });
     else p.publish('held');
     await world.complete(world.topic.skip('s', 1));

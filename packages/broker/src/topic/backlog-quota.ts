@@ -56,11 +56,11 @@ export class BacklogQuota {
   get excess(): Excess | undefined {
     const { bytes, bytesAction, ageMs, ageAction } = this.limits;
     if (this.#isTooLarge && bytesAction !== 'consumer_backlog_eviction') {
-      return { action: bytesAction, detail: `${this.backlogBytes} bytes are unacknowledged, and ${bytes} may be` };
+      return { action: bytesAction, detail: `${this.backlogBytes} bytes are unacknowledged, and the limit is ${bytes}` };
     }
     if (!this.#isTooOld || ageAction === 'consumer_backlog_eviction') return undefined;
     const ageS = Math.floor((this.#parts.clock.wallMs() - (this.#oldestMs ?? 0)) / 1000);
-    return { action: ageAction, detail: `the oldest unacknowledged message is ${ageS} s old, and may be ${ageMs / 1000} s` };
+    return { action: ageAction, detail: `the oldest unacknowledged message is ${ageS} s old, and the limit is ${ageMs / 1000} s` };
   }
 
   /** Of the slowest subscription, with what is being stored right now. */

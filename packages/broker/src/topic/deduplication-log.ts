@@ -101,7 +101,7 @@ export class DeduplicationLog {
   async ready(): Promise<void> {
     while (!this.#isClosed && this.#switching !== undefined) {
       if (this.#failure !== undefined)
-        throw topicErrors.UNAVAILABLE(this.#parts.topicName, `what was published before cannot be read: ${this.#failure}`);
+        throw topicErrors.UNAVAILABLE(this.#parts.topicName, `its deduplication state cannot be read: ${this.#failure}`);
       await new Promise<void>((resolve) => this.#settled.push(resolve));
     }
   }
@@ -165,7 +165,7 @@ export class DeduplicationLog {
       } catch (error) {
         if (this.#isClosed) return;
         if (this.#failure === undefined)
-          logger.warn({ topic: topicName, error }, 'what was published cannot be read for deduplication right now: no producer is let in');
+          logger.warn({ topic: topicName, error }, 'cannot read the deduplication state: producers cannot connect yet');
         this.#failure = error instanceof Error ? error.message : String(error);
         this.#tellWaiting();
         await clock.sleep(retryMs);
@@ -228,7 +228,7 @@ export class DeduplicationLog {
       await cursor.flush();
       if (!this.#isClosed) cursor.acknowledgeUpTo(upTo);
     } catch (error) {
-      if (!this.#isClosed) logger.info({ topic: topicName, error }, 'a snapshot for deduplication could not be stored: the next one will be');
+      if (!this.#isClosed) logger.info({ topic: topicName, error }, 'could not store a deduplication snapshot: retrying with the next one');
     }
     this.#isWriting = false;
     this.#arm();

@@ -60,7 +60,7 @@ export class ExclusiveAccess {
     } else throw topicErrors.PRODUCER_FENCED(this.#holder);
     try {
       const taken = topicEpoch === epoch() ? topicEpoch : await raiseEpoch();
-      if (this.#turn !== turn) throw topicErrors.PRODUCER_FENCED('Another producer has taken the topic');
+      if (this.#turn !== turn) throw topicErrors.PRODUCER_FENCED('Another producer has taken exclusive access to the topic');
       turn.producer = join(taken);
       return turn.producer;
     } catch (error) {
@@ -81,12 +81,14 @@ export class ExclusiveAccess {
 
   get #holder(): string {
     const name = this.#turn?.producer?.producerName;
-    return name === undefined ? 'Topic has other producers, or one that takes it' : `Topic has an existing exclusive producer: ${name}`;
+    return name === undefined
+      ? 'Topic has other producers, or one is acquiring exclusive access'
+      : `Topic has an existing exclusive producer: ${name}`;
   }
 
   #takeFromAll(turn: Turn): void {
     this.#turn = turn;
-    this.close(topicErrors.PRODUCER_FENCED('Another producer has taken the topic'));
+    this.close(topicErrors.PRODUCER_FENCED('Another producer has taken exclusive access to the topic'));
     for (const producer of this.#parts.producers()) producer.end('fenced');
   }
 
@@ -96,7 +98,7 @@ export class ExclusiveAccess {
       const waiting: Waiting = { turn, resolve, reject };
       const leave = () => {
         this.#waiting = this.#waiting.filter((one) => one !== waiting);
-        reject(topicErrors.PRODUCER_FENCED('It did not wait for its turn'));
+        reject(topicErrors.PRODUCER_FENCED('The producer stopped waiting for exclusive access'));
       };
       this.#waiting.push(waiting);
       if (giveUp?.aborted) leave();

@@ -356,10 +356,7 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
   async seek(subscription: string, to: SeekTarget, caller?: Caller): Promise<void> {
     this.#assertOpen();
     await this.subscriptions.get(subscription).seek(to);
-    this.#host.logger.info(
-      { topic: this.name.full, subscription, to, caller: caller?.address },
-      'a subscription was moved, as an operator asked for',
-    );
+    this.#host.logger.info({ topic: this.name.full, subscription, to, caller: caller?.address }, 'subscription reset on request');
   }
 
   async expire(name: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller?: Caller): Promise<void> {
@@ -371,13 +368,13 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
     this.#assertOpen();
     const skippedCount = await this.subscriptions.get(subscription).skip(what);
     const fields = { topic: this.name.full, subscription, skippedCount, caller: caller?.address };
-    this.#host.logger.info(fields, 'messages were skipped, as an operator asked for');
+    this.#host.logger.info(fields, 'messages skipped on request');
   }
 
   compact(caller?: Caller): void {
     this.#assertOpen();
     this.compaction.start();
-    this.#host.logger.info({ topic: this.name.full, caller: caller?.address }, 'compaction begins');
+    this.#host.logger.info({ topic: this.name.full, caller: caller?.address }, 'compaction started');
   }
 
   get compactionStatus(): CompactionStatus {
@@ -425,7 +422,7 @@ export class PersistentTopic implements Topic, ProducerOwner, ManagedAppendListe
     const last = await this.#log.terminate();
     for (const subscription of this.subscriptions.list()) subscription.wake();
     if (isNew)
-      this.#host.logger.info({ topic: this.name.full, last, caller: caller?.address }, 'the topic was terminated: it takes no more messages');
+      this.#host.logger.info({ topic: this.name.full, last, caller: caller?.address }, 'the topic was terminated: it accepts no more messages');
     return last;
   }
 

@@ -136,7 +136,7 @@ export class StoredMessages implements TopicStorage {
     for (const subscription of subscriptions.list()) await subscription.skip('all');
     if (log.entriesCount > 0 && log.terminatedAt === undefined) await log.roll();
     await log.trim({ isForced: true });
-    this.#host.logger.info({ topic: name.full, caller: caller.address }, 'the topic was emptied, as an operator asked for');
+    this.#host.logger.info({ topic: name.full, caller: caller.address }, 'topic truncated on request');
   }
 
   async analyzeBacklog(subscription: string, from: InitialPosition | undefined): Promise<BacklogAnalysis> {
@@ -171,7 +171,7 @@ export class StoredMessages implements TopicStorage {
 
   async setNotes(subscription: string, notes: Partial<SubscriptionNotes>): Promise<void> {
     const { cursor } = this.#topic.subscriptions.get(subscription);
-    if (!cursor.isDurable) throw topicErrors.UNSUPPORTED('Keeping something with a subscription that is not durable');
+    if (!cursor.isDurable) throw topicErrors.UNSUPPORTED('Storing properties on a non-durable subscription');
     if (notes.isReplicated !== undefined) cursor.setProperties(new Map(cursor.properties).set(replicatedMark, notes.isReplicated ? 1n : 0n));
     await (notes.properties === undefined ? cursor.flush() : cursor.setNotes(notes.properties));
   }

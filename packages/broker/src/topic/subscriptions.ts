@@ -253,7 +253,7 @@ export class Subscriptions implements SubscriptionHost {
     for (const { name, cursor, unusedMs } of this.list()) {
       if (!cursor.isDurable || unusedMs < unusedSubscriptionMaxMs) continue;
       await this.remove(name);
-      this.#host.logger.info({ topic: this.#topic.full, subscription: name, unusedMs }, 'a subscription that nobody used was deleted');
+      this.#host.logger.info({ topic: this.#topic.full, subscription: name, unusedMs }, 'deleted an inactive subscription');
     }
   }
 
@@ -272,7 +272,7 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   async #open(name: string, initial: InitialPosition): Promise<void> {
-    if (isBrokersCursor(name)) throw topicErrors.CONSUMER_BUSY(`${name} belongs to the broker: choose another name for the subscription`);
+    if (isBrokersCursor(name)) throw topicErrors.CONSUMER_BUSY(`${name} is reserved by the broker: choose another name for the subscription`);
     this.#openingCount++;
     const cursor = await this.#log.openCursor(name, startOf(this.#log, initial)).finally(() => this.#openingCount--);
     this.#assertOpen();

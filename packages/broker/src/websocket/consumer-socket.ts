@@ -113,11 +113,11 @@ export class ConsumerSocket implements ConsumerSession, SessionHandler {
   }
 
   binaryMessage(): void {
-    this.#end(closeCodes.unsupportedData, 'commands are text frames, not binary ones');
+    this.#end(closeCodes.unsupportedData, 'commands must be text frames, not binary frames');
   }
 
   tooLargeMessage({ bytes }: { readonly bytes: number }): void {
-    this.#end(closeCodes.tooBig, `no command has ${bytes} bytes`);
+    this.#end(closeCodes.tooBig, `a command of ${bytes} bytes is too large`);
   }
 
   /** The client says how many messages may come, and of this topic alone. */
@@ -204,7 +204,7 @@ export class ConsumerSocket implements ConsumerSession, SessionHandler {
     const { topic, subscribe } = this.#options;
     switch (reason === 'unloaded' && isCutShort ? 'outrun' : reason) {
       case 'outrun':
-        this.#session.close(closeCodes.outrun, `Topic ${topic.full} was compacted before all of it was read: begin again`);
+        this.#session.close(closeCodes.outrun, `Topic ${topic.full} was compacted during the read: restart from the beginning`);
         break;
       case 'topic-deleted':
         this.#session.close(closeCodes.topicDeleted, `Topic ${topic.full} was deleted`);

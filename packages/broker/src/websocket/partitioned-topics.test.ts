@@ -189,7 +189,7 @@ t.test('a topic is made by a client where its namespace wants partitions → it 
   await rest(a.base, 'POST', '/admin/v2/namespaces/public/default/autoTopicCreation', '{"allowAutoTopicCreation":false}');
   t.match(await TestClient.open(a.base, 'producer/persistent/public/default/none').catch((error: unknown) => error), {
     status: 404,
-    body: /has to be made first/,
+    body: /create it first/,
   });
 });
 

@@ -162,7 +162,7 @@ function largePayload(frame: Buffer): { start: number; end: number } | undefined
 
 function parseMembers(text: string): Map<string, LiteralJson> {
   const value = parseLiteralJson(text);
-  if (!(value instanceof Map)) throw new JsonSyntaxError(`a message is a JSON object, not ${kindOf(value)}`);
+  if (!(value instanceof Map)) throw new JsonSyntaxError(`a message must be a JSON object, not ${kindOf(value)}`);
   return value;
 }
 
@@ -220,9 +220,10 @@ function textLength(key: string | undefined, properties: readonly (readonly [str
 
 function fillPayload(payload: LiteralJson | Buffer | undefined, request: PublishRequest): void {
   const { context } = request;
-  if (payload === undefined || payload === null) throw new Refused(7, 'The payload is missing: it is a base64 text, "" for an empty one', context);
+  if (payload === undefined || payload === null)
+    throw new Refused(7, 'The payload is missing: send a base64 string, or "" for an empty payload', context);
   if (typeof payload !== 'string' && !Buffer.isBuffer(payload)) {
-    throw new Refused(7, `Invalid Base64 message-payload error=a text was expected, not ${kindOf(payload)}`, context);
+    throw new Refused(7, `Invalid Base64 message-payload error=a string was expected, not ${kindOf(payload)}`, context);
   }
   const length = payload.length - paddingOf(typeof payload === 'string' ? payload : payload.toString('latin1', payload.length - 2));
   const isPaddingRight = length === payload.length || (payload.length & 3) === 0;
@@ -232,7 +233,7 @@ function fillPayload(payload: LiteralJson | Buffer | undefined, request: Publish
 }
 
 function wrongType(name: string, wanted: string, value: LiteralJson): JsonSyntaxError {
-  return new JsonSyntaxError(`"${name}" is ${wanted}, not ${kindOf(value)}`);
+  return new JsonSyntaxError(`"${name}" must be ${wanted}, not ${kindOf(value)}`);
 }
 
 function kindOf(value: LiteralJson): string {
@@ -240,12 +241,12 @@ function kindOf(value: LiteralJson): string {
   if (value instanceof Map) return 'an object';
   if (Array.isArray(value)) return 'an array';
   if (value instanceof NumberText) return `the number ${value.text.slice(0, 30)}`;
-  return typeof value === 'string' ? 'a text' : String(value);
+  return typeof value === 'string' ? 'a string' : String(value);
 }
 
 function scalar(members: Map<string, LiteralJson>, name: string): LiteralJson | undefined {
   const value = members.get(name);
-  if (value instanceof Map || Array.isArray(value)) throw wrongType(name, 'a text', value);
+  if (value instanceof Map || Array.isArray(value)) throw wrongType(name, 'a string', value);
   return value;
 }
 
@@ -258,18 +259,18 @@ function textOf(value: LiteralJson, name: string): string | null {
   if (value === null || typeof value === 'string') return value;
   if (value instanceof NumberText) return value.text;
   if (typeof value === 'boolean') return String(value);
-  throw wrongType(name, 'a text', value);
+  throw wrongType(name, 'a string', value);
 }
 
 function propertiesOf(value: LiteralJson | undefined): [string, string | null][] {
   if (value === undefined || value === null) return [];
-  if (!(value instanceof Map)) throw wrongType('properties', 'an object of texts', value);
+  if (!(value instanceof Map)) throw wrongType('properties', 'an object of strings', value);
   return Array.from(value, ([name, item]) => [name, textOf(item, `properties.${name}`)]);
 }
 
 function replicateToOf(value: LiteralJson | undefined): string[] {
   if (value === undefined || value === null) return [];
-  if (!Array.isArray(value)) throw wrongType('replicationClusters', 'an array of texts', value);
+  if (!Array.isArray(value)) throw wrongType('replicationClusters', 'an array of strings', value);
   return value.map((item) => textOf(item, 'replicationClusters') ?? 'null');
 }
 

@@ -98,7 +98,7 @@ export function parseSessionRequest(url: string): SessionRequest {
     return { kind, query, ...source, parameters: consumerParameters(query, source) };
   }
   const topic = topicOf(rest);
-  if (rest.length > 4) throw new InvalidParameter('Invalid topic name format: a topic name has no slash');
+  if (rest.length > 4) throw new InvalidParameter('Invalid topic name format: a topic name must not contain a slash');
   return kind === 'producer'
     ? { kind, query, topic, parameters: producerParameters(query) }
     : { kind, query, topic, parameters: readerParameters(query) };
@@ -142,7 +142,7 @@ function severalTopics([subscription, ...more]: readonly string[], { query }: Re
   if (more.length > 0 || !isValidFreeName(subscription)) throw new InvalidParameter('Subscription name is not valid');
   const names = [...new Set((topics ?? pattern ?? '').split(topics === undefined ? /$^/ : ','))].map((text) => named(text.trim()));
   const topic = names[0] as TopicName;
-  if (pattern !== undefined && topic.domain !== 'persistent') throw new InvalidParameter('topicsPattern is for persistent topics');
+  if (pattern !== undefined && topic.domain !== 'persistent') throw new InvalidParameter('topicsPattern supports only persistent topics');
   const several = pattern === undefined ? names : 'pattern';
   const parameters = consumerParameters(query, { topic, subscription });
   const target = parameters.deadLetters && partitionedTopicOf(parameters.deadLetters.topic).full;
@@ -175,7 +175,7 @@ function producerParameters(query: Query): ProducerParameters {
   }
   const encryptionKeys = query.has('encryptionKeys') ? readEncryptionKeys(query.get('encryptionKeys') as string) : undefined;
   if (query.has('encryptionKeys') && encryptionKeys === undefined) {
-    throw new InvalidParameter('encryptionKeys is {"name":{"keyValue":"<base64>","metadata":{}}} in base64: clients encrypt, not the broker');
+    throw new InvalidParameter('encryptionKeys must be {"name":{"keyValue":"<base64>","metadata":{}}} in base64: clients encrypt, not the broker');
   }
   const producerName = query.get('producerName')?.trim();
   // An addition to Pulsar's parameters, with the name and the values of its statistics.
@@ -206,7 +206,8 @@ function consumerParameters(query: Query, source: Source): ConsumerParameters {
   const negativeAckDelayMs = int(query, 'negativeAckRedeliveryDelay', 60_000);
   if (negativeAckDelayMs < 0) throw new InvalidParameter('redeliveryDelay needs to be >= 0');
   const negativeAckDelayMaxMs = int(query, 'negativeAckRedeliveryDelayMax', negativeAckDelayMs);
-  if (negativeAckDelayMaxMs < negativeAckDelayMs) throw new InvalidParameter('negativeAckRedeliveryDelayMax is not below negativeAckRedeliveryDelay');
+  if (negativeAckDelayMaxMs < negativeAckDelayMs)
+    throw new InvalidParameter('negativeAckRedeliveryDelayMax must not be below negativeAckRedeliveryDelay');
   return {
     isBinary: bool(query, 'binary'),
     isTopicNamed: bool(query, 'topicNames'),
@@ -228,13 +229,13 @@ function consumerParameters(query: Query, source: Source): ConsumerParameters {
 function keyRanges(query: Query, type: SubscriptionType): KeyRange[] | undefined {
   const text = query.get('keyRanges');
   if (text === undefined) return undefined;
-  if (type !== 'Key_Shared') throw new InvalidParameter('keyRanges are for subscriptionType=Key_Shared');
+  if (type !== 'Key_Shared') throw new InvalidParameter('keyRanges requires subscriptionType=Key_Shared');
   const ranges = text.split(',').map((part) => {
     const [, first, last] = /^(\d{1,5})-(\d{1,5})$/.exec(part) ?? [];
     return { first: Number(first), last: Number(last) };
   });
   if (!ranges.every(({ first, last }) => first <= last && last <= 65_535)) {
-    throw new InvalidParameter(`keyRanges are like 0-32767,40000-65535, not ${text.slice(0, 60)}`);
+    throw new InvalidParameter(`keyRanges must look like 0-32767,40000-65535, not ${text.slice(0, 60)}`);
   }
   return ranges;
 }
@@ -293,7 +294,7 @@ export function startOf(text: string): InitialPosition {
   const id = parseMessageId(text);
   switch (id.kind) {
     case 'malformed':
-      throw new InvalidParameter(`messageId is earliest, latest or a message id: ${id.fault}`);
+      throw new InvalidParameter(`messageId must be earliest, latest or a message id: ${id.fault}`);
     case 'position':
       return { position: id.position, isInclusive: false };
     case 'earliest':

@@ -223,9 +223,9 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/replicatedSubscriptionStatus": { query: never; body: undefined; answer: Record<string, boolean> };
     /** Lists unacknowledged messages as JSON, with batches unpacked; at most 1,000 entries or about 1 MiB per page */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/peek": { query: "start" | "count"; body: undefined; answer: Record<string, unknown> };
-    /** The first, second, ... message that a subscription has not acknowledged */
+    /** Peeks at the nth unacknowledged message of a subscription */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/position/{number}": { query: never; body: undefined; answer: string };
-    /** One message by its id */
+    /** Returns a message by its id */
     "persistent/{tenant}/{namespace}/{topic}/ledger/{ledger}/entry/{entry}": { query: never; body: undefined; answer: string };
     /** Returns the number of pending dead letters and the progress of the last redrive */
     "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: undefined; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
@@ -235,15 +235,15 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/examinemessage": { query: "initialPosition" | "messagePosition"; body: undefined; answer: string };
     /** Returns the offload status, which explains that nothing is offloaded */
     "persistent/{tenant}/{namespace}/{topic}/offload": { query: never; body: undefined; answer: { status: "NOT_RUN" | "RUNNING" | "SUCCESS" | "ERROR"; lastError: string } };
-    /** Those that are partitioned */
+    /** Lists a namespace's partitioned topics */
     "persistent/{tenant}/{namespace}/partitioned": { query: never; body: undefined; answer: string[] };
-    /** How many partitions a topic has */
+    /** Returns a topic's number of partitions */
     "persistent/{tenant}/{namespace}/{topic}/partitions": { query: "checkAllowAutoCreation"; body: undefined; answer: { partitions: number; deleted: boolean; properties?: Record<string, string> } };
-    /** Statistics of all partitions together, and of each */
+    /** Returns aggregated and per-partition statistics */
     "persistent/{tenant}/{namespace}/{topic}/partitioned-stats": { query: "perPartition"; body: undefined; answer: { msgRateIn: number; msgThroughputIn: number; msgRateOut: number; msgThroughputOut: number; bytesInCounter: number; msgInCounter: number; systemTopicBytesInCounter: number; bytesOutCounter: number; msgOutCounter: number; bytesOutInternalCounter: number; averageMsgSize: number; msgChunkPublished: boolean; storageSize: number; backlogSize: number; backlogQuotaLimitSize: number; backlogQuotaLimitTime: number; oldestBacklogMessageAgeSeconds: number; oldestBacklogMessageSubscriptionName?: string; publishRateLimitedTimes: number; earliestMsgPublishTimeInBacklogs: number; offloadedStorageSize: number; lastOffloadLedgerId: number; lastOffloadSuccessTimeStamp: number; lastOffloadFailureTimeStamp: number; ongoingTxnCount: number; abortedTxnCount: number; committedTxnCount: number; publishers: PublisherStats[]; waitingPublishers: number; subscriptions: Record<string, SubscriptionStats>; replication: {  }; deduplicationStatus?: string; nonContiguousDeletedMessagesRanges: number; nonContiguousDeletedMessagesRangesSerializedSize: number; delayedMessageIndexSizeInBytes: number; compaction: { lastCompactionRemovedEventCount: number; lastCompactionSucceedTimestamp: number; lastCompactionFailedTimestamp: number; lastCompactionDurationTimeInMills: number }; ownerBroker?: string; topicCreationTimeStamp: number; lastPublishTimeStamp: number; msgDropRate?: number; metadata: { partitions: number; deleted: boolean; properties?: Record<string, string> }; partitions: Record<string, TopicStats> } };
-    /** What the metadata says of its ledgers and cursors, or of those of each partition */
+    /** Returns the stored ledger and cursor metadata of a topic, or of each partition */
     "persistent/{tenant}/{namespace}/{topic}/internal-info": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Ledgers and cursors of each partition */
+    /** Returns the ledgers and cursors of each partition */
     "persistent/{tenant}/{namespace}/{topic}/partitioned-internalStats": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Lists the full names of a namespace's topics */
     "persistent/{tenant}/{namespace}": { query: "bundle"; body: undefined; answer: string[] };
@@ -361,7 +361,7 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/properties": { query: never; body: Record<string, string | number | boolean> | null; answer: undefined };
     /** Has no effect: offloading is not implemented */
     "persistent/{tenant}/{namespace}/{topic}/offload": { query: never; body: Record<string, unknown> | null; answer: undefined };
-    /** Makes a partitioned topic */
+    /** Creates a partitioned topic */
     "persistent/{tenant}/{namespace}/{topic}/partitions": { query: never; body: number | { partitions?: number; properties?: Record<string, string> | null }; answer: undefined };
     /** Creates a topic */
     "persistent/{tenant}/{namespace}/{topic}": { query: never; body: Record<string, string | number | boolean> | null; answer: undefined };
@@ -455,11 +455,11 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: { subscription?: string; messageIds?: string[] } | null; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
     /** Trims ledgers that are no longer needed, immediately */
     "persistent/{tenant}/{namespace}/{topic}/trim": { query: never; body: undefined; answer: unknown };
-    /** Adds partitions: the body says how many there are then */
+    /** Adds partitions; the body is the new total */
     "persistent/{tenant}/{namespace}/{topic}/partitions": { query: never; body: number | { partitions?: number; properties?: Record<string, string> | null }; answer: undefined };
-    /** Nothing: no partition is ever missing */
+    /** Has no effect: partitions are never missing */
     "persistent/{tenant}/{namespace}/{topic}/createMissedPartitions": { query: never; body: undefined; answer: undefined };
-    /** Ends a partitioned topic: no partition takes more messages */
+    /** Terminates all partitions of a topic */
     "persistent/{tenant}/{namespace}/{topic}/terminate/partitions": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Terminates a topic: it permanently stops accepting messages */
     "persistent/{tenant}/{namespace}/{topic}/terminate": { query: never; body: undefined; answer: { ledgerId: number; entryId: number; partitionIndex: number; batchSize?: number; batchIndex?: number } };
@@ -525,7 +525,7 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: undefined; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
     /** Truncates a topic: subscriptions continue with the next published message */
     "persistent/{tenant}/{namespace}/{topic}/truncate": { query: never; body: undefined; answer: undefined };
-    /** Deletes a partitioned topic that nobody uses, or any with force */
+    /** Deletes a partitioned topic; requires force if it is in use */
     "persistent/{tenant}/{namespace}/{topic}/partitions": { query: "force"; body: undefined; answer: undefined };
     /** Deletes a topic; requires force if it is in use */
     "persistent/{tenant}/{namespace}/{topic}": { query: "force"; body: undefined; answer: undefined };

@@ -157,7 +157,7 @@ export class WireReader {
   }
 
   #advance(count: number): void {
-    if (count > this.#end - this.#position) throw new Malformed(`field ${this.field} is cut off`);
+    if (count > this.#end - this.#position) throw new Malformed(`field ${this.field} is truncated`);
     this.#position += count;
   }
 
@@ -165,7 +165,7 @@ export class WireReader {
   #lengthDelimited(): number {
     if (this.#wireType !== wireType.bytes) throw new Malformed(`field ${this.field} has wire type ${this.#wireType}, not 2`);
     const length = this.#uint32(`the length of field ${this.field}`);
-    if (length > this.#end - this.#position) throw new Malformed(`field ${this.field} is cut off`);
+    if (length > this.#end - this.#position) throw new Malformed(`field ${this.field} is truncated`);
     return this.#position + length;
   }
 
@@ -186,7 +186,7 @@ export class WireReader {
     let low = 0;
     let high = 0;
     for (let shift = 0; ; shift += 7) {
-      if (position >= this.#end) throw new Malformed('a number is cut off');
+      if (position >= this.#end) throw new Malformed('a number is truncated');
       const byte = bytes[position++] as number;
       if (shift === 63 && byte > 1) throw new Malformed('a number has more than 64 bits');
       const bits = byte & 0x7f;

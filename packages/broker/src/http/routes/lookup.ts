@@ -11,7 +11,7 @@ const one = '/lookup/v2/topic/:domain/:tenant/:namespace/:topic';
 export function addLookupRoutes(routes: Routes, { broker }: RouteContext): void {
   const nameOf = (call: Call) => call.topic(call.parameter('domain'));
   routes
-    .add('GET', one, 'topic user', tells('The broker that serves a topic', object('brokerUrl, httpUrl')), async (call) => {
+    .add('GET', one, 'topic user', tells('Looks up the broker that owns a topic', object('brokerUrl, httpUrl')), async (call) => {
       const name = nameOf(call);
       if ((await broker.directory.namespace(name.namespaceName)) === undefined) throw topicErrors.NAMESPACE_NOT_FOUND();
       const owner = await broker.owner(name);
@@ -20,7 +20,7 @@ export function addLookupRoutes(routes: Routes, { broker }: RouteContext): void 
         addresses === undefined ? {} : listenerOf(addresses, call.query.listenerName);
       return jsonAnswer({ brokerUrl, brokerUrlTls, httpUrl: `http://${owner.brokerId}`, nativeUrl: brokerUrl, brokerUrlSsl: brokerUrlTls ?? '' });
     })
-    .add('GET', `${one}/bundle`, 'topic admin', tells('The bundle that a topic is in', plainText), (call) =>
+    .add('GET', `${one}/bundle`, 'topic admin', tells("Returns a topic's bundle", plainText), (call) =>
       textAnswer(200, broker.bundleOf(nameOf(call))),
     );
 }

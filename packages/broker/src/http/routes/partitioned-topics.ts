@@ -18,7 +18,7 @@ const namespace = '/admin/v2/persistent/:tenant/:namespace';
 const one = `${namespace}/:topic`;
 
 const countSchema: JsonSchema = {
-  description: 'the body is a number of partitions, or {"partitions": 4, "properties": {"name": "text"}}',
+  description: 'the body must be a number of partitions, or {"partitions": 4, "properties": {"name": "text"}}',
   anyOf: [
     { type: 'integer' },
     {
@@ -33,7 +33,7 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
   const { broker } = context;
   const { partitionedTopics } = broker;
   routes
-    .add('GET', `${namespace}/partitioned`, 'namespace user', tells('Those that are partitioned', names), async (call) => {
+    .add('GET', `${namespace}/partitioned`, 'namespace user', tells("Lists a namespace's partitioned topics", names), async (call) => {
       await requireNamespace(broker, call.namespaceName());
       return jsonAnswer(await partitionedTopics.list(call.namespaceName(), call.domain));
     })
@@ -41,7 +41,7 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
       'GET',
       `${one}/partitions`,
       'topic user',
-      tells('How many partitions a topic has', partitionsInfo, {
+      tells("Returns a topic's number of partitions", partitionsInfo, {
         querystring: { type: 'object', properties: { checkAllowAutoCreation: flag } },
       }),
       async (call) => {
@@ -54,24 +54,18 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
         return jsonAnswer({ partitions: isThere ? found.partitions : 0, deleted: false, ...properties });
       },
     )
-    .add('PUT', `${one}/partitions`, 'tenant admin', does('Makes a partitioned topic', { body: countSchema }), (call) =>
+    .add('PUT', `${one}/partitions`, 'tenant admin', does('Creates a partitioned topic', { body: countSchema }), (call) =>
       createPartitioned(call, context),
     )
-    .add(
-      'POST',
-      `${one}/partitions`,
-      'tenant admin',
-      does('Adds partitions: the body says how many there are then', { body: countSchema }),
-      (call) => {
-        const name = call.topic();
-        const { partitions } = asked(call);
-        return onOwner(context, call, name, async () => {
-          await partitionedTopics.grow(name, partitions, call.caller, () => lastSequenceIds(context, call));
-          return noContent;
-        });
-      },
-    )
-    .add('POST', `${one}/createMissedPartitions`, 'tenant admin', does('Nothing: no partition is ever missing'), async (call) => {
+    .add('POST', `${one}/partitions`, 'tenant admin', does('Adds partitions; the body is the new total', { body: countSchema }), (call) => {
+      const name = call.topic();
+      const { partitions } = asked(call);
+      return onOwner(context, call, name, async () => {
+        await partitionedTopics.grow(name, partitions, call.caller, () => lastSequenceIds(context, call));
+        return noContent;
+      });
+    })
+    .add('POST', `${one}/createMissedPartitions`, 'tenant admin', does('Has no effect: partitions are never missing'), async (call) => {
       const name = call.topic();
       if ((await partitionsOf(context, name)) === 0) throw new Refused(404, `Topic ${name.full} does not exist`);
       return noContent;
@@ -80,7 +74,7 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
       'DELETE',
       `${one}/partitions`,
       'tenant admin',
-      does('Deletes a partitioned topic that nobody uses, or any with force', { querystring: force }),
+      does('Deletes a partitioned topic; requires force if it is in use', { querystring: force }),
       (call) => deletePartitioned(call, context),
     );
   addPartitionedStats(routes, context);
@@ -88,7 +82,7 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
     'POST',
     `${one}/terminate/partitions`,
     'topic admin',
-    tells('Ends a partitioned topic: no partition takes more messages', object('the MessageId of the last one, by partition')),
+    tells('Terminates all partitions of a topic', object('the last MessageId, by partition')),
     async (call) => {
       const refusal = 'Termination of a non-partitioned topic is not allowed using partitioned-terminate, please use terminate commands';
       const answers = await askEach(context, call, 'terminate', new Refused(405, refusal));
@@ -106,7 +100,7 @@ function addPartitionedStats(routes: Routes, context: RouteContext): void {
       'GET',
       `${one}/partitioned-stats`,
       'topic user',
-      tells('Statistics of all partitions together, and of each', partitionedStats, { querystring }),
+      tells('Returns aggregated and per-partition statistics', partitionedStats, { querystring }),
       async (call) => {
         const stats = await askEach(context, call, 'stats', missing(call));
         const partitions = call.query.perPartition?.toLowerCase() === 'false' ? {} : byName(stats);
@@ -117,7 +111,7 @@ function addPartitionedStats(routes: Routes, context: RouteContext): void {
       'GET',
       `${one}/internal-info`,
       'topic user',
-      tells('What the metadata says of its ledgers and cursors, or of those of each partition', object('ManagedLedgerInfo')),
+      tells('Returns the stored ledger and cursor metadata of a topic, or of each partition', object('ManagedLedgerInfo')),
       async (call) => {
         const name = call.topic();
         if ((await partitionsOf(context, name)) > 0) {
@@ -132,7 +126,7 @@ function addPartitionedStats(routes: Routes, context: RouteContext): void {
       'GET',
       `${one}/partitioned-internalStats`,
       'topic user',
-      tells('Ledgers and cursors of each partition', object('by partition')),
+      tells('Returns the ledgers and cursors of each partition', object('by partition')),
       async (call) => {
         const stats = await askEach(context, call, 'internalStats', missing(call));
         return jsonAnswer({ metadata: { partitions: stats.length, deleted: false }, partitions: byName(stats) });

@@ -12,7 +12,7 @@ const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 export const rawMessage: JsonSchema = {
   type: 'string',
   contentMediaType: 'application/octet-stream',
-  description: 'the payload; all else is in headers X-Pulsar-…',
+  description: 'the payload, with metadata in X-Pulsar-… headers',
 };
 const count: JsonSchema = { type: 'string', pattern: '^\\d{1,15}$', title: 'whole number' };
 
@@ -36,7 +36,7 @@ export function addPeekRoutes(routes: Routes, context: RouteContext): void {
       'GET',
       `${topicPath}/subscription/:subscription/position/:number`,
       'consumer',
-      tells('The first, second, ... message that a subscription has not acknowledged', rawMessage, {
+      tells('Peeks at the nth unacknowledged message of a subscription', rawMessage, {
         params: { type: 'object', properties: { number: count } },
       }),
       (call) =>
@@ -48,7 +48,7 @@ export function addPeekRoutes(routes: Routes, context: RouteContext): void {
       'GET',
       `${topicPath}/ledger/:ledger/entry/:entry`,
       'consumer',
-      tells('One message by its id', rawMessage, { params: { type: 'object', properties: { ledger: count, entry: count } } }),
+      tells('Returns a message by its id', rawMessage, { params: { type: 'object', properties: { ledger: count, entry: count } } }),
       (call) => {
         const position = { ledgerId: ledgerId(Number(call.parameter('ledger'))), entryId: entryId(Number(call.parameter('entry'))) };
         return onOneTopic(context, call, call.topic(), async (topic) => messageAnswer(await topic.read(position), 'Message id not found'));

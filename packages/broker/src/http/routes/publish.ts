@@ -24,7 +24,7 @@ const results: JsonSchema = {
         type: 'object',
         properties: {
           messageId: { type: 'string', description: 'ledger:entry:partition; missing when the message is not stored' },
-          errorCode: { type: 'integer', description: '0: stored; 1: not known to be, try again; 2: refused' },
+          errorCode: { type: 'integer', description: '0: stored; 1: outcome unknown, retry; 2: refused' },
           errorMsg: { type: 'string' },
           schemaVersion: { type: 'integer' },
         },
@@ -175,5 +175,9 @@ class Publisher {
 function resultOf(published: Position | Error, { partition = -1 }: TopicName, schemaVersion: number): PublishResult {
   if (!(published instanceof Error)) return { messageId: `${published.ledgerId}:${published.entryId}:${partition}`, errorCode: 0, schemaVersion };
   const isLater = !(published instanceof DaybookError) || published.retry === 'later';
-  return { errorCode: isLater ? 1 : 2, errorMsg: published instanceof DaybookError ? published.message : 'it could not be stored', schemaVersion };
+  return {
+    errorCode: isLater ? 1 : 2,
+    errorMsg: published instanceof DaybookError ? published.message : 'the message could not be stored',
+    schemaVersion,
+  };
 }
