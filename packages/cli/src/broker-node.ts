@@ -27,8 +27,8 @@ export interface BrokerNodeOptions {
 
 export interface BrokerNode {
   address: string;
-  /** For the ready line: where Pulsar clients connect. Empty if the binary protocol is disabled. */
-  binaryText: string;
+  /** Where Pulsar clients connect. Empty if the binary protocol is disabled. */
+  serviceUrls: readonly string[];
   announceEnd(): Promise<void>;
   close(): Promise<void>;
 }
@@ -82,10 +82,8 @@ export async function startBrokerNode(options: BrokerNodeOptions): Promise<Broke
     });
     await lifecycle.start({ name: 'front end', close: () => frontEnd.close() });
     await lifecycle.start({ name: 'announcement', close: () => broker.announceEnd() });
-    const binaryText = Object.values(frontEnd.binary.urls)
-      .map((url) => (url === undefined ? '' : `, ${url}`))
-      .join('');
-    return { address: frontEnd.address, binaryText, announceEnd: () => broker.announceEnd(), close: () => lifecycle.close() };
+    const serviceUrls = Object.values(frontEnd.binary.urls).filter((url) => url !== undefined);
+    return { address: frontEnd.address, serviceUrls, announceEnd: () => broker.announceEnd(), close: () => lifecycle.close() };
   } catch (error) {
     await lifecycle.close();
     throw error;

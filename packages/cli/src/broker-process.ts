@@ -55,7 +55,10 @@ export async function runBroker(options: BrokerOptions): Promise<void> {
     await lifecycle.start({ name: 'broker', close: () => node.close() });
     const address = reachable(config.host, port);
     lifecycle.onClose('patience with the metadata', () => closeWhenSilent(store, parts));
-    announceReady(`Daybook broker ${brokerId} is ready: http://${address} (WebSocket and REST)${node.binaryText}`, { address });
+    announceReady(`Daybook broker ${brokerId} is ready: http://${address} (WebSocket and REST)${['', ...node.serviceUrls].join(', ')}`, {
+      address,
+      serviceUrls: node.serviceUrls,
+    });
     const signal = await untilAskedToEnd();
     if (signal === 'SIGTERM' && config.endDelayMs > 0) {
       void node.announceEnd();

@@ -4,7 +4,7 @@ import { keepHeapHeadroom, releaseBuffersWhenIdle } from '@daybook/runtime/real'
 
 /** A server process tells whoever started it that it serves, as a line for people and (over an IPC channel, when there is one) as a message. */
 export interface ReadyMessage {
-  ready: { address: string };
+  ready: { address: string; serviceUrls?: readonly string[] };
 }
 
 export function announceReady(line: string, ready: ReadyMessage['ready']): void {

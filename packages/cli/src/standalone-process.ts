@@ -80,9 +80,12 @@ export async function runStandalone(request: StandaloneRequest): Promise<void> {
     });
     await lifecycle.start({ name: 'broker', close: () => node.close() });
     const address = reachable(config.host, port);
-    announceReady(`Daybook is ready: http://${address} (WebSocket, REST, and /console for browsers)${node.binaryText}, data in ${folder}`, {
-      address,
-    });
+    announceReady(
+      `Daybook is ready: http://${address} (WebSocket, REST, and /console for browsers)${['', ...node.serviceUrls].join(', ')}, data in ${folder}`,
+      {
+        address,
+      },
+    );
     await untilAskedToEnd();
     logger.info({}, 'shutting down');
   } finally {

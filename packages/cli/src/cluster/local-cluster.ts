@@ -111,6 +111,7 @@ export class LocalCluster {
     const { role, name, httpAddress } = member.plan;
     const row: ClusterMember = { role, pid: member.pid, address, ...(httpAddress !== undefined && { httpAddress }) };
     this.#tell(name, row);
+    for (const url of member.serviceUrls) this.#print(`  Pulsar clients: ${url}`);
     return row;
   }
 

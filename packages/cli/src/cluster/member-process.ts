@@ -19,6 +19,8 @@ export class MemberProcess {
   /** `host:port`, once it is ready; rejects when it ends before. */
   readonly ready: Promise<string>;
   readonly ended: Promise<ProcessEnd>;
+  /** A ready broker's URLs for Pulsar clients. */
+  serviceUrls: readonly string[] = [];
   readonly #child: ChildProcess;
 
   constructor(plan: MemberPlan, logFile: string) {
@@ -37,7 +39,9 @@ export class MemberProcess {
     });
     const announced = new Promise<string>((resolve) => {
       this.#child.on('message', (message) => {
-        if (isReadyMessage(message)) resolve(message.ready.address);
+        if (!isReadyMessage(message)) return;
+        this.serviceUrls = message.ready.serviceUrls ?? [];
+        resolve(message.ready.address);
       });
     });
     this.ready = Promise.race([
