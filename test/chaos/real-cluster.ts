@@ -21,9 +21,9 @@ export class RealCluster {
   readonly #commands = new Map<number, string>();
   #members: ClusterMember[] = [];
 
-  constructor(log: (line: string) => void) {
+  constructor(log: (line: string) => void, flags: readonly string[] = []) {
     this.#log = log;
-    this.#cluster = new DaybookProcess(['cluster', '--bookies', '3', '--brokers', '2', '--port', '0', '--data', this.#folder.path]);
+    this.#cluster = new DaybookProcess(['cluster', '--bookies', '3', '--brokers', '2', '--port', '0', '--data', this.#folder.path, ...flags]);
   }
 
   async start(): Promise<void> {
