@@ -6,7 +6,7 @@ t.test(
   async (t) => {
     const world = await TopicWorld.open();
     const reasons = () => world.topic.explain().publishing;
-    t.match(reasons(), [{ code: 'no-producers' }]);
+    t.match(reasons(), [{ code: 'no-producers', wayOut: 'connect a producer' }]);
     const p = await world.producer();
     t.match(reasons(), [{ code: 'taking', producersCount: 1 }]);
     for (const bookie of world.bookies.bookies.values()) bookie.stall();

@@ -49,6 +49,6 @@ export function explainPublishing(log: ManagedLedger, control: PublishControl | 
     });
   }
   if (reasons.length > 0) return reasons;
-  if (producersCount === 0) return [{ code: 'no-producers', text: 'no producer is connected', wayOut: 'connect a consumer' }];
+  if (producersCount === 0) return [{ code: 'no-producers', text: 'no producer is connected', wayOut: 'connect a producer' }];
   return [{ code: 'taking', text: 'messages are accepted without delay', wayOut: undefined, producersCount }];
 }
