@@ -11,12 +11,15 @@ const missedBytesMax = 200_000;
 /** `helm upgrade` changes every pod: only what a bookie missed while it was away is copied, and whoever publishes hardly notices. */
 export async function upgrade(world: World): Promise<string> {
   const { cluster, load } = world;
+  const counter = (pod: string): Promise<number> => world.metric(pod, 8001, 'replication_worker_NUM_BYTES_REPLICATED');
+  const before = new Map<string, number>();
+  for (const { name } of await cluster.pods('autorecovery')) before.set(name, await counter(name));
   let copiedBytes = 0;
   const beganMs = performance.now();
   await world.upgradeAll();
   await world.until('every pod is a new one', 400_000, async () => {
     for (const { name } of await cluster.pods('autorecovery')) {
-      copiedBytes = Math.max(copiedBytes, await world.metric(name, 8001, 'replication_worker_NUM_BYTES_REPLICATED'));
+      copiedBytes = Math.max(copiedBytes, (await counter(name)) - (before.get(name) ?? 0));
     }
     return await world.isRolledOut();
   });
