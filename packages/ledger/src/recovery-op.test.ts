@@ -175,7 +175,7 @@ t.test('recovery: damaged copies → neither proof nor absence', async (t) => {
   world.cluster.bookie('b2').damage(writer.ledgerId, 3);
   const error = await world.rejection(world.cluster.connect().client.openWithRecovery(writer.ledgerId, { password }));
   t.equal(error.code, 'LEDGER_RECOVERY_FAILED');
-  t.match(error.message, /entry 3 \(.*DAMAGED/);
+  t.match(error.message, /entry 3 exists \(.*DAMAGED/);
 });
 
 t.test('recovery: writer stalls, recoverer closes, writer goes on → fenced, close says so', async (t) => {

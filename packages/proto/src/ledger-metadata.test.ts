@@ -157,14 +157,14 @@ t.test('ledger metadata: an illegal record -> a coded error that says what is wr
     ['Qw 3', text((lines) => lines.replace('quorumSize: 2', 'quorumSize: 3'))],
     ['segment 1 begins', text((lines) => `${lines}segment {\n ensembleMember: "a:1"\n ensembleMember: "b:1"\n firstEntryId: 0\n}\n`)],
     ['no segment', text((lines) => lines.replace(/segment \{[^}]*\}\n/, ''))],
-    ['no bookie id', text((lines) => lines.replace('a:1', 'a/1'))],
+    ['not a bookie id', text((lines) => lines.replace('a:1', 'a/1'))],
     ['required field', text((lines) => lines.replace('state: OPEN\n', ''))],
     ['state: enum value', text((lines) => lines.replace('OPEN', 'LOST'))],
     ['unknown field', text((lines) => `${lines}colour: 3\n`)],
     ['format version 4', Buffer.from('BookieMetadataFormatVersion\t4\n')],
     ['no version line', Buffer.from('3\n3\n0\n0\ta:1\n')],
     ['no version line', Buffer.from('')],
-    ['cut off', Buffer.concat([Buffer.from('BookieMetadataFormatVersion\t3\n'), Buffer.from([0xc8, 0x01])])],
+    ['truncated', Buffer.concat([Buffer.from('BookieMetadataFormatVersion\t3\n'), Buffer.from([0xc8, 0x01])])],
   ];
   for (const [detail, bytes] of cases)
     t.throws(() => decodeLedgerMetadata(bytes), { code: 'PROTO_LEDGER_METADATA_MALFORMED', message: new RegExp(detail) }, detail);

@@ -43,7 +43,7 @@ t.test('cookie: cut at every length, or wrong -> a coded error', async (t) => {
     'layout version is "4"': text.replace(/^5/, '4'),
     'no version line': '5',
     'ledgerDirs: missing': text.replace(/ledgerDirs.*\n/, ''),
-    'says 2 directories': text.replace('"1\\t', '"2\\t'),
+    'declares 2 directories': text.replace('"1\\t', '"2\\t'),
     'bookieHost: multiple values': `${text}bookieHost: "other"\n`,
     "unknown field 'colour'": `${text}colour: "red"\n`,
     'expected string': text.replace('"b1/journal"', '7'),
