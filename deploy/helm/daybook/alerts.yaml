@@ -4,7 +4,7 @@
   expr: max by (namespace, job) (auditor_NUM_UNDER_REPLICATED_LEDGERS unless auditor_ELECTED == 0) > 0
   for: 30m
   labels: { severity: warning }
-  annotations: { summary: "Ledgers lack copies for half an hour: is autorecovery at work, and are there enough bookies?" }
+  annotations: { summary: "Ledgers have been under-replicated for 30 minutes: check autorecovery and the number of bookies" }
 - alert: DaybookLedgersGivenUp
   expr: replication_worker_NUM_LEDGERS_GIVEN_UP > 0
   labels: { severity: critical }
@@ -16,12 +16,12 @@
     or 0 * count by (namespace, job) (daybook_bookie_writable unless daybook_topics)) != 1
   for: 5m
   labels: { severity: warning }
-  annotations: { summary: "Nobody looks for lost copies, or more than one does" }
+  annotations: { summary: "There is no auditor, or more than one" }
 - alert: DaybookBookieReadOnly
   expr: daybook_bookie_writable == 0
   for: 15m
   labels: { severity: warning }
-  annotations: { summary: "A bookie takes no entries: daybook admin bookies says why" }
+  annotations: { summary: "A bookie is read-only: daybook admin bookies says why" }
 - alert: DaybookDiskFillingUp
   expr: daybook_bookie_disk_free_bytes / daybook_bookie_disk_total_bytes < 0.3
   for: 30m
@@ -30,23 +30,23 @@
 - alert: DaybookDiskFailed
   expr: max by (namespace, job, instance, directory) (daybook_bookie_disk_failed) > 0
   labels: { severity: critical }
-  annotations: { summary: "A directory of a bookie was taken out because of I/O errors: replace the disk" }
+  annotations: { summary: "A bookie directory was disabled because of I/O errors: replace the disk" }
 - alert: DaybookBookieInLimbo
   expr: daybook_bookie_limbo == 1
   for: 1h
   labels: { severity: warning }
-  annotations: { summary: "What a bookie may have lost was not copied back within an hour" }
+  annotations: { summary: "A bookie has been in limbo for an hour: its entries are not yet re-replicated" }
 - alert: DaybookBookieLeavesSlowly
   # Any decrease restarts the six hours.
   expr: daybook_bookie_leaving_ledgers > 0 unless daybook_bookie_leaving_ledgers < daybook_bookie_leaving_ledgers offset 5m
   for: 6h
   labels: { severity: warning }
-  annotations: { summary: "A bookie that leaves has not moved a ledger for six hours: daybook admin bookies says what holds it up" }
+  annotations: { summary: "Decommissioning has made no progress for six hours: daybook admin bookies shows why" }
 - alert: DaybookScaleUnknown
   expr: daybook_bookie_scale_known == 0
   for: 15m
   labels: { severity: warning }
-  annotations: { summary: "A bookie cannot ask whether it is scaled away (rights, or the network policy): it would end without moving its copies" }
+  annotations: { summary: "A bookie cannot query the Kubernetes API, so it would not drain on scale-down: check RBAC and the network policy" }
 - alert: DaybookTopicMetricsOmitted
   expr: daybook_topic_metrics_omitted > 0
   for: 15m
