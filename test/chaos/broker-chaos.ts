@@ -1,6 +1,6 @@
 import { Acknowledger, Publisher } from './clients.js';
 import { pause, until } from './processes.js';
-import { RealCluster } from './real-cluster.js';
+import { killOrder, RealCluster } from './real-cluster.js';
 
 const namespace = 'persistent/public/default';
 const types = ['Exclusive', 'Failover', 'Shared', 'Key_Shared'] as const;
@@ -83,18 +83,10 @@ async function goWrong(
   topics: readonly Topic[],
   { endMs, faultEverySeconds }: { endMs: number; faultEverySeconds: number },
 ): Promise<number> {
-  const members = [
-    ['broker', 0],
-    ['bookie', 0],
-    ['broker', 1],
-    ['bookie', 1],
-    ['zookeeper', 0],
-    ['bookie', 2],
-  ] as const;
   const subscriptions = topics.flatMap((topic) => topic.subscriptions);
   let killsCount = 0;
   while (performance.now() < endMs) {
-    const [role, index] = members[killsCount % members.length] as (typeof members)[number];
+    const [role, index] = killOrder[killsCount % killOrder.length] as (typeof killOrder)[number];
     const nextMs = performance.now() + faultEverySeconds * 1_000;
     cluster.kill(role, index);
     killsCount++;

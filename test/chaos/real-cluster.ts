@@ -9,6 +9,16 @@ import {
   until,
 } from './processes.js';
 
+/** Chaos runs kill the members of a {@link RealCluster} in this order. */
+export const killOrder = [
+  ['broker', 0],
+  ['bookie', 0],
+  ['broker', 1],
+  ['bookie', 1],
+  ['zookeeper', 0],
+  ['bookie', 2],
+] as const;
+
 /** `daybook cluster` with three bookies, two brokers and ZooKeeper, each a real process that can be killed and started again. */
 export class RealCluster {
   readonly #log: (line: string) => void;

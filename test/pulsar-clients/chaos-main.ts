@@ -1,18 +1,10 @@
 // node test/dist/pulsar-clients/chaos-main.js [SECONDS]
 // Runs Java clients while brokers, bookies and ZooKeeper are killed in turn. Needs Maven and ports 26650 and 26651.
 import { ChildProgram, pause, until } from '../chaos/processes.js';
-import { RealCluster } from '../chaos/real-cluster.js';
+import { killOrder, RealCluster } from '../chaos/real-cluster.js';
 import { toolchains } from './toolchains.js';
 
 const seconds = Number(process.argv[2] ?? 600);
-const victims = [
-  ['broker', 0],
-  ['bookie', 0],
-  ['broker', 1],
-  ['bookie', 1],
-  ['zookeeper', 0],
-  ['bookie', 2],
-] as const;
 const [java = '', ...words] = toolchains.java('Chaos.java');
 const cluster = new RealCluster(console.log, ['--set', 'brokerServicePort=26650']);
 let program: ChildProgram | undefined;
@@ -25,7 +17,7 @@ try {
   await until('the clients are connected', 120_000, () => clients.output.includes('STARTED'));
   const endMs = performance.now() + seconds * 1000;
   for (let turn = 0; performance.now() < endMs && clients.isRunning; turn++) {
-    const [role, index] = victims[turn % victims.length] ?? victims[0];
+    const [role, index] = killOrder[turn % killOrder.length] ?? killOrder[0];
     cluster.kill(role, index);
     await pause(2000);
     await cluster.restartDead();
