@@ -102,7 +102,7 @@ async function binaryOptions(config: BrokerConfig, host: string): Promise<FrontE
   const { brokerServicePort: port, advertisedListeners } = config;
   const tls = await tlsOptions(config, host, config.brokerServicePortTls);
   if (port === -1) return tls && { port: undefined, tls, advertisedListeners };
-  // For its message if the port is in use.
+  // chosenPort throws a clear error if the port is in use.
   if (port !== undefined) await chosenPort(host, port);
   return { port: port ?? 6650, mayChangePort: port === undefined, tls, advertisedListeners };
 }

@@ -35,7 +35,7 @@ export class BinaryConsumer implements ConsumerSession {
   #isEndTold = false;
   #isClosed = false;
 
-  /** `removed` gets the position at which a reader that has sought starts when its client subscribes again. */
+  /** `removed` gets a reader's seek position, where the reader starts when its client resubscribes. */
   constructor(peer: Peer, command: Command<'SUBSCRIBE'>, removed: (nextStart: InitialPosition | undefined) => void) {
     this.#peer = peer;
     this.#command = command;
@@ -189,7 +189,7 @@ export class BinaryConsumer implements ConsumerSession {
     this.#dismiss(undefined);
   }
 
-  /** As in Pulsar, leaving never raises redelivery counts: clients dead-letter by them. */
+  /** As in Pulsar, closing a consumer never raises redelivery counts, because clients use them for dead-lettering. */
   close(nextStart?: InitialPosition): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

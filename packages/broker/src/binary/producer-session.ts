@@ -11,12 +11,12 @@ import { registerSchema } from './schemas.js';
 import type { Failure } from './server-errors.js';
 import { failureOf, noTransactions, Rejection } from './server-errors.js';
 
-/** Beyond so many sends without a response, the connection is not read. */
+/** The broker stops reading the connection at this many sends in flight. */
 const pendingMax = 10_000;
 
 interface PendingSend {
   readonly command: Command<'SEND'>;
-  /** Set for a message that was refused and only waits for its turn. */
+  /** A rejected send keeps its error here until all earlier sends have their responses. */
   readonly failure: Failure | undefined;
 }
 

@@ -7,7 +7,7 @@ import type { Caller } from '../contract/topic.js';
 import type { BinaryParts } from './peer.js';
 import { Rejection } from './server-errors.js';
 
-/** Brokers relay over each other's HTTP ports, which already have TLS between brokers and the detection of dead ones. */
+/** Brokers relay over each other's HTTP ports, which already have TLS and failure detection. */
 export const relayPath = '/ws/internal/binary';
 
 /**

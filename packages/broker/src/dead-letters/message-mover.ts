@@ -106,7 +106,7 @@ export class MessageMover {
       // A note from an earlier release may stand for a whole batch.
       const { batch } = position;
       const next = batch === undefined ? unacknowledgedOf(last.letters, this.#parts.cursor) : last.letters.slice(batch.index, batch.index + 1);
-      // Out of a compressed batch, they may be larger than their entry.
+      // Messages from a compressed batch may be larger than their entry.
       if (batch !== undefined) bytes += next[0]?.message.payload.length ?? 0;
       if (bytes > letterBytesMax && letters.length > 0) return { letters, count };
       letters.push(...next);

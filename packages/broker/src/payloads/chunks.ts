@@ -9,7 +9,7 @@ export function isLeadingChunk({ chunkId, chunksCount = 1 }: Pick<MessageFacts, 
   return chunkId !== undefined && chunkId !== chunksCount - 1;
 }
 
-/** What keeping a chunk costs beside its payload. */
+/** The estimated memory overhead of a buffered chunk. */
 const chunkOverheadBytes = 1024;
 
 interface Incomplete {

@@ -8,7 +8,7 @@ import { unzstd } from './zstd.js';
 /** The broker decompresses or reassembles no payload beyond this size. */
 export const plainBytesMax = 64 * 1024 * 1024;
 
-/** None of them produces more than `size` bytes. */
+/** No codec produces more than `size` bytes. */
 const codecs: Readonly<Record<Exclude<Compression, 'NONE'>, (payload: Buffer, size: number) => Uint8Array | undefined>> = {
   LZ4: (payload, size) => {
     const plain = Buffer.alloc(size);

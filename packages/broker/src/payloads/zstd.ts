@@ -22,7 +22,7 @@ function isOneFrame(payload: Buffer, size: number): boolean {
   return at + checksumBytes === payload.length;
 }
 
-/** Missing before Node.js 22.15. */
+/** Node.js has a native decoder from version 22.15. */
 const native = (zlib as { zstdDecompressSync?: (bytes: Buffer, options: { maxOutputLength: number }) => Buffer }).zstdDecompressSync;
 
 /** Accepts one frame only, as Pulsar's clients write: fzstd would allocate `size` bytes for each. */
