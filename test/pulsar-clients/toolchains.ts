@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { root } from '../docs/generated-docs.js';
 
 const sources = join(root, 'test/pulsar-clients');
@@ -8,14 +8,19 @@ const cache = join(root, 'node_modules/.cache/pulsar-clients');
 
 function run(folder: string, program: string, ...words: string[]): void {
   mkdirSync(cache, { recursive: true });
-  execFileSync(program, words, { cwd: join(sources, folder), stdio: ['ignore', 'inherit', 'inherit'], timeout: 600_000 });
+  execFileSync(program, words, { cwd: resolve(sources, folder), stdio: ['ignore', 'inherit', 'inherit'], timeout: 600_000 });
+}
+
+/** Fetches the dependencies of the Maven project in `folder`, writes their class path to `file` and returns it. */
+export function mavenClassPath(folder: string, file: string): string {
+  run(folder, 'mvn', '-q', '-B', 'dependency:build-classpath', `-Dmdep.outputFile=${file}`);
+  return readFileSync(file, 'utf8');
 }
 
 /** Each installs its Pulsar client from the registry, and returns the command that runs a test program. */
 export const toolchains = {
   java(program = 'Clients.java'): string[] {
-    run('java', 'mvn', '-q', '-B', 'dependency:build-classpath', `-Dmdep.outputFile=${cache}/classpath`);
-    return ['java', '-XX:TieredStopAtLevel=1', '-cp', readFileSync(`${cache}/classpath`, 'utf8'), join(sources, 'java', program)];
+    return ['java', '-XX:TieredStopAtLevel=1', '-cp', mavenClassPath('java', `${cache}/classpath`), join(sources, 'java', program)];
   },
   python(): string[] {
     run('python', 'python3', '-m', 'venv', `${cache}/python`);
