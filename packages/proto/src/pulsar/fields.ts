@@ -88,16 +88,20 @@ export class FieldCodec {
     return message;
   }
 
-  /** Writes the message with its length in front. */
-  write(message: object, out: WireWriter): void {
-    out.varint(0);
-    const start = out.end;
+  writeFields(message: object, out: WireWriter): void {
     for (const field of this.#fields) {
       const value = (message as Record<string, unknown>)[field.name];
       if (value === undefined) continue;
       if (field.rule === '*') for (const one of value as unknown[]) writeValue(field, one, out);
       else writeValue(field, value, out);
     }
+  }
+
+  /** Writes the message with its length in front. */
+  write(message: object, out: WireWriter): void {
+    out.varint(0);
+    const start = out.end;
+    this.writeFields(message, out);
     const length = out.end - start;
     if (length > 0x7f) {
       const more = varintBytes(length) - 1;
