@@ -14,11 +14,12 @@ t.test('bookie record: with and without addresses -> read back', async (tt) => {
   for (const bookie of cases) tt.strictSame(decodeBookieRecord(id, encodeBookieRecord(bookie), bookie.isWritable), bookie);
 });
 
-t.test("bookie record: bytes -> BookKeeper's format, its HTTP endpoint, our own for entries", async (tt) => {
+t.test("bookie record: bytes -> BookKeeper's format, with an endpoint for each protocol", async (tt) => {
   const bytes = encodeBookieRecord({ bookieId: id, address: 'h:1', httpAddress: 'h:2', incarnation: 'i', isWritable: true, featureLevel: 3 });
   const expected = [
     ['32', '17', '0a0a', hex('httpserver'), '1002', '1a01', hex('h'), '2204', hex('http')],
     ['32', '23', '0a0e', hex('daybook-bookie'), '1001', '1a01', hex('h'), '220c', hex('daybook-grpc')],
+    ['32', '19', '0a06', hex('bookie'), '1001', '1a01', hex('h'), '220a', hex('bookie-rpc')],
     ['3a', '18', '0a13', hex('daybook.incarnation'), '1201', hex('i')],
     ['3a', '19', '0a14', hex('daybook.featureLevel'), '1201', hex('3')],
   ];

@@ -21,7 +21,9 @@ export interface RegisteredBookie {
 
 /** BookKeeper's name for a bookie's HTTP service. */
 const httpEndpoint = { id: 'httpserver', protocol: 'http' };
-/** Our own name: BookKeeper's clients look for `bookie-rpc` and must not try to speak it to us. */
+/** What Apache BookKeeper's clients look for. Our bookies serve it on the same port as gRPC. */
+const bookkeeperEndpoint = { id: 'bookie', protocol: 'bookie-rpc' };
+/** A bookie of any release speaks gRPC exactly if it registers this endpoint. */
 const grpcEndpoint = { id: 'daybook-bookie', protocol: 'daybook-grpc' };
 /** The extension of a bookie's gRPC service by which others know that they have to encrypt. */
 const tlsExtension = 'tls';
@@ -34,6 +36,7 @@ export function encodeBookieRecord(bookie: RegisteredBookie): Buffer {
   const endpoints: BookieEndpoint[] = [];
   if (bookie.httpAddress !== '') endpoints.push(endpointOf(httpEndpoint, bookie.httpAddress));
   if (bookie.address !== '') endpoints.push(endpointOf(grpcEndpoint, bookie.address, bookie.isEncrypted ? [tlsExtension] : []));
+  if (bookie.address !== '') endpoints.push(endpointOf(bookkeeperEndpoint, bookie.address));
   const properties = new Map([
     [incarnationProperty, bookie.incarnation],
     [featureLevelProperty, String(bookie.featureLevel ?? ownFeatureLevel)],

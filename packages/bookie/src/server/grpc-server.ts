@@ -31,6 +31,7 @@ import {
   ServerListenerBuilder,
   status,
 } from '@grpc/grpc-js';
+import { serveBookKeeperOn } from '../bookkeeper/listener.js';
 import { type Admission, createAdmission, readBytesOf } from './admission.js';
 import { AppendSession } from './append-session.js';
 import { ReadSession } from './read-session.js';
@@ -70,7 +71,7 @@ const windowBytes = 4 * 1024 * 1024;
 /** Also of long polls, for which clients have a connection of their own; reads are bounded by {@link Admission}. */
 const streamsPerConnectionMax = 1024;
 
-/** Serves a bookie over gRPC. */
+/** Serves a bookie over gRPC and over Apache BookKeeper's protocol, on one port. */
 export async function startBookieServer(options: BookieServerOptions): Promise<BookieServer> {
   const admission = options.admission ?? createAdmission();
   const server = new Server({
@@ -99,6 +100,7 @@ export async function startBookieServer(options: BookieServerOptions): Promise<B
       });
     }
   }
+  for (const http2Server of http2ServersOf(server)) serveBookKeeperOn(http2Server, { ...options, admission });
   const endConnections = connectionsOf(server);
   options.logger.info({ port, isEncrypted: options.certificates !== undefined }, 'bookie is listening');
   const close = async (): Promise<void> => {
@@ -284,7 +286,7 @@ function readAdmission({ reads }: Admission): ServerInterceptor {
 
 /**
  * Wide HTTP/2 windows for what clients send: 1.4-2.7 times the throughput of large batches. grpc-js has no setting for it on the server's side, so this
- * reaches for its HTTP/2 servers; should a later version hide them better, only speed is lost.
+ * reaches for its HTTP/2 servers.
  */
 function widenWindows(server: Server, logger: Logger): void {
   const http2Servers = http2ServersOf(server);
