@@ -52,6 +52,30 @@ t.test('packages: each imports only what is below it', async (t) => {
   t.same(wrong, []);
 });
 
+/** The broker's folders, lowest first. A folder imports only from its own layer and from lower ones. */
+const brokerLayers = [
+  ['contract', 'managed-ledger'],
+  ['auth', 'ownership', 'payloads', 'policies', 'schemas'],
+  ['compaction', 'dead-letters', 'subscription'],
+  ['transactions'],
+  ['topic'],
+  ['front-end'],
+  ['routing'],
+  ['binary', 'http', 'websocket'],
+];
+
+t.test('broker: no folder imports from a higher layer', async (t) => {
+  const layerOf = (path: string) => brokerLayers.findIndex((folders) => folders.some((folder) => path.startsWith(`packages/broker/src/${folder}/`)));
+  const upward = packageSources
+    .filter(({ path }) => layerOf(path) >= 0 && !isForTests(path))
+    .flatMap(({ path, text }) =>
+      [...text.matchAll(/from '(\.[^']+)'/g)]
+        .filter(([, target]) => layerOf(join(dirname(path), target)) > layerOf(path))
+        .map(([, target]) => `${path}: ${target}`),
+    );
+  t.same(upward, []);
+});
+
 t.test('packages: package.json and tsconfig.json name the same arrows', async (t) => {
   for (const [name, allowed] of Object.entries(arrows)) {
     const ours = dependenciesOf(`packages/${name}/package.json`).filter((dependency) => dependency.startsWith('@daybook/'));

@@ -19,11 +19,11 @@ import { Backoff, type Clock, type Logger, type Metrics, type Random } from '@da
 import type { CertificateFiles } from '@daybook/runtime/real';
 import { BrokerGate } from './auth/gate.js';
 import type { BrokerConfig } from './config.js';
-import type { BinaryAddresses, BookieRackRecord, BrokerApi, Owner, StorageState } from './contract/broker.js';
+import type { BinaryAddresses, BookieRackRecord, BrokerApi, Owner, StorageState, ToBrokers } from './contract/broker.js';
 import type { Letterbox } from './contract/dead-letters.js';
 import { topicErrors } from './contract/errors.js';
 import type { MessageMemory } from './contract/message-memory.js';
-import { encryptedToBrokers, type ToBrokers } from './front-end/broker-connections.js';
+import { encryptedToBrokers } from './front-end/broker-connections.js';
 import { probeFeatureLevel } from './front-end/probe-feature-level.js';
 import { RemoteLetterbox } from './front-end/remote-letterbox.js';
 import { Housekeeping } from './housekeeping.js';

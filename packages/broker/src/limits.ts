@@ -2,8 +2,8 @@ import { defineErrors } from '@daybook/runtime';
 import type { BrokerConfig } from './config.js';
 import { type MessageMemory, messageMemory } from './contract/message-memory.js';
 import type { ManagedLedgerOptions } from './managed-ledger/managed-ledger-api.js';
+import type { RateLimit } from './policies/message-rate.js';
 import { rateLimit } from './policies/rates.js';
-import type { RateLimit } from './subscription/message-rate.js';
 import type { DispatchLimits } from './subscription/subscription-parts.js';
 import { webSocketLimits } from './websocket/limits.js';
 

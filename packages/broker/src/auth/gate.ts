@@ -3,7 +3,8 @@ import type { MetadataStore, Watch } from '@daybook/metadata';
 import type { Clock, Counter, Logger, Metrics, Random } from '@daybook/runtime';
 import type { BrokerConfig } from '../config.js';
 import type { Directory } from '../contract/broker.js';
-import type { Credentials, Gate, Identity, Target } from '../contract/gate.js';
+import type { Credentials, Gate, Identity, Rule, Target } from '../contract/gate.js';
+import { rules } from '../contract/gate.js';
 import { allOf } from '../contract/watches.js';
 import { BrokerTokens } from './broker-tokens.js';
 import { authConfigErrors, authErrors } from './errors.js';
@@ -12,7 +13,7 @@ import { OpenIdIssuers } from './open-id.js';
 import { Passwords } from './passwords.js';
 import { PermissionWatches } from './permission-watches.js';
 import { RevokedTokens } from './revoked-tokens.js';
-import { isAllowed, type Rule, rules } from './rules.js';
+import { isAllowed } from './rules.js';
 import { needsTokenKey, tokenKeys } from './token-keys.js';
 import { readToken, type TokenOptions } from './tokens.js';
 

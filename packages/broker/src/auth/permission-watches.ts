@@ -1,10 +1,9 @@
 import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
 import type { Directory } from '../contract/broker.js';
-import type { Target } from '../contract/gate.js';
+import type { Rule, Target } from '../contract/gate.js';
 import { allOf } from '../contract/watches.js';
 import { LiveRecords } from '../policies/live-records.js';
-import type { Rule } from './rules.js';
 import { isAllowed } from './rules.js';
 
 export interface PermissionWatchesParts {

@@ -3,8 +3,8 @@ import { comparePositions } from '@daybook/proto';
 import { idList } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
 import type { ConsumerSession, CreditPool, Delivery, EndReason, MessageIds, SubscribeOptions, TopicConsumer } from '../contract/topic.js';
+import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import { EntryDelivery } from '../subscription/consumer.js';
-import { positionText } from '../subscription/explain.js';
 import { indexesExcept } from '../subscription/split-batches.js';
 import { decodeCompactedEntry } from './compacted-entry.js';
 

@@ -1,7 +1,7 @@
+import type { RequestOptions } from 'node:http';
 import type { DiskSpace } from '@daybook/ledger';
 import type { BookieMember, BookieRacks, BookieRegistry, RebalancingRecord, Watch } from '@daybook/metadata';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
-import type { ToBrokers } from '../front-end/broker-connections.js';
 import type { Letterbox } from './dead-letters.js';
 import type { Features } from './features.js';
 import type { Gate } from './gate.js';
@@ -232,4 +232,11 @@ export interface Directory {
 export interface TenantInfo {
   adminRoles: readonly string[];
   allowedClusters: readonly string[];
+}
+
+/** What every HTTP request and WebSocket to another broker adds to its options; nothing where connections are plain. */
+export interface ToBrokers {
+  /** An agent would open connections by itself. */
+  readonly agent?: undefined;
+  readonly createConnection?: NonNullable<RequestOptions['createConnection']>;
 }

@@ -1,6 +1,5 @@
 import type { Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
-import type { Rule } from '../auth/rules.js';
 
 /** What a client shows to say who it is. */
 export interface Credentials {
@@ -59,3 +58,21 @@ export interface RevokedTokenRecord {
   /** `AUTH_TOO_MANY_REVOKED`. */
   add(tokenId: string, expiresAtS: number): Promise<void>;
 }
+
+/** Who may use a route or a socket, in words for whoever may not. Superusers may use everything. */
+export const rules = {
+  /** Not even asked who they are. */
+  anybody: 'anybody',
+  known: 'authenticated clients',
+  superuser: 'superusers',
+  'tenant admin': 'admins of the tenant',
+  /** The same people. Pulsar refuses what concerns one topic with another status. */
+  'topic admin': 'admins of the tenant',
+  'namespace user': 'roles that may produce or consume in the namespace',
+  'namespace consumer': 'roles that may consume in the namespace',
+  'topic user': 'roles that may produce or consume on the topic',
+  producer: 'roles that may produce on the topic',
+  consumer: 'roles that may consume on the topic and use the subscription',
+} as const;
+
+export type Rule = keyof typeof rules;

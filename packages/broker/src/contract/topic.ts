@@ -22,7 +22,7 @@ export interface SessionOrigin {
 }
 
 /** What front ends may ask of any topic served by this broker: docs/internals/front-ends.md. Errors: `topicErrors`. */
-export interface Topic {
+export interface Topic extends TopicAdministration {
   readonly name: TopicName;
   /** Producers and consumers. */
   readonly connectionsCount: number;
@@ -30,6 +30,10 @@ export interface Topic {
   addProducer(options: ProducerOptions, session: ProducerSession): Promise<TopicProducer>;
   /** `TOPIC_CONSUMER_BUSY` (Exclusive taken, other type connected), `TOPIC_TYPE_DISABLED`, `TOPIC_TOO_MANY_...`. Creates the subscription when it is new. */
   subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer>;
+}
+
+/** What operators do with a topic. None of it is on the path of a message. */
+export interface TopicAdministration {
   readonly subscriptionNames: readonly string[];
   /** `TOPIC_SUBSCRIPTION_EXISTS`. */
   createSubscription(name: string, initial: InitialPosition, caller?: Caller): Promise<void>;

@@ -2,8 +2,8 @@ import type { KeyValue, Position, StoredMessage, TopicName } from '@daybook/prot
 import { parseTopicName, partitionedTopicOf, protoErrors } from '@daybook/proto';
 import type { Letter, MessageRef, Sender } from '../contract/dead-letters.js';
 import type { MessageIds } from '../contract/topic.js';
+import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import { readableBatch } from '../payloads/decompress.js';
-import { positionText } from '../subscription/explain.js';
 
 /** The properties that Pulsar's clients give a dead letter, including their misspelt one, and ours for a redriven message. */
 const property = {

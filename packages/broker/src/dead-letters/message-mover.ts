@@ -2,7 +2,7 @@ import type { Position, TopicName } from '@daybook/proto';
 import { comparePositions, decodeMessage, entryId, ledgerId, parseTopicName } from '@daybook/proto';
 import type { Letter, Letterbox, MessageRef, Sender } from '../contract/dead-letters.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
-import { positionText } from '../subscription/explain.js';
+import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import { lettersIn, refText } from './letter-format.js';
 
 /** Bounds of one move. A single larger message moves alone. */

@@ -1,15 +1,8 @@
-import type { RequestOptions } from 'node:http';
 import { connect, isIP } from 'node:net';
 import { connect as connectEncrypted } from 'node:tls';
 import type { Logger } from '@daybook/runtime';
 import type { CertificateFiles } from '@daybook/runtime/real';
-
-/** What every HTTP request and WebSocket to another broker adds to its options; nothing where connections are plain. */
-export interface ToBrokers {
-  /** An agent would open connections by itself. */
-  readonly agent?: undefined;
-  readonly createConnection?: NonNullable<RequestOptions['createConnection']>;
-}
+import type { ToBrokers } from '../contract/broker.js';
 
 interface EncryptedParts {
   readonly certificates: Pick<CertificateFiles, 'current'>;

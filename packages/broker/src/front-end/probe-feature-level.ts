@@ -1,5 +1,5 @@
 import { get } from 'node:http';
-import type { ToBrokers } from './broker-connections.js';
+import type { ToBrokers } from '../contract/broker.js';
 
 const timeoutMs = 5_000;
 const levelByStatus: Readonly<Record<number, number>> = { 404: 1, 200: 2 };

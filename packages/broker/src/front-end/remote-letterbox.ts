@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import type { TopicName } from '@daybook/proto';
 import { encodeMessage, topicUrlPath } from '@daybook/proto';
+import type { ToBrokers } from '../contract/broker.js';
 import type { Letter, Letterbox, MessageRef, Sender } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
-import type { ToBrokers } from './broker-connections.js';
 import { Refused } from './error-mapping.js';
 import { forwardedHeaders, readRefusal } from './forward.js';
 

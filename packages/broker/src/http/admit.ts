@@ -1,8 +1,7 @@
 import { topicNameOf } from '@daybook/proto';
 import type { FastifyRequest } from 'fastify';
 import { authErrors } from '../auth/errors.js';
-import type { Rule } from '../auth/rules.js';
-import type { Gate, Target } from '../contract/gate.js';
+import type { Gate, Rule, Target } from '../contract/gate.js';
 import { credentialsOf } from '../front-end/credentials.js';
 import { Refused } from '../front-end/error-mapping.js';
 import { domainOf } from './call.js';

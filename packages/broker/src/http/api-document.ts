@@ -1,4 +1,5 @@
-import { type Rule, rules } from '../auth/rules.js';
+import type { Rule } from '../contract/gate.js';
+import { rules } from '../contract/gate.js';
 import type { JsonSchema, RouteSchema, Routes } from './route.js';
 
 /** A route as whoever reads about it sees it. */

@@ -1,4 +1,4 @@
-import { rules } from '../auth/rules.js';
+import { rules } from '../contract/gate.js';
 import { areaOf, type DescribedRoute } from './api-document.js';
 import type { JsonSchema } from './route.js';
 

@@ -1,5 +1,5 @@
 import type { FastifyInstance, FastifyReply } from 'fastify';
-import type { Rule } from '../auth/rules.js';
+import type { Rule } from '../contract/gate.js';
 import { Refused } from '../front-end/error-mapping.js';
 import { type Answer, Unreadable } from './answer.js';
 import { Call } from './call.js';

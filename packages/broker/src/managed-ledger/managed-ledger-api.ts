@@ -242,3 +242,7 @@ export interface CursorBacklog {
   /** Reads the first unacknowledged entry; undefined without a backlog. */
   readOldest(): Promise<StoredEntry | undefined>;
 }
+
+export function positionText({ ledgerId, entryId }: Position): string {
+  return `${ledgerId}:${entryId}`;
+}

@@ -1,7 +1,7 @@
 import type { Position, StoredMessage } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
 import type { Delivery, MessageFacts, MessageIds } from '../contract/topic.js';
-import { positionText } from '../subscription/explain.js';
+import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import { plainBytesMax } from './decompress.js';
 
 /** True for every chunk of a message but its last. */

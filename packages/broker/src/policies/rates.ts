@@ -1,4 +1,4 @@
-import type { RateLimit } from '../subscription/message-rate.js';
+import type { RateLimit } from './message-rate.js';
 
 /** Of a topic: by subscription. */
 export const ownRatesField = 'subscriptionDispatchRates';

@@ -1,5 +1,6 @@
 import type { Position } from '@daybook/proto';
-import type { RateLevel } from './message-rate.js';
+import { positionText } from '../managed-ledger/managed-ledger-api.js';
+import type { RateLevel } from '../policies/message-rate.js';
 
 /** Everything that decides whether a subscription moves, as counters at one moment. */
 export interface SubscriptionCounters {
@@ -94,10 +95,6 @@ export function explain(counters: SubscriptionCounters): Obstacle[] {
 function nothingNew({ backlogCount, heldCount, earlierCount }: SubscriptionCounters): Obstacle {
   if (backlogCount > 0) return { kind: 'all-delivered', heldCount };
   return earlierCount > 0 ? { kind: 'began-at-end', earlierCount } : { kind: 'nothing-to-deliver' };
-}
-
-export function positionText({ ledgerId, entryId }: Position): string {
-  return `${ledgerId}:${entryId}`;
 }
 
 function blockedBy(consumer: ConsumerCounters): Obstacle | undefined {

@@ -1,7 +1,7 @@
 import { isoTime } from '@daybook/runtime';
 import type { Reason } from '../contract/explanation.js';
+import { levelTexts } from '../policies/message-rate.js';
 import type { Obstacle } from './explain.js';
-import { levelTexts } from './message-rate.js';
 
 /** Nothing waits: as it should be. */
 const quiet: readonly Obstacle['kind'][] = ['nothing-to-deliver', 'began-at-end', 'all-delivered'];

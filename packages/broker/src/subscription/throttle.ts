@@ -1,6 +1,6 @@
 import type { Clock } from '@daybook/runtime';
 import type { Delivery } from '../contract/topic.js';
-import { type MessageRate, noRates, type RateLevel, tightest } from './message-rate.js';
+import { type MessageRate, noRates, type RateLevel, tightest } from '../policies/message-rate.js';
 
 /** Under the names of the statistics. */
 type WaitCounter = `dispatchThrottled${'Msg' | 'Bytes'}EventsBy${RateLevel}Limit`;

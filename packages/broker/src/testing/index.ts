@@ -1,4 +1,4 @@
-export { rules } from '../auth/rules.js';
+export { rules } from '../contract/gate.js';
 export { areaOf, type DescribedRoute } from '../http/api-document.js';
 export { describedRoutes } from '../http/testing/described-routes.js';
 export { type BrokerLifeOptions, runBrokerLife } from './broker-life.js';

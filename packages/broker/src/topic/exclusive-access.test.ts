@@ -94,5 +94,5 @@ t.test('exclusive access: two take the topic in the same moment → the later on
     results.map(({ status }) => status),
     ['rejected', 'fulfilled'],
   );
-  t.equal(world.topic.producers.count, 1);
+  t.equal(world.topic.publishing.producers.count, 1);
 });

@@ -1,6 +1,6 @@
 import type { Reason } from '../contract/explanation.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
-import { levelTexts } from '../subscription/message-rate.js';
+import { levelTexts } from '../policies/message-rate.js';
 import type { PublishControl } from './publish-control.js';
 
 /** Why producers of a topic wait or are refused; one reason at least. */

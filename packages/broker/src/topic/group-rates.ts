@@ -1,8 +1,8 @@
 import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
 import { LiveRecords } from '../policies/live-records.js';
+import { MessageRate, type RateLimit, unlimited } from '../policies/message-rate.js';
 import { rateLimit } from '../policies/rates.js';
-import { MessageRate, type RateLimit, unlimited } from '../subscription/message-rate.js';
 
 export interface GroupRatesParts {
   readonly store: MetadataStore;

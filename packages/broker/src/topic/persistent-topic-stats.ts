@@ -14,26 +14,21 @@ import { type Cursor, compactionCursor, type ManagedLedger } from '../managed-le
 import type { Subscription } from '../subscription/subscription.js';
 import { subscriptionStats } from '../subscription/subscription-stats.js';
 import type { Inflow } from '../subscription/traffic.js';
-import type { DeduplicationLog } from './deduplication-log.js';
-import type { ExclusiveAccess } from './exclusive-access.js';
 import { createdKey } from './log-properties.js';
 import type { OldestMessages } from './oldest-messages.js';
-import type { Producer, Producers } from './producers.js';
-import type { PublishControl } from './publish-control.js';
+import type { Producer } from './producers.js';
+import type { Publishing } from './publishing.js';
 import type { Subscriptions } from './subscriptions.js';
 
 /** What the figures are made from. */
 export interface MeasuredTopic {
   readonly subscriptions: Pick<Subscriptions, 'list' | 'outTotals'>;
-  readonly producers: Pick<Producers, 'list'>;
+  readonly publishing: Publishing;
   readonly inflow: Inflow;
-  /** Undefined: no policy limits publishing. */
-  readonly control: PublishControl | undefined;
+
   readonly oldest: OldestMessages;
   readonly brokerId: string;
   readonly compaction: Pick<Compaction, 'last' | 'failedMs'>;
-  readonly access: Pick<ExclusiveAccess, 'waitingCount'>;
-  readonly deduplication: Pick<DeduplicationLog, 'status'>;
 }
 
 export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, { monoMs, wallMs }: { monoMs: number; wallMs: number }): TopicStats {
@@ -67,7 +62,7 @@ export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, {
   const toCompact = log.cursors.get(compactionCursor);
   if (toCompact !== undefined) subscriptions[compactionCursor] = compactionBacklog(toCompact, log);
   const out = topic.subscriptions.outTotals();
-  const { bytes: quotaBytes, ageMs: quotaAgeMs } = topic.control?.quota?.limits ?? noQuota;
+  const { bytes: quotaBytes, ageMs: quotaAgeMs } = topic.publishing.control?.quota?.limits ?? noQuota;
   const { lastMonoMs: publishedMs } = topic.inflow;
   const earliestMs = oldest?.earliestMsgPublishTimeInBacklog ?? 0;
   return {
@@ -86,12 +81,12 @@ export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, {
     oldestBacklogMessageAgeSeconds: oldest === undefined ? -1 : Math.max(0, Math.floor((wallMs - earliestMs) / 1000)),
     oldestBacklogMessageSubscriptionName: oldestName,
     earliestMsgPublishTimeInBacklogs: earliestMs,
-    publishRateLimitedTimes: topic.control?.rateLimitedCount ?? 0,
+    publishRateLimitedTimes: topic.publishing.control?.rateLimitedCount ?? 0,
     delayedMessageIndexSizeInBytes: delayedBytes,
-    publishers: topic.producers.list().map((producer) => publisherStats(producer, monoMs)),
+    publishers: topic.publishing.producers.list().map((producer) => publisherStats(producer, monoMs)),
     subscriptions,
-    waitingPublishers: topic.access.waitingCount,
-    deduplicationStatus: topic.deduplication.status,
+    waitingPublishers: topic.publishing.access.waitingCount,
+    deduplicationStatus: topic.publishing.deduplication.status,
     nonContiguousDeletedMessagesRanges: rangesCount,
     compaction: compactionStats(topic.compaction),
     ownerBroker: topic.brokerId,

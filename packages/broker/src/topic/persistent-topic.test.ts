@@ -37,7 +37,7 @@ t.test('topic: producer names → taken while connected, free the moment it clos
   const second = await world.topic.addProducer({ producerName: 'same', initialSequenceId: 41n, caller: testCaller }, session);
   t.same([second.nextSequenceId(), second.nextSequenceId()], [42n, 43n]);
   first.producer.close();
-  t.equal(world.topic.producers.count, 3, 'a second close takes nothing from the successor');
+  t.equal(world.topic.publishing.producers.count, 3, 'a second close takes nothing from the successor');
 });
 
 t.test('topic: a producer closes with publishes under way → stored, no longer answered', async (t) => {

@@ -5,9 +5,9 @@ import { topicErrors } from '../contract/errors.js';
 import type { MessageFacts } from '../contract/topic.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import type { BacklogLimits } from '../policies/backlog-quota.js';
+import { MessageRate, tightest } from '../policies/message-rate.js';
 import { publishRate } from '../policies/rates.js';
 import { DueTimer } from '../subscription/due-timer.js';
-import { MessageRate, tightest } from '../subscription/message-rate.js';
 import { BacklogQuota, type BacklogQuotaParts } from './backlog-quota.js';
 import type { Producer } from './producers.js';
 

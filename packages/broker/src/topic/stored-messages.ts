@@ -28,7 +28,7 @@ interface StoredTopic {
   readonly name: TopicName;
   readonly subscriptions: Pick<Subscriptions, 'get' | 'list'>;
   readonly compaction: Compaction;
-  readonly deduplication: DeduplicationLog;
+  readonly publishing: { readonly deduplication: DeduplicationLog };
   readonly deadLetters: TopicDeadLetters;
   policiesApplied(): Promise<void>;
   read(position: Position): Promise<ReadEntry | undefined>;
@@ -56,8 +56,8 @@ export class StoredMessages implements TopicStorage {
 
   async lastSequenceIds(): Promise<ReadonlyMap<string, bigint>> {
     await this.#topic.policiesApplied();
-    await this.#topic.deduplication.ready();
-    return this.#topic.deduplication.lastSequenceIds();
+    await this.#topic.publishing.deduplication.ready();
+    return this.#topic.publishing.deduplication.lastSequenceIds();
   }
 
   async peek(subscription: string, number: number): Promise<ReadEntry | undefined> {
@@ -129,10 +129,10 @@ export class StoredMessages implements TopicStorage {
 
   async truncate(caller: Caller): Promise<void> {
     const log = this.#log;
-    const { name, subscriptions, compaction, deduplication } = this.#topic;
+    const { name, subscriptions, compaction, publishing } = this.#topic;
     log.cursors.get(deadLetterCursor)?.acknowledgeUpTo(log.lastConfirmed);
     await compaction.truncate(log.lastConfirmed);
-    await deduplication.release();
+    await publishing.deduplication.release();
     for (const subscription of subscriptions.list()) await subscription.skip('all');
     if (log.entriesCount > 0 && log.terminatedAt === undefined) await log.roll();
     await log.trim({ isForced: true });

@@ -3,8 +3,8 @@ import type { ByteBudget, Clock, Logger, Random } from '@daybook/runtime';
 import type { NamedRecords } from '../contract/broker.js';
 import type { Letterbox } from '../contract/dead-letters.js';
 import type { ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
+import type { MessageRate } from '../policies/message-rate.js';
 import type { Policies } from '../policies/namespace-policies.js';
-import type { MessageRate } from '../subscription/message-rate.js';
 import type { DispatchLimits } from '../subscription/subscription-parts.js';
 import type { GroupRate } from './group-rates.js';
 

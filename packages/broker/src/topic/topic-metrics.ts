@@ -13,7 +13,7 @@ export function addTopicMetrics(metrics: Metrics, topics: ServedTopics, clock: C
       let producers = 0;
       let consumers = 0;
       for (const topic of topics.loaded()) {
-        producers += topic.producers.count;
+        producers += topic.publishing.producers.count;
         consumers += topic.subscriptions.consumersCount;
       }
       set(producers, { kind: 'producer' });

@@ -1,8 +1,7 @@
 import type { Watch } from '@daybook/metadata';
 import type { Logger } from '@daybook/runtime';
 import { authErrors } from '../auth/errors.js';
-import type { Rule } from '../auth/rules.js';
-import type { Gate, Identity, Target } from '../contract/gate.js';
+import type { Gate, Identity, Rule, Target } from '../contract/gate.js';
 import type { Caller } from '../contract/topic.js';
 import { allOf } from '../contract/watches.js';
 import { type CloseCode, closeCodes } from '../front-end/close-codes.js';

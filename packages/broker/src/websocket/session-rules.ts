@@ -1,5 +1,4 @@
-import type { Rule } from '../auth/rules.js';
-import type { Target } from '../contract/gate.js';
+import type { Rule, Target } from '../contract/gate.js';
 import { defaultDeadLetterTopic, type SessionRequest } from './session-request.js';
 
 /** Every rule that a client has to pass before its socket is opened, with what it is about. */

@@ -1,10 +1,10 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
+import { CompactedReader } from '../compaction/compacted-reader.js';
+import type { Compaction } from '../compaction/compaction.js';
 import type { ConsumerSession, EndReason, InitialPosition, MessageIds, SubscribeOptions, TopicConsumer } from '../contract/topic.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { Inflow } from '../subscription/traffic.js';
-import { Subscriptions, type SubscriptionsHost } from '../topic/subscriptions.js';
-import { CompactedReader } from './compacted-reader.js';
-import type { Compaction } from './compaction.js';
+import { Subscriptions, type SubscriptionsHost } from './subscriptions.js';
 
 /**
  * A cursor property of a durable subscription that started at the beginning and has not acknowledged the whole compacted

@@ -1,0 +1,303 @@
+import { ledgerErrors } from '@daybook/ledger';
+import type { EntryId, LedgerId, Position, TopicName } from '@daybook/proto';
+import { entryId, noEntry } from '@daybook/proto';
+import { topicErrors } from '../contract/errors.js';
+import type { Caller, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../contract/topic.js';
+import type { ManagedAppendListener, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import type { BacklogLimits } from '../policies/backlog-quota.js';
+import type { Policies } from '../policies/namespace-policies.js';
+import type { TopicLimits } from '../policies/topic-limits.js';
+import { schemaErrors } from '../schemas/errors.js';
+import type { Inflow } from '../subscription/traffic.js';
+import { AppendRuns } from './append-runs.js';
+import { DeduplicationLog, deduplicationSettings } from './deduplication-log.js';
+import { ExclusiveAccess } from './exclusive-access.js';
+import { epochKey } from './log-properties.js';
+import type { OldestMessages } from './oldest-messages.js';
+import type { ProducerOwner } from './producers.js';
+import { type Producer, Producers } from './producers.js';
+import type { HeldPublish } from './publish-control.js';
+import { type PublishControl, publishControl } from './publish-control.js';
+import type { Subscriptions } from './subscriptions.js';
+import type { TopicHost } from './topic-host.js';
+
+/** The position of what was stored before: as Pulsar says it. */
+const storedBefore: Position = { ledgerId: -1 as LedgerId, entryId: noEntry };
+
+/** How long an unload waits for publishes under way before it fails them. */
+const drainMaxMs = 1000;
+
+export type TopicState = 'open' | 'closing' | 'closed';
+
+export interface PublishedTopic {
+  readonly name: TopicName;
+  readonly state: TopicState;
+  readonly inflow: Inflow;
+  readonly oldest: OldestMessages;
+  readonly subscriptions: Subscriptions;
+  assertOpen(): void;
+  lose(error: Error): void;
+}
+
+/** The write path of a persistent topic: admits producers, appends their entries and returns receipts in order. */
+export class Publishing implements ProducerOwner, ManagedAppendListener {
+  readonly producers = new Producers();
+  readonly deduplication: DeduplicationLog;
+  readonly access: ExclusiveAccess;
+  readonly #host: TopicHost;
+  readonly #topic: PublishedTopic;
+  readonly #log: ManagedLedger;
+  readonly #runs = new AppendRuns<Producer>();
+  #limits: TopicLimits | undefined;
+  #control: PublishControl | undefined;
+  #terminating: Promise<Position> | undefined;
+  #whenAnswered: (() => void)[] = [];
+
+  constructor(host: TopicHost, topic: PublishedTopic, log: ManagedLedger) {
+    this.#host = host;
+    this.#topic = topic;
+    this.#log = log;
+    log.listen(this);
+    const { clock, logger, producerInactiveMs: inactiveMs } = host;
+    this.access = new ExclusiveAccess({
+      producers: () => this.producers.list(),
+      epoch: () => Number(log.properties.get(epochKey) ?? -1),
+      raiseEpoch: () => this.#raiseEpoch(),
+    });
+    this.deduplication = new DeduplicationLog({
+      clock,
+      logger,
+      topicName: topic.name.full,
+      log,
+      inactiveMs,
+      underWayCount: () => this.#runs.count,
+    });
+  }
+
+  get control(): PublishControl | undefined {
+    return this.#control;
+  }
+
+  get payloadBytesMax(): number {
+    return this.#limits?.payloadBytesMax ?? Number.POSITIVE_INFINITY;
+  }
+
+  get delayMaxMs(): number {
+    return this.#limits?.delayMaxMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  get isFull(): boolean {
+    return this.#topic.state !== 'open' || this.#log.isFull || this.#control?.isFull === true;
+  }
+
+  applyPolicies(effective: Readonly<Policies>, limits: TopicLimits, backlog: BacklogLimits): void {
+    this.#limits = limits;
+    this.deduplication.apply(deduplicationSettings(effective));
+    const before = this.#control;
+    this.#control = publishControl(
+      { effective, backlog, sharedRates: [this.#host.groupRate(effective.resource_group_name)?.publish, this.#host.publishRate] },
+      {
+        clock: this.#host.clock,
+        topicName: this.#topic.name.full,
+        log: this.#log,
+        oldest: this.#topic.oldest,
+        agePauseMs: this.#host.limits.quotaCheckMs,
+        evict: (upTo) => this.#topic.subscriptions.evict(upTo),
+        cursors: () => this.#topic.subscriptions.durableCursors(),
+        publish: (held) => this.#publishHeld(held),
+      },
+    );
+    const held = before?.close() ?? [];
+    if (this.#control !== undefined) this.#control.adopt(held);
+    else for (const one of held) this.#publishHeld(one);
+  }
+
+  async addProducer(options: ProducerOptions, session: ProducerSession, limits: TopicLimits): Promise<TopicProducer> {
+    const { producersMax, isEncryptionRequired, isSchemaEnforced } = limits;
+    if (isEncryptionRequired && !options.isEncrypted) throw topicErrors.ENCRYPTION_REQUIRED(this.#topic.name.full);
+    if (isSchemaEnforced && !options.hasSchema && (await this.#host.hasSchema(this.#topic.name))) throw schemaErrors.REQUIRED(this.#topic.name.full);
+    await this.deduplication.ready();
+    this.#topic.assertOpen();
+    this.#assertNotTerminated();
+    if (this.producers.count >= producersMax) throw topicErrors.TOO_MANY_PRODUCERS(this.#topic.name.full, producersMax);
+    this.#control?.quota?.publishing();
+    const excess = this.#control?.quota?.excess;
+    if (excess !== undefined) throw topicErrors.PRODUCER_OVER_QUOTA(excess.detail);
+    const join = (topicEpoch: number | undefined) => {
+      this.#topic.assertOpen();
+      return this.producers.add({
+        owner: this,
+        session,
+        options,
+        makeName: () => this.#host.makeProducerName(),
+        connectedSinceMs: this.#host.clock.wallMs(),
+        topicName: this.#topic.name.full,
+        topicEpoch,
+      });
+    };
+    if ((options.accessMode ?? 'Shared') !== 'Shared') return this.access.take(options, join);
+    this.access.checkShared();
+    return join(undefined);
+  }
+
+  left(producer: Producer): void {
+    this.deduplication.left(producer.producerName);
+    this.access.left(producer);
+  }
+
+  onDrain(task: () => void): void {
+    // Not open: the sessions are about to be told that it ends.
+    if (this.#topic.state !== 'open') return;
+    if (this.#log.isFull) this.#log.onDrain(task);
+    else if (this.#control !== undefined) this.#control.onDrain(task);
+    else this.#host.clock.endOfTurn(task);
+  }
+
+  append(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {
+    this.#assertNotTerminated();
+    if (this.#control === undefined || this.#control.admit(producer, entry, facts)) this.#publish(producer, entry, facts);
+  }
+
+  withdraw(producer: Producer, unansweredCount: number): boolean {
+    return this.#control?.withdraw(producer, unansweredCount) === true;
+  }
+
+  appended(ledgerId: LedgerId, first: EntryId, count: number): void {
+    if (this.#topic.state !== 'closed') this.deduplication.stored(count);
+    this.#answer(count, { ledgerId, entryId: first });
+  }
+
+  failed(count: number, error: Error): void {
+    if (this.#topic.state === 'closed') return;
+    if (this.deduplication.isEnabled) {
+      // They may be stored all the same, and only who opens the log again can tell.
+      this.#topic.lose(error);
+      return;
+    }
+    this.#failRuns(count, error);
+    this.#checkDrained();
+  }
+
+  fenced(error: Error): void {
+    this.#topic.lose(error);
+  }
+
+  terminate(caller?: Caller): Promise<Position> {
+    this.#terminating ??= this.#terminate(caller).finally(() => {
+      this.#terminating = undefined;
+    });
+    return this.#terminating;
+  }
+
+  /** Before an unload: waits briefly for the receipts of publishes in flight. */
+  async drain(): Promise<void> {
+    for (const held of this.#control?.close() ?? []) this.#publishHeld(held);
+    if (this.#runs.count > 0) await this.#drain();
+    this.deduplication.close({ isClean: true });
+  }
+
+  /** The topic has closed: everything in flight fails. */
+  failAll(error: Error): void {
+    for (const { producer } of this.#control?.close() ?? []) if (!producer.isClosed) producer.session.publishFailed(1, error);
+
+    this.deduplication.close({ isClean: false });
+    this.access.close(error);
+    this.#failRuns(this.#runs.count, error);
+    this.#checkDrained();
+  }
+
+  async #raiseEpoch(): Promise<number> {
+    await this.#log.setProperties((all) => all.set(epochKey, String(Number(all.get(epochKey) ?? -1) + 1)));
+    return Number(this.#log.properties.get(epochKey));
+  }
+
+  /** What is under way is answered first: nothing is published after this began, unless it fails. */
+  async #terminate(caller: Caller | undefined): Promise<Position> {
+    this.#topic.assertOpen();
+    this.#control?.release();
+    // They came before the end.
+    this.#control?.flush();
+    if (this.#runs.count > 0) await new Promise<void>((resolve) => this.#whenAnswered.push(resolve));
+    this.#topic.assertOpen();
+    const isNew = this.#log.terminatedAt === undefined;
+    const last = await this.#log.terminate();
+    for (const subscription of this.#topic.subscriptions.list()) subscription.wake();
+    if (isNew)
+      this.#host.logger.info(
+        { topic: this.#topic.name.full, last, caller: caller?.address },
+        'the topic was terminated: it accepts no more messages',
+      );
+    return last;
+  }
+
+  /** Whoever published it may be gone meanwhile: then nobody knows of it. */
+  #publishHeld({ producer, entry, facts }: HeldPublish): void {
+    if (!producer.isClosed) this.#publish(producer, entry, facts);
+  }
+
+  #publish(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {
+    const { messagesInBatch = 1 } = facts;
+    if (this.deduplication.isDuplicate(facts)) {
+      this.#runs.pushDuplicate(producer);
+      // Behind what is under way, and never from inside `publish`.
+      if (this.#runs.count === 0) this.#host.clock.endOfTurn(() => this.#answer(0));
+    } else {
+      this.#store(entry);
+      this.#control?.published(messagesInBatch, entry.length);
+      this.#runs.push(producer);
+      this.deduplication.published(facts);
+    }
+    this.#topic.inflow.add(messagesInBatch, entry.length);
+    producer.inflow.add(messagesInBatch, entry.length);
+  }
+
+  #store(entry: Uint8Array): void {
+    try {
+      this.#log.append(entry);
+    } catch (error) {
+      // About this entry alone: whoever published it is told, everybody else goes on.
+      if (ledgerErrors.TOO_LARGE.is(error)) throw error;
+      // Answered in its turn with everything else that is under way, and never from inside `publish`.
+      this.#host.clock.endOfTurn(() => this.#topic.lose(error instanceof Error ? error : new Error(String(error))));
+    }
+  }
+
+  /** The oldest `count` publishes under way are stored from `first` on; those in between and behind them were stored before. */
+  #answer(count: number, first?: Position): void {
+    const monoMs = this.#host.clock.monoMs();
+    this.#topic.inflow.settle(monoMs);
+    if (this.#topic.state === 'closed') return;
+    this.#runs.shift(count, (producer, runCount, offset) => {
+      producer.inflow.settle(monoMs);
+      if (producer.isClosed) return;
+      if (offset === undefined || first === undefined) producer.session.published(storedBefore, runCount);
+      else producer.session.published({ ledgerId: first.ledgerId, entryId: entryId(first.entryId + offset) }, runCount);
+    });
+    this.#checkDrained();
+  }
+
+  #assertNotTerminated(): void {
+    if (this.#terminating !== undefined || this.#log.terminatedAt !== undefined) throw topicErrors.TERMINATED(this.#topic.name.full);
+  }
+
+  #drain(): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#host.clock.after(drainMaxMs, resolve);
+      this.#whenAnswered.push(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
+  }
+
+  #checkDrained(): void {
+    if (this.#runs.count > 0 || this.#whenAnswered.length === 0) return;
+    for (const task of this.#whenAnswered.splice(0)) task();
+  }
+
+  #failRuns(count: number, error: Error): void {
+    this.#runs.shift(count, (producer, runCount) => {
+      if (!producer.isClosed) producer.session.publishFailed(runCount, error);
+    });
+  }
+}
