@@ -110,7 +110,7 @@ t.test('packages: nobody reaches past the exports of another', async (t) => {
 
 /** Where each library may be imported (decision 0002); tests and their helpers may use them too. */
 const edges: readonly (readonly [library: RegExp, allowed: RegExp])[] = [
-  [/^ws$/, /^packages\/(client\/src\/|broker\/src\/websocket\/remote-(letterbox|session)\.ts$)/],
+  [/^ws$/, /^packages\/(client\/src\/|broker\/src\/websocket\/legacy-peers\/legacy-socket\.ts$)/],
   [/^(fastify|@fastify\/.*)$/, /^packages\/broker\/src\/http\//],
   [/^@grpc\/grpc-js$/, /^packages\/(ledger\/src\/grpc-bookie|bookie\/src\/server\/grpc-server)\.ts$/],
   [/^node-zookeeper-client$/, /^packages\/metadata\/src\/zookeeper-[^/]*\.ts$/],

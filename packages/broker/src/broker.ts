@@ -19,13 +19,12 @@ import { Backoff, type Clock, type Logger, type Metrics, type Random } from '@da
 import type { CertificateFiles } from '@daybook/runtime/real';
 import { BrokerGate } from './auth/gate.js';
 import type { BrokerConfig } from './config.js';
-import type { BinaryAddresses, BookieRackRecord, BrokerApi, Owner, StorageState, ToBrokers } from './contract/broker.js';
+import type { BinaryAddresses, BookieRackRecord, BrokerApi, Owner, PeerServices, StorageState, ToBrokers } from './contract/broker.js';
 import type { Letterbox } from './contract/dead-letters.js';
 import { topicErrors } from './contract/errors.js';
 import type { MessageMemory } from './contract/message-memory.js';
 import { encryptedToBrokers } from './front-end/broker-connections.js';
 import { probeFeatureLevel } from './front-end/probe-feature-level.js';
-import { RemoteLetterbox } from './front-end/remote-letterbox.js';
 import { Housekeeping } from './housekeeping.js';
 import { brokerLimits } from './limits.js';
 import { isOutOfSpace } from './managed-ledger/chain/next-ledger.js';
@@ -135,6 +134,7 @@ class RunningBroker implements Broker {
   #housekeeping: Housekeeping | undefined;
   #inactiveTopics: InactiveTopics<ServedTopic> | undefined;
   #joining: Promise<void> | undefined;
+  #peers: PeerServices | undefined;
   #closing: Promise<void> | undefined;
 
   constructor(parts: BrokerParts) {
@@ -239,7 +239,12 @@ class RunningBroker implements Broker {
   }
 
   #letterboxAt(ownerId: string): Letterbox {
-    return new RemoteLetterbox({ brokerId: this.brokerId, ownerId, ownToken: () => this.gate.brokerToken(), toBrokers: this.toBrokers });
+    if (this.#peers === undefined) throw topicErrors.UNAVAILABLE(`a topic of broker ${ownerId}`, 'this broker is still starting');
+    return this.#peers.letterboxAt(ownerId);
+  }
+
+  usePeers(peers: PeerServices): void {
+    this.#peers = peers;
   }
 
   ledgerMetadata(ledgerId: LedgerId): Promise<LedgerMetadata> {

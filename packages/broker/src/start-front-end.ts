@@ -5,12 +5,19 @@ import type { BinaryOptions } from './binary/binary-front-end.js';
 import { BinaryFrontEnd } from './binary/binary-front-end.js';
 import { relayPath } from './binary/relay.js';
 import type { BrokerApi } from './contract/broker.js';
+import { acceptTunnel } from './front-end/accept-tunnel.js';
 import { Access } from './front-end/access.js';
 import { ConnectionLimits } from './front-end/connection-limits.js';
+import { EarlierSessions } from './front-end/earlier-sessions.js';
 import { Forwarder } from './front-end/forward.js';
 import { listenWithTls, type TlsOptions } from './front-end/tls-listener.js';
+import { MessagePublisher } from './http/message-publisher.js';
 import { addRoutes } from './http/routes/add-routes.js';
 import { createHttpServer } from './http/server.js';
+import { letterboxService, peerLetterbox } from './routing/peers/peer-letterbox.js';
+import { peerPath } from './routing/peers/peer-messages.js';
+import { PeerServer } from './routing/peers/peer-server.js';
+import { Peers } from './routing/peers/peers.js';
 import { webSocketLimits } from './websocket/limits.js';
 import { WebSocketFrontEnd } from './websocket/websocket-front-end.js';
 
@@ -77,10 +84,16 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
   const connections = new ConnectionLimits({ ...limits, clock, gate: broker.gate, metrics: options.metrics });
   const forwarder = new Forwarder(broker, clock);
   const parts = { broker, clock, random, logger, forwarder, access, connections };
-  const webSockets = new WebSocketFrontEnd({ ...parts, limits: webSocketLimits(limits.messageBytesMax) });
+  const earlier = new EarlierSessions();
+  const publisher = new MessagePublisher(parts);
+  const peers = new Peers(parts, forwarder);
+  const peerServer = new PeerServer(parts, earlier, { ...letterboxService(broker.topics.letterbox), ...publisher.service });
+  broker.usePeers({ letterboxAt: (brokerId) => peerLetterbox(peers, brokerId) });
+  const webSockets = new WebSocketFrontEnd({ ...parts, peers, earlier, limits: webSocketLimits(limits.messageBytesMax) });
   const binary = new BinaryFrontEnd({ ...parts, messageBytesMax: limits.messageBytesMax }, connections);
   const app = createHttpServer({
-    addRoutes: (routes) => addRoutes(routes, { broker, clock, forwarder, isConsoleReadOnly: options.consoleReadOnly }, options.metrics),
+    addRoutes: (routes) =>
+      addRoutes(routes, { broker, clock, forwarder, peers, publisher, isConsoleReadOnly: options.consoleReadOnly }, options.metrics),
     clock,
     random,
     logger,
@@ -88,19 +101,22 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
     access,
     connections,
     gate: broker.gate,
-    upgrade: (request, socket, head) =>
-      request.url === relayPath && options.binary !== undefined
-        ? void binary.acceptRelayed(request, socket)
-        : webSockets.upgrade(request, socket, head),
+    upgrade(request, socket, head) {
+      const isRelay = request.url === relayPath && options.binary !== undefined;
+      if (isRelay) void acceptTunnel(parts, request, socket, (address) => binary.acceptRelayed(socket, address));
+      else if (request.url === peerPath) void acceptTunnel(parts, request, socket, () => peerServer.accept(socket));
+      else webSockets.upgrade(request, socket, head);
+    },
   });
   await app.listen({ host: options.host, port: options.port });
   const tls = options.tls && (await listenWithTls(app.server, { host: options.host, ...options.tls }, { clock, logger }).catch(closeFirst(app)));
   const { address, port } = app.server.address() as AddressInfo;
   let closing: Promise<void> | undefined;
   const close = async () => {
-    const closed = Promise.all([app.close(), tls?.close(), binary.close()]);
+    const closed = Promise.all([app.close(), tls?.close(), binary.close(), peerServer.close(closeGraceMs)]);
     await webSockets.close(closeGraceMs);
     forwarder.close();
+    await peers.close();
     const force = clock.after(closeGraceMs, () => app.server.closeAllConnections());
     await closed;
     force.cancel();

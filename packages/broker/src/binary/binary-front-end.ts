@@ -1,15 +1,13 @@
 import { once } from 'node:events';
-import type { IncomingMessage } from 'node:http';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import type { Timer } from '@daybook/runtime';
 import type { Listener } from '../contract/broker.js';
 import { callerOf } from '../front-end/access.js';
 import type { ConnectionLimits } from '../front-end/connection-limits.js';
-import { clientOf, forwardedHeader, isFromBroker } from '../front-end/forward.js';
-import { hangUpRefusing } from '../front-end/hang-up.js';
 import { parseListeners } from '../front-end/listeners.js';
 import type { TlsListener, TlsOptions } from '../front-end/tls-listener.js';
 import { listenWithTls } from '../front-end/tls-listener.js';
+import { BrokerAddresses } from './broker-addresses.js';
 import type { Arrival } from './connection.js';
 import { Connection } from './connection.js';
 import type { BinaryParts } from './peer.js';
@@ -39,8 +37,8 @@ export class BinaryFrontEnd {
   #timer: Timer | undefined;
   #isClosed = false;
 
-  constructor(parts: Omit<BinaryParts, 'holders'>, limits: ConnectionLimits) {
-    this.#parts = { ...parts, holders: new Map() };
+  constructor(parts: Omit<BinaryParts, 'holders' | 'addresses'>, limits: ConnectionLimits) {
+    this.#parts = { ...parts, holders: new Map(), addresses: new BrokerAddresses(parts.broker) };
     this.#limits = limits;
   }
 
@@ -63,17 +61,7 @@ export class BinaryFrontEnd {
   }
 
   /** Takes a client connection that another broker relays. */
-  async acceptRelayed(request: IncomingMessage, socket: Socket): Promise<void> {
-    const { broker, clock } = this.#parts;
-    socket.on('error', () => socket.destroy());
-    if (!(await isFromBroker(request, broker.gate))) return hangUpRefusing(socket, clock, 403, 'Only brokers may relay connections');
-    // Tells the limits that this is a broker.
-    await this.#limits.refusalOf(request);
-    const { address } = await clientOf(request, broker.gate, undefined);
-    if (socket.destroyed) return;
-    const life = broker.whenGone(String(request.headers[forwardedHeader]), () => socket.destroy());
-    socket.once('close', () => life.stop());
-    socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n');
+  acceptRelayed(socket: Socket, address: string): void {
     this.#add({ socket, address, isRelayed: true, refusal: undefined });
   }
 

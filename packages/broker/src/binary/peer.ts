@@ -7,7 +7,8 @@ import { topicErrors } from '../contract/errors.js';
 import type { Identity, Rule, Target } from '../contract/gate.js';
 import type { Caller, Topic } from '../contract/topic.js';
 import type { Forwarder } from '../front-end/forward.js';
-import type { FrameSocket } from './frame-socket.js';
+import type { FrameSocket } from '../front-end/frame-socket.js';
+import type { BrokerAddresses } from './broker-addresses.js';
 import { Rejection } from './server-errors.js';
 
 /** What all connections of the binary front end share. */
@@ -17,6 +18,7 @@ export interface BinaryParts {
   readonly random: Random;
   readonly logger: Logger;
   readonly forwarder: Forwarder;
+  readonly addresses: BrokerAddresses;
   readonly messageBytesMax: number;
   /** The connection that holds each producer name or exclusive place. */
   readonly holders: Map<string, Peer>;

@@ -1,7 +1,6 @@
 import type { Socket } from 'node:net';
 import type { Command } from '@daybook/proto';
 import { encodePulsarFrame } from '@daybook/proto';
-import type { BrokerApi } from '../contract/broker.js';
 import type { Identity } from '../contract/gate.js';
 import type { Caller } from '../contract/topic.js';
 import type { BinaryParts } from './peer.js';
@@ -15,25 +14,20 @@ export const relayPath = '/ws/internal/binary';
  * ever connected to. Undefined when this broker serves the connection itself.
  */
 export async function openRelay(
-  { broker, forwarder }: BinaryParts,
+  { broker, forwarder, addresses }: BinaryParts,
   connect: Command<'CONNECT'>,
   identity: Identity,
   caller: Caller,
 ): Promise<Socket | undefined> {
-  const brokerId = connect.proxyToBrokerUrl ? await brokerAt(broker, connect.proxyToBrokerUrl) : broker.brokerId;
+  if (!connect.proxyToBrokerUrl) return undefined;
+  const brokerId = await addresses.brokerAt(connect.proxyToBrokerUrl);
+  if (brokerId === undefined)
+    throw new Rejection('ServiceNotReady', `No broker of this cluster has the address ${connect.proxyToBrokerUrl.slice(0, 100)}`);
   if (brokerId === broker.brokerId) return undefined;
   const token = identity.isByCertificate ? await broker.gate.brokerToken(identity) : undefined;
   const onward = await forwarder.tunnel(relayPath, brokerId, caller);
   onward.write(encodePulsarFrame('CONNECT', { ...connect, ...(token !== undefined && { authMethodName: 'token', authData: Buffer.from(token) }) }));
   return onward;
-}
-
-async function brokerAt(broker: BrokerApi, hostAndPort: string): Promise<string> {
-  const isAt = async (brokerId: string): Promise<boolean> =>
-    Object.values((await broker.binaryAddressesOf(brokerId))?.own ?? {}).some((url) => url?.endsWith(`//${hostAndPort}`));
-  if (await isAt(broker.brokerId)) return broker.brokerId;
-  for (const brokerId of await broker.liveBrokers()) if (await isAt(brokerId)) return brokerId;
-  throw new Rejection('ServiceNotReady', `No broker of this cluster has the address ${hostAndPort.slice(0, 100)}`);
 }
 
 /** Copies bytes both ways until either side closes. */

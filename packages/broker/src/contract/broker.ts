@@ -39,6 +39,8 @@ export interface BrokerApi {
   readonly rebalancing: RebalancingRecord;
   /** Where bookies stand, as the whole cluster sees it. */
   readonly racks: BookieRackRecord;
+  /** The front end provides the calls to other brokers when it starts. */
+  usePeers(peers: PeerServices): void;
   /** Publishes where this broker serves the binary protocol. */
   advertise(addresses: BinaryAddresses): Promise<void>;
   /** Undefined for a broker that is down or does not serve the binary protocol. */
@@ -65,6 +67,11 @@ export interface BrokerApi {
   /** Bookies are up, and too few of them take entries, most likely as their disks are full: publishing is refused then, all else works. */
   readonly isOutOfSpace: boolean;
   readonly memory: MessageMemory;
+}
+
+/** What a broker asks of other brokers by itself. */
+export interface PeerServices {
+  letterboxAt(brokerId: string): Letterbox;
 }
 
 export interface Listener {

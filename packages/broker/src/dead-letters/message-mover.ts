@@ -99,20 +99,22 @@ export class MessageMover {
       if (arrived.has(refText(position)) || !this.#parts.isWanted(position)) continue;
       if (last === undefined || comparePositions(last.position, position) !== 0) {
         const entry = await this.#parts.log.readOne(position);
-
         last = { position, letters: entry === undefined ? [] : lettersIn(position, decodeMessage(entry.payload)) };
-        bytes += entry?.payload.length ?? 0;
       }
       // A note from an earlier release may stand for a whole batch.
       const { batch } = position;
       const next = batch === undefined ? unacknowledgedOf(last.letters, this.#parts.cursor) : last.letters.slice(batch.index, batch.index + 1);
-      // Messages from a compressed batch may be larger than their entry.
-      if (batch !== undefined) bytes += next[0]?.message.payload.length ?? 0;
+      for (const letter of next) bytes += bytesOf(letter);
       if (bytes > letterBytesMax && letters.length > 0) return { letters, count };
       letters.push(...next);
     }
     return { letters, count: moves.length };
   }
+}
+
+/** Not the size of its entry, which may be compressed or hold other messages too. */
+function bytesOf({ message: { payload, metadata } }: Letter): number {
+  return metadata.properties.reduce((sum, { key, value }) => sum + key.length + value.length, payload.length);
 }
 
 /** Leaves out the messages of one batch that the cursor has acknowledged individually. */

@@ -52,6 +52,13 @@ export class OwnerDead extends Refused {
   }
 }
 
+/** The other broker has answered the request for a tunnel with an HTTP status. */
+export class TunnelDeclined extends Refused {
+  constructor(brokerId: string, status: number | undefined) {
+    super(503, `broker ${brokerId}, which serves the topic, declined the connection with status ${status}`);
+  }
+}
+
 /** Does it once more when the owner proves to be dead. */
 export async function onceMoreWithoutOwner<T>(act: () => Promise<T>): Promise<T> {
   try {
@@ -161,17 +168,18 @@ export class Forwarder {
     if (error !== undefined) throw await this.#failure(error, brokerId);
   }
 
-  /** Opens a byte stream to another broker on behalf of a client. That broker sends nothing before it has received something. */
-  async tunnel(path: string, brokerId: string, caller: Caller): Promise<Socket> {
+  /** Opens a byte stream to another broker, perhaps on behalf of a client. That broker sends nothing before it has received something. */
+  async tunnel(path: string, brokerId: string, caller?: Caller): Promise<Socket> {
     const upgrade = { connection: 'Upgrade', upgrade: 'websocket' };
-    const headers = { ...(await this.#onward({ headers: upgrade, identity: null }, brokerId)), ...clientHeaders(caller) };
+    const headers = { ...(await this.#onward({ headers: upgrade, identity: null }, brokerId)), ...(caller && clientHeaders(caller)) };
     const onward = httpRequest({ ...addressOf(brokerId), path, headers, agent: false, ...this.#broker.toBrokers });
     const timer = this.#clock.after(5000, () => onward.destroy(new Error('no response')));
     const peer = await new Promise<Socket | Error>((resolve) => {
       onward.on('error', resolve).once('upgrade', (_, socket: Socket) => resolve(socket));
-      onward.once('response', (response) => resolve(new Error(`status ${response.resume().statusCode}`))).end();
+      onward.once('response', (response) => resolve(new TunnelDeclined(brokerId, response.resume().statusCode))).end();
     });
     timer.cancel();
+    if (peer instanceof TunnelDeclined) throw peer;
     if (peer instanceof Error) throw await this.#failure(peer, brokerId);
     const life = this.#broker.whenGone(brokerId, () => peer.destroy());
     return peer

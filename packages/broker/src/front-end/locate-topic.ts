@@ -20,14 +20,18 @@ export interface AtOwnerOptions {
 const firstDelayMs = 50;
 const delayMsMax = 1000;
 
-/** Finds the topic's broker and runs `act` when it is this one: until that works, fails for good, or patience is over (then with the last error). */
-export async function atOwner<T>(options: AtOwnerOptions, act: () => Promise<T>): Promise<AtOwner<T>> {
+/**
+ * Finds the topic's broker, and runs `act` if it is this one or else `actAt`, if given. Retries until that works, fails for good,
+ * or patience is over (then with the last error).
+ */
+export async function atOwner<T>(options: AtOwnerOptions, act: () => Promise<T>, actAt?: (brokerId: string) => Promise<T>): Promise<AtOwner<T>> {
   const { broker, clock, topic } = options;
   const deadlineMs = clock.monoMs() + options.patienceMs;
   for (let delayMs = firstDelayMs; ; delayMs = Math.min(delayMs * 2, delayMsMax)) {
     try {
       const { brokerId, isSelf } = await broker.owner(topic);
-      return isSelf ? { kind: 'here', result: await act() } : { kind: 'elsewhere', brokerId };
+      if (isSelf) return { kind: 'here', result: await act() };
+      return actAt === undefined ? { kind: 'elsewhere', brokerId } : { kind: 'here', result: await actAt(brokerId) };
     } catch (error) {
       if (!options.passes(error) || options.isOver?.() || clock.monoMs() + delayMs > deadlineMs) throw error;
     }

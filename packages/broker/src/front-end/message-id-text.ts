@@ -2,9 +2,15 @@ import { batchMessagesMax, decodeMessageIdText, type EntryId, type LedgerId, typ
 import type { MessageIds } from '../contract/topic.js';
 import { base64Fault } from './strict-base64.js';
 
+/** A message as a client names it. */
+export interface ClientMessageId extends MessageIds {
+  /** Absent for a plain topic. */
+  readonly partition?: number;
+}
+
 /** A message id of a client (base64 of Pulsar's `MessageIdData`) narrowed to what can be stored here. */
 export type ParsedMessageId =
-  | { kind: 'position'; position: MessageIds }
+  | { kind: 'position'; position: ClientMessageId }
   /** Before everything (-1, -1). */
   | { kind: 'earliest' }
   /** Beyond everything that can exist here (2^63-1, and any ledger from 2^53). */
@@ -17,8 +23,8 @@ export function parseMessageId(text: string): ParsedMessageId | { kind: 'malform
   try {
     const id = decodeMessageIdText(text);
     const position = positionOf(id);
-    const { batchIndex, batchSize } = id;
-    if (position !== undefined) return { kind: 'position', position: batchIndex < 0 ? position : inBatch(position, batchIndex, batchSize) };
+    const { partition, batchIndex, batchSize } = id;
+    if (position !== undefined) return { kind: 'position', position: idOf(position, partition, batchIndex, batchSize) };
     return { kind: id.ledgerId < 0n ? 'earliest' : 'latest' };
   } catch (error) {
     if (protoErrors.MESSAGE_ID_MALFORMED.is(error)) return { kind: 'malformed', fault: error.message };
@@ -26,8 +32,11 @@ export function parseMessageId(text: string): ParsedMessageId | { kind: 'malform
   }
 }
 
-function inBatch({ ledgerId, entryId }: Position, batchIndex: number, batchSize = 0): MessageIds {
-  return { ledgerId, entryId, batchIndexes: [batchIndex], batchSize: Math.min(batchSize, batchMessagesMax) };
+function idOf({ ledgerId, entryId }: Position, partition: number, batchIndex: number, size = 0): ClientMessageId {
+  if (batchIndex < 0) return partition < 0 ? { ledgerId, entryId } : { ledgerId, entryId, partition };
+  const batchIndexes = [batchIndex];
+  const batchSize = Math.min(size, batchMessagesMax);
+  return partition < 0 ? { ledgerId, entryId, batchIndexes, batchSize } : { ledgerId, entryId, batchIndexes, batchSize, partition };
 }
 
 /** Values of the base64 letters; -1 for everything else. */
@@ -46,7 +55,7 @@ const decoded = new Uint8Array(canonicalBytesMax);
  * The fast way for ids as this broker prints them, straight from a frame's bytes: fields 1, 2, perhaps 3 and 4, then 6. Undefined means "look
  * closely" ({@link parseMessageId}), not "wrong".
  */
-export function scanMessageId(frame: Buffer, from: number, to: number): MessageIds | undefined {
+export function scanMessageId(frame: Buffer, from: number, to: number): ClientMessageId | undefined {
   let end = to;
   if (end > from && frame[end - 1] === 0x3d) end -= frame[end - 2] === 0x3d ? 2 : 1;
   const bytesCount = ((end - from) * 3) >> 2;
@@ -69,16 +78,18 @@ export function scanMessageId(frame: Buffer, from: number, to: number): MessageI
 
 let cursor = 0;
 
-function canonicalPosition(count: number): MessageIds | undefined {
+function canonicalPosition(count: number): ClientMessageId | undefined {
   if (decoded[0] !== 0x08) return undefined;
   cursor = 1;
   const ledgerId = smallVarint(count);
   if (ledgerId < 0 || cursor >= count || decoded[cursor++] !== 0x10) return undefined;
   const entryId = smallVarint(count);
   if (entryId < 0) return undefined;
+  let partition = -1;
   if (cursor < count && decoded[cursor] === 0x18) {
     cursor++;
-    if (smallVarint(count) < 0) return undefined;
+    partition = smallVarint(count);
+    if (partition < 0) return undefined;
   }
   let batchIndex = -1;
   if (cursor < count && decoded[cursor] === 0x20) {
@@ -90,7 +101,7 @@ function canonicalPosition(count: number): MessageIds | undefined {
   const batchSize = smallVarint(count);
   if (batchSize < 0 || cursor !== count) return undefined;
   const position = { ledgerId: ledgerId as LedgerId, entryId: entryId as EntryId };
-  return batchIndex < 0 ? position : inBatch(position, batchIndex, batchSize);
+  return idOf(position, partition, batchIndex, batchSize);
 }
 
 /** A varint of at most 49 bits; -1 for anything longer or cut off. */

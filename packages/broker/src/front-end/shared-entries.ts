@@ -3,7 +3,7 @@ import type { PublishRequest } from './entry-codec.js';
 
 /**
  * Which messages, that came together, are stored as one entry: runs, so that their order stays. An entry has one key and one time to be delivered for all that is in it,
- * and goes to one consumer: messages with different keys, or with a delay, have entries of their own. So have those that were stored before: their entries are dropped.
+ * and goes to one consumer: messages with different keys, or with a delay, have entries of their own. So have those that may have been stored before.
  */
 export function groupIntoEntries(
   messages: readonly PublishRequest[],
@@ -18,7 +18,7 @@ export function groupIntoEntries(
     const messageBytes = batchedBytesMax(message);
     const before = current?.at(-1);
     const isNew = !isDuplicate(message);
-    if (before !== undefined && isNew === isCurrentNew && bytes + messageBytes <= bytesMax && mayShareEntry(before, message)) {
+    if (before !== undefined && isNew && isCurrentNew && bytes + messageBytes <= bytesMax && mayShareEntry(before, message)) {
       current?.push(message);
       bytes += messageBytes;
     } else {

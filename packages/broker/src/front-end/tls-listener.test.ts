@@ -9,9 +9,9 @@ import { type Logger, silentLogger } from '@daybook/runtime';
 import { CertificateFiles, RealClock } from '@daybook/runtime/real';
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { RemoteLetterbox } from './remote-letterbox.js';
+import { peerLetterbox } from '../routing/peers/peer-letterbox.js';
 import { Authority } from './testing/authority.js';
-import { fastClock, freePort, frontEndUnderTest, rest, TestClient, TestCluster } from './testing/front-end-under-test.js';
+import { fastClock, freePort, frontEndUnderTest, peersOf, rest, TestClient, TestCluster } from './testing/front-end-under-test.js';
 import { as, withTokens } from './testing/tokens.js';
 import { listenWithTls } from './tls-listener.js';
 
@@ -128,10 +128,7 @@ t.test(
     producer.send({ payload: '' });
     t.match(await producer.take(1), [{ result: 'ok' }]);
     producer.socket.close();
-    const letterbox = new RemoteLetterbox({
-      ...{ clock: new RealClock(), brokerId: near.base, ownerId: far.base, toBrokers: near.broker.toBrokers },
-      ownToken: () => near.broker.gate.brokerToken(),
-    });
+    const letterbox = peerLetterbox(peersOf(t, near), far.base);
     const sender = { topicName: 'persistent://public/default/u', subscription: 's' };
     t.equal((await letterbox.arrived(parseTopicName('t'), sender, new Set(['1:0']))).size, 0);
 

@@ -1,4 +1,4 @@
-import { type LiteralJson, NumberText, parseJson, parseLiteralJson, stringifyJson, type TopicName } from '@daybook/proto';
+import { type LiteralJson, NumberText, type OutgoingMessage, parseJson, parseLiteralJson, stringifyJson, type TopicName } from '@daybook/proto';
 import type { BrokerApi } from '../contract/broker.js';
 import type { Schema, StoredSchema } from '../contract/schemas.js';
 import { parseOffsetTime } from '../front-end/iso-time.js';
@@ -6,8 +6,10 @@ import { schemaStrategy } from '../policies/schema-strategy.js';
 import { schemaErrors } from '../schemas/errors.js';
 import { schemaJsonLimits, withoutComments } from '../schemas/schema-json.js';
 import { encodersOf } from '../schemas/value-encoder.js';
-import type { Publishable } from './message-publisher.js';
 import type { JsonSchema } from './route.js';
+
+/** Without what its producer says. */
+export type Publishable = Omit<OutgoingMessage, 'sequenceId' | 'publishTimeMs'> & { readonly ownSequenceId: bigint | undefined };
 
 const text = (name: string): JsonSchema => ({ type: ['string', 'null'], description: `${name} must be a string` });
 /** These list the types that are refused, because the validator has no type that matches a bigint. */

@@ -10,6 +10,7 @@ import { as, tokenOf, withTokens } from '../front-end/testing/tokens.js';
 import { textAnswer } from './answer.js';
 import type { Routes } from './route.js';
 import { addRoutes } from './routes/add-routes.js';
+import type { RouteContext } from './routes/route-context.js';
 import { createHttpServer } from './server.js';
 
 interface Route {
@@ -90,7 +91,7 @@ t.test('every route × everybody → nobody gets in where they do not belong, no
           return doors;
         },
       };
-      addRoutes(doors, { broker, clock, forwarder: new Forwarder(broker, clock) }, undefined);
+      addRoutes(doors, { broker, clock, forwarder: new Forwarder(broker, clock) } as RouteContext, undefined);
     },
     connections: { opened: () => undefined, refusalOf: async () => undefined },
     ...{ clock, random: new RealRandom(), logger: silentLogger, bodyBytesMax: 1000, gate: broker.gate },

@@ -62,16 +62,9 @@ export function caughtUpAnswer(isCaughtUp: boolean): string {
   return isCaughtUp ? '{"caughtUp":true}' : '{"caughtUp":false}';
 }
 
-/** How a frame begins that says where a reader began. */
-export const startHead = '{"start":"';
-
 /** `place`: with which another reader begins there. */
 export function startAnswer(place: string): string {
-  return `${startHead}${place}"}`;
-}
-
-export function placeIn(answer: string): string {
-  return answer.slice(startHead.length, -2);
+  return `{"start":"${place}"}`;
 }
 
 /** The subscription begins where the client wanted. */

@@ -98,7 +98,7 @@ t.test('consumer command: any stored id → the byte scan and the parser read th
   fc.assert(
     fc.property(number, number, fc.integer({ min: -1, max: 70_000 }), fc.integer({ min: -1, max: 999 }), (ledgerId, entryId, partition, index) => {
       const text = messageIdText(ledgerId as LedgerId, entryId as EntryId, partition, index, index < 0 ? 0 : 1000);
-      const id = index < 0 ? { ledgerId, entryId } : { ledgerId, entryId, batchIndexes: [index], batchSize: 1000 };
+      const id = { ledgerId, entryId, ...(index >= 0 && { batchIndexes: [index], batchSize: 1000 }), ...(partition >= 0 && { partition }) };
       const frame = Buffer.from(`{"messageId":"${text}"}`);
       t.strictSame(readCommand(frame), { kind: 'acknowledge', ids: [id] });
       const scanned = scanAcknowledgement(frame);

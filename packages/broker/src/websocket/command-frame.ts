@@ -1,14 +1,14 @@
 import { JsonSyntaxError, type LiteralJson, NumberText, parseLiteralJson } from '@daybook/proto';
-import type { MessageIds, SeekTarget } from '../contract/topic.js';
+import type { SeekTarget } from '../contract/topic.js';
 import { closeCodes } from '../front-end/close-codes.js';
 import { parseOffsetTime } from '../front-end/iso-time.js';
-import { type ParsedMessageId, parseMessageId, scanMessageId } from '../front-end/message-id-text.js';
+import { type ClientMessageId, type ParsedMessageId, parseMessageId, scanMessageId } from '../front-end/message-id-text.js';
 
 /** What a consumer's or reader's client asks for. */
 export type Command =
-  | { kind: 'acknowledge' | 'acknowledge-up-to'; ids: readonly MessageIds[] }
+  | { kind: 'acknowledge' | 'acknowledge-up-to'; ids: readonly ClientMessageId[] }
   /** Without a delay: that of the consumer. */
-  | { kind: 'negative-acknowledge'; ids: readonly MessageIds[]; delayMs?: number }
+  | { kind: 'negative-acknowledge'; ids: readonly ClientMessageId[]; delayMs?: number }
   | { kind: 'seek'; to: SeekTarget }
   /** An id that no message of this cluster can have: nothing to do. */
   | { kind: 'nothing' }
@@ -24,7 +24,7 @@ const quote = 0x22;
 const head = Buffer.from('{"messageId":"');
 
 /** The message in a canonical acknowledgement, `{"messageId":"CDsQADAA"}`; undefined for every other frame. */
-export function scanAcknowledgement(frame: Buffer): MessageIds | undefined {
+export function scanAcknowledgement(frame: Buffer): ClientMessageId | undefined {
   const to = frame.length - 2;
   if (to <= head.length || frame[to] !== quote || frame[to + 1] !== 0x7d) return undefined;
   for (let i = 0; i < head.length; i++) if (frame[i] !== head[i]) return undefined;
@@ -93,7 +93,7 @@ function permit(value: LiteralJson | undefined): Command {
 function withPositions(kind: 'acknowledge' | 'acknowledge-up-to' | 'negative-acknowledge', members: Map<string, LiteralJson>): Command {
   const list = members.get('messageIds');
   const ids = Array.isArray(list) ? list : [members.get('messageId')];
-  const found: MessageIds[] = [];
+  const found: ClientMessageId[] = [];
   for (const value of ids) {
     const id = messageId(value);
     if (id.kind === 'malformed') return id;

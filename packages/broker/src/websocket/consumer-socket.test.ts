@@ -16,10 +16,11 @@ t.test(
     await world.settle();
 
     const sent: string[] = [];
-    const session = { isEnded: false, isWritable: true, caller: testCaller, send: (text: string) => sent.push(text) };
+    const session = { isEnded: false, isWritable: true, release() {}, caller: testCaller, send: (text: string) => sent.push(text) };
     const { clock } = world;
     const options = {
       session,
+      broker: { owner: async () => ({ isSelf: true }), topics: { load: async () => world.topic } },
       topic: testTopicName(),
       subscribe: testSubscription,
       readCommand,
@@ -27,7 +28,7 @@ t.test(
       logger: silentLogger,
     } as unknown as ConsumerSocketOptions;
     const consumer = new ConsumerSocket(options);
-    await world.complete(consumer.attach(world.topic));
+    await world.complete(consumer.open({ create: false, patienceMs: 0 }));
     const countsByTurn: number[] = [];
     while (sent.length < 9) {
       const before = sent.length;

@@ -1,5 +1,5 @@
 import { type BatchedMessage, type MessageMetadata, messageIdText, partitionedTopicOf, type StoredMessage, type TopicName } from '@daybook/proto';
-import type { Delivery } from '../contract/topic.js';
+import type { Delivery, MessageIds } from '../contract/topic.js';
 import { eventTimeMsOf } from '../front-end/entry-codec.js';
 import { decompressed, readableBatch } from '../payloads/decompress.js';
 import { type DeliveredMessage, deliveryText, jsonText } from './answer-frames.js';
@@ -16,19 +16,21 @@ interface IndexedMessage extends BatchedMessage {
 /** Turns deliveries into frames: a text frame for each message, or binary ones with many. */
 export class DeliveryWriter {
   readonly #session: ClientSession;
-  readonly #partition: number;
   readonly #isBinary: boolean;
-  readonly #topicMember: string = '';
+  readonly #isTopicNamed: boolean;
+  /** The topic of the last delivery. */
+  #topic: TopicName | undefined;
+  #partition = -1;
+  #topicMember = '';
   /** The messages of the last batch, of which some may still have to go out. */
   #batch: { readonly delivery: Delivery; readonly messages: readonly IndexedMessage[] } | undefined;
   /** The binary frame to come. */
   #members: string[] = [];
   #payloads = '';
 
-  constructor(session: ClientSession, { topic, isBinary, isTopicNamed }: { topic: TopicName; isBinary: boolean; isTopicNamed: boolean }) {
+  constructor(session: ClientSession, { isBinary, isTopicNamed }: { isBinary: boolean; isTopicNamed: boolean }) {
     this.#session = session;
-    this.#partition = topic.partition ?? -1;
-    if (isTopicNamed) this.#topicMember = `,"topic":${jsonText(partitionedTopicOf(topic).full)}`;
+    this.#isTopicNamed = isTopicNamed;
     this.#isBinary = isBinary;
   }
 
@@ -36,7 +38,8 @@ export class DeliveryWriter {
    * Writes what the delivery brings; of a batch `count` messages, after the first `from`. Returns how many values they have beside those that each message has; undefined when
    * these bytes are no message. Then {@link flush} has to follow.
    */
-  write(delivery: Delivery, from: number, count: number): number | undefined {
+  write(topic: TopicName, delivery: Delivery, from: number, count: number): number | undefined {
+    if (topic !== this.#topic) this.#switchTo(topic);
     const { entry, message, redeliveryCount } = delivery;
     if (message === undefined) return undefined;
     const { messagesInBatch, properties, publishTimeMs, partitionKey } = message.metadata;
@@ -45,8 +48,9 @@ export class DeliveryWriter {
       const messages = this.#messagesOf(delivery, message);
       return messages && this.#writeBatch(delivery, message.metadata, messages.slice(from, from + count));
     }
-    const { ledgerId, entryId } = entry.position;
-    const messageId = messageIdText(ledgerId, entryId, this.#partition, -1, 0);
+    // A broker of an older release delivers a batch message by message.
+    const { ledgerId, entryId, batchIndexes, batchSize = 0 }: MessageIds = entry.position;
+    const messageId = messageIdText(ledgerId, entryId, this.#partition, batchIndexes?.[0] ?? -1, batchSize);
     const plain = decompressed(message);
     if (plain === undefined) return undefined;
     const eventTimeMs = eventTimeMsOf(entry.payload, message);
@@ -65,6 +69,12 @@ export class DeliveryWriter {
     );
     this.#members = [];
     this.#payloads = '';
+  }
+
+  #switchTo(topic: TopicName): void {
+    this.#topic = topic;
+    this.#partition = topic.partition ?? -1;
+    if (this.#isTopicNamed) this.#topicMember = `,"topic":${jsonText(partitionedTopicOf(topic).full)}`;
   }
 
   /** Those that are left of it. */

@@ -22,10 +22,6 @@ export function isRenewal(frame: Buffer): boolean {
   return frame.includes(quotedKind) && membersOf(frame)?.type === kind;
 }
 
-export function isRenewalAnswer(octets: string): boolean {
-  return octets.startsWith(answerStart);
-}
-
 export interface GuestPassParts {
   readonly gate: Gate;
   readonly session: { readonly caller: Caller; readonly isEnded: boolean; send(octets: string): void; close(code: CloseCode, reason: string): void };

@@ -6,14 +6,10 @@ export interface WebSocketLimits {
   messageBytesMax: number;
   /** No message that could be taken is longer as JSON: more is passed over unread. */
   frameBytesMax: number;
-  /** Publishes of one socket that are under way: beyond it the socket is not read. */
-  unansweredBytesMax: number;
   /** Bytes that wait for one client: beyond it nothing is delivered and nothing more is read. */
   outgoingBytesMax: number;
   /** How long a handshake waits for a topic that is changing hands, before the client is told to try again. */
   handshakeMs: number;
-  /** How long a session whose topic was unloaded waits for it to be served again. */
-  moveMs: number;
   /** A ping is sent this often; two unanswered ones end the session. */
   pingMs: number;
   /** A client has this long to answer a close frame. */
@@ -27,10 +23,8 @@ export function webSocketLimits(messageBytesMax: number): WebSocketLimits {
     messageBytesMax,
     // As base64; the rest is for what goes with the payload, of which each byte may take several as JSON.
     frameBytesMax: 4 * Math.ceil(messageBytesMax / 3) + 4 * messageMetadataBytesMax,
-    unansweredBytesMax: Math.max(16 * mebibyte, 2 * messageBytesMax),
     outgoingBytesMax: 4 * mebibyte,
     handshakeMs: 2_000,
-    moveMs: 30_000,
     pingMs: 15_000,
     closeMs: 10_000,
   };

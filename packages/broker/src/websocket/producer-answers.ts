@@ -1,7 +1,6 @@
-import { type EntryId, messageIdText, type Position } from '@daybook/proto';
+import { type EntryId, type LedgerId, messageIdText, type Position } from '@daybook/proto';
 import { errorAnswer, listedErrorAnswer, listedStoredAnswer, storedAnswer } from './answer-frames.js';
 import type { PublishRefusal } from './producer-frame.js';
-import { UnansweredRing } from './unanswered.js';
 
 /** Which messages of a list an entry holds, by their places. */
 interface ListPart {
@@ -10,7 +9,7 @@ interface ListPart {
 }
 
 /** What the answer to an entry needs: the context of a single message, or its place in a list. */
-export type Echo = string | ListPart;
+export type Echo = string | undefined | ListPart;
 
 /** What a list of messages is answered with: one frame, as soon as each of them has its answer. */
 export class ListAnswer {
@@ -57,40 +56,20 @@ export class ListAnswer {
  * they came in.
  */
 export class ProducerAnswers {
-  /** Entries under way. */
-  readonly unanswered = new UnansweredRing<Echo>();
   readonly #send: (octets: string) => void;
-  readonly #partition: number;
   #lists: Pick<ListAnswer, 'frame'>[] = [];
 
-  constructor(partition: number, send: (octets: string) => void) {
-    this.#partition = partition;
+  constructor(send: (octets: string) => void) {
     this.#send = send;
   }
 
-  /** `count` entries are stored, one after another from `first` on, or were before it came; of those the first `answeredCount` have their answer already. */
-  stored({ ledgerId, entryId }: Position, answeredCount: number, count: number): void {
-    const isDuplicate = entryId < 0;
-    for (let i = answeredCount; i < count && this.unanswered.count > 0; i++) {
-      const echo = this.unanswered.shift();
-      const id = isDuplicate ? entryId : ((entryId + i) as EntryId);
-      if (typeof echo !== 'object') {
-        this.#send(storedAnswer(ledgerId, id, this.#partition, echo));
-        continue;
-      }
-      echo.list.stored(echo.places, { ledgerId, entryId: id }, this.#partition);
-      this.#sendLists();
+  stored(echo: Echo, ledgerId: LedgerId, entryId: EntryId, partition: number): void {
+    if (typeof echo !== 'object') {
+      this.#send(storedAnswer(ledgerId, entryId, partition, echo));
+      return;
     }
-  }
-
-  /** The oldest `count` entries are not known to be stored. */
-  failed(count: number, text: string): void {
-    for (let i = 0; i < count && this.unanswered.count > 0; i++) this.#fail(this.unanswered.shift(), text);
-  }
-
-  /** The newest entry did not even start. */
-  newestFailed(text: string): void {
-    this.#fail(this.unanswered.pop(), text);
+    echo.list.stored(echo.places, { ledgerId, entryId }, partition);
+    this.#sendLists();
   }
 
   /** Lists that wait for their answer, or for that of one before them. */
@@ -119,7 +98,7 @@ export class ProducerAnswers {
     this.#sendLists();
   }
 
-  #fail(echo: Echo | undefined, text: string): void {
+  failed(echo: Echo, text: string): void {
     if (typeof echo !== 'object') {
       this.#send(errorAnswer({ code: 8, text, context: echo }));
       return;

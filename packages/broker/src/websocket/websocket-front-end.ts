@@ -7,30 +7,32 @@ import type { BrokerApi } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
 import type { Identity } from '../contract/gate.js';
 import type { MessageMemory } from '../contract/message-memory.js';
+import type { Caller } from '../contract/topic.js';
 import type { Access } from '../front-end/access.js';
 import { closeCodes } from '../front-end/close-codes.js';
 import type { ConnectionLimits } from '../front-end/connection-limits.js';
 import { credentialsOf, withoutQuery } from '../front-end/credentials.js';
+import { type EarlierSessions, type Turn, turnOf } from '../front-end/earlier-sessions.js';
 import { Refused, statusOf } from '../front-end/error-mapping.js';
 import { clientOf, type Forwarder, forwardedHeader, onceMoreWithoutOwner } from '../front-end/forward.js';
 import { directoryErrors } from '../policies/errors.js';
 import { isSystemTopic } from '../policies/names.js';
-import { attachSession, type SessionParts } from './attach-session.js';
+import { PeerOwner } from '../routing/peers/peer-owner.js';
+import type { Peers } from '../routing/peers/peers.js';
+import type { TopicOwner } from '../routing/topic-owner.js';
+import { topicSetOf } from '../routing/topic-sets.js';
 import { readCommand, readReaderCommand } from './command-frame.js';
-import { ConsumerSocket, type ConsumerSocketOptions } from './consumer-socket.js';
-import { EarlierSessions, turnOf } from './earlier-sessions.js';
+import { ConsumerSocket } from './consumer-socket.js';
 import { GuestPass } from './guest-pass.js';
 import { acceptUpgrade, handshakeFault, refuseUpgrade } from './handshake.js';
-import { JoinedConsumer } from './joined-consumer.js';
-import { JoinedProducer } from './joined-producer.js';
-import { JoinedSocket, type JoinedSocketOptions } from './joined-socket.js';
 import { KeepAlive } from './keep-alive.js';
+import type { LegacySocket } from './legacy-peers/legacy-socket.js';
 import type { WebSocketLimits } from './limits.js';
 import { ProducerSocket } from './producer-socket.js';
+import type { SessionParts } from './session-parts.js';
 import { InvalidParameter, parseSessionRequest, type SessionRequest } from './session-request.js';
 import { sessionRules } from './session-rules.js';
 import { type SessionHandler, type SessionHost, SessionSocket } from './session-socket.js';
-import { topicSetOf } from './topic-sets.js';
 
 export interface WebSocketFrontEndOptions {
   broker: BrokerApi;
@@ -41,6 +43,8 @@ export interface WebSocketFrontEndOptions {
   forwarder: Forwarder;
   access: Access;
   connections: ConnectionLimits;
+  peers: Peers;
+  earlier: EarlierSessions;
 }
 
 /** An upgrade of somebody who may have what they ask for. */
@@ -51,6 +55,9 @@ interface Admitted {
   readonly asked: SessionRequest;
   readonly identity: Identity;
   readonly rules: ReturnType<typeof sessionRules>;
+  readonly turn: Turn | undefined;
+  /** Its sockets to brokers of an older release. */
+  legacySockets?: Set<LegacySocket>;
   /** A token that it has shown since. */
   newToken?: string;
 }
@@ -66,7 +73,6 @@ export class WebSocketFrontEnd implements SessionHost {
   readonly limits: WebSocketLimits;
   readonly memory: MessageMemory;
   readonly #sessions = new Set<SessionSocket>();
-  readonly #earlier = new EarlierSessions();
   #isClosing = false;
 
   constructor(options: WebSocketFrontEndOptions) {
@@ -121,7 +127,7 @@ export class WebSocketFrontEnd implements SessionHost {
     if (topic.partition !== undefined && !(await this.#options.broker.topics.exists(topic))) {
       throw new Refused(404, `${failedTo(asked.kind)}Topic ${topic.full} not found: there is no such partition`);
     }
-    const admitted: Admitted = { request, socket, head, asked, identity, rules };
+    const admitted: Admitted = { request, socket, head, asked, identity, rules, turn: turnOf(asked.query.get('session'), identity.role) };
     await onceMoreWithoutOwner(() => this.#attach(admitted));
   }
 
@@ -130,11 +136,10 @@ export class WebSocketFrontEnd implements SessionHost {
   }
 
   async #attach(admitted: Admitted): Promise<void> {
-    const { request, socket, head, asked, identity } = admitted;
-    const { broker } = this.#options;
+    const { request, socket, head, asked, identity, turn } = admitted;
+    const { broker, earlier } = this.#options;
     const session = new SessionSocket(this, socket, await clientOf(request, broker.gate, identity.role));
-    const turn = turnOf(asked.query.get('session'), identity.role);
-    if (turn !== undefined && !this.#earlier.end(turn)) throw new Refused(409, 'a newer connection of this client has replaced this one');
+    if (turn !== undefined && !earlier.end(turn)) throw new Refused(409, 'a newer connection of this client has replaced this one');
     const handler = await this.#handlerFor({ ...this.#options, session, topic: asked.topic }, admitted);
     if (handler === undefined) return;
     if (socket.destroyed || this.#isClosing) {
@@ -150,8 +155,8 @@ export class WebSocketFrontEnd implements SessionHost {
     acceptUpgrade(request, socket);
     this.#sessions.add(session);
     if (turn !== undefined) {
-      this.#earlier.add(turn, session);
-      socket.once('close', () => this.#earlier.remove(turn, session));
+      earlier.add(turn, session);
+      socket.once('close', () => earlier.remove(turn, session));
     }
     const pass = new GuestPass({
       gate: broker.gate,
@@ -162,7 +167,7 @@ export class WebSocketFrontEnd implements SessionHost {
       rules: admitted.rules,
       renewed: (token, frame) => {
         admitted.newToken = token;
-        if (handler instanceof JoinedSocket) handler.renewed(frame);
+        for (const onward of admitted.legacySockets ?? []) onward.send(frame, { binary: false });
       },
     });
     session.open(handler, head, (frame) => void pass.renew(frame));
@@ -174,28 +179,33 @@ export class WebSocketFrontEnd implements SessionHost {
     const { request, socket, head, asked, identity } = admitted;
     const { broker, limits, forwarder } = this.#options;
     const { caller } = parts.session;
-    const how = { isNew: true, patienceMs: limits.handshakeMs, isOver: () => socket.destroyed || this.#isClosing };
-    const topics = await topicSetOf(broker, asked);
-    if (topics !== undefined) {
-      const handler = this.#joinedHandlerOf({ ...parts, topics, credentials: () => this.#credentialsOf(admitted) }, asked);
-      await handler.open(how);
-      return handler;
-    }
-    const handler = this.#handlerOf(parts, asked);
+    const deadLetterTopic = asked.kind === 'consumer' ? asked.parameters.deadLetters?.topic : undefined;
+    const topics = await topicSetOf(broker, { ...asked, deadLetterTopic });
+    const spread = topics && { topics, ownerAt: (brokerId: string) => this.#ownerAt(brokerId, admitted, caller) };
+    const handler = this.#handlerOf({ ...parts, spread }, asked);
     try {
-      const done = await attachSession(parts, how, (found) => handler.attach(found));
-      if (done.kind === 'here') return handler;
+      const brokerId = await handler.open({ create: true, patienceMs: limits.handshakeMs, isOver: () => socket.destroyed || this.#isClosing });
+      if (brokerId === undefined) return handler;
       if (request.headers[forwardedHeader] !== undefined) throw new Refused(503, `${asked.topic.full} is moving to another broker: try again`);
-      await forwarder.upgrade(request, socket, head, { brokerId: done.brokerId, waitMaxMs: limits.handshakeMs, identity, caller });
+      await forwarder.upgrade(request, socket, head, { brokerId, waitMaxMs: limits.handshakeMs, identity, caller });
       return undefined;
     } catch (error) {
       // It was made in this very moment, by somebody else or because its namespace wants new topics to be so.
-      if (topicErrors.IS_PARTITIONED.is(error)) return this.#handlerFor(parts, admitted);
+      if (topicErrors.IS_PARTITIONED.is(error) && spread === undefined) return this.#handlerFor(parts, admitted);
       throw error;
     }
   }
 
-  /** By which other brokers know the client: its token, or one of ours where it showed a certificate. */
+  async #ownerAt(brokerId: string, admitted: Admitted, caller: Caller): Promise<TopicOwner> {
+    const connection = await this.#options.peers.connectionTo(brokerId);
+    if (connection !== undefined) return new PeerOwner(connection, admitted.turn);
+    const { LegacyOwner } = await import('./legacy-peers/legacy-owner.js');
+    admitted.legacySockets ??= new Set();
+    const client = { ...this.#options, caller, sockets: admitted.legacySockets, token: () => this.#credentialsOf(admitted) };
+    return new LegacyOwner(client, admitted.asked, brokerId);
+  }
+
+  /** By which older brokers know the client: its token, or one of ours where it showed a certificate. */
   async #credentialsOf({ request, identity, newToken }: Admitted): Promise<string | undefined> {
     if (newToken !== undefined) return newToken;
     return identity.isByCertificate ? await this.#options.broker.gate.brokerToken(identity) : credentialsOf(request).token;
@@ -203,31 +213,22 @@ export class WebSocketFrontEnd implements SessionHost {
 
   #handlerOf(parts: SessionParts, asked: SessionRequest): ProducerSocket | ConsumerSocket {
     if (asked.kind === 'producer') return new ProducerSocket({ ...parts, parameters: asked.parameters });
-    return new ConsumerSocket({ ...parts, ...this.#subscriptionOf(asked) });
-  }
-
-  #joinedHandlerOf(parts: Omit<JoinedSocketOptions, 'query'>, asked: SessionRequest): JoinedSocket {
-    const { query } = asked;
-    if (asked.kind === 'producer') return new JoinedProducer({ ...parts, query, parameters: asked.parameters, random: this.#options.random });
-    const { kind, parameters } = asked;
-    if (kind === 'reader' && typeof parameters.initial === 'object') {
+    const { isBinary, isTopicNamed, isStartTold, partitionStarts, ...given } = asked.parameters;
+    const isReader = asked.kind === 'reader';
+    if (isReader && parts.spread !== undefined && typeof given.initial === 'object') {
       throw new InvalidParameter(
         'The partitioned topic startMessageId is illegal: use earliest or latest, optionally followed by a message id per partition, or read one partition',
       );
     }
-    const { subscribe, ...how } = this.#subscriptionOf(asked);
-    // One name in all partitions: Failover spreads them by it.
-    const consumerName = subscribe.consumerName ?? this.#randomName();
-    const { partitionStarts } = parameters;
-    return new JoinedConsumer({ ...parts, ...how, query, kind, subscribe: { ...subscribe, consumerName }, partitionStarts });
-  }
-
-  #subscriptionOf(asked: SessionRequest & { kind: 'consumer' | 'reader' }): Omit<ConsumerSocketOptions, keyof SessionParts> {
-    const { isBinary, isTopicNamed, isStartTold, partitionStarts, ...subscribe } = asked.parameters;
-    if (asked.kind === 'consumer') return { isBinary, isTopicNamed, readCommand, subscribe: { ...subscribe, subscription: asked.subscription } };
-    const initial = partitionStarts?.get(asked.topic.partition ?? -1) ?? subscribe.initial;
-    const subscription = `reader-${this.#randomName()}`;
-    return { isBinary, isTopicNamed, isStartTold, readCommand: readReaderCommand, subscribe: { ...subscribe, initial, subscription } };
+    const subscribe = {
+      ...given,
+      subscription: isReader ? `reader-${this.#randomName()}` : asked.subscription,
+      // One name in all partitions: Failover spreads them by it.
+      consumerName: given.consumerName ?? (parts.spread && this.#randomName()),
+      caller: parts.session.caller,
+    };
+    const frames = { isBinary, isTopicNamed, isStartTold, readCommand: isReader ? readReaderCommand : readCommand };
+    return new ConsumerSocket({ ...parts, ...frames, subscribe, partitionStarts });
   }
 
   #randomName(): string {

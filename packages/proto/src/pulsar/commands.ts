@@ -277,6 +277,8 @@ export const commandTable = {
     { watcherId: [1, 'long', '!'], newTopics: [2, 'string', '*'], deletedTopics: [3, 'string', '*'], topicsHash: [4, 'string', '!'] },
   ],
   WATCH_TOPIC_LIST_CLOSE: [67, { requestId: [1, 'long', '!'], watcherId: [2, 'long', '!'] }],
+  /** Between Daybook brokers only. The payload is attachments of these sizes, followed by a JSON body. */
+  DAYBOOK_PEER: [1000, { channelId: [1, 'number', '!'], requestId: [2, 'number'], name: [3, 'string', '!'], sizes: [4, 'int', '*'] }],
 } as const satisfies Fields;
 
 export type CommandType = keyof typeof commandTable;

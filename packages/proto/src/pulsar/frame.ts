@@ -53,8 +53,8 @@ export function decodePulsarFrame(frame: Buffer): PulsarFrame {
   });
 }
 
-/** The payload is copied. */
-export function encodePulsarFrame<T extends CommandType>(type: T, command: Command<T>, payload?: Uint8Array): Buffer {
+/** The payload, which may be given in parts, is copied. */
+export function encodePulsarFrame<T extends CommandType>(type: T, command: Command<T>, payload: Uint8Array | readonly Uint8Array[] = []): Buffer {
   const [id] = commandTable[type];
   scratch.end = headBytes;
   scratch.varint(8);
@@ -62,10 +62,15 @@ export function encodePulsarFrame<T extends CommandType>(type: T, command: Comma
   scratch.varint(id * 8 + 2);
   codecOf(type).write(command, scratch);
   const { bytes, end } = scratch;
-  const frame = Buffer.allocUnsafe(end + (payload?.length ?? 0));
+  const parts = payload instanceof Uint8Array ? [payload] : payload;
+  const frame = Buffer.allocUnsafe(parts.reduce((sum, { length }) => sum + length, end));
   writeUint32(frame, 0, frame.length - 4);
   writeUint32(frame, 4, end - headBytes);
   for (let at = headBytes; at < end; at++) frame[at] = bytes[at] as number;
-  if (payload !== undefined) frame.set(payload, end);
+  let at = end;
+  for (const part of parts) {
+    frame.set(part, at);
+    at += part.length;
+  }
   return frame;
 }

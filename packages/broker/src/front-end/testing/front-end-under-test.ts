@@ -9,7 +9,9 @@ import { WebSocket } from 'ws';
 import { type Broker, openBroker } from '../../broker.js';
 import { type BrokerConfig, brokerConfigSchema } from '../../config.js';
 import { checkAnswer } from '../../http/testing/check-answer.js';
+import { Peers } from '../../routing/peers/peers.js';
 import { type FrontEnd, type FrontEndOptions, startFrontEnd } from '../../start-front-end.js';
+import { Forwarder } from '../forward.js';
 
 const realClock = new RealClock();
 
@@ -88,6 +90,13 @@ export async function frontEndUnderTest(t: { teardown(end: () => unknown): void 
     await store.close();
   });
   return { frontEnd, broker, cluster, store, base: frontEnd.address, errors };
+}
+
+/** Connections to other brokers in this broker's name, until the test is over. */
+export function peersOf(t: { teardown(end: () => unknown): void }, { broker }: UnderTest): Peers {
+  const peers = new Peers({ broker, clock: realClock, logger: silentLogger }, new Forwarder(broker, realClock));
+  t.teardown(() => peers.close());
+  return peers;
 }
 
 export async function freePort(): Promise<number> {

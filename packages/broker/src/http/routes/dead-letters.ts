@@ -1,13 +1,11 @@
-import type { StoredMessage, TopicName } from '@daybook/proto';
-import { decodeMessage } from '@daybook/proto';
+import type { TopicName } from '@daybook/proto';
 import type { RedriveRequest, RedriveStatus, TopicDeadLetters } from '../../contract/dead-letters.js';
 import { topicErrors } from '../../contract/errors.js';
 import { Refused } from '../../front-end/error-mapping.js';
-import type { LettersBody } from '../../front-end/remote-letterbox.js';
 import type { Answer } from '../answer.js';
 import { jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
-import { type JsonSchema, names, type Routes, tells, text } from '../route.js';
+import { type JsonSchema, type Routes, tells, text } from '../route.js';
 import { eachPartition, forPartition } from './each-partition.js';
 import type { RouteContext } from './route-context.js';
 import { onOwner, partitionsOf } from './route-context.js';
@@ -31,29 +29,10 @@ const requestSchema: JsonSchema = {
   additionalProperties: false,
 };
 
-const lettersSchema: JsonSchema = {
-  type: 'object',
-  required: ['sender'],
-  properties: {
-    sender: { type: 'object', required: ['topicName'], properties: { topicName: text, subscription: text, epoch: count } },
-    wanted: names,
-    letters: {
-      type: 'array',
-      items: {
-        type: 'object',
-        required: ['position', 'entry'],
-        properties: { position: { type: 'object', properties: { batch: { type: 'object' } } }, entry: text },
-      },
-    },
-  },
-};
-
-/** Redrive, and the internal route by which brokers move messages to each other's topics. */
+/** Redrive of dead letters. */
 export function addDeadLetterRoutes(routes: Routes, context: RouteContext): void {
   const path = `${topicPath}/redrive`;
   const starts = tells('Starts moving dead letters back to their original topics', statusSchema, { body: requestSchema });
-  // The largest entry, in base64.
-  const stores = tells('Stores messages for another broker', names, { body: lettersSchema, hide: true, bodyBytesMax: 8 * 1024 * 1024 });
   routes
     .add('GET', path, 'topic user', tells('Returns the number of pending dead letters and the progress of the last redrive', statusSchema), (call) =>
       onDeadLetters(context, call, async () => {}),
@@ -66,8 +45,7 @@ export function addDeadLetterRoutes(routes: Routes, context: RouteContext): void
     })
     .add('DELETE', path, 'topic admin', tells('Cancels a running redrive', statusSchema), (call) =>
       onDeadLetters(context, call, (letters) => letters.cancelRedrive()),
-    )
-    .add('POST', `${topicPath}/internal/letters`, 'superuser', stores, (call) => takeLetters(context, call));
+    );
 }
 
 function isSuperuser({ broker }: RouteContext, { identity }: Call): Promise<boolean> {
@@ -105,24 +83,3 @@ async function onDeadLetters(context: RouteContext, call: Call, act: (letters: T
 }
 
 /** Never retried or forwarded here: after a failure some letters may be stored, and only the sender finds out which. */
-async function takeLetters({ broker }: RouteContext, call: Call): Promise<Answer> {
-  const body = call.json<LettersBody>();
-  if (body === undefined || body === null) throw new Refused(400, 'The request entity cannot be empty.');
-  const { sender, wanted = [], letters = [] } = body;
-  const { letterbox } = broker.topics;
-  if (letters.length === 0) return jsonAnswer([...(await letterbox.arrived(call.topic(), sender, new Set(wanted)))]);
-  await letterbox.send(
-    call.topic(),
-    sender,
-    letters.map(({ position, entry }) => ({ position, message: messageOf(entry) })),
-  );
-  return jsonAnswer([]);
-}
-
-function messageOf(entry: string): StoredMessage {
-  try {
-    return decodeMessage(Buffer.from(entry, 'base64'));
-  } catch (error) {
-    throw new Refused(400, (error as Error).message);
-  }
-}

@@ -1,17 +1,17 @@
-import { type Position, partitionOf, stringifyJson, type TopicName } from '@daybook/proto';
-import { DaybookError } from '@daybook/runtime';
+import { partitionOf, stringifyJson, type TopicName } from '@daybook/proto';
 import { topicErrors } from '../../contract/errors.js';
 import { Refused } from '../../front-end/error-mapping.js';
-import { forwardedHeader } from '../../front-end/forward.js';
-import { PartitionRouter } from '../../front-end/partition-router.js';
+import { forwardedHeader, OwnerDead } from '../../front-end/forward.js';
+import { atOwner, isChangingHands } from '../../front-end/locate-topic.js';
+import { PartitionRouter } from '../../routing/partition-router.js';
 import { type Answer, jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
-import { type GivenMessage, type GivenMessages, givenMessages, messageReader, schemaFor, withScalarsAsText } from '../given-messages.js';
+import { type GivenMessage, type GivenMessages, givenMessages, withScalarsAsText } from '../given-messages.js';
 import { jsonBodyText } from '../json-body.js';
-import { type Published, publishMessages } from '../message-publisher.js';
+import type { PublishAnswer, PublishResult } from '../message-publisher.js';
 import { type JsonSchema, type Routes, tells } from '../route.js';
 import { textOfDone } from './each-partition.js';
-import { onOwner, partitionsOf, type RouteContext } from './route-context.js';
+import { onOwner, partitionsOf, patienceMs, type RouteContext } from './route-context.js';
 
 const one = '/topics/:domain/:tenant/:namespace/:topic';
 
@@ -33,18 +33,6 @@ const results: JsonSchema = {
     schemaVersion: { type: 'integer' },
   },
 };
-
-interface PublishResult {
-  readonly messageId?: string;
-  readonly errorCode: number;
-  readonly errorMsg?: string;
-  readonly schemaVersion: number;
-}
-
-interface PublishAnswer {
-  readonly messagePublishResults: readonly PublishResult[];
-  readonly schemaVersion: number;
-}
 
 /** `/topics`: publishing by plain HTTP, for whoever has neither a client nor a WebSocket. */
 export function addPublishRoutes(routes: Routes, context: RouteContext): void {
@@ -76,8 +64,6 @@ function given(call: Call): GivenMessages {
 
 class Publisher {
   readonly #context: RouteContext;
-  /** Calls of one producer come one after another, as a name belongs to one at a time. */
-  readonly #turns = new Map<string, Promise<unknown>>();
   /** For messages without a key: each call begins with another partition. */
   #next = 0;
 
@@ -99,7 +85,7 @@ class Publisher {
   }
 
   publishAt(call: Call, name: TopicName, body: GivenMessages): Promise<Answer> {
-    return onOwner(this.#context, call, name, async () => jsonAnswer(await this.#publishHere(call, name, body)));
+    return onOwner(this.#context, call, name, async () => jsonAnswer(await this.#context.publisher.publish(name, body, call.caller)));
   }
 
   /** Messages with a key or sequence id go where other producers send them, the others to each partition in turn. */
@@ -114,7 +100,8 @@ class Publisher {
         (routed.partitionKey ?? routed.ownSequenceId) === undefined
           ? this.#next++ % partitions
           : (router.routeList([routed], partitions)[0] as number);
-      places.set(index, [...(places.get(index) ?? []), place]);
+      if (!places.has(index)) places.set(index, []);
+      places.get(index)?.push(place);
     }
     const all: PublishResult[] = [];
     let schemaVersion = -1;
@@ -130,54 +117,26 @@ class Publisher {
   }
 
   async #publishPart(call: Call, partition: TopicName, body: GivenMessages): Promise<PublishAnswer> {
+    const passes = (error: unknown): boolean => isChangingHands(error) || error instanceof OwnerDead;
+    const done = await atOwner(
+      { ...this.#context, topic: partition, patienceMs, passes },
+      () => this.#context.publisher.publish(partition, body, call.caller),
+      (brokerId) => this.#publishAtPeer(brokerId, call, partition, body),
+    );
+    return (done as { result: PublishAnswer }).result;
+  }
+
+  /** The owner encodes the messages, because it has the topic's schema policies. */
+  async #publishAtPeer(brokerId: string, call: Call, partition: TopicName, body: GivenMessages): Promise<PublishAnswer> {
+    const { peers, forwarder } = this.#context;
+    const json = Buffer.from(stringifyJson(body));
+    if ((await peers.connectionTo(brokerId)) !== undefined)
+      return (await peers.call(brokerId, 'publishRest', { topic: partition.full, caller: call.caller }, { attachments: [json] })) as PublishAnswer;
+    // A broker of an older release.
     const { [forwardedHeader]: _, ...headers } = call.headers;
     const [path = '', ...query] = call.url.split('?');
     const url = [`${path.replace(/\/+$/, '')}/partitions/${partition.partition}`, ...query].join('?');
-    const onward = { method: 'POST', url, headers, body: Buffer.from(stringifyJson(body)), identity: call.identity };
-    const answer = await onOwner(this.#context, onward, partition, async () => jsonAnswer(await this.#publishHere(call, partition, body)));
+    const answer = await forwarder.rest({ method: 'POST', url, headers, body: json, identity: call.identity }, brokerId);
     return JSON.parse(await textOfDone(answer)) as PublishAnswer;
   }
-
-  async #publishHere(call: Call, name: TopicName, body: GivenMessages): Promise<PublishAnswer> {
-    const { broker, clock } = this.#context;
-    const topic = await broker.topics.load(name, { create: true }, call.caller);
-    const schema = await schemaFor(broker, name, topic.name.domain === 'persistent' ? topic.policies : {}, body);
-    const read = await messageReader(schema, () => clock.wallMs());
-    const messages = body.messages.map(read);
-    const good = messages.flatMap((message) => (message instanceof Error ? [] : [message]));
-    const producerName = body.producerName || undefined;
-    const publishing = () => publishMessages(topic, { clock, features: broker.features, caller: call.caller, producerName, messages: good });
-    const published = await (producerName === undefined ? publishing() : this.#inTurn(`${name.full} ${producerName}`, publishing));
-    const { version } = schema;
-    const next = published.values();
-    const messagePublishResults = messages.map((message) =>
-      resultOf(message instanceof Error ? message : (next.next().value as Published), name, version),
-    );
-    return { messagePublishResults, schemaVersion: version };
-  }
-
-  async #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
-    const before = this.#turns.get(name);
-    const done = before === undefined ? work() : before.then(work);
-    const settled = done.then(
-      () => undefined,
-      () => undefined,
-    );
-    this.#turns.set(name, settled);
-    try {
-      return await done;
-    } finally {
-      if (this.#turns.get(name) === settled) this.#turns.delete(name);
-    }
-  }
-}
-
-function resultOf(published: Position | Error, { partition = -1 }: TopicName, schemaVersion: number): PublishResult {
-  if (!(published instanceof Error)) return { messageId: `${published.ledgerId}:${published.entryId}:${partition}`, errorCode: 0, schemaVersion };
-  const isLater = !(published instanceof DaybookError) || published.retry === 'later';
-  return {
-    errorCode: isLater ? 1 : 2,
-    errorMsg: published instanceof DaybookError ? published.message : 'the message could not be stored',
-    schemaVersion,
-  };
 }

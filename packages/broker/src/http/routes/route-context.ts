@@ -6,8 +6,10 @@ import type { Topic } from '../../contract/topic.js';
 import { Refused } from '../../front-end/error-mapping.js';
 import { type ForwardedCall, type Forwarder, onceMoreWithoutOwner } from '../../front-end/forward.js';
 import { atOwner, isChangingHands } from '../../front-end/locate-topic.js';
+import type { Peers } from '../../routing/peers/peers.js';
 import type { Answer } from '../answer.js';
 import type { Call } from '../call.js';
+import type { MessagePublisher } from '../message-publisher.js';
 import { answerForAll, eachPartition, forPartition, textOfDone } from './each-partition.js';
 
 /** What routes work with. */
@@ -15,11 +17,13 @@ export interface RouteContext {
   broker: BrokerApi;
   clock: Clock;
   forwarder: Forwarder;
+  peers: Peers;
+  publisher: MessagePublisher;
   /** The console shows and changes nothing. */
   isConsoleReadOnly?: boolean | undefined;
 }
 
-const patienceMs = 5000;
+export const patienceMs = 5000;
 
 /** Runs `act` on the broker that serves the topic: here, or by forwarding the call. A topic that is changing hands is waited for a little. */
 export function onOwner(context: RouteContext, call: ForwardedCall, name: TopicName, act: () => Promise<Answer>): Promise<Answer> {

@@ -6,6 +6,9 @@ export interface Unanswered<Echo> {
   sentAtMs: number;
 }
 
+/** The memory that a publish in flight is counted as, beside its entry. */
+export const publishOverheadBytes = 256;
+
 /** An empty ring keeps no more slots than this: what a burst needed is not kept by an idle socket. */
 const emptySlotsMax = 64;
 

@@ -1,20 +1,36 @@
 import type { Watch } from '@daybook/metadata';
 import { parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
-import type { BrokerApi } from '../contract/broker.js';
+import type { BrokerApi, Growth } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
 import { allOf } from '../contract/watches.js';
 import { hasDeadLetterName } from '../dead-letters/letter-format.js';
+import { Refused } from '../front-end/error-mapping.js';
 import { matchingNames } from '../front-end/topic-pattern.js';
-import type { TopicSet } from './joined-socket.js';
-import { InvalidParameter, type SessionRequest } from './session-request.js';
 
 type Source = Pick<BrokerApi, 'partitionedTopics' | 'topics'>;
 
-/** The topics that a client asks for, if that is not just one. */
-export async function topicSetOf(broker: Source, asked: SessionRequest): Promise<TopicSet | undefined> {
-  const { topic, several } = asked;
+/** The topics of a producer or consumer: the partitions of one, a list, or those that match a pattern. */
+export interface TopicSet {
+  /** It consists of whatever exists, which may be nothing. */
+  readonly isOpen: boolean;
+  /** For one partitioned topic, as of the last `list`. */
+  growths?: readonly Growth[];
+  list(): Promise<readonly TopicName[]>;
+  /** Calls when the list may have changed. */
+  watch(changed: () => void): Watch;
+}
+
+export interface TopicSelection {
+  readonly topic: TopicName;
+  /** These topics instead, or those that `topic` matches as a pattern. */
+  readonly several?: readonly TopicName[] | 'pattern';
+  readonly deadLetterTopic: TopicName | undefined;
+}
+
+/** Undefined for a single plain topic. */
+export async function topicSetOf(broker: Source, { topic, several, deadLetterTopic }: TopicSelection): Promise<TopicSet | undefined> {
   if (several === undefined) return partitionsOf(broker, topic);
-  if (several === 'pattern') return matching(broker, topic, asked.kind === 'consumer' ? asked.parameters.deadLetters?.topic : undefined);
+  if (several === 'pattern') return matching(broker, topic, deadLetterTopic);
   const set = named(broker, several);
   // One of the topics may be deleted and created again.
   const namespaces = [...new Set(several.map(({ namespaceName }) => namespaceName))];
@@ -92,7 +108,7 @@ function matched(pattern: string, names: readonly string[]): string[] {
   try {
     return matchingNames(pattern, names);
   } catch (error) {
-    throw new InvalidParameter(`topicsPattern cannot be used: ${(error as Error).message}`);
+    throw new Refused(400, `Invalid query params: topicsPattern cannot be used: ${(error as Error).message}`);
   }
 }
 

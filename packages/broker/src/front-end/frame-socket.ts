@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import type { BudgetWaiter, Clock } from '@daybook/runtime';
 import type { MessageMemory } from '../contract/message-memory.js';
 import { smallMessageBytes } from '../contract/message-memory.js';
-import { hangUp } from '../front-end/hang-up.js';
+import { hangUp } from './hang-up.js';
 
 export interface FrameHandler {
   /** The largest frame that the peer may send now, including its size field. */

@@ -1,8 +1,8 @@
 import { decodeMessageIdText, parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { RemoteLetterbox } from './remote-letterbox.js';
-import { frontEndUnderTest, rest, TestClient } from './testing/front-end-under-test.js';
-import { as, withTokens } from './testing/tokens.js';
+import { frontEndUnderTest, peersOf, rest, TestClient } from '../../front-end/testing/front-end-under-test.js';
+import { as, withTokens } from '../../front-end/testing/tokens.js';
+import { peerLetterbox } from './peer-letterbox.js';
 
 const base64 = (text: string) => Buffer.from(text).toString('base64');
 
@@ -47,12 +47,7 @@ t.test('dead letters: their topic is served by another broker → they get there
   t.match(await letters.take(1), [{ payload: base64('d') }], 'only the failed message of a batch');
   const { json } = await rest(far.base, 'GET', `/admin/v2/persistent/public/default/${dead}/stats`, undefined, { headers });
   t.match(json, { msgInCounter: 4 });
-  const letterbox = new RemoteLetterbox({
-    brokerId: near.base,
-    ownerId: far.base,
-    ownToken: () => near.broker.gate.brokerToken(),
-    toBrokers: near.broker.toBrokers,
-  });
+  const letterbox = peerLetterbox(peersOf(t, near), far.base);
   const sender = { topicName: 'persistent://public/default/t', subscription: 's' };
   const { messageId } = batch[0]!;
   const { ledgerId, entryId } = decodeMessageIdText(String(messageId));

@@ -1,0 +1,130 @@
+import type { Position, TopicName } from '@daybook/proto';
+import type { Delivery, InitialPosition, MessageIds, SeekTarget, SubscribeOptions } from '../contract/topic.js';
+import { Refused } from '../front-end/error-mapping.js';
+import { ChunkJoiner } from '../payloads/chunks.js';
+import type { Route } from './routes.js';
+import { type ConsumerListener, type Ending, ownerLost, type PartitionConsumer, type TopicOwner } from './topic-owner.js';
+
+/** The consumer that a route is part of. */
+export interface RouteParent {
+  readonly isWritable: boolean;
+  readonly joinsChunks: boolean;
+  /** The options for one topic. */
+  readonly subscribeOptions: SubscribeOptions;
+  started(): void;
+  attached(consumer: PartitionConsumer): void;
+  deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void;
+  discard(route: ConsumerRoute): void;
+  chunksLost(route: ConsumerRoute, ids: readonly Position[]): void;
+  lost(route: ConsumerRoute, ending: Ending): void;
+}
+
+/** A consumer's part in one topic. While the topic moves, its commands wait here. */
+export class ConsumerRoute implements Route, ConsumerListener {
+  readonly topic: TopicName;
+  /** Where it first started; undefined until the owner has reported that. */
+  start: InitialPosition | undefined;
+  consumer: PartitionConsumer | undefined;
+  readonly #parent: RouteParent;
+  readonly #isDurable: boolean;
+  readonly #chunks = new ChunkJoiner((ids) => this.#parent.chunksLost(this, ids));
+  readonly #leaving = new AbortController();
+  /** Each gets undefined if the route is closed first. */
+  readonly #waiting: ((consumer: PartitionConsumer | undefined) => void)[] = [];
+  #consumerName: string | undefined;
+  /** For a non-durable subscription this follows the deliveries, so that it continues there after a move. */
+  #initial: InitialPosition;
+
+  constructor(topic: TopicName, initial: InitialPosition, parent: RouteParent) {
+    this.topic = topic;
+    this.#initial = initial;
+    this.#parent = parent;
+    ({ isDurable: this.#isDurable, consumerName: this.#consumerName } = parent.subscribeOptions);
+  }
+
+  attach(owner: TopicOwner, create: boolean): Promise<void> {
+    const options = { ...this.#parent.subscribeOptions, initial: this.#initial, consumerName: this.#consumerName };
+    return owner.subscribe({ topic: this.topic, create, signal: this.#leaving.signal }, options, this);
+  }
+
+  starting(start: InitialPosition): void {
+    this.#initial = start;
+    if (this.start !== undefined) return;
+    this.start = start;
+    this.#parent.started();
+  }
+
+  attached(consumer: PartitionConsumer, consumerName?: string): void {
+    if (this.#leaving.signal.aborted) return void consumer.close({ isClean: true });
+    this.consumer = consumer;
+    this.#consumerName ??= consumerName;
+    for (const task of this.#waiting.splice(0)) task(consumer);
+    this.#parent.attached(consumer);
+  }
+
+  get isWritable(): boolean {
+    return this.#parent.isWritable;
+  }
+
+  deliver(entries: readonly Delivery[]): void {
+    const deliveries = this.#parent.joinsChunks ? this.#chunks.join(entries) : entries;
+    const last = deliveries.at(-1);
+    if (last === undefined) return;
+    if (!this.#isDurable) this.#initial = { position: last.entry.position, isInclusive: false };
+    this.#parent.deliver(this, deliveries);
+  }
+
+  discard(): void {
+    this.#parent.discard(this);
+  }
+
+  ended(ending: Ending): void {
+    this.consumer = undefined;
+    // The subscription redelivers them.
+    if (this.#isDurable) this.discard();
+    const hasLostItsPlace = ending.kind === 'moved' && !this.#isDurable && this.#initial === 'latest';
+    this.#parent.lost(this, hasLostItsPlace ? { ...ending, kind: 'serviceRestart' } : ending);
+  }
+
+  acknowledge(ids: readonly MessageIds[]): void {
+    if (this.consumer !== undefined) this.consumer.acknowledge(this.#chunks.withChunks(ids));
+    else this.#whenAttached((consumer) => consumer && this.acknowledge(ids));
+  }
+
+  acknowledgeUpTo(ids: readonly MessageIds[]): void {
+    for (const id of ids) this.#chunks.forgetUpTo(id);
+    this.#whenAttached((consumer) => consumer?.acknowledge(ids, { isCumulative: true }));
+  }
+
+  negativeAcknowledge(ids: readonly MessageIds[], delayMs: number | undefined): void {
+    this.#whenAttached((consumer) => consumer?.negativeAcknowledge(this.#chunks.withChunks(ids), delayMs));
+  }
+
+  async seek(to: SeekTarget): Promise<Position | undefined> {
+    this.discard();
+    const before = this.#initial;
+    const position = await this.call((consumer) => consumer.seek(to));
+    if (position !== undefined && !this.#isDurable && this.#initial === before) this.#initial = { position, isInclusive: false };
+    return position;
+  }
+
+  /** Runs a request in order with the other commands. Rejects with status 503 if the owner or the route goes away first. */
+  call<T>(request: (consumer: PartitionConsumer) => T | Promise<T>): T | Promise<T> {
+    if (this.consumer !== undefined) return request(this.consumer);
+    return new Promise((resolve, reject) => {
+      this.#whenAttached((consumer) => (consumer === undefined ? reject(new Refused(503, ownerLost.reason)) : resolve(request(consumer))));
+    });
+  }
+
+  close(isClean: boolean): void {
+    this.consumer?.close({ isClean });
+    this.consumer = undefined;
+    this.#leaving.abort();
+    for (const task of this.#waiting.splice(0)) task(undefined);
+  }
+
+  #whenAttached(task: (consumer: PartitionConsumer | undefined) => void): void {
+    if (this.consumer !== undefined || this.#leaving.signal.aborted) task(this.consumer);
+    else this.#waiting.push(task);
+  }
+}

@@ -1,0 +1,81 @@
+import type { TopicName } from '@daybook/proto';
+import type { Clock, Logger } from '@daybook/runtime';
+import type { BrokerApi } from '../contract/broker.js';
+import { topicErrors } from '../contract/errors.js';
+import type { ConsumerSession, EndReason, InitialPosition, SubscribeOptions } from '../contract/topic.js';
+import { isChangingHands } from '../front-end/locate-topic.js';
+import { LocalProducer } from './local-producer.js';
+import type { Attachment, ConsumerListener, Ending, PartitionConsumer, ProducerListener, ProducerRequest, TopicOwner } from './topic-owner.js';
+import { ownerLost, subscriptionDeleted, topicDeleted } from './topic-owner.js';
+
+export interface RoutingParts {
+  readonly broker: BrokerApi;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Attaches to the topics of this broker. */
+export class LocalOwner implements TopicOwner {
+  readonly #parts: RoutingParts;
+
+  constructor(parts: RoutingParts) {
+    this.#parts = parts;
+  }
+
+  async addProducer<Tag>({ topic: name, create, signal }: Attachment, request: ProducerRequest, listener: ProducerListener<Tag>): Promise<void> {
+    const topic = await this.#parts.broker.topics.load(name, { create }, request.caller);
+    if (signal.aborted) return;
+    const joining = new LocalProducer(this.#parts, topic, request, listener).join(signal);
+    if (request.accessMode !== 'WaitForExclusive') return joining;
+    joining.catch((error: Error) => {
+      const reason = error.message;
+      listener.ended({ kind: isChangingHands(error) ? 'moved' : topicErrors.PRODUCER_FENCED.is(error) ? 'fenced' : 'serviceRestart', reason });
+    });
+  }
+
+  async subscribe({ topic: name, create, signal }: Attachment, options: SubscribeOptions, listener: ConsumerListener): Promise<void> {
+    const topic = await this.#parts.broker.topics.load(name, { create }, options.caller);
+    if (signal.aborted) return;
+    const end = topic.lastPosition;
+    // "Latest" is fixed now. Resolving it again after a move would skip what was published in between.
+    const initial: InitialPosition = !options.isDurable && options.initial === 'latest' ? { position: end, isInclusive: false } : options.initial;
+    listener.starting(initial);
+    let isEnded = false;
+    const session: ConsumerSession = {
+      get isWritable() {
+        return listener.isWritable;
+      },
+      deliver: (deliveries) => listener.deliver(deliveries),
+      repositioned: () => listener.discard(),
+      ended: (reason) => {
+        isEnded = true;
+        listener.ended(endingOf(reason, name, options.subscription));
+      },
+    };
+    const consumer = await topic.subscribe({ ...options, initial }, session);
+    const attached: PartitionConsumer = {
+      permit: (count) => consumer.permit(count),
+      writable: () => consumer.writable(),
+      acknowledge: (ids, how) => consumer.acknowledge(ids, how),
+      negativeAcknowledge: (ids, delayMs) => consumer.negativeAcknowledge(ids, delayMs),
+      seek: (to) => consumer.seek(to).then(() => consumer.markDelete),
+      query: (question) => (question === 'isEndOfTopic' ? consumer.isEndOfTopic() : consumer.hasPassed(end)),
+      unsubscribe: () => consumer.unsubscribe(),
+      close: (how) => consumer.close(how),
+    };
+    if (!isEnded) listener.attached(attached, consumer.consumerName);
+  }
+}
+
+function endingOf(reason: EndReason | 'outrun', topic: TopicName, subscription: string): Ending {
+  switch (reason) {
+    case 'outrun':
+      return { kind: 'outrun', reason: `Topic ${topic.full} was compacted during the read: restart from the beginning` };
+    case 'topic-deleted':
+      return topicDeleted(topic);
+    case 'subscription-deleted':
+      return subscriptionDeleted(subscription);
+    case 'unloaded':
+      return ownerLost;
+  }
+}

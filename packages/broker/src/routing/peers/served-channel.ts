@@ -1,0 +1,20 @@
+import type { Opening } from '../routes.js';
+import type { Ending } from '../topic-owner.js';
+import type { Body, Handlers, MessageName } from './peer-messages.js';
+
+/** The owner's end of a channel. */
+export interface ServedChannel {
+  send<N extends MessageName>(name: N, body: Body<N>, attachments?: readonly Uint8Array[]): void;
+  /** Closes the session, and tells the other broker why. */
+  end(ending: Ending): void;
+}
+
+/** A producer or consumer that this broker runs for a client of another one. */
+export interface ServedSession {
+  readonly handlers: Handlers;
+  /** Resolves with the owner's id if that is not this broker. */
+  open(how: Opening): Promise<string | undefined>;
+  /** Calls `done` when the topic has taken all that the client has sent. */
+  drain?(done: () => void): void;
+  close(isClean: boolean): void;
+}

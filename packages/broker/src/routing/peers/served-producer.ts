@@ -1,0 +1,101 @@
+import { decodeMessage, type EntryId, type LedgerId, type StoredMessage } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
+import { limitFault } from '../publish-limits.js';
+import { type ProducerClient, RoutedProducer } from '../routed-producer.js';
+import type { Opening, RoutesOptions } from '../routes.js';
+import type { Ending, ProducerRequest } from '../topic-owner.js';
+import { FrameBatch } from './frame-batch.js';
+import { type Handlers, type Outcome, toWireError } from './peer-messages.js';
+import type { ServedChannel, ServedSession } from './served-channel.js';
+
+/** Publishes to a topic of this broker for a client of another one. While the topic is blocked, entries wait here. */
+export class ServedProducer implements ServedSession, ProducerClient<number> {
+  needsOrder = false;
+  readonly #channel: ServedChannel;
+  readonly #clock: Clock;
+  readonly #producer: RoutedProducer<number>;
+  readonly #outcomes = new FrameBatch<Outcome>((outcomes) => this.#report(outcomes));
+  /** Bounded by the sender's window. */
+  readonly #waiting: { readonly entry: Buffer; readonly message: StoredMessage }[] = [];
+  #nextSerial = 0;
+  #isAnnounced = false;
+  #isBlocked = false;
+  #whenDrained: (() => void) | undefined;
+
+  readonly handlers: Handlers = {
+    publish: ({ needsOrder }, entries) => {
+      this.needsOrder ||= needsOrder;
+      for (const entry of entries) this.#waiting.push({ entry, message: decodeMessage(entry) });
+      this.resume();
+    },
+  };
+
+  constructor(options: RoutesOptions, request: ProducerRequest, channel: ServedChannel) {
+    this.#channel = channel;
+    this.#clock = options.clock;
+    this.#producer = new RoutedProducer(options, request, this);
+  }
+
+  open(how: Opening): Promise<string | undefined> {
+    return this.#producer.open(how);
+  }
+
+  drain(done: () => void): void {
+    if (this.#waiting.length === 0) done();
+    else this.#whenDrained = done;
+  }
+
+  close(): void {
+    this.#outcomes.flush();
+    this.#producer.close();
+  }
+
+  resume(): void {
+    if (!this.#isAnnounced) this.#announce();
+    while (this.#waiting.length > 0 && this.#producer.isReady) this.#publishNext();
+    if (this.#waiting.length === 0) this.#whenDrained?.();
+    if (this.#isBlocked === this.#waiting.length > 0) return;
+    this.#isBlocked = !this.#isBlocked;
+    this.#report([]);
+  }
+
+  stored(serial: number, ledgerId: LedgerId, entryId: EntryId): void {
+    this.#outcomes.add([serial, ledgerId, entryId]);
+  }
+
+  failed(serial: number, error: Error): void {
+    this.#outcomes.add([serial, toWireError(error)]);
+  }
+
+  ended(ending: Ending): void {
+    this.#channel.end(ending);
+  }
+
+  #announce(): void {
+    this.#isAnnounced = true;
+    const { producer } = this.#producer.partition(0);
+    const { producerName, topicEpoch } = producer;
+    const lastSequenceId = String(producer.nextSequenceId() - 1n);
+    this.#channel.send('producerAttached', { producerName, topicEpoch, lastSequenceId, payloadBytesMax: this.#payloadBytesMax });
+  }
+
+  #publishNext(): void {
+    const { entry, message } = this.#waiting.shift()!;
+    const { metadata, payload } = message;
+    const { producer } = this.#producer.partition(0);
+    const serial = this.#nextSerial++;
+    // The sender keeps batches within the limit that was last reported.
+    const fault = metadata.messagesInBatch === undefined ? limitFault(producer, payload.length, metadata.deliverAtMs, this.#clock) : undefined;
+    if (fault === undefined) producer.publish(entry, metadata, serial, entry.length);
+    else this.failed(serial, fault);
+  }
+
+  #report(outcomes: readonly Outcome[]): void {
+    this.#channel.send('published', { outcomes, isBlocked: this.#isBlocked, payloadBytesMax: this.#payloadBytesMax });
+  }
+
+  /** JSON has no infinity. */
+  get #payloadBytesMax(): number {
+    return this.#producer.isAttached ? Math.min(this.#producer.partition(0).producer.payloadBytesMax, Number.MAX_SAFE_INTEGER) : 0;
+  }
+}

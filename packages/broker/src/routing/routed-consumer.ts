@@ -1,0 +1,217 @@
+import type { Position, TopicName } from '@daybook/proto';
+import { topicErrors } from '../contract/errors.js';
+import type { Delivery, InitialPosition, SeekTarget, SubscribeOptions } from '../contract/topic.js';
+import { Refused } from '../front-end/error-mapping.js';
+import type { ClientMessageId } from '../front-end/message-id-text.js';
+import { ConsumerRoute, type RouteParent } from './consumer-route.js';
+import { MessageOrigins } from './message-origins.js';
+import { type Opening, Routes, type RoutesOptions } from './routes.js';
+import { type Ending, type PartitionConsumer, type Question, subscriptionDeleted } from './topic-owner.js';
+
+/** The client is paused while so many of its commands wait for an owner. */
+const pendingMax = 20_000;
+/** Acknowledgements have no response. After so many, a query shows whether the owner keeps up. */
+const acknowledgementsPerProbe = 2000;
+
+export interface RoutedConsumerOptions extends RoutesOptions {
+  readonly subscribe: SubscribeOptions;
+  /** For partitions that do not start at `subscribe.initial`. */
+  readonly partitionStarts?: ReadonlyMap<number, InitialPosition> | undefined;
+  /** Entries go on to another broker as they are, which reassembles chunked messages. */
+  readonly isForPeer?: boolean;
+}
+
+export interface TopicStart {
+  readonly topic: TopicName;
+  readonly start: InitialPosition;
+}
+
+export interface ConsumerClient {
+  /** Deliveries from other brokers that are already in flight still arrive while this is false. */
+  readonly isWritable: boolean;
+  /** Called once, when the start in every topic is known. */
+  started(starts: readonly TopicStart[]): void;
+  deliver(topic: TopicName, deliveries: readonly Delivery[]): void;
+  /** Drops what it has not passed on from this topic, and returns the number of messages. */
+  discard(topic: TopicName): number;
+  /** {@link RoutedConsumer.isReady} may have turned true. */
+  resume(): void;
+  ended(ending: Ending): void;
+}
+
+/** A consumer or reader of one topic, or of several on any brokers. */
+export class RoutedConsumer implements PartitionConsumer, RouteParent {
+  readonly #options: RoutedConsumerOptions;
+  readonly #client: ConsumerClient;
+  readonly #routes: Routes<ConsumerRoute>;
+  /** Undefined for a single topic. */
+  readonly #origins: MessageOrigins<ConsumerRoute> | undefined;
+  /** Unused permits in credit flow, shared by all topics. */
+  readonly #pool = {
+    available: 0,
+    take(count: number): void {
+      this.available -= count;
+    },
+  };
+  #isStarted = false;
+  #pendingCount = 0;
+  #unprobedCount = 0;
+  /** The topic that is woken first. It rotates, because that one can take all the room. */
+  #firstIndex = 0;
+
+  constructor(options: RoutedConsumerOptions, client: ConsumerClient) {
+    this.#options = options;
+    this.#client = client;
+    this.#origins = options.spread && new MessageOrigins();
+    const routeTo = (topic: TopicName, isLate: boolean): ConsumerRoute =>
+      new ConsumerRoute(topic, isLate ? 'earliest' : (options.partitionStarts?.get(topic.partition ?? -1) ?? options.subscribe.initial), this);
+    this.#routes = new Routes(options, { needsEveryTopic: false, routeTo, ended: (ending) => client.ended(ending) });
+  }
+
+  /** See {@link Routes.open}. */
+  open(how: Opening): Promise<string | undefined> {
+    return this.#routes.open(how);
+  }
+
+  /** False: the client should send no commands until it is resumed. One of several topics may move without that. */
+  get isReady(): boolean {
+    return this.#pendingCount < pendingMax && (this.#origins !== undefined || this.#routes.all[0]?.consumer !== undefined);
+  }
+
+  permit(count: number): void {
+    if (this.#options.subscribe.flow.kind !== 'credit' || count === 0) return;
+    this.#pool.available = Math.min(this.#pool.available + count, Number.MAX_SAFE_INTEGER);
+    if (this.#origins === undefined) this.#routes.all[0]?.consumer?.permit(count);
+    else this.writable();
+  }
+
+  writable(): void {
+    const { all } = this.#routes;
+    const first = this.#firstIndex++;
+    for (let i = 0; i < all.length; i++) all[(first + i) % all.length]?.consumer?.writable();
+  }
+
+  acknowledge(ids: readonly ClientMessageId[], options?: { readonly isCumulative?: boolean }): void {
+    if (!options?.isCumulative) return void this.#settle(ids, acknowledgeOn);
+    const { type } = this.#options.subscribe;
+    if (type === 'Shared' || type === 'Key_Shared') throw topicErrors.CUMULATIVE_REFUSED();
+    this.#settle(ids, (route, own) => route.acknowledgeUpTo(own));
+  }
+
+  negativeAcknowledge(ids: readonly ClientMessageId[], delayMs?: number): void {
+    this.#settle(ids, (route, own) => route.negativeAcknowledge(own, delayMs));
+  }
+
+  /** A seek to a message moves only that message's topic. */
+  async seek(to: SeekTarget): Promise<Position | undefined> {
+    let routes = this.#routes.all;
+    if (typeof to === 'object' && 'position' in to) {
+      routes = this.#origins?.candidates(to.position, routes) ?? routes;
+      if (routes.length !== 1) throw new Refused(400, 'the message id does not identify its topic: seek to a time, or on one topic');
+    }
+    const positions = await this.#pending(routes.length, Promise.all(routes.map((route) => route.seek(to))));
+    return positions.length === 1 ? positions[0] : undefined;
+  }
+
+  /** True if it holds for every topic. */
+  query(question: Question): boolean | Promise<boolean> {
+    const answers = this.#routes.all.map((route) => route.call((consumer) => consumer.query(question)));
+    if (answers.every((answer) => typeof answer === 'boolean')) return answers.length > 0 && answers.every(Boolean);
+    return this.#pending(answers.length, Promise.allSettled(answers)).then((all) => all.every((one) => one.status === 'fulfilled' && one.value));
+  }
+
+  async unsubscribe(): Promise<void> {
+    const leaving = this.#routes.all.map(async (route) => {
+      await route.call((consumer) => consumer.unsubscribe());
+      this.lost(route, subscriptionDeleted(this.#options.subscribe.subscription));
+    });
+    await this.#pending(leaving.length, Promise.all(leaving));
+  }
+
+  close(how?: { readonly isClean: boolean }): void {
+    this.#routes.close(how?.isClean === true);
+  }
+
+  /** @internal For the routes, as are the public members below. */
+  get isWritable(): boolean {
+    return this.#client.isWritable;
+  }
+
+  get joinsChunks(): boolean {
+    return this.#options.isForPeer !== true;
+  }
+
+  /** Each topic gets an equal share of a window, so that a busy one leaves room for the others. */
+  get subscribeOptions(): SubscribeOptions {
+    const { subscribe, spread } = this.#options;
+    let { flow } = subscribe;
+    if (flow.kind === 'window') flow = { kind: 'window', size: Math.max(1, Math.floor(flow.size / Math.max(1, this.#routes.all.length))) };
+    else if (spread !== undefined) flow = { kind: 'credit', pool: this.#pool };
+    return { ...subscribe, flow, joinsChunks: true };
+  }
+
+  started(): void {
+    const { all } = this.#routes;
+    if (this.#isStarted || all.some(({ start }) => start === undefined)) return;
+    this.#isStarted = true;
+    this.#client.started(all as readonly TopicStart[]);
+  }
+
+  attached(consumer: PartitionConsumer): void {
+    if (this.#origins === undefined && this.#pool.available > 0) consumer.permit(this.#pool.available);
+    this.#client.resume();
+  }
+
+  deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void {
+    if (this.#origins !== undefined) this.#origins.delivered(route, deliveries);
+    else if (this.#options.subscribe.flow.kind === 'credit') for (const { messagesCount } of deliveries) this.#pool.take(messagesCount);
+    this.#client.deliver(route.topic, deliveries);
+  }
+
+  discard(route: ConsumerRoute): void {
+    this.permit(this.#client.discard(route.topic));
+  }
+
+  /** A subscription keeps them unacknowledged. A reader, which may have started in the middle of the message, moves on. */
+  chunksLost(route: ConsumerRoute, ids: readonly Position[]): void {
+    const { logger, subscribe, clock } = this.#options;
+    logger.warn({ topic: route.topic.full, position: ids.at(-1) }, 'a chunked message is incomplete or too large, and is not delivered');
+    if (!subscribe.isDurable) route.acknowledge(ids);
+    // The client will not use the permit that the last chunk has taken.
+    if (this.#origins === undefined) route.consumer?.permit(1);
+    else clock.endOfTurn(() => this.permit(1));
+  }
+
+  lost(route: ConsumerRoute, ending: Ending): void {
+    this.#routes.lost(route, ending);
+    this.#origins?.retain(this.#routes.all);
+  }
+
+  #settle(ids: readonly ClientMessageId[], act: typeof acknowledgeOn): void {
+    const { all } = this.#routes;
+    if (this.#origins === undefined) return void act(all[0] as ConsumerRoute, ids);
+    for (const id of ids) {
+      for (const route of this.#origins.settle(id, all)) {
+        act(route, [id]);
+        if (++this.#unprobedCount === acknowledgementsPerProbe) this.#probe(route);
+      }
+    }
+  }
+
+  #probe(route: ConsumerRoute): void {
+    this.#unprobedCount = 0;
+    void this.#pending(acknowledgementsPerProbe, Promise.allSettled([route.call((consumer) => consumer.query('isEndOfTopic'))]));
+  }
+
+  #pending<T>(count: number, work: Promise<T>): Promise<T> {
+    this.#pendingCount += count;
+    return work.finally(() => {
+      this.#pendingCount -= count;
+      this.#client.resume();
+    });
+  }
+}
+
+function acknowledgeOn(route: ConsumerRoute, ids: readonly ClientMessageId[]): void {
+  route.acknowledge(ids);
+}

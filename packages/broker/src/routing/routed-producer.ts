@@ -1,0 +1,146 @@
+import { type EntryId, type LedgerId, MessageEncoder, type TopicName } from '@daybook/proto';
+import { type Opening, type Route, Routes, type RoutesOptions } from './routes.js';
+import type { Ending, PartitionProducer, ProducerListener, ProducerRequest, TopicOwner } from './topic-owner.js';
+
+export interface ProducerClient<Tag> extends Pick<ProducerListener<Tag>, 'needsOrder' | 'failed' | 'ended'> {
+  /** `partition` is -1 for a plain topic. */
+  stored(tag: Tag, ledgerId: LedgerId, entryId: EntryId, partition: number): void;
+  /** {@link RoutedProducer.isReady} may have turned true. */
+  resume(): void;
+}
+
+/** A partition that is ready for publishing. */
+export interface Partition<Tag> {
+  readonly producer: PartitionProducer<Tag>;
+  readonly encoder: MessageEncoder;
+  /** Use this instead of the producer's: the sequence continues after a move. */
+  nextSequenceId(own?: bigint): bigint;
+}
+
+interface Shared<Tag> {
+  readonly client: ProducerClient<Tag>;
+  readonly routes: Routes<ProducerRoute<Tag>>;
+  readonly detached: Set<Route>;
+}
+
+/** A producer on one topic, or on all partitions of one. */
+export class RoutedProducer<Tag> {
+  readonly #shared: Shared<Tag>;
+  /** The partitions that were used since they last had room. */
+  readonly #used: ProducerRoute<Tag>[] = [];
+
+  constructor(options: RoutesOptions, request: ProducerRequest, client: ProducerClient<Tag>) {
+    const routeTo = (topic: TopicName): ProducerRoute<Tag> => new ProducerRoute(topic, request, this.#shared);
+    const routes = new Routes(options, { needsEveryTopic: true, routeTo, ended: (ending) => client.ended(ending) });
+    this.#shared = { client, routes, detached: new Set() };
+  }
+
+  /** See {@link Routes.open}. */
+  open(how: Opening): Promise<string | undefined> {
+    return this.#shared.routes.open(how);
+  }
+
+  get partitionsCount(): number {
+    return this.#shared.routes.all.length;
+  }
+
+  get isAttached(): boolean {
+    return this.#shared.detached.size === 0;
+  }
+
+  /** False while any partition is moving or full, because the next message may be for that one. */
+  get isReady(): boolean {
+    if (!this.isAttached) return false;
+    const { all } = this.#shared.routes;
+    if (all.length === 1) return (all[0] as ProducerRoute<Tag>).hasRoom;
+    while (this.#used.at(-1)?.hasRoom) this.#used.pop();
+    return this.#used.length === 0;
+  }
+
+  /** Only while {@link isAttached}. The result is valid in this turn. */
+  partition(index: number): Partition<Tag> {
+    const { all } = this.#shared.routes;
+    const route = all[index] as ProducerRoute<Tag>;
+    if (all.length > 1) this.#used.push(route);
+    return route;
+  }
+
+  close(): void {
+    this.#shared.routes.close(true);
+  }
+}
+
+class ProducerRoute<Tag> implements Route, Partition<Tag>, ProducerListener<Tag> {
+  readonly topic: TopicName;
+  producer!: PartitionProducer<Tag>;
+  encoder!: MessageEncoder;
+  readonly #shared: Shared<Tag>;
+  readonly #leaving = new AbortController();
+  #request: ProducerRequest;
+  #lastSequenceId: bigint | undefined;
+  #isDrainAwaited = false;
+
+  constructor(topic: TopicName, request: ProducerRequest, shared: Shared<Tag>) {
+    this.topic = topic;
+    this.#request = request;
+    this.#shared = shared;
+    this.#lastSequenceId = request.initialSequenceId;
+    shared.detached.add(this);
+  }
+
+  attach(owner: TopicOwner, create: boolean): Promise<void> {
+    const target = { topic: this.topic, create, signal: this.#leaving.signal };
+    return owner.addProducer(target, { ...this.#request, initialSequenceId: this.#lastSequenceId }, this);
+  }
+
+  attached(producer: PartitionProducer<Tag>): void {
+    if (this.#leaving.signal.aborted) return void producer.close();
+    const { producerName, topicEpoch } = producer;
+    this.#request = { ...this.#request, producerName: producerName || undefined, topicEpoch };
+    this.producer = producer;
+    this.encoder = new MessageEncoder(producerName);
+    this.#isDrainAwaited = false;
+    this.#shared.detached.delete(this);
+    this.#shared.client.resume();
+  }
+
+  /** If false, the client is resumed later. */
+  get hasRoom(): boolean {
+    if (!this.producer.isFull) return true;
+    if (this.#isDrainAwaited) return false;
+    this.#isDrainAwaited = true;
+    this.producer.onDrain(() => {
+      this.#isDrainAwaited = false;
+      this.#shared.client.resume();
+    });
+    return false;
+  }
+
+  nextSequenceId(own?: bigint): bigint {
+    this.#lastSequenceId = this.producer.nextSequenceId(own);
+    return this.#lastSequenceId;
+  }
+
+  get needsOrder(): boolean {
+    return this.#shared.client.needsOrder;
+  }
+
+  stored(tag: Tag, ledgerId: LedgerId, entryId: EntryId): void {
+    this.#shared.client.stored(tag, ledgerId, entryId, this.topic.partition ?? -1);
+  }
+
+  failed(tag: Tag, error: Error): void {
+    this.#shared.client.failed(tag, error);
+  }
+
+  ended(ending: Ending): void {
+    this.#shared.detached.add(this);
+    this.#shared.routes.lost(this, ending);
+  }
+
+  close(): void {
+    if (!this.#shared.detached.has(this)) this.producer.close();
+    this.#shared.detached.add(this);
+    this.#leaving.abort();
+  }
+}

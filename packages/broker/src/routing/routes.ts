@@ -1,0 +1,201 @@
+import type { Watch } from '@daybook/metadata';
+import type { TopicName } from '@daybook/proto';
+import { DaybookError, forEachOf } from '@daybook/runtime';
+import { topicErrors } from '../contract/errors.js';
+import { Refused } from '../front-end/error-mapping.js';
+import { atOwner, isPassing } from '../front-end/locate-topic.js';
+import { LocalOwner, type RoutingParts } from './local-owner.js';
+import { type Ending, type TopicOwner, topicDeleted } from './topic-owner.js';
+import type { TopicSet } from './topic-sets.js';
+
+const attachingAtOnceMax = 32;
+const refreshAgainMs = 1000;
+/** How long a route waits for a topic that was unloaded or added. */
+const movePatienceMs = 30_000;
+
+export interface RoutesOptions extends RoutingParts {
+  /** The topic that the client named, or the first of them. */
+  readonly topic: TopicName;
+  /** Undefined: only `topic`, and only while this broker serves it. */
+  readonly spread?: Spread | undefined;
+}
+
+/** Topics that may be on any broker. */
+export interface Spread {
+  readonly topics: TopicSet;
+  ownerAt(brokerId: string): Promise<TopicOwner>;
+}
+
+/** A producer's or consumer's part in one topic. It outlives moves of the topic. */
+export interface Route {
+  readonly topic: TopicName;
+  attach(owner: TopicOwner, create: boolean): Promise<void>;
+  close(isClean: boolean): void;
+}
+
+export interface RoutesUser<R> {
+  /** Whether losing one topic ends all. */
+  readonly needsEveryTopic: boolean;
+  /** `isLate`: the topic has appeared after the client connected. */
+  routeTo(topic: TopicName, isLate: boolean): R;
+  ended(ending: Ending): void;
+}
+
+export interface Opening {
+  readonly create: boolean;
+  /** How long to wait for a topic that is changing owners. */
+  readonly patienceMs: number;
+  isOver?(): boolean;
+}
+
+/** Keeps one route attached to each topic of a set, while topics move, appear and are deleted. */
+export class Routes<R extends Route> {
+  /** The partitions of a topic are in order. */
+  all: readonly R[] = [];
+  readonly #options: RoutesOptions;
+  readonly #user: RoutesUser<R>;
+  #watch: Watch | undefined;
+  /** True at first: changes wait until the initial routes are attached. */
+  #isRefreshing = true;
+  #isChanged = false;
+  #isClosed = false;
+
+  constructor(options: RoutesOptions, user: RoutesUser<R>) {
+    this.#options = options;
+    this.#user = user;
+  }
+
+  /** Attaches every route or none. Without a spread, resolves with the owner's id if that is another broker. */
+  async open(how: Opening): Promise<string | undefined> {
+    const { spread, topic } = this.#options;
+    this.#watch = spread?.topics.watch(() => this.#changed());
+    let elsewhere: string | undefined;
+    try {
+      const names = spread === undefined ? [topic] : await spread.topics.list();
+      const create = how.create && spread?.topics.isOpen !== true;
+      await forEachOf(this.#add(names, false), Math.min(names.length, attachingAtOnceMax), async (route) => {
+        elsewhere = await this.#attach(route, { ...how, create });
+      });
+    } catch (error) {
+      this.close(true);
+      throw error;
+    }
+    void this.#refresh();
+    return elsewhere;
+  }
+
+  /** A route has lost its producer or consumer. */
+  lost(route: R, ending: Ending): void {
+    if (this.#isClosed || !this.all.includes(route)) return;
+    const isDeleted = ending.kind === 'topicDeleted' || ending.kind === 'subscriptionDeleted';
+    if (ending.kind === 'moved') this.#reattach(route).catch((error: unknown) => this.#fail(error));
+    else if (isDeleted && !this.#user.needsEveryTopic) this.#drop(route, ending);
+    else this.#end(ending);
+  }
+
+  close(isClean: boolean): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#watch?.stop();
+    for (const route of this.all) route.close(isClean);
+  }
+
+  /** Adds all missing routes at once, so that a producer never sees a partition count that the topic did not have. */
+  #add(names: readonly TopicName[], isLate: boolean): readonly R[] {
+    if (this.#isClosed) return [];
+    const missing = new Map(names.map((name) => [name.full, name]));
+    for (const { topic } of this.all) missing.delete(topic.full);
+    const added = Array.from(missing.values(), (name) => this.#user.routeTo(name, isLate));
+    this.all = [...this.all, ...added];
+    return added;
+  }
+
+  #remove(route: R): void {
+    this.all = this.all.filter((other) => other !== route);
+    route.close(true);
+  }
+
+  #drop(route: R, ending: Ending): void {
+    const isTopicDeleted = ending.kind === 'topicDeleted';
+    if (this.all.length === 1 && !(isTopicDeleted && this.#options.spread?.topics.isOpen)) return void this.#end(ending);
+    this.#remove(route);
+    // The topic may exist again by now, or its broker may not have heard of it yet.
+    if (isTopicDeleted) void this.#refreshLater();
+  }
+
+  #end(ending: Ending): void {
+    if (this.#isClosed) return;
+    this.#user.ended(ending);
+    this.close(true);
+  }
+
+  #fail(error: unknown): void {
+    const { logger, topic } = this.#options;
+    const isExpected = error instanceof DaybookError || error instanceof Refused;
+    if (!isExpected) logger.error({ error, topic: topic.full }, 'a session could not be attached to its topic');
+    this.#end({ kind: 'serviceRestart', reason: isExpected ? error.message : `Topic ${topic.full} cannot be served: connect again` });
+  }
+
+  #changed(): void {
+    this.#isChanged = true;
+    if (!this.#isRefreshing) void this.#refresh();
+  }
+
+  async #refresh(): Promise<void> {
+    this.#isRefreshing = true;
+    while (this.#isChanged && !this.#isClosed) {
+      this.#isChanged = false;
+      try {
+        const names = (await this.#options.spread?.topics.list()) ?? [];
+        await Promise.all(this.#add(names, true).map((route) => this.#reattach(route).catch((error: unknown) => this.#notAdded(route, error))));
+      } catch (error) {
+        // The routes of a deleted topic report that themselves.
+        if (!topicErrors.NOT_FOUND.is(error)) this.#refreshFailed(error);
+      }
+    }
+    this.#isRefreshing = false;
+  }
+
+  #notAdded(route: R, error: unknown): void {
+    if (this.#user.needsEveryTopic) return void this.#fail(error);
+    this.#remove(route);
+    this.#refreshFailed(error);
+  }
+
+  #refreshFailed(error: unknown): void {
+    if (error instanceof DaybookError && error.retry === 'later') void this.#refreshLater();
+    else this.#fail(error);
+  }
+
+  async #refreshLater(): Promise<void> {
+    await this.#options.clock.sleep(refreshAgainMs);
+    this.#changed();
+  }
+
+  async #reattach(route: R): Promise<void> {
+    try {
+      const elsewhere = await this.#attach(route, { create: false, patienceMs: movePatienceMs });
+      if (elsewhere !== undefined) this.#end({ kind: 'moved', reason: `Topic ${route.topic.full} is served by another broker now: connect again` });
+    } catch (error) {
+      if (!topicErrors.NOT_FOUND.is(error) && !(error instanceof Refused && error.status === 404)) throw error;
+      this.lost(route, topicDeleted(route.topic));
+    }
+  }
+
+  /** A new client is refused at once if its name or place is taken. One that moves waits for it. */
+  async #attach(route: R, how: Opening): Promise<string | undefined> {
+    const { broker, clock, spread } = this.#options;
+    const { create, patienceMs } = how;
+    const { topic } = route;
+    const passes = (error: unknown): boolean => (error instanceof Refused ? error.status === 503 : isPassing(error, { withPlaces: !create }));
+    const isOver = (): boolean => this.#isClosed || how.isOver?.() === true;
+    // A non-persistent topic does not exist on its next owner.
+    const atPeer = spread && (async (brokerId: string) => route.attach(await spread.ownerAt(brokerId), create || topic.domain !== 'persistent'));
+    const done = await atOwner(
+      { broker, clock, topic, patienceMs, passes, isOver },
+      () => route.attach(new LocalOwner(this.#options), create),
+      atPeer,
+    );
+    return done.kind === 'elsewhere' ? done.brokerId : undefined;
+  }
+}
