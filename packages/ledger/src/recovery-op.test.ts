@@ -375,3 +375,24 @@ t.test('recovery: E > Qw, long tail with Qa copies each, one bookie away → all
     t.same(await world.run(readTexts(reader)), numbered(40));
   }
 });
+
+t.test('recovery: bookies that are slow per entry are not asked for the same chunks over and over', async (t) => {
+  const world = new SimWorld();
+  const { writer } = await writerWith(world, 0);
+  let requestedCount = 0;
+  for (const name of ['b1', 'b2', 'b3']) {
+    await plant(world, name, writer.ledgerId, 0, 2_000, -1);
+    const bookie = world.cluster.bookie(name);
+    const connection = bookie.connect();
+    const read = connection.service.read.bind(connection.service);
+    connection.service.read = async (request) => {
+      requestedCount += request.entryIds.length;
+      await world.clock.sleep(request.entryIds.length);
+      return read(request);
+    };
+    bookie.connect = () => connection;
+  }
+  const reader = await world.run(world.cluster.connect().client.openWithRecovery(writer.ledgerId, { password }));
+  t.equal(reader.lastAddConfirmed, 1_999);
+  t.ok(requestedCount >= 2_000 && requestedCount < 10_000, `${requestedCount} entries were requested`);
+});

@@ -29,6 +29,7 @@ const bytesPerVerdict = 8 * 1024;
 const chunksAhead = 4;
 /** A replica that was asked for a whole chunk is given this long before others are asked, and again when one of those has shown that there is something. */
 const chunkGraceMs = 20;
+const chunkGraceMsMax = 2_000;
 
 type Found = readonly Buffer[];
 const nothing: Found = [];
@@ -53,6 +54,7 @@ export class RecoveryReader {
   /** Ascending, without a gap. */
   #chunks: Chunk[] = [];
   #chunksCount = 0;
+  #graceMs = chunkGraceMs;
   /** The entry after the newest that any bookie has told of: nothing is read ahead from there on, as long as nothing is found there. */
   #expectedEnd = Number.POSITIVE_INFINITY;
   /** Begun early, as the ledger seems to end there. */
@@ -112,11 +114,13 @@ export class RecoveryReader {
 
   /** Some replica showed the first entry: the chunk is probably about to come. */
   async #preferChunk(first: EntryId, chunk: Chunk, some: Found): Promise<Found> {
-    const found = await within(this.#d.clock, chunkGraceMs, chunk.found);
+    const found = await within(this.#d.clock, this.#graceMs, chunk.found);
     if (found !== undefined) return found.length > some.length ? found : some;
     // From now on others are asked, also for the chunks that are on their way.
     this.#doubtful.add(this.#preferred(first, chunk.number));
     this.#chunks = [];
+    // If every replica is this slow, requesting the chunks again only slows them further.
+    this.#graceMs = Math.min(chunkGraceMsMax, this.#graceMs * 4);
     return some;
   }
 
