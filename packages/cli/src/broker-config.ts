@@ -58,6 +58,23 @@ export const metadataSettings = {
 /** Settings of `daybook broker`. */
 export const brokerProcessConfigSchema = z.strictObject({
   ...metadataSettings,
+  bookkeeperMetadataServiceUri: z
+    .string()
+    .refine(
+      (uri) => /^(zk(\+(hierarchical|null))?:\/\/[^/]+(\/.+)?\/ledgers\/?|metadata-store:zk:.+)$/.test(uri),
+      'expected zk+hierarchical://HOST:PORT[;HOST:PORT...][/PATH]/ledgers',
+    )
+    .optional()
+    .describe(
+      'The `metadataServiceUri` of an existing BookKeeper cluster, such as `zk+hierarchical://HOST:PORT/ledgers`. Defaults to `/ledgers` under `metadata`.',
+    ),
+  nettyMaxFrameSizeBytes: z
+    .int()
+    .min(2 * 1024 * 1024)
+    .optional()
+    .describe(
+      'The setting of that name on Apache bookies. `maxMessageSize` is kept 65 KiB below it. Defaults to 5 MiB if an Apache bookie is registered at start-up.',
+    ),
   host: z.string().min(1).default('127.0.0.1').describe('Address to listen on. The default accepts local connections only.'),
   port: z.int().min(0).max(65_535).default(8080).describe('Port for WebSocket and REST; 0 picks a free port.'),
   advertisedAddress: advertisedAddress.describe('`host:port` that clients and other brokers connect to. Defaults to `host` and `port`.'),

@@ -4,6 +4,7 @@ import { createBookieRegistry } from '@daybook/metadata';
 import { Lifecycle } from '@daybook/runtime';
 import { brokerProcessConfigSchema } from './broker-config.js';
 import { startBrokerNode } from './broker-node.js';
+import { fittingMessageSize, openBrokerMetadata } from './external-bookkeeper.js';
 import { advertised, chosenPort, reachable } from './free-port.js';
 import { withKeysRead } from './key-files.js';
 import { announceReady, beginServing, closeWhenSilent, untilAskedToEnd } from './life.js';
@@ -36,14 +37,15 @@ export async function runBroker(options: BrokerOptions): Promise<void> {
     refuseStrangers(config);
     const room = new WaitingRoom({ ...parts, host: config.host, port });
     lifecycle.onClose('waiting room', () => room.close());
-    const store = await room.awaitMetadata(config);
+    const store = await openBrokerMetadata(room, config);
     await lifecycle.start({ name: 'metadata', close: () => store.close() });
     const registry = await createBookieRegistry(store, { clock, logger });
     await lifecycle.start({ name: 'bookie registry', close: () => registry.close() });
     await room.close();
+    const maxMessageSize = fittingMessageSize(config, registry, logger);
     const node = await startBrokerNode({
       parts,
-      config: withKeysRead(brokerConfigSchema.parse(settingsOf(brokerConfigSchema, config))),
+      config: withKeysRead(brokerConfigSchema.parse(settingsOf(brokerConfigSchema, { ...config, maxMessageSize }))),
       store,
       registry,
       connect: (bookie) => connectGrpcBookie(bookie, parts),

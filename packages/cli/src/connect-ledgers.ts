@@ -1,12 +1,15 @@
 import { BookiePool, type ConnectBookie, createLedgerClient, type LedgerClient, type LedgerClientOptions } from '@daybook/ledger';
+import { connectApacheBookie } from '@daybook/ledger/apache';
 import type { GrpcBookieOptions } from '@daybook/ledger/grpc';
 import type { RepairRequests } from '@daybook/ledger/repair';
 import {
   type BookieRegistry,
   type BookieTopology,
+  checkLedgerLayout,
   createBookieRegistry,
   createBookieTopology,
   createLedgerRecords,
+  isCurrentApacheBookie,
   type LedgerRecords,
   type MetadataStore,
 } from '@daybook/metadata';
@@ -29,7 +32,7 @@ interface ConnectOptions {
   store: MetadataStore;
   /** Of the caller, who closes it. Default: an own one. */
   registry?: BookieRegistry;
-  /** Default: over gRPC. */
+  /** For Daybook's bookies. Default: over gRPC. */
   connect?: ConnectBookie;
   client?: Partial<LedgerClientOptions>;
 }
@@ -37,8 +40,11 @@ interface ConnectOptions {
 /** A ledger client of this process, and what it is made of; all of it ends with `lifecycle`. */
 export async function connectLedgers(lifecycle: Lifecycle, { parts, store, client = {}, ...given }: ConnectOptions): Promise<ConnectedLedgers> {
   const { clock, random, logger } = parts;
+  await checkLedgerLayout(store);
   const registry = given.registry ?? (await ownRegistry(lifecycle, parts, store));
-  const connect = given.connect ?? (await overGrpc(parts));
+  const connectOwn = given.connect ?? (await overGrpc(parts));
+  const connect: ConnectBookie = (bookie) =>
+    bookie.isApache ? connectApacheBookie(bookie, { ...parts, isCurrent: () => isCurrentApacheBookie(store, bookie) }) : connectOwn(bookie);
   const bookies = new BookiePool({ clock, registry, connect, logger });
   lifecycle.onClose('bookie connections', () => bookies.close());
   const records = createLedgerRecords(store);

@@ -73,6 +73,7 @@ export class WaitingRoom {
 
   #open(): Promise<void> {
     const { host, port, logger } = this.#options;
+    if (this.#isOpen) return Promise.resolve();
     return new Promise((resolve) => {
       this.#server.once('error', (error) => {
         logger.warn({ error, port }, 'cannot serve health checks while waiting for the metadata store');

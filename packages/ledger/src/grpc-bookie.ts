@@ -26,7 +26,7 @@ import {
   type ReadRequest,
   type WriteLacRequest,
 } from '@daybook/proto';
-import { type Clock, type DaybookError, defineErrors, type Logger, silentLogger } from '@daybook/runtime';
+import { type Clock, type DaybookError, type Logger, silentLogger } from '@daybook/runtime';
 import { rareWarnings } from '@daybook/runtime/real';
 import {
   type ChannelCredentials,
@@ -41,27 +41,11 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { AppendStream, type AppendTransport, type AppendTransportEvents } from './append-stream.js';
+import { bookieAccessErrors } from './bookie-access-errors.js';
 import type { BookieConnection } from './bookie-pool.js';
 import { ReadStream, type ReadTransport, type ReadTransportEvents } from './read-stream.js';
 
-/** Why a bookie takes nothing from this process, whatever it asks. */
-export const bookieAccessErrors = defineErrors('BOOKIE_ACCESS', {
-  NO_CERTIFICATE: {
-    retry: 'never',
-    text: (bookieId: string) =>
-      `bookie ${bookieId} requires TLS with a cluster certificate: configure this process with bookkeeperTLSCertificateFilePath, ` +
-      'bookkeeperTLSKeyFilePath and bookkeeperTLSTrustCertsFilePath',
-  },
-  BAD_CERTIFICATE: {
-    retry: 'never',
-    text: (bookieId: string, detail: string) => `the TLS connection to bookie ${bookieId} failed: ${detail}`,
-  },
-  OTHER_SECRET: {
-    retry: 'never',
-    text: (bookieId: string) =>
-      `bookie ${bookieId} requires the cluster secret, which is missing or different in this process: set the same clusterSecret, or DAYBOOK_CLUSTER_SECRET`,
-  },
-});
+export { bookieAccessErrors };
 
 export interface GrpcBookieOptions {
   clock: Clock;

@@ -15,6 +15,8 @@ export interface RegisteredBookie {
   isWritable: boolean;
   /** Its gRPC service takes only encrypted connections, from who has a certificate of the cluster. */
   isEncrypted?: boolean;
+  /** A bookie of Apache BookKeeper: `address` speaks only its protocol, and `isEncrypted` means that it offers TLS. */
+  isApache?: boolean;
   /** Absent if it is the level of this build. */
   featureLevel?: number;
 }

@@ -144,7 +144,7 @@ t.test('bookie registry: listing suddenly empty -> kept until it has been empty 
   registry.close();
 });
 
-t.test("bookie registry: a record that cannot be read, or BookKeeper's own -> left out, the others stay", async (tt) => {
+t.test('bookie registry: an unreadable record is left out, and an empty one is an Apache bookie', async (tt) => {
   const { clock, open } = setup();
   const store = open();
   const warnings: unknown[] = [];
@@ -153,7 +153,10 @@ t.test("bookie registry: a record that cannot be read, or BookKeeper's own -> le
   await store.put(`${paths.availableBookies}/theirs:3181`, Buffer.from(''), 'absent');
   await registerBookie(store, b(1), { clock });
   const registry = await createBookieRegistry(open(), { clock, logger: { warn: (...args: unknown[]) => void warnings.push(args) } });
-  tt.strictSame(registry.list(), [b(1)]);
+  tt.strictSame(registry.list(), [
+    b(1),
+    { bookieId: 'theirs:3181', address: 'theirs:3181', httpAddress: '', incarnation: 'apache-unknown', isWritable: true, isApache: true },
+  ]);
   tt.equal(warnings.length, 2);
   registry.close();
 });

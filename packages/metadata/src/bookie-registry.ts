@@ -1,5 +1,6 @@
 import { asBookieId, type BookieId, bookieId, protoErrors } from '@daybook/proto';
 import type { Clock, Logger, Timer } from '@daybook/runtime';
+import { readApacheBookie } from './apache-bookies.js';
 import { decodeBookieRecord, type RegisteredBookie } from './bookie-record.js';
 import type { MetadataStore, Watch } from './metadata-store.js';
 import { paths } from './paths.js';
@@ -165,7 +166,9 @@ class StoredBookieRegistry implements BookieRegistry {
       const known = bookieId(id);
       const record = await this.#store.get(isWritable ? paths.availableBookie(known) : paths.readOnlyBookie(known));
       // Gone since the listing: the watch brings us back.
-      return record && decodeBookieRecord(known, record.value, isWritable);
+      return (
+        record && (decodeBookieRecord(known, record.value, isWritable) ?? (await readApacheBookie(this.#store, known, record.value, isWritable)))
+      );
     } catch (error) {
       if (!(error instanceof RangeError) && !protoErrors.SERVICE_INFO_MALFORMED.is(error)) throw error;
       this.#logger?.warn({ bookieId: id, err: error }, 'ignoring a bookie whose registration cannot be read');

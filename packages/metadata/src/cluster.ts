@@ -31,6 +31,12 @@ export async function readInstanceId(store: MetadataStore): Promise<string> {
   return id.value.toString();
 }
 
+/** Rejects with `CLUSTER_UNKNOWN_LAYOUT` if the bookies look for ledgers elsewhere: they would garbage-collect ours. */
+export async function checkLedgerLayout(store: MetadataStore): Promise<void> {
+  const found = await store.get(paths.layout);
+  if (found !== undefined) checkLayout(found.value);
+}
+
 /** Proofs of identity, one per bookie. */
 export interface CookieRecords {
   read(bookieId: BookieId): Promise<{ bytes: Buffer; version: number } | undefined>;

@@ -46,7 +46,7 @@ const auditorSilentMs = 45_000;
 export function departureObstacle({ state, sinceMs, progress }: Departure, nowMs: number): string | undefined {
   if (state === 'left') return undefined;
   const isForgotten = nowMs - Math.max(progress?.lookedAtMs ?? 0, sinceMs) > auditorSilentMs;
-  return isForgotten ? 'autorecovery is not running: start `daybook autorecovery`' : progress?.heldUpBy;
+  return isForgotten ? 'autorecovery is not running: start `daybook autorecovery`, and stop that of Apache BookKeeper, if any' : progress?.heldUpBy;
 }
 
 /** The bookies that are leaving or have left, as written in the metadata: the wish survives whoever had it, and whoever works on it. */

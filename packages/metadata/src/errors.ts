@@ -32,6 +32,15 @@ export const clusterErrors = defineErrors('CLUSTER', {
       `the cluster uses an unsupported ledger layout (${layout}); Daybook supports HierarchicalLedgerManagerFactory:1. Choose another metadata path`,
   },
   NOT_INITIALISED: { retry: 'later', text: () => 'there is no cluster at this metadata path yet: initialise it first, or check the path' },
+  NO_BOOKKEEPER: {
+    retry: 'later',
+    text: () => 'there is no BookKeeper cluster at bookkeeperMetadataServiceUri: use the metadataServiceUri of the bookies',
+  },
+  OTHER_LEDGERS: {
+    retry: 'never',
+    text: (expected: string, found: string) =>
+      `the topics in this metadata store are stored in BookKeeper cluster ${expected}, but the configured cluster is ${found}: correct bookkeeperMetadataServiceUri`,
+  },
   ID_MISMATCH: {
     retry: 'later',
     text: (expected: string, found: string) =>

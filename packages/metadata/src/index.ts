@@ -1,3 +1,4 @@
+export { isCurrentApacheBookie } from './apache-bookies.js';
 export {
   type BookieRack,
   type BookieRacks,
@@ -12,7 +13,7 @@ export {
 export { decodeBookieRecord, encodeBookieRecord, inProcessBookie, type RegisteredBookie } from './bookie-record.js';
 export { type BookieRegistration, type RegistrationOptions, registerBookie } from './bookie-registration.js';
 export { type BookieRegistry, type BookieRegistryOptions, createBookieRegistry } from './bookie-registry.js';
-export { type CookieRecords, createCookieRecords, initialiseCluster, readInstanceId } from './cluster.js';
+export { type CookieRecords, checkLedgerLayout, createCookieRecords, initialiseCluster, readInstanceId } from './cluster.js';
 export { deleteKey } from './delete-key.js';
 export {
   type BookieMember,
@@ -29,6 +30,7 @@ export { type Feature, featureLevels, ownFeatureLevel, unadvertisedLevelMax } fr
 export { type ElectionOptions, type ElectionState, LeaderElection } from './leader-election.js';
 export { blockOfLedgerId, LedgerIds } from './ledger-ids.js';
 export { createLedgerRecords, type LedgerRecords, type VersionedLedger } from './ledger-records.js';
+export { withLedgerStore } from './ledger-store.js';
 export { decodeHolder, encodeHolder } from './lock-holder.js';
 export { type MemoryFaults, type MemorySessionOptions, MemoryStore, MemoryTree, noFaults } from './memory-store.js';
 export { pathBytesMax } from './metadata-path.js';

@@ -60,6 +60,8 @@ export interface Versioned {
   ownEphemeral: boolean;
   /** At least the number that the next sequential value below this one gets, when all of them are. Also tells how far a store's history has come. */
   nextSequence: number;
+  /** Identifies the last write. Unlike `version`, it differs after the key is deleted and created again. ZooKeeper only. */
+  writeId?: string;
 }
 
 /** `absent`: must not exist; a number: must have that version; `any`: replace whatever is there or create it. */

@@ -12,6 +12,8 @@ export const paths = {
   ledgers: '/ledgers',
   layout: '/ledgers/LAYOUT',
   instanceId: '/ledgers/INSTANCEID',
+  /** The instance id of the BookKeeper cluster that holds the brokers' ledgers, if its metadata is elsewhere. */
+  ledgersInstanceId: '/daybook/ledgers-instance-id',
   /** Parent of the ephemeral keys of writable bookies, and of `readonly`. */
   availableBookies: '/ledgers/available',
   readOnlyBookies: '/ledgers/available/readonly',
@@ -36,6 +38,7 @@ export const paths = {
   replicationLock: (id: number | bigint) => `/ledgers/underreplication/locks/urL${digits(id, 10)}`,
   /** The election as BookKeeper's tools look at it: the lowest vote leads, and its parent names the leader. */
   auditorElection: { leader: '/ledgers/underreplication/auditorelection/V_0000000000', term: '/ledgers/underreplication/auditorelection' },
+  auditorVote: (name: string) => `/ledgers/underreplication/auditorelection/${namePart(name)}`,
   autoRecoveryDisabled: '/ledgers/underreplication/disable',
   lostBookieRecoveryDelay: '/ledgers/underreplication/lostBookieRecoveryDelay',
   /** The delay as the configuration of a process said it last. */

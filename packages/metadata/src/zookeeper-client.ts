@@ -125,6 +125,7 @@ export class ZooKeeperClient {
     return {
       value: data === undefined || data === null ? Buffer.alloc(0) : Buffer.from(data),
       version: stat.version,
+      writeId: stat.mzxid.toString('hex'),
       owner: stat.ephemeralOwner,
       // ZooKeeper tells changes of the list of children, twice those it made less those that are there. Sequential names carry the number made.
       childrenMade: (stat.cversion + stat.numChildren) / 2,
@@ -363,6 +364,8 @@ export interface NodeData {
   owner: Buffer;
   /** How many children it ever had. */
   childrenMade: number;
+  /** The zxid of the last write. */
+  writeId: string;
 }
 
 /** An answer of ZooKeeper other than success, by its name in the protocol (`NO_NODE`), or the loss of the connection before the answer. */
@@ -453,6 +456,7 @@ type Done<T> = (error: unknown, result: T) => void;
 interface LibraryStat {
   version: number;
   cversion: number;
+  mzxid: Buffer;
   numChildren: number;
   ephemeralOwner: Buffer;
 }

@@ -93,8 +93,8 @@ export class ZooKeeperStore implements MetadataStore {
     return await this.#perform(path, 0, async (client) => {
       const data = await absentAs(undefined, client.getData(this.#full(path)));
       if (data === undefined) return undefined;
-      const { value, version, owner, childrenMade } = data;
-      return { value, version, ownEphemeral: owner.equals(client.sessionId), nextSequence: childrenMade };
+      const { value, version, owner, childrenMade, writeId } = data;
+      return { value, version, ownEphemeral: owner.equals(client.sessionId), nextSequence: childrenMade, writeId };
     });
   }
 

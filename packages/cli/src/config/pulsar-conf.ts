@@ -10,12 +10,13 @@ const aliases: readonly Alias[] = [
   ['bindAddress', 'host'],
   ['httpServerPort', 'httpPort'],
   ['metadataStoreUrl', 'metadata', zooKeeperUrl],
-  ['metadataServiceUri', 'metadata', (uri) => zooKeeperUrl(uri.replace(/\/ledgers\/?$/, ''))],
+  ['metadataServiceUri', 'metadata', ledgersParentUrl],
   ['zookeeperServers', 'metadata', zooKeeperUrl],
   ['zkServers', 'metadata', zooKeeperUrl],
   ['zooKeeperSessionTimeoutMillis', 'metadataSessionTimeoutMs', (ms) => (Number(ms) <= 0 ? undefined : ms)],
   ['metadataStoreSessionTimeoutMillis', 'metadataSessionTimeoutMs'],
   ['zkTimeout', 'metadataSessionTimeoutMs'],
+  ['bookkeeper_nettyMaxFrameSizeBytes', 'nettyMaxFrameSizeBytes'],
   ['journalDirectory', 'journalDirectories'],
   ['flushInterval', 'flushIntervalMs'],
   ['diskCheckInterval', 'diskCheckIntervalMs'],
@@ -28,6 +29,11 @@ function zooKeeperUrl(value: string): string {
   const url = value.replace(/^metadata-store:/, '');
   if (/^(etcd|rocksdb|memory|oxia)(\+\w+)?:(?!\d)/.test(url)) return url;
   return `zk://${url.replace(/^zk(\+\w+)?:(\/\/|(?!\d+([,/]|$)))/, '').replaceAll(';', ',')}`;
+}
+
+/** Converts BookKeeper's metadata service URI to the URL of the store that contains `/ledgers`. */
+export function ledgersParentUrl(uri: string): string {
+  return zooKeeperUrl(uri.replace(/\/ledgers\/?$/, ''));
 }
 
 export interface ConfTarget {

@@ -100,14 +100,15 @@ export function metadataFacts(id: LedgerId, metadata: LedgerMetadata): object {
 }
 
 /** The registered record itself, also of bookies that are not ours. */
-export async function endpointFacts({ store }: ClusterSession, id: string): Promise<object | undefined> {
+export async function endpointFacts({ store, registry }: ClusterSession, id: string): Promise<object | undefined> {
   const name = bookieId(id);
   for (const [path, isWritable] of [
     [paths.availableBookie(name), true],
     [paths.readOnlyBookie(name), false],
   ] as const) {
     const found = await store.get(path);
-    if (found !== undefined) return decodeBookieRecord(name, found.value, isWritable) ?? { bookieId: name, isWritable, isDaybook: false };
+    if (found !== undefined)
+      return decodeBookieRecord(name, found.value, isWritable) ?? { ...registry.get(name), bookieId: name, isWritable, isDaybook: false };
   }
   return undefined;
 }

@@ -61,6 +61,8 @@ export class Auditor {
 
 /** Who the auditor is; undefined without one. */
 export async function readAuditor(store: MetadataStore): Promise<string | undefined> {
-  const found = await store.get(paths.auditorElection.leader);
+  // Apache's candidates cast sequential votes, and the lowest one wins.
+  const [vote] = await store.children(paths.auditorElection.term);
+  const found = vote === undefined ? undefined : await store.get(paths.auditorVote(vote));
   return found && (decodeHolder(found.value) ?? 'somebody');
 }

@@ -99,7 +99,8 @@ export interface AutoRecovery {
 
 export async function startAutoRecovery(parts: RepairParts, options: AutoRecoveryOptions = {}): Promise<AutoRecovery> {
   const tools = await openRepairTools(parts, options);
-  await tools.settings.configureDelay(options.lostBookieRecoveryDelaySeconds ?? 0);
+  const inherits = parts.registry.list().some(({ isApache }) => isApache);
+  await tools.settings.configureDelay(options.lostBookieRecoveryDelaySeconds ?? 0, { inherits });
   const placementProblem = options.placementProblem ?? tools.placement.problemOf;
   const placementImprovable: AuditorOptions['placementImprovable'] = (sizes, ensemble) =>
     tools.placement.improvements({ sizes, ensemble, avoided: [] }).length > 0;

@@ -56,6 +56,7 @@ export class DepartureAudit {
     if (unlisted.length > 0) await this.#list(unlisted, stop);
     await this.#lookAtLeft(stop);
     for (const departure of quiet) await this.#tell(departure, quiet);
+    for (const departure of departures) await this.#requestReadOnly(departure);
     if (departures.length === 0) return undefined;
     const leftCount = quiet.reduce((sum, { bookieId }) => sum + (this.#leaving.get(bookieId)?.left.size ?? 0), 0);
     return Math.max(pollMsMin, Math.min(pollMsMax, (leftCount * 1_000) / recordsPerSecond));
@@ -74,6 +75,17 @@ export class DepartureAudit {
       this.#quietSinceMs.set(departure.bookieId, sinceMs);
       return nowMs - sinceMs >= quietMs;
     });
+  }
+
+  /** An Apache bookie knows nothing of departures, and any client may place new ledgers on it while it is writable. */
+  async #requestReadOnly(departure: Departure): Promise<void> {
+    const { registry, departures, clock } = this.#d;
+    const bookie = registry.get(departure.bookieId);
+    if (!bookie?.isApache || !bookie.isWritable) return;
+    const heldUpBy =
+      'this Apache bookie is still writable: PUT {"readOnly":true} to its /api/v1/bookie/state/readonly, or restart it with forceReadOnlyBookie=true';
+    const progress = { ledgersTotal: 0, ledgersLeft: 0, movedAtMs: departure.sinceMs, ...departure.progress, lookedAtMs: clock.wallMs(), heldUpBy };
+    await departures.update(departure, { state: 'leaving', progress });
   }
 
   #forgetOthers(wanted: ReadonlySet<BookieId>): void {

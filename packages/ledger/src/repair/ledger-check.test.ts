@@ -153,3 +153,14 @@ t.test('ledger check: several segments → each bookie asked once, each for what
   t.same(badOf(health), [`${lost} gone 0-4`]);
   t.equal(world.listCounts.get(lost as string), undefined);
 });
+
+t.test('ledger check: a bookie that cannot list entries is read instead', async (t) => {
+  const world = new RepairWorld({ bookiesCount: 3 });
+  const ledgerId = await world.ledger({ count: 20 });
+  world.admin.parts.bookies.get('b2' as BookieId).service.listEntries = async () => ({ code: 'BAD_REQUEST', runs: [] });
+  t.same(badOf(await check(world, ledgerId, { unlistedReadPercent: 100 })), []);
+  world.cluster.bookie('b2').forget(ledgerId, 9);
+  t.same(badOf(await check(world, ledgerId, { unlistedReadPercent: 100 })), ['b2 lacking 9-19']);
+  world.cluster.bookie('b2').forget(ledgerId, 19);
+  t.same(badOf(await check(world, ledgerId)), ['b2 lacking 1-19'], 'an audit reads only the first and the last');
+});

@@ -60,6 +60,8 @@ export interface CheckOptions {
    * enough that the bookie lists them.
    */
   readPercent?: number | undefined;
+  /** Replaces `readPercent` for bookies that cannot list their entries. */
+  unlistedReadPercent?: number;
 }
 
 export interface CheckDependencies {
@@ -132,6 +134,7 @@ class LedgerCheck {
     // It lists what it has; of the rest it says nothing, and nobody asks whether it ever had it: it is copied.
     isInLimbo = code === 'UNKNOWN_LEDGER_STATE';
     if (!fragment.isClosed) return health(isInLimbo ? 'in-limbo' : 'whole');
+    if (code === 'BAD_REQUEST') return this.#probed(whole, health('whole'));
     if (code !== 'OK' && !isNegative(code) && !isInLimbo) return health('unknown', [], code);
     const gaps = runsWithout(whole, runs).filter((gap) => ownCount(this.#metadata, index, gap) > 0);
     const listed = health(gaps.length > 0 ? 'lacking' : 'whole', gaps);
@@ -154,6 +157,21 @@ class LedgerCheck {
     const reply = await bookie.service.listEntries(this.#ledgerId);
     bookies.report(bookieId, reply.code);
     return reply;
+  }
+
+  /** Checks a bookie that cannot list entries by reading them. Everything after the last good one counts as missing. */
+  async #probed(whole: EntryRun, member: MemberHealth): Promise<MemberHealth> {
+    if (this.#metadata.namesNoDigest === true) return { ...member, state: 'unknown', code: 'BAD_REQUEST' };
+    const ids = this.#sample(whole, member, this.#options.unlistedReadPercent);
+    for (let place = 0; place < ids.length; ) {
+      const { code, goodCount } = await this.#read(member.bookieId, ids.slice(place, place + readEntriesMax));
+      place += goodCount;
+      if (goodCount > 0) continue;
+      const missing = [{ first: (ids[place - 1] ?? whole.first - 1) + 1, last: whole.last }];
+      if (isNegative(code) || code === 'UNKNOWN_LEDGER_STATE') return { ...member, state: 'lacking', missing };
+      return code === 'OK' || code === 'IO_ERROR' ? { ...member, state: 'damaged', missing } : { ...member, state: 'unknown', code };
+    }
+    return member;
   }
 
   /** Reads some of what the bookie lists. */
@@ -189,8 +207,7 @@ class LedgerCheck {
     return { code: 'OK', goodCount: verifiedEntries(reply.entries, entryIds, { ledgerId: this.#ledgerId, digest }).length };
   }
 
-  #sample(whole: EntryRun, { index, missing }: MemberHealth): EntryId[] {
-    const percent = this.#options.readPercent ?? 0;
+  #sample(whole: EntryRun, { index, missing }: MemberHealth, percent = this.#options.readPercent ?? 0): EntryId[] {
     const own = new OwnEntries(this.#metadata, index, [whole]);
     const ids: EntryId[] = [];
     let last: EntryId | undefined;

@@ -88,7 +88,7 @@ class LedgerRepair {
       this.#checkStopped();
       const stored = await this.#d.records.read(ledgerId);
       if (stored === undefined) return { outcome: 'deleted' };
-      const health = await checkLedger(this.#d, { ledgerId, stored }, this.#request);
+      const health = await checkLedger(this.#d, { ledgerId, stored }, { ...this.#request, unlistedReadPercent: 100 });
       const bad = health.fragments.filter((fragment) => fragment.isClosed && badMembers(fragment).length > 0);
       if (bad.length === 0) {
         const moved = this.#request.movesMisplaced === true ? await this.#moveMisplaced(health) : [];

@@ -49,10 +49,12 @@ export class RepairSettings {
   }
 
   /** What the configuration of a process says: taken over when that is new, so that it does not undo at each start what an operator has set since. */
-  async configureDelay(seconds: number): Promise<void> {
+  async configureDelay(seconds: number, { inherits = false } = {}): Promise<void> {
     const configured = await this.#store.get(paths.configuredRecoveryDelay);
     if (configured?.value.toString() === String(seconds) && (await this.#store.get(paths.lostBookieRecoveryDelay)) !== undefined) return;
-    await this.setDelay(seconds);
+    // Joining an Apache cluster must not shorten the delay that its operator chose.
+    const inherited = inherits && configured === undefined ? await this.readDelay() : undefined;
+    await this.setDelay(Math.max(seconds, inherited?.seconds ?? 0));
     await this.#store.put(paths.configuredRecoveryDelay, Buffer.from(String(seconds)), 'any');
   }
 

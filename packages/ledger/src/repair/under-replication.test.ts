@@ -165,6 +165,9 @@ t.test('settings: switch, delay, check times, draining bookies → written, read
   t.match(await world.run(settings.readDelay()), { seconds: 90 }, 'what an operator set stays while the configuration is the same');
   await world.run(settings.configureDelay(60));
   t.match(await world.run(settings.readDelay()), { seconds: 60 }, 'a new configuration counts');
+  await world.run(store.delete('/daybook/configured-recovery-delay', 'any'));
+  await world.run(settings.configureDelay(3, { inherits: true }));
+  t.match(await world.run(settings.readDelay()), { seconds: 60 }, "an Apache cluster's longer delay stays");
 
   t.equal(await world.run(settings.readCheckTime('all-ledgers')), undefined);
   await world.run(settings.writeCheckTime('all-ledgers', 1_795_972_591_360));

@@ -10,7 +10,8 @@ import type { AppendBatch } from './append-batch.js';
 export interface BookieService {
   readonly bookieId: BookieId;
   /**
-   * Stores a batch of entries of one ledger: all of them or none. `done` is called exactly once, never before `append` returned. With `OK`
+   * Stores a batch of entries of one ledger: all of them or none (an Apache bookie may keep part of a failed batch).
+   * `done` is called exactly once, never before `append` returned. With `OK`
    * the entries are durable on that bookie. Batches of one ledger are journaled and answered in the order they were handed over, as long as
    * all are answered `OK`. `batch.bytes` belongs to the callee until `done`.
    *
@@ -130,7 +131,7 @@ export interface CodeReply {
 }
 
 export interface ListEntriesReply {
-  /** `UNKNOWN_LEDGER_STATE`: it has these, and may have forgotten others. */
+  /** `UNKNOWN_LEDGER_STATE`: it has these, and may have forgotten others. `BAD_REQUEST`: it cannot list entries. */
   code: BookieCode;
   /** Inclusive runs of ids, ascending and apart. */
   runs: readonly { first: EntryId; last: EntryId }[];

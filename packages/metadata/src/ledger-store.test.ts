@@ -1,0 +1,40 @@
+import { RealClock, RealRandom } from '@daybook/runtime/real';
+import t from 'tap';
+import { checkLedgerLayout, initialiseCluster } from './cluster.js';
+import { withLedgerStore } from './ledger-store.js';
+import { MemoryTree } from './memory-store.js';
+import { paths } from './paths.js';
+
+const empty = () => new MemoryTree().openSession({ clock: new RealClock() });
+
+async function cluster() {
+  const store = empty();
+  await initialiseCluster(store, new RealRandom());
+  return store;
+}
+
+t.test("ledgers go to BookKeeper's store, and topics to the broker's", async (tt) => {
+  const [own, theirs] = [empty(), await cluster()];
+  const store = await withLedgerStore(own, theirs);
+  for (const path of [paths.ledger(1), paths.managedLedger('a')]) await store.put(path, Buffer.from('x'), 'absent');
+  tt.strictSame(await own.children('/'), ['daybook', 'managed-ledgers']);
+  tt.strictSame(await theirs.children('/'), ['ledgers']);
+});
+
+t.test('brokers stay with their first BookKeeper cluster', async (tt) => {
+  const [own, theirs, selfContained] = [empty(), await cluster(), await cluster()];
+  const other = { code: 'CLUSTER_OTHER_LEDGERS' };
+  await tt.rejects(withLedgerStore(own, empty()), { code: 'CLUSTER_NO_BOOKKEEPER' });
+  await withLedgerStore(own, theirs);
+  await tt.rejects(withLedgerStore(own, await cluster()), other);
+  await tt.rejects(withLedgerStore(own, undefined), other);
+  await tt.resolves(withLedgerStore(own, theirs));
+  await tt.rejects(withLedgerStore(selfContained, theirs), other);
+  tt.equal(await withLedgerStore(selfContained, undefined), selfContained);
+});
+
+t.test('another ledger layout is refused', async (tt) => {
+  const store = empty();
+  await store.put(paths.layout, Buffer.from('2\norg.apache.bookkeeper.meta.FlatLedgerManagerFactory:1'), 'absent');
+  await tt.rejects(checkLedgerLayout(store), { code: 'CLUSTER_UNKNOWN_LAYOUT' });
+});

@@ -1,0 +1,45 @@
+import { clusterErrors, metadataErrors } from './errors.js';
+import type { MetadataStore } from './metadata-store.js';
+import { paths } from './paths.js';
+
+const storageRoots = [paths.ledgers, paths.bookieRacks, paths.departures, paths.drainingBookies, paths.rebalancing];
+
+/**
+ * A broker's metadata, with ledgers and bookies taken from `ledgerStore` if there is one. Closing it closes both.
+ * Topics refer to ledgers by id alone, so against another BookKeeper cluster they would read and delete unrelated
+ * ledgers. The first use therefore records the cluster, and any other is refused with `CLUSTER_OTHER_LEDGERS`.
+ */
+export async function withLedgerStore(own: MetadataStore, ledgerStore: MetadataStore | undefined): Promise<MetadataStore> {
+  const found = (await (ledgerStore ?? own).get(paths.instanceId))?.value;
+  if (ledgerStore !== undefined) {
+    if (found === undefined) throw clusterErrors.NO_BOOKKEEPER();
+    const first = (await own.get(paths.instanceId))?.value ?? found;
+    await own.put(paths.ledgersInstanceId, first, 'absent').catch((error) => {
+      if (!metadataErrors.EXISTS.is(error)) throw error;
+    });
+  }
+  const expected = (await own.get(paths.ledgersInstanceId))?.value;
+  if (expected !== undefined && !found?.equals(expected)) throw clusterErrors.OTHER_LEDGERS(String(expected), String(found ?? 'none'));
+  return ledgerStore === undefined ? own : combined(own, ledgerStore);
+}
+
+/** The session is that of `own`, because a broker holds nothing ephemeral among the ledgers. */
+function combined(own: MetadataStore, ledgerStore: MetadataStore): MetadataStore {
+  const storeOf = (path: string) => (storageRoots.some((root) => path === root || path.startsWith(`${root}/`)) ? ledgerStore : own);
+  return {
+    get: (path) => storeOf(path).get(path),
+    put: (path, ...rest) => storeOf(path).put(path, ...rest),
+    delete: (path, expected) => storeOf(path).delete(path, expected),
+    children: (path) => storeOf(path).children(path),
+    watch: (path, listener) => storeOf(path).watch(path, listener),
+    confirmQuorum: async () => void (await Promise.all([own.confirmQuorum?.(), ledgerStore.confirmQuorum?.()])),
+    get session() {
+      return own.session;
+    },
+    get sessionTimeoutMs() {
+      return own.sessionTimeoutMs;
+    },
+    onSession: (listener) => own.onSession(listener),
+    close: async () => void (await Promise.all([own.close(), ledgerStore.close()])),
+  };
+}
