@@ -42,5 +42,15 @@ for to in '' '--set=networkPolicy.zookeeper[0].ipBlock.cidr=10.1.0.0/16'; do
   check validate $newest $own '--set=metadata.url=zk://one\,two:2281\,three/daybook' $to
   check grep -Pzqe "- port: 2181\n +- port: 2281\n${to:+ +to:\n +- ipBlock:\n +cidr: 10.1.0.0/16\n}---" "$rendered"
 done
+# Brokers alone on an external BookKeeper, then with bookies that join it.
+external='--set=networkPolicy.enabled=true,externalBookKeeper.metadataServiceUri=zk+hierarchical://one;two:2281/bk/ledgers'
+not() { ! "$@"; }
+check validate $newest "$external" --set=bookie.enabled=false
+check not grep -E 'name: daybook-(bookie|autorecovery)' "$rendered"
+check grep -Fq 'bookkeeperMetadataServiceUri=zk+hierarchical://one;two:2281/bk/ledgers' "$rendered"
+check grep -Pzqe '- port: 2181\n +- port: 2281\n +- port: 3181\n' "$rendered"
+check validate $newest "$external"
+check test "$(grep -Fc 'value: zk://one,two:2281/bk' "$rendered")" = 2
+check not helm template daybook $chart --set=bookie.enabled=false
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -31,6 +31,13 @@ metadata:
   # Connect to it over TLS with tls.existingSecret, whose ca.crt must also have signed the ZooKeeper certificates.
   tls: false
 
+# An existing Apache BookKeeper cluster: see docs/apache-bookkeeper.md. The chart's bookies, if enabled, join it.
+externalBookKeeper:
+  # The metadataServiceUri of its bookies: zk+hierarchical://HOST:PORT[;HOST:PORT...][/PATH]/ledgers
+  metadataServiceUri: ""
+  # Used by the network policy only.
+  bookiePorts: [3181]
+
 # Token authentication. The chart generates a signing key and an admin token in the Secret RELEASE-keys.
 auth:
   enabled: true
@@ -48,6 +55,8 @@ ackQuorum: 2
 
 # Storage nodes. Scale here or with `kubectl scale`; the latest change wins. A removed bookie is decommissioned first.
 bookie:
+  # Set to false to deploy no bookies and no autorecovery. Requires externalBookKeeper.
+  enabled: true
   replicas: 3
   # An optional admission policy rejects fewer replicas. It needs Kubernetes 1.30 and cluster-wide permissions.
   minReplicas: 3
@@ -108,6 +117,8 @@ networkPolicy:
   clients: []
   # NetworkPolicy `to` entries for an external ZooKeeper. Empty allows any destination on the ports of metadata.url.
   zookeeper: []
+  # The same for the bookies and ZooKeeper of externalBookKeeper.
+  bookKeeper: []
 
 # podMonitor and alerts require the Prometheus operator. `enabled: auto` creates them only if its CRDs are installed.
 podMonitor: { enabled: false, labels: {}, interval: 30s }

@@ -41,23 +41,48 @@ zk://{{ join "," $hosts }}/{{ .Release.Name }}
 {{- end -}}
 {{- end -}}
 
-{{/* Those of its servers, separated by commas. */}}
+{{/* The values of an earlier chart, kept by --reuse-values, have neither this key nor bookie.enabled. */}}
+{{- define "daybook.externalUri" -}}
+{{ (.Values.externalBookKeeper).metadataServiceUri | default "" }}
+{{- end -}}
+
+{{/* The metadata URL of bookies and autorecovery. */}}
+{{- define "daybook.storageMetadata" -}}
+{{- with include "daybook.externalUri" . -}}
+zk://{{ splitList "://" . | last | trimSuffix "/ledgers" | replace ";" "," }}
+{{- else -}}
+{{ include "daybook.metadata" . }}
+{{- end -}}
+{{- end -}}
+
+{{/* Non-empty if the chart deploys bookies and autorecovery. */}}
+{{- define "daybook.hasBookies" -}}
+{{- if ne (toString .Values.bookie.enabled) "false" -}}
+true
+{{- else if not (include "daybook.externalUri" .) -}}
+{{- fail "bookie.enabled is false: name a BookKeeper cluster in externalBookKeeper.metadataServiceUri" -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The ports in a metadata URL, separated by commas. */}}
 {{- define "daybook.metadataPorts" -}}
 {{- $ports := list -}}
-{{- range include "daybook.metadata" . | trimPrefix "zk://" | splitList "/" | first | splitList "," -}}
+{{- range trimPrefix "zk://" . | splitList "/" | first | splitList "," -}}
 {{- $ports = append $ports (regexFind ":[0-9]+$" . | trimPrefix ":" | default "2181") -}}
 {{- end -}}
 {{ join "," $ports }}
 {{- end -}}
 
-{{/* Of every process of Daybook; the first two before whatever names them. */}}
+{{/* Variables of every role. The first two must precede those that refer to them. Call with (list . METADATA_URL). */}}
 {{- define "daybook.environment" -}}
+{{- $metadata := index . 1 -}}
+{{- with index . 0 -}}
 - name: POD_NAME
   valueFrom: { fieldRef: { fieldPath: metadata.name } }
 - name: POD_IP
   valueFrom: { fieldRef: { fieldPath: status.podIP } }
 - name: DAYBOOK_METADATA
-  value: {{ include "daybook.metadata" . | quote }}
+  value: {{ $metadata | quote }}
 - name: DAYBOOK_HOST
   value: 0.0.0.0
 - name: DAYBOOK_LOG_FORMAT
@@ -78,6 +103,7 @@ zk://{{ join "," $hosts }}/{{ .Release.Name }}
   value: /certificates/ca.crt
 {{- end }}
 {{- end }}
+{{- end -}}
 {{- end -}}
 
 {{/* How bookies and autorecovery answer HTTP: http or https. Also the name of that port. */}}
@@ -118,6 +144,8 @@ zk://{{ join "," $hosts }}/{{ .Release.Name }}
 {{/* Settings as --set name=value: a misspelt one is refused at the start, by name. */}}
 {{- define "daybook.settings" -}}
 {{- range $name, $value := . }}
+{{- /* Numbers in a values file are floats, which print as 5.3e+06. */ -}}
+{{- if kindIs "float64" $value }}{{ $value = toJson $value }}{{ end }}
 - --set
 - {{ printf "%s=%v" $name $value | quote }}
 {{- end }}

@@ -1,5 +1,5 @@
 {{- define "daybook.autorecoveryEnvironment" -}}
-{{ include "daybook.environment" . }}
+{{ include "daybook.environment" (list . (include "daybook.storageMetadata" .)) }}
 - name: DAYBOOK_NAME
   value: $(POD_NAME)
 {{- if .Values.tls.existingSecret }}
@@ -8,6 +8,7 @@
 {{- end }}
 {{- end -}}
 
+{{- if include "daybook.hasBookies" . -}}
 {{- $name := printf "%s-autorecovery" (include "daybook.name" .) -}}
 {{- $scheme := include "daybook.scheme" . -}}
 {{- $scale := include "daybook.scale" (list . "autorecovery") | fromYaml -}}
@@ -75,3 +76,4 @@ spec:
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{- include "daybook.selector" (list . "autorecovery") | nindent 6 }}
+{{- end }}

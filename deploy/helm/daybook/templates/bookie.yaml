@@ -1,5 +1,5 @@
 {{- define "daybook.bookieEnvironment" -}}
-{{ include "daybook.environment" . }}
+{{ include "daybook.environment" (list . (include "daybook.storageMetadata" .)) }}
 - name: DAYBOOK_BOOKIE_ID
   value: $(POD_NAME)
 - name: DAYBOOK_ADVERTISED_ADDRESS
@@ -19,6 +19,7 @@
 {{- end }}
 {{- end -}}
 
+{{- if include "daybook.hasBookies" . -}}
 {{- $name := printf "%s-bookie" (include "daybook.name" .) -}}
 {{- $scheme := include "daybook.scheme" . -}}
 {{- $journal := .Values.bookie.persistence.journal -}}
@@ -192,4 +193,5 @@ metadata:
 spec:
   policyName: {{ .Release.Namespace }}-{{ $name }}
   validationActions: [Deny]
+{{- end }}
 {{- end }}

@@ -1,5 +1,5 @@
 {{- define "daybook.brokerEnvironment" -}}
-{{ include "daybook.environment" . }}
+{{ include "daybook.environment" (list . (include "daybook.metadata" .)) }}
 - name: DAYBOOK_ADVERTISED_ADDRESS
   value: $(POD_IP):8080
 # Until every node has heard that this pod ends, clients still arrive here.
@@ -52,6 +52,10 @@ spec:
             - managedLedgerDefaultWriteQuorum={{ .Values.writeQuorum }}
             - --set
             - managedLedgerDefaultAckQuorum={{ .Values.ackQuorum }}
+            {{- with include "daybook.externalUri" . }}
+            - --set
+            - {{ printf "bookkeeperMetadataServiceUri=%s" . | quote }}
+            {{- end }}
             {{- include "daybook.settings" .Values.broker.config | nindent 12 }}
           env: {{- include "daybook.env" (list . "broker") | nindent 12 }}
           ports:

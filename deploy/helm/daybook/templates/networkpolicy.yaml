@@ -24,10 +24,20 @@ spec:
     - ports: [{ port: 53, protocol: UDP }, { port: 53, protocol: TCP }]
     {{- if not .Values.zookeeper.enabled }}
     - ports:
-        {{- range include "daybook.metadataPorts" . | splitList "," | uniq }}
+        {{- range include "daybook.metadata" . | include "daybook.metadataPorts" | splitList "," | uniq }}
         - port: {{ . }}
         {{- end }}
       {{- with .Values.networkPolicy.zookeeper }}
+      to: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    {{- end }}
+    {{- if include "daybook.externalUri" . }}
+    - ports:
+        {{- $zooKeeperPorts := include "daybook.storageMetadata" . | include "daybook.metadataPorts" | splitList "," | uniq }}
+        {{- range concat $zooKeeperPorts (.Values.externalBookKeeper.bookiePorts | default (list 3181)) }}
+        - port: {{ . }}
+        {{- end }}
+      {{- with .Values.networkPolicy.bookKeeper }}
       to: {{- toYaml . | nindent 8 }}
       {{- end }}
     {{- end }}

@@ -3,7 +3,7 @@ Helm 4 applies on the server, which rejects a new replica count while kubectl or
 an equal count is no conflict, so a hook scales first. It is rendered only for such an upgrade.
 */ -}}
 {{- $changes := list -}}{{- $rules := list -}}
-{{- range concat (list "bookie" "broker" "autorecovery") (.Values.zookeeper.enabled | ternary (list "zookeeper") list) -}}
+{{- range concat (include "daybook.hasBookies" . | empty | ternary (list "broker") (list "bookie" "broker" "autorecovery")) (.Values.zookeeper.enabled | ternary (list "zookeeper") list) -}}
   {{- $scale := include "daybook.scale" (list $ .) | fromYaml -}}
   {{- if and $scale.conflict (not (hasPrefix "v3." $.Capabilities.HelmVersion.Version)) -}}
     {{- if not $.Values.rbac.create -}}
