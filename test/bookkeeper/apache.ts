@@ -12,6 +12,7 @@ export const bookKeeperVersion = '4.17.3';
 /** Apache's bookie, client and shell, logging to standard error. */
 export const bookKeeperArtifacts: readonly string[] = [
   `org.apache.bookkeeper:bookkeeper-server:${bookKeeperVersion}`,
+  `org.apache.bookkeeper.http:vertx-http-server:${bookKeeperVersion}`,
   'org.slf4j:slf4j-simple:1.7.36',
 ];
 

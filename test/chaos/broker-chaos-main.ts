@@ -1,12 +1,17 @@
-// node test/dist/chaos/broker-chaos-main.js [--seconds 600] [--fault-every 20]
+// node test/dist/chaos/broker-chaos-main.js [--seconds 600] [--fault-every 20] [--apache-bookies]
 import { parseArgs } from 'node:util';
+import { ApacheCluster } from '../bookkeeper/apache-cluster.js';
 import { brokerChaos } from './broker-chaos.js';
 
-const { values } = parseArgs({ options: { seconds: { type: 'string', default: '600' }, 'fault-every': { type: 'string', default: '20' } } });
+const { values } = parseArgs({
+  options: { seconds: { type: 'string', default: '600' }, 'fault-every': { type: 'string', default: '20' }, 'apache-bookies': { type: 'boolean' } },
+});
+const log = (line: string) => console.log(`${new Date().toISOString()} ${line}`);
 const result = await brokerChaos({
   seconds: Number(values.seconds),
   faultEverySeconds: Number(values['fault-every']),
-  log: (line) => console.log(`${new Date().toISOString()} ${line}`),
+  log,
+  ...(values['apache-bookies'] && { cluster: new ApacheCluster(log) }),
 });
 for (const problem of result.problems) console.log(`PROBLEM ${problem}`);
 console.log(

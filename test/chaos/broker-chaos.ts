@@ -1,6 +1,6 @@
 import { Acknowledger, Publisher } from './clients.js';
 import { pause, until } from './processes.js';
-import { killOrder, RealCluster } from './real-cluster.js';
+import { type ChaosCluster, killOrder, RealCluster } from './real-cluster.js';
 
 const namespace = 'persistent/public/default';
 const types = ['Exclusive', 'Failover', 'Shared', 'Key_Shared'] as const;
@@ -15,6 +15,7 @@ export interface BrokerChaosOptions {
   seconds: number;
   faultEverySeconds: number;
   log(line: string): void;
+  cluster?: ChaosCluster;
 }
 
 export interface BrokerChaosResult {
@@ -43,8 +44,12 @@ interface Subscription {
  * Twenty producers, and forty consumers of every subscription type that come and go, on a cluster of real processes whose members are killed in turn. At the end every
  * subscription has every acknowledged message, and no backlog is left, without anybody's help.
  */
-export async function brokerChaos({ seconds, faultEverySeconds, log }: BrokerChaosOptions): Promise<BrokerChaosResult> {
-  const cluster = new RealCluster(log);
+export async function brokerChaos({
+  seconds,
+  faultEverySeconds,
+  log,
+  cluster = new RealCluster(log),
+}: BrokerChaosOptions): Promise<BrokerChaosResult> {
   try {
     await cluster.start();
     const topics: Topic[] = [];
@@ -62,7 +67,7 @@ export async function brokerChaos({ seconds, faultEverySeconds, log }: BrokerCha
   }
 }
 
-async function openTopic(cluster: RealCluster, name: string): Promise<Topic> {
+async function openTopic(cluster: ChaosCluster, name: string): Promise<Topic> {
   const subscriptions: Subscription[] = [];
   for (const type of types) {
     await cluster.call('PUT', `${namespace}/${name}/subscription/${type}`, '"earliest"');
@@ -79,7 +84,7 @@ async function openTopic(cluster: RealCluster, name: string): Promise<Topic> {
 
 /** One member after another is killed and started again; meanwhile consumers leave, and others come. */
 async function goWrong(
-  cluster: RealCluster,
+  cluster: ChaosCluster,
   topics: readonly Topic[],
   { endMs, faultEverySeconds }: { endMs: number; faultEverySeconds: number },
 ): Promise<number> {
@@ -107,7 +112,7 @@ function replaceOne({ consumers, received, open }: Subscription): void {
   consumers.push(open());
 }
 
-async function settle(cluster: RealCluster, topics: readonly Topic[]): Promise<string[]> {
+async function settle(cluster: ChaosCluster, topics: readonly Topic[]): Promise<string[]> {
   const problems: string[] = [];
   for (const { name, publishers, subscriptions } of topics) {
     const numbers = publishers.flatMap(({ published }) => published.map(({ number }) => number));

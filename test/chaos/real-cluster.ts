@@ -19,34 +19,13 @@ export const killOrder = [
   ['bookie', 2],
 ] as const;
 
-/** `daybook cluster` with three bookies, two brokers and ZooKeeper, each a real process that can be killed and started again. */
-export class RealCluster {
-  readonly #log: (line: string) => void;
-  readonly #folder = temporaryFolder();
-  readonly #cluster: DaybookProcess;
-  /** Those started again, by the address of the member whose place they took. */
-  readonly #restarted = new Map<string, ChildProgram>();
-  readonly #dead: { readonly name: string; readonly member: ClusterMember; readonly command: Promise<string> }[] = [];
-  /** How to start a member again, by the pid it had at first. */
-  readonly #commands = new Map<number, string>();
-  #members: ClusterMember[] = [];
-
-  constructor(log: (line: string) => void, flags: readonly string[] = []) {
-    this.#log = log;
-    this.#cluster = new DaybookProcess(['cluster', '--bookies', '3', '--brokers', '2', '--port', '0', '--data', this.#folder.path, ...flags]);
-  }
-
-  async start(): Promise<void> {
-    await until('the cluster is ready', 60_000, () => {
-      if (!this.#cluster.isRunning) throw new Error(`the cluster did not start: ${this.#cluster.output}`);
-      return /The cluster is ready/.test(this.#cluster.output);
-    });
-    this.#members = clusterMembers(this.#folder.path);
-  }
-
-  get brokers(): ClusterMember[] {
-    return this.#members.filter(({ role }) => role === 'broker');
-  }
+/** Brokers on three bookies and ZooKeeper, as a chaos run uses them. */
+export abstract class ChaosCluster {
+  abstract get brokers(): readonly { address: string }[];
+  abstract start(): Promise<void>;
+  abstract kill(role: ClusterMember['role'], index: number): void;
+  abstract restartDead(): Promise<void>;
+  abstract end(): Promise<void>;
 
   socketUrls(path: string): string[] {
     return this.brokers.map(({ address }) => `ws://${address}/ws/v2/${path}`);
@@ -74,6 +53,45 @@ export class RealCluster {
     throw failure;
   }
 
+  protected async untilHealthy(): Promise<void> {
+    for (const { address } of this.brokers) await until(`${address} answers again`, 30_000, () => isHealthy(`http://${address}`));
+    await until('all bookies are registered again', 30_000, async () => {
+      const { bookies } = (await this.call('GET', '/admin/v2/bookies/all')) as { bookies: unknown[] };
+      return bookies.length === 3;
+    });
+  }
+}
+
+/** `daybook cluster` with three bookies, two brokers and ZooKeeper, each a real process that can be killed and started again. */
+export class RealCluster extends ChaosCluster {
+  readonly #log: (line: string) => void;
+  readonly #folder = temporaryFolder();
+  readonly #cluster: DaybookProcess;
+  /** Those started again, by the address of the member whose place they took. */
+  readonly #restarted = new Map<string, ChildProgram>();
+  readonly #dead: { readonly name: string; readonly member: ClusterMember; readonly command: Promise<string> }[] = [];
+  /** How to start a member again, by the pid it had at first. */
+  readonly #commands = new Map<number, string>();
+  #members: ClusterMember[] = [];
+
+  constructor(log: (line: string) => void, flags: readonly string[] = []) {
+    super();
+    this.#log = log;
+    this.#cluster = new DaybookProcess(['cluster', '--bookies', '3', '--brokers', '2', '--port', '0', '--data', this.#folder.path, ...flags]);
+  }
+
+  async start(): Promise<void> {
+    await until('the cluster is ready', 60_000, () => {
+      if (!this.#cluster.isRunning) throw new Error(`the cluster did not start: ${this.#cluster.output}`);
+      return /The cluster is ready/.test(this.#cluster.output);
+    });
+    this.#members = clusterMembers(this.#folder.path);
+  }
+
+  get brokers(): ClusterMember[] {
+    return this.#members.filter(({ role }) => role === 'broker');
+  }
+
   /** kill -9; resolves to the moment. */
   kill(role: ClusterMember['role'], index: number): number {
     const member = this.#members.filter((one) => one.role === role)[index] as ClusterMember;
@@ -91,11 +109,7 @@ export class RealCluster {
       this.#restarted.set(member.address, startPrinted(await command));
       this.#log(`${name} is started again`);
     }
-    for (const { address } of this.brokers) await until(`${address} answers again`, 30_000, () => isHealthy(`http://${address}`));
-    await until('all bookies are registered again', 30_000, async () => {
-      const { bookies } = (await this.call('GET', '/admin/v2/bookies/all')) as { bookies: unknown[] };
-      return bookies.length === 3;
-    });
+    await this.untilHealthy();
   }
 
   async end(): Promise<void> {
