@@ -24,6 +24,7 @@ export const tasks = {
   'Deploy and operate': [
     ['Deploy a cluster', 'docs/cluster.md'],
     ['Kubernetes', 'docs/kubernetes.md'],
+    ['Run on Apache BookKeeper', 'docs/apache-bookkeeper.md'],
     ['Production checklist', 'docs/production.md'],
     ['Security', 'docs/security.md'],
     ['Retention', 'docs/retention.md'],
