@@ -70,7 +70,7 @@ export const brokerProcessConfigSchema = z.strictObject({
     ),
   nettyMaxFrameSizeBytes: z
     .int()
-    .min(2 * 1024 * 1024)
+    .min(5 * 1024 * 1024)
     .optional()
     .describe(
       'The setting of that name on Apache bookies. `maxMessageSize` is kept 65 KiB below it. Defaults to 5 MiB if an Apache bookie is registered at start-up.',
