@@ -81,7 +81,14 @@ async function start(config: Config, lifecycle: Lifecycle): Promise<() => Promis
   const shown = withoutSecrets(bookieProcessConfigSchema, config);
   const admin = bookieAdmin({ parts, bookie, store, config: shown, journalDirectories, ledgerDirectories, isReady });
   lifecycle.onClose('administration', () => admin.close());
-  servers.grpc = await startBookieServer({ ...parts, service: bookie.service, identity: bookie.identity, host, port });
+  servers.grpc = await startBookieServer({
+    ...parts,
+    service: bookie.service,
+    identity: bookie.identity,
+    isReadOnly: () => bookie.isReadOnly,
+    host,
+    port,
+  });
   await room.close();
   servers.http = await startBookieHttp({
     host,

@@ -1,11 +1,12 @@
 import { copyFileSync, readFileSync } from 'node:fs';
+import { createConnection, type Socket } from 'node:net';
 import { connect } from 'node:tls';
 import { startBookieHttp } from '@daybook/bookie';
 import { startBookieServer } from '@daybook/bookie/grpc';
 import { Authority } from '@daybook/broker/front-end/testing';
 import { connectGrpcBookie } from '@daybook/ledger/grpc';
 import { MemoryCluster } from '@daybook/ledger/testing';
-import { ledgerId } from '@daybook/proto';
+import { bookkeeper, ledgerId } from '@daybook/proto';
 import { type Logger, Metrics, silentLogger } from '@daybook/runtime';
 import { CertificateFiles, RealClock, RealRandom } from '@daybook/runtime/real';
 import t, { type Test } from 'tap';
@@ -115,4 +116,37 @@ t.test('certificates of the cluster: one of the three files is not set → the p
   t.throws(start(half), { code: 'TLS_BAD_FILES', message: /: bookkeeperTLSTrustCertsFilePath is not set/ });
   t.throws(start({ httpServerTlsEnable: true }), { code: 'TLS_BAD_FILES', message: /: bookkeeperTLSCertificateFilePath and .* is not set/ });
   t.end();
+});
+
+t.test("BookKeeper's protocol on a bookie with a certificate → served only after START_TLS with a trusted certificate", async (t) => {
+  const authority = new Authority(t);
+  for (const name of ['bookie', 'renewed']) authority.sign(name);
+  const fast = Object.assign(new RealClock(), { after: (delayMs: number, task: () => void) => clock.after(delayMs / 500, task) });
+  const certificates = certificatesOf(t, authority, 'bookie', { clock: fast });
+  const { port } = await encryptedBookie(t, certificates);
+  const { operation, status } = bookkeeper;
+  const request = (operation: number) => bookkeeper.encodeRequest({ header: { version: 3, operation, txnId: 1 } });
+  const ask = (socket: Socket, bytes = request(operation.GET_BOOKIE_INFO)) =>
+    new Promise((resolve) => {
+      socket.once('data', (frame) => resolve(bookkeeper.decodeResponse(frame).status));
+      for (const event of ['error', 'close']) socket.on(event, () => resolve('closed'));
+      socket.write(bytes);
+    });
+  const upgraded = async (certificate: object, clearText = Buffer.alloc(0)) => {
+    const socket = createConnection(port, '127.0.0.1');
+    t.equal(await ask(socket), status.EUA);
+    t.equal(await ask(socket, Buffer.concat([request(operation.START_TLS), clearText])), status.EOK);
+    return connect({ socket, host: '127.0.0.1', ca: readFileSync(authority.file('ca.pem')), ...certificate });
+  };
+  const trusted = authority.sign('client');
+  t.equal(await ask(await upgraded(trusted)), status.EOK);
+  t.equal(await ask(await upgraded({})), 'closed');
+  t.equal(await ask(await upgraded(new Authority(t).sign('client'))), 'closed');
+  t.equal(await ask(await upgraded(trusted, request(operation.GET_BOOKIE_INFO))), 'closed', 'clear text after START_TLS');
+
+  for (const ending of ['pem', 'key']) copyFileSync(authority.file(`renewed.${ending}`), authority.file(`bookie.${ending}`));
+  await new Promise((resolve) => certificates.onChange(resolve));
+  const socket = await upgraded(trusted);
+  t.equal(await ask(socket), status.EOK);
+  t.equal(socket.getPeerCertificate().subject.CN, 'renewed');
 });

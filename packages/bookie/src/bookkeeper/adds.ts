@@ -22,6 +22,7 @@ export interface Add {
   readonly masterKey: Uint8Array;
   readonly body: Uint8Array;
   readonly isRecovery: boolean;
+  readonly isPriority: boolean;
 }
 
 /** What the response to an add needs. It does not keep the received bytes alive. */
@@ -38,6 +39,7 @@ interface AddsParts {
   readonly service: BookieService;
   readonly clock: Clock;
   readonly budget: ByteBudget;
+  isReadOnly(): boolean;
   respond(receipts: readonly Receipt[], code: BookieCode): void;
 }
 
@@ -65,8 +67,10 @@ export class Adds {
   }
 
   add(add: Add): void {
-    if (!isValid(add)) {
-      this.#parts.respond([add], 'BAD_REQUEST');
+    // Re-replication sends recovery adds without priority. A read-only bookie keeps its reserve for ledger recovery.
+    const isUnwanted = add.isRecovery && !add.isPriority && this.#parts.isReadOnly();
+    if (isUnwanted || !isValid(add)) {
+      this.#parts.respond([add], isUnwanted ? 'READ_ONLY' : 'BAD_REQUEST');
       return;
     }
     const { header, ledgerId, entryId, masterKey, body, isRecovery } = add;

@@ -13,6 +13,7 @@ export interface ConnectionOptions extends AccessOptions {
   readonly service: BookieService;
   readonly admission: Admission;
   readonly clock: Clock;
+  isReadOnly(): boolean;
   /** Takes over the socket after START_TLS. */
   startTls(): void;
 }
@@ -44,13 +45,13 @@ export class Connection implements Session {
   #budgetWaiter: BudgetWaiter | undefined;
 
   constructor(socket: Duplex, options: ConnectionOptions) {
-    const { service, clock, admission } = options;
+    const { service, clock, admission, isReadOnly } = options;
     this.#socket = socket;
     this.#options = options;
     this.service = service;
     this.closed = this.#stop.signal;
     this.access = new Access(options);
-    this.adds = new Adds({ service, clock, budget: admission.appends, respond: (receipts, code) => this.#acknowledge(receipts, code) });
+    this.adds = new Adds({ service, clock, isReadOnly, budget: admission.appends, respond: (receipts, code) => this.#acknowledge(receipts, code) });
     this.reads = new Reads({
       service,
       budget: admission.reads,
@@ -81,6 +82,7 @@ export class Connection implements Session {
   finish(next: 'close' | 'tls'): void {
     // Bytes that were sent in clear text must not count as part of the encrypted connection.
     const isUpgrade = next === 'tls' && this.#splitter.bufferedBytes === 0;
+    if (next === 'tls' && !isUpgrade) this.#options.warn('disconnected a BookKeeper client that sent clear text after START_TLS');
     const done = (): void => void (isUpgrade && !this.#socket.destroyed ? this.#options.startTls() : this.#socket.destroy());
     this.#socket.pause().off('data', this.#receive);
     this.#end();

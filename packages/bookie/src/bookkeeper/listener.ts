@@ -13,6 +13,7 @@ export interface ListenerOptions {
   admission: Admission;
   clock: Clock;
   logger: Logger;
+  isReadOnly?: () => boolean;
   clusterSecret?: string | undefined;
   certificates?: CertificateProvider | undefined;
 }
@@ -22,8 +23,8 @@ export interface ListenerOptions {
  * starts with 0, HTTP/2 with "P" and TLS with 22.
  */
 export function serveBookKeeperOn(server: Server, options: ListenerOptions): void {
-  const { service, admission, clock, clusterSecret, certificates } = options;
-  const shared = { service, admission, clock, clusterSecret, random: new RealRandom() };
+  const { service, admission, clock, clusterSecret, certificates, isReadOnly = () => false } = options;
+  const shared = { service, admission, clock, clusterSecret, isReadOnly, random: new RealRandom() };
   const warn = rareWarnings(options);
   const tls = certificates && tlsServer(server, certificates, options);
   const serve = (socket: Socket, needsTls: boolean): void => {

@@ -34,7 +34,7 @@ export class V3Requests {
       // DEFERRED_SYNC adds are also answered after the sync. FORCE_LEDGER names no entry, so a restarted bookie could
       // not tell that it had lost an entry acknowledged earlier, and would confirm it as durable.
       const { ledgerId, entryId, masterKey, body, flag } = addRequest;
-      adds.add({ header, ledgerId, entryId, masterKey, body, isRecovery: flag === addFlag.RECOVERY_ADD });
+      adds.add({ header, ledgerId, entryId, masterKey, body, isRecovery: flag === addFlag.RECOVERY_ADD, isPriority: (header.priority ?? 0) > 0 });
     } else {
       adds.flush();
       this.#query(request);

@@ -56,6 +56,8 @@ export interface BookieServerOptions {
   clusterSecret?: string | undefined;
   /** With them every connection is encrypted, and only who has a certificate that they trust may connect. */
   certificates?: experimental.CertificateProvider | undefined;
+  /** While true, adds of BookKeeper's protocol need high priority. */
+  isReadOnly?: () => boolean;
   admission?: Admission;
   /** Unanswered bytes of one append stream at which it is not read any more. */
   appendStreamBytesMax?: number;
