@@ -1,0 +1,76 @@
+// node test/dist/bookkeeper/bench-main.js [SECONDS] [ROUNDS]
+// Apache's Java client appends (E3 Qw3 Qa2) to three of Apache's bookies and three of Daybook's, in alternating turns.
+// Needs Linux, Maven and Java 17.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
+import { TurnWorker } from '../bench/turn-worker.js';
+import { freePort, temporaryFolder } from '../chaos/processes.js';
+import { ApacheProcess, apacheShell, classPath, javaOptions } from './apache.js';
+import { BookieProcesses, compile } from './clients/programs.js';
+
+const [seconds = 4, rounds = 3] = process.argv.slice(2).map(Number);
+const inFlight = 1000;
+const folder = temporaryFolder();
+const classes = compile(join(folder.path, 'classes'), classPath(), ['../../bench/LedgerTurns.java']);
+const noLeakDetection = '-Dio.netty.leakDetectionLevel=disabled';
+/** As in the start script of Apache's distribution. */
+const jvm = ['-Xms1g', '-Xmx1g', '-XX:MaxDirectMemorySize=2g', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=10', noLeakDetection];
+const zooKeeper = await ZooKeeperServer.start();
+const ours = new BookieProcesses(folder.path);
+const theirs: ApacheProcess[] = [];
+
+interface Side {
+  name: string;
+  bookies: readonly { pid: number | undefined }[];
+  client: TurnWorker;
+}
+
+const sides: Side[] = [];
+
+function addSide(name: string, path: string, bookies: Side['bookies']): void {
+  const program = ['-cp', classes, 'LedgerTurns', `zk+hierarchical://${zooKeeper.address}${path}/ledgers`];
+  sides.push({ name, bookies, client: new TurnWorker('java', ['-Xms256m', '-Xmx1g', noLeakDetection, ...javaOptions, ...program]) });
+}
+
+function cpuUs({ bookies }: Side): number {
+  const ticks = bookies.flatMap(({ pid }) => readFileSync(`/proc/${pid}/stat`, 'utf8').replace(/.*\) /, '').split(' ').slice(11, 13));
+  return (ticks.reduce((sum, each) => sum + Number(each), 0) * 10_000) / bookies.length;
+}
+
+async function turn(side: Side, bytes: number, duration: number): Promise<number> {
+  const before = cpuUs(side);
+  const { perSecond, entries, errors, p99Ms } = await side.client.ask(`pipelined ${bytes} ${inFlight} ${duration} 3 3 2`);
+  if (errors !== 0) throw new Error(`${errors} adds failed on ${side.name}`);
+  const cpu = ((cpuUs(side) - before) / Number(entries)).toFixed(1);
+  console.log(`  ${side.name}, ${bytes} B: ${perSecond}/s, p99 ${p99Ms} ms, ${cpu} µs of CPU per entry and bookie`);
+  return Number(perSecond);
+}
+
+try {
+  for (let i = 0; i < 3; i++) {
+    const options = { zooKeeper: zooKeeper.address, directory: join(folder.path, `apache-${i}`), port: await freePort(), jvm };
+    if (i === 0) await apacheShell(options, 'initnewcluster');
+    theirs.push(await ApacheProcess.bookie(options).start());
+    await ours.add(`${zooKeeper.address}/daybook`);
+  }
+  addSide('Apache', '', theirs);
+  addSide('Daybook', '/daybook', ours.running);
+  console.log('warm-up');
+  for (const side of sides) for (const bytes of [1024, 100, 100]) await turn(side, bytes, 2 * seconds);
+  console.log('measurement');
+  for (const bytes of [100, 1024]) {
+    const rates = sides.map((): number[] => []);
+    for (let round = 0; round < rounds; round++) for (const [i, side] of sides.entries()) rates[i]?.push(await turn(side, bytes, seconds));
+    const [apache = 0, daybook = 0] = rates.map((each) => each.sort((a, b) => a - b)[rounds >> 1]);
+    console.log(`${bytes} B, medians: Apache ${apache}/s, Daybook ${daybook}/s, ratio ${(daybook / apache).toFixed(2)}`);
+  }
+  for (const { name, bookies } of sides) {
+    const peaksKib = bookies.map(({ pid }) => Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]));
+    console.log(`${name}: peak memory of a bookie ${Math.round(Math.max(...peaksKib) / 1024)} MiB`);
+  }
+} finally {
+  await Promise.all([ours.end(), ...theirs.map((bookie) => bookie.kill9()), ...sides.map(({ client }) => client.kill9())]);
+  await zooKeeper.stop();
+  folder.remove();
+}
