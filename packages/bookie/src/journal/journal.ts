@@ -14,7 +14,7 @@ export interface JournalOptions {
   prefillBytes: number;
   /** See {@link JournalFileOptions.mayFill}. Default: always. */
   mayFill?: () => boolean;
-  /** A commit takes what is queued up to this many bytes; a larger record goes alone. */
+  /** A commit takes what is queued up to this many bytes, or more of a long queue; a larger record goes alone. */
   commitBytesMax: number;
   /** How long an idle journal waits for company after a record arrived. */
   groupWaitMs: number;
@@ -209,8 +209,14 @@ export class Journal {
     }
   }
 
+  /** With a long queue the number of syncs limits throughput, so a commit takes half of the queue, up to this. */
+  get #backlogCommitBytesMax(): number {
+    const { commitBytesMax, fileBytesMax } = this.#options;
+    return Math.max(commitBytesMax, Math.min(8 * commitBytesMax, Math.floor(fileBytesMax / 8)));
+  }
+
   #takeGroup(): Queued[] {
-    const { commitBytesMax } = this.#options;
+    const commitBytesMax = Math.max(this.#options.commitBytesMax, Math.min(this.#queuedBytes / 2, this.#backlogCommitBytesMax));
     let bytes = 0;
     let count = 0;
     for (const { body } of this.#queue) {
@@ -245,7 +251,7 @@ export class Journal {
 
   /** The reused buffer; a record larger than a commit's bound gets one of its own. */
   #bufferFor(bytes: number): Buffer {
-    const boundBytes = this.#options.commitBytesMax + commitAlignmentBytes;
+    const boundBytes = this.#backlogCommitBytesMax + commitAlignmentBytes;
     if (bytes > boundBytes) return Buffer.allocUnsafeSlow(bytes);
     if (this.#buffer === undefined || this.#buffer.length < bytes) {
       this.#buffer = Buffer.allocUnsafeSlow(Math.min(boundBytes, Math.max(64 * 1024, bytes * 2)));
