@@ -40,5 +40,24 @@ t.test('the console shows a partitioned topic as one topic', { skip: !executable
   await page.getByRole('link', { name: 'visits-partition-2' }).waitFor();
   await page.getByRole('tab', { name: 'Policies' }).click();
   await page.getByText('messageTTL').first().waitFor();
+
+  // Two versions of an Avro schema: each message is decoded with its own.
+  await send('PUT', 'admin/v2/persistent/public/default/orders/partitions', 2);
+  const fields = [
+    { name: 'id', type: 'long' },
+    { name: 'city', type: 'string', default: '' },
+  ];
+  const orders = ['{"id":7}', '{"id":8,"city":"<b>Oslo</b>"}'];
+  for (const [schemaVersion, payload] of orders.entries()) {
+    const schema = JSON.stringify({ type: 'record', name: 'Order', fields: fields.slice(0, schemaVersion + 1) });
+    await send('POST', 'admin/v2/schemas/public/default/orders/schema', { type: 'AVRO', schema });
+    await send('POST', 'topics/persistent/public/default/orders', { schemaVersion, messages: [{ payload }] });
+  }
+  await page.goto(`http://${base}/console#/topic/${encodeURIComponent('persistent://public/default/orders')}/messages`);
+  await page.locator('.preview', { hasText: 'Oslo' }).waitFor();
+  t.same(await page.locator('.preview').allTextContents(), orders.toReversed());
+  await page.getByRole('tab', { name: 'Schemas' }).click();
+  await page.getByText('Version 1: AVRO').waitFor();
+  t.match(await page.getByLabel('Definition of version 1').textContent(), '"city"');
   t.same(errors, []);
 });

@@ -3,13 +3,13 @@ import { decodeMessageId, encodeMessageId, type MessageId } from '../../src/mess
 import { type Position, parsePosition, positionFromEnd } from '../../src/positions.js';
 import { physicalTopics } from './partitions.js';
 import { adminPath, call } from './rest.js';
+import { type Decodable, decodeAll } from './schemas.js';
 import { Frames, openSocket } from './sockets.js';
 
-export interface Message extends MessageId {
+export interface Message extends MessageId, Decodable {
   /** As clients of the API know it. */
   readonly id: string;
-  /** Base64. */
-  readonly payload: string;
+
   readonly properties: Readonly<Record<string, string>>;
   readonly publishTime: string;
   readonly eventTime?: string;
@@ -82,6 +82,7 @@ async function lookInPartition({ topic, from, count, search, signal }: LookReque
     while (!reader.isAtEnd && seenCount < searchedMax && (isNewest || messages.length < countMax)) {
       const read = await reader.read(search === '' && !isNewest ? countMax : atOnce);
       seenCount += read.length;
+      await decodeAll(topic, read);
       messages.push(...read.filter((message) => has(message, search)));
       if (isNewest) messages.splice(0, messages.length - countMax);
     }
@@ -177,10 +178,10 @@ export function placeOf({ ledgerId, entryId, batchIndex }: Message): string {
   return `${ledgerId}:${entryId}${batchIndex < 0 ? '' : `:${batchIndex}`}`;
 }
 
-function has({ key, properties, payload }: Message, search: string): boolean {
+function has(message: Message, search: string): boolean {
   if (search === '') return true;
   const wanted = search.toLowerCase();
-  const texts = [key ?? '', ...Object.entries(properties).flat(), textOf(payload) ?? ''];
+  const texts = [message.key ?? '', ...Object.entries(message.properties).flat(), textOf(message) ?? ''];
   return texts.some((text) => text.toLowerCase().includes(wanted));
 }
 
@@ -189,7 +190,8 @@ export function bytesOf(payload: string): Uint8Array {
 }
 
 /** Undefined: it is no text. */
-export function textOf(payload: string): string | undefined {
+export function textOf({ payload, decoded }: Decodable): string | undefined {
+  if (decoded?.text !== undefined) return decoded.text;
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytesOf(payload));
   } catch {

@@ -1,8 +1,7 @@
-import { prettyJson } from '../../src/pretty-json.js';
 import { originOf } from '../api/dead-letters.js';
 import { bytesOf, type Message, placeOf, textOf } from '../api/messages.js';
+import { Code } from '../ui/code.js';
 import { bytes, time } from '../ui/format.js';
-import { Scroll } from '../ui/parts.js';
 import { useMayChange } from '../ui/rights.js';
 import { linkToTopic } from '../ui/route.js';
 import { say } from '../ui/toasts.js';
@@ -17,6 +16,8 @@ export function MessageDetail({ topic, message, subscriptions }: { topic: string
     ['Published', time(publishTime)],
     ['Event time', eventTime && time(eventTime)],
     ['Key', key],
+    ['Schema version', message.schemaVersion?.toString()],
+    ['Not decoded', message.decoded?.error],
     ['Size', bytes(bytesOf(payload).length)],
     ...Object.entries(properties),
   ];
@@ -30,7 +31,7 @@ export function MessageDetail({ topic, message, subscriptions }: { topic: string
             className="button"
             disabled={!isSecureContext}
             title={isSecureContext ? undefined : 'Browsers allow copying only over HTTPS or on localhost'}
-            onClick={() => void navigator.clipboard.writeText(textOf(payload) ?? payload).then(() => say('Copied.'))}
+            onClick={() => void navigator.clipboard.writeText(textOf(message) ?? payload).then(() => say('Copied.'))}
           >
             Copy
           </button>
@@ -51,34 +52,12 @@ export function MessageDetail({ topic, message, subscriptions }: { topic: string
             ),
         )}
       </dl>
-      <Payload payload={payload} />
+      <Code label="Payload" text={textOf(message) ?? dump(bytesOf(payload).slice(0, dumpedBytesMax))} />
     </section>
   );
 }
 
-const shownBytesMax = 200_000;
 const dumpedBytesMax = 4096;
-
-function Payload({ payload }: { payload: string }) {
-  const text = textOf(payload);
-  const tokens = text !== undefined && text.length <= shownBytesMax ? prettyJson(text) : undefined;
-  return (
-    <Scroll label="Payload">
-      <pre>
-        {tokens?.map(({ kind, text: part }, index) =>
-          kind === 'plain' ? (
-            part
-          ) : (
-            // biome-ignore lint/suspicious/noArrayIndexKey: tokens never change places.
-            <span key={index} className={`json-${kind}`}>
-              {part}
-            </span>
-          ),
-        ) ?? (text === undefined ? dump(bytesOf(payload).slice(0, dumpedBytesMax)) : text.slice(0, shownBytesMax))}
-      </pre>
-    </Scroll>
-  );
-}
 
 /** Sixteen bytes on a line, as hexadecimal numbers and as letters. */
 function dump(octets: Uint8Array): string {

@@ -130,7 +130,7 @@ function MessageList({ messages, chosen, choose }: MessageListProps) {
             <span className="id">{placeOf(message)}</span>
             <span className="at">{time(message.publishTime, { isShort: true })}</span>
             <span className="key">{message.key}</span>
-            <span className="preview">{textOf(message.payload)?.slice(0, 160) ?? `${bytes(message.payload.length * 0.75)} of binary data`}</span>
+            <span className="preview">{textOf(message)?.slice(0, 160) ?? `${bytes(message.payload.length * 0.75)} of binary data`}</span>
           </button>
         </li>
       ))}

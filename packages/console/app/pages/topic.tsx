@@ -13,12 +13,14 @@ import { MessagesTab } from './messages.js';
 import { Partitions } from './partitions.js';
 import { PolicyTable } from './policies.js';
 import { PublishDialog } from './publish.js';
+import { SchemasTab } from './schemas.js';
 import { StorageTab } from './storage.js';
 import { SubscriptionsTab } from './subscriptions.js';
 
 const tabs = [
   { name: 'subscriptions', title: 'Subscriptions' },
   { name: 'messages', title: 'Messages' },
+  { name: 'schemas', title: 'Schemas' },
   { name: 'storage', title: 'Storage' },
   { name: 'policies', title: 'Policies' },
 ] as const;
@@ -59,6 +61,9 @@ export function TopicPage({ topic, tab }: { topic: string; tab: string }) {
             </Tabs.Panel>
             <Tabs.Panel value="messages">
               <MessagesTab topic={topic} subscriptions={Object.keys(stats.subscriptions)} />
+            </Tabs.Panel>
+            <Tabs.Panel value="schemas">
+              <SchemasTab topic={topic} />
             </Tabs.Panel>
             <Tabs.Panel value="storage">
               {stats.partitions === undefined ? <StorageTab topic={topic} /> : <Partitions byName={stats.partitions} />}

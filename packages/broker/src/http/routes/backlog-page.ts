@@ -1,7 +1,8 @@
-import { batchIn, messageIdText } from '@daybook/proto';
+import { messageIdText } from '@daybook/proto';
 import type { ReadEntry, Topic } from '../../contract/topic.js';
 import { Refused } from '../../front-end/error-mapping.js';
 import { isoTime } from '../../front-end/iso-time.js';
+import { decompressed, readableBatch } from '../../payloads/decompress.js';
 
 const entriesMax = 1_000;
 const bytesMax = 1024 * 1024;
@@ -21,7 +22,7 @@ export async function backlogPage(topic: Topic, { subscription, start, count }: 
     const found = await topic.peek(subscription, next);
     if (found === undefined) return { messages };
     for (const message of unacknowledgedIn(found, topic, subscription)) messages.push(message);
-    bytes += found.message?.payload.length ?? 0;
+    bytes += Math.max(found.entry.payload.length, found.message?.metadata.uncompressedBytes ?? 0);
   }
   return { messages, next };
 }
@@ -29,9 +30,9 @@ export async function backlogPage(topic: Topic, { subscription, start, count }: 
 function unacknowledgedIn({ entry: { position }, message }: ReadEntry, topic: Topic, subscription: string): object[] {
   const entry = `${position.ledgerId}:${position.entryId}`;
   if (message === undefined) throw new Refused(422, `Entry ${entry} of ${topic.name.full} is not a valid message. Skip it by its ID`);
-  const batch = batchIn(message);
+  const batch = readableBatch(message);
   const acknowledged = new Set(batch && topic.storage.acknowledgedInBatch(subscription, position, batch.length));
-  return (batch ?? [message])
+  return (batch ?? [decompressed(message) ?? message])
     .map(({ metadata, payload }, index) => ({
       messageId: messageIdText(position.ledgerId, position.entryId, topic.name.partition ?? -1, batch ? index : -1, batch?.length ?? 0),
       position: batch ? `${entry}:${index}` : entry,

@@ -64,6 +64,8 @@ export function messageAnswer(found: ReadEntry | undefined, missing: string): An
     'X-Pulsar-event-time': metadata.eventTimeMs && isoTime(metadata.eventTimeMs),
     'X-Pulsar-deliver-at-time': metadata.deliverAtMs && isoTime(metadata.deliverAtMs),
     'X-Pulsar-partition-key': metadata.partitionKey && ascii(metadata.partitionKey),
+    'X-Pulsar-Base64-ordering-key': metadata.orderingKey && Buffer.from(metadata.orderingKey).toString('base64'),
+    'X-Pulsar-Base64-schema-version': metadata.schemaVersion && Buffer.from(metadata.schemaVersion).toString('base64'),
     'X-Pulsar-num-batch-message': metadata.messagesInBatch,
     'X-Pulsar-batch-size': metadata.messagesInBatch && payload.length,
     'X-Pulsar-PROPERTY':

@@ -3,6 +3,7 @@ import type { Schema, SchemaStrategy, StoredSchema } from '../../contract/schema
 import { Refused } from '../../front-end/error-mapping.js';
 import { schemaStrategy } from '../../policies/schema-strategy.js';
 import { schemaErrors } from '../../schemas/errors.js';
+import { decodeValues } from '../../schemas/value-decoder.js';
 import { type Answer, emptyAnswer, jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { force, type JsonSchema, type Routes, tells } from '../route.js';
@@ -27,6 +28,9 @@ const storedSchema: JsonSchema = {
 };
 const versionSchema: JsonSchema = { type: 'object', required: ['version'], properties: { version: { type: 'integer' } } };
 
+const versionParameter: JsonSchema = { type: 'object', properties: { version: { type: 'string', pattern: '^-?\\d{1,19}$', title: 'whole number' } } };
+const decodedAtOnceMax = 1000;
+
 /** `/admin/v2/schemas`: what the messages of topics look like. */
 export function addSchemaRoutes(routes: Routes, context: RouteContext): void {
   const { schemas } = context.broker;
@@ -39,7 +43,7 @@ export function addSchemaRoutes(routes: Routes, context: RouteContext): void {
       `${one}/schema/:version`,
       'topic user',
       tells('Returns one schema version', storedSchema, {
-        params: { type: 'object', properties: { version: { type: 'string', pattern: '^-?\\d{1,19}$', title: 'whole number' } } },
+        params: versionParameter,
       }),
       async (call) => jsonAnswer(shown(await schemas.find(call.topic(), Number(call.parameter('version'))))),
     )
@@ -72,7 +76,31 @@ export function addSchemaRoutes(routes: Routes, context: RouteContext): void {
       tells('Returns the version of a given schema, or -1 if it is not registered', versionSchema, { body: givenSchema }),
       async (call) => jsonAnswer({ version: (await schemas.versionOf(call.topic(), given(call))) ?? -1 }),
     );
+  addDecoding(routes, context);
   addChanges(routes, context);
+}
+
+function addDecoding(routes: Routes, { broker }: RouteContext): void {
+  const body: JsonSchema = { type: 'array', items: { type: 'string' }, description: 'the body must be a list of base64 payloads' };
+  const values: JsonSchema = { type: 'array', items: { type: 'object', description: 'text, or error' } };
+  routes.add(
+    'POST',
+    `${one}/schema/:version/decode`,
+    'topic user',
+    tells('Decodes up to 1,000 payloads of one schema version to text', values, { params: versionParameter, body }),
+    async (call) => {
+      const payloads = call.json<string[]>() ?? [];
+      if (payloads.length > decodedAtOnceMax) throw new Refused(400, `A request may have at most ${decodedAtOnceMax} payloads`);
+      const schema = await broker.schemas.find(call.topic(), Number(call.parameter('version')));
+      if (schema === undefined) throw schemaErrors.NOT_FOUND();
+      return jsonAnswer(
+        decodeValues(
+          schema,
+          payloads.map((payload) => Buffer.from(payload, 'base64')),
+        ),
+      );
+    },
+  );
 }
 
 function addChanges(routes: Routes, context: RouteContext): void {

@@ -1,0 +1,57 @@
+import type { Schema } from '../contract/schemas.js';
+import { decodeAvro, shortestFloat, type TextBudget } from './avro/decoding.js';
+import { parseAvro } from './avro/definition.js';
+import { partsOf } from './compatibility.js';
+
+export type DecodedValue = { readonly text: string } | { readonly error: string };
+
+type Decode = (bytes: Buffer, budget: TextBudget) => string;
+
+/** For all Avro values of one request together. */
+const textLengthMax = 4_000_000;
+
+/** The payloads as text, in the form that REST publishing accepts. One that does not fit the schema gets an error. */
+export function decodeValues(schema: Schema, payloads: readonly Buffer[]): DecodedValue[] {
+  const decode = decoderOf(schema);
+  const budget = { left: textLengthMax };
+  return payloads.map((payload) => {
+    try {
+      return { text: decode(payload, budget) };
+    } catch (error) {
+      if (error instanceof RangeError) return { error: error.message };
+      throw error;
+    }
+  });
+}
+
+function decoderOf(schema: Schema): Decode {
+  if (schema.type === 'KEY_VALUE') return keyValueDecoder(schema);
+  if (schema.type === 'AVRO') {
+    const type = parseAvro(schema.data);
+    return (bytes, budget) => decodeAvro(type, bytes, budget);
+  }
+  return (bytes) => {
+    if (schema.type === 'STRING' || schema.type === 'JSON') return bytes.toString();
+    const [size, read] = fixedSizeTypes.get(schema.type) ?? [];
+    if (read === undefined) throw new RangeError(`${schema.type} values cannot be shown as text`);
+    if (bytes.length !== size) throw new RangeError(`a ${schema.type} value has ${size} bytes, not ${bytes.length}`);
+    return String(read(bytes));
+  };
+}
+
+/** Decodes the value. Inline, the key and the value each follow their 4-byte length, which is -1 for null. */
+function keyValueDecoder(schema: Schema): Decode {
+  const decode = decoderOf(partsOf(schema).value);
+  if (schema.properties['kv.encoding.type'] !== 'INLINE') return decode;
+  return (bytes, budget) => decode(bytes.subarray(8 + Math.max(0, bytes.readInt32BE())), budget);
+}
+
+const fixedSizeTypes = new Map<string, readonly [bytes: number, read: (bytes: Buffer) => unknown]>([
+  ['BOOLEAN', [1, (bytes) => bytes[0] !== 0]],
+  ['INT8', [1, (bytes) => bytes.readInt8()]],
+  ['INT16', [2, (bytes) => bytes.readInt16BE()]],
+  ['INT32', [4, (bytes) => bytes.readInt32BE()]],
+  ['FLOAT', [4, (bytes) => shortestFloat(bytes.readFloatBE())]],
+  ['DOUBLE', [8, (bytes) => bytes.readDoubleBE()]],
+  ...['INT64', 'DATE', 'TIME', 'TIMESTAMP'].map((type) => [type, [8, (bytes: Buffer) => bytes.readBigInt64BE()]] as const),
+]);

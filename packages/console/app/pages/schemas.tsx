@@ -1,0 +1,25 @@
+import { useQuery } from '@tanstack/react-query';
+import type { ReactNode } from 'react';
+import { schemasOf } from '../api/schemas.js';
+import { Code } from '../ui/code.js';
+import { time } from '../ui/format.js';
+import { Failure } from '../ui/parts.js';
+
+export function SchemasTab({ topic }: { topic: string }): ReactNode {
+  const { data, error } = useQuery({ queryKey: ['schemas', topic], queryFn: () => schemasOf(topic) });
+  return (
+    <>
+      <Failure error={error} />
+      {data?.length === 0 && <p className="empty">This topic has no schema.</p>}
+      {data?.toReversed().map(({ version, type, timestamp, data: definition }) => (
+        <section key={version} className="panel detail schema">
+          <header>
+            <h2>{`Version ${version}: ${type}`}</h2>
+            <span className="muted">{time(new Date(timestamp).toISOString())}</span>
+          </header>
+          {definition !== '' && <Code label={`Definition of version ${version}`} text={definition} />}
+        </section>
+      ))}
+    </>
+  );
+}

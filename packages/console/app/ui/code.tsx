@@ -1,0 +1,26 @@
+import type { ReactNode } from 'react';
+import { prettyJson } from '../../src/pretty-json.js';
+import { Scroll } from './parts.js';
+
+const shownBytesMax = 200_000;
+
+/** Preformatted text. JSON is indented and coloured. */
+export function Code({ label, text }: { label: string; text: string }): ReactNode {
+  const tokens = text.length <= shownBytesMax ? prettyJson(text) : undefined;
+  return (
+    <Scroll label={label}>
+      <pre>
+        {tokens?.map(({ kind, text: part }, index) =>
+          kind === 'plain' ? (
+            part
+          ) : (
+            // biome-ignore lint/suspicious/noArrayIndexKey: tokens never change places.
+            <span key={index} className={`json-${kind}`}>
+              {part}
+            </span>
+          ),
+        ) ?? text.slice(0, shownBytesMax)}
+      </pre>
+    </Scroll>
+  );
+}
