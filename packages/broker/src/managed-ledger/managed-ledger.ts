@@ -47,7 +47,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     this.chain = log.chain;
     this.list = log.list;
     this.#keeper = log.keeper;
-    this.#reads = new LogReads({ chain: this.chain, tail: this.#queue, readers: context.readers });
+    this.#reads = new LogReads({ chain: this.chain, tail: this.#queue, readers: context.readers, readAhead: context.readAhead });
     this.#cursors = new Cursors(context, this);
     this.#appender = new Appender(context, this, this.#queue, log.writer);
     this.#nextTrimMs = context.clock.monoMs() + context.settings.trimDelayMs;

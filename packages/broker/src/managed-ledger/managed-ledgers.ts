@@ -14,6 +14,7 @@ import { type LogKeeper, OpenManagedLedger } from './managed-ledger.js';
 import type { CursorBacklog, LogDescription, ManagedLedger, ManagedLedgerOptions, ManagedLedgers } from './managed-ledger-api.js';
 import { EntryCache } from './read/entry-cache.js';
 import { LedgerReaders } from './read/log-reads.js';
+import { ReadAheadCache } from './read/read-ahead-cache.js';
 import { deleteLog, finishDeletion, removeUnnamedLedgers } from './removal.js';
 import { defaultSettings, type LogContext, type ManagedLedgersSettings } from './settings.js';
 
@@ -61,9 +62,10 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     };
     const readers = new LedgerReaders({ ledgers, clock, openMax: settings.openReadersMax, idleMaxMs: settings.readersIdleMaxMs, background });
     const cache = new EntryCache({ clock, bytesMax: settings.tailCacheBytesMax, ageMaxMs: settings.tailCacheAgeMaxMs });
+    const reading = { readers, cache, readAhead: new ReadAheadCache(clock) };
     const budget = new AppendBudget(settings.totalAppendBytesMax);
     const { stop } = this.#tasks;
-    this.#context = { clock, random, store, ledgers, registry, logger, settings, readers, cache, budget, background, stop, features, onDeleting };
+    this.#context = { clock, random, store, ledgers, registry, logger, settings, ...reading, budget, background, stop, features, onDeleting };
   }
 
   get openCount(): number {
@@ -198,6 +200,7 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
       for (const log of this.#serving.keys()) log.tick(nowMs);
       this.#context.cache.sweep();
       this.#context.readers.sweep();
+      this.#context.readAhead.sweep();
       this.#arm();
     });
   }

@@ -5,6 +5,7 @@ import type { Features } from '../contract/features.js';
 import type { AppendBudget } from './append/payload-queue.js';
 import type { EntryCache } from './read/entry-cache.js';
 import type { LedgerReaders } from './read/log-reads.js';
+import type { ReadAheadCache } from './read/read-ahead-cache.js';
 
 /** What all logs of a broker share. */
 export interface LogContext {
@@ -18,6 +19,7 @@ export interface LogContext {
   readonly features?: Pick<Features, 'supports'> | undefined;
   readonly cache: EntryCache;
   readonly readers: LedgerReaders;
+  readonly readAhead: ReadAheadCache;
   readonly budget: AppendBudget;
   /** Work that nobody waits for, like deleting ledgers: it is joined on close. It never rejects. */
   background(task: Promise<unknown>): void;

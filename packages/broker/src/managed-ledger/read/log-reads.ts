@@ -4,22 +4,20 @@ import type { Clock } from '@daybook/runtime';
 import type { PayloadQueue } from '../append/payload-queue.js';
 import type { LedgerChain } from '../chain/ledger-chain.js';
 import type { StoredEntry } from '../managed-ledger-api.js';
-
-export interface ReadLimits {
-  entriesMax: number;
-  bytesMax: number;
-}
+import type { ReadAheadCache, ReadLimits } from './read-ahead-cache.js';
 
 /** The reading half of a log: from what its queue still has in memory, else from the bookies. What is confirmed and cannot be read is an error, never "not there". */
 export class LogReads {
   readonly #chain: LedgerChain;
   readonly #tail: PayloadQueue;
   readonly #readers: LedgerReaders;
+  readonly #readAhead: ReadAheadCache;
 
-  constructor(parts: { chain: LedgerChain; tail: PayloadQueue; readers: LedgerReaders }) {
+  constructor(parts: { chain: LedgerChain; tail: PayloadQueue; readers: LedgerReaders; readAhead: ReadAheadCache }) {
     this.#chain = parts.chain;
     this.#tail = parts.tail;
     this.#readers = parts.readers;
+    this.#readAhead = parts.readAhead;
   }
 
   /** Confirmed entries after `after`: at least one if there is any. A part of one ledger at a time; empty ledgers are stepped over. */
@@ -28,7 +26,7 @@ export class LogReads {
       const first = this.#chain.next(after);
       if (!this.#chain.has(first)) return [];
       try {
-        return await this.#readFrom(first, limits);
+        return this.#cached(first, limits) ?? (await this.#readAhead.read(first, limits, (wanted) => this.#fetch(first, wanted)));
       } catch (error) {
         // Trimmed meanwhile: then what follows is next.
         if (this.#chain.get(first.ledgerId) !== undefined) throw error;
@@ -39,7 +37,8 @@ export class LogReads {
   async readOne(position: Position): Promise<StoredEntry | undefined> {
     if (!this.#chain.has(position)) return undefined;
     try {
-      const [entry] = await this.#readFrom(position, { entriesMax: 1, bytesMax: 1 });
+      const limits = { entriesMax: 1, bytesMax: 1 };
+      const [entry] = this.#cached(position, limits) ?? (await this.#fetch(position, limits));
       return entry;
     } catch (error) {
       if (this.#chain.get(position.ledgerId) !== undefined) throw error;
@@ -47,10 +46,11 @@ export class LogReads {
     }
   }
 
-  async #readFrom(first: Position, { entriesMax, bytesMax }: ReadLimits): Promise<StoredEntry[]> {
-    const { ledgerId, entryId } = first;
-    const cached = this.#tail.read(ledgerId, entryId, { entriesMax: Math.max(1, entriesMax), bytesMax });
-    if (cached !== undefined) return cached;
+  #cached({ ledgerId, entryId }: Position, { entriesMax, bytesMax }: ReadLimits): StoredEntry[] | undefined {
+    return this.#tail.read(ledgerId, entryId, { entriesMax: Math.max(1, entriesMax), bytesMax });
+  }
+
+  async #fetch({ ledgerId, entryId }: Position, { entriesMax, bytesMax }: ReadLimits): Promise<StoredEntry[]> {
     const entries = this.#chain.get(ledgerId)?.entries ?? 0;
     const cachedFrom = this.#tail.firstOf(ledgerId);
     // Nothing is fetched that the cache has.

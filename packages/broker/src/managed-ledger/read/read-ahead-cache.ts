@@ -1,0 +1,103 @@
+import type { Position } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
+import type { StoredEntry } from '../managed-ledger-api.js';
+
+export interface ReadLimits {
+  entriesMax: number;
+  bytesMax: number;
+}
+
+const totalBytesMax = 32 * 1024 * 1024;
+const runBytesMax = 512 * 1024;
+const runEntriesMax = 1000;
+/** The estimated memory of an entry or a run, beside payloads. */
+const overheadBytes = 256;
+const idleMaxMs = 5000;
+/** Each fetch of a sequential reader is this many times as large as its last. */
+const growth = 8;
+
+/** The entries of one fetch. They share buffers, so all count until the last is taken. */
+interface Run {
+  entries: readonly StoredEntry[];
+  next: number;
+  bytes: number;
+  usedMs: number;
+  readonly fetchedCount: number;
+  readonly entryBytes: number;
+}
+
+/**
+ * Turns small sequential reads into large fetches from the bookies, for all logs of a broker. A consumer that spreads its
+ * window over many partitions asks each for a few entries at a time.
+ */
+export class ReadAheadCache {
+  readonly #clock: Pick<Clock, 'monoMs'>;
+  /** By the position that the reader will ask for next; least recently used first. */
+  readonly #runs = new Map<string, Run>();
+  #bytes = 0;
+
+  constructor(clock: Pick<Clock, 'monoMs'>) {
+    this.#clock = clock;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** `fetch` reads at least one entry, from `first` on. */
+  async read(first: Position, limits: ReadLimits, fetch: (limits: ReadLimits) => Promise<StoredEntry[]>): Promise<StoredEntry[]> {
+    const key = `${first.ledgerId}:${first.entryId}`;
+    const run = this.#runs.get(key);
+    if (run !== undefined && run.entries.length > 0) return this.#take(this.#remove(key) as Run, limits);
+    const bytesMax = Math.min(runBytesMax, Math.floor(totalBytesMax / (this.#runs.size + 1)));
+    const entriesMax = run === undefined ? 0 : Math.min(runEntriesMax, run.fetchedCount * growth, Math.floor(bytesMax / run.entryBytes));
+    // An unreadable entry further on must not fail this read.
+    const fetchLess = (): Promise<StoredEntry[]> => {
+      this.#remove(key);
+      return fetch(limits);
+    };
+    const entries = await (entriesMax > limits.entriesMax ? fetch({ entriesMax, bytesMax }).catch(fetchLess) : fetch(limits));
+    // Until now the empty run has counted among those that share the memory.
+    if (this.#runs.get(key) === run) this.#remove(key);
+    const bytes = entries.reduce((sum, { payload }) => sum + payload.length + overheadBytes, 0);
+    return this.#take({ entries, next: 0, bytes, usedMs: 0, fetchedCount: entries.length, entryBytes: bytes / entries.length }, limits);
+  }
+
+  /** Drops the runs of readers that have stopped. */
+  sweep(): void {
+    const limitMs = this.#clock.monoMs() - idleMaxMs;
+    for (const [key, { usedMs }] of this.#runs) if (usedMs < limitMs) this.#remove(key);
+  }
+
+  #take(run: Run, { entriesMax, bytesMax }: ReadLimits): StoredEntry[] {
+    const taken: StoredEntry[] = [];
+    for (let bytes = 0; run.next < run.entries.length; run.next++) {
+      const entry = run.entries[run.next] as StoredEntry;
+      bytes += entry.payload.length;
+      if (taken.length > 0 && (taken.length >= entriesMax || bytes > bytesMax)) break;
+      taken.push(entry);
+    }
+    // An empty run remains, to show that the next read is sequential.
+    if (run.next === run.entries.length) Object.assign(run, { entries: [], bytes: overheadBytes });
+    const { ledgerId, entryId } = (taken.at(-1) as StoredEntry).position;
+    this.#keep(`${ledgerId}:${entryId + 1}`, run);
+    return taken;
+  }
+
+  #keep(key: string, run: Run): void {
+    // Another reader is at the same position.
+    if ((this.#runs.get(key)?.bytes ?? 0) > run.bytes) return;
+    this.#remove(key);
+    run.usedMs = this.#clock.monoMs();
+    this.#runs.set(key, run);
+    this.#bytes += run.bytes;
+    while (this.#bytes > totalBytesMax) this.#remove(this.#runs.keys().next().value as string);
+  }
+
+  #remove(key: string): Run | undefined {
+    const run = this.#runs.get(key);
+    this.#runs.delete(key);
+    this.#bytes -= run?.bytes ?? 0;
+    return run;
+  }
+}
