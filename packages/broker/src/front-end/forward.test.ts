@@ -131,11 +131,11 @@ t.test('forward: brokers that point at each other → 503 instead of a loop', as
 t.test('forward: the client cuts its connection → the owner frees its place', async (t) => {
   const { near, far } = await pair(t);
   const producer = await TestClient.open(near.base, 'producer/persistent/public/default/t');
-  const { producers } = await far.broker.topics.load(topic, { create: false });
-  t.equal(producers.count, 1);
+  const loaded = await far.broker.topics.load(topic, { create: false });
+  t.equal(loaded.connectionsCount, 1);
   producer.socket.terminate();
   await new Promise((resolve) => setTimeout(resolve, 100));
-  t.equal(producers.count, 0);
+  t.equal(loaded.connectionsCount, 0);
   t.match(await raw(near.base, `GET ${path}/stats HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`), /^HTTP\/1\.1 200 /);
 });
 

@@ -4,6 +4,7 @@ import { Refused } from '../front-end/error-mapping.js';
 import { ChunkJoiner } from '../payloads/chunks.js';
 import type { Route } from './routes.js';
 import { type ConsumerListener, type Ending, ownerLost, type PartitionConsumer, type TopicOwner } from './topic-owner.js';
+import type { WindowHolder } from './window-shares.js';
 
 /** The consumer that a route is part of. */
 export interface RouteParent {
@@ -20,11 +21,13 @@ export interface RouteParent {
 }
 
 /** A consumer's part in one topic. While the topic moves, its commands wait here. */
-export class ConsumerRoute implements Route, ConsumerListener {
+export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   readonly topic: TopicName;
   /** Where it first started; undefined until the owner has reported that. */
   start: InitialPosition | undefined;
   consumer: PartitionConsumer | undefined;
+  /** 0 in credit flow, and before the first attempt to attach. */
+  windowSize = 0;
   readonly #parent: RouteParent;
   readonly #isDurable: boolean;
   readonly #chunks = new ChunkJoiner((ids) => this.#parent.chunksLost(this, ids));
@@ -44,6 +47,10 @@ export class ConsumerRoute implements Route, ConsumerListener {
 
   attach(owner: TopicOwner, create: boolean): Promise<void> {
     const options = { ...this.#parent.subscribeOptions, initial: this.#initial, consumerName: this.#consumerName };
+    if (options.flow.kind === 'window') {
+      this.windowSize ||= options.flow.size;
+      options.flow = { kind: 'window', size: this.windowSize };
+    }
     return owner.subscribe({ topic: this.topic, create, signal: this.#leaving.signal }, options, this);
   }
 
@@ -106,6 +113,13 @@ export class ConsumerRoute implements Route, ConsumerListener {
     const position = await this.call((consumer) => consumer.seek(to));
     if (position !== undefined && !this.#isDurable && this.#initial === before) this.#initial = { position, isInclusive: false };
     return position;
+  }
+
+  async resizeWindow(size: number): Promise<number | undefined> {
+    // If the owner is lost meanwhile, the route attaches again with its former size.
+    const usedCount = await Promise.resolve(this.consumer?.resizeWindow?.(size)).catch(() => undefined);
+    if (usedCount !== undefined) this.windowSize = size;
+    return usedCount;
   }
 
   /** Runs a request in order with the other commands. Rejects with status 503 if the owner or the route goes away first. */

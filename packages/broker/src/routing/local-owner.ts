@@ -2,7 +2,8 @@ import type { TopicName } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import type { BrokerApi } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
-import type { ConsumerSession, EndReason, InitialPosition, SubscribeOptions } from '../contract/topic.js';
+import type { ResizableWindow } from '../contract/resizable-window.js';
+import type { ConsumerSession, EndReason, InitialPosition, SubscribeOptions, TopicConsumer } from '../contract/topic.js';
 import { isChangingHands } from '../front-end/locate-topic.js';
 import { LocalProducer } from './local-producer.js';
 import type { Attachment, ConsumerListener, Ending, PartitionConsumer, ProducerListener, ProducerRequest, TopicOwner } from './topic-owner.js';
@@ -52,7 +53,7 @@ export class LocalOwner implements TopicOwner {
         listener.ended(endingOf(reason, name, options.subscription));
       },
     };
-    const consumer = await topic.subscribe({ ...options, initial }, session);
+    const consumer: TopicConsumer & Partial<ResizableWindow> = await topic.subscribe({ ...options, initial }, session);
     const attached: PartitionConsumer = {
       permit: (count) => consumer.permit(count),
       writable: () => consumer.writable(),
@@ -60,6 +61,7 @@ export class LocalOwner implements TopicOwner {
       negativeAcknowledge: (ids, delayMs) => consumer.negativeAcknowledge(ids, delayMs),
       seek: (to) => consumer.seek(to).then(() => consumer.markDelete),
       query: (question) => (question === 'isEndOfTopic' ? consumer.isEndOfTopic() : consumer.hasPassed(end)),
+      resizeWindow: (size) => consumer.resizeWindow?.(size),
       unsubscribe: () => consumer.unsubscribe(),
       close: (how) => consumer.close(how),
     };

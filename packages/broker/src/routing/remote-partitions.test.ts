@@ -188,3 +188,22 @@ t.test('peer: access modes, send timeouts and reconnecting clients → as on a l
   await TestClient.open(far.base, `${path}.2`);
   t.match(await earlier.end(), { code: 1012, reason: /newer connection/ });
 });
+
+t.test('one busy partition → it borrows the window of the idle one, which gets it back; the total holds', async (t) => {
+  const { open, stats } = await twoBrokers(t, 'peer');
+  const producer = await open(`producer/${topic}`);
+  const consumer = await open(`consumer/${topic}/s?receiverQueueSize=32&subscriptionType=Shared`);
+  const acknowledge = (frames: Record<string, unknown>[]) => consumer.send({ messageIds: frames.map(({ messageId }) => messageId) });
+  const heldCount = async (index: number) => (await stats(index)).subscriptions.s?.unackedMessages;
+  for (let i = 0; i < 200; i++) producer.send({ payload: '', key });
+  await producer.take(200);
+  for (const _ of [1, 2]) acknowledge(await consumer.take(16));
+  const borrowed = await consumer.take(30);
+  for (let i = 0; i < 200; i++) producer.send({ payload: '', key: otherKey });
+  await producer.take(200);
+  t.match(await consumer.take(2), [{ key: otherKey }, { key: otherKey }]);
+  t.same([await heldCount(0), await heldCount(1)], [30, 2]);
+  acknowledge(borrowed);
+  await consumer.take(30);
+  t.same([await heldCount(0), await heldCount(1)], [16, 16]);
+});

@@ -7,6 +7,7 @@ import { ConsumerRoute, type RouteParent } from './consumer-route.js';
 import { MessageOrigins } from './message-origins.js';
 import { type Opening, Routes, type RoutesOptions } from './routes.js';
 import { type Ending, type PartitionConsumer, type Question, subscriptionDeleted } from './topic-owner.js';
+import { WindowShares } from './window-shares.js';
 
 /** The client is paused while so many of its commands wait for an owner. */
 const pendingMax = 20_000;
@@ -46,6 +47,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   readonly #routes: Routes<ConsumerRoute>;
   /** Undefined for a single topic. */
   readonly #origins: MessageOrigins<ConsumerRoute> | undefined;
+  /** For several topics in window flow. */
+  readonly #shares: WindowShares | undefined;
   /** Unused permits in credit flow, shared by all topics. */
   readonly #pool = {
     available: 0,
@@ -63,6 +66,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     this.#options = options;
     this.#client = client;
     this.#origins = options.spread && new MessageOrigins();
+    const { flow } = options.subscribe;
+    if (options.spread !== undefined && flow.kind === 'window') this.#shares = new WindowShares(flow.size, options.clock, () => this.#routes.all);
     const routeTo = (topic: TopicName, isLate: boolean): ConsumerRoute =>
       new ConsumerRoute(topic, isLate ? 'earliest' : (options.partitionStarts?.get(topic.partition ?? -1) ?? options.subscribe.initial), this);
     this.#routes = new Routes(options, { needsEveryTopic: false, routeTo, ended: (ending) => client.ended(ending) });
@@ -70,7 +75,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   /** See {@link Routes.open}. */
   open(how: Opening): Promise<string | undefined> {
-    return this.#routes.open(how);
+    return this.#routes.open(how).catch((error: unknown) => {
+      this.#shares?.close();
+      throw error;
+    });
   }
 
   /** False: the client should send no commands until it is resumed. One of several topics may move without that. */
@@ -113,6 +121,11 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     return positions.length === 1 ? positions[0] : undefined;
   }
 
+  /** For a single topic only. */
+  async resizeWindow(size: number): Promise<number | undefined> {
+    return this.#routes.all[0]?.resizeWindow(size);
+  }
+
   /** True if it holds for every topic. */
   query(question: Question): boolean | Promise<boolean> {
     const answers = this.#routes.all.map((route) => route.call((consumer) => consumer.query(question)));
@@ -129,6 +142,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   }
 
   close(how?: { readonly isClean: boolean }): void {
+    this.#shares?.close();
     this.#routes.close(how?.isClean === true);
   }
 
@@ -141,11 +155,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     return this.#options.isForPeer !== true;
   }
 
-  /** Each topic gets an equal share of a window, so that a busy one leaves room for the others. */
   get subscribeOptions(): SubscribeOptions {
     const { subscribe, spread } = this.#options;
     let { flow } = subscribe;
-    if (flow.kind === 'window') flow = { kind: 'window', size: Math.max(1, Math.floor(flow.size / Math.max(1, this.#routes.all.length))) };
+    if (this.#shares !== undefined) flow = { kind: 'window', size: this.#shares.equalShare };
     else if (spread !== undefined) flow = { kind: 'credit', pool: this.#pool };
     return { ...subscribe, flow, joinsChunks: true };
   }
@@ -163,9 +176,11 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   }
 
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void {
+    const count = deliveries.reduce((sum, { messagesCount }) => sum + messagesCount, 0);
     if (this.#origins !== undefined) this.#origins.delivered(route, deliveries);
-    else if (this.#options.subscribe.flow.kind === 'credit') for (const { messagesCount } of deliveries) this.#pool.take(messagesCount);
+    else if (this.#options.subscribe.flow.kind === 'credit') this.#pool.take(count);
     this.#client.deliver(route.topic, deliveries);
+    this.#shares?.delivered(route, count);
   }
 
   discard(route: ConsumerRoute): void {

@@ -78,6 +78,8 @@ export interface PartitionConsumer extends Pick<TopicConsumer, 'permit' | 'writa
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number): void;
   /** Resolves with the new mark-delete position, if the owner reports it. */
   seek(to: SeekTarget): Promise<Position | undefined>;
+  /** Undefined, or absent, where the window cannot be resized. */
+  resizeWindow?(size: number): number | undefined | Promise<number | undefined>;
   query(question: Question): boolean | Promise<boolean>;
 }
 

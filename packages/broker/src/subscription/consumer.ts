@@ -2,6 +2,7 @@ import { decodeMessage, type Position, protoErrors, type StoredMessage } from '@
 import type { Random } from '@daybook/runtime';
 import { callerIn, idList } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
+import type { ResizableWindow } from '../contract/resizable-window.js';
 import type {
   Caller,
   ConsumerSession,
@@ -76,7 +77,7 @@ function decoded(payload: Buffer): StoredMessage | undefined {
 }
 
 /** One connected consumer: its permits, its counters, and the messages collected for it in this turn. */
-export class Consumer implements TopicConsumer {
+export class Consumer implements TopicConsumer, ResizableWindow {
   readonly consumerName: string;
   readonly priorityLevel: number;
   readonly keyRanges: readonly KeyRange[] | undefined;
@@ -173,6 +174,12 @@ export class Consumer implements TopicConsumer {
     if (this.#isClosed) return;
     this.permits.add(count);
     this.#owner.permitted(this);
+  }
+
+  resizeWindow(size: number): number {
+    const usedCount = this.permits.resize(size);
+    this.writable();
+    return usedCount;
   }
 
   writable(): void {

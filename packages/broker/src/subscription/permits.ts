@@ -6,7 +6,7 @@ import type { Flow } from '../contract/topic.js';
  * else brings messages.
  */
 export class Permits {
-  readonly flow: Flow;
+  flow: Flow;
   #used = 0;
   #credit = 0;
 
@@ -32,6 +32,12 @@ export class Permits {
     if (this.flow.kind !== 'window') return;
     invariant(this.#used >= count, 'only a taken slot can be released');
     this.#used -= count;
+  }
+
+  /** Returns the number of slots in use. No effect in credit flow. */
+  resize(size: number): number {
+    if (this.flow.kind === 'window') this.flow = { kind: 'window', size };
+    return this.#used;
   }
 
   /** Credit flow: `count` more. With a window it has no meaning and no effect; nor has anything but a positive number. */

@@ -60,6 +60,10 @@ export class PeerConsumer implements PartitionConsumer {
     return (await this.#inOrder().call('seek', to)) ?? undefined;
   }
 
+  async resizeWindow(size: number): Promise<number | undefined> {
+    return (await this.#inOrder().call('resizeWindow', size)) ?? undefined;
+  }
+
   async query(question: Question): Promise<boolean> {
     return (await this.#inOrder().call('query', question)) && this.#prefetch.isEmpty;
   }

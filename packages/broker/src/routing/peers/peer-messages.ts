@@ -33,6 +33,7 @@ export interface PeerMessages {
   /** With the entries. */
   publish(body: { needsOrder: boolean }): void;
   permit(count: number): void;
+  resizeWindow(size: number): number | null;
   consumed(bytes: number): void;
   acknowledge(ids: readonly WireId[]): void;
   acknowledgeUpTo(ids: readonly WireId[]): void;

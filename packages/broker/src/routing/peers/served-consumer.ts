@@ -30,6 +30,7 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
     acknowledgeUpTo: (ids) => this.#consumer.acknowledge(ids.map(fromWireId), { isCumulative: true }),
     negativeAcknowledge: ({ ids, delayMs }) => this.#consumer.negativeAcknowledge(ids.map(fromWireId), delayMs),
     seek: async (to) => (await this.#consumer.seek(to)) ?? null,
+    resizeWindow: async (size) => (await this.#consumer.resizeWindow(size)) ?? null,
     query: (question) => this.#consumer.query(question),
     unsubscribe: () => this.#consumer.unsubscribe(),
   };
