@@ -14,22 +14,11 @@ import {
 } from '@daybook/proto';
 import type { ByteBudget, Clock } from '@daybook/runtime';
 
-export interface Add {
-  /** Undefined in v2. */
-  readonly header: bookkeeper.Header | undefined;
-  readonly ledgerId: number;
-  readonly entryId: number;
-  readonly masterKey: Uint8Array;
-  readonly body: Uint8Array;
-  readonly isRecovery: boolean;
-  readonly isPriority: boolean;
-}
-
-/** What the response to an add needs. It does not keep the received bytes alive. */
-export type Receipt = Pick<Add, 'header' | 'ledgerId' | 'entryId'>;
+type Add = bookkeeper.Add;
 
 interface Batch extends BatchHead {
-  readonly receipts: Receipt[];
+  /** Apart from the bodies, so that the received bytes are released before the response. */
+  readonly receipts: bookkeeper.AddIds[];
   readonly bodies: Uint8Array[];
   lastEntryId: number;
   bytes: number;
@@ -40,7 +29,7 @@ interface AddsParts {
   readonly clock: Clock;
   readonly budget: ByteBudget;
   isReadOnly(): boolean;
-  respond(receipts: readonly Receipt[], code: BookieCode): void;
+  respond(receipts: readonly bookkeeper.AddIds[], code: BookieCode): void;
 }
 
 /** Memory that an add needs besides its entry. */
@@ -73,7 +62,7 @@ export class Adds {
       this.#parts.respond([add], isUnwanted ? 'READ_ONLY' : 'BAD_REQUEST');
       return;
     }
-    const { header, ledgerId, entryId, masterKey, body, isRecovery } = add;
+    const { txnId, ledgerId, entryId, masterKey, body, isRecovery } = add;
     let batch = this.#open.get(ledgerId);
     if (batch === undefined || !fits(batch, add)) {
       if (batch !== undefined) this.#append(batch);
@@ -82,7 +71,7 @@ export class Adds {
       this.#open.set(ledgerId, batch);
     }
     const bytes = body.length + overheadBytes;
-    batch.receipts.push({ header, ledgerId, entryId });
+    batch.receipts.push({ txnId, ledgerId, entryId });
     batch.bodies.push(body);
     batch.lastEntryId = entryId;
     batch.bytes += bytes;
@@ -125,6 +114,7 @@ function isValid({ ledgerId, entryId, masterKey, body }: Add): boolean {
 function fits(batch: Batch, { entryId, masterKey, body, isRecovery }: Add): boolean {
   if (entryId <= batch.lastEntryId || isRecovery !== batch.isRecovery) return false;
   if (batch.bodies.length >= entriesCountMax || batch.bytes + body.length > batchBytesDefault) return false;
+  if (masterKey === batch.masterKey) return true;
   for (let index = 0; index < masterKeyBytes; index++) if (masterKey[index] !== batch.masterKey[index]) return false;
   return true;
 }

@@ -1,13 +1,13 @@
 import type { Duplex } from 'node:stream';
-import { type BookieCode, type BookieService, bookkeeper, protoErrors } from '@daybook/proto';
+import { type BookieService, bookkeeper, protoErrors } from '@daybook/proto';
 import type { BudgetWaiter, Clock, Timer } from '@daybook/runtime';
 import type { Admission } from '../server/admission.js';
 import { Access, type AccessOptions } from './access.js';
-import { Adds, type Receipt } from './adds.js';
+import { Adds } from './adds.js';
 import { Reads } from './reads.js';
 import type { Session } from './session.js';
 import { serveV2 } from './v2-requests.js';
-import { responseHeader, V3Requests } from './v3-requests.js';
+import { V3Requests } from './v3-requests.js';
 
 export interface ConnectionOptions extends AccessOptions {
   readonly service: BookieService;
@@ -35,6 +35,7 @@ export class Connection implements Session {
   readonly #socket: Duplex;
   readonly #options: ConnectionOptions;
   readonly #splitter = new bookkeeper.FrameSplitter();
+  readonly #plainAdds = new bookkeeper.PlainAddDecoder();
   readonly #v3: V3Requests;
   readonly #stop = new AbortController();
   readonly #handshakeTimer: Timer;
@@ -51,7 +52,13 @@ export class Connection implements Session {
     this.service = service;
     this.closed = this.#stop.signal;
     this.access = new Access(options);
-    this.adds = new Adds({ service, clock, isReadOnly, budget: admission.appends, respond: (receipts, code) => this.#acknowledge(receipts, code) });
+    this.adds = new Adds({
+      service,
+      clock,
+      isReadOnly,
+      budget: admission.appends,
+      respond: (receipts, code) => this.send(bookkeeper.encodeAddResponses(receipts, bookkeeper.statusOfCode(code))),
+    });
     this.reads = new Reads({
       service,
       budget: admission.reads,
@@ -97,8 +104,7 @@ export class Connection implements Session {
         splitter.bytesMax = this.access.isGranted ? bookkeeper.frameBytesMax : handshakeFrameBytesMax;
         const frame = splitter.next();
         if (frame === undefined) break;
-        if (bookkeeper.isV2Frame(frame)) serveV2(bookkeeper.decodeV2Request(frame), this);
-        else this.#v3.serve(bookkeeper.decodeRequest(frame));
+        this.#serve(frame);
       }
     } catch (error) {
       if (!protoErrors.FRAME_MALFORMED.is(error)) throw error;
@@ -120,12 +126,11 @@ export class Connection implements Session {
     this.#budgetWaiter = this.#options.admission.appends.onAvailable(() => this.#socket.resume());
   }
 
-  #acknowledge(receipts: readonly Receipt[], code: BookieCode): void {
-    const status = bookkeeper.statusOfCode(code);
-    for (const { header, ledgerId, entryId } of receipts) {
-      if (header === undefined) this.send(bookkeeper.encodeV2Response({ kind: 'add', status, ledgerId, entryId }));
-      else this.send(bookkeeper.encodeResponse({ header: responseHeader(header), status, addResponse: { status, ledgerId, entryId } }));
-    }
+  #serve(frame: Buffer): void {
+    const add = this.access.isGranted ? this.#plainAdds.decode(frame) : undefined;
+    if (add !== undefined) this.adds.add(add);
+    else if (bookkeeper.isV2Frame(frame)) serveV2(bookkeeper.decodeV2Request(frame), this);
+    else this.#v3.serve(bookkeeper.decodeRequest(frame));
   }
 
   /** Writes the responses of this turn at once. They count against the read budget until the kernel has them. */

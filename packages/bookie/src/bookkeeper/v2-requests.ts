@@ -29,7 +29,7 @@ export function serveV2(request: bookkeeper.V2Request, session: Session): void {
   const isRecovery = (flags & v2Flag.RECOVERY_ADD) !== 0;
   const isPriority = (flags & v2Flag.HIGH_PRIORITY) !== 0;
   if (status !== undefined) session.send(encodeV2Response({ kind: 'add', status, ledgerId, entryId }));
-  else session.adds.add({ header: undefined, ledgerId, entryId, masterKey, body, isRecovery, isPriority });
+  else session.adds.add({ txnId: undefined, ledgerId, entryId, masterKey, body, isRecovery, isPriority });
 }
 
 function read(request: ReadRequest, session: Session): void {

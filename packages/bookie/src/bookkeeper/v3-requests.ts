@@ -34,7 +34,15 @@ export class V3Requests {
       // DEFERRED_SYNC adds are also answered after the sync. FORCE_LEDGER names no entry, so a restarted bookie could
       // not tell that it had lost an entry acknowledged earlier, and would confirm it as durable.
       const { ledgerId, entryId, masterKey, body, flag } = addRequest;
-      adds.add({ header, ledgerId, entryId, masterKey, body, isRecovery: flag === addFlag.RECOVERY_ADD, isPriority: (header.priority ?? 0) > 0 });
+      adds.add({
+        txnId: header.txnId,
+        ledgerId,
+        entryId,
+        masterKey,
+        body,
+        isRecovery: flag === addFlag.RECOVERY_ADD,
+        isPriority: (header.priority ?? 0) > 0,
+      });
     } else {
       adds.flush();
       this.#query(request);
@@ -114,12 +122,8 @@ export class V3Requests {
   }
 
   #respond(header: Header, result: Result): void {
-    this.#session.send(encodeResponse({ header: responseHeader(header), ...result }));
+    this.#session.send(encodeResponse({ header: { version: 3, operation: header.operation, txnId: header.txnId }, ...result }));
   }
-}
-
-export function responseHeader(header: Header): Header {
-  return { version: 3, operation: header.operation, txnId: header.txnId };
 }
 
 function readResult(readResponse: NonNullable<Result['readResponse']>): Result {

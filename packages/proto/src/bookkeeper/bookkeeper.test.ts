@@ -1,3 +1,4 @@
+import { deepStrictEqual } from 'node:assert';
 import fc from 'fast-check';
 import t from 'tap';
 import { protoErrors } from '../errors.js';
@@ -99,4 +100,26 @@ t.test('list of entries: any runs → read back; a stripe → one group; endless
   t.same(stripe.subarray(64), hex(`${long(0)} ${long(2997)} 00000002 00000003`));
   stripe.writeBigInt64BE(1n << 50n, 72);
   t.throws(() => bookkeeper.decodeAvailability(stripe), { code: 'PROTO_FRAME_MALFORMED' });
+});
+
+t.test('fast path for adds → agrees with the general codec on every changed byte and truncation', async (t) => {
+  const decoder = new bookkeeper.PlainAddDecoder();
+  const whole = bookkeeper.encodeRequest({ header: header(2), addRequest: { ledgerId: 2 ** 40, entryId: 3, masterKey, body } });
+  t.ok(decoder.decode(whole));
+  for (let at = 4; at < whole.length; at++) {
+    const changed = Array.from({ length: 256 }, (_, value) => Buffer.from(whole).fill(value, at, at + 1));
+    for (const frame of [...changed, whole.subarray(0, at)]) {
+      const add = decoder.decode(frame);
+      if (add === undefined) continue;
+      const addRequest = { ledgerId: add.ledgerId, entryId: add.entryId, masterKey: Buffer.from(add.masterKey), body: add.body };
+      deepStrictEqual(bookkeeper.decodeRequest(frame), { header: { ...header(2), txnId: add.txnId }, addRequest });
+    }
+  }
+  for (const id of [0, 300, 2 ** 53 - 1, -1]) {
+    const addResponse = { status: 504, ledgerId: id, entryId: id - 1 };
+    const v3 = bookkeeper.encodeResponse({ header: { ...header(2), txnId: id }, status: 504, addResponse });
+    const adds = [id, undefined, id].map((txnId) => ({ ...addResponse, txnId }));
+    t.same(bookkeeper.encodeAddResponses(adds, 504), Buffer.concat([v3, bookkeeper.encodeV2Response({ kind: 'add', ...addResponse }), v3]));
+    t.same(bookkeeper.encodeAddResponses(adds.slice(2), 504), v3);
+  }
 });

@@ -1,3 +1,4 @@
+export { type Add, type AddIds, encodeAddResponses, PlainAddDecoder } from './add-frames.js';
 export { decodeAvailability, encodeAvailability } from './availability.js';
 export { FrameSplitter, frameBytesMax, isV2Frame } from './frames.js';
 export { isSecretProof, secretPluginName, secretProof } from './secret-proof.js';

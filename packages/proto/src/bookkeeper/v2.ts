@@ -119,10 +119,26 @@ export function decodeV2Response(frame: Buffer): V2Response {
 export function encodeV2Response(response: V2Response): Buffer {
   if (response.kind === 'auth') return authFrame(response.message);
   const frame = response.kind === 'batchRead' ? batchFrame(response.requestId, response.entries) : newFrame(response.kind, 28, response.body);
-  writeUint32(frame, 8, v2Status(response.status));
-  writeInt64(frame, 12, response.ledgerId);
-  writeInt64(frame, 20, response.entryId);
+  writeOutcome(frame, 0, response, response.status);
   return frame;
+}
+
+/** Writes a whole frame and returns where it ends. */
+export function writeV2AddResponse(target: Buffer, start: number, ids: Ids, value: number): number {
+  writeHead(target, start, opcodes.add, 28);
+  writeOutcome(target, start, ids, value);
+  return start + 28;
+}
+
+function writeHead(target: Buffer, start: number, opcode: number, frameBytes: number): void {
+  writeUint32(target, start, frameBytes - sizeBytes);
+  writeUint32(target, start + 4, (2 << 24) | (opcode << 16));
+}
+
+function writeOutcome(target: Buffer, start: number, { ledgerId, entryId }: Ids, value: number): void {
+  writeUint32(target, start + 8, v2Status(value));
+  writeInt64(target, start + 12, ledgerId);
+  writeInt64(target, start + 20, entryId);
 }
 
 function batchFrame(requestId: number, entries: readonly Uint8Array[]): Buffer {
@@ -141,8 +157,7 @@ function batchFrame(requestId: number, entries: readonly Uint8Array[]): Buffer {
 /** The caller must fill the bytes between the head and `tailOffset`. */
 function newFrame(kind: keyof typeof opcodes, tailOffset: number, tail?: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(tailOffset + (tail?.length ?? 0));
-  writeUint32(frame, 0, frame.length - sizeBytes);
-  writeUint32(frame, 4, (2 << 24) | (opcodes[kind] << 16));
+  writeHead(frame, 0, opcodes[kind], frame.length);
   if (tail !== undefined) frame.set(tail, tailOffset);
   return frame;
 }
