@@ -22,6 +22,10 @@ export class TurnWorker {
     process.once('exit', () => child.kill('SIGKILL'));
   }
 
+  get pid(): number | undefined {
+    return this.#child.pid;
+  }
+
   /** Rejects when it answers with an error, or ends. */
   async ask(line: string): Promise<Answer> {
     this.#child.stdin?.write(`${line}\n`);

@@ -11,6 +11,8 @@ import { BookieProcesses, compile } from './clients/programs.js';
 
 const [seconds = 4, rounds = 3] = process.argv.slice(2).map(Number);
 const inFlight = 1000;
+/** The JVM's rate keeps rising for a few hundred thousand entries. */
+const warmUpEntries = 500_000;
 const folder = temporaryFolder();
 const classes = compile(join(folder.path, 'classes'), classPath(), ['../../bench/LedgerTurns.java']);
 const noLeakDetection = '-Dio.netty.leakDetectionLevel=disabled';
@@ -33,17 +35,19 @@ function addSide(name: string, path: string, bookies: Side['bookies']): void {
   sides.push({ name, bookies, client: new TurnWorker('java', ['-Xms256m', '-Xmx1g', noLeakDetection, ...javaOptions, ...program]) });
 }
 
-function cpuUs({ bookies }: Side): number {
-  const ticks = bookies.flatMap(({ pid }) => readFileSync(`/proc/${pid}/stat`, 'utf8').replace(/.*\) /, '').split(' ').slice(11, 13));
-  return (ticks.reduce((sum, each) => sum + Number(each), 0) * 10_000) / bookies.length;
+/** The mean CPU time of the processes. */
+function cpuUs(processes: Side['bookies']): number {
+  const ticks = processes.flatMap(({ pid }) => readFileSync(`/proc/${pid}/stat`, 'utf8').replace(/.*\) /, '').split(' ').slice(11, 13));
+  return (ticks.reduce((sum, each) => sum + Number(each), 0) * 10_000) / processes.length;
 }
 
-async function turn(side: Side, bytes: number, duration: number): Promise<number> {
-  const before = cpuUs(side);
-  const { perSecond, entries, errors, p99Ms } = await side.client.ask(`pipelined ${bytes} ${inFlight} ${duration} 3 3 2`);
-  if (errors !== 0) throw new Error(`${errors} adds failed on ${side.name}`);
-  const cpu = ((cpuUs(side) - before) / Number(entries)).toFixed(1);
-  console.log(`  ${side.name}, ${bytes} B: ${perSecond}/s, p99 ${p99Ms} ms, ${cpu} µs of CPU per entry and bookie`);
+async function turn({ name, bookies, client }: Side, bytes: number): Promise<number> {
+  const groups = [bookies, [client]];
+  const before = groups.map(cpuUs);
+  const { perSecond, entries, errors, p99Ms } = await client.ask(`pipelined ${bytes} ${inFlight} ${seconds} 3 3 2`);
+  if (errors !== 0) throw new Error(`${errors} adds failed on ${name}`);
+  const [bookieUs, clientUs] = groups.map((group, i) => ((cpuUs(group) - (before[i] ?? 0)) / Number(entries)).toFixed(1));
+  console.log(`  ${name}, ${bytes} B: ${perSecond}/s, p99 ${p99Ms} ms; CPU per entry: each bookie ${bookieUs} µs, client ${clientUs} µs`);
   return Number(perSecond);
 }
 
@@ -57,11 +61,11 @@ try {
   addSide('Apache', '', theirs);
   addSide('Daybook', '/daybook', ours.running);
   console.log('warm-up');
-  for (const side of sides) for (const bytes of [1024, 100, 100]) await turn(side, bytes, 2 * seconds);
+  for (const side of sides) for (let entries = 0; entries < warmUpEntries; ) entries += seconds * (await turn(side, entries === 0 ? 1024 : 100));
   console.log('measurement');
   for (const bytes of [100, 1024]) {
     const rates = sides.map((): number[] => []);
-    for (let round = 0; round < rounds; round++) for (const [i, side] of sides.entries()) rates[i]?.push(await turn(side, bytes, seconds));
+    for (let round = 0; round < rounds; round++) for (const [i, side] of sides.entries()) rates[i]?.push(await turn(side, bytes));
     const [apache = 0, daybook = 0] = rates.map((each) => each.sort((a, b) => a - b)[rounds >> 1]);
     console.log(`${bytes} B, medians: Apache ${apache}/s, Daybook ${daybook}/s, ratio ${(daybook / apache).toFixed(2)}`);
   }
