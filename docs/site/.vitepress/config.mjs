@@ -13,6 +13,7 @@ export const tasks = {
     ['Command line', 'docs/cli.md'],
     ['Migrate from another broker', 'docs/moving.md'],
     ['Pulsar clients', 'docs/pulsar-clients.md'],
+    ['BookKeeper clients', 'docs/bookkeeper-clients.md'],
   ],
   'Write applications': [
     ['Client library', 'docs/client.md'],
