@@ -183,6 +183,14 @@ try {
   await step('an empty ledger is fenced', () => checkEmptyLedger(session));
   await step('long poll, explicit LAC and force', () => checkTailing(session));
   await refusals(session);
+  await step("the broker's ledgers carry its cluster's owner id", async () => {
+    const owners = new Set<string>();
+    for await (const id of session.ledgers.list()) {
+      const { customMetadata } = await session.ledgers.metadata(id);
+      if (customMetadata.has('application')) owners.add(new TextDecoder().decode(customMetadata.get('daybook/owner')));
+    }
+    assert.deepEqual([...owners], [String((await session.store.get('/brokers/daybook/ledger-owner-id'))?.value)]);
+  });
   await migration(session, striped);
   if (process.argv.includes('--long')) await repairs(session);
 } catch (error) {

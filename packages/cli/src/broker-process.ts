@@ -37,7 +37,7 @@ export async function runBroker(options: BrokerOptions): Promise<void> {
     refuseStrangers(config);
     const room = new WaitingRoom({ ...parts, host: config.host, port });
     lifecycle.onClose('waiting room', () => room.close());
-    const store = await openBrokerMetadata(room, config);
+    const store = await openBrokerMetadata(room, config, parts.random);
     await lifecycle.start({ name: 'metadata', close: () => store.close() });
     const registry = await createBookieRegistry(store, { clock, logger });
     await lifecycle.start({ name: 'bookie registry', close: () => registry.close() });

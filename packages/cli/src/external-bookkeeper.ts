@@ -1,7 +1,7 @@
 import { apacheFrameBytesDefault } from '@daybook/ledger/apache';
 import { type BookieRegistry, type MetadataStore, withLedgerStore } from '@daybook/metadata';
 import { messageMetadataBytesMax } from '@daybook/proto';
-import type { Logger } from '@daybook/runtime';
+import type { Logger, Random } from '@daybook/runtime';
 import { ledgersParentUrl } from './config/pulsar-conf.js';
 import type { MetadataConfig, WaitingRoom } from './waiting-room.js';
 
@@ -12,7 +12,7 @@ interface ExternalConfig {
 }
 
 /** Connects to a broker's metadata, and to BookKeeper's if that is elsewhere. */
-export async function openBrokerMetadata(room: WaitingRoom, config: ExternalConfig & MetadataConfig): Promise<MetadataStore> {
+export async function openBrokerMetadata(room: WaitingRoom, config: ExternalConfig & MetadataConfig, random: Random): Promise<MetadataStore> {
   const uri = config.bookkeeperMetadataServiceUri;
   const metadata = uri === undefined ? config.metadata : ledgersParentUrl(uri);
   const own = await room.awaitMetadata(config);
@@ -20,7 +20,7 @@ export async function openBrokerMetadata(room: WaitingRoom, config: ExternalConf
   try {
     // Credentials would hide new ledgers from Apache's bookies.
     if (metadata !== config.metadata) ledgerStore = await room.awaitMetadata({ ...config, metadata, metadataCredentials: undefined });
-    return await withLedgerStore(own, ledgerStore);
+    return await withLedgerStore(own, ledgerStore, random);
   } catch (error) {
     await Promise.all([own.close(), ledgerStore?.close()]);
     throw error;

@@ -70,7 +70,7 @@ export function createCookieRecords(store: MetadataStore): CookieRecords {
 }
 
 /** What is at `path`, put there if there is nothing. */
-async function ensure(store: MetadataStore, path: string, value: Buffer): Promise<Buffer> {
+export async function ensure(store: MetadataStore, path: string, value: Buffer): Promise<Buffer> {
   for (let attempt = 1; ; attempt++) {
     const found = await store.get(path);
     if (found !== undefined) return found.value;

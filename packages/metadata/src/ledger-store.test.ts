@@ -3,8 +3,10 @@ import t from 'tap';
 import { checkLedgerLayout, initialiseCluster } from './cluster.js';
 import { withLedgerStore } from './ledger-store.js';
 import { MemoryTree } from './memory-store.js';
+import type { MetadataStore } from './metadata-store.js';
 import { paths } from './paths.js';
 
+const combine = (own: MetadataStore, theirs: MetadataStore | undefined) => withLedgerStore(own, theirs, new RealRandom());
 const empty = () => new MemoryTree().openSession({ clock: new RealClock() });
 
 async function cluster() {
@@ -15,22 +17,24 @@ async function cluster() {
 
 t.test("ledgers go to BookKeeper's store, and topics to the broker's", async (tt) => {
   const [own, theirs] = [empty(), await cluster()];
-  const store = await withLedgerStore(own, theirs);
+  const store = await combine(own, theirs);
   for (const path of [paths.ledger(1), paths.managedLedger('a')]) await store.put(path, Buffer.from('x'), 'absent');
   tt.strictSame(await own.children('/'), ['daybook', 'managed-ledgers']);
   tt.strictSame(await theirs.children('/'), ['ledgers']);
+  tt.equal((await combine(own, theirs)).ledgerOwnerId, store.ledgerOwnerId);
+  tt.not((await combine(empty(), theirs)).ledgerOwnerId, store.ledgerOwnerId);
 });
 
 t.test('brokers stay with their first BookKeeper cluster', async (tt) => {
   const [own, theirs, selfContained] = [empty(), await cluster(), await cluster()];
   const other = { code: 'CLUSTER_OTHER_LEDGERS' };
-  await tt.rejects(withLedgerStore(own, empty()), { code: 'CLUSTER_NO_BOOKKEEPER' });
-  await withLedgerStore(own, theirs);
-  await tt.rejects(withLedgerStore(own, await cluster()), other);
-  await tt.rejects(withLedgerStore(own, undefined), other);
-  await tt.resolves(withLedgerStore(own, theirs));
-  await tt.rejects(withLedgerStore(selfContained, theirs), other);
-  tt.equal(await withLedgerStore(selfContained, undefined), selfContained);
+  await tt.rejects(combine(own, empty()), { code: 'CLUSTER_NO_BOOKKEEPER' });
+  await combine(own, theirs);
+  await tt.rejects(combine(own, await cluster()), other);
+  await tt.rejects(combine(own, undefined), other);
+  await tt.resolves(combine(own, theirs));
+  await tt.rejects(combine(selfContained, theirs), other);
+  tt.equal(await combine(selfContained, undefined), selfContained);
 });
 
 t.test('another ledger layout is refused', async (tt) => {

@@ -1,4 +1,6 @@
-import { clusterErrors, metadataErrors } from './errors.js';
+import { type Random, uuid } from '@daybook/runtime';
+import { ensure } from './cluster.js';
+import { clusterErrors } from './errors.js';
 import type { MetadataStore } from './metadata-store.js';
 import { paths } from './paths.js';
 
@@ -9,24 +11,23 @@ const storageRoots = [paths.ledgers, paths.bookieRacks, paths.departures, paths.
  * Topics refer to ledgers by id alone, so against another BookKeeper cluster they would read and delete unrelated
  * ledgers. The first use therefore records the cluster, and any other is refused with `CLUSTER_OTHER_LEDGERS`.
  */
-export async function withLedgerStore(own: MetadataStore, ledgerStore: MetadataStore | undefined): Promise<MetadataStore> {
+export async function withLedgerStore(own: MetadataStore, ledgerStore: MetadataStore | undefined, random: Random): Promise<MetadataStore> {
   const found = (await (ledgerStore ?? own).get(paths.instanceId))?.value;
   if (ledgerStore !== undefined) {
     if (found === undefined) throw clusterErrors.NO_BOOKKEEPER();
-    const first = (await own.get(paths.instanceId))?.value ?? found;
-    await own.put(paths.ledgersInstanceId, first, 'absent').catch((error) => {
-      if (!metadataErrors.EXISTS.is(error)) throw error;
-    });
+    await ensure(own, paths.ledgersInstanceId, (await own.get(paths.instanceId))?.value ?? found);
   }
   const expected = (await own.get(paths.ledgersInstanceId))?.value;
   if (expected !== undefined && !found?.equals(expected)) throw clusterErrors.OTHER_LEDGERS(String(expected), String(found ?? 'none'));
-  return ledgerStore === undefined ? own : combined(own, ledgerStore);
+  if (ledgerStore === undefined) return own;
+  return combined(own, ledgerStore, String(await ensure(own, paths.ledgerOwnerId, Buffer.from(uuid(random)))));
 }
 
 /** The session is that of `own`, because a broker holds nothing ephemeral among the ledgers. */
-function combined(own: MetadataStore, ledgerStore: MetadataStore): MetadataStore {
+function combined(own: MetadataStore, ledgerStore: MetadataStore, ledgerOwnerId: string): MetadataStore {
   const storeOf = (path: string) => (storageRoots.some((root) => path === root || path.startsWith(`${root}/`)) ? ledgerStore : own);
   return {
+    ledgerOwnerId,
     get: (path) => storeOf(path).get(path),
     put: (path, ...rest) => storeOf(path).put(path, ...rest),
     delete: (path, expected) => storeOf(path).delete(path, expected),

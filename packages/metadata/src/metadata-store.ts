@@ -44,6 +44,8 @@ export interface MetadataStore {
    * has a lower one. Undefined where nobody can say (ZooKeeper).
    */
   readonly position?: number;
+  /** Set if `/ledgers` is in another store, which other broker clusters may share. Identifies this one's ledgers there. */
+  readonly ledgerOwnerId?: string;
   /** Called on each change of {@link session}. After `lost` a new session begins by itself (`connected` again), without the old ephemeral values. */
   onSession(listener: (state: SessionState) => void): Watch;
   /** Ends the session: its ephemeral values are removed. */

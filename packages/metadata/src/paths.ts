@@ -14,6 +14,7 @@ export const paths = {
   instanceId: '/ledgers/INSTANCEID',
   /** The instance id of the BookKeeper cluster that holds the brokers' ledgers, if its metadata is elsewhere. */
   ledgersInstanceId: '/daybook/ledgers-instance-id',
+  ledgerOwnerId: '/daybook/ledger-owner-id',
   /** Parent of the ephemeral keys of writable bookies, and of `readonly`. */
   availableBookies: '/ledgers/available',
   readOnlyBookies: '/ledgers/available/readonly',

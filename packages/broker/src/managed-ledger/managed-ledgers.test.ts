@@ -74,6 +74,7 @@ t.test('log: made by a broker → its records and ledgers are named as Pulsar na
     application: 'pulsar',
     component: 'managed-ledger',
     'pulsar/managed-ledger': name,
+    'daybook/owner': 'local',
   });
   t.same([digestType, password.length], ['CRC32C', 0]);
   const value = world.tree.values.get(`/managed-ledgers/${name}`)?.value;

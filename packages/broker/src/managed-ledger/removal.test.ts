@@ -21,10 +21,14 @@ t.test('unnamed ledgers: those of named logs and of others, or young ones → st
   const create = async (...pairs: [string, string][]) =>
     (await world.settle(cluster.client.create({ ...sizes, customMetadata: madeFor(...pairs) }))).ledgerId;
   const blob = await create();
+  // Ledgers of Pulsar and of another Daybook cluster on the same bookies.
+  await create(['pulsar/managed-ledger', name]);
+  await create(['pulsar/managed-ledger', name], ['daybook/owner', 'another']);
+  const own: [string, string] = ['daybook/owner', 'local'];
   const lost = [
-    await create(['pulsar/managed-ledger', name]),
-    await create(['pulsar/managed-ledger', name], ['pulsar/cursor', 'c']),
-    await create(['pulsar/managed-ledger', 'tenant/ns/persistent/none']),
+    await create(own, ['pulsar/managed-ledger', name]),
+    await create(own, ['pulsar/managed-ledger', name], ['pulsar/cursor', 'c']),
+    await create(own, ['pulsar/managed-ledger', 'tenant/ns/persistent/none']),
   ];
   const before = [...world.bookies.store.ledgers.keys()];
   t.equal(await world.settle(logs.removeUnnamedLedgers(go)), 0, 'too young');
@@ -51,7 +55,10 @@ t.test('unnamed ledgers: the records of a log cannot be read → its ledgers sta
   const log = await world.settle(logs.open(name, smallOptions));
   await world.settle(log.close());
   const sizes = { ensembleSize: 3, writeQuorumSize: 2, ackQuorumSize: 2, password: new Uint8Array(0) };
-  const customMetadata = new Map([['pulsar/managed-ledger', Buffer.from('tenant/ns/persistent/none')]]);
+  const customMetadata = new Map([
+    ['pulsar/managed-ledger', Buffer.from('tenant/ns/persistent/none')],
+    ['daybook/owner', Buffer.from('local')],
+  ]);
   await world.settle(cluster.client.create({ ...sizes, customMetadata }));
   world.tree.values.set(`/managed-ledgers/${name}`, { value: Buffer.from('nonsense'), version: 7 });
   t.equal(await world.settle(logs.removeUnnamedLedgers(go)), 1);

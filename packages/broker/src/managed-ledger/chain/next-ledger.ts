@@ -167,6 +167,9 @@ export interface LedgerOwner {
 
 const logKey = 'pulsar/managed-ledger';
 const cursorKey = 'pulsar/cursor';
+/** Pulsar and other Daybook clusters may share the bookies, and they use the keys above too. */
+const clusterKey = 'daybook/owner';
+const clusterOf = ({ store }: Pick<LogContext, 'store'>): string => store.ledgerOwnerId ?? 'local';
 
 /** Undefined for a ledger that no log made. */
 export function ownerOfLedger({ customMetadata }: LedgerMetadata): LedgerOwner | undefined {
@@ -178,11 +181,12 @@ export function ownerOfLedger({ customMetadata }: LedgerMetadata): LedgerOwner |
 }
 
 /** A new ledger. Pulsar's tools tell by these names whose it is. */
-export function createLedger(context: Pick<LogContext, 'ledgers'>, place: LedgerPlace, owner: LedgerOwner): Promise<LedgerWriter> {
+export function createLedger(context: Pick<LogContext, 'ledgers' | 'store'>, place: LedgerPlace, owner: LedgerOwner): Promise<LedgerWriter> {
   const options = placeOptions(place);
   const { customMetadata } = options;
   customMetadata.set('application', application).set('component', component).set(logKey, utf8.encode(owner.name));
   if (owner.cursor !== undefined) customMetadata.set(cursorKey, utf8.encode(owner.cursor));
+  customMetadata.set(clusterKey, utf8.encode(clusterOf(context)));
   return context.ledgers.create({
     ...options,
     digestType: 'CRC32C',
@@ -201,10 +205,11 @@ export async function checkNotSwept(context: LogContext, ledger: { log: string; 
   if (metadata?.state !== 'OPEN') throw managedLedgerErrors.FENCED(ledger.log);
 }
 
-/** Undefined when there is no such ledger. */
+/** For the orphan sweep. Undefined unless the ledger exists and has this cluster's label, which older ledgers lack. */
 export async function metadataOf(context: LogContext, ledgerId: LedgerId): Promise<LedgerMetadata | undefined> {
   try {
-    return await context.ledgers.metadata(ledgerId);
+    const metadata = await context.ledgers.metadata(ledgerId);
+    return new TextDecoder().decode(metadata.customMetadata.get(clusterKey)) === clusterOf(context) ? metadata : undefined;
   } catch (error) {
     if (!ledgerErrors.NOT_FOUND.is(error)) throw error;
     return undefined;
