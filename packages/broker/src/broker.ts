@@ -50,9 +50,11 @@ import { IdleTopics } from './topic/idle-topics.js';
 import { InactiveTopics } from './topic/inactive-topics.js';
 import { addLabelledMetrics } from './topic/labelled-metrics.js';
 import { StoredPartitions } from './topic/partitioned-topics.js';
+import type { PersistentTopic } from './topic/persistent-topic.js';
 import { Tombstones } from './topic/tombstones.js';
 import { addTopicMetrics, bundleLoads } from './topic/topic-metrics.js';
 import { type ServedTopic, ServedTopics } from './topic/topics.js';
+import { ClusterTransactions } from './transactions/cluster-transactions.js';
 
 export interface BrokerParts {
   config: BrokerConfig;
@@ -114,6 +116,7 @@ class RunningBroker implements Broker {
   readonly partitionedTopics: StoredPartitions;
   readonly directory: StoredDirectory;
   readonly schemas: StoredSchemas;
+  readonly transactions: ClusterTransactions;
   readonly gate: BrokerGate;
   readonly toBrokers: ToBrokers;
   readonly bookies: BookieRegistry;
@@ -182,7 +185,9 @@ class RunningBroker implements Broker {
       ...{ store, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
       checkRoom: (name, newCount) => this.topics.checkRoom(name, newCount),
     });
+    this.transactions = this.#newTransactions();
     this.topics = new ServedTopics({
+      transactions: this.transactions,
       partitioned: this.partitionedTopics,
       schemas: this.schemas,
       tombstones,
@@ -200,13 +205,23 @@ class RunningBroker implements Broker {
       producerInactiveMs: limits.producerInactiveMs,
       memory: limits.memory.delivering,
       makeProducerName: producerNames(config.clusterName, random),
-      letterboxAt: parts.letterboxAt ?? ((ownerId) => this.#letterboxAt(ownerId)),
+      letterboxAt: parts.letterboxAt ?? ((ownerId) => this.#peersFor(ownerId).letterboxAt(ownerId)),
     });
     this.#health = new HealthCheck({ brokerId, clock, random, topics: this.topics });
     if (parts.metrics !== undefined) {
       addTopicMetrics(parts.metrics, this.topics, clock);
       addLabelledMetrics(parts.metrics, this.topics, { clock, logger, topicsMax: config.topicMetricsMax });
     }
+  }
+
+  #newTransactions(): ClusterTransactions {
+    return new ClusterTransactions({
+      ...this.#parts,
+      broker: this,
+      stop: this.#stop.signal,
+      load: async (name) => ((await this.topics.load(name, { create: false })) as PersistentTopic).transactions,
+      callPeer: (ownerId, request) => this.#peersFor(ownerId).callTransactions(ownerId, request),
+    });
   }
 
   #newOwnership(): Ownership {
@@ -238,9 +253,9 @@ class RunningBroker implements Broker {
     if (name.domain === 'persistent') await this.schemas.forget(name);
   }
 
-  #letterboxAt(ownerId: string): Letterbox {
+  #peersFor(ownerId: string): PeerServices {
     if (this.#peers === undefined) throw topicErrors.UNAVAILABLE(`a topic of broker ${ownerId}`, 'this broker is still starting');
-    return this.#peers.letterboxAt(ownerId);
+    return this.#peers;
   }
 
   usePeers(peers: PeerServices): void {

@@ -151,6 +151,13 @@ export const brokerConfigSchema = z.strictObject({
   consoleReadOnly: z.boolean().default(false).describe('Hide the controls in `/console` that make changes. REST permissions are unaffected.'),
   ...authSettings,
   ...policySettings,
+  transactionCoordinatorEnabled: z.boolean().default(true).describe('Allow clients to begin transactions. They cost nothing until the first one.'),
+  maxActiveTransactionsPerCoordinator: z
+    .int()
+    .min(0)
+    .default(10_000)
+    .describe('Maximum number of unfinished transactions per coordinator; 0: no limit.'),
+  transactionMaxTimeoutMs: count(2_000_000_000).default(86_400_000).describe('The longest timeout that a transaction may ask for.'),
   topicMetricsMax: limit()
     .default(1000)
     .describe(

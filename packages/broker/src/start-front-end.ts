@@ -87,8 +87,15 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
   const earlier = new EarlierSessions();
   const publisher = new MessagePublisher(parts);
   const peers = new Peers(parts, forwarder);
-  const peerServer = new PeerServer(parts, earlier, { ...letterboxService(broker.topics.letterbox), ...publisher.service });
-  broker.usePeers({ letterboxAt: (brokerId) => peerLetterbox(peers, brokerId) });
+  const peerServer = new PeerServer(parts, earlier, {
+    ...letterboxService(broker.topics.letterbox),
+    ...publisher.service,
+    transaction: (request) => broker.transactions.serve(request),
+  });
+  broker.usePeers({
+    letterboxAt: (brokerId) => peerLetterbox(peers, brokerId),
+    callTransactions: (brokerId, request) => peers.call(brokerId, 'transaction', request),
+  });
   const webSockets = new WebSocketFrontEnd({ ...parts, peers, earlier, limits: webSocketLimits(limits.messageBytesMax) });
   const binary = new BinaryFrontEnd({ ...parts, messageBytesMax: limits.messageBytesMax }, connections);
   const app = createHttpServer({

@@ -19,6 +19,7 @@ export const featureLevels = {
   // The first level that is advertised.
   redrive: 3,
   binaryProtocol: 3,
+  transactions: 3,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

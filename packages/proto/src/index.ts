@@ -63,6 +63,7 @@ export {
   type BrokerEntryMetadata,
   decodeMessage,
   encodeMessage,
+  inTransaction,
   type StoredMessage,
   verifyMessageChecksum,
   withoutBrokerEntry,

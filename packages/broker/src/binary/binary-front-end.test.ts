@@ -58,7 +58,7 @@ t.test('protocol violations → close that connection only', async (t) => {
       await client.closed;
     }
   }
-  t.match(await bystander.ask('NEW_TXN', { requestId }), { command: { error: 'NotAllowedError' } });
+  t.match(await bystander.ask('END_TXN_ON_PARTITION', { requestId }), { command: { error: 'NotAllowedError' } });
   t.match(await bystander.ask('LOOKUP', { topic: 'a/b', requestId }), { command: { response: 'Failed', error: 'InvalidTopicName' } });
   t.match(await bystander.ask('GET_TOPICS_OF_NAMESPACE', { namespace: '..', requestId }), { command: { error: 'NotAllowedError' } });
   t.same(errors, []);

@@ -2,7 +2,8 @@ import type { Watch } from '@daybook/metadata';
 import type { Command } from '@daybook/proto';
 import { encodePulsarFrame } from '@daybook/proto';
 import { keyRangesConflict, topicErrors } from '../contract/errors.js';
-import type { ConsumerSession, Delivery, InitialPosition, SubscribeOptions, Topic, TopicConsumer } from '../contract/topic.js';
+import type { ConsumerSession, Delivery, InitialPosition, MessageIds, SubscribeOptions, Topic, TopicConsumer } from '../contract/topic.js';
+import type { TransactionId } from '../contract/transactions.js';
 import { allOf } from '../contract/watches.js';
 import { checkSubscriptionName } from '../policies/names.js';
 import { acknowledgedBy, ackSetOf, bitsCountOf, entryPositionOf, startAt } from './message-ids.js';
@@ -10,7 +11,8 @@ import type { Peer } from './peer.js';
 import { authorized, callerWith, evictDeadHolders, holdPlace, noRequest, ownTopic, recordOf } from './peer.js';
 import { checkConsumerSchema } from './schemas.js';
 import type { Failure } from './server-errors.js';
-import { noTransactions, Rejection } from './server-errors.js';
+import { failureOf, Rejection } from './server-errors.js';
+import { transactionIdIn } from './transactions.js';
 
 /** Bounds the work for one ACK, whose ids may claim any batch size. */
 const ackBitsMax = 4_000_000;
@@ -114,18 +116,32 @@ export class BinaryConsumer implements ConsumerSession {
     }
   }
 
-  acknowledge({ ackType, messageId = [], txnidMostBits }: Command<'ACK'>): Failure | undefined {
-    if (txnidMostBits !== undefined) return noTransactions;
+  /** In a transaction, the result comes once the pending acknowledgement is durable. */
+  acknowledge(command: Command<'ACK'>): Failure | undefined | Promise<Failure | undefined> {
+    const { ackType, messageId = [], txnidMostBits } = command;
     if (messageId.reduce((sum, id) => sum + bitsCountOf(id), 0) > ackBitsMax)
       return { error: 'NotAllowedError', message: `One acknowledgement may cover at most ${ackBitsMax} batched messages` };
     const isCumulative = ackType === 'Cumulative';
-    if (isCumulative && !this.#isOrdered) return undefined;
-    const ids = (isCumulative ? messageId.slice(0, 1) : messageId).map((id) => acknowledgedBy(id, isCumulative));
-    this.#attached?.consumer.acknowledge(
-      ids.filter((id) => id !== undefined),
-      { isCumulative },
-    );
+    const ids = (isCumulative ? messageId.slice(0, 1) : messageId).map((id) => acknowledgedBy(id, isCumulative)).filter((id) => id !== undefined);
+    if (txnidMostBits !== undefined) return this.#acknowledgeIn(transactionIdIn(command), ids, isCumulative);
+    if (!isCumulative || this.#isOrdered) this.#attached?.consumer.acknowledge(ids, { isCumulative });
     return undefined;
+  }
+
+  async #acknowledgeIn(id: TransactionId, ids: readonly MessageIds[], isCumulative: boolean): Promise<Failure | undefined> {
+    const { parts, identity } = this.#peer;
+    try {
+      await parts.broker.transactions.call(this.#ready().topic.name, 'acknowledge', {
+        id,
+        role: identity.role,
+        subscription: this.#command.subscription,
+        ids,
+        isCumulative,
+      });
+      return undefined;
+    } catch (error) {
+      return failureOf(error, parts.logger);
+    }
   }
 
   /** Clients keep their own redelivery delays. Ordered subscriptions rewind, because the client has dropped its queue. */

@@ -1,13 +1,17 @@
 import type { Command, TopicName } from '@daybook/proto';
+import { parseTopicName } from '@daybook/proto';
 import type { BrokerApi } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
+import { coordinatorsTopic, isCoordinatorTopic, transactionErrors } from '../contract/transactions.js';
 import { listenerOf } from '../front-end/listeners.js';
 import { partitionsForClient } from '../front-end/partitions-for-client.js';
 import type { Peer } from './peer.js';
 import { authorized } from './peer.js';
 
-/** Without partitions here, a client that wants transactions fails at once and says why. */
-const coordinatorTopic = 'persistent://pulsar/system/transaction_coordinator_assign';
+/** Without partitions, a client that wants transactions fails at once and says why. */
+function coordinatorsCount({ transactions }: BrokerApi): Promise<number> {
+  return transactions.coordinatorsCount().catch((error: unknown) => (transactionErrors.DISABLED.is(error) ? 0 : Promise.reject(error)));
+}
 
 async function namespaceOf({ directory }: BrokerApi, { namespaceName }: TopicName): Promise<Record<string, unknown>> {
   const policies = await directory.namespace(namespaceName);
@@ -17,7 +21,7 @@ async function namespaceOf({ directory }: BrokerApi, { namespaceName }: TopicNam
 
 export async function lookup(peer: Peer, { requestId, topic, advertisedListenerName }: Command<'LOOKUP'>): Promise<void> {
   const { broker } = peer.parts;
-  const { topic: name } = await authorized(peer, 'topic user', topic);
+  const { topic: name } = await authorized(peer, isCoordinatorTopic(parseTopicName(topic)) ? 'known' : 'topic user', topic);
   await namespaceOf(broker, name);
   const { brokerId } = await broker.owner(name);
   const addresses = await broker.binaryAddressesOf(brokerId);
@@ -37,8 +41,9 @@ export async function partitionedMetadata(
   peer: Peer,
   { requestId, topic, metadataAutoCreationEnabled = true }: Command<'PARTITIONED_METADATA'>,
 ): Promise<void> {
-  let partitions = 0;
-  if (topic !== coordinatorTopic) {
+  let partitions: number;
+  if (topic === coordinatorsTopic.full) partitions = await coordinatorsCount(peer.parts.broker);
+  else {
     const { topic: name } = await authorized(peer, 'topic user', topic);
     await namespaceOf(peer.parts.broker, name);
     partitions = await partitionsForClient(peer.parts.broker, name, { mayCreate: metadataAutoCreationEnabled, caller: peer.caller });

@@ -3,13 +3,15 @@ import type { Command, Position } from '@daybook/proto';
 import { batchMessagesMax, decodeMessage, messageMetadataBytesMax, verifyMessageChecksum } from '@daybook/proto';
 import { topicErrors } from '../contract/errors.js';
 import type { MessageFacts, ProducerOptions, ProducerSession, Topic, TopicProducer } from '../contract/topic.js';
+import { isTransactionRefusal, transactionOf } from '../contract/transactions.js';
 import { allOf } from '../contract/watches.js';
 import { checkSubscriptionName, isSystemTopic } from '../policies/names.js';
 import type { Peer } from './peer.js';
 import { authorized, callerWith, evictDeadHolders, holdPlace, noRequest, ownTopic } from './peer.js';
 import { registerSchema } from './schemas.js';
 import type { Failure } from './server-errors.js';
-import { failureOf, noTransactions, Rejection } from './server-errors.js';
+import { failureOf, Rejection } from './server-errors.js';
+import { transactionIdIn } from './transactions.js';
 
 /** The broker stops reading the connection at this many sends in flight. */
 const pendingMax = 10_000;
@@ -17,7 +19,7 @@ const pendingMax = 10_000;
 interface PendingSend {
   readonly command: Command<'SEND'>;
   /** A rejected send keeps its error here until all earlier sends have their responses. */
-  readonly failure: Failure | undefined;
+  failure: Failure | undefined;
 }
 
 /** One producer of a connection. Responses go out in the order of the sends. */
@@ -90,7 +92,7 @@ export class BinaryProducer implements ProducerSession {
     } catch (error) {
       // The next PRODUCER command reports these. A SEND_ERROR would make some clients close the whole connection.
       if (topicErrors.TERMINATED.is(error) || topicErrors.QUOTA_EXCEEDED.is(error)) return void this.#dismiss();
-      failure = failureOf(error, this.#peer.parts.logger, 'NotAllowedError');
+      failure = this.#sendFailure(error);
     }
     this.#pending.push({ command, failure });
     if (failure !== undefined) this.#respond(undefined, 0);
@@ -105,8 +107,11 @@ export class BinaryProducer implements ProducerSession {
   }
 
   /** Nothing may overtake a failed message. The client reconnects and resends all that is pending. */
-  publishFailed(): void {
-    this.ended();
+  publishFailed(_count: number, error: Error): void {
+    const [oldest] = this.#pending;
+    if (oldest === undefined || !isTransactionRefusal(error)) return void this.ended();
+    oldest.failure = this.#sendFailure(error);
+    this.#respond(undefined, 0);
   }
 
   ended(): void {
@@ -133,6 +138,12 @@ export class BinaryProducer implements ProducerSession {
     allOf(this.#watches).stop();
     this.#removed();
     this.#peer.parts.clock.endOfTurn(() => this.#peer.socket.release(this));
+  }
+
+  /** On a transaction's own error codes, clients would reconnect and resend without end. */
+  #sendFailure(error: unknown): Failure {
+    const failure = failureOf(error, this.#peer.parts.logger, 'NotAllowedError');
+    return isTransactionRefusal(error) ? { ...failure, error: 'NotAllowedError' } : failure;
   }
 
   #dismiss(): void {
@@ -167,12 +178,13 @@ export class BinaryProducer implements ProducerSession {
   }
 
   #factsOf(command: Command<'SEND'>, entry: Buffer, { payloadBytesMax, delayMaxMs }: TopicProducer): MessageFacts {
-    if (command.txnidMostBits !== undefined) throw new Rejection(noTransactions.error, noTransactions.message);
     verifyMessageChecksum(entry);
     const { metadata, payload, brokerEntry } = decodeMessage(entry);
     const { messagesInBatch = 1, deliverAtMs, markerType, chunkId } = metadata;
     if ((brokerEntry ?? markerType ?? command.messageId) !== undefined)
       throw new Rejection('NotAllowedError', 'Markers, broker metadata and shadow topics are not supported');
+    if (command.txnidMostBits !== undefined && transactionIdIn(command) !== transactionOf(metadata))
+      throw new Rejection('NotAllowedError', 'The command and the message name different transactions');
     if (messagesInBatch < 1 || messagesInBatch > batchMessagesMax)
       throw new Rejection('NotAllowedError', `A batch has 1 to ${batchMessagesMax} messages`);
     if (entry.length - payload.length > messageMetadataBytesMax) throw topicErrors.METADATA_TOO_LARGE(messageMetadataBytesMax);

@@ -3,10 +3,13 @@ import type { InitialPosition } from '../contract/topic.js';
 import { BinaryConsumer } from './consumer-session.js';
 import { lookup, partitionedMetadata } from './lookups.js';
 import type { Peer } from './peer.js';
+import { noRequest } from './peer.js';
 import { BinaryProducer } from './producer-session.js';
 import { getOrCreateSchema, getSchema } from './schemas.js';
-import { failureOf, noTransactions, Rejection } from './server-errors.js';
+import type { Failure } from './server-errors.js';
+import { failureOf, Rejection } from './server-errors.js';
 import { getTopics, TopicListWatcher } from './topic-lists.js';
+import { coordinatorWork } from './transactions.js';
 
 /** Beyond so many requests in progress, the connection is not read. */
 const runningMax = 5000;
@@ -58,7 +61,8 @@ export class Requests {
     for (const sessions of [this.#producers, this.#consumers, this.#watchers]) for (const session of sessions.values()) session.close();
   }
 
-  #workFor({ type, command }: PulsarFrame): (() => Promise<void> | void) | undefined {
+  #workFor(frame: PulsarFrame): (() => Promise<void> | void) | undefined {
+    const { type, command } = frame;
     const peer = this.#peer;
     if (type === 'LOOKUP') return () => lookup(peer, command);
     if (type === 'PARTITIONED_METADATA') return () => partitionedMetadata(peer, command);
@@ -75,8 +79,7 @@ export class Requests {
     if (type === 'CONSUMER_STATS') return () => this.#consumer(command, 'ConsumerNotFound').stats(command.requestId);
     if (type === 'WATCH_TOPIC_LIST') return () => this.#watch(command);
     if (type === 'WATCH_TOPIC_LIST_CLOSE') return () => this.#closeWatcher(command);
-    if (/TXN|^TC_/.test(type)) return () => Promise.reject(new Rejection(noTransactions.error, noTransactions.message));
-    return undefined;
+    return coordinatorWork(peer, frame);
   }
 
   async #run(type: CommandType, requestId: bigint, work: () => Promise<void> | void): Promise<void> {
@@ -97,9 +100,13 @@ export class Requests {
 
   #acknowledge(command: Command<'ACK'>): void {
     const { consumerId, requestId } = command;
+    const respond = (failure?: Failure): void => {
+      if (requestId !== undefined) this.#peer.send('ACK_RESPONSE', { consumerId, requestId, ...failure });
+    };
     const consumer = this.#consumers.get(consumerId);
-    const failure = consumer === undefined ? ({ error: 'ConsumerNotFound', message: 'Consumer not found' } as const) : consumer.acknowledge(command);
-    if (requestId !== undefined) this.#peer.send('ACK_RESPONSE', { consumerId, requestId, ...failure });
+    const result = consumer === undefined ? ({ error: 'ConsumerNotFound', message: 'Consumer not found' } as const) : consumer.acknowledge(command);
+    if (result instanceof Promise) void this.#run('ACK', requestId ?? noRequest, () => result.then(respond));
+    else respond(result);
   }
 
   #consumer({ consumerId }: { readonly consumerId: bigint }, error: ServerError = 'MetadataError'): BinaryConsumer {

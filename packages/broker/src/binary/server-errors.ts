@@ -4,6 +4,7 @@ import type { Logger } from '@daybook/runtime';
 import { DaybookError } from '@daybook/runtime';
 import { authErrors } from '../auth/errors.js';
 import { topicErrors } from '../contract/errors.js';
+import { transactionErrors } from '../contract/transactions.js';
 import { Refused, statusOf } from '../front-end/error-mapping.js';
 import { schemaErrors } from '../schemas/errors.js';
 
@@ -22,8 +23,6 @@ export interface Failure {
   readonly message: string;
 }
 
-export const noTransactions: Failure = { error: 'NotAllowedError', message: 'Transactions are not enabled.' };
-
 const rows: readonly (readonly [ServerError, ...{ readonly code: string }[]])[] = [
   ['TopicNotFound', topicErrors.NOT_FOUND, topicErrors.NAMESPACE_NOT_FOUND, topicErrors.NOT_CREATED, schemaErrors.NOT_FOUND],
   ['SubscriptionNotFound', topicErrors.SUBSCRIPTION_NOT_FOUND],
@@ -31,6 +30,10 @@ const rows: readonly (readonly [ServerError, ...{ readonly code: string }[]])[] 
   ['ProducerFenced', topicErrors.PRODUCER_FENCED],
   ['ConsumerBusy', topicErrors.CONSUMER_BUSY, topicErrors.TOO_MANY_CONSUMERS, topicErrors.TOO_MANY_CONSUMERS_OF_SUBSCRIPTION],
   ['NotAllowedError', topicErrors.TOO_MANY_SUBSCRIPTIONS, topicErrors.TOO_MANY_TOPICS, topicErrors.SUBSCRIBED_TOO_OFTEN],
+  ['TransactionNotFound', transactionErrors.NOT_FOUND, transactionErrors.ID_INVALID, transactionErrors.NOT_OWNER],
+  ['InvalidTxnStatus', transactionErrors.NOT_OPEN],
+  ['TransactionConflict', transactionErrors.CONFLICT],
+  ['NotAllowedError', transactionErrors.TOO_MANY],
   ['TopicTerminatedError', topicErrors.TERMINATED],
   ['MetadataError', topicErrors.SUBSCRIPTION_IN_USE],
   ['IncompatibleSchema', schemaErrors.INVALID, schemaErrors.INCOMPATIBLE, schemaErrors.REQUIRED, schemaErrors.UPDATES_DISABLED],

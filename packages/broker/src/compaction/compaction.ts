@@ -1,14 +1,16 @@
-import { comparePositions, type Position, type TopicName } from '@daybook/proto';
+import type { Position, TopicName } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
 import type { CompactionStatus, EndReason } from '../contract/topic.js';
 import { type Cursor, compactedLogNames, compactionCursor, type ManagedLedger, type ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
+import { entriesOf } from '../managed-ledger/read/entries-of.js';
+import { isAborted, lastStable } from '../managed-ledger/visibility.js';
 import { type CompactedEntry, decodeCompactedEntry, encodeCompactedEntry } from './compacted-entry.js';
 import { LastOfKeys } from './last-of-keys.js';
 
 /** A topic with more has to be divided. */
 const keyBytesMax = 128 * 1024 * 1024;
-const readLimits = { entriesMax: 1000, bytesMax: 1024 * 1024 };
+
 /** Among the log's properties: what the last compaction left. */
 export const compactionKey = '#compaction';
 /** Set on a partition that was added to a compacted topic: it keeps its messages until its first compaction. */
@@ -185,7 +187,7 @@ export class Compaction {
     const { log, clock, logger, topicName, ledgers } = this.#parts;
     const startMs = clock.monoMs();
     const before = this.last;
-    const upTo = log.lastConfirmed;
+    const upTo = lastStable(log);
     const cursor = this.cursor ?? (await log.openCursor(compactionCursor, before?.upTo ?? log.beforeFirst));
     const slot = before?.slot === 0 ? 1 : 0;
     await ledgers.delete(this.#nameOf(slot));
@@ -223,7 +225,7 @@ export class Compaction {
     }
     for await (const entry of entriesOf(log, after ?? log.beforeFirst, upTo)) {
       this.#assertOpen();
-      yield { entry, droppedIndexes: [] };
+      if (!isAborted(log, entry.position)) yield { entry, droppedIndexes: [] };
     }
   }
 
@@ -246,20 +248,6 @@ export class Compaction {
       await answers.done();
     } finally {
       await target.close();
-    }
-  }
-}
-
-/** Up to and including `upTo`. */
-async function* entriesOf(log: ManagedLedger, after: Position, upTo: Position) {
-  let position = after;
-  while (comparePositions(position, upTo) < 0) {
-    const entries = await log.read(position, readLimits);
-    if (entries.length === 0) return;
-    for (const entry of entries) {
-      if (comparePositions(entry.position, upTo) > 0) return;
-      yield entry;
-      position = entry.position;
     }
   }
 }

@@ -8,6 +8,7 @@ import type { Gate } from './gate.js';
 import type { MessageMemory } from './message-memory.js';
 import type { Schemas } from './schemas.js';
 import type { Caller, InitialPosition, Topic } from './topic.js';
+import type { TransactionRequest, Transactions } from './transactions.js';
 
 /** Everything the HTTP and WebSocket front ends need from a broker; implemented by `broker.ts`. */
 export interface BrokerApi {
@@ -26,6 +27,7 @@ export interface BrokerApi {
   /** Where the metadata is, for people and tools. */
   readonly metadataStoreUrl: string;
   readonly schemas: Schemas;
+  readonly transactions: Transactions;
   readonly gate: Gate;
   readonly toBrokers: ToBrokers;
   readonly bookies: BookieRegistry;
@@ -72,6 +74,7 @@ export interface BrokerApi {
 /** What a broker asks of other brokers by itself. */
 export interface PeerServices {
   letterboxAt(brokerId: string): Letterbox;
+  callTransactions(brokerId: string, request: TransactionRequest): Promise<unknown>;
 }
 
 export interface Listener {

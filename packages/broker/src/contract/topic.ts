@@ -1,5 +1,5 @@
 import type { Position, StoredMessage, TopicName } from '@daybook/proto';
-import type { ManagedLedgerStats, StoredEntry } from '../managed-ledger/managed-ledger-api.js';
+import type { ManagedLedger, ManagedLedgerStats, StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import type { TopicDeadLetters } from './dead-letters.js';
 import type { SubscriptionExplanation, TopicExplanation } from './explanation.js';
 import type { TopicStats } from './topic-stats.js';
@@ -70,6 +70,8 @@ export interface TopicAdministration {
   /** `TOPIC_NOT_PERSISTENT` when nothing is. */
   readonly storage: TopicStorage;
   readonly lastPosition: Position;
+  /** The last entry that consumers can receive now; undefined if transactions hide none. */
+  readonly lastReadablePosition?: Position | undefined;
   /** Undefined when there is no such entry (any more). */
   read(position: Position): Promise<ReadEntry | undefined>;
   /** The `number`th message that a subscription has not acknowledged, from 1 on; it stays there. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
@@ -79,6 +81,10 @@ export interface TopicAdministration {
 /** What is kept of a topic, for those who look after it. Subscriptions that are not there: `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
 export interface TopicStorage {
   readonly deadLetters: TopicDeadLetters;
+  /** The log that holds the topic's transaction state, if it has any. */
+  stateLog(): Promise<Pick<ManagedLedger, 'name' | 'internalStats'> | undefined>;
+  /** Also finds entries that transactions hide. Not for showing to users. */
+  readUncommitted(position: Position): Promise<ReadEntry | undefined>;
   /** The highest stored sequence id of each producer; empty without deduplication. */
   lastSequenceIds(): Promise<ReadonlyMap<string, bigint>>;
   /** The first entry that was published then or later; where the next one comes when there is none. */
@@ -192,6 +198,8 @@ export interface MessageFacts {
   readonly uuid?: string | undefined;
   readonly chunkId?: number | undefined;
   readonly chunksCount?: number | undefined;
+  readonly transactionMostBits?: bigint | undefined;
+  readonly transactionLeastBits?: bigint | undefined;
   /** The cluster it came from. */
   readonly replicatedFrom?: string | undefined;
 }

@@ -41,7 +41,7 @@ export class TopicLetterbox implements Letterbox {
     const found = new Set<string>();
     if (topic === undefined) return found;
     for (const position of newestPositions(topic, letterEntriesLookedAtMax)) {
-      const message = (await topic.read(position))?.message;
+      const message = (await topic.storage.readUncommitted(position))?.message;
       const origin = message && originIn(message, sender);
       if (origin !== undefined && wanted.has(origin)) found.add(origin);
       if (found.size === wanted.size) break;
@@ -142,10 +142,10 @@ export class ClusterLetterbox implements Letterbox {
   }
 }
 
-/** Publishes a letter with all of its metadata, except for its delivery delay. */
+/** Publishes a letter with all of its metadata, except for its delivery delay and its transaction. */
 function publish(producer: TopicProducer, letter: Letter, sender: Sender, publishTimeMs: number): void {
   const { metadata, payload } = letter.message;
-  const { deliverAtMs: _, highestSequenceId: __, ...kept } = metadata;
+  const { deliverAtMs: _, highestSequenceId: __, transactionMostBits: _most, transactionLeastBits: _least, ...kept } = metadata;
   const properties = markedProperties(letter, sender);
   const facts = { ...kept, properties, producerName: producer.producerName, sequenceId: producer.nextSequenceId(), publishTimeMs };
   producer.publish(encodeMessage({ metadata: facts, payload }), facts);

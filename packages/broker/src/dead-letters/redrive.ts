@@ -7,6 +7,7 @@ import type { Letter, Letterbox, MessageRef, RedriveRequest, RedriveStatus } fro
 import { topicErrors } from '../contract/errors.js';
 import type { MessageIds } from '../contract/topic.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import { isPassed, lastStable } from '../managed-ledger/visibility.js';
 import { idsOf, lettersIn, originTopicOf, refText } from './letter-format.js';
 import type { Move } from './message-mover.js';
 import { letterBytesMax, lettersAtOnceMax, MessageMover, unacknowledgedOf } from './message-mover.js';
@@ -69,7 +70,7 @@ export class Redrive {
     const { host, name, log } = this.#parts;
     this.#sourceOf(request);
     if (this.#job?.status !== 'RUNNING') {
-      this.#job = { request, upTo: log.lastConfirmed, status: 'RUNNING', skipped: 0, lastError: '' };
+      this.#job = { request, upTo: lastStable(log), status: 'RUNNING', skipped: 0, lastError: '' };
       this.#movedCount = 0;
       this.#stop = new AbortController();
       this.#running = this.#run(this.#job, this.#stop.signal);
@@ -148,7 +149,7 @@ export class Redrive {
       if (last === undefined) return;
       after = last.position;
       const letters = entries
-        .filter(({ position }) => !source.isAcknowledged(position))
+        .filter(({ position }) => !isPassed(log, source, position))
         .flatMap(({ position, payload }) => unacknowledgedOf(lettersIn(position, decodeMessage(payload)), source));
       await this.#moveAll(
         mover,

@@ -1,5 +1,6 @@
 import type { OutgoingMessage, StoredMessage } from '@daybook/proto';
 import type { MessageFacts } from '../contract/topic.js';
+import type { TransactionId } from '../contract/transactions.js';
 
 interface Encryption {
   readonly parameter?: string | undefined;
@@ -34,6 +35,8 @@ export class PublishRequest implements MessageFacts, OutgoingMessage {
   eventTimeMs: number | undefined = undefined;
   deliverAtMs: number | undefined = undefined;
 
+  transaction: TransactionId | undefined = undefined;
+
   get key(): string | undefined {
     return this.partitionKey;
   }
@@ -48,6 +51,7 @@ export class PublishRequest implements MessageFacts, OutgoingMessage {
     this.replicateTo = undefined;
     this.eventTimeMs = undefined;
     this.deliverAtMs = undefined;
+    this.transaction = undefined;
   }
 }
 

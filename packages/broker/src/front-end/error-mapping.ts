@@ -4,6 +4,7 @@ import { protoErrors } from '@daybook/proto';
 import { batcherErrors, byteBudgetErrors, casErrors, DaybookError, diskErrors } from '@daybook/runtime';
 import { authErrors } from '../auth/errors.js';
 import { topicErrors } from '../contract/errors.js';
+import { transactionErrors } from '../contract/transactions.js';
 import { managedLedgerErrors } from '../managed-ledger/errors.js';
 import { directoryErrors } from '../policies/errors.js';
 import { schemaErrors } from '../schemas/errors.js';
@@ -71,6 +72,19 @@ const topicStatus: StatusTable<typeof topicErrors> = {
   TOO_LARGE: 413,
   FRAME_TOO_LARGE: 413,
   METADATA_TOO_LARGE: 413,
+};
+
+const transactionStatus: StatusTable<typeof transactionErrors> = {
+  DISABLED: 405,
+  ID_INVALID: 400,
+  NOT_FOUND: 404,
+  NOT_OPEN: 409,
+  NOT_OWNER: 403,
+  CONFLICT: 409,
+  TIMEOUT_INVALID: 400,
+  TOO_MANY: 429,
+  TOO_LARGE: 413,
+  COORDINATOR_TOPIC: 405,
 };
 
 const authStatus: StatusTable<typeof authErrors> = {
@@ -206,6 +220,7 @@ function add<Key extends string>(errors: { readonly [K in Key]: { readonly code:
 add(accessErrors, accessStatus);
 add(authErrors, authStatus);
 add(topicErrors, topicStatus);
+add(transactionErrors, transactionStatus);
 add(directoryErrors, directoryStatus);
 add(schemaErrors, schemaStatus);
 add(metadataErrors, metadataStatus);

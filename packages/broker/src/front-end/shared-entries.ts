@@ -34,6 +34,7 @@ export function groupIntoEntries(
 function mayShareEntry(before: PublishRequest, next: PublishRequest): boolean {
   return (
     isSameSchema(before, next) &&
+    before.transaction === next.transaction &&
     before.partitionKey === next.partitionKey &&
     next.sequenceId > before.sequenceId &&
     fitsBatch(before) &&

@@ -15,6 +15,11 @@ export function logOfCompacted(log: string): string | undefined {
   return compactedLog.test(log) ? log.replace(compactedLog, '$1/persistent/$2') : undefined;
 }
 
+/** The log beside a topic's own that holds its transaction state; undefined if `log` is not a topic's. */
+export function transactionLogName(log: string): string | undefined {
+  return topicsLog.test(log) ? log.replace(topicsLog, '$1/transactions/$2') : undefined;
+}
+
 /** A cursor of the broker itself, for deduplication: its mark says up to where the log is in the snapshot that its properties are. No subscription has this name. */
 export const deduplicationCursor = 'pulsar.dedup';
 /** Another one, for compaction: what comes after its mark is still to be compacted. */
@@ -108,6 +113,9 @@ export interface ManagedLedger {
   readonly beforeFirst: Position;
   /** The last entry that was trimmed: whoever has read it has missed nothing. */
   readonly lastTrimmed: Position | undefined;
+  /** Set once transactions have used the topic. {@link read} ignores it: readers apply `visibility.ts`. */
+  visibility?: Visibility;
+
   /** Set once, before the first append. */
   listen(listener: ManagedAppendListener): void;
   /** True at the byte bound: stop appending (stop reading sockets) until `onDrain`. */
@@ -245,4 +253,11 @@ export interface CursorBacklog {
 
 export function positionText({ ledgerId, entryId }: Position): string {
   return `${ledgerId}:${entryId}`;
+}
+
+/** The entries that transactions hide. */
+export interface Visibility {
+  /** The first entry of the oldest open transaction. Nothing may be delivered from here on. */
+  readonly heldFrom: Position | undefined;
+  readonly aborted: { has(position: Position): boolean; after(position: Position): Iterable<Position> };
 }

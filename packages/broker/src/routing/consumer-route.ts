@@ -98,6 +98,11 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     else this.#whenAttached((consumer) => consumer && this.acknowledge(ids));
   }
 
+  /** The ids, with the earlier chunks of chunked messages. The route then forgets those. */
+  withChunks(ids: readonly MessageIds[]): readonly MessageIds[] {
+    return this.#chunks.withChunks(ids);
+  }
+
   acknowledgeUpTo(ids: readonly MessageIds[]): void {
     for (const id of ids) this.#chunks.forgetUpTo(id);
     this.#whenAttached((consumer) => consumer?.acknowledge(ids, { isCumulative: true }));

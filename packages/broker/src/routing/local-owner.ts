@@ -38,6 +38,7 @@ export class LocalOwner implements TopicOwner {
     const topic = await this.#parts.broker.topics.load(name, { create }, options.caller);
     if (signal.aborted) return;
     const end = topic.lastPosition;
+    const readableEnd = topic.lastReadablePosition ?? end;
     // "Latest" is fixed now. Resolving it again after a move would skip what was published in between.
     const initial: InitialPosition = !options.isDurable && options.initial === 'latest' ? { position: end, isInclusive: false } : options.initial;
     listener.starting(initial);
@@ -60,7 +61,7 @@ export class LocalOwner implements TopicOwner {
       acknowledge: (ids, how) => consumer.acknowledge(ids, how),
       negativeAcknowledge: (ids, delayMs) => consumer.negativeAcknowledge(ids, delayMs),
       seek: (to) => consumer.seek(to).then(() => consumer.markDelete),
-      query: (question) => (question === 'isEndOfTopic' ? consumer.isEndOfTopic() : consumer.hasPassed(end)),
+      query: (question) => (question === 'isEndOfTopic' ? consumer.isEndOfTopic() : consumer.hasPassed(readableEnd)),
       resizeWindow: (size) => consumer.resizeWindow?.(size),
       unsubscribe: () => consumer.unsubscribe(),
       close: (how) => consumer.close(how),

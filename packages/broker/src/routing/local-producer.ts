@@ -1,6 +1,7 @@
 import type { EntryId, Position } from '@daybook/proto';
 import { type Clock, DaybookError, type Logger, type Timer } from '@daybook/runtime';
 import type { EndReason, MessageFacts, ProducerSession, Topic, TopicProducer } from '../contract/topic.js';
+import { isTransactionRefusal } from '../contract/transactions.js';
 import { Refused } from '../front-end/error-mapping.js';
 import { ownerLost, type PartitionProducer, type ProducerListener, type ProducerRequest, topicDeleted } from './topic-owner.js';
 import { publishOverheadBytes, UnansweredRing } from './unanswered.js';
@@ -94,7 +95,7 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
   publishFailed(count: number, cause: Error): void {
     const error = cause instanceof DaybookError ? cause : new Refused(500, 'the message could not be stored');
     if (error !== cause) this.#logger.error({ error: cause, topic: this.#topic.name.full }, 'publishing failed unexpectedly');
-    if (this.#listener.needsOrder) {
+    if (this.#listener.needsOrder && !isTransactionRefusal(error)) {
       this.close();
       this.#listener.ended({ kind: 'serviceRestart', reason: `Reconnect and resend unconfirmed messages: ${error.message}` });
       return;

@@ -1,8 +1,11 @@
 import type { Position, TopicName } from '@daybook/proto';
 import { topicErrors } from '../contract/errors.js';
 import type { Delivery, InitialPosition, SeekTarget, SubscribeOptions } from '../contract/topic.js';
+import type { TransactionId } from '../contract/transactions.js';
+import { transactionErrors } from '../contract/transactions.js';
 import { Refused } from '../front-end/error-mapping.js';
 import type { ClientMessageId } from '../front-end/message-id-text.js';
+import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import { ConsumerRoute, type RouteParent } from './consumer-route.js';
 import { MessageOrigins } from './message-origins.js';
 import { type Opening, Routes, type RoutesOptions } from './routes.js';
@@ -104,6 +107,32 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     const { type } = this.#options.subscribe;
     if (type === 'Shared' || type === 'Key_Shared') throw topicErrors.CUMULATIVE_REFUSED();
     this.#settle(ids, (route, own) => route.acknowledgeUpTo(own));
+  }
+
+  /** Resolves when the transaction has reserved all of the messages. */
+  async acknowledgeIn(id: TransactionId, ids: readonly ClientMessageId[], { isCumulative }: { readonly isCumulative: boolean }): Promise<void> {
+    const {
+      broker,
+      subscribe: { subscription, caller },
+    } = this.#options;
+    const byRoute = new Map<ConsumerRoute, ClientMessageId[]>();
+    for (const message of ids) {
+      const [route, other] = this.#origins?.candidates(message, this.#routes.all) ?? this.#routes.all;
+      if (route === undefined || other !== undefined)
+        throw transactionErrors.CONFLICT(id, positionText(message), 'it was not delivered on this connection');
+      if (byRoute.get(route)?.push(message) === undefined) byRoute.set(route, [message]);
+    }
+    await Promise.all(
+      Array.from(byRoute, ([route, own]) =>
+        broker.transactions.call(route.topic, 'acknowledge', {
+          id,
+          role: caller?.role,
+          subscription,
+          isCumulative,
+          ids: isCumulative ? own.slice(-1) : route.withChunks(own),
+        }),
+      ),
+    );
   }
 
   negativeAcknowledge(ids: readonly ClientMessageId[], delayMs?: number): void {

@@ -35,6 +35,8 @@ export class Books {
   readonly #leaving = new PositionMap<Set<number>>();
   /** Batches that a consumer holds as a whole, and chunks that take no slot. */
   readonly #batches = new PositionMap<HeldBatch>();
+  /** Entries that were due for delivery while a transaction had them reserved. */
+  #parked: PositionMap<true> | undefined;
   /** Created when the first batch is split. */
   #split: SplitBatches | undefined;
   /** The entries, and the messages of split batches. */
@@ -81,7 +83,13 @@ export class Books {
   }
 
   has(position: Position): boolean {
-    return this.pending.has(position) || this.redelivery.has(position) || this.isLeaving(position) || this.#split?.batches.has(position) === true;
+    return (
+      this.pending.has(position) ||
+      this.redelivery.has(position) ||
+      this.isLeaving(position) ||
+      this.#parked?.has(position) === true ||
+      this.#split?.batches.has(position) === true
+    );
   }
 
   /** How many entries the consumer holds with all of their unacknowledged messages. */
@@ -136,6 +144,23 @@ export class Books {
   leave(ref: MessageRef): void {
     this.#leaving.set(ref, (this.#leaving.get(ref) ?? new Set<number>()).add(ref.batch?.index ?? -1));
     if (ref.batch !== undefined) this.#split?.messages.forget(messageKey(ref, ref.batch.index));
+  }
+
+  /** A transaction has reserved this ready message, so it is not delivered until {@link restore}. */
+  park(position: Position, index?: number): void {
+    if (index !== undefined) return void this.#split?.messages.redelivery.take(messageKey(position, index));
+    this.#parked ??= new PositionMap();
+    this.#parked.set(position, true);
+  }
+
+  /** The transaction has aborted: its messages are redelivered, whether they are parked or still held. */
+  restore(id: MessageIds): void {
+    const position: Position = { ledgerId: id.ledgerId, entryId: id.entryId };
+    if (id.batchIndexes !== undefined) this.#splitHeld(position);
+    const open = this.#split?.batches.get(position)?.open;
+    if (open === undefined && (this.#parked?.delete(position) || this.pending.has(position))) this.#entries.returnNow(position);
+    for (const index of id.batchIndexes ?? open ?? [])
+      if (open?.has(index) && !this.#leaving.get(position)?.has(index)) this.#split?.messages.returnNow(messageKey(position, index));
   }
 
   isLeaving(ref: MessageRef): boolean {
@@ -195,6 +220,7 @@ export class Books {
   /** The entry is acknowledged, or counts as unread again. */
   forget(position: Position): void {
     this.#split?.forget(position);
+    this.#parked?.delete(position);
     this.#leaving.delete(position);
     this.#entries.forget(position);
   }
@@ -208,6 +234,7 @@ export class Books {
     this.pending.forEach(visit);
     this.redelivery.forEach(visit);
     this.#leaving.forEach(visit);
+    this.#parked?.forEach(visit);
     this.#split?.batches.forEach(visit);
     for (const position of positions) this.forget(position);
   }

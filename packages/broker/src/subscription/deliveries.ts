@@ -1,3 +1,4 @@
+import type { Position } from '@daybook/proto';
 import type { MessageRef } from '../contract/dead-letters.js';
 import type { Delivery } from '../contract/topic.js';
 import { idsOf, lettersIn } from '../dead-letters/letter-format.js';
@@ -38,8 +39,10 @@ export class Deliveries {
       delivery.messagesCount = size - delivery.acknowledgedIndexes.length;
       // All were acknowledged while the size of the batch was unknown.
       if (delivery.messagesCount <= 0) return void this.#settlement.settle(position);
-      if (this.#books.isSplit(position) || needsSplitting(delivery, consumer)) return void this.#giveMessages(consumer, delivery, size, touched);
+      if (this.#books.isSplit(position) || this.#isReserved(position) || needsSplitting(delivery, consumer))
+        return void this.#giveMessages(consumer, delivery, size, touched);
     }
+    if (this.#isReserved(position)) return void this.#books.park(position);
     if (message !== undefined && this.#divert(position, delivery.redeliveryCount, consumer)) return;
     this.messagesPerEntry += (delivery.messagesCount - this.messagesPerEntry) / 16;
     if (consumer.joinsChunks && message !== undefined && isLeadingChunk(message.metadata)) delivery.messagesCount = 0;
@@ -53,7 +56,11 @@ export class Deliveries {
   #giveMessages(consumer: Consumer, { entry }: EntryDelivery, size: number, touched: Consumer[]): void {
     const { position } = entry;
     const ready = this.#books.readyMessages(position, size);
-    const wanted = ready.filter(({ index, redeliveryCount }) => !this.#divert({ ...position, batch: { index, size } }, redeliveryCount, consumer));
+    for (const { index } of ready) if (this.#isReserved(position, index)) this.#books.park(position, index);
+    const wanted = ready.filter(
+      ({ index, redeliveryCount }) =>
+        !this.#isReserved(position, index) && !this.#divert({ ...position, batch: { index, size } }, redeliveryCount, consumer),
+    );
     const runs: { redeliveryCount: number; indexes: number[] }[] = [];
     for (const { index, redeliveryCount } of wanted.slice(0, consumer.batchRoomCount)) {
       const last = runs.at(-1);
@@ -78,6 +85,11 @@ export class Deliveries {
     this.#books.leave(position);
     this.#deadLetters().add({ position, target: deadLetters.topic });
     return true;
+  }
+
+  #isReserved(position: Position, index?: number): boolean {
+    const { host, name } = this.#parts;
+    return host.transactions?.reserved.get(name)?.holderOf(position, index) !== undefined;
   }
 
   #deadlineMs({ ackTimeoutMs }: Consumer): number | undefined {

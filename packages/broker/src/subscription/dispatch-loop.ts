@@ -2,6 +2,7 @@ import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
 import type { StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import { positionText } from '../managed-ledger/managed-ledger-api.js';
+import { isHeld, isPassed } from '../managed-ledger/visibility.js';
 import type { Books } from './books.js';
 import { type Consumer, EntryDelivery } from './consumer.js';
 import { DelayedDelivery } from './delayed-delivery.js';
@@ -63,7 +64,7 @@ export class DispatchLoop {
       start: parts.cursor.markDelete,
       entriesMax: parts.limits.readEntriesMax,
       bytesMax: parts.limits.readBytesMax,
-      isAcknowledged: (position) => parts.cursor.isAcknowledged(position),
+      isAcknowledged: (position) => isPassed(parts.log, parts.cursor, position),
       memory: parts.memory,
       received: (entries, run) => this.#received(entries, run),
       wake: () => this.wake(),
@@ -189,8 +190,9 @@ export class DispatchLoop {
     // While this was being read, a consumer left or gave something back.
     if (this.#dispatcher?.isOrdered && this.#books.redelivery.readyCount > 0) return;
     for (const entry of entries) {
+      if (isHeld(this.#parts.log, entry.position)) break;
       const isKnown = isSecondTime && this.#books.has(entry.position);
-      if (!isKnown && !this.#parts.cursor.isAcknowledged(entry.position)) {
+      if (!isKnown && !isPassed(this.#parts.log, this.#parts.cursor, entry.position)) {
         const delivery = new EntryDelivery(entry);
         if (!this.#isDelayed(delivery, this.reader.position)) {
           const consumer = this.#dispatcher?.next(delivery);

@@ -2,6 +2,7 @@ import { comparePositions, entryId, type Position } from '@daybook/proto';
 import type { BudgetWaiter, ByteBudget, Clock } from '@daybook/runtime';
 import { smallMessageBytes } from '../contract/message-memory.js';
 import type { ManagedLedger, StoredEntry } from '../managed-ledger/managed-ledger-api.js';
+import { lastStable } from '../managed-ledger/visibility.js';
 import type { RedeliveryRun } from './ready-messages.js';
 
 /** A read starts small and grows up to this many times while the backlog fills every read. */
@@ -117,7 +118,12 @@ export class EntryReader {
   readNew(roomCount: number): void {
     if (!this.#passAcknowledged()) this.#parts.wake();
     else if (comparePositions(this.position, this.#parts.log.lastConfirmed) >= 0) this.#watchAppends(this.position);
-    else this.#read(this.position, Math.min(roomCount, this.#entriesMax), undefined);
+    else {
+      const { log } = this.#parts;
+      const stableCount = log.visibility?.heldFrom === undefined ? roomCount : log.countBetween(this.position, lastStable(log));
+      // The end of a transaction wakes the subscription.
+      if (stableCount > 0) this.#read(this.position, Math.min(roomCount, stableCount, this.#entriesMax), undefined);
+    }
   }
 
   /** New entries are read after `position` from now on, whether they were read before or not. */

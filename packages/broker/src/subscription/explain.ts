@@ -28,6 +28,10 @@ export interface SubscriptionCounters {
   /** What of the log cannot be read right now, and why. */
   readFailure: { readonly position: Position; readonly error: Error } | undefined;
   isWaitingForMemory: boolean;
+  /** The open transaction that has published the next entry or an earlier one. */
+  heldBy?: string | undefined;
+  /** An open transaction that has acknowledged messages. */
+  reservedBy?: string | undefined;
   /** Lets nothing pass right now. */
   rate: { readonly level: RateLevel; readonly waitMs: number } | undefined;
 }
@@ -56,6 +60,7 @@ export type Obstacle =
   | { readonly kind: 'delayed'; readonly count: number; readonly untilMs: number }
   | { readonly kind: 'dead-letters'; readonly count: number; readonly detail: string }
   | { readonly kind: 'memory' }
+  | { readonly kind: 'open-transaction' | 'pending-acknowledgement'; readonly transaction: string }
   | { readonly kind: 'rate-limit'; readonly level: RateLevel; readonly waitMs: number }
   | { readonly kind: 'storage'; readonly position: string; readonly detail: string };
 
@@ -68,6 +73,8 @@ export function explain(counters: SubscriptionCounters): Obstacle[] {
   if (readFailure !== undefined) obstacles.push({ kind: 'storage', position: positionText(readFailure.position), detail: readFailure.error.message });
   const { count, failure } = counters.deadLetters;
   if (failure !== undefined) obstacles.push({ kind: 'dead-letters', count, detail: failure.message });
+  if (counters.heldBy !== undefined) obstacles.push({ kind: 'open-transaction', transaction: counters.heldBy });
+  if (counters.reservedBy !== undefined) obstacles.push({ kind: 'pending-acknowledgement', transaction: counters.reservedBy });
   if (counters.isWaitingForMemory) obstacles.push({ kind: 'memory' });
   if (counters.waitingCount > 0) {
     obstacles.push({ kind: 'waiting-for-redelivery', count: counters.waitingCount, nextDueInMs: counters.nextDueInMs ?? 0 });

@@ -4,7 +4,7 @@ import { levelTexts } from '../policies/message-rate.js';
 import type { Obstacle } from './explain.js';
 
 /** Nothing waits: as it should be. */
-const quiet: readonly Obstacle['kind'][] = ['nothing-to-deliver', 'began-at-end', 'all-delivered'];
+const quiet: readonly Obstacle['kind'][] = ['nothing-to-deliver', 'began-at-end', 'all-delivered', 'pending-acknowledgement'];
 
 /** For people: why messages wait that could be delivered; undefined when none does. */
 export function reasonOf(obstacles: readonly Obstacle[]): string | undefined {
@@ -42,10 +42,7 @@ function wordsOf(obstacle: Obstacle): readonly [text: string, wayOut?: string] {
         'acknowledge its messages, or send a permit in pull mode',
       ];
     case 'not-reading':
-      return [
-        `consumer ${obstacle.consumer} is not reading from its connection`,
-        'check whether its process is busy or stuck, or its network is slow',
-      ];
+      return [`consumer ${obstacle.consumer} is not reading from its connection`, 'check for a stuck process or a slow network'];
     case 'handing-over':
       return [
         `the active consumer changed: the new one waits up to a second for the ${obstacle.heldCount} messages that consumer ${obstacle.consumer} holds`,
@@ -82,6 +79,10 @@ function wordsOf(obstacle: Obstacle): readonly [text: string, wayOut?: string] {
         `${obstacle.count} messages that exceeded the redelivery limit cannot be moved to the dead-letter topic (${obstacle.detail}); the broker keeps retrying`,
         'check why the dead-letter topic rejects messages',
       ];
+
+    case 'open-transaction':
+    case 'pending-acknowledgement':
+      return transactionWords(obstacle);
     case 'memory':
       return [
         'slow clients have filled the memory for outgoing messages (inFlightMaxSizeMB)',
@@ -93,4 +94,13 @@ function wordsOf(obstacle: Obstacle): readonly [text: string, wayOut?: string] {
         `start the bookies that store it, or skip it: daybook admin subscriptions skip TOPIC SUBSCRIPTION ${obstacle.position}`,
       ];
   }
+}
+
+function transactionWords({ kind, transaction }: Extract<Obstacle, { transaction: string }>): readonly [text: string, wayOut: string] {
+  const effect =
+    kind === 'open-transaction' ? 'its messages and all later ones are held back' : 'the messages that it has acknowledged stay in the backlog';
+  return [
+    `transaction ${transaction} is open: ${effect} until it ends`,
+    `wait for its commit or timeout, or abort it: daybook admin transactions abort ${transaction}`,
+  ];
 }

@@ -1,6 +1,8 @@
+import type { Position } from '@daybook/proto';
 import type { ByteBudget, Clock, Logger, Random } from '@daybook/runtime';
 import type { Letterbox } from '../contract/dead-letters.js';
 import type { SeekTarget } from '../contract/topic.js';
+import type { TransactionId } from '../contract/transactions.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import type { TopicLimits } from '../policies/topic-limits.js';
 
@@ -22,6 +24,8 @@ export interface SubscriptionHost {
   remove(name: string): Promise<void>;
   /** Finds where a subscription begins; what it returns moves a cursor there, durably when that resolves. */
   placeOf(to: SeekTarget): Promise<(cursor: Cursor) => Promise<void>>;
+  /** Undefined until a transaction uses the topic. */
+  readonly transactions?: OpenTransactions | undefined;
   /** A transient subscription lost its last consumer. */
   abandoned(name: string): void;
 }
@@ -41,4 +45,18 @@ export interface SubscriptionParts {
   memory: ByteBudget;
   host: SubscriptionHost;
   letterbox: Letterbox;
+}
+
+export interface OpenTransactions {
+  /** The oldest one that has published to the topic. */
+  readonly heldBy: TransactionId | undefined;
+  /** By subscription. */
+  readonly reserved: ReadonlyMap<string, Reservations>;
+}
+
+/** Messages that open transactions have acknowledged individually. They are not redelivered meanwhile. */
+export interface Reservations {
+  readonly anyHolder: TransactionId | undefined;
+  /** Without an index: the holder of any message of the entry. */
+  holderOf(position: Position, batchIndex?: number): TransactionId | undefined;
 }

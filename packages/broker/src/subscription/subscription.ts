@@ -3,6 +3,7 @@ import { invariant } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
 import type { ConsumerSession, EndReason, MessageIds, SeekTarget, SkipTarget, SubscribeOptions, SubscriptionType } from '../contract/topic.js';
 import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
+import { isHeld } from '../managed-ledger/visibility.js';
 import { Books } from './books.js';
 import { Consumer, type ConsumerOwner, randomConsumerName } from './consumer.js';
 import type { DelayedDelivery } from './delayed-delivery.js';
@@ -167,6 +168,20 @@ export class Subscription implements ConsumerOwner {
     if (count > 0) countAcknowledged(count, clock, [consumer.traffic, this.traffic]);
   }
 
+  /** Applies the acknowledgements of a committed transaction. Durable when it resolves. */
+  async commit(acks: readonly { readonly message: MessageIds; readonly isCumulative: boolean }[]): Promise<void> {
+    let count = 0;
+    for (const { message, isCumulative } of acks) count += isCumulative ? this.#passUpTo(message) : this.settlement.settle(message);
+    countAcknowledged(count, this.#parts.clock, [this.traffic]);
+    await this.cursor.flush();
+  }
+
+  /** The transaction that acknowledged these messages has aborted. */
+  redeliver(ids: readonly MessageIds[]): void {
+    for (const id of ids) this.#books.restore(id);
+    this.wake();
+  }
+
   /** What is older than an operator or a policy wants is passed. Durable when it resolves, with how many messages there were. */
   async expire(upTo: MessageIds): Promise<number> {
     const count = this.#passUpTo(upTo);
@@ -257,7 +272,14 @@ export class Subscription implements ConsumerOwner {
   /** What blocks it right now; empty when it moves. */
   explain(): Obstacle[] {
     const dueMs = this.#books.nextRedeliveryMs;
+    const {
+      host: { transactions },
+      log,
+    } = this.#parts;
+    const isHeldBack = this.cursor.backlog > 0 && isHeld(log, log.next(this.#loop.reader.position));
     return explain({
+      heldBy: isHeldBack ? transactions?.heldBy : undefined,
+      reservedBy: transactions?.reserved.get(this.name)?.anyHolder,
       backlogCount: this.cursor.backlog,
       earlierCount: this.traffic.messagesOutCount + this.expiredCount === 0 ? this.earlierCount : 0,
       heldCount: this.#books.heldCount,

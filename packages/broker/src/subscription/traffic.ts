@@ -117,10 +117,10 @@ export function countDelivered(deliveries: readonly Delivery[], clock: Clock, bo
   }
 }
 
-export function countAcknowledged(count: number, clock: Clock, both: readonly [Traffic, Traffic]): void {
+export function countAcknowledged(count: number, clock: Clock, counters: readonly Traffic[]): void {
   const wallMs = clock.wallMs();
   const monoMs = clock.monoMs();
-  for (const traffic of both) {
+  for (const traffic of counters) {
     traffic.lastAckedMs = wallMs;
     traffic.acknowledgedCount += count;
     traffic.ackRate.add(monoMs, count, 0);

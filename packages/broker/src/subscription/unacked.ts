@@ -28,6 +28,13 @@ export class Unacked {
     }
   }
 
+  /** The position becomes ready, unless it already awaits redelivery. */
+  returnNow(position: Position): void {
+    if (this.redelivery.has(position)) return;
+    this.#release(position);
+    this.redelivery.returnNow(position);
+  }
+
   /** Everything that the consumer holds becomes ready. Only a failure raises the redelivery count. */
   takeBack(consumer: Consumer, isFailure: boolean): void {
     for (const position of this.pending.removeAllOf(consumer)) {

@@ -166,6 +166,10 @@ export class LiveTopic implements Topic, ProducerOwner {
   }
 
   /** Everything is answered in the turn in which it came. */
+  admit(): never {
+    throw topicErrors.NOT_PERSISTENT('A transaction');
+  }
+
   withdraw(): boolean {
     return false;
   }

@@ -1,4 +1,6 @@
 import { compactionKey, compactionWantedKey } from '../compaction/compaction.js';
+import { coordinatorEpochKey } from '../transactions/coordinator.js';
+import { transactionsKey } from '../transactions/participant-recovery.js';
 
 /* The broker's internal keys among a log's properties. Their values move and are deleted with the log. All are persisted. */
 
@@ -9,7 +11,7 @@ export const epochKey = 'pulsar.topic.epoch';
 /** The creation time in ms since 1970. */
 export const createdKey = '#created';
 
-const internalKeys: readonly string[] = [policiesKey, epochKey, compactionKey, compactionWantedKey, createdKey];
+const internalKeys: readonly string[] = [policiesKey, epochKey, compactionKey, compactionWantedKey, createdKey, transactionsKey, coordinatorEpochKey];
 
 /** Removes the broker's internal keys from a topic's properties. */
 export function userProperties(properties: ReadonlyMap<string, string>): ReadonlyMap<string, string> {

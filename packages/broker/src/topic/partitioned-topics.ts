@@ -4,6 +4,7 @@ import type { Logger } from '@daybook/runtime';
 import type { DeletePartition, Growth, LastSequenceIds, PartitionedTopic, PartitionedTopics } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
 import type { Caller } from '../contract/topic.js';
+import { isCoordinatorTopic, transactionErrors } from '../contract/transactions.js';
 import type { ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { changeRecord, createRecord, readRecord } from '../policies/records.js';
@@ -111,6 +112,7 @@ export class StoredPartitions implements PartitionedTopics {
 
   delete(name: TopicName, { force }: { force: boolean }, deletePartition: DeletePartition, caller?: Caller): Promise<void> {
     return this.#inTurn(async () => {
+      if (isCoordinatorTopic(name)) throw transactionErrors.COORDINATOR_TOPIC();
       const { store, tombstones, logger } = this.#parts;
       // A note for housekeeping first; with the mark nobody finds the topic any more. Whatever stops this then, somebody goes on.
       await store.put(paths.deletedLog(managedLedgerName(name)), new Uint8Array(0), 'any');

@@ -19,11 +19,13 @@ import type { OldestMessages } from './oldest-messages.js';
 import type { Producer } from './producers.js';
 import type { Publishing } from './publishing.js';
 import type { Subscriptions } from './subscriptions.js';
+import type { TopicTransactions } from './topic-transactions.js';
 
 /** What the figures are made from. */
 export interface MeasuredTopic {
   readonly subscriptions: Pick<Subscriptions, 'list' | 'outTotals'>;
   readonly publishing: Publishing;
+  readonly transactions: TopicTransactions;
   readonly inflow: Inflow;
 
   readonly oldest: OldestMessages;
@@ -90,6 +92,7 @@ export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, {
     nonContiguousDeletedMessagesRanges: rangesCount,
     compaction: compactionStats(topic.compaction),
     ownerBroker: topic.brokerId,
+    ...transactionStats(topic.transactions),
     topicCreationTimeStamp: Number(log.properties.get(createdKey) ?? 0),
     lastPublishTimeStamp: publishedMs === undefined ? 0 : Math.round(wallMs - monoMs + publishedMs),
   };
@@ -108,6 +111,12 @@ function compactionStats({ last, failedMs }: Pick<Compaction, 'last' | 'failedMs
     lastCompactionFailedTimestamp: failedMs,
     lastCompactionDurationTimeInMills: last?.tookMs ?? 0,
   };
+}
+
+function transactionStats({ participant }: TopicTransactions): Partial<TopicStats> {
+  if (participant === undefined) return {};
+  const { state, counts } = participant;
+  return { ongoingTxnCount: state.published.size, committedTxnCount: counts.committed, abortedTxnCount: counts.aborted };
 }
 
 const noQuota = { bytes: Number.POSITIVE_INFINITY, ageMs: Number.POSITIVE_INFINITY };

@@ -25,6 +25,7 @@ import type { TopicStats } from '../contract/topic-stats.js';
 import { DeadLetterTopic } from '../dead-letters/dead-letter-topic.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { deadLetterCursor } from '../managed-ledger/managed-ledger-api.js';
+import { isAborted, isHeld, lastReadable } from '../managed-ledger/visibility.js';
 import { isSubscriptionCreated } from '../policies/auto-creation.js';
 import type { DeletionRules } from '../policies/deletion-rules.js';
 import { deletionRules } from '../policies/deletion-rules.js';
@@ -34,6 +35,7 @@ import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { reasonsOf } from '../subscription/reasons.js';
 import { Inflow } from '../subscription/traffic.js';
+import type { RecoveredParticipant } from '../transactions/participant-recovery.js';
 import { Ageing } from './ageing.js';
 import { explainPublishing } from './explain-publishing.js';
 import type { Usage } from './inactive-topics.js';
@@ -47,6 +49,7 @@ import { StoredMessages } from './stored-messages.js';
 import { subscribeCompacted } from './subscribe-compacted.js';
 import { Subscriptions } from './subscriptions.js';
 import type { TopicHost } from './topic-host.js';
+import { TopicTransactions } from './topic-transactions.js';
 
 /** How long a request waits for a running expiry check, so that it sees no expired messages. */
 const expiryWaitMaxMs = 2000;
@@ -60,6 +63,7 @@ const expiryWaitMaxMs = 2000;
 export class PersistentTopic implements Topic {
   readonly name: TopicName;
   readonly publishing: Publishing;
+  readonly transactions: TopicTransactions;
   readonly subscriptions: Subscriptions;
   readonly inflow = new Inflow();
   /** What holds for it; undefined until it is known. */
@@ -81,7 +85,7 @@ export class PersistentTopic implements Topic {
   #state: TopicState = 'open';
 
   /** Over a log that was just opened: nobody listens to it yet. */
-  constructor(host: TopicHost, name: TopicName, log: ManagedLedger) {
+  constructor(host: TopicHost, name: TopicName, log: ManagedLedger, recovered?: RecoveredParticipant) {
     this.name = name;
     this.#log = log;
     this.#host = host;
@@ -101,6 +105,7 @@ export class PersistentTopic implements Topic {
     });
     this.deadLetters = new DeadLetterTopic({ host, name, log, subscriptions, marked: () => this.#applyPolicies() });
     this.compaction = new Compaction({ clock, logger, topicName: name, log, ledgers: host.ledgers });
+    this.transactions = new TopicTransactions(host, this, log, recovered);
     this.publishing = new Publishing(host, this, log);
     this.#policies = host.followPolicies(name.namespaceName, (policies) => {
       this.#namespacePolicies = policies;
@@ -122,6 +127,10 @@ export class PersistentTopic implements Topic {
 
   get lastPosition(): Position {
     return this.#log.lastConfirmed;
+  }
+
+  get lastReadablePosition(): Position | undefined {
+    return this.#log.visibility && lastReadable(this.#log);
   }
 
   get storageBytes(): number {
@@ -245,6 +254,7 @@ export class PersistentTopic implements Topic {
   }
 
   async read(position: Position): Promise<ReadEntry | undefined> {
+    if (isHeld(this.#log, position) || isAborted(this.#log, position)) return undefined;
     const entry = await this.#log.readOne(position);
     return entry && new EntryDelivery(entry);
   }
@@ -328,12 +338,14 @@ export class PersistentTopic implements Topic {
       await this.publishing.drain();
       this.#end('unloaded', this.#unavailable());
     }
+    await this.transactions.close(this.#unavailable());
     await this.compaction.close('unloaded');
     await this.#log.close();
   }
 
   async delete(): Promise<void> {
     this.#end('topic-deleted', this.#unavailable());
+    await this.transactions.close(this.#unavailable());
     await this.compaction.close('topic-deleted');
     await this.#log.delete();
   }
@@ -341,7 +353,7 @@ export class PersistentTopic implements Topic {
   /** Somebody else has it: nothing may be served any more, from this moment on. */
   async abandon(error: Error): Promise<void> {
     this.#end('unloaded', error);
-    await Promise.all([this.#log.close(), this.compaction.close('unloaded')]);
+    await Promise.all([this.#log.close(), this.transactions.close(error), this.compaction.close('unloaded')]);
   }
 
   assertOpen(): void {
@@ -364,6 +376,7 @@ export class PersistentTopic implements Topic {
     this.#state = 'closed';
     this.#policies.stop();
     this.#ageing.close();
+    void this.transactions.close(error);
     this.deadLetters.close();
     this.#wakeEntrants();
     this.publishing.failAll(error);

@@ -1,12 +1,17 @@
 import { callerIn, factsIn } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
 import type { AccessMode, Caller, EndReason, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../contract/topic.js';
+import type { TransactionUse } from '../contract/transactions.js';
+import { transactionOf } from '../contract/transactions.js';
 import { Inflow } from '../subscription/traffic.js';
+import { AdmissionQueue } from '../transactions/admission-queue.js';
 import type { DeduplicationLog } from './deduplication-log.js';
 
 /** What a producer asks of the topic it belongs to. */
 export interface ProducerOwner {
   readonly deduplication: Pick<DeduplicationLog, 'joined' | 'isDuplicate'>;
+  /** Resolves when the topic may store entries of this transaction; undefined if it may already. */
+  admit(use: TransactionUse): Promise<void> | undefined;
   append(producer: Producer, entry: Uint8Array, facts: MessageFacts): void;
   readonly isFull: boolean;
   onDrain(task: () => void): void;
@@ -30,6 +35,8 @@ export class Producer implements TopicProducer {
   readonly session: ProducerSession;
   readonly #owner: ProducerOwner;
   readonly #producers: Producers;
+  inFlightCount = 0;
+  #admissions: AdmissionQueue | undefined;
   #nextSequenceId: bigint;
   #isClosed = false;
 
@@ -71,19 +78,38 @@ export class Producer implements TopicProducer {
   }
 
   publish(entry: Uint8Array, facts: MessageFacts = factsIn(entry)): void {
-    if (!this.#isClosed) this.#owner.append(this, entry, facts);
+    if (this.#isClosed) return;
+    const id = transactionOf(facts);
+    const admission = id === undefined ? undefined : this.#owner.admit({ id, role: this.caller.role });
+    if (admission === undefined && this.#admissions?.isEmpty !== false) return void this.append(entry, facts);
+    this.#admissions ??= new AdmissionQueue(this);
+    this.#admissions.add(entry, admission);
+  }
+
+  append(entry: Uint8Array, facts: MessageFacts = factsIn(entry)): void {
+    this.#owner.append(this, entry, facts);
+    this.inFlightCount++;
+  }
+
+  /** So many publishes have their response. */
+  responded(count: number): void {
+    this.inFlightCount -= count;
+    // The topic is still in the middle of its responses.
+    if (this.inFlightCount === 0 && this.#admissions?.isEmpty === false) queueMicrotask(() => this.#admissions?.advance());
   }
 
   get isFull(): boolean {
-    return this.#owner.isFull;
+    return this.#owner.isFull || this.#admissions?.isFull === true;
   }
 
   onDrain(task: () => void): void {
-    this.#owner.onDrain(task);
+    (this.#admissions?.isFull ? this.#admissions : this.#owner).onDrain(task);
   }
 
   withdraw(unansweredCount: number): boolean {
-    return this.#owner.withdraw(this, unansweredCount);
+    const isWithdrawn = this.#owner.withdraw(this, unansweredCount);
+    if (isWithdrawn) this.responded(1);
+    return isWithdrawn;
   }
 
   get payloadBytesMax(): number {

@@ -3,6 +3,7 @@ import { entryPayloadBytesMax } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
 import type { MessageFacts } from '../contract/topic.js';
+import { transactionOf } from '../contract/transactions.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import type { BacklogLimits } from '../policies/backlog-quota.js';
 import { MessageRate, tightest } from '../policies/message-rate.js';
@@ -69,6 +70,8 @@ export class PublishControl {
     if (excess !== undefined && (excess.action === 'producer_exception' || producer.failsOverQuota))
       throw topicErrors.QUOTA_EXCEEDED(this.#parts.topicName, excess.detail);
     if (excess === undefined && this.#held.length === 0) return true;
+    // A held entry could outlast its transaction.
+    if (transactionOf(facts) !== undefined) throw topicErrors.QUOTA_EXCEEDED(this.#parts.topicName, excess?.detail ?? 'earlier messages are waiting');
     if (entry.length > entryPayloadBytesMax) throw ledgerErrors.TOO_LARGE(entry.length, entryPayloadBytesMax);
     this.#held.push({ producer, entry: Uint8Array.from(entry), facts: keptFacts(facts) });
     this.#heldBytes += entry.length;

@@ -3,12 +3,16 @@ import type { EntryId, LedgerId, Position, TopicName } from '@daybook/proto';
 import { entryId, noEntry } from '@daybook/proto';
 import { topicErrors } from '../contract/errors.js';
 import type { Caller, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../contract/topic.js';
+import type { TransactionUse } from '../contract/transactions.js';
+import { transactionOf } from '../contract/transactions.js';
 import type { ManagedAppendListener, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import type { BacklogLimits } from '../policies/backlog-quota.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import type { TopicLimits } from '../policies/topic-limits.js';
 import { schemaErrors } from '../schemas/errors.js';
 import type { Inflow } from '../subscription/traffic.js';
+import { fingerprintOf } from '../transactions/participant-state.js';
+import type { TopicParticipant } from '../transactions/topic-participant.js';
 import { AppendRuns } from './append-runs.js';
 import { DeduplicationLog, deduplicationSettings } from './deduplication-log.js';
 import { ExclusiveAccess } from './exclusive-access.js';
@@ -20,6 +24,7 @@ import type { HeldPublish } from './publish-control.js';
 import { type PublishControl, publishControl } from './publish-control.js';
 import type { Subscriptions } from './subscriptions.js';
 import type { TopicHost } from './topic-host.js';
+import type { TopicTransactions } from './topic-transactions.js';
 
 /** The position of what was stored before: as Pulsar says it. */
 const storedBefore: Position = { ledgerId: -1 as LedgerId, entryId: noEntry };
@@ -35,6 +40,7 @@ export interface PublishedTopic {
   readonly inflow: Inflow;
   readonly oldest: OldestMessages;
   readonly subscriptions: Subscriptions;
+  readonly transactions: TopicTransactions;
   assertOpen(): void;
   lose(error: Error): void;
 }
@@ -153,6 +159,10 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     else this.#host.clock.endOfTurn(task);
   }
 
+  admit(use: TransactionUse): Promise<void> | undefined {
+    return this.#topic.transactions.admit(use);
+  }
+
   append(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {
     this.#assertNotTerminated();
     if (this.#control === undefined || this.#control.admit(producer, entry, facts)) this.#publish(producer, entry, facts);
@@ -163,13 +173,16 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   }
 
   appended(ledgerId: LedgerId, first: EntryId, count: number): void {
-    if (this.#topic.state !== 'closed') this.deduplication.stored(count);
+    if (this.#topic.state !== 'closed') {
+      this.deduplication.stored(count);
+      this.#topic.transactions.participant?.stored(ledgerId, first, count);
+    }
     this.#answer(count, { ledgerId, entryId: first });
   }
 
   failed(count: number, error: Error): void {
     if (this.#topic.state === 'closed') return;
-    if (this.deduplication.isEnabled) {
+    if (this.deduplication.isEnabled || this.#topic.transactions.participant?.hasAppendsInFlight) {
       // They may be stored all the same, and only who opens the log again can tell.
       this.#topic.lose(error);
       return;
@@ -237,18 +250,28 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   #publish(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {
     const { messagesInBatch = 1 } = facts;
-    if (this.deduplication.isDuplicate(facts)) {
+    if (this.deduplication.isDuplicate(facts) || !this.#storeOnce(entry, facts)) {
       this.#runs.pushDuplicate(producer);
       // Behind what is under way, and never from inside `publish`.
       if (this.#runs.count === 0) this.#host.clock.endOfTurn(() => this.#answer(0));
     } else {
-      this.#store(entry);
       this.#control?.published(messagesInBatch, entry.length);
       this.#runs.push(producer);
       this.deduplication.published(facts);
     }
     this.#topic.inflow.add(messagesInBatch, entry.length);
     producer.inflow.add(messagesInBatch, entry.length);
+  }
+
+  /** False if the entry's transaction already has it. */
+  #storeOnce(entry: Uint8Array, facts: MessageFacts): boolean {
+    const id = transactionOf(facts);
+    if (id === undefined) {
+      this.#store(entry);
+      return true;
+    }
+    const participant = this.#topic.transactions.participant as TopicParticipant;
+    return participant.publish(id, fingerprintOf(entry, facts), this.#runs.count, () => this.#store(entry));
   }
 
   #store(entry: Uint8Array): void {
@@ -269,6 +292,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     if (this.#topic.state === 'closed') return;
     this.#runs.shift(count, (producer, runCount, offset) => {
       producer.inflow.settle(monoMs);
+      producer.responded(runCount);
       if (producer.isClosed) return;
       if (offset === undefined || first === undefined) producer.session.published(storedBefore, runCount);
       else producer.session.published({ ledgerId: first.ledgerId, entryId: entryId(first.entryId + offset) }, runCount);
@@ -297,6 +321,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   #failRuns(count: number, error: Error): void {
     this.#runs.shift(count, (producer, runCount) => {
+      producer.responded(runCount);
       if (!producer.isClosed) producer.session.publishFailed(runCount, error);
     });
   }

@@ -15,6 +15,7 @@ import type {
 } from '../contract/topic.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { deadLetterCursor } from '../managed-ledger/managed-ledger-api.js';
+import { isAborted, isPassed, lastReadable, lastStable } from '../managed-ledger/visibility.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { indexesExcept } from '../subscription/split-batches.js';
 import { isReplicated, replicatedMark } from '../subscription/subscription-stats.js';
@@ -23,11 +24,13 @@ import { lastPublishedBefore } from './publish-times.js';
 import { resolvedStart, startOf, withBatchSize } from './start-position.js';
 import type { Subscriptions } from './subscriptions.js';
 import type { TopicHost } from './topic-host.js';
+import type { TopicTransactions } from './topic-transactions.js';
 
 interface StoredTopic {
   readonly name: TopicName;
   readonly subscriptions: Pick<Subscriptions, 'get' | 'list'>;
   readonly compaction: Compaction;
+  readonly transactions: TopicTransactions;
   readonly publishing: { readonly deduplication: DeduplicationLog };
   readonly deadLetters: TopicDeadLetters;
   policiesApplied(): Promise<void>;
@@ -60,13 +63,18 @@ export class StoredMessages implements TopicStorage {
     return this.#topic.publishing.deduplication.lastSequenceIds();
   }
 
+  async readUncommitted(position: Position): Promise<ReadEntry | undefined> {
+    const entry = await this.#log.readOne(position);
+    return entry && new EntryDelivery(entry);
+  }
+
   async peek(subscription: string, number: number): Promise<ReadEntry | undefined> {
     await this.#topic.policiesApplied();
     const { cursor } = this.#topic.subscriptions.get(subscription);
     if (number > cursor.backlog) return undefined;
     let position = this.#log.next(cursor.markDelete);
     for (let passed = 1, left = number; ; passed++, position = this.#log.next(position)) {
-      if (!cursor.isAcknowledged(position) && --left === 0) return this.#topic.read(position);
+      if (!isPassed(this.#log, cursor, position) && --left === 0) return this.#topic.read(position);
       if (comparePositions(position, this.#log.lastConfirmed) >= 0) return undefined;
       // Others want their turn.
       if (passed % 10_000 === 0) await this.#host.clock.sleep(0);
@@ -98,9 +106,9 @@ export class StoredMessages implements TopicStorage {
   async lastMessage({ isCompacted }: { isCompacted: boolean }): ReturnType<TopicStorage['lastMessage']> {
     const compacted = isCompacted ? await this.#topic.compaction.open(() => {}) : undefined;
     compacted?.stop();
-    const isInCompacted = compacted !== undefined && (this.#log.entriesCount === 0 || comparePositions(this.#log.lastConfirmed, compacted.upTo) <= 0);
+    const isInCompacted = compacted !== undefined && (this.#log.entriesCount === 0 || !isAfter(lastReadable(this.#log), compacted.upTo));
     const log = isInCompacted ? compacted.log : this.#log;
-    const stored = await log.readOne(log.lastConfirmed);
+    const stored = await log.readOne(lastReadable(log));
     if (stored === undefined) return undefined;
     const { entry, droppedIndexes } = isInCompacted ? decodeCompactedEntry(stored.payload) : { entry: stored, droppedIndexes: [] };
     const size = new EntryDelivery(entry).message?.metadata.messagesInBatch ?? 0;
@@ -109,6 +117,7 @@ export class StoredMessages implements TopicStorage {
 
   async examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {
     const log = this.#log;
+    if (log.visibility !== undefined) return this.#examineVisible(from, number);
     const stored = log.internalStats().ledgers.filter(({ entries }) => entries > 0);
     let left = number;
     let found: Position | undefined;
@@ -120,6 +129,26 @@ export class StoredMessages implements TopicStorage {
     }
     const entry = found && (await log.readOne(found));
     return entry && new EntryDelivery(entry);
+  }
+
+  async #examineVisible(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {
+    const log = this.#log;
+    const last = lastStable(log);
+    let found: Position | undefined;
+    let at = from === 'earliest' ? log.next(log.beforeFirst) : last;
+    for (let left = log.countBetween(log.beforeFirst, last), count = 0; left > 0 && count < number; left--) {
+      if (!isAborted(log, at)) {
+        found = at;
+        count++;
+      }
+      at = from === 'earliest' ? log.next(at) : log.previous(at);
+      if (left % 10_000 === 0) await this.#host.clock.sleep(0);
+    }
+    return found && this.#topic.read(found);
+  }
+
+  stateLog(): ReturnType<TopicStorage['stateLog']> {
+    return this.#topic.transactions.stateLog();
   }
 
   async trim(): Promise<void> {
@@ -150,7 +179,7 @@ export class StoredMessages implements TopicStorage {
       if (read.length === 0) return { ...found, isAborted: false };
       for (const entry of read) {
         after = entry.position;
-        if (from === undefined && cursor.isAcknowledged(after)) continue;
+        if (isAborted(log, after) || (from === undefined && cursor.isAcknowledged(after))) continue;
         if (found.entries === analyzedEntriesMax) return { ...found, isAborted: true };
         found.entries++;
         found.messages += new EntryDelivery(entry).message?.metadata.messagesInBatch ?? 1;
@@ -175,4 +204,8 @@ export class StoredMessages implements TopicStorage {
     if (notes.isReplicated !== undefined) cursor.setProperties(new Map(cursor.properties).set(replicatedMark, notes.isReplicated ? 1n : 0n));
     await (notes.properties === undefined ? cursor.flush() : cursor.setNotes(notes.properties));
   }
+}
+
+function isAfter(entry: Position, position: Position): boolean {
+  return entry.entryId >= 0 && comparePositions(entry, position) > 0;
 }

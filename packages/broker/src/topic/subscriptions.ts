@@ -5,6 +5,7 @@ import { callerIn } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
 import type { ConsumerSession, EndReason, InitialPosition, SeekTarget, SubscribeOptions } from '../contract/topic.js';
 import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import { skipAborted } from '../managed-ledger/visibility.js';
 import type { DeletionRules } from '../policies/deletion-rules.js';
 import { MessageRate, noRates, type RateLevel, type RateLimit } from '../policies/message-rate.js';
 import { checkNewSubscriptionName } from '../policies/names.js';
@@ -13,8 +14,9 @@ import { subscriptionDispatchRate, topicDispatchRate } from '../policies/rates.j
 import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
 import type { Consumer } from '../subscription/consumer.js';
 import { Subscription } from '../subscription/subscription.js';
-import type { DispatchLimits, SubscriptionHost } from '../subscription/subscription-parts.js';
+import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../subscription/subscription-parts.js';
 import type { Inflow } from '../subscription/traffic.js';
+import { ParticipantState } from '../transactions/participant-state.js';
 import type { GroupRate } from './group-rates.js';
 import { begun, resolvedStart, startOf } from './start-position.js';
 import { Tombstones } from './tombstones.js';
@@ -63,6 +65,11 @@ export class Subscriptions implements SubscriptionHost {
     this.#tombstones = new Tombstones(host.clock);
     this.limits = topicLimits(host.brokerPolicies);
     for (const cursor of log.cursors.values()) if (!isBrokersCursor(cursor.name)) this.#add(cursor);
+  }
+
+  get transactions(): OpenTransactions | undefined {
+    const { visibility } = this.#log;
+    return visibility instanceof ParticipantState ? visibility : undefined;
   }
 
   get names(): string[] {
@@ -210,6 +217,7 @@ export class Subscriptions implements SubscriptionHost {
     return async (cursor) => {
       const isDurable = cursor.reset(mark);
       begun(cursor, start);
+      skipAborted(this.#log, cursor);
       await isDurable;
       await cursor.flush();
     };
@@ -296,6 +304,7 @@ export class Subscriptions implements SubscriptionHost {
       cursor,
       host: this,
     };
+    skipAborted(this.#log, cursor);
     const subscription = new Subscription(parts);
     subscription.throttle.rates = this.#ratesOf(cursor.name);
     if (initial === 'latest') subscription.earlierCount = this.#log.countBetween(this.#log.beforeFirst, cursor.markDelete);

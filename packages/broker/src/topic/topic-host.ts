@@ -6,6 +6,7 @@ import type { ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/man
 import type { MessageRate } from '../policies/message-rate.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import type { DispatchLimits } from '../subscription/subscription-parts.js';
+import type { TransactionHost } from '../transactions/transaction-host.js';
 import type { GroupRate } from './group-rates.js';
 
 /** A topic that another broker may take away. */
@@ -24,6 +25,7 @@ export interface TopicHost {
   /** For messages read for subscriptions. */
   readonly memory: ByteBudget;
   readonly letterbox: Letterbox;
+  readonly transactions: TransactionHost['transactions'];
   /** Lists the topics with a running redrive, so that their next owner loads them. */
   readonly redrives: Pick<NamedRecords, 'set'>;
   readonly ledgers: Pick<ManagedLedgers, 'open' | 'delete'>;

@@ -6,10 +6,12 @@ import type { Letterbox } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
 import type { Schemas } from '../contract/schemas.js';
 import type { Caller, InitialPosition } from '../contract/topic.js';
+import { isCoordinatorTopic, transactionErrors } from '../contract/transactions.js';
 import { allOf } from '../contract/watches.js';
 import { holdDeadLetters } from '../dead-letters/dead-letter-topic.js';
 import { hasDeadLetterName } from '../dead-letters/letter-format.js';
 import { ClusterLetterbox, TopicLetterbox } from '../dead-letters/letterbox.js';
+import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { logOfCompacted, type ManagedLedgerOptions, type ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import { heartbeatBroker } from '../ownership/lookup.js';
 import type { Ownership } from '../ownership/ownership.js';
@@ -21,6 +23,8 @@ import type { Policies } from '../policies/namespace-policies.js';
 import { effectivePolicies } from '../policies/policy-table.js';
 import { topicLimits } from '../policies/topic-limits.js';
 import type { DispatchLimits } from '../subscription/subscription-parts.js';
+import type { RecoveredParticipant } from '../transactions/participant-recovery.js';
+import { recoverParticipant, transactionsKey } from '../transactions/participant-recovery.js';
 import { GroupRates, type GroupRatesParts } from './group-rates.js';
 import { IdleBacklogs } from './idle-backlogs.js';
 import { LiveTopic } from './live-topic.js';
@@ -52,6 +56,7 @@ export interface ServedTopicsParts {
   /** Removes the grants and the schema of a deleted topic. */
   forget(topic: TopicName): Promise<void>;
   redrives: NamedRecords;
+  transactions: TopicHost['transactions'];
   tombstones: Tombstones;
   limits: DispatchLimits;
   /** How long a producer may be away before deduplication forgets it. */
@@ -105,6 +110,7 @@ export class ServedTopics implements Topics {
     this.#host = {
       ledgers: parts.ledgers,
       redrives: parts.redrives,
+      transactions: parts.transactions,
       brokerId,
       clock,
       random,
@@ -186,6 +192,7 @@ export class ServedTopics implements Topics {
 
   async delete(name: TopicName, { force }: { force: boolean }, caller?: Caller): Promise<void> {
     const { ledgers, ownership } = this.#parts;
+    if (isCoordinatorTopic(name)) throw transactionErrors.COORDINATOR_TOPIC();
     const log = managedLedgerName(name);
     for (;;) {
       while (this.#underWay(name) !== undefined) await this.#underWay(name);
@@ -446,18 +453,23 @@ export class ServedTopics implements Topics {
       await log.delete();
       throw topicErrors.IS_PARTITIONED(name.full);
     }
-    if (hasDeadLetterName(name)) {
-      await holdDeadLetters(log).catch(async (error: unknown) => {
-        await log.close();
-        throw error;
-      });
-    }
+    const recovered = await this.#recover(name, log).catch(async (error: unknown) => {
+      await log.close();
+      throw error;
+    });
     if (epoch !== this.#epoch || this.#isClosed) {
-      await log.close().catch(() => {});
+      await Promise.allSettled([log.close(), recovered?.stateLog.log.close()]);
       throw topicErrors.UNAVAILABLE(name.full, this.#isClosed ? 'this broker is shutting down' : 'the metadata session was lost');
     }
     logger.info({ topic: name.full, tookMs: Math.round(clock.monoMs() - startMs) }, 'topic loaded');
-    return new PersistentTopic(this.#host, name, log);
+    return new PersistentTopic(this.#host, name, log, recovered);
+  }
+
+  async #recover(name: TopicName, log: ManagedLedger): Promise<RecoveredParticipant | undefined> {
+    // The retention policy is not known yet.
+    log.keepAfter = log.beforeFirst;
+    if (hasDeadLetterName(name)) await holdDeadLetters(log);
+    return log.properties.has(transactionsKey) ? recoverParticipant(this.#host, log) : undefined;
   }
 
   async #checkCreatable(name: TopicName, creation: Creation): Promise<void> {

@@ -9,6 +9,7 @@ export type Command =
   | { kind: 'acknowledge' | 'acknowledge-up-to'; ids: readonly ClientMessageId[] }
   /** Without a delay: that of the consumer. */
   | { kind: 'negative-acknowledge'; ids: readonly ClientMessageId[]; delayMs?: number }
+  | { kind: 'acknowledge-in-transaction'; id: string; ids: readonly ClientMessageId[]; isCumulative: boolean; context: string | undefined }
   | { kind: 'seek'; to: SeekTarget }
   /** An id that no message of this cluster can have: nothing to do. */
   | { kind: 'nothing' }
@@ -74,11 +75,11 @@ function consumerCommand(members: Map<string, LiteralJson>): Command {
     case 'negativeAcknowledge':
       return negativeAcknowledgement(members);
     case 'acknowledgeCumulative':
-      return withPositions('acknowledge-up-to', members);
+      return acknowledgement('acknowledge-up-to', members);
     case 'seek':
       return seek(members);
     default:
-      return withPositions('acknowledge', members);
+      return acknowledgement('acknowledge', members);
   }
 }
 
@@ -100,6 +101,15 @@ function withPositions(kind: 'acknowledge' | 'acknowledge-up-to' | 'negative-ack
     if (id.kind === 'position') found.push(id.position);
   }
   return found.length === 0 ? { kind: 'nothing' } : { kind, ids: found };
+}
+
+function acknowledgement(kind: 'acknowledge' | 'acknowledge-up-to', members: Map<string, LiteralJson>): Command {
+  const command = withPositions(kind, members);
+  const id = members.get('txnId') ?? null;
+  if (id === null || command.kind === 'malformed') return command;
+  const context = members.get('context') ?? undefined;
+  if (typeof id !== 'string' || (context !== undefined && typeof context !== 'string')) return malformed('txnId and context must be strings');
+  return { kind: 'acknowledge-in-transaction', id, ids: 'ids' in command ? command.ids : [], isCumulative: kind === 'acknowledge-up-to', context };
 }
 
 /** With a delay of its own, as an addition. */

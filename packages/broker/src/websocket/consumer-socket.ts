@@ -10,6 +10,7 @@ import type { Ending, Question } from '../routing/topic-owner.js';
 import { caughtUpAnswer, endOfTopicAnswer, seekAnswer, startAnswer } from './answer-frames.js';
 import { type Command, scanAcknowledgement } from './command-frame.js';
 import { DeliveryWriter } from './delivery-writer.js';
+import { Responder } from './responder.js';
 import { closeWith, type SessionParts } from './session-parts.js';
 import { startText } from './session-request.js';
 import { type ClientSession, holds, type SessionHandler } from './session-socket.js';
@@ -45,6 +46,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   #unsent: Unsent[] = [];
   /** How many more messages the client has asked for. */
   #permits: number;
+  #responder: Responder | undefined;
 
   constructor(options: ConsumerSocketOptions) {
     this.#options = options;
@@ -159,6 +161,10 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         break;
       case 'acknowledge-up-to':
         this.#acknowledgeUpTo(command.ids);
+        break;
+      case 'acknowledge-in-transaction':
+        this.#responder ??= new Responder(this.#session, this.#options.logger);
+        void this.#responder.run(command.context, () => consumer.acknowledgeIn(command.id, command.ids, command).then(() => ({ txnId: command.id })));
         break;
       case 'negative-acknowledge':
         consumer.negativeAcknowledge(command.ids, command.delayMs);

@@ -172,6 +172,7 @@ function fill(members: Map<string, LiteralJson>, payload: LiteralJson | Buffer |
   scalar(members, 'payload');
   const properties = propertiesOf(members.get('properties'));
   request.partitionKey = scalarText(members, 'key');
+  request.transaction = scalarText(members, 'txnId');
   const replicateTo = replicateToOf(members.get('replicationClusters'));
   request.replicateTo = replicateTo;
   const eventTime = scalarText(members, 'eventTime');

@@ -1,5 +1,7 @@
-import { type EntryId, encodeSharedBatch, type LedgerId, messageMetadataBytesMax } from '@daybook/proto';
+import { type EntryId, encodeSharedBatch, inTransaction, type LedgerId, messageMetadataBytesMax } from '@daybook/proto';
+import { factsIn } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
+import { transactionIdFault, transactionIdParts } from '../contract/transactions.js';
 import { encryptedEntry, encryptionFault } from '../front-end/encryption.js';
 import { PublishRequest } from '../front-end/entry-codec.js';
 import { groupIntoEntries } from '../front-end/shared-entries.js';
@@ -126,7 +128,13 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     this.#complete(message, partition, undefined, nowMs);
     const entry = this.#encode(message, partition);
     const refusal = metadataTooLarge(entry, message);
-    if (refusal === undefined) partition.producer.publish(entry, message, message.context, entry.length + (message.context?.length ?? 0));
+    if (refusal === undefined)
+      partition.producer.publish(
+        entry,
+        message.transaction === undefined ? message : factsIn(entry),
+        message.context,
+        entry.length + (message.context?.length ?? 0),
+      );
     return refusal;
   }
 
@@ -176,7 +184,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   #publishListed(messages: readonly PublishRequest[], partition: Partition<Echo>, answer: ListAnswer): void {
     const first = messages[0] as PublishRequest;
     const isBatch = messages.length > 1;
-    const entry = isBatch ? encodeSharedBatch(first.producerName, messages) : this.#encode(first, partition);
+    const entry = isBatch ? withTransaction(encodeSharedBatch(first.producerName, messages), first) : this.#encode(first, partition);
     const refusal = isBatch ? undefined : metadataTooLarge(entry, first);
     if (refusal !== undefined) {
       answer.refuse(first.place, refusal);
@@ -185,7 +193,12 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     const { producerName, sequenceId, publishTimeMs, partitionKey } = first;
     const highestSequenceId = messages.at(-1)?.sequenceId;
     const facts = isBatch ? { producerName, sequenceId, highestSequenceId, publishTimeMs, partitionKey, messagesInBatch: messages.length } : first;
-    partition.producer.publish(entry, facts, { list: answer, places: messages.map(({ place }) => place) }, entry.length);
+    partition.producer.publish(
+      entry,
+      first.transaction === undefined ? facts : factsIn(entry),
+      { list: answer, places: messages.map(({ place }) => place) },
+      entry.length,
+    );
   }
 
   /** Fills in the fields that the session supplies. */
@@ -198,7 +211,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
 
   #encode(message: PublishRequest, { encoder }: Partition<Echo>): Buffer {
     const { encryptionKeys } = this.#options.parameters;
-    return encryptionKeys === undefined ? encoder.encodeShared(message) : encryptedEntry(message, encryptionKeys);
+    return withTransaction(encryptionKeys === undefined ? encoder.encodeShared(message) : encryptedEntry(message, encryptionKeys), message);
   }
 
   #faultOf(message: PublishRequest, { producer }: Partition<Echo>): PublishRefusal | undefined {
@@ -211,8 +224,9 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     return fault === undefined ? undefined : { code: 7, text: fault, context };
   }
 
-  #unsupported({ deliverAtMs }: PublishRequest): Error | undefined {
+  #unsupported({ deliverAtMs, transaction }: PublishRequest): Error | undefined {
     const { broker, clock, parameters } = this.#options;
+    if (transaction !== undefined) return transactionIdFault(transaction) ?? broker.features.refusal('transactions');
     const delayRefusal = deliverAtMs !== undefined && deliverAtMs > clock.wallMs() ? broker.features.refusal('delayedDelivery') : undefined;
     return delayRefusal ?? (parameters.encryptionKeys === undefined ? undefined : broker.features.refusal('encryption'));
   }
@@ -239,4 +253,8 @@ function frameTooLarge({ bytes, end, isText }: TooLargeMessage, { messageBytesMa
 function metadataTooLarge(entry: Uint8Array, { payload, context }: PublishRequest): PublishRefusal | undefined {
   if (entry.length - payload.length <= messageMetadataBytesMax) return undefined;
   return { code: 8, text: topicErrors.METADATA_TOO_LARGE(messageMetadataBytesMax).message, context };
+}
+
+function withTransaction(entry: Buffer, { transaction }: PublishRequest): Buffer {
+  return transaction === undefined ? entry : inTransaction(entry, transactionIdParts(transaction));
 }

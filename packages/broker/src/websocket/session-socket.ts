@@ -38,6 +38,8 @@ export const holds = {
   client: 2,
   /** A large message has begun, and others use up the memory. */
   memory: 4,
+  /** Too many commands are in progress. */
+  commands: 8,
 } as const;
 type Hold = (typeof holds)[keyof typeof holds];
 
@@ -239,7 +241,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   }
 
   get isNotReadByUs(): boolean {
-    return (this.#holds & (holds.topic | holds.memory)) !== 0;
+    return (this.#holds & (holds.topic | holds.memory | holds.commands)) !== 0;
   }
 
   get signsOfLife(): number {

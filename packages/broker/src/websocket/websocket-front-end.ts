@@ -33,6 +33,7 @@ import type { SessionParts } from './session-parts.js';
 import { InvalidParameter, parseSessionRequest, type SessionRequest } from './session-request.js';
 import { sessionRules } from './session-rules.js';
 import { type SessionHandler, type SessionHost, SessionSocket } from './session-socket.js';
+import { TransactionSocket, transactionsPath } from './transaction-socket.js';
 
 export interface WebSocketFrontEndOptions {
   broker: BrokerApi;
@@ -119,6 +120,8 @@ export class WebSocketFrontEnd implements SessionHost {
     if (fault !== undefined) throw new Refused(400, fault);
     const { gate } = this.#options.broker;
     const identity = await gate.identify(credentialsOf(request));
+    if (withoutQuery(request.url) === transactionsPath)
+      return this.#acceptTransactions({ request, socket, head, identity, rules: [], turn: undefined });
     const asked = parseSessionRequest(request.url ?? '');
     const rules = sessionRules(asked, { isFromBroker: await gate.isBroker(credentialsOf(request).brokerToken) });
     await this.#check(rules, identity);
@@ -131,17 +134,31 @@ export class WebSocketFrontEnd implements SessionHost {
     await onceMoreWithoutOwner(() => this.#attach(admitted));
   }
 
+  async #acceptTransactions(admitted: Omit<Admitted, 'asked'>): Promise<void> {
+    const { request, socket, identity } = admitted;
+    const { gate, transactions } = this.#options.broker;
+    await gate.check('known', identity, () => ({}));
+    const session = new SessionSocket(this, socket, await clientOf(request, gate, identity.role));
+    this.#open(admitted, session, new TransactionSocket({ ...this.#options, session }, await transactions.coordinatorsCount()));
+  }
+
   async #check(rules: Admitted['rules'], identity: Identity): Promise<void> {
     for (const [rule, target] of rules) await this.#options.broker.gate.check(rule, identity, () => target);
   }
 
   async #attach(admitted: Admitted): Promise<void> {
-    const { request, socket, head, asked, identity, turn } = admitted;
+    const { request, socket, asked, identity, turn } = admitted;
     const { broker, earlier } = this.#options;
     const session = new SessionSocket(this, socket, await clientOf(request, broker.gate, identity.role));
     if (turn !== undefined && !earlier.end(turn)) throw new Refused(409, 'a newer connection of this client has replaced this one');
     const handler = await this.#handlerFor({ ...this.#options, session, topic: asked.topic }, admitted);
-    if (handler === undefined) return;
+    if (handler !== undefined) this.#open(admitted, session, handler);
+  }
+
+  /** Completes the handshake. */
+  #open(admitted: Omit<Admitted, 'asked'>, session: SessionSocket, handler: SessionHandler): void {
+    const { request, socket, head, identity, turn } = admitted;
+    const { broker, earlier } = this.#options;
     if (socket.destroyed || this.#isClosing) {
       handler.closed();
       throw new Refused(503, shuttingDown);
@@ -243,9 +260,10 @@ export class WebSocketFrontEnd implements SessionHost {
     const status = topicErrors.TOO_MANY_TOPICS.is(error) ? 409 : statusOf(error);
     if (status !== undefined) {
       // Who was let in, and failed then.
-      const prefix = Object.values(authErrors).some((row) => row.is(error))
-        ? ''
-        : failedTo(url?.startsWith('/ws/v2/reader/') ? 'reader' : 'producer');
+      const prefix =
+        url?.startsWith(transactionsPath) || Object.values(authErrors).some((row) => row.is(error))
+          ? ''
+          : failedTo(url?.startsWith('/ws/v2/reader/') ? 'reader' : 'producer');
       return new Refused(status, prefix + (error as Error).message, (error as DaybookError).code);
     }
     this.#options.logger.error({ error, url: withoutQuery(url) }, 'a WebSocket handshake failed unexpectedly');

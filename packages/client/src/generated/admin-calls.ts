@@ -465,6 +465,8 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/terminate": { query: never; body: undefined; answer: { ledgerId: number; entryId: number; partitionIndex: number; batchSize?: number; batchIndex?: number } };
     /** Returns the version of a given schema, or -1 if it is not registered */
     "schemas/{tenant}/{namespace}/{topic}/version": { query: never; body: { type?: string; schema?: string | null; properties?: Record<string, string> | null }; answer: { version: number } };
+    /** Decodes up to 1,000 payloads of one schema version to text */
+    "schemas/{tenant}/{namespace}/{topic}/schema/{version}/decode": { query: never; body: string[]; answer: (Record<string, unknown>)[] };
     /** Registers a schema version, unless it already exists */
     "schemas/{tenant}/{namespace}/{topic}/schema": { query: never; body: { type?: string; schema?: string | null; properties?: Record<string, string> | null }; answer: { version: { version: number } } };
     /** Checks a schema's compatibility */

@@ -3,6 +3,7 @@ import { decoding, Malformed, protoErrors } from '../errors.js';
 import { MessageFormat } from '../message-format.js';
 import { readUint32, writeUint32 } from '../wire/int64.js';
 import { WireReader } from '../wire/reader.js';
+import { writeVarint64 } from '../wire/varint.js';
 import { type MessageMetadata, readMessageMetadata } from './metadata.js';
 
 /**
@@ -100,6 +101,17 @@ export function encodeMessage(message: { metadata: MessageMetadata; payload: Uin
   out.set(metadata, start + 10);
   out.set(message.payload, start + 10 + metadata.length);
   finishMessage(out, start, metadata.length);
+  return out;
+}
+
+/** A copy of a message from one of our encoders, as part of a transaction. Protobuf allows appending the two fields. */
+export function inTransaction(entry: Buffer, [mostBits, leastBits]: readonly [number, number]): Buffer {
+  const fields = Buffer.allocUnsafe(24);
+  let end = 0;
+  for (const value of [22 * 8, leastBits, 23 * 8, mostBits]) end = writeVarint64(fields, end, value);
+  const metadataBytes = readUint32(entry, 6);
+  const out = Buffer.concat([entry.subarray(0, 10 + metadataBytes), fields.subarray(0, end), entry.subarray(10 + metadataBytes)]);
+  finishMessage(out, 0, metadataBytes + end);
   return out;
 }
 

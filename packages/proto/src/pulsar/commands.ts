@@ -75,6 +75,9 @@ const messageId = {
   batchSize: [6, 'int'],
 } as const;
 
+const aboutTransaction = { requestId: [1, 'long', '!'], txnidLeastBits: [2, 'long'], txnidMostBits: [3, 'long'] } as const;
+const transactionResponse = { ...aboutTransaction, error: [4, serverErrors], message: [5, 'string'] } as const;
+
 /** The commands of Pulsar's binary protocol: type number, and the fields that Daybook reads or writes. */
 export const commandTable = {
   CONNECT: [
@@ -134,6 +137,7 @@ export const commandTable = {
       producerId: [1, 'long', '!'],
       sequenceId: [2, 'long', '!'],
       numMessages: [3, 'int'],
+      txnidLeastBits: [4, 'long'],
       txnidMostBits: [5, 'long'],
       highestSequenceId: [6, 'long'],
       messageId: [9, messageId],
@@ -157,6 +161,7 @@ export const commandTable = {
       consumerId: [1, 'long', '!'],
       ackType: [2, ['Individual', 'Cumulative'], '!'],
       messageId: [3, messageId, '*'],
+      txnidLeastBits: [6, 'long'],
       txnidMostBits: [7, 'long'],
       requestId: [8, 'long'],
     },
@@ -251,13 +256,18 @@ export const commandTable = {
   ACK_RESPONSE: [38, { consumerId: [1, 'long', '!'], error: [4, serverErrors], message: [5, 'string'], requestId: [6, 'long'] }],
   GET_OR_CREATE_SCHEMA: [39, { requestId: [1, 'long', '!'], topic: [2, 'string', '!'], schema: [3, schema, '!'] }],
   GET_OR_CREATE_SCHEMA_RESPONSE: [40, { requestId: [1, 'long', '!'], error: [2, serverErrors], message: [3, 'string'], schemaVersion: [4, 'bytes'] }],
-  NEW_TXN: [50, { requestId: [1, 'long', '!'] }],
-  ADD_PARTITION_TO_TXN: [52, { requestId: [1, 'long', '!'] }],
-  ADD_SUBSCRIPTION_TO_TXN: [54, { requestId: [1, 'long', '!'] }],
-  END_TXN: [56, { requestId: [1, 'long', '!'] }],
+  NEW_TXN: [50, { requestId: [1, 'long', '!'], timeoutMs: [2, 'number'], tcId: [3, 'number'] }],
+  NEW_TXN_RESPONSE: [51, transactionResponse],
+  ADD_PARTITION_TO_TXN: [52, { ...aboutTransaction, partitions: [4, 'string', '*'] }],
+  ADD_PARTITION_TO_TXN_RESPONSE: [53, transactionResponse],
+  ADD_SUBSCRIPTION_TO_TXN: [54, { ...aboutTransaction, subscriptions: [4, { topic: [1, 'string', '!'], subscription: [2, 'string', '!'] }, '*'] }],
+  ADD_SUBSCRIPTION_TO_TXN_RESPONSE: [55, transactionResponse],
+  END_TXN: [56, { ...aboutTransaction, txnAction: [4, ['COMMIT', 'ABORT']] }],
+  END_TXN_RESPONSE: [57, transactionResponse],
   END_TXN_ON_PARTITION: [58, { requestId: [1, 'long', '!'] }],
   END_TXN_ON_SUBSCRIPTION: [60, { requestId: [1, 'long', '!'] }],
-  TC_CLIENT_CONNECT_REQUEST: [62, { requestId: [1, 'long', '!'] }],
+  TC_CLIENT_CONNECT_REQUEST: [62, { requestId: [1, 'long', '!'], tcId: [2, 'number'] }],
+  TC_CLIENT_CONNECT_RESPONSE: [63, { requestId: [1, 'long', '!'], error: [2, serverErrors], message: [3, 'string'] }],
   WATCH_TOPIC_LIST: [
     64,
     {

@@ -29,6 +29,8 @@ import { addSubscriptionRoutes } from './subscriptions.js';
 import { addTenantRoutes } from './tenants.js';
 import { addTokenRoutes } from './tokens.js';
 import { addTopicRoutes } from './topics.js';
+import { addTransactionTopicRoutes } from './transaction-topics.js';
+import { addTransactionRoutes } from './transactions.js';
 
 /** Everything that REST answers. */
 export function addRoutes(server: Routes, context: RouteContext, metrics: Metrics | undefined): void {
@@ -61,6 +63,8 @@ export function addRoutes(server: Routes, context: RouteContext, metrics: Metric
   addLookupRoutes(routes, context);
   addPublishRoutes(routes, context);
   addTokenRoutes(routes, context);
+  addTransactionRoutes(routes, context);
+  addTransactionTopicRoutes(routes, context);
   addMetricsRoute(routes, metrics);
   addApiRoutes(routes, shown, context.broker.version);
 }

@@ -9,7 +9,7 @@ const noWorker = new Refused(409, 'Functions, sinks and sources are not supporte
  */
 const areas: Readonly<Record<string, Refused>> = {
   'admin/v3/packages': notSupported('Packages'),
-  'admin/v3/transactions': notSupported('Transactions'),
+
   'admin/v2/functions': noWorker,
   'admin/v2/worker': noWorker,
   'admin/v2/worker-stats': noWorker,

@@ -98,7 +98,7 @@ function addTopicActs(routes: Routes, context: RouteContext): void {
     )
     .add('GET', `${one}/lastMessageId`, 'consumer', tells("Returns the id of a topic's last message", messageId), (call) =>
       onPlainTopic(context, call, async (topic) => {
-        const { name, lastPosition } = topic;
+        const { name, lastReadablePosition: lastPosition = topic.lastPosition } = topic;
         const { ledgerId, entryId } = lastPosition;
         if (name.domain === 'non-persistent') throw topicErrors.NOT_PERSISTENT('GetLastMessageId');
         const batchSize = (await topic.read(lastPosition))?.message?.metadata.messagesInBatch ?? 0;

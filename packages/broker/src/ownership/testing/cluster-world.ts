@@ -9,6 +9,7 @@ import { type BrokerConfig, brokerConfigSchema } from '../../config.js';
 import type { Letterbox } from '../../contract/dead-letters.js';
 import { topicErrors } from '../../contract/errors.js';
 import type { SubscribeOptions, Topic } from '../../contract/topic.js';
+import type { TransactionRequest } from '../../contract/transactions.js';
 import { TestConsumer, TestProducer, testCaller, testSubscription } from '../../subscription/testing/topic-world.js';
 import { CreepingClock } from './creeping-clock.js';
 import { MortalStore } from './mortal-store.js';
@@ -66,6 +67,7 @@ export class ClusterWorld {
     const letterboxAt = (ownerId: string) => this.#letterboxAt(ownerId);
     const parts = { clock, random, store: metadata, ledgers, registry, logger: this.#logger, letterboxAt, ...(metrics && { metrics }) };
     const broker = await openBroker({ ...parts, config: brokerConfigSchema.parse(config), brokerId, version: '0.0.0' });
+    broker.usePeers({ letterboxAt, callTransactions: (ownerId, request) => this.callTransactions(clock, ownerId, request) });
     const test: TestBroker = { broker, store, ledgers, clock, metadata, crash: () => metadata.die() };
     this.brokers.push(test);
     return test;
@@ -80,6 +82,21 @@ export class ClusterWorld {
       return Promise.race([act(owner.broker.topics.letterbox), this.clock.sleep(30_000).then(() => Promise.reject(gone))]);
     };
     return { arrived: (...args) => call((box) => box.arrived(...args)), send: (...args) => call((box) => box.send(...args)) };
+  }
+
+  /** Stands in for a peer connection: JSON, a delay in each direction, and a time limit. */
+  async callTransactions(from: SimClock, brokerId: string, request: TransactionRequest): Promise<unknown> {
+    const gone = topicErrors.UNAVAILABLE(request.topic, `${brokerId} does not respond`);
+    const travel = (): Promise<void> => from.sleep(this.queue.random.between(0, this.queue.random.chance(0.05) ? 300 : 3));
+    await travel();
+    const owner = this.brokers.findLast(({ broker, clock }) => broker.brokerId === brokerId && clock.state === 'running');
+    if (owner === undefined) throw gone;
+    const served = owner.broker.transactions.serve(JSON.parse(JSON.stringify(request)) as TransactionRequest);
+    try {
+      return await Promise.race([served, from.sleep(10_000).then(() => Promise.reject(gone))]);
+    } finally {
+      await travel();
+    }
   }
 
   setDisksFull(isFull: boolean): void {

@@ -2,6 +2,7 @@ import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { DaybookError, type Retry } from '@daybook/runtime';
 import type { MessageRef, Sender } from '../../contract/dead-letters.js';
 import type { Caller, InitialPosition, MessageIds, SeekTarget, SubscribeOptions } from '../../contract/topic.js';
+import type { TransactionRequest } from '../../contract/transactions.js';
 import type { Turn } from '../../front-end/earlier-sessions.js';
 import { Refused } from '../../front-end/error-mapping.js';
 import type { Ending, ProducerRequest, Question } from '../topic-owner.js';
@@ -28,6 +29,7 @@ export interface PeerMessages {
   storeLetters(body: { topic: string; sender: Sender; positions: readonly MessageRef[] }): void;
   /** With one partition's share of a REST request body. The result is the response body. */
   publishRest(body: { topic: string; caller: Caller }): unknown;
+  transaction(request: TransactionRequest): unknown;
 
   // To the owner of a producer's or consumer's topic.
   /** With the entries. */

@@ -288,6 +288,9 @@ export class TopicWorld {
       logger: silentLogger,
       memory: this.memory,
       letterbox: this.letterbox,
+      get transactions(): never {
+        throw new Error('transactions need a ClusterWorld');
+      },
       redrives: { set: async () => {} },
       ledgers: { open: (name, options) => this.#logs.open(name, options), delete: (name) => this.#logs.delete(name) },
       brokerPolicies: this.#brokerPolicies,

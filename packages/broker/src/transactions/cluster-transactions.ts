@@ -1,0 +1,102 @@
+import type { TopicName } from '@daybook/proto';
+import { parseTopicName } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
+import { DaybookError } from '@daybook/runtime';
+import type { BrokerConfig } from '../config.js';
+import type { BrokerApi } from '../contract/broker.js';
+import { topicErrors } from '../contract/errors.js';
+import type {
+  CoordinatorCalls,
+  ParticipantCalls,
+  TransactionCallBody,
+  TransactionCalls,
+  TransactionId,
+  TransactionRequest,
+  Transactions,
+} from '../contract/transactions.js';
+import { checkParticipant, coordinatorsTopic, isTransactionRefusal, transactionErrors } from '../contract/transactions.js';
+import type { CoordinatorRules } from './coordinator-state.js';
+
+export interface ClusterTransactionsParts {
+  readonly config: BrokerConfig;
+  readonly clock: Clock;
+  readonly stop: AbortSignal;
+  readonly broker: Pick<BrokerApi, 'owner' | 'features' | 'partitionedTopics'>;
+  /** Loads a persistent topic of this broker. */
+  load(name: TopicName): Promise<ParticipantCalls & { coordinator(): Promise<CoordinatorCalls> }>;
+  callPeer(brokerId: string, request: TransactionRequest): Promise<unknown>;
+}
+
+/** How long a call waits for a topic that is changing owners. */
+const patienceMs = 20_000;
+
+/** Routes calls to coordinators and participants, on this broker or another. */
+export class ClusterTransactions implements Transactions {
+  readonly rules: CoordinatorRules;
+  readonly #parts: ClusterTransactionsParts;
+
+  constructor(parts: ClusterTransactionsParts) {
+    const { config } = parts;
+    this.#parts = parts;
+    this.rules = {
+      openMax: config.maxActiveTransactionsPerCoordinator || Number.POSITIVE_INFINITY,
+      timeoutMaxMs: config.transactionMaxTimeoutMs,
+      isSuperuser: (role) => !config.authenticationEnabled || (role !== undefined && config.superUserRoles.includes(role)),
+    };
+  }
+
+  async coordinatorsCount(): Promise<number> {
+    const { partitionedTopics } = this.#parts.broker;
+    this.#checkEnabled();
+    const found = await partitionedTopics.find(coordinatorsTopic);
+    if (found !== undefined) return found.partitions;
+    await partitionedTopics.create(coordinatorsTopic, 1, new Map(), { role: undefined, address: '' }).catch((error: unknown) => {
+      if (!topicErrors.EXISTS.is(error)) throw error;
+    });
+    return 1;
+  }
+
+  call<N extends keyof TransactionCalls>(topic: TopicName, name: N, body: TransactionCallBody<N>): ReturnType<TransactionCalls[N]> {
+    return this.#call(topic, { topic: topic.full, name, body }) as ReturnType<TransactionCalls[N]>;
+  }
+
+  async serve({ name, body, topic: full }: TransactionRequest, topic: TopicName = parseTopicName(full)): Promise<unknown> {
+    if (name === 'acknowledge' || name === 'complete' || name === 'inspect') {
+      checkParticipant(topic);
+      return (await this.#parts.load(topic))[name](body as never);
+    }
+    // Transactions that have begun can always end.
+    if (name === 'begin') this.#checkEnabled();
+    const hosting = await this.#parts.load(topic).catch((error: unknown) => {
+      const { id } = body as { id?: TransactionId };
+      throw id !== undefined && topicErrors.NOT_FOUND.is(error) ? transactionErrors.NOT_FOUND(id) : error;
+    });
+    return (await hosting.coordinator())[name](body as never);
+  }
+
+  async #call(topic: TopicName, request: TransactionRequest): Promise<unknown> {
+    const { broker, clock, callPeer, stop } = this.#parts;
+    const deadlineMs = clock.monoMs() + patienceMs;
+    for (let delayMs = 20; ; delayMs = Math.min(2 * delayMs, 1000)) {
+      try {
+        const { isSelf, brokerId } = await broker.owner(topic);
+        return await (isSelf ? this.serve(request, topic) : callPeer(brokerId, request));
+      } catch (error) {
+        if (!isTransient(error) || stop.aborted || clock.monoMs() + delayMs > deadlineMs) throw error;
+      }
+      await clock.sleep(delayMs);
+    }
+  }
+
+  #checkEnabled(): void {
+    const { config, broker } = this.#parts;
+    const refusal = config.transactionCoordinatorEnabled ? broker.features.refusal('transactions') : transactionErrors.DISABLED();
+    if (refusal !== undefined) throw refusal;
+  }
+}
+
+/** Status 503 means that another broker cannot be reached. */
+function isTransient(error: unknown): boolean {
+  if (!(error instanceof DaybookError)) return (error as { status?: number }).status === 503;
+  return error.retry !== 'never' && !isTransactionRefusal(error) && !topicErrors.UPGRADE_PENDING.is(error);
+}
