@@ -1,5 +1,5 @@
 import { runBookieLife, runGarbageLife } from '@daybook/bookie/testing';
-import { runBrokerLife } from '@daybook/broker/testing';
+import { runBrokerLife, runTransactionLife } from '@daybook/broker/testing';
 import { type EventQueue, SimulationFailure } from '@daybook/runtime/sim';
 import { runClusterWorld } from './cluster-world.js';
 import type { Violation } from './history.js';
@@ -25,6 +25,7 @@ interface LifeOptions {
 const lives: Readonly<Record<string, readonly ((seed: number, options: LifeOptions) => Promise<unknown>)[]>> = {
   bookie: [(seed, { onMade }) => runBookieLife(seed, { onMade }), (seed, { onMade }) => runGarbageLife(seed, { onMade })],
   broker: [runBrokerLife],
+  transactions: [runTransactionLife],
 };
 
 export const worldNames: readonly string[] = [...Object.keys(clusters), ...Object.keys(lives)];

@@ -12,11 +12,15 @@ import { KeySlots } from '../subscription/key-slots.js';
 import { PendingAcks } from '../subscription/pending-acks.js';
 import { ReadyQueue } from '../subscription/ready-messages.js';
 import { Redelivery } from '../subscription/redelivery.js';
+import { Subscription } from '../subscription/subscription.js';
 import { testCaller } from '../subscription/testing/topic-world.js';
 import { Throttle } from '../subscription/throttle.js';
 import { Deduplication } from '../topic/deduplication.js';
 import { PublishControl } from '../topic/publish-control.js';
 import { StoredMessages } from '../topic/stored-messages.js';
+import { AbortedEntries } from '../transactions/aborted-entries.js';
+import { CoordinatorState } from '../transactions/coordinator-state.js';
+import { ReservedMessages } from '../transactions/reserved-messages.js';
 
 /** A deliberate defect in a part of the broker: the model must find it. */
 export interface BrokerDefect {
@@ -126,6 +130,38 @@ export const brokerDefects: readonly BrokerDefect[] = [
     (original) =>
       function (this: PublishControl, task) {
         if (this.isFull) original.call(this, task);
+      },
+  ),
+];
+
+export const transactionDefects: readonly BrokerDefect[] = [
+  instead('aborted entries are left out of snapshots', AbortedEntries, 'words', () => function* () {}),
+  instead('two transactions may acknowledge one message', ReservedMessages, 'conflictWith', () => () => undefined),
+  instead(
+    'a commit does not wait for its cursor',
+    Subscription,
+    'commit',
+    () =>
+      async function (this: Subscription, acks) {
+        for (const { message } of acks) this.settlement.settle(message);
+      },
+  ),
+  instead(
+    'transactions never time out',
+    CoordinatorState,
+    'begin',
+    (original) =>
+      function (this: CoordinatorState, body, nowMs) {
+        return original.call(this, body, nowMs + 1e9);
+      },
+  ),
+  instead(
+    'only the first participant learns the outcome',
+    CoordinatorState,
+    'topicsOf',
+    (original) =>
+      function (this: CoordinatorState, id) {
+        return new Set([...original.call(this, id)].slice(0, 1));
       },
   ),
 ];

@@ -3,3 +3,5 @@ export { areaOf, type DescribedRoute } from '../http/api-document.js';
 export { describedRoutes } from '../http/testing/described-routes.js';
 export { type BrokerLifeOptions, runBrokerLife } from './broker-life.js';
 export { type BrokerDefect, brokerDefects } from './defects.js';
+
+export { runTransactionLife } from './transaction-life.js';
