@@ -11,7 +11,11 @@ import {
   type ReaderOptions,
 } from './compatibility.js';
 import { badArgument } from './errors.js';
+import { checkOptions } from './options.js';
 import { TableView } from './table-view.js';
+import { within } from './time-limit.js';
+import type { Transaction, TransactionOptions } from './transaction.js';
+import { TransactionRunner } from './transaction.js';
 import type { CallOptions, ClientOptions, Payload, Schema, TableViewOptions, Topics } from './types.js';
 import { fullTopicName, topicPath } from './url.js';
 
@@ -22,6 +26,8 @@ import { fullTopicName, topicPath } from './url.js';
 export class Client {
   readonly admin: AdminClient;
   readonly #brokers: Brokers;
+  #transactions: TransactionRunner | undefined;
+  readonly #running = new Set<Promise<unknown>>();
 
   /** `given` is a broker URL (`http://HOST:PORT`), a list of URLs, or an options object. */
   constructor(given: string | readonly string[] | ClientOptions) {
@@ -71,10 +77,29 @@ export class Client {
   }
 
   /**
+   * Runs `work` in a transaction, commits, and resolves to its result. If `work` or one of its sends or acknowledgements
+   * fails, the transaction aborts and this rejects. After `TIMEOUT` or `UNREACHABLE`, it may have committed.
+   */
+  async transaction<R>(work: (transaction: Transaction) => R | Promise<R>, options: TransactionOptions = {}): Promise<R> {
+    if (typeof work !== 'function') throw badArgument('transaction takes a function: transaction(async (tx) => { ... })');
+    checkOptions('transaction', options);
+    if (this.#transactions === undefined || this.#transactions.isEnded) this.#transactions = new TransactionRunner(this.#brokers);
+    const running = this.#transactions.run(work, options);
+    this.#running.add(running);
+    return await running.finally(() => this.#running.delete(running));
+  }
+
+  /**
    * Shuts down gracefully within the timeout: stores pending sends, finishes and acknowledges messages in progress,
    * then closes all connections.
    */
   async close(options: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
+    if (this.#running.size > 0)
+      await within(Promise.allSettled(this.#running), { timeoutMs: this.#brokers.timeoutMs, ...options }, () => 'transactions are still open').catch(
+        () => {},
+      );
     for (const open of [this.#brokers.receiving, this.#brokers.sending]) await Promise.all([...open].map((one) => one.close(options)));
+    await this.#transactions?.close();
+    this.#transactions = undefined;
   }
 }

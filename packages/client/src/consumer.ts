@@ -1,6 +1,7 @@
 import { Acknowledgements } from './acknowledgements.js';
 import type { Brokers } from './brokers.js';
 import { BusyKeys } from './busy-keys.js';
+import { Commands } from './commands.js';
 import { Connection } from './connection.js';
 import { badArgument, ClientError } from './errors.js';
 import type { Claim } from './inbox.js';
@@ -48,6 +49,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   readonly #inbox = new Inbox();
   readonly #acknowledgements: Acknowledgements;
   readonly #permits: Permits;
+  readonly #commands: Commands;
   readonly #options: ConsumerOptions;
   /** Messages that somebody works on: they are not taken twice when they come again meanwhile, and `close` waits for them. */
   readonly #inWork = new Map<string | Settled, ReceivedMessage>();
@@ -97,6 +99,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         this.#inbox.end(error);
       },
     });
+    this.#commands = new Commands(this.#connection);
     this.#acknowledgements = new Acknowledgements(() => this.#connection.socket);
     this.#owner = this.#newOwner();
     brokers.receiving.add(this);
@@ -247,6 +250,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   /** A text frame is the response to a seek, or a message from a broker without binary frames. */
   #answered(text: string): void {
+    if (this.#commands.received(text)) return;
     const message = messageInText(text, this.#owner);
     if (message !== undefined) {
       this.#acknowledgements.isOneByOne = true;
@@ -262,6 +266,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     // They come again, to this consumer or to another one.
     this.#inbox.clear();
     this.#acknowledgements.lost();
+    this.#commands.lost(error);
     const asked = this.#unsubscribe ?? this.#seek;
     if (error.status === subscriptionDeleted && this.#unsubscribe !== undefined) {
       // As this program wanted: loops and `run` end without an error.
@@ -305,6 +310,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         this.#acknowledgements.addUpTo(message);
         this.#settled(message);
       },
+      reserve: ({ id }, txnId) => this.#commands.send({ type: 'acknowledge', messageId: id, txnId }, this.#brokers.timeoutMs),
       giveBack: (message, delayMs) => {
         if (owner !== this.#owner) return;
         // In the order of the calls.

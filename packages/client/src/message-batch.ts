@@ -16,9 +16,13 @@ export interface Answer {
 
 /** Who waits for a message to be stored. */
 export interface Sender {
+  /** A resend could store the message twice in its transaction, so the send fails instead. */
+  readonly isTransactional?: boolean;
   resolve(messageId: string): void;
   reject(error: Error): void;
 }
+
+export type TaggedSendOptions = SendOptions & { readonly txnId?: string };
 
 const encoder = new TextEncoder();
 
@@ -117,15 +121,23 @@ export function bytesWith(payload: Uint8Array, members: string): number {
 }
 
 /** What is said of a message beside its payload, as members of a JSON object that has others before them. */
-export function membersOf({ key, properties, eventTime, deliverAfterMs, deliverAt }: SendOptions): string {
-  if (key === undefined && properties === undefined && eventTime === undefined && deliverAfterMs === undefined && deliverAt === undefined) return '';
+export function membersOf({ key, properties, eventTime, deliverAfterMs, deliverAt, txnId }: TaggedSendOptions): string {
+  if (
+    key === undefined &&
+    properties === undefined &&
+    eventTime === undefined &&
+    deliverAfterMs === undefined &&
+    deliverAt === undefined &&
+    txnId === undefined
+  )
+    return '';
   for (const [name, value] of Object.entries(properties ?? {})) {
     if (typeof value !== 'string') throw badArgument(`property ${name} must be a string: put structured data in the payload`);
   }
   checkDate('eventTime', eventTime);
   checkDate('deliverAt', deliverAt);
   if (Number.isNaN(deliverAfterMs)) throw badArgument('deliverAfterMs must be a number of milliseconds, not NaN');
-  const members = JSON.stringify({ key, properties, eventTime, deliverAfterMs, deliverAt: deliverAt?.getTime() });
+  const members = JSON.stringify({ key, properties, eventTime, deliverAfterMs, deliverAt: deliverAt?.getTime(), txnId });
   return members === '{}' ? '' : `,${members.slice(1, -1)}`;
 }
 

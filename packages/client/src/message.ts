@@ -1,4 +1,4 @@
-import { ClientError } from './errors.js';
+import { badArgument, ClientError } from './errors.js';
 import { parseExact } from './exact-json.js';
 import type { ConsumerMessage, Schema } from './types.js';
 
@@ -13,6 +13,7 @@ export interface MessageOwner {
   acknowledge(message: Settled): void;
   acknowledgeUpTo(message: ReceivedMessage): void;
   giveBack(message: Settled, delayMs?: number): void;
+  reserve(message: Settled, txnId: string): Promise<unknown>;
 }
 
 /** Of messages that are read without a subscription: nobody waits for their acknowledgement. */
@@ -20,6 +21,7 @@ export const withoutSubscription: Omit<MessageOwner, 'topic'> = {
   acknowledge: () => undefined,
   acknowledgeUpTo: () => undefined,
   giveBack: () => undefined,
+  reserve: () => Promise.reject(badArgument("a transaction cannot acknowledge a reader's message: use a consumer")),
 };
 
 /** As it stands in the list of a binary frame. */
@@ -107,6 +109,11 @@ export class ReceivedMessage implements ConsumerMessage {
 
   nack({ delayMs }: { delayMs?: number } = {}): void {
     this.#settle(() => this.#owner.giveBack(this, delayMs));
+  }
+
+  /** @internal Acknowledges the message in a transaction. */
+  reserve(txnId: string): Promise<unknown> {
+    return this.#owner.reserve(this, txnId);
   }
 
   #parsed(): unknown {

@@ -40,7 +40,7 @@ const reader: Kinds<ReaderOptions> = { schema: 'schema', startAfter: 'string', i
 const tableView: Kinds<TableViewOptions> = { schema: 'schema' };
 const run: Kinds<RunOptions> = { concurrency: 1, onError: 'function' };
 
-const kindsOf = { client, producer, consumer, deadLetters, reader, tableView, run };
+const kindsOf = { client, producer, consumer, deadLetters, reader, tableView, run, transaction: { timeoutMs: 1 } };
 
 /** For programs without types, where an option with a wrong name or value would be as if it was not there. */
 export function checkOptions(of: keyof typeof kindsOf, options: object): void {

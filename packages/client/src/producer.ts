@@ -2,6 +2,7 @@ import type { Brokers } from './brokers.js';
 import { Connection, randomName } from './connection.js';
 import { endOfTurn } from './end-of-turn.js';
 import { badArgument, ClientError } from './errors.js';
+import type { TaggedSendOptions } from './message-batch.js';
 import { type Answer, bytesOf, bytesWith, failureOf, jsonBytesOf, MessageBatch, membersOf, type Sender } from './message-batch.js';
 import { checkOptions } from './options.js';
 import { schemaVersionOf } from './schema-version.js';
@@ -118,11 +119,13 @@ export class Producer<T = Payload> {
     return tracing === undefined ? this.#send(payload, options) : tracing.send(this.topic, options, (traced) => this.#send(payload, traced));
   }
 
-  #send(payload: T, options: SendOptions): Promise<string> {
+  #send(payload: T, options: TaggedSendOptions): Promise<string> {
     try {
       options.signal?.throwIfAborted();
       const bytes = this.#bytesOf(payload);
-      const stored = new Promise<string>((resolve, reject) => this.#add(bytes, options, { resolve, reject }));
+      const stored = new Promise<string>((resolve, reject) =>
+        this.#add(bytes, options, { resolve, reject, isTransactional: options.txnId !== undefined }),
+      );
       if (options.timeoutMs === undefined && options.signal === undefined) return stored;
       return within(stored, options, () => this.#timeoutText(options.timeoutMs));
     } catch (error) {
@@ -293,6 +296,8 @@ export class Producer<T = Payload> {
       const sender = frame.senders[index] as Sender;
       const answer = Array.isArray(answers) ? answers[index] : answers;
       if (answer?.result !== 'ok') sender.reject(failureOf(answer ?? { result: 'no answer' }));
+      else if (frame.sentCount > 1 && sender.isTransactional)
+        sender.reject(new ClientError('SEND_FAILED', 'the connection was lost during a transactional send'));
       else if (frame.sentCount === 1 && !this.#hasOwnSequence && answer.messageId?.startsWith(storedBefore)) sender.reject(this.#nameTaken());
       else sender.resolve(answer.messageId ?? '');
     }

@@ -16,6 +16,7 @@ import { policiesCommand } from './policies.js';
 import { rebalanceCommand } from './rebalance.js';
 import { schemasCommand } from './schemas.js';
 import { topCommand, topicsTableCommand } from './topic-rates.js';
+import { transactionsCommand } from './transactions.js';
 
 export function command(): Command {
   const admin = new Command('admin').description('Inspect and manage a running cluster through the REST API.');
@@ -31,6 +32,7 @@ export function command(): Command {
     .addCommand(policiesCommand())
     .addCommand(schemasCommand())
     .addCommand(deadLettersCommand())
+    .addCommand(transactionsCommand())
     .addCommand(contextsCommand())
     .addCommand(anyCall())
     .addHelpText(

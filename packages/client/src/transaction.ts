@@ -1,0 +1,132 @@
+import type { Brokers } from './brokers.js';
+import { Commands } from './commands.js';
+import type { Producer } from './compatibility.js';
+import { Connection } from './connection.js';
+import { badArgument, ClientError } from './errors.js';
+import { ReceivedMessage } from './message.js';
+import type { TaggedSendOptions } from './message-batch.js';
+import { pause } from './time-limit.js';
+import type { ConsumerMessage, SendOptions } from './types.js';
+
+/** The sends and acknowledgements that take effect together. Valid until the function that received it has ended. */
+export interface Transaction {
+  readonly id: string;
+  /** Consumers see the message after the commit. Awaiting is optional: the transaction aborts if any send fails. */
+  send<T>(producer: Pick<Producer<T>, 'send'>, payload: T, options?: Omit<SendOptions, 'sequenceId'>): Promise<string>;
+  /** The message is acknowledged by the commit, and negatively acknowledged if the transaction fails. */
+  ack(message: ConsumerMessage): void;
+}
+
+export interface TransactionOptions {
+  /** The broker aborts the transaction after this long. Default 60,000. */
+  timeoutMs?: number;
+}
+
+const retryMs = 100;
+
+/** Runs a client's transactions over one connection. */
+export class TransactionRunner {
+  /** A broker has refused the connection. */
+  isEnded = false;
+  readonly #brokers: Brokers;
+  readonly #connection: Connection;
+  readonly #commands: Commands;
+
+  constructor(brokers: Brokers) {
+    this.#brokers = brokers;
+    this.#connection = new Connection(brokers, {
+      name: 'transaction connection',
+      path: () => '/ws/v2/transactions?',
+      opened: () => {},
+      message: (data) => this.#commands.received(String(data)),
+      lost: (error) => {
+        this.#commands.lost(error);
+        return false;
+      },
+      unreachable: () => {},
+      ended: () => {
+        this.isEnded = true;
+      },
+    });
+    this.#commands = new Commands(this.#connection);
+  }
+
+  async run<R>(work: (transaction: Transaction) => R | Promise<R>, { timeoutMs }: TransactionOptions): Promise<R> {
+    await this.#connection.ready();
+    const transaction = new OpenTransaction(await this.#repeat({ type: 'begin', timeoutMs }));
+    const { id: txnId, messages } = transaction;
+    try {
+      const result = await transaction.prepare(work);
+      await this.#repeat({ type: 'commit', txnId });
+      for (const message of messages) message.ack();
+      return result;
+    } catch (error) {
+      // Both are harmless if the commit has succeeded after all. If the abort fails, the timeout applies.
+      for (const message of messages) message.nack();
+      await this.#repeat({ type: 'abort', txnId }).catch(() => {});
+      throw error;
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#commands.lost(new ClientError('CLOSED', 'the client was closed'));
+    await this.#connection.close();
+  }
+
+  async #repeat(command: Parameters<Commands['send']>[0]): Promise<string> {
+    const deadlineMs = performance.now() + this.#brokers.timeoutMs;
+    for (;;) {
+      try {
+        return await this.#commands.send(command, deadlineMs - performance.now());
+      } catch (error) {
+        if ((error as ClientError).code !== 'UNREACHABLE' || performance.now() + retryMs >= deadlineMs) throw error;
+      }
+      await pause(retryMs);
+    }
+  }
+}
+
+class OpenTransaction implements Transaction {
+  readonly id: string;
+  readonly messages = new Set<ReceivedMessage>();
+  readonly #sends: Promise<string>[] = [];
+  #isOpen = true;
+
+  constructor(id: string) {
+    this.id = id;
+  }
+
+  send<T>(producer: Pick<Producer<T>, 'send'>, payload: T, options: SendOptions = {}): Promise<string> {
+    this.#checkOpen();
+    if (typeof producer?.send !== 'function') throw badArgument('send takes a producer and a payload');
+    if (options.sequenceId !== undefined)
+      throw badArgument('a transaction cannot choose sequence ids: deduplication would drop the retry of an aborted send');
+    const tagged: TaggedSendOptions = { ...options, txnId: this.id };
+    const sent = producer.send(payload, tagged);
+    sent.catch(() => {});
+    this.#sends.push(sent);
+    return sent;
+  }
+
+  ack(message: ConsumerMessage): void {
+    this.#checkOpen();
+    if (!(message instanceof ReceivedMessage)) throw badArgument('ack takes a message that a consumer has received');
+    this.messages.add(message);
+  }
+
+  /** Resolves when all sends are stored and all messages reserved. */
+  async prepare<R>(work: (transaction: Transaction) => R | Promise<R>): Promise<R> {
+    let result: R;
+    try {
+      result = await work(this);
+    } finally {
+      this.#isOpen = false;
+    }
+    await Promise.all([...this.#sends, ...Array.from(this.messages, (message) => message.reserve(this.id))]);
+    return result;
+  }
+
+  #checkOpen(): void {
+    if (!this.#isOpen) throw new ClientError('CLOSED', `transaction ${this.id} has ended: await all work inside its function`);
+  }
+}
