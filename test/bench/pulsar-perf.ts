@@ -66,10 +66,19 @@ async function fill(server: Server, topic: string, total: number, flags: readonl
   await until('the backlog is filled', 300_000, () => !load.isRunning);
 }
 
+/** Each transaction consumes one message and publishes one. */
+async function transact(server: Server, topic: string): Promise<Result> {
+  const total = 400_000;
+  await fill(server, topic, total, ['-s', '100', '-db']);
+  const words = ['transaction', '--topics-c', topic, '--topics-p', `${topic}-out`, '-ss', 'sub', '-threads', '32'];
+  return measure(server, words, () => counter(server, `${topic}-out`, 'committedTxnCount'), total);
+}
+
 const workloads: Record<string, (server: Server, topic: string) => Promise<Result>> = {
   'batched-100': produce('-s', '100'),
   'batched-1024': produce('-s', '1024'),
   'unbatched-1024': produce('-s', '1024', '-db'),
+  transaction: transact,
   async consume(server, topic) {
     const total = 1_500_000;
     await fill(server, topic, total, ['-s', '1024']);
@@ -80,7 +89,7 @@ const workloads: Record<string, (server: Server, topic: string) => Promise<Resul
 const servers: Server[] = [];
 try {
   servers.push(await startDaybook());
-  if (!values.alone) servers.push(await startPulsar(values.pulsar));
+  if (!values.alone) servers.push(await startPulsar(['transactionCoordinatorEnabled=true', ...values.pulsar]));
   console.log(`| Workload | ${servers.map(({ name }) => name).join(' | ')} |\n|---|${'---|'.repeat(servers.length)}`);
   for (const [name, run] of Object.entries(workloads)) {
     if (values.only?.split(',').includes(name) === false) continue;
@@ -93,7 +102,9 @@ try {
       }
     }
     const medians = results.map((turns) => turns.sort((one, other) => one.rate - other.rate)[turns.length >> 1] as Result);
-    console.log(`| ${name} | ${medians.map(({ rate, cpuUs }) => `${Math.round(rate).toLocaleString('en')}/s; ${cpuUs.toFixed(2)} µs`).join(' | ')} |`);
+    console.log(
+      `| ${name} | ${medians.map(({ rate, cpuUs }) => `${Math.round(rate).toLocaleString('en')}/s; ${cpuUs.toFixed(2)} µs`).join(' | ')} |`,
+    );
   }
   console.log(`| Peak memory | ${servers.map((server) => `${Math.round(server.peakMiB())} MiB`).join(' | ')} |`);
 } finally {

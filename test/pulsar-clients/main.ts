@@ -1,11 +1,11 @@
-// node test/dist/pulsar-clients/main.js [java] [python] [go]
+// node test/dist/pulsar-clients/main.js [java] [python] [go] [transactions]
 // Runs programs on Pulsar's own clients against standalone and against a cluster. Needs Maven, Python and Go.
 import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
 import { RealCluster } from '../chaos/real-cluster.js';
 import { toolchains } from './toolchains.js';
 
 const wanted = process.argv.slice(2);
-const programs = Object.entries(toolchains)
+const programs = Object.entries({ ...toolchains, transactions: () => toolchains.java('Transactions.java') })
   .filter(([name]) => wanted.length === 0 || wanted.includes(name))
   .map(([name, install]) => ({ name, command: install() }));
 const total = { passed: 0, failed: 0 };
