@@ -6,6 +6,7 @@ import { authErrors } from '../auth/errors.js';
 import { topicErrors } from '../contract/errors.js';
 import { transactionErrors } from '../contract/transactions.js';
 import { managedLedgerErrors } from '../managed-ledger/errors.js';
+import { objectErrors } from '../managed-ledger/offload/objects/object-store.js';
 import { directoryErrors } from '../policies/errors.js';
 import { schemaErrors } from '../schemas/errors.js';
 import { accessErrors } from './access.js';
@@ -177,6 +178,14 @@ const managedLedgerStatus: StatusTable<typeof managedLedgerErrors> = {
   BAD_CURSOR_STATE: 'internal',
 };
 
+const objectStatus: StatusTable<typeof objectErrors> = {
+  NOT_FOUND: 503,
+  CORRUPT: 503,
+  NEWER_FORMAT: 503,
+  STORE_FAILED: 503,
+  KEY_INVALID: 'internal',
+};
+
 const protoStatus: StatusTable<typeof protoErrors> = {
   COMMAND_MALFORMED: 400,
   ENTRY_TOO_SHORT: 'internal',
@@ -226,6 +235,7 @@ add(schemaErrors, schemaStatus);
 add(metadataErrors, metadataStatus);
 add(ledgerErrors, ledgerStatus);
 add(managedLedgerErrors, managedLedgerStatus);
+add(objectErrors, objectStatus);
 add(protoErrors, protoStatus);
 add(diskErrors, diskStatus);
 add(batcherErrors, batcherStatus);

@@ -1,6 +1,8 @@
 export { rules } from '../contract/gate.js';
 export { areaOf, type DescribedRoute } from '../http/api-document.js';
 export { describedRoutes } from '../http/testing/described-routes.js';
+export { objectStoreConformance } from '../managed-ledger/offload/objects/testing/conformance.js';
+export { MemoryObjectStore } from '../managed-ledger/offload/objects/testing/memory-store.js';
 export { type BrokerLifeOptions, runBrokerLife } from './broker-life.js';
 export { type BrokerDefect, brokerDefects } from './defects.js';
 
