@@ -1,4 +1,4 @@
-// node test/dist/bookkeeper/bench-main.js [SECONDS] [ROUNDS]
+// node test/dist/bookkeeper/bench-main.js [SECONDS] [ROUNDS] [db|sorted]
 // Apache's Java client appends (E3 Qw3 Qa2) to three of Apache's bookies and three of Daybook's, in alternating turns.
 // Needs Linux, Maven and Java 17.
 import { readFileSync } from 'node:fs';
@@ -10,6 +10,8 @@ import { ApacheProcess, apacheShell, classPath, javaOptions } from './apache.js'
 import { BookieProcesses, compile } from './clients/programs.js';
 
 const [seconds = 4, rounds = 3] = process.argv.slice(2).map(Number);
+/** Pulsar configures DbLedgerStorage. SortedLedgerStorage is the default of BookKeeper's own code. */
+const settings = process.argv[4] === 'sorted' ? { ledgerStorageClass: 'org.apache.bookkeeper.bookie.SortedLedgerStorage' } : {};
 const inFlight = 1000;
 /** The JVM's rate keeps rising for a few hundred thousand entries. */
 const warmUpEntries = 500_000;
@@ -53,7 +55,7 @@ async function turn({ name, bookies, client }: Side, bytes: number): Promise<num
 
 try {
   for (let i = 0; i < 3; i++) {
-    const options = { zooKeeper: zooKeeper.address, directory: join(folder.path, `apache-${i}`), port: await freePort(), jvm };
+    const options = { zooKeeper: zooKeeper.address, directory: join(folder.path, `apache-${i}`), port: await freePort(), jvm, settings };
     if (i === 0) await apacheShell(options, 'initnewcluster');
     theirs.push(await ApacheProcess.bookie(options).start());
     await ours.add(`${zooKeeper.address}/daybook`);
