@@ -20,8 +20,11 @@ export function startPayments(client: Client, bank: Bank): Promise<void> {
     async (message) => {
       const order = message.json<Order>();
       const isPaid = await bank.charge(order.customer, order.cents, order.id);
-      // Only then is the order done with: if this process dies before, the order comes again, and the bank knows its id.
-      await events.send({ order, state: isPaid ? 'paid' : 'declined' } satisfies OrderEvent, { key: order.customer });
+      // If this process dies before the commit, the order is redelivered and the bank recognizes its id. The event is published once.
+      await client.transaction(async (tx) => {
+        await tx.send(events, { order, state: isPaid ? 'paid' : 'declined' } satisfies OrderEvent, { key: order.customer });
+        tx.ack(message);
+      });
     },
     { concurrency: 10 },
   );

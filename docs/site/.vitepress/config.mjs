@@ -12,6 +12,7 @@ export const tasks = {
     ['Concepts', 'docs/concepts.md'],
     ['Command line', 'docs/cli.md'],
     ['Migrate from another broker', 'docs/moving.md'],
+    ['Transactions', 'docs/transactions.md'],
     ['Pulsar clients', 'docs/pulsar-clients.md'],
     ['BookKeeper clients', 'docs/bookkeeper-clients.md'],
   ],
