@@ -49,7 +49,8 @@ t.test(
         await cutAll();
         await Promise.all(sending);
       }
-      while (texts.length < 500) await new Promise((resolve) => setTimeout(resolve, 10));
+      await client.transaction((tx) => tx.send(producer, '500'));
+      while (texts.length < 501) await new Promise((resolve) => setTimeout(resolve, 10));
       const clusters = await client.admin.get('clusters');
       await client.close();
       await running;
@@ -62,7 +63,7 @@ t.test(
     const { texts, clusters, refusal } = await page.evaluate(inPage, { url: `http://127.0.0.1:${proxy.port}`, token });
     t.same(
       texts,
-      Array.from({ length: 500 }, (_, i) => String(i)),
+      Array.from({ length: 501 }, (_, i) => String(i)),
     );
     t.ok(Array.isArray(clusters));
     t.same(await silence, ['connected', 'lost', 'connected'], 'a network that swallows everything is noticed');

@@ -27,6 +27,9 @@ export const compactionCursor = '__compaction';
 /** The cursor of a dead-letter topic that holds each message until it has been consumed, redriven or deleted. */
 export const deadLetterCursor = '__dead_letters';
 
+/** A cursor with this property stores all of its partly acknowledged batches, however many there are. Persisted. */
+export const storesAllBatchesKey = 'daybook.storesAllBatches';
+
 export function isBrokersCursor(name: string): boolean {
   return name === deduplicationCursor || name === compactionCursor || name === deadLetterCursor;
 }

@@ -3,6 +3,7 @@ import { invariant } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
 import type { ConsumerSession, EndReason, MessageIds, SeekTarget, SkipTarget, SubscribeOptions, SubscriptionType } from '../contract/topic.js';
 import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
+import { storesAllBatchesKey } from '../managed-ledger/managed-ledger-api.js';
 import { isHeld } from '../managed-ledger/visibility.js';
 import { Books } from './books.js';
 import { Consumer, type ConsumerOwner, randomConsumerName } from './consumer.js';
@@ -170,6 +171,9 @@ export class Subscription implements ConsumerOwner {
 
   /** Applies the acknowledgements of a committed transaction. Durable when it resolves. */
   async commit(acks: readonly { readonly message: MessageIds; readonly isCumulative: boolean }[]): Promise<void> {
+    const { properties } = this.cursor;
+    if (!properties.has(storesAllBatchesKey) && acks.some(({ message }) => message.batchIndexes !== undefined))
+      this.cursor.setProperties(new Map(properties).set(storesAllBatchesKey, 1n));
     let count = 0;
     for (const { message, isCumulative } of acks) count += isCumulative ? this.#passUpTo(message) : this.settlement.settle(message);
     countAcknowledged(count, this.#parts.clock, [this.traffic]);

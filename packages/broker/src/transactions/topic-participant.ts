@@ -51,6 +51,7 @@ export class TopicParticipant {
   readonly #asking = new Set<string>();
   #storedCount = 0;
   #timer: Timer | undefined;
+  #checkpointedCount = 0;
   #isClosed = false;
 
   constructor(host: TransactionHost, topic: ParticipatingTopic, log: ManagedLedger, { state, stateLog }: RecoveredParticipant) {
@@ -61,7 +62,6 @@ export class TopicParticipant {
     this.stateLog = stateLog;
     stateLog.onFailure = (error) => topic.lose(error);
     for (const id of [...state.published.keys(), ...state.pendingAcks.keys()]) this.#activate(id);
-    this.#arm();
   }
 
   get hasAppendsInFlight(): boolean {
@@ -140,7 +140,7 @@ export class TopicParticipant {
     this.#isClosed = true;
     this.#timer?.cancel();
     for (const { whenStored } of this.#active.values()) whenStored?.();
-    this.#checkpoint();
+    if (this.#log.countBetween(this.state.recordedUpTo, this.#log.lastConfirmed) > 0) this.#checkpoint();
     return this.stateLog.close(error);
   }
 
@@ -217,8 +217,11 @@ export class TopicParticipant {
 
   #tick(): void {
     this.#timer = undefined;
-    this.#checkpoint();
-    void this.stateLog.flush();
+    // An idle topic writes nothing, so that it stays readable while the disks are full.
+    if (this.#storedCount > this.#checkpointedCount) {
+      this.#checkpoint();
+      void this.stateLog.flush();
+    }
     const oldMs = this.#host.clock.monoMs() - tickMs;
     const byCoordinator = new Map<string, TransactionId[]>();
     for (const [id, { sinceMs }] of this.#active) {
@@ -230,6 +233,7 @@ export class TopicParticipant {
   }
 
   #checkpoint(): void {
+    this.#checkpointedCount = this.#storedCount;
     this.stateLog.add({ type: 'checkpoint', upTo: this.#log.lastConfirmed, firstLedgerId: this.#log.beforeFirst.ledgerId });
   }
 

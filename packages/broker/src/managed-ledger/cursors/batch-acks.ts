@@ -58,17 +58,27 @@ export class BatchAcks {
 
   /** As it is stored, ascending. */
   toRecords(): BatchDeletion[] {
+    const [first = []] = this.pages();
+    return first;
+  }
+
+  /** All of them, in pages that each fit into an entry. */
+  *pages(): Generator<BatchDeletion[]> {
     const all: { position: Position; left: Uint32Array }[] = [];
     for (const [ledgerId, entries] of this.#ledgers) for (const [entryId, left] of entries) all.push({ position: { ledgerId, entryId }, left });
     all.sort((a, b) => comparePositions(a.position, b.position));
-    const records: BatchDeletion[] = [];
+    let records: BatchDeletion[] = [];
     let wordsCount = 0;
     for (const { position, left } of all) {
       wordsCount += left.length;
-      if (records.length === storedMax || wordsCount > storedWordsMax) break;
+      if (records.length === storedMax || wordsCount > storedWordsMax) {
+        yield records;
+        records = [];
+        wordsCount = left.length;
+      }
       records.push({ position, deleteSet: wordsOf(left) });
     }
-    return records;
+    yield records;
   }
 
   restore({ position, deleteSet }: BatchDeletion): void {

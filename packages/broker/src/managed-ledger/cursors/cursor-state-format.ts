@@ -1,5 +1,6 @@
 import { type CursorPosition, decodeCursorPosition, type EntryBitmap, encodeCursorPosition, type LedgerId } from '@daybook/proto';
 import { managedLedgerErrors } from '../errors.js';
+import { storesAllBatchesKey } from '../managed-ledger-api.js';
 import type { AckSet } from './ack-set.js';
 
 /*
@@ -30,17 +31,19 @@ export interface CursorStatePart {
 export function encodeCursorState(acks: AckSet, properties: ReadonlyMap<string, bigint>, entryBytesMax: number): Buffer[] {
   const own = Array.from(properties, ([name, value]) => ({ name, value }));
   const base = { markDelete: acks.mark, individuallyDeleted: [], properties: own, batchDeletions: [], bitmaps: [] };
-  const batchDeletions = acks.batches.toRecords();
+  const pages = properties.has(storesAllBatchesKey) ? [...acks.batches.pages()] : [acks.batches.toRecords()];
   const ranges = acks.ranges(rangesMax + 1);
-  if (ranges.length <= rangesMax) return [encodeCursorPosition({ ...base, individuallyDeleted: ranges, batchDeletions })];
+  if (ranges.length <= rangesMax && pages.length === 1)
+    return [encodeCursorPosition({ ...base, individuallyDeleted: ranges, batchDeletions: pages.flat() })];
   const parts = bitmapsOf(acks, entryBytesMax);
+  while (parts.length < pages.length) parts.push([]);
   return parts.map((bitmaps, index) => {
     const marks = [
       { name: partName, value: BigInt(index) },
       { name: partsName, value: BigInt(parts.length) },
     ];
     const properties = parts.length > 1 ? [...own, ...marks] : own;
-    return encodeCursorPosition({ ...base, properties, bitmaps, batchDeletions: index === 0 ? batchDeletions : [] });
+    return encodeCursorPosition({ ...base, properties, bitmaps, batchDeletions: pages[index] ?? [] });
   });
 }
 

@@ -1,0 +1,66 @@
+import { encodeSharedBatch, inTransaction, parseTopicName } from '@daybook/proto';
+import t from 'tap';
+import { coordinatorOf, transactionIdParts } from '../contract/transactions.js';
+import { ClusterWorld } from '../ownership/testing/cluster-world.js';
+
+const name = parseTopicName('t');
+const coordinator = coordinatorOf('0:0');
+const batch = Buffer.from(
+  encodeSharedBatch(
+    'p',
+    [0, 1].map((sequenceId) => ({ sequenceId, publishTimeMs: 0, payload: Buffer.from('x') })),
+  ),
+);
+
+async function setUp() {
+  const world = new ClusterWorld();
+  const { broker, crash } = await world.broker('one:8080');
+  const call = (...args) => world.complete(broker.transactions.call(...args));
+  await world.complete(broker.transactions.coordinatorsCount());
+  const topic = await world.complete(broker.topics.load(name, { create: true }));
+  await world.complete(topic.createSubscription('s', 'earliest'));
+  const failOver = async () => {
+    crash();
+    await world.settle(15_000);
+    return world.complete((await world.broker('two:8080')).broker.topics.load(name, { create: false }));
+  };
+  return { world, broker, call, failOver, producer: await world.producer(topic), id: await call(coordinator, 'begin', {}) };
+}
+
+t.test('committed acknowledgements of more batches than a cursor usually stores survive a crash', async (t) => {
+  const { world, call, failOver, producer, id } = await setUp();
+  await world.publish(producer, ...Array(10_050).fill(batch));
+  await call(name, 'acknowledge', {
+    id,
+    subscription: 's',
+    ids: producer.positions.map((position) => ({ ...position, batchIndexes: [1], batchSize: 2 })),
+  });
+  await call(coordinator, 'end', { id, outcome: 'committed' });
+  t.same((await failOver()).storage.acknowledgedInBatch('s', producer.positions.at(-1), 2), [1]);
+});
+
+t.test('after a crash that takes the coordinator too, plain messages appear at the timeout without any client asking it', async (t) => {
+  const { world, failOver, producer, id } = await setUp();
+  producer.producer.publish(inTransaction(batch, transactionIdParts(id)));
+  producer.producer.publish(batch);
+  await world.settle();
+  const consumer = await world.consumer(await failOver());
+  await world.settle(30_000);
+  t.equal(consumer.deliveries.length, 0);
+  await world.settle(30_000);
+  t.same(
+    consumer.deliveries.map(({ entry }) => entry.position),
+    [producer.positions[1]],
+  );
+});
+
+t.test('a topic that transactions have used can be drained while the disks are full', async (t) => {
+  const { world, call, failOver, producer, id } = await setUp();
+  producer.producer.publish(inTransaction(batch, transactionIdParts(id)));
+  await world.settle();
+  await call(coordinator, 'end', { id, outcome: 'committed' });
+  world.setDisksFull(true);
+  const consumer = await world.consumer(await failOver());
+  await world.settle(120_000);
+  t.strictSame([consumer.deliveries.length, consumer.ended_], [1, undefined]);
+});
