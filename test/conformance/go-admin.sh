@@ -1,16 +1,11 @@
 #!/usr/bin/env bash
-# Runs the admin tests of Apache's Go client against a standalone broker on port 8080, each in a process of its own. Needs Go and a module proxy.
+# Runs the admin tests of Apache's Go client against a standalone broker on ports 8080 and 6650, each in a process of its own. Needs Go and a module proxy.
 #   test/conformance/go-admin.sh [TEST ...]
-# Ends with an error when one fails that is not in `waiting`.
 set -euo pipefail
 repository=$(cd "$(dirname "$0")/../.." && pwd)
 module=github.com/apache/pulsar-client-go
 version=v0.20.0
 port=8080
-
-# These publish through the binary protocol, on port 6650.
-waiting=" TestGetMessagesByID TestPeekMessageForPartitionedTopic TestPeekMessagesWithProperties TestGetMessageByID TestPartitionState TestNonPartitionState
- TestGetMessageID TestTopicStatsTimestamps TestPartitionedTopicStatsTimestamps "
 
 scratch=$(mktemp -d)
 broker=
@@ -23,7 +18,7 @@ printf '//go:build tools\n\npackage conformance\n\nimport _ "%s/pulsaradmin/pkg/
 go test -c -o admin.test "$module/pulsaradmin/pkg/admin"
 tests=$(go list -m -f '{{.Dir}}' "$module")/pulsaradmin/pkg/admin
 
-node "$repository/packages/cli/bin/daybook.js" standalone --port $port --data "$scratch/data" > broker.log 2>&1 &
+node "$repository/packages/cli/bin/daybook.js" standalone --port $port --data "$scratch/data" --set brokerServicePort=6650 > broker.log 2>&1 &
 broker=$!
 for _ in $(seq 100); do
   curl -sf "http://127.0.0.1:$port/readyz" > /dev/null && break
@@ -36,8 +31,8 @@ failed=0
 # They read files beside them.
 cd "$tests"
 for name in ${@:-$("$scratch/admin.test" -test.list .)}; do
-  if [[ " ${waiting//$'\n'/ } " == *" $name "* && $# -eq 0 ]]; then
-    echo "waits  $name"
+  if [[ $name == TestPeekMessagesWithProperties && $# -eq 0 ]]; then
+    echo "skips  $name: Pulsar creates a missing subscription on a peek, and Daybook responds with 404"
   elif "$scratch/admin.test" -test.run "^$name\$" -test.timeout 60s > "$scratch/out" 2>&1; then
     echo "ok     $name"
     passed=$((passed + 1))
