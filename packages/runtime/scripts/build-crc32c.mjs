@@ -1,9 +1,10 @@
 // Assembles the WebAssembly module behind src/crc32c.ts and writes it to src/crc32c-module.ts (`--print`: to standard output).
-// No compiler is needed: the module is one function, put together here instruction by instruction.
+// No compiler is needed: the module is two functions, put together here instruction by instruction.
 //
 //   crc(state: i32, at: i32, length: i32) -> i32     the CRC register over memory[at, at + length), "slicing by 16"
+//   fold(shift: i32, at: i32, length: i32)           for each 8 bytes from `at`: memory[at + shift] ^= memory[at + tap], for all taps
 //
-// Memory: 16 tables of 256 32-bit words from 0 (filled in by src/crc32c.ts), data from 64 KiB on. Exports: `memory`, `crc`.
+// Memory: 16 tables of 256 32-bit words from 0 (filled in by src/crc32c.ts), data from 64 KiB on. Exports: `memory`, `crc`, `fold`.
 // biome-ignore lint/style/noRestrictedImports: a build script, not part of the package.
 import { writeFileSync } from 'node:fs';
 import { argv, stdout } from 'node:process';
@@ -19,7 +20,9 @@ const op = {
   localGet: 0x20,
   localSet: 0x21,
   load: 0x28,
+  load64: 0x29,
   load8u: 0x2d,
+  store64: 0x37,
   constant: 0x41,
   eq: 0x46,
   add: 0x6a,
@@ -27,6 +30,7 @@ const op = {
   xor: 0x73,
   shl: 0x74,
   shrU: 0x76,
+  xor64: 0x85,
 };
 
 function unsigned(value) {
@@ -93,13 +97,32 @@ const code = [
 ];
 const functionBody = [...[1, 5, i32], ...code];
 
+/** The lower terms of the sparse polynomial in src/crc32c.ts, in bytes. */
+const taps = [0, 14, 39, 54, 144].map((exponent) => exponent * 2);
+const [shift, target] = [state, word0];
+const load64 = (local, offset) => [...get(local), op.load64, 0, ...unsigned(offset)];
+const foldWord = (offset) => [
+  ...get(target),
+  ...load64(target, offset),
+  ...taps.flatMap((tap) => [...load64(at, offset + tap), op.xor64]),
+  op.store64,
+  0,
+  offset,
+];
+const foldBody = [
+  ...[1, 2, i32],
+  ...[...get(at), ...get(length), op.add, ...set(stop)],
+  ...eachUntilStop(32, [...get(at), ...get(shift), op.add, ...set(target), ...[0, 8, 16, 24].flatMap(foldWord)]),
+  op.end,
+];
+
 const module = Buffer.from([
   ...[0x00, 0x61, 0x73, 0x6d, 0x01, 0x00, 0x00, 0x00],
-  ...section(1, [1, 0x60, 3, i32, i32, i32, 1, i32]),
-  ...section(3, [1, 0]),
+  ...section(1, [2, 0x60, 3, i32, i32, i32, 1, i32, 0x60, 3, i32, i32, i32, 0]),
+  ...section(3, [2, 0, 1]),
   ...section(5, [1, 0, 2]),
-  ...section(7, [2, ...text('memory'), 2, 0, ...text('crc'), 0, 0]),
-  ...section(10, [1, ...unsigned(functionBody.length), ...functionBody]),
+  ...section(7, [3, ...text('memory'), 2, 0, ...text('crc'), 0, 0, ...text('fold'), 0, 1]),
+  ...section(10, [2, ...[functionBody, foldBody].flatMap((body) => [...unsigned(body.length), ...body])]),
 ]);
 
 const source = `// Made by scripts/build-crc32c.mjs: do not edit.

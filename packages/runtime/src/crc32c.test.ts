@@ -26,13 +26,17 @@ t.test('crc32c: published vectors (RFC 3720, B.4)', async (t) => {
 
 t.test('crc32c: any bytes, any seed → as computed bit by bit', async () => {
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 3000 }), fc.nat(0xffff_ffff), (bytes, seed) => crc32c(bytes, seed) === bitwise(bytes, 0x82f63b78, seed)),
+    fc.property(
+      fc.uint8Array({ maxLength: 3000, size: 'max' }),
+      fc.nat(0xffff_ffff),
+      (bytes, seed) => crc32c(bytes, seed) === bitwise(bytes, 0x82f63b78, seed),
+    ),
   );
 });
 
 t.test('crc32c: every length around the limits of its ways, unaligned views → as computed bit by bit', async (t) => {
   const all = Uint8Array.from({ length: 200_000 }, (_, i) => (i * 2_654_435_761) >>> 13);
-  const lengths = [...Array(70).keys(), 65_535, 65_536, 65_537, 65_536 + 16, 131_072, 131_073, 199_990];
+  const lengths = [...Array(1200).keys(), 65_535, 65_536, 65_537, 65_536 + 16, 131_072, 131_073, 199_990];
   for (const length of lengths) {
     const view = all.subarray(3, 3 + length);
     if (crc32c(view) !== bitwise(view, 0x82f63b78)) t.fail(`length ${length}`);

@@ -11,13 +11,22 @@ const chunkBytes = 65_536;
 /** Below this, going to WebAssembly costs more than it saves. */
 const smallBytes = 16;
 
+/** x^209 + x^144 + x^54 + x^39 + x^14 + 1 is a multiple of the CRC's polynomial. So is its 16th power, in which x stands for two bytes. */
+const foldBytes = 2 * 209;
+const foldedBytesMin = 1024;
+/** Between the tables and the zeros that precede the data. */
+const restStart = 32_768;
+
 const moduleBytes = Uint8Array.from(atob(crc32cModule), (character) => character.charCodeAt(0));
-const { memory, crc } = new WebAssembly.Instance(new WebAssembly.Module(moduleBytes)).exports as {
+const { memory, crc, fold } = new WebAssembly.Instance(new WebAssembly.Module(moduleBytes)).exports as {
   memory: { buffer: ArrayBuffer };
   crc: (state: number, at: number, length: number) => number;
+  fold: (shift: number, at: number, length: number) => void;
 };
 const tables = new Uint32Array(memory.buffer, 0, 16 * 256);
 const data = new Uint8Array(memory.buffer, dataStart, chunkBytes);
+const all = new Uint8Array(memory.buffer);
+const firstWord = new Int32Array(memory.buffer, dataStart, 1);
 fillTables();
 
 /** CRC-32C (Castagnoli) of `bytes`, as an unsigned integer. `seed` is the result for the bytes before them, so chunks can be chained. */
@@ -30,14 +39,28 @@ export function crc32c(bytes: Uint8Array, seed = 0): number {
   }
   if (length <= chunkBytes) {
     data.set(bytes);
-    return ~crc(state, dataStart, length) >>> 0;
+    return ~crcOfData(state, length) >>> 0;
   }
   for (let at = 0; at < length; at += chunkBytes) {
     const chunk = bytes.subarray(at, at + chunkBytes);
     data.set(chunk);
-    state = crc(state, dataStart, chunk.length);
+    state = crcOfData(state, chunk.length);
   }
   return ~state >>> 0;
+}
+
+/** Long data is first divided by the sparse polynomial, which takes only XORs. The remainder has the same CRC. */
+function crcOfData(state: number, length: number): number {
+  if (length < foldedBytesMin) return crc(state, dataStart, length);
+  const end = dataStart + length;
+  const quotientBytes = (length - foldBytes) & ~31;
+  const quotientEnd = dataStart + quotientBytes;
+  firstWord[0] = (firstWord[0] as number) ^ state;
+  fold(foldBytes, dataStart - foldBytes, quotientBytes);
+  all.copyWithin(restStart, quotientEnd, end);
+  all.fill(0, quotientEnd, end);
+  fold(restStart - (quotientEnd - foldBytes), quotientEnd - foldBytes, (foldBytes + 31) & ~31);
+  return crc(0, restStart, end - quotientEnd);
 }
 
 /** The CRC-32C of several byte ranges one after the other, as if they were joined. */
