@@ -41,6 +41,7 @@ const cases: readonly (readonly [alert: string, situation: string, input: Series
   ['BookieLeavesSlowly', 'steady progress', series('daybook_bookie_leaving_ledgers', '0x9 900-1x600'), [], [370, 500]],
   ['ScaleUnknown', 'for a while', series('daybook_bookie_scale_known', '0x30 1x30'), [20], [10, 55]],
   ['TopicMetricsOmitted', 'for a while', series('daybook_topic_metrics_omitted', '7x30 0x30'), [20], [10, 55]],
+  ['TieredStorageFailing', 'for a while', series('daybook_offload_failures_total', '0+2x30 60x30'), [20], [10, 55]],
 ];
 
 t.test('alerts: each has a test', async (t) => {

@@ -52,5 +52,10 @@ check grep -Pzqe '- port: 2181\n +- port: 2281\n +- port: 3181\n' "$rendered"
 check validate $newest "$external"
 check test "$(grep -Fc 'value: zk://one,two:2281/bk' "$rendered")" = 2
 check not helm template daybook $chart --set=bookie.enabled=false
+check validate $newest --set=networkPolicy.enabled=true \
+  '--set-json=tieredStorage={"bucket":"b","endpoint":"http://127.0.0.1:9000","existingSecret":"s3","serviceAccountName":"a","thresholdBytes":0}'
+for text in OffloadBucket=b SizeThresholdBytes=0 DeletionLagMs=14400000 'port: 9000' 'secretRef: { name: "s3" }'; do
+  check grep -Fq "$text" "$rendered"
+done
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -1,10 +1,13 @@
 // node test/dist/object-storage/main.js [GROUP ...]
 // Runs the tests that need a real S3 server. Needs micromamba, to install MinIO.
+
 import { driverCases } from './driver-cases.js';
+import { offloadCases } from './offload-cases.js';
 import { type S3Cases, startS3Server } from './s3-server.js';
 
 const groups: Record<string, S3Cases> = {
   driver: driverCases,
+  offload: offloadCases,
 };
 
 const wanted = process.argv.slice(2);

@@ -52,3 +52,8 @@
   for: 15m
   labels: { severity: warning }
   annotations: { summary: "A broker has more topics than topicMetricsMax, so alerts on the smaller backlogs cannot fire: raise the setting" }
+- alert: DaybookTieredStorageFailing
+  expr: increase(daybook_offload_failures_total[5m]) > 0
+  for: 15m
+  labels: { severity: warning }
+  annotations: { summary: "A broker cannot write or read tiered storage: its log names the topic, and daybook admin explain topic shows why" }

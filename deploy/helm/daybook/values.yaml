@@ -88,6 +88,21 @@ broker:
     requests: { cpu: 100m, memory: 192Mi }
     limits: { memory: 768Mi }
 
+# Moves closed ledgers to an S3 bucket: see docs/tiered-storage.md. Setting a bucket enables it.
+tieredStorage:
+  bucket: ""
+  region: ""
+  # The URL of an S3-compatible service. Empty for Amazon S3.
+  endpoint: ""
+  # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  existingSecret: ""
+  # Or an existing service account for the brokers that is bound to an IAM role.
+  serviceAccountName: ""
+  # Defaults for topics without an offload policy; -1 means never.
+  thresholdBytes: -1
+  thresholdSeconds: -1
+  deletionLagMs: 14400000
+
 # Replaces lost replicas and drains decommissioned bookies. Required for scaling down.
 autorecovery:
   replicas: 1
@@ -119,6 +134,8 @@ networkPolicy:
   zookeeper: []
   # The same for the bookies and ZooKeeper of externalBookKeeper.
   bookKeeper: []
+  # The same for tieredStorage, on port 443 and the port of its endpoint.
+  objectStore: []
 
 # podMonitor and alerts require the Prometheus operator. `enabled: auto` creates them only if its CRDs are installed.
 podMonitor: { enabled: false, labels: {}, interval: 30s }

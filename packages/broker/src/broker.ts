@@ -30,6 +30,9 @@ import { brokerLimits } from './limits.js';
 import { isOutOfSpace } from './managed-ledger/chain/next-ledger.js';
 import type { ManagedLedgers } from './managed-ledger/managed-ledger-api.js';
 import { createManagedLedgers } from './managed-ledger/managed-ledgers.js';
+import type { ObjectStore } from './managed-ledger/offload/objects/object-store.js';
+import type { Tier } from './managed-ledger/offload/tier.js';
+import { openTier } from './open-tier.js';
 import { ClusterFeatures } from './ownership/cluster-features.js';
 import { Isolation } from './ownership/isolation.js';
 import { LiveBrokers } from './ownership/live-brokers.js';
@@ -49,6 +52,7 @@ import { HealthCheck } from './topic/health-check.js';
 import { IdleTopics } from './topic/idle-topics.js';
 import { InactiveTopics } from './topic/inactive-topics.js';
 import { addLabelledMetrics } from './topic/labelled-metrics.js';
+import { addOffloadMetrics } from './topic/offload-metrics.js';
 import { StoredPartitions } from './topic/partitioned-topics.js';
 import type { PersistentTopic } from './topic/persistent-topic.js';
 import { Tombstones } from './topic/tombstones.js';
@@ -71,6 +75,8 @@ export interface BrokerParts {
   metrics?: Metrics;
   /** @deprecated Replaces the broker's own. These neither follow the feature level nor delete a topic's grants and schema. */
   managedLedgers?: ManagedLedgers;
+  /** Replaces the configured offload driver. The broker closes it. */
+  objectStore?: ObjectStore | undefined;
   /** There is no other bookie, and never will be: policies that want more copies have no effect. */
   hasOneBookie?: boolean;
   /** What the process may use at most; unknown: enough. */
@@ -97,10 +103,12 @@ export interface Broker extends BrokerApi {
 
 /** Makes the cluster's first records if they are missing and joins the live brokers. Topics are loaded when somebody asks for them. */
 export async function openBroker(parts: BrokerParts): Promise<Broker> {
-  const broker = new RunningBroker(parts);
+  const broker = new RunningBroker({ ...parts, tier: await openTier(parts) });
   await broker.start();
   return broker;
 }
+
+type RunningParts = BrokerParts & { readonly tier: Tier | undefined };
 
 /**
  * starting -> joined <-> apart (the metadata session is lost: nothing is served until it is back) -> closed.
@@ -123,7 +131,7 @@ class RunningBroker implements Broker {
   readonly racks: BookieRackRecord;
   readonly rebalancing: RebalancingRecord;
   readonly memory: MessageMemory;
-  readonly #parts: BrokerParts;
+  readonly #parts: RunningParts;
   readonly #managedLedgers: ManagedLedgers;
   readonly #ownership: Ownership;
   readonly #liveBrokers: LiveBrokers;
@@ -140,7 +148,7 @@ class RunningBroker implements Broker {
   #peers: PeerServices | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(parts: BrokerParts) {
+  constructor(parts: RunningParts) {
     const { config, brokerId, clock, random, store, registry } = parts;
     const limits = brokerLimits(config, parts.usableMemoryBytes);
     const logger = parts.logger.child({ component: 'broker' });
@@ -208,10 +216,14 @@ class RunningBroker implements Broker {
       letterboxAt: parts.letterboxAt ?? ((ownerId) => this.#peersFor(ownerId).letterboxAt(ownerId)),
     });
     this.#health = new HealthCheck({ brokerId, clock, random, topics: this.topics });
-    if (parts.metrics !== undefined) {
-      addTopicMetrics(parts.metrics, this.topics, clock);
-      addLabelledMetrics(parts.metrics, this.topics, { clock, logger, topicsMax: config.topicMetricsMax });
-    }
+    if (parts.metrics !== undefined) this.#addMetrics(parts.metrics);
+  }
+
+  #addMetrics(metrics: Metrics): void {
+    const { clock, logger, config, tier } = this.#parts;
+    addTopicMetrics(metrics, this.topics, clock);
+    addLabelledMetrics(metrics, this.topics, { clock, logger, topicsMax: config.topicMetricsMax });
+    addOffloadMetrics(metrics, this.topics, tier);
   }
 
   #newTransactions(): ClusterTransactions {
@@ -469,9 +481,11 @@ class RunningBroker implements Broker {
     await this.#election?.close();
     // It may wait for bookies or metadata, as long as logs are not closed.
     const housekeeping = Promise.all([this.#housekeeping?.close(), this.#inactiveTopics?.close()]);
+    this.#parts.tier?.cancel();
     await this.topics.close();
     await this.#managedLedgers.close();
     await housekeeping;
+    this.#parts.tier?.store.close();
     await this.#ownership.releaseAll();
     await this.#liveBrokers.leave().catch((error: unknown) => {
       // The key goes with the session anyway.

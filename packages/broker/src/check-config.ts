@@ -3,10 +3,12 @@ import { Passwords } from './auth/passwords.js';
 import { needsTokenKey, tokenKeys } from './auth/token-keys.js';
 import type { BrokerConfig } from './config.js';
 import { brokerLimits } from './limits.js';
+import { offloadDestination } from './open-tier.js';
 
 /** Throws for contradictory settings and unusable token keys, without opening a broker. */
 export function checkBrokerConfig(config: BrokerConfig): void {
   brokerLimits(config);
+  offloadDestination(config);
   if (!config.authenticationEnabled) return;
   if (config.adminToken !== undefined && config.superUserRoles.length === 0) throw authConfigErrors.NO_SUPERUSER();
   if (config.basicAuthConf !== undefined) new Passwords(config.basicAuthConf);

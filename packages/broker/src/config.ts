@@ -1,6 +1,7 @@
 import { messagePayloadBytesMax } from '@daybook/proto';
 import { z } from 'zod';
 import { authSettings } from './auth/settings.js';
+import { offloadSettings } from './managed-ledger/offload/offload-config.js';
 
 const count = (max = Number.MAX_SAFE_INTEGER) => z.int().min(1).max(max);
 /** 0: none. */
@@ -151,6 +152,7 @@ export const brokerConfigSchema = z.strictObject({
   consoleReadOnly: z.boolean().default(false).describe('Hide the controls in `/console` that make changes. REST permissions are unaffected.'),
   ...authSettings,
   ...policySettings,
+  ...offloadSettings,
   transactionCoordinatorEnabled: z.boolean().default(true).describe('Allow clients to begin transactions. They cost nothing until the first one.'),
   maxActiveTransactionsPerCoordinator: z
     .int()

@@ -34,7 +34,6 @@ export interface HousekeepingParts {
 /** What a broker looks after without being asked: what another one, or its own last life, began and could not finish, and topics that nobody has loaded. */
 export class Housekeeping {
   readonly #parts: HousekeepingParts;
-  readonly #chores: readonly Chore[];
   readonly #stop = new AbortController();
   readonly #running: Promise<void>;
   #brokersBefore = '';
@@ -42,13 +41,14 @@ export class Housekeeping {
   constructor(parts: HousekeepingParts) {
     const { topics, idle, directory, ledgers, balance } = parts;
     this.#parts = parts;
-    this.#chores = [
+    const chores: Chore[] = [
       { name: 'deletions of topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => topics.finishDeletions() },
       { name: 'deletions of namespaces', isLeaders: true, everyRounds: 10, dueRound: 0, run: () => directory.finishDeletions() },
       { name: 'compaction', isLeaders: false, everyRounds: 1, dueRound: 1, run: async () => topics.compactDue() },
       { name: 'unused subscriptions', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => topics.removeUnusedSubscriptions() },
       { name: 'space of idle topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: (stop) => idle.trim(stop) },
       { name: 'redrives', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => idle.resumeRedrives() },
+      { name: 'offloaded topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: (stop) => idle.loadOffloaded(stop) },
       { name: 'backlogs of idle topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: (stop) => this.#readBacklogs(stop) },
       { name: 'bundles of others', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => balance.look() },
       // Rates are those of the last minute: the next look waits until they show what the last move did.
@@ -56,7 +56,9 @@ export class Housekeeping {
       // What this broker's last life left is old enough by then to be told from what is being made.
       { name: 'unnamed ledgers', isLeaders: true, everyRounds: 60, dueRound: 2, run: (stop) => ledgers.removeUnnamedLedgers(stop) },
     ];
-    this.#running = this.#run();
+    // In a loop of its own, so that a slow bucket delays no other task.
+    const objects: Chore = { name: 'unlisted objects', isLeaders: true, everyRounds: 5, dueRound: 0, run: () => ledgers.removeUnlistedObjects() };
+    this.#running = Promise.all([this.#run(chores), this.#run([objects])]).then(() => undefined);
   }
 
   /** Waits for what it is at. */
@@ -65,11 +67,11 @@ export class Housekeeping {
     return this.#running;
   }
 
-  async #run(): Promise<void> {
+  async #run(chores: readonly Chore[]): Promise<void> {
     const { clock, logger, isLeader } = this.#parts;
     const { signal } = this.#stop;
     for (let round = 0; !signal.aborted; round++) {
-      for (const chore of this.#chores) {
+      for (const chore of chores) {
         if (signal.aborted || round < chore.dueRound || (chore.isLeaders && !isLeader())) continue;
         try {
           await chore.run(signal);

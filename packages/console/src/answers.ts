@@ -81,11 +81,19 @@ export interface TopicStats {
   partitions?: Record<string, TopicStats>;
 }
 
+export interface OffloadStatus {
+  status: 'NOT_RUN' | 'RUNNING' | 'SUCCESS' | 'ERROR';
+  bookieBytes: number;
+  offloadedBytes: number;
+  pendingBytes: number;
+}
+
 export interface LedgerInfo {
   ledgerId: number;
   entries: number;
   size: number;
   underReplicated?: boolean;
+  offloaded?: boolean;
   /** Its record, as BookKeeper prints it. */
   metadata?: string;
 }

@@ -20,6 +20,7 @@ export const featureLevels = {
   redrive: 3,
   binaryProtocol: 3,
   transactions: 3,
+  offload: 3,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

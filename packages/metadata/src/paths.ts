@@ -71,6 +71,10 @@ export const paths = {
   /** Children: logs (by their names) that somebody began to delete. */
   deletedLogs: '/daybook/deleted-logs',
   deletedLog: (log: string) => `/daybook/deleted-logs/${freePart(log)}`,
+  /** Children: logs with objects in tiered storage. Apart from the logs' own records, because objects can outlast a deleted log. */
+  offloadedLogs: '/daybook/offloaded',
+  offloadedLog: (log: string) => `/daybook/offloaded/${freePart(log)}`,
+  offloadRecord: (log: string, id: string) => `/daybook/offloaded/${freePart(log)}/${id}`,
 
   clusters: '/admin/clusters',
   cluster: (name: string) => `/admin/clusters/${namePart(name)}`,

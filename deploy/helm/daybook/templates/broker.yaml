@@ -10,6 +10,19 @@
 {{- end }}
 {{- end -}}
 
+{{/* Values may be missing after `helm upgrade --reuse-values`. */}}
+{{- define "daybook.offloadSettings" -}}
+{{- $names := dict "bucket" "s3ManagedLedgerOffloadBucket" "region" "s3ManagedLedgerOffloadRegion" "endpoint" "s3ManagedLedgerOffloadServiceEndpoint"
+  "thresholdBytes" "managedLedgerOffloadAutoTriggerSizeThresholdBytes" "thresholdSeconds" "managedLedgerOffloadThresholdInSeconds"
+  "deletionLagMs" "managedLedgerOffloadDeletionLagMs" -}}
+{{- $settings := dict "managedLedgerOffloadDriver" "aws-s3" -}}
+{{- range $key, $value := . -}}
+  {{- if and (hasKey $names $key) (toString $value) }}{{ $_ := set $settings (get $names $key) $value }}{{ end -}}
+{{- end -}}
+{{- include "daybook.settings" $settings -}}
+{{- end -}}
+
+{{- $tier := .Values.tieredStorage | default dict -}}
 {{- $name := printf "%s-broker" (include "daybook.name" .) -}}
 {{- $scale := include "daybook.scale" (list . "broker") | fromYaml -}}
 apiVersion: apps/v1
@@ -31,6 +44,9 @@ spec:
     metadata: {{- include "daybook.podMetadata" (list . "broker") | nindent 6 }}
     spec:
       automountServiceAccountToken: false
+      {{- with $tier.serviceAccountName }}
+      serviceAccountName: {{ . | quote }}
+      {{- end }}
       enableServiceLinks: false
       # The first process of a namespace does not get a SIGTERM before it listens for it: deleted while it starts, a pod would stay until its time is over.
       shareProcessNamespace: true
@@ -56,8 +72,14 @@ spec:
             - --set
             - {{ printf "bookkeeperMetadataServiceUri=%s" . | quote }}
             {{- end }}
+            {{- if $tier.bucket }}
+            {{- include "daybook.offloadSettings" $tier | nindent 12 }}
+            {{- end }}
             {{- include "daybook.settings" .Values.broker.config | nindent 12 }}
           env: {{- include "daybook.env" (list . "broker") | nindent 12 }}
+          {{- with $tier.existingSecret }}
+          envFrom: [{ secretRef: { name: {{ . | quote }} } }]
+          {{- end }}
           ports:
             - { name: http, containerPort: 8080 }
             - { name: pulsar, containerPort: 6650 }

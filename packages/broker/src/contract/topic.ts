@@ -1,5 +1,6 @@
 import type { Position, StoredMessage, TopicName } from '@daybook/proto';
 import type { ManagedLedger, ManagedLedgerStats, StoredEntry } from '../managed-ledger/managed-ledger-api.js';
+import type { Offload, OffloadRequest } from '../managed-ledger/offload/offload-api.js';
 import type { TopicDeadLetters } from './dead-letters.js';
 import type { SubscriptionExplanation, TopicExplanation } from './explanation.js';
 import type { TopicStats } from './topic-stats.js';
@@ -80,6 +81,8 @@ export interface TopicAdministration {
 
 /** What is kept of a topic, for those who look after it. Subscriptions that are not there: `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
 export interface TopicStorage {
+  readonly offload: Pick<Offload, 'isEnabled' | 'status'>;
+  startOffload(request: OffloadRequest, caller: Caller): Promise<void>;
   readonly deadLetters: TopicDeadLetters;
   /** The log that holds the topic's transaction state, if it has any. */
   stateLog(): Promise<Pick<ManagedLedger, 'name' | 'internalStats'> | undefined>;

@@ -175,6 +175,8 @@ const managedLedgerStatus: StatusTable<typeof managedLedgerErrors> = {
   CURSOR_TIMED_OUT: 503,
   LOST_ENTRIES: 'internal',
   PROPERTIES_TOO_LARGE: 413,
+  OFFLOAD_RUNNING: 409,
+  NO_OFFLOAD_DRIVER: 503,
   BAD_CURSOR_STATE: 'internal',
 };
 

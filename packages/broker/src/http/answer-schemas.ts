@@ -61,7 +61,9 @@ export const messageId = all(
   { missing: ['batchSize', 'batchIndex'] },
 );
 
-export const jobStatus = all({ status: { enum: ['NOT_RUN', 'RUNNING', 'SUCCESS', 'ERROR'] }, lastError: text });
+const job = { status: { enum: ['NOT_RUN', 'RUNNING', 'SUCCESS', 'ERROR'] }, lastError: text };
+export const jobStatus = all(job);
+export const offloadStatus = all({ ...job, bookieBytes: number, offloadedBytes: number, pendingBytes: number });
 
 export const byRole: JsonSchema = { type: 'object', additionalProperties: { type: 'array', items: text } };
 

@@ -23,5 +23,10 @@ export const managedLedgerErrors = defineErrors('MANAGED_LEDGER', {
     text: (bytes: number, max: number) =>
       `the properties of a topic or subscription are limited to ${max} bytes in total, and would have ${bytes}: shorten or remove some`,
   },
+  OFFLOAD_RUNNING: { retry: 'later', text: (name: string) => `Offload already in progress for ${name}: wait until it has finished` },
+  NO_OFFLOAD_DRIVER: {
+    retry: 'later',
+    text: (ledger: number) => `ledger ${ledger} is in tiered storage: set managedLedgerOffloadDriver and its bucket or folder on every broker`,
+  },
   BAD_CURSOR_STATE: { retry: 'never', text: (detail: string) => `a stored cursor state cannot be read: ${detail}` },
 });

@@ -1,6 +1,7 @@
 import type { BookieGroups } from '@daybook/ledger';
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import type { BatchPart } from './cursors/batch-acks.js';
+import type { Offload, OffloadedLedger } from './offload/offload-api.js';
 
 const topicsLog = /^([^/]+\/[^/]+)\/persistent\/(.*)$/s;
 const compactedLog = /^([^/]+\/[^/]+)\/compacted\/(.*)=[01]$/s;
@@ -63,6 +64,10 @@ export interface ManagedLedgers {
   finishDeletion(name: string): Promise<void>;
   /** Removes ledgers that a log made and nothing names, as something stopped its broker in between. To be called now and then, by one broker of a cluster. */
   removeUnnamedLedgers(stop: AbortSignal): Promise<number>;
+  /** The logs that have objects in tiered storage; none without a driver. */
+  offloadedLogs(): Promise<string[]>;
+  /** Removes the objects of trimmed ledgers and deleted logs that a crash or an outage has left. One broker calls it periodically. */
+  removeUnlistedObjects(): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -118,6 +123,7 @@ export interface ManagedLedger {
   readonly lastTrimmed: Position | undefined;
   /** Set once transactions have used the topic. {@link read} ignores it: readers apply `visibility.ts`. */
   visibility?: Visibility;
+  readonly offload: Offload;
 
   /** Set once, before the first append. */
   listen(listener: ManagedAppendListener): void;
@@ -240,7 +246,7 @@ export interface ManagedLedgerStats {
   pendingAppendsCount: number;
   lastConfirmed: Position;
   state: 'LedgerOpened' | 'ClosingLedger' | 'CreatingLedger' | 'WriteFailed' | 'Fenced' | 'Terminated' | 'Closed';
-  ledgers: readonly { ledgerId: LedgerId; entries: number; bytes: number; isUnderReplicated: boolean }[];
+  ledgers: readonly { ledgerId: LedgerId; entries: number; bytes: number; isUnderReplicated: boolean; offloaded?: OffloadedLedger }[];
   cursors: ReadonlyMap<string, CursorStats>;
   /** Fewer bookies than configured take entries: E of the current ledger and what it should be. */
   ensemble: { size: number; configured: number };

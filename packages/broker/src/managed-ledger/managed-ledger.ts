@@ -8,6 +8,7 @@ import { dropLedgers, isOutOfSpace, type OwnedLog } from './chain/next-ledger.js
 import { Cursors, type LogCursor } from './cursors/cursors.js';
 import { managedLedgerErrors } from './errors.js';
 import type { Cursor, ManagedAppendListener, ManagedLedger, ManagedLedgerOptions, ManagedLedgerStats, StoredEntry } from './managed-ledger-api.js';
+import { LogOffload } from './offload/log-offload.js';
 import { LogReads } from './read/log-reads.js';
 import { deleteLog } from './removal.js';
 import type { LogContext } from './settings.js';
@@ -24,6 +25,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   options: ManagedLedgerOptions;
   readonly chain: LedgerChain;
   readonly list: LedgerList;
+  readonly offload: LogOffload;
   keepAfter: Position | undefined;
   readonly #context: LogContext;
   readonly #queue = new PayloadQueue();
@@ -47,7 +49,8 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     this.chain = log.chain;
     this.list = log.list;
     this.#keeper = log.keeper;
-    this.#reads = new LogReads({ chain: this.chain, tail: this.#queue, readers: context.readers, readAhead: context.readAhead });
+    this.offload = new LogOffload(context, this);
+    this.#reads = new LogReads({ chain: this.chain, tail: this.#queue, readers: context.readers, readAhead: context.readAhead, tiers: this.offload });
     this.#cursors = new Cursors(context, this);
     this.#appender = new Appender(context, this, this.#queue, log.writer);
     this.#nextTrimMs = context.clock.monoMs() + context.settings.trimDelayMs;
@@ -221,6 +224,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
         entries: ledger.entries,
         bytes: ledger.bytes,
         isUnderReplicated: isUnderReplicated(ledger.ledgerId),
+        ...this.offload.statsOf(ledger.ledgerId),
       })),
       cursors: new Map([...this.cursors].map(([name, cursor]) => [name, cursor.stats()])),
     };
@@ -241,6 +245,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   tick(nowMs: number): void {
     if (this.#ending !== undefined) return;
     this.#appender.tick(nowMs);
+    this.offload.tick(nowMs);
     if (nowMs >= this.#spaceNotBeforeMs && isOutOfSpace(this.options, this.#context.registry) && this.#isConsumed()) {
       this.#spaceNotBeforeMs = nowMs + this.#context.settings.rollRetryDelayMs;
       this.#context.background(this.#giveSpaceBack().catch((error: Error) => this.#trimFailed(error)));
@@ -254,6 +259,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   fenced(error: Error): void {
     if (this.#stop.signal.aborted) return;
     this.#stop.abort();
+    this.offload.close();
     this.#appender.fence(error);
     this.#cursors.abandon(error);
     this.#release();
@@ -262,6 +268,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   }
 
   async #close(): Promise<void> {
+    this.offload.close();
     await this.#appender.close();
     await this.#trimming?.catch(() => undefined);
     // Fenced meanwhile: the cursors are somebody else's.
@@ -273,6 +280,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   }
 
   async #delete(): Promise<void> {
+    this.offload.close();
     await this.#appender.close();
     await this.#trimming?.catch(() => undefined);
     this.#cursors.abandon(managedLedgerErrors.CLOSED(this.name));
@@ -298,6 +306,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     // First nobody finds them any more, then they go.
     await this.list.dropBefore(first, last.entryId === noEntry ? undefined : last, this.#stop.signal);
     this.chain.dropFirst(count);
+    this.offload.trimmed();
     this.#queue.dropBefore(this.chain.first.ledgerId);
     for (const ledgerId of gone) this.#context.readers.drop(ledgerId);
     this.#context.logger.info({ log: this.name, ledgersCount: count, first: this.chain.first.ledgerId }, 'trimmed unused ledgers');

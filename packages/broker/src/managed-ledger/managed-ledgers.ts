@@ -12,6 +12,7 @@ import { backlogOf, backlogsOf, isConsumed } from './cursors/cursor-recovery.js'
 import { managedLedgerErrors } from './errors.js';
 import { type LogKeeper, OpenManagedLedger } from './managed-ledger.js';
 import type { CursorBacklog, LogDescription, ManagedLedger, ManagedLedgerOptions, ManagedLedgers } from './managed-ledger-api.js';
+import { discardAllUnlisted, hasTier, offloadedLogs } from './offload/discard.js';
 import { EntryCache } from './read/entry-cache.js';
 import { LedgerReaders } from './read/log-reads.js';
 import { ReadAheadCache } from './read/read-ahead-cache.js';
@@ -29,6 +30,7 @@ export interface ManagedLedgersParts {
   logger: Pick<Logger, 'info' | 'warn'>;
   /** What differs from {@link defaultSettings}. */
   settings?: Partial<ManagedLedgersSettings>;
+  tier?: LogContext['tier'];
   onDeleting?: LogContext['onDeleting'];
 }
 
@@ -53,7 +55,7 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
   #timer: Timer | undefined;
   #isClosed = false;
 
-  constructor({ clock, random, store, ledgers, registry, logger, settings: given, onDeleting, features }: ManagedLedgersParts) {
+  constructor({ clock, random, store, ledgers, registry, logger, settings: given, onDeleting, features, tier }: ManagedLedgersParts) {
     const settings = { ...defaultSettings, ...given };
     this.#tasks = new TaskSet((error, name) => logger.warn({ error }, `${name} failed`));
     const background = (task: Promise<unknown>) => {
@@ -65,7 +67,7 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     const reading = { readers, cache, readAhead: new ReadAheadCache(clock) };
     const budget = new AppendBudget(settings.totalAppendBytesMax);
     const { stop } = this.#tasks;
-    this.#context = { clock, random, store, ledgers, registry, logger, settings, ...reading, budget, background, stop, features, onDeleting };
+    this.#context = { clock, random, store, ledgers, registry, logger, settings, ...reading, budget, background, stop, features, onDeleting, tier };
   }
 
   get openCount(): number {
@@ -155,6 +157,14 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     return removeUnnamedLedgers({ ...this.#context, stop });
   }
 
+  async offloadedLogs(): Promise<string[]> {
+    return hasTier(this.#context) ? offloadedLogs(this.#context) : [];
+  }
+
+  async removeUnlistedObjects(): Promise<void> {
+    if (hasTier(this.#context)) await discardAllUnlisted(this.#context);
+  }
+
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -201,6 +211,7 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
       this.#context.cache.sweep();
       this.#context.readers.sweep();
       this.#context.readAhead.sweep();
+      this.#context.tier?.reads.sweep();
       this.#arm();
     });
   }
@@ -236,7 +247,7 @@ async function openLog(context: LogContext, log: OpenLogRequest): Promise<OpenMa
   const opened = new OpenManagedLedger(context, { ...log, chain, list, writer });
   try {
     const isNotSwept = checkNotSwept(context, { log: name, ledgerId: writer.ledgerId }, context.stop);
-    await Promise.all([isNotSwept, wasNew ? undefined : opened.recoverCursors()]);
+    await Promise.all([isNotSwept, wasNew ? undefined : opened.recoverCursors(), wasNew ? undefined : opened.offload.recover()]);
   } catch (error) {
     // Its new ledger is empty and closed now: the next opener drops it.
     await opened.abandon(error as Error);

@@ -5,6 +5,7 @@ import { LedgerList, logNames } from './chain/ledger-list.js';
 import { deleteLedgers, type LedgerOwner, metadataOf, ownerOfLedger, recoveredEnd } from './chain/next-ledger.js';
 import { cursorLedgerAt, cursorsOf } from './cursors/cursor-record.js';
 import { compactedLogNames, transactionLogName } from './managed-ledger-api.js';
+import { discardUnlisted, hasTier } from './offload/discard.js';
 import type { LogContext } from './settings.js';
 
 const cursorsAtOnceMax = 16;
@@ -50,6 +51,8 @@ async function removeRest(context: LogContext, list: LedgerList): Promise<void> 
     await deleteKey(context.store, path);
   });
   await list.remove();
+  // A deletion does not wait for the bucket. The leader removes what this leaves.
+  if (hasTier(context)) context.background(discardUnlisted(context, list.name).catch(() => undefined));
   await deleteKey(context.store, paths.deletedLog(list.name));
 }
 

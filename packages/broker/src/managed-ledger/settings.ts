@@ -3,6 +3,7 @@ import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
 import { Backoff, type Clock, type Logger, type Random } from '@daybook/runtime';
 import type { Features } from '../contract/features.js';
 import type { AppendBudget } from './append/payload-queue.js';
+import type { Tier } from './offload/tier.js';
 import type { EntryCache } from './read/entry-cache.js';
 import type { LedgerReaders } from './read/log-reads.js';
 import type { ReadAheadCache } from './read/read-ahead-cache.js';
@@ -20,6 +21,8 @@ export interface LogContext {
   readonly cache: EntryCache;
   readonly readers: LedgerReaders;
   readonly readAhead: ReadAheadCache;
+  /** Undefined without an offload driver. */
+  readonly tier?: Tier | undefined;
   readonly budget: AppendBudget;
   /** Work that nobody waits for, like deleting ledgers: it is joined on close. It never rejects. */
   background(task: Promise<unknown>): void;

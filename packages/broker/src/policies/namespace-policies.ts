@@ -1,6 +1,7 @@
 import { checkedGrants } from '../auth/grants.js';
 import { type Bundles, bundlesMax, evenBundles } from './bundles.js';
 import { directoryErrors } from './errors.js';
+import { withoutSecrets } from './offload.js';
 import { policyTable } from './policy-table.js';
 
 export type Policies = Record<string, unknown>;
@@ -39,7 +40,7 @@ export function shownPolicies(stored: Policies): Policies {
   const shown: Policies = {};
   for (const [key, value] of Object.entries(stored)) {
     if (key === 'schema_validation_enforced') shown.is_allow_auto_update_schema = stored.is_allow_auto_update_schema ?? true;
-    if (key !== 'is_allow_auto_update_schema') shown[key] = value;
+    if (key !== 'is_allow_auto_update_schema') shown[key] = key === 'offload_policies' ? withoutSecrets(value) : value;
   }
   return shown;
 }

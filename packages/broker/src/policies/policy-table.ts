@@ -3,6 +3,7 @@ import type { BrokerConfig } from '../config.js';
 import { checkedRetention, checkedTtl } from './ageing.js';
 import { checkedQuotas } from './backlog-quota.js';
 import { directoryErrors } from './errors.js';
+import { offloadPolicyFields, withoutSecrets } from './offload.js';
 import { ownRatesField } from './rates.js';
 
 /** What a policy may say. */
@@ -33,6 +34,8 @@ export interface Policy {
   readonly kind?: Kind;
   /** What a namespace answers that does not set it; undefined: nothing. */
   readonly default?: unknown;
+  /** Every namespace stores the default, so that value leaves the decision to the broker. */
+  readonly isDefaultUnset?: true;
   /** What holds where neither a topic nor its namespace says anything: a setting of the broker, or one for each field of the value. */
   readonly setting?: Settings;
   /** Each level may say a part of it. */
@@ -60,6 +63,12 @@ const whole: Kind = {
     if (typeof value !== 'number' || !Number.isSafeInteger(value)) throw directoryErrors.POLICY_MALFORMED(`${name} must be a whole number`);
     return value;
   },
+};
+
+/** Java tools send the largest long for "never". */
+const long: Kind = {
+  ...whole,
+  check: (value, name) => (typeof value === 'bigint' ? Math.sign(Number(value)) * Number.MAX_SAFE_INTEGER : whole.check(value, name)),
 };
 
 const number: Kind = {
@@ -215,12 +224,12 @@ const minutes: Kind = {
   },
 };
 
-/** For what is only kept. */
-const anyFields: Kind = {
-  text: 'a JSON object',
+/** Other fields are stored without effect, because Pulsar's tools always send a driver and a bucket. */
+const offloadPolicies: Kind = {
+  text: `{${offloadPolicyFields.join(', ')}}; a destination is ignored`,
   check(value, name) {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) throw directoryErrors.POLICY_MALFORMED(`${name} must be a JSON object`);
-    return value;
+    const rules = fields(Object.fromEntries(offloadPolicyFields.map((field) => [field, [long]]))).check(value, name);
+    return { ...(withoutSecrets(value) as object), ...(rules as object) };
   },
 };
 
@@ -359,10 +368,27 @@ export const policyTable: readonly Policy[] = [
     ...{ ...both('compactionThreshold'), field: 'compaction_threshold', kind: count },
     ...{ setting: 'brokerServiceCompactionThresholdInBytes', isObeyed: true },
   },
-  { namespace: 'offloadThreshold', field: 'offload_threshold', kind: whole, default: -1 },
-  { namespace: 'offloadThresholdInSeconds', field: 'offload_threshold_in_seconds', kind: whole, default: -1, setIs200: true },
-  { namespace: 'offloadDeletionLagMs', field: 'offload_deletion_lag_ms', kind: whole },
-  { ...both('offloadPolicies'), field: 'offload_policies', kind: anyFields },
+  {
+    namespace: 'offloadThreshold',
+    field: 'offload_threshold',
+    kind: whole,
+    default: -1,
+    isDefaultUnset: true,
+    setting: 'managedLedgerOffloadAutoTriggerSizeThresholdBytes',
+    isObeyed: true,
+  },
+  {
+    namespace: 'offloadThresholdInSeconds',
+    field: 'offload_threshold_in_seconds',
+    kind: whole,
+    default: -1,
+    setIs200: true,
+    isDefaultUnset: true,
+    setting: 'managedLedgerOffloadThresholdInSeconds',
+    isObeyed: true,
+  },
+  { namespace: 'offloadDeletionLagMs', field: 'offload_deletion_lag_ms', kind: whole, setting: 'managedLedgerOffloadDeletionLagMs', isObeyed: true },
+  { ...both('offloadPolicies'), field: 'offload_policies', kind: offloadPolicies, isObeyed: true },
   {
     ...both('schemaCompatibilityStrategy'),
     field: 'schema_compatibility_strategy',
@@ -465,8 +491,9 @@ function namesOf(setting: Settings): string[] {
 export const brokerSettingNames: readonly string[] = [...new Set(policyTable.flatMap(settingNamesOf))].sort();
 
 /** What a namespace says; undefined when it leaves that to the broker. */
-export function wordOfNamespace({ field, isPerCluster }: Policy, stored: Readonly<Policies>): unknown {
+export function wordOfNamespace({ field, isPerCluster, isDefaultUnset, default: unset }: Policy, stored: Readonly<Policies>): unknown {
   const value = stored[field] ?? undefined;
+  if (isDefaultUnset && value === unset) return undefined;
   return isPerCluster ? Object.values(value ?? {})[0] : value;
 }
 

@@ -1,4 +1,6 @@
 import type { Position } from '@daybook/proto';
+import { errorCode } from '@daybook/runtime';
+import { managedLedgerErrors } from '../managed-ledger/errors.js';
 import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import type { RateLevel } from '../policies/message-rate.js';
 
@@ -62,7 +64,7 @@ export type Obstacle =
   | { readonly kind: 'memory' }
   | { readonly kind: 'open-transaction' | 'pending-acknowledgement'; readonly transaction: string }
   | { readonly kind: 'rate-limit'; readonly level: RateLevel; readonly waitMs: number }
-  | { readonly kind: 'storage'; readonly position: string; readonly detail: string };
+  | { readonly kind: 'storage'; readonly position: string; readonly detail: string; readonly isOffloaded?: true };
 
 /** What blocks a subscription: computed, never remembered. Empty when it moves. */
 export function explain(counters: SubscriptionCounters): Obstacle[] {
@@ -70,7 +72,7 @@ export function explain(counters: SubscriptionCounters): Obstacle[] {
   const deliveredCount = counters.heldCount + counters.readyCount + counters.waitingCount + counters.deadLetters.count;
   const newCount = Math.max(0, counters.backlogCount - deliveredCount - counters.delayedCount);
   const { readFailure } = counters;
-  if (readFailure !== undefined) obstacles.push({ kind: 'storage', position: positionText(readFailure.position), detail: readFailure.error.message });
+  if (readFailure !== undefined) obstacles.push(unreadable(readFailure.position, readFailure.error));
   const { count, failure } = counters.deadLetters;
   if (failure !== undefined) obstacles.push({ kind: 'dead-letters', count, detail: failure.message });
   if (counters.heldBy !== undefined) obstacles.push({ kind: 'open-transaction', transaction: counters.heldBy });
@@ -97,6 +99,11 @@ export function explain(counters: SubscriptionCounters): Obstacle[] {
   // As long as one has room, the others' state explains nothing.
   if (!blocked.includes(undefined)) for (const obstacle of blocked) obstacles.push(obstacle!);
   return obstacles;
+}
+
+function unreadable(position: Position, error: Error): Obstacle {
+  const isOffloaded = errorCode(error)?.startsWith('OBJECT_') === true || managedLedgerErrors.NO_OFFLOAD_DRIVER.is(error);
+  return { kind: 'storage', position: positionText(position), detail: error.message, ...(isOffloaded && { isOffloaded }) };
 }
 
 function nothingNew({ backlogCount, heldCount, earlierCount }: SubscriptionCounters): Obstacle {

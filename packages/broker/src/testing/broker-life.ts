@@ -8,6 +8,7 @@ import { testCaller } from '../subscription/testing/topic-world.js';
 import { attach, consume, pick, produce, type Surroundings } from './life-clients.js';
 import { SubscriptionModel, type Tenure, TopicModel } from './life-model.js';
 import { runLifecycle } from './lifecycle.js';
+import { checkBucket, drawTieredStorage } from './tiered-world.js';
 
 const types: readonly SubscriptionType[] = ['Exclusive', 'Failover', 'Shared', 'Key_Shared'];
 const workingMs = { from: 4_000, to: 20_000 };
@@ -37,11 +38,15 @@ export async function runBrokerLife(seed: number, { onMade, print }: BrokerLifeO
   onMade?.(world.queue);
   const random = world.queue.random.fork('conditions');
   world.conditions = { hasCreepingClocks: random.chance(0.6), metadataLagMaxMs: random.chance(0.4) ? 200 : 0 };
+  const bucketFaults = drawTieredStorage(world);
   const life = new Life(world, print);
   await life.begin();
   await life.work();
   await life.settle();
+  // The second act treats silence as a stall.
+  bucketFaults.reads = 0;
   await runLifecycle(world, print);
+  await checkBucket(world, bucketFaults);
   return world.queue;
 }
 

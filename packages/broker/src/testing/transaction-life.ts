@@ -8,6 +8,7 @@ import { ClusterWorld } from '../ownership/testing/cluster-world.js';
 import { testCaller } from '../subscription/testing/topic-world.js';
 import type { BrokerLifeOptions } from './broker-life.js';
 import { pick } from './life-clients.js';
+import { checkBucket, drawTieredStorage } from './tiered-world.js';
 import { inputTopic, outputTopics, TransferClients } from './transfer-clients.js';
 
 const settledMs = 180_000;
@@ -19,12 +20,16 @@ const settledMs = 180_000;
 export async function runTransactionLife(seed: number, { onMade, print }: BrokerLifeOptions = {}): Promise<EventQueue> {
   const world = new ClusterWorld(seed);
   onMade?.(world.queue);
+  const bucketFaults = drawTieredStorage(world);
+  // Its readers treat silence as the end of a topic.
+  bucketFaults.reads = 0;
   const run = new TransactionLife(world, print).run().then(
     () => undefined,
     (error: Error) => error,
   );
   const error = await world.queue.complete(run, { withinMs: 3_600_000 });
   if (error !== undefined) throw world.queue.failure(error.message);
+  await checkBucket(world, bucketFaults);
   return world.queue;
 }
 

@@ -102,7 +102,8 @@ export class Ageing {
     const { ageMs, bytes } = limits.retention;
     let keepAfter: Position | undefined;
     if (ageMs !== 0 && bytes !== 0) {
-      const old = ageMs === Number.POSITIVE_INFINITY ? log.beforeFirst : await lastPublishedBefore(log, clock.wallMs() - ageMs);
+      const old =
+        ageMs === Number.POSITIVE_INFINITY ? log.beforeFirst : await lastPublishedBefore(log, clock.wallMs() - ageMs, { isForTrimming: true });
       const surplus = lastBeyond(log, bytes);
       keepAfter = comparePositions(old, surplus) > 0 ? old : surplus;
     }

@@ -57,6 +57,18 @@ export class IdleTopics {
     }
   }
 
+  /** Topics with offloaded ledgers stay loaded, so that interrupted uploads, the deletion lag and retention are handled. */
+  async loadOffloaded(stop: AbortSignal): Promise<void> {
+    const { topics, ledgers } = this.#parts;
+    for (const log of await ledgers.offloadedLogs()) {
+      const name = topicNameOfManagedLedger(log);
+      if (stop.aborted || name === undefined || topics.isLoaded(name)) continue;
+      await this.#ifOwn(name, async () => {
+        if (await topics.exists(name)) await topics.load(name, { create: false });
+      });
+    }
+  }
+
   async #ifOwn(name: TopicName, work: () => Promise<void>): Promise<void> {
     try {
       if (await this.#parts.ownership.isOwn(name)) await work();

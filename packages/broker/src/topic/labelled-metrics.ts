@@ -47,6 +47,7 @@ export function addLabelledMetrics(metrics: Metrics, topics: ServedTopics, optio
   ofTopic('messages_in_total', 'Messages published since the topic was loaded.', 'computedCounter', ({ loaded }) => loaded?.inflow.messagesCount);
   ofTopic('in_bytes_total', 'Bytes published since the topic was loaded.', 'computedCounter', ({ loaded }) => loaded?.inflow.bytesCount);
   ofTopic('storage_bytes', 'Bytes of stored messages.', 'computedGauge', ({ loaded }) => loaded?.storageBytes);
+  ofTopic('offloaded_bytes', 'Bytes in tiered storage.', 'computedGauge', ({ loaded }) => loaded?.storage.offload.status.offloadedBytes);
   ofTopic('producers', 'Connected producers.', 'computedGauge', ({ loaded }) => loaded?.publishing.producers.count ?? 0);
   ofTopic('backlog_messages', 'Messages not acknowledged, over all durable subscriptions.', 'computedGauge', ({ backlog }) => backlog);
   addSubscriptionMetrics(metrics, select);

@@ -1,4 +1,5 @@
 import { compactionKey, compactionWantedKey } from '../compaction/compaction.js';
+import { withoutSecrets } from '../policies/offload.js';
 import { coordinatorEpochKey } from '../transactions/coordinator.js';
 import { transactionsKey } from '../transactions/participant-recovery.js';
 
@@ -29,5 +30,7 @@ export function changeUserProperties(all: Map<string, string>, change: (properti
 }
 
 export function policiesIn(properties: ReadonlyMap<string, string>): Record<string, unknown> {
-  return JSON.parse(properties.get(policiesKey) ?? '{}') as Record<string, unknown>;
+  const policies = JSON.parse(properties.get(policiesKey) ?? '{}') as Record<string, unknown>;
+  if (policies.offload_policies !== undefined) policies.offload_policies = withoutSecrets(policies.offload_policies);
+  return policies;
 }

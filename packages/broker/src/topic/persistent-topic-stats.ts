@@ -19,6 +19,7 @@ import type { OldestMessages } from './oldest-messages.js';
 import type { Producer } from './producers.js';
 import type { Publishing } from './publishing.js';
 import type { Subscriptions } from './subscriptions.js';
+import { offloadStats } from './topic-offload.js';
 import type { TopicTransactions } from './topic-transactions.js';
 
 /** What the figures are made from. */
@@ -70,6 +71,7 @@ export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, {
   return {
     ...noTopicStats,
     ...inflowStats(topic.inflow, monoMs),
+    ...offloadStats(log.offload.status),
     msgRateOut: rateOut,
     msgThroughputOut: throughputOut,
     bytesInCounter: topic.inflow.bytesCount,

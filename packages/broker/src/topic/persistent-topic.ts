@@ -49,6 +49,7 @@ import { StoredMessages } from './stored-messages.js';
 import { subscribeCompacted } from './subscribe-compacted.js';
 import { Subscriptions } from './subscriptions.js';
 import type { TopicHost } from './topic-host.js';
+import { explainOffload, offloadOwner } from './topic-offload.js';
 import { TopicTransactions } from './topic-transactions.js';
 
 /** How long a request waits for a running expiry check, so that it sees no expired messages. */
@@ -193,7 +194,8 @@ export class PersistentTopic implements Topic {
   #applyPolicies(): void {
     const namespace = this.#namespacePolicies;
     if (namespace === undefined || this.#state !== 'open') return;
-    const effective = effectivePolicies({ broker: this.#host.brokerPolicies, namespace, topic: this.policies });
+    const levels = { broker: this.#host.brokerPolicies, namespace, topic: this.policies };
+    const effective = effectivePolicies(levels);
     this.effectivePolicies = effective;
     const rules = this.deletionRules;
     this.#ageing.apply(rules);
@@ -201,6 +203,7 @@ export class PersistentTopic implements Topic {
     this.compaction.apply(Number(effective.compaction_threshold ?? 0), () => this.#ageing.apply(this.deletionRules));
     this.#limits = topicLimits(effective);
     this.#log.options = this.#host.ledgerOptions(effective);
+    if (this.#log.offload.isEnabled) this.#log.offload.follow(offloadOwner(this, this.#log, levels));
     this.subscriptions.limit(this.#limits, effective);
     this.publishing.applyPolicies(effective, this.#limits, rules.backlog);
     this.#wakeEntrants();
@@ -313,7 +316,7 @@ export class PersistentTopic implements Topic {
   explain(): TopicExplanation {
     const subscriptions = this.subscriptions.names.map((name) => [name, this.explainSubscription(name)]);
     return {
-      publishing: explainPublishing(this.#log, this.publishing.control, this.publishing.producers.count),
+      publishing: [...explainPublishing(this.#log, this.publishing.control, this.publishing.producers.count), ...explainOffload(this.#log)],
       subscriptions: Object.fromEntries(subscriptions) as TopicExplanation['subscriptions'],
     };
   }

@@ -3,7 +3,7 @@ import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 
 /** The last message that was published before a time: a cursor with this mark begins with the first one published then or later. By halves, as times rise. */
-export async function lastPublishedBefore(log: ManagedLedger, timeMs: number): Promise<Position> {
+export async function lastPublishedBefore(log: ManagedLedger, timeMs: number, { isForTrimming = false } = {}): Promise<Position> {
   const { ledgers } = log.internalStats();
   const { beforeFirst, lastConfirmed } = log;
   const positionAt = (index: number): Position => {
@@ -16,6 +16,15 @@ export async function lastPublishedBefore(log: ManagedLedger, timeMs: number): P
   };
   let low = 0;
   let high = lastConfirmed.entryId === noEntry ? 0 : log.countBetween(beforeFirst, lastConfirmed);
+  // Offloaded ledgers have their last publish time in the metadata. Only whole ledgers are trimmed, so retention never reads an object.
+  for (const { entries, offloaded } of ledgers) {
+    if (offloaded?.lastPublishTimeMs === undefined) break;
+    if (offloaded.lastPublishTimeMs >= timeMs) {
+      high = isForTrimming ? low : low + entries - 1;
+      break;
+    }
+    low += entries;
+  }
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
     const entry = await log.readOne(positionAt(middle));

@@ -15,6 +15,7 @@ import type {
 } from '../contract/topic.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { deadLetterCursor } from '../managed-ledger/managed-ledger-api.js';
+import type { Offload, OffloadRequest } from '../managed-ledger/offload/offload-api.js';
 import { isAborted, isPassed, lastReadable, lastStable } from '../managed-ledger/visibility.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { indexesExcept } from '../subscription/split-batches.js';
@@ -149,6 +150,16 @@ export class StoredMessages implements TopicStorage {
 
   stateLog(): ReturnType<TopicStorage['stateLog']> {
     return this.#topic.transactions.stateLog();
+  }
+
+  get offload(): Offload {
+    return this.#log.offload;
+  }
+
+  async startOffload(request: OffloadRequest, caller: Caller): Promise<void> {
+    await this.#topic.policiesApplied();
+    await this.#log.offload.request(request);
+    this.#host.logger.info({ topic: this.#topic.name.full, caller: caller.address }, 'offload requested');
   }
 
   async trim(): Promise<void> {

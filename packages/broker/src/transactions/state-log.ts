@@ -86,6 +86,10 @@ export class StateLog<R> implements ManagedAppendListener {
     }
   }
 
+  get isDurable(): boolean {
+    return this.#unflushed.length + this.#waiters.length === 0 && this.#failure === undefined;
+  }
+
   /** Applies a record. It is written with the next flush. */
   add(record: R): void {
     this.#state.apply(record);

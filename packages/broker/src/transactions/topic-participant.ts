@@ -232,6 +232,12 @@ export class TopicParticipant {
     if (this.#active.size > 0) this.#arm();
   }
 
+  /** Resolves once recovery no longer reads the topic's entries up to here. */
+  async checkpointPast(position: Position): Promise<void> {
+    if (this.#log.countBetween(this.state.recordedUpTo, position) > 0) this.#checkpoint();
+    if (!this.stateLog.isDurable) await this.stateLog.flush();
+  }
+
   #checkpoint(): void {
     this.#checkpointedCount = this.#storedCount;
     this.stateLog.add({ type: 'checkpoint', upTo: this.#log.lastConfirmed, firstLedgerId: this.#log.beforeFirst.ledgerId });

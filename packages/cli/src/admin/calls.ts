@@ -311,6 +311,7 @@ interface TopicStats {
   readonly msgRateIn: number;
   readonly msgRateOut: number;
   readonly storageSize: number;
+  readonly offloadedStorageSize: number;
   readonly publishers: readonly { readonly producerName: string; readonly address: string; readonly msgRateIn: number }[];
   readonly subscriptions: Readonly<
     Record<string, { type: string; msgBacklog: number; unackedMessages: number; consumers: readonly unknown[]; reason?: string }>
@@ -327,7 +328,8 @@ function subscriptionsText({ subscriptions }: TopicStats): string {
 
 function topicText(answer: unknown): string {
   const stats = answer as TopicStats;
-  const rates = `${stats.msgRateIn.toFixed(1)} messages/s in, ${stats.msgRateOut.toFixed(1)} out, ${bytesText(stats.storageSize)} stored`;
+  const offloaded = stats.offloadedStorageSize > 0 ? ` (${bytesText(stats.offloadedStorageSize)} offloaded)` : '';
+  const rates = `${stats.msgRateIn.toFixed(1)} messages/s in, ${stats.msgRateOut.toFixed(1)} out, ${bytesText(stats.storageSize)} stored${offloaded}`;
   const producers = stats.publishers.map(({ producerName, address, msgRateIn }) => ({
     producer: producerName,
     address,

@@ -11,6 +11,7 @@ import { type AdminCall, groups, topic } from './calls.js';
 import { contextsCommand } from './contexts.js';
 import { deadLettersCommand } from './dead-letters.js';
 import { argumentInput } from './json-argument.js';
+import { addOffloadCommands } from './offload.js';
 import { mergesPartitions, type PartitionOptions, withPartitionOptions } from './partition-options.js';
 import { policiesCommand } from './policies.js';
 import { rebalanceCommand } from './rebalance.js';
@@ -25,6 +26,7 @@ export function command(): Command {
     for (const call of calls) addCall(parent, call);
     if (group === 'subscriptions') parent.addCommand(peekCommand()).addCommand(skipCommand());
     if (group === 'bookies') parent.addCommand(rebalanceCommand());
+    if (group === 'topics') addOffloadCommands(parent);
     if (group === 'topics') parent.addCommand(lookupCommand()).addCommand(topicsTableCommand(), { isDefault: true });
   }
   return admin

@@ -233,8 +233,8 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/messageid/{time}": { query: never; body: undefined; answer: { ledgerId: number; entryId: number; partitionIndex: number; batchSize?: number; batchIndex?: number } };
     /** Returns the nth message from the start or end of a topic */
     "persistent/{tenant}/{namespace}/{topic}/examinemessage": { query: "initialPosition" | "messagePosition"; body: undefined; answer: string };
-    /** Returns the offload status, which explains that nothing is offloaded */
-    "persistent/{tenant}/{namespace}/{topic}/offload": { query: never; body: undefined; answer: { status: "NOT_RUN" | "RUNNING" | "SUCCESS" | "ERROR"; lastError: string } };
+    /** Returns the offload status and the bytes in each tier */
+    "persistent/{tenant}/{namespace}/{topic}/offload": { query: never; body: undefined; answer: { status: "NOT_RUN" | "RUNNING" | "SUCCESS" | "ERROR"; lastError: string; bookieBytes: number; offloadedBytes: number; pendingBytes: number } };
     /** Lists a namespace's partitioned topics */
     "persistent/{tenant}/{namespace}/partitioned": { query: never; body: undefined; answer: string[] };
     /** Returns a topic's number of partitions */
@@ -359,8 +359,8 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/backlogSize": { query: never; body: null | "latest" | "earliest" | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null }; answer: number };
     /** Replaces a subscription's properties */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/properties": { query: never; body: Record<string, string | number | boolean> | null; answer: undefined };
-    /** Has no effect: offloading is not implemented */
-    "persistent/{tenant}/{namespace}/{topic}/offload": { query: never; body: Record<string, unknown> | null; answer: undefined };
+    /** Starts moving the closed ledgers before a message to tiered storage */
+    "persistent/{tenant}/{namespace}/{topic}/offload": { query: "keepBytes"; body: Record<string, unknown> | null; answer: undefined };
     /** Creates a partitioned topic */
     "persistent/{tenant}/{namespace}/{topic}/partitions": { query: never; body: number | { partitions?: number; properties?: Record<string, string> | null }; answer: undefined };
     /** Creates a topic */

@@ -1,5 +1,14 @@
 import { keepPreviousData, QueryCache, QueryClient, useQuery } from '@tanstack/react-query';
-import type { ClusterStats, ExplainedPolicy, InternalStats, Settings, TopicExplanation, TopicRows, TopicStats } from '../../src/answers.js';
+import type {
+  ClusterStats,
+  ExplainedPolicy,
+  InternalStats,
+  OffloadStatus,
+  Settings,
+  TopicExplanation,
+  TopicRows,
+  TopicStats,
+} from '../../src/answers.js';
 import { mergeExplanations, partitionsOf } from './partitions.js';
 import { adminPath, CallFailed, call } from './rest.js';
 
@@ -73,6 +82,10 @@ export const useLedgers = (topic: string) => useLive<InternalStats>(`${adminPath
 export function useExplanation(topic: string) {
   const { data } = useLive<TopicExplanation>(adminPath(topic, 'explain'));
   return { data: data && mergeExplanations(data) };
+}
+
+export function useOffload(topic: string) {
+  return useLive<OffloadStatus>(adminPath(topic, 'offload'));
 }
 
 export function usePolicies(path: string) {

@@ -68,7 +68,8 @@ export function StorageTab({ topic }: { topic: string }) {
 
 type Ledger = LedgerInfo & ReturnType<typeof ledgerRecord>;
 
-function State({ state, underReplicated }: Ledger) {
+function State({ state, underReplicated, offloaded }: Ledger) {
+  if (offloaded) return <Badge>offloaded</Badge>;
   if (underReplicated) return <Badge tone="warn">under-replicated</Badge>;
   return state === 'OPEN' ? <Badge tone="accent">being written</Badge> : <Badge>{state.toLowerCase()}</Badge>;
 }

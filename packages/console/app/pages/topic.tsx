@@ -16,6 +16,7 @@ import { PublishDialog } from './publish.js';
 import { SchemasTab } from './schemas.js';
 import { StorageTab } from './storage.js';
 import { SubscriptionsTab } from './subscriptions.js';
+import { Tiers } from './tiers.js';
 
 const tabs = [
   { name: 'subscriptions', title: 'Subscriptions' },
@@ -66,6 +67,7 @@ export function TopicPage({ topic, tab }: { topic: string; tab: string }) {
               <SchemasTab topic={topic} />
             </Tabs.Panel>
             <Tabs.Panel value="storage">
+              {domain === 'persistent' && <Tiers topic={topic} />}
               {stats.partitions === undefined ? <StorageTab topic={topic} /> : <Partitions byName={stats.partitions} />}
             </Tabs.Panel>
             <Tabs.Panel value="policies">

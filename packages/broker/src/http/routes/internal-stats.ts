@@ -24,11 +24,12 @@ export function internalStatsJson(
     pendingAddEntriesCount: stats.pendingAppendsCount,
     lastConfirmedEntry: positionText(stats.lastConfirmed),
     state: stats.state,
-    ledgers: stats.ledgers.map(({ ledgerId, entries, bytes, isUnderReplicated }) => ({
+    ledgers: stats.ledgers.map(({ ledgerId, entries, bytes, isUnderReplicated, offloaded }) => ({
       ledgerId,
       entries,
       size: bytes,
-      offloaded: false,
+      offloaded: offloaded !== undefined,
+      ...(offloaded && { offloadedKey: offloaded.key, bookkeeperDeleted: !offloaded.isOnBookies }),
       metadata: textOf(records.get(ledgerId)),
       underReplicated: isUnderReplicated,
     })),
@@ -77,7 +78,13 @@ export function internalInfoJson({ log }: TopicInternalStats, records: ReadonlyM
     version: 0,
     creationDate: log.ledgers[0] === undefined ? modificationDate : isoTime(madeMs(log.ledgers[0].ledgerId)),
     modificationDate,
-    ledgers: log.ledgers.map(({ ledgerId, entries, bytes }) => ({ ledgerId, entries, size: bytes, timestamp: madeMs(ledgerId), isOffloaded: false })),
+    ledgers: log.ledgers.map(({ ledgerId, entries, bytes, offloaded }) => ({
+      ledgerId,
+      entries,
+      size: bytes,
+      timestamp: madeMs(ledgerId),
+      isOffloaded: offloaded !== undefined,
+    })),
     ...(log.state === 'Terminated' && { terminatedPosition: log.lastConfirmed }),
     // Under the names that their records have.
     cursors: Object.fromEntries(Array.from(log.cursors, ([name, cursor]) => [formEncode(name), cursorInfoJson(cursor)])),

@@ -2,9 +2,10 @@ import type { Position } from '@daybook/proto';
 import type { Topic } from '../../contract/topic.js';
 import { Refused } from '../../front-end/error-mapping.js';
 import { type Answer, emptyAnswer, jsonAnswer, noContent } from '../answer.js';
-import { jobStatus, messageId } from '../answer-schemas.js';
+import { messageId } from '../answer-schemas.js';
 import type { Call } from '../call.js';
 import { does, type JsonSchema, notYet, oneOf, type Routes, tells } from '../route.js';
+import { addOffloadRoutes } from './offload.js';
 import { messageAnswer, rawMessage } from './peek.js';
 import { onOneTopic, onTopic, type RouteContext } from './route-context.js';
 
@@ -50,7 +51,7 @@ export function addStorageRoutes(routes: Routes, context: RouteContext): void {
       }),
     );
   addIndex(routes);
-  addOffload(routes, context);
+  addOffloadRoutes(routes, context);
 }
 
 async function examine({ storage }: Topic, call: Call): Promise<Answer> {
@@ -60,35 +61,11 @@ async function examine({ storage }: Topic, call: Call): Promise<Answer> {
   return messageAnswer(found, 'Message not found');
 }
 
-const neverOffloaded = {
-  status: 'ERROR',
-  lastError: 'Nothing is offloaded: Daybook keeps all messages on its bookies',
-  firstUnoffloadedMessage: { ledgerId: -1, entryId: -1, partitionIndex: -1, batchSize: 0, batchIndex: -1 },
-};
-
 /** Pulsar's brokers count messages when they are told to, and have no such path otherwise. */
 function addIndex(routes: Routes): void {
   routes.add('GET', `${one}/getMessageIdByIndex`, 'consumer', { ...notYet, summary: 'Not supported: messages have no index' }, () => {
     throw new Refused(404, 'Messages have no index in Daybook: find one by publish time, at messageid/{ms since 1970}');
   });
-}
-
-/** Tools ask for it and look at what came of it: nothing ever does, and the answer says so. */
-function addOffload(routes: Routes, context: RouteContext): void {
-  routes
-    .add(
-      'PUT',
-      `${one}/offload`,
-      'topic admin',
-      does('Has no effect: offloading is not implemented', { body: { type: ['object', 'null'], description: 'MessageId' } }),
-      (call) => {
-        if ((call.json() ?? undefined) === undefined) throw new Refused(400, 'messageId is null');
-        return onTopic(context, call, call.topic(), () => noContent);
-      },
-    )
-    .add('GET', `${one}/offload`, 'topic user', tells('Returns the offload status, which explains that nothing is offloaded', jobStatus), (call) =>
-      onTopic(context, call, call.topic(), () => jsonAnswer(neverOffloaded)),
-    );
 }
 
 function shown({ ledgerId, entryId }: Position): Position {

@@ -6,14 +6,21 @@ import type { LedgerChain } from '../chain/ledger-chain.js';
 import type { StoredEntry } from '../managed-ledger-api.js';
 import type { ReadAheadCache, ReadLimits } from './read-ahead-cache.js';
 
-/** The reading half of a log: from what its queue still has in memory, else from the bookies. What is confirmed and cannot be read is an error, never "not there". */
+/** Chooses between the bookies and tiered storage. */
+interface Tiers {
+  read(first: Position, limits: ReadLimits, fromBookies: () => Promise<StoredEntry[]>): Promise<StoredEntry[]>;
+}
+
+/** The reading half of a log: from what its queue still has in memory, else from its tier. What is confirmed and cannot be read is an error, never "not there". */
 export class LogReads {
   readonly #chain: LedgerChain;
   readonly #tail: PayloadQueue;
   readonly #readers: LedgerReaders;
   readonly #readAhead: ReadAheadCache;
+  readonly #tiers: Tiers;
 
-  constructor(parts: { chain: LedgerChain; tail: PayloadQueue; readers: LedgerReaders; readAhead: ReadAheadCache }) {
+  constructor(parts: { chain: LedgerChain; tail: PayloadQueue; readers: LedgerReaders; readAhead: ReadAheadCache; tiers: Tiers }) {
+    this.#tiers = parts.tiers;
     this.#chain = parts.chain;
     this.#tail = parts.tail;
     this.#readers = parts.readers;
@@ -26,7 +33,10 @@ export class LogReads {
       const first = this.#chain.next(after);
       if (!this.#chain.has(first)) return [];
       try {
-        return this.#cached(first, limits) ?? (await this.#readAhead.read(first, limits, (wanted) => this.#fetch(first, wanted)));
+        return (
+          this.#cached(first, limits) ??
+          (await this.#tiers.read(first, limits, () => this.#readAhead.read(first, limits, (wanted) => this.#fetch(first, wanted))))
+        );
       } catch (error) {
         // Trimmed meanwhile: then what follows is next.
         if (this.#chain.get(first.ledgerId) !== undefined) throw error;
@@ -38,7 +48,7 @@ export class LogReads {
     if (!this.#chain.has(position)) return undefined;
     try {
       const limits = { entriesMax: 1, bytesMax: 1 };
-      const [entry] = this.#cached(position, limits) ?? (await this.#fetch(position, limits));
+      const [entry] = this.#cached(position, limits) ?? (await this.#tiers.read(position, limits, () => this.#fetch(position, limits)));
       return entry;
     } catch (error) {
       if (this.#chain.get(position.ledgerId) !== undefined) throw error;
@@ -56,12 +66,7 @@ export class LogReads {
     // Nothing is fetched that the cache has.
     const limit = cachedFrom !== undefined && cachedFrom > entryId ? Math.min(entries, cachedFrom) : entries;
     const last = Math.min(limit - 1, entryId + Math.max(1, entriesMax) - 1) as EntryId;
-    // Unconfirmed: the owner knows what was acknowledged; the bookies may learn it later.
-    const read = await this.#readers.use(ledgerId, (reader) => reader.readUnconfirmed(entryId, last, Math.max(1, bytesMax)));
-    if (read.length === 0 || read.some((entry, index) => entry.entryId !== entryId + index)) {
-      throw ledgerErrors.READ_FAILED(ledgerId, entryId, 'the response does not contain the requested entries');
-    }
-    return read.map((entry) => ({ position: { ledgerId, entryId: entry.entryId }, payload: entry.payload }));
+    return this.#readers.read({ ledgerId, entryId }, last, bytesMax);
   }
 }
 
@@ -94,6 +99,16 @@ export class LedgerReaders {
 
   get count(): number {
     return this.#opened.size;
+  }
+
+  /** Consecutive entries from the given one, which must be confirmed; at least one. */
+  async read({ ledgerId, entryId }: Position, last: EntryId, bytesMax: number): Promise<StoredEntry[]> {
+    // Unconfirmed: the owner knows what was acknowledged; the bookies may learn it later.
+    const read = await this.use(ledgerId, (reader) => reader.readUnconfirmed(entryId, last, Math.max(1, bytesMax)));
+    if (read.length === 0 || read.some((entry, index) => entry.entryId !== entryId + index)) {
+      throw ledgerErrors.READ_FAILED(ledgerId, entryId, 'the response does not contain the requested entries');
+    }
+    return read.map((entry) => ({ position: { ledgerId, entryId: entry.entryId }, payload: entry.payload }));
   }
 
   /** Lends a reader. One that failed is dropped, and the task gets one more chance with a new one: where the entries lie may have changed. */

@@ -10,6 +10,7 @@ import type { Letterbox } from '../../contract/dead-letters.js';
 import { topicErrors } from '../../contract/errors.js';
 import type { SubscribeOptions, Topic } from '../../contract/topic.js';
 import type { TransactionRequest } from '../../contract/transactions.js';
+import { MemoryObjectStore } from '../../managed-ledger/offload/objects/testing/memory-store.js';
 import { TestConsumer, TestProducer, testCaller, testSubscription } from '../../subscription/testing/topic-world.js';
 import { CreepingClock } from './creeping-clock.js';
 import { MortalStore } from './mortal-store.js';
@@ -34,6 +35,10 @@ export class ClusterWorld {
   readonly brokers: TestBroker[] = [];
   /** For brokers that start from now on: a {@link CreepingClock}, and a metadata server that sometimes lags by up to so long. */
   conditions = { hasCreepingClocks: false, metadataLagMaxMs: 0 };
+  /** Gives the brokers that start from now on tiered storage. They all suffer its faults. */
+  bucket: MemoryObjectStore | undefined;
+  /** Settings of the brokers that start from now on. */
+  config: Partial<BrokerConfig> = {};
   /** Warnings of all brokers. */
   readonly warnings: { readonly text: string; readonly fields: LogFields }[] = [];
   readonly #logger: Logger = { ...silentLogger, child: () => this.#logger, warn: (fields, text) => void this.warnings.push({ text, fields }) };
@@ -66,11 +71,26 @@ export class ClusterWorld {
     const ledgers = createLedgerClient({ clock, random, records: createLedgerRecords(metadata), registry, bookies, options });
     const letterboxAt = (ownerId: string) => this.#letterboxAt(ownerId);
     const parts = { clock, random, store: metadata, ledgers, registry, logger: this.#logger, letterboxAt, ...(metrics && { metrics }) };
-    const broker = await openBroker({ ...parts, config: brokerConfigSchema.parse(config), brokerId, version: '0.0.0' });
+    const broker = await openBroker({
+      ...parts,
+      objectStore: this.#bucketClient(clock),
+      config: brokerConfigSchema.parse({ ...this.config, ...config }),
+      brokerId,
+      version: '0.0.0',
+    });
     broker.usePeers({ letterboxAt, callTransactions: (ownerId, request) => this.callTransactions(clock, ownerId, request) });
     const test: TestBroker = { broker, store, ledgers, clock, metadata, crash: () => metadata.die() };
     this.brokers.push(test);
     return test;
+  }
+
+  /** Requests take time on the broker's clock, so a crashed broker makes none. */
+  #bucketClient(clock: SimClock): MemoryObjectStore | undefined {
+    const { bucket } = this;
+    if (bucket === undefined) return undefined;
+    const client = new MemoryObjectStore(bucket);
+    client.fault = (...request) => clock.sleep(1).then(() => bucket.fault(...request));
+    return client;
   }
 
   /** In place of its REST API, with the same time limit. */

@@ -1,0 +1,58 @@
+import { deleteKey, metadataErrors, nameOfPart, paths } from '@daybook/metadata';
+import { LedgerList } from '../chain/ledger-list.js';
+import type { LogContext } from '../settings.js';
+import { purgeObject } from './objects/object-store.js';
+import { ledgerOf, type OffloadRecord, OffloadRecords, objectKeyOf } from './offload-records.js';
+import type { Tier } from './tier.js';
+
+export type TierContext = LogContext & { readonly tier: Tier };
+
+export function hasTier(context: LogContext): context is TierContext {
+  return context.tier !== undefined;
+}
+
+/** A former owner or a delayed request may still create an abandoned object, so it is purged again after this long. */
+export const abandonedKeptMs = 10 * 60_000;
+
+/** Removes the object of an unfinished attempt, or of a ledger that has left its log. Safe to repeat, on any broker. */
+export async function discard({ tier, clock }: TierContext, records: OffloadRecords, { id, state, atMs, object }: OffloadRecord): Promise<void> {
+  const isFinal = object !== undefined || (state === 'abandoned' && clock.wallMs() >= atMs + abandonedKeptMs);
+  if (state === 'uploading') await records.write({ id, state: 'abandoned', atMs: clock.wallMs() });
+  await purgeObject(tier.store, objectKeyOf(id), tier.stop);
+  if (isFinal) await records.remove(id);
+}
+
+/**
+ * Discards the objects of trimmed ledgers, or all objects of a deleted log. It needs no ownership: a record is created
+ * only for a listed ledger, the list is read after the records, and a ledger never returns to it.
+ */
+export async function discardUnlisted(context: TierContext, log: string): Promise<void> {
+  const ids = await context.store.children(paths.offloadedLog(log));
+  const list = await LedgerList.read(context, log);
+  const listed = new Set((list.exists ? await list.ledgers() : []).map(({ ledgerId }) => ledgerId));
+  const records = new OffloadRecords(context.store, log);
+  await records.load(ids.filter((id) => !listed.has(ledgerOf(id))));
+  // Complete objects go first, because an uploading record may conflict with its uploader.
+  for (const record of records.all().sort((a, b) => Number(!a.object) - Number(!b.object))) await discard(context, records, record);
+  if (ids.some((id) => listed.has(ledgerOf(id)))) return;
+  await deleteKey(context.store, paths.offloadedLog(log)).catch((error: Error) => {
+    if (!metadataErrors.NOT_EMPTY.is(error)) throw error;
+  });
+}
+
+/** The logs that have offload records, including deleted logs. */
+export async function offloadedLogs({ store }: LogContext): Promise<string[]> {
+  return (await store.children(paths.offloadedLogs)).map(nameOfPart).filter((name) => name !== undefined);
+}
+
+/** Finishes what a crash or an outage of the bucket has interrupted. A log that fails does not stop the others. */
+export async function discardAllUnlisted(context: TierContext): Promise<void> {
+  let failure: unknown;
+  for (const log of await offloadedLogs(context)) {
+    if (context.tier.stop.aborted) return;
+    await discardUnlisted(context, log).catch((error: unknown) => {
+      failure ??= error;
+    });
+  }
+  if (failure !== undefined) throw failure;
+}

@@ -1,0 +1,167 @@
+import type { EntryId, LedgerId } from '@daybook/proto';
+import { uuid } from '@daybook/runtime';
+import type { ChainLedger, LedgerChain } from '../chain/ledger-chain.js';
+import type { LedgerList } from '../chain/ledger-list.js';
+import { deleteLedgers } from '../chain/next-ledger.js';
+import { managedLedgerErrors } from '../errors.js';
+import type { StoredEntry } from '../managed-ledger-api.js';
+import { abandonedKeptMs, discard, type TierContext } from './discard.js';
+import { EntryObject, writeEntryObject } from './objects/entry-object.js';
+import { objectErrors } from './objects/object-store.js';
+import type { OffloadOwner } from './offload-api.js';
+import { type CompleteRecord, ledgerOf, type OffloadRecords, objectKeyOf } from './offload-records.js';
+
+const readEntriesMax = 2000;
+const readBytesMax = 1024 * 1024;
+/** An older verification is repeated before the bookie copy is deleted. */
+const verifiedForMs = 60_000;
+/** Of the time that the rate limit gives a ledger, the part spent reading it back. */
+const verifyShare = 0.25;
+
+export interface MovedLog {
+  readonly name: string;
+  readonly chain: LedgerChain;
+  readonly list: LedgerList;
+}
+
+/** The steps that move one log's ledgers to the object store. Any step may be the last one of this process. One runs at a time. */
+export class LedgerMover {
+  /** Of the upload in progress. */
+  uploadedBytes = 0;
+  readonly #context: TierContext;
+  readonly #log: MovedLog;
+  readonly #records: OffloadRecords;
+  /** Abandoned attempts that wait for their second purge. */
+  readonly #purged = new Set<string>();
+  #current: { readonly ledgerId: LedgerId; readonly stop: AbortController } | undefined;
+
+  constructor(context: TierContext, log: MovedLog, records: OffloadRecords) {
+    this.#context = context;
+    this.#log = log;
+    this.#records = records;
+  }
+
+  /** Cancels the step in progress if its ledger precedes this one. The step then resolves. */
+  cancelBefore(ledgerId: number): void {
+    if (this.#current !== undefined && this.#current.ledgerId < ledgerId) this.#current.stop.abort();
+  }
+
+  /** Discards unfinished attempts, which fences their uploaders, and the objects of trimmed ledgers. Precedes every other step. */
+  async cleanUp(): Promise<void> {
+    await this.#records.refresh();
+    for (const record of this.#records.all()) {
+      const { id, object, atMs } = record;
+      // Not "absent from the chain": a broker that has lost the log may have loaded records of its successor's ledgers.
+      if (object !== undefined && ledgerOf(id) >= this.#log.chain.first.ledgerId) continue;
+      if (this.#purged.has(id) && this.#context.clock.wallMs() < atMs + abandonedKeptMs) continue;
+      await discard(this.#context, this.#records, record);
+      if (this.#records.get(id) === undefined) this.#purged.delete(id);
+      else this.#purged.add(id);
+    }
+  }
+
+  /** Uploads a closed ledger, reads it back and records it. */
+  copy(ledger: ChainLedger, owner: OffloadOwner): Promise<void> {
+    const { clock, random, tier, logger } = this.#context;
+    const { ledgerId, bytes } = ledger;
+    return this.#step(ledgerId, (stop) =>
+      tier.withUploadSlot(stop, async () => {
+        const id = `${ledgerId}-${uuid(random)}`;
+        await this.#records.write({ id, state: 'uploading', atMs: clock.wallMs() });
+        // The next owner writes the list and then reads the records, so one of us sees the other.
+        await this.#checkOwned();
+        const { object, lastPublishTimeMs } = await this.#upload(objectKeyOf(id), ledger, owner, stop);
+        await this.#verify(await EntryObject.open(tier.store, object, stop), stop);
+        await this.#records.write({ id, state: 'copied', atMs: clock.wallMs(), object, lastPublishTimeMs });
+        logger.info({ log: this.#log.name, ledgerId, bytes, key: object.key }, 'offloaded a ledger');
+      }),
+    );
+  }
+
+  /** Deletes the bookie copy. If the object has been lost or damaged, it abandons the object instead. */
+  release(record: CompleteRecord): Promise<void> {
+    const ledgerId = ledgerOf(record.id);
+    return this.#step(ledgerId, async (stop) => {
+      if (record.state === 'copied') {
+        if (!(await this.#isIntact(record, stop)))
+          return this.#records.write({ id: record.id, state: 'abandoned', atMs: this.#context.clock.wallMs() });
+        await this.#records.write({ ...record, state: 'releasing' });
+      }
+      // A successor might still know this attempt as unfinished, and read only from the bookies.
+      await this.#checkOwned();
+      await deleteLedgers(this.#context, [ledgerId]);
+      this.#context.readers.drop(ledgerId);
+      await this.#records.write({ ...record, state: 'moved' });
+    });
+  }
+
+  async #step(ledgerId: LedgerId, run: (stop: AbortSignal) => Promise<void>): Promise<void> {
+    const stop = new AbortController();
+    this.#current = { ledgerId, stop };
+    try {
+      await run(stop.signal);
+    } catch (error) {
+      if (!stop.signal.aborted) throw error;
+    } finally {
+      this.#current = undefined;
+      this.uploadedBytes = 0;
+    }
+  }
+
+  async #upload(
+    key: string,
+    ledger: ChainLedger,
+    owner: OffloadOwner,
+    stop: AbortSignal,
+  ): Promise<Pick<CompleteRecord, 'object' | 'lastPublishTimeMs'>> {
+    const { ledgerId, entries, bytes, closedAtMs } = ledger;
+    const description = { kind: 'ledger', log: this.#log.name, ledgerId, entries, bytes, closedAtMs };
+    let lastPublishTimeMs: number | undefined;
+    const batches = this.#batches(ledger, stop, (last) => {
+      lastPublishTimeMs = owner.publishTimeOf(last);
+    });
+    const object = await writeEntryObject(this.#context.tier.store, key, { description, batches }, stop);
+    return { object, lastPublishTimeMs };
+  }
+
+  async *#batches({ ledgerId, entries }: ChainLedger, stop: AbortSignal, onLast: (entry: StoredEntry) => void): AsyncGenerator<StoredEntry[]> {
+    const { readers, tier } = this.#context;
+    for (let next = 0; next < entries; ) {
+      if (stop.aborted) throw managedLedgerErrors.CLOSED(this.#log.name);
+      const last = (Math.min(entries, next + readEntriesMax) - 1) as EntryId;
+      const batch = await readers.read({ ledgerId, entryId: next as EntryId }, last, readBytesMax);
+      next += batch.length;
+      if (next === entries) onLast(batch.at(-1) as StoredEntry);
+      const bytes = batch.reduce((sum, { payload }) => sum + payload.length, 0);
+      yield batch;
+      this.uploadedBytes += bytes;
+      tier.totals.uploadedBytes += bytes;
+      await tier.pace(bytes * (1 - verifyShare), stop);
+    }
+  }
+
+  #verify(object: EntryObject, stop: AbortSignal): Promise<void> {
+    return object.verify(stop, (bytes) => {
+      if (stop.aborted) throw managedLedgerErrors.CLOSED(this.#log.name);
+      return this.#context.tier.pace(bytes * verifyShare, stop);
+    });
+  }
+
+  async #isIntact({ object, atMs }: CompleteRecord, stop: AbortSignal): Promise<boolean> {
+    const { tier, clock, logger } = this.#context;
+    try {
+      const opened = await EntryObject.open(tier.store, object, stop);
+      if (clock.wallMs() - atMs > verifiedForMs) await tier.withUploadSlot(stop, () => this.#verify(opened, stop));
+      return true;
+    } catch (error) {
+      if (!objectErrors.NOT_FOUND.is(error) && !objectErrors.CORRUPT.is(error)) throw error;
+      tier.totals.failures++;
+      logger.warn({ log: this.#log.name, error }, 'an offloaded ledger is missing or corrupt: keeping its bookie copy');
+      return false;
+    }
+  }
+
+  async #checkOwned(): Promise<void> {
+    if (!(await this.#log.list.isOwned())) throw managedLedgerErrors.FENCED(this.#log.name);
+  }
+}

@@ -1,0 +1,232 @@
+import t from 'tap';
+import { ClusterWorld, topicName } from '../../ownership/testing/cluster-world.js';
+import { testCaller } from '../../subscription/testing/topic-world.js';
+import { publishAll, storedTexts } from '../../testing/lifecycle-clients.js';
+import { bucketViolations } from '../../testing/tiered-world.js';
+import { MemoryObjectStore } from './objects/testing/memory-store.js';
+
+const name = topicName('orders');
+const texts = ['a', 'b', 'c', 'd'];
+const cleanupMs = 17 * 60_000;
+
+/** A topic with a subscription and two closed ledgers of two messages each. */
+class Shop {
+  world = new ClusterWorld();
+  bucket = new MemoryObjectStore();
+
+  static async open(config = {}) {
+    const shop = new Shop();
+    const { world } = shop;
+    world.bucket = shop.bucket;
+    world.config = {
+      managedLedgerMaxEntriesPerLedger: 2,
+      managedLedgerMinLedgerRolloverTimeMinutes: 0,
+      managedLedgerOffloadDeletionLagMs: 0,
+      ...config,
+    };
+    await shop.start();
+    await shop.load();
+    await world.complete(shop.topic.createSubscription('s', 'earliest'));
+    await shop.publish(...texts);
+    return shop;
+  }
+  async start() {
+    this.node = await this.world.broker(`broker-${this.world.brokers.length}:8080`);
+  }
+  async load() {
+    this.topic = await this.world.complete(this.node.broker.topics.load(name, { create: true }));
+  }
+  async replaceBroker() {
+    this.node.crash();
+    await this.world.settle(11_000);
+    await this.start();
+  }
+  async publish(...some) {
+    const { world } = this;
+    for (const text of some)
+      await world.complete(publishAll(this.topic, [text], world.clock, { chance: () => false })).then(() => world.settle(1500));
+  }
+  async offload(request = { before: Infinity }) {
+    await this.world.complete(this.topic.storage.startOffload(request, testCaller));
+    await this.world.settle(2000);
+  }
+  async setPolicy(field, value) {
+    await this.world.complete(this.topic.setPolicy(field, value, testCaller));
+    await this.world.settle(2000);
+  }
+  /** Runs `act` before the nth request from now, which waits for it. */
+  atRequest(number, act) {
+    let count = 0;
+    this.bucket.fault = async () => (++count === number ? act() : undefined);
+    return () => count >= number;
+  }
+  get status() {
+    return this.topic.storage.offload.status;
+  }
+  /** Where each closed ledger really is. */
+  async tiers() {
+    const tierOf = async ({ ledgerId, offloaded }) => {
+      const isOnBookies = await this.node.ledgers.metadata(ledgerId).catch(() => false);
+      return `${isOnBookies ? 'B' : ''}${this.bucket.objects.has(offloaded?.key) ? 'O' : ''}`;
+    };
+    return (await this.world.complete(Promise.all(this.topic.internalStats().log.ledgers.slice(0, -1).map(tierOf)))).join(' ');
+  }
+  async outcome() {
+    const { world } = this;
+    return {
+      tiers: await this.tiers(),
+      texts: await world.complete(storedTexts(this.topic)),
+      violations: await world.complete(bucketViolations(world)),
+    };
+  }
+}
+const moved = { tiers: 'O O', texts, violations: [] };
+
+t.test('by size, by age and on request → the right ledgers move, and leave the bookies after the lag', async (t) => {
+  const shop = await Shop.open({ managedLedgerOffloadDeletionLagMs: 100_000 });
+  const bytes = shop.status.bookieBytes;
+  t.equal(await shop.tiers(), 'B B');
+  await shop.setPolicy('offload_policies', { managedLedgerOffloadThresholdInBytes: bytes - 1, managedLedgerOffloadThresholdInSeconds: 60 });
+  t.equal(await shop.tiers(), 'BO B');
+  await shop.world.settle(60_000);
+  t.equal(await shop.tiers(), 'BO BO');
+  await shop.world.settle(105_000);
+  t.same(await shop.outcome(), moved);
+  t.match(shop.status, { status: 'SUCCESS', bookieBytes: 0, offloadedBytes: bytes, pendingBytes: 0 });
+  await shop.publish('e');
+  await shop.offload();
+  t.equal(await shop.tiers(), 'O O', 'the open ledger stays');
+  await shop.offload({ before: Infinity, keepBytes: 0 });
+  t.equal(await shop.tiers(), 'O O BO');
+});
+
+const interruptions = {
+  'kill -9 at a metadata write': (shop, step) => {
+    const { metadata } = shop.node;
+    metadata.diesAtWrite = metadata.writesCount + step;
+    return () => metadata.isDead;
+  },
+  'kill -9 at a bucket request': (shop, step) => shop.atRequest(step, () => shop.node.crash()),
+  'a lost response': (shop, step) => shop.atRequest(step, () => 'unanswered'),
+  'a request that arrives a minute late': (shop, step) => shop.atRequest(step, () => shop.world.clock.sleep(60_000)),
+};
+const sequels = {
+  'another broker': (shop) => shop.replaceBroker(),
+  'a reload beside the old uploader': (shop) =>
+    shop.node.metadata.isDead ? shop.replaceBroker() : shop.world.complete(shop.node.broker.topics.unload(name)),
+};
+for (const [what, interrupt] of Object.entries(interruptions)) {
+  for (const [then, goOn] of Object.entries(sequels).slice(0, what.startsWith('kill') ? 1 : 2)) {
+    t.test(`${what} at each step, then ${then} → nothing lost, nothing orphaned`, async (t) => {
+      for (let step = 1; ; step++) {
+        const shop = await Shop.open();
+        const hasHappened = interrupt(shop, step);
+        await shop.offload({ before: shop.topic.lastPosition.ledgerId });
+        if (!hasHappened()) return t.ok(step > 5);
+        await goOn(shop);
+        await shop.load();
+        await shop.offload();
+        await shop.world.settle(11 * 60_000);
+        t.same(await shop.outcome(), moved, `step ${step}`);
+      }
+    });
+  }
+}
+
+const removals = {
+  deletion: (shop) => shop.node.broker.topics.delete(name, { force: true }),
+  trimming: (shop) => shop.topic.storage.truncate(testCaller),
+};
+for (const [what, remove] of Object.entries(removals)) {
+  t.test(`${what} at each step of the second upload, with a crash at every other → an empty bucket`, async (t) => {
+    for (let step = 10; step <= 18; step++) {
+      const shop = await Shop.open();
+      const hasHappened = shop.atRequest(step, () => shop.world.clock.sleep(30_000));
+      await shop.offload();
+      t.ok(hasHappened());
+      await shop.world.queue.complete(remove(shop), { withinMs: 1000 });
+      if (step % 2 === 0) await shop.replaceBroker();
+      await shop.world.settle(cleanupMs);
+      t.same([...shop.bucket.objects.keys(), ...(await shop.world.complete(bucketViolations(shop.world)))], []);
+    }
+  });
+}
+
+t.test('an unreachable bucket → a deduplicated topic loads and accepts messages, and offloading resumes', async (t) => {
+  const shop = await Shop.open({ brokerDeduplicationEnabled: true, managedLedgerOffloadAutoTriggerSizeThresholdBytes: 0 });
+  await shop.world.settle(2000);
+  t.equal(await shop.tiers(), 'O O');
+  shop.bucket.fault = () => 'refused';
+  await shop.replaceBroker();
+  await shop.load();
+  await t.resolves(shop.publish('e', 'f', 'g'));
+  t.match(shop.topic.explain().publishing.at(-1), { code: 'offload', text: /refused/ });
+  shop.bucket.fault = () => undefined;
+  await shop.world.settle(31_000);
+  t.same([await shop.tiers(), shop.status.status], ['O O O', 'SUCCESS']);
+});
+
+const damages = {
+  missing: (objects, key) => objects.delete(key),
+  corrupt: (objects, key) => objects.set(key, Buffer.from(objects.get(key)).fill(7, 20, 24)),
+};
+for (const [what, damage] of Object.entries(damages)) {
+  t.test(`a ${what} object → delivery stops there, explain says why, and restoring it resumes`, async (t) => {
+    const shop = await Shop.open();
+    await shop.offload();
+    const [key, bytes] = [...shop.bucket.objects][0];
+    damage(shop.bucket.objects, key);
+    await shop.world.settle(5000);
+    const consumer = await shop.world.consumer(shop.topic);
+    await shop.world.settle(5000);
+    t.same(consumer.texts, []);
+    t.match(shop.topic.explainSubscription('s').reasons[0], { code: 'storage', text: `${key} is ${what}`, wayOut: /tiered storage/ });
+    shop.bucket.objects.set(key, bytes);
+    await shop.world.settle(30_000);
+    t.same(consumer.texts, texts);
+  });
+
+  t.test(`an object that is ${what} before its verification or during the lag → uploaded again, without any client`, async (t) => {
+    const shop = await Shop.open({ managedLedgerOffloadDeletionLagMs: 120_000 });
+    const damageFirst = () => void damage(shop.bucket.objects, [...shop.bucket.objects.keys()][0]);
+    shop.atRequest(6, damageFirst);
+    await shop.setPolicy('offload_policies', { managedLedgerOffloadThresholdInBytes: 0 });
+    await shop.world.settle(5000);
+    t.match(shop.world.warnings, [{ fields: { error: { message: what } } }]);
+    damageFirst();
+    await shop.replaceBroker();
+    await shop.world.settle(cleanupMs);
+    await shop.load();
+    t.same(await shop.outcome(), moved);
+  });
+}
+
+t.test('retention by time → removes objects without reading them', async (t) => {
+  const shop = await Shop.open({ defaultRetentionTimeInMinutes: 5, defaultRetentionSizeInMB: -1 });
+  await shop.offload();
+  await shop.world.complete(shop.topic.skip('s', 'all', testCaller));
+  shop.bucket.fault = (operation) => (operation === 'get' ? 'refused' : undefined);
+  await shop.world.settle(7 * 60_000);
+  t.same([shop.bucket.objects.size, shop.world.warnings], [0, []]);
+});
+
+t.test('a broker without a driver → offloads nothing, and names the setting when it needs an object', async (t) => {
+  const shop = await Shop.open({ managedLedgerOffloadThresholdInSeconds: 0 });
+  await shop.world.settle(2000);
+  shop.world.bucket = undefined;
+  await shop.replaceBroker();
+  await shop.load();
+  await shop.publish('e', 'f', 'g');
+  t.equal(await shop.tiers(), 'O O B');
+  await t.rejects(shop.world.complete(storedTexts(shop.topic)), /managedLedgerOffloadDriver/);
+});
+
+t.test('a rate limit → the upload takes its time, and a second request is refused meanwhile', async (t) => {
+  const shop = await Shop.open({ managedLedgerOffloadMaxBytesPerSecond: 10 });
+  const neededMs = shop.status.bookieBytes * 100;
+  await shop.offload();
+  await shop.world.settle(neededMs - 3000);
+  await t.rejects(shop.offload(), /already in progress/);
+  await shop.world.settle(3000);
+  t.equal(shop.status.status, 'SUCCESS');
+});

@@ -1,0 +1,63 @@
+import { nameOfPart, paths } from '@daybook/metadata';
+import { below } from '@daybook/runtime';
+import { LedgerList } from '../managed-ledger/chain/ledger-list.js';
+import { MemoryObjectStore } from '../managed-ledger/offload/objects/testing/memory-store.js';
+import { ledgerOf } from '../managed-ledger/offload/offload-records.js';
+import { defaultSettings } from '../managed-ledger/settings.js';
+import type { ClusterWorld } from '../ownership/testing/cluster-world.js';
+
+/** The chance that a request to the bucket fails or is slow. */
+export interface BucketFaults {
+  reads: number;
+  writes: number;
+}
+
+/** In a third of the seeds, gives the brokers small ledgers and an unreliable bucket. The caller may change the result. */
+export function drawTieredStorage(world: ClusterWorld): BucketFaults {
+  const random = world.queue.random.fork('bucket');
+  const faults = { reads: random.between(0, 0.1), writes: random.between(0, 0.1) };
+  if (!random.chance(1 / 3)) return faults;
+  world.config = {
+    managedLedgerMaxEntriesPerLedger: 5 + below(random, 40),
+    managedLedgerMinLedgerRolloverTimeMinutes: 0,
+    managedLedgerOffloadAutoTriggerSizeThresholdBytes: 0,
+    managedLedgerOffloadDeletionLagMs: random.chance(0.7) ? 0 : 3000,
+  };
+  world.bucket = new MemoryObjectStore();
+  world.bucket.fault = async (operation) => {
+    if (!random.chance(operation === 'get' ? faults.reads : faults.writes)) return undefined;
+    await world.clock.sleep(random.between(0, 1000));
+    return ([undefined, 'refused', 'unanswered'] as const)[below(random, 3)];
+  };
+  return faults;
+}
+
+/** Empty if each object belongs to exactly one listed ledger and no attempt is unfinished. For a cluster at rest. */
+export async function bucketViolations({ bucket, tree, clock, queue }: ClusterWorld): Promise<string[]> {
+  const store = tree.openSession({ clock, sessionTimeoutMs: 10_000 });
+  const violations = [...(bucket?.uploads.values() ?? [])].map((key) => `the upload of ${key} is unfinished`);
+  const unclaimed = new Set(bucket?.objects.keys());
+  for (const part of await store.children(paths.offloadedLogs)) {
+    const log = nameOfPart(part) as string;
+    const list = await LedgerList.read({ store, clock, random: queue.random, settings: defaultSettings }, log);
+    const listed = new Set((await list.ledgers()).map(({ ledgerId }) => ledgerId));
+    for (const id of await store.children(paths.offloadedLog(log))) {
+      if (!listed.delete(ledgerOf(id))) violations.push(`the offload record ${id} of ${log} has no ledger of its own`);
+      if (!unclaimed.delete(`ledgers/${id}`)) violations.push(`the offload record ${id} of ${log} has no object`);
+    }
+  }
+  await store.close();
+  return [...violations, ...Array.from(unclaimed, (key) => `the object ${key} is orphaned`)];
+}
+
+/** Heals the bucket, waits for the cleanup and rejects if anything is left over. */
+export async function checkBucket(world: ClusterWorld, faults: BucketFaults): Promise<void> {
+  if (world.bucket === undefined) return;
+  Object.assign(faults, { reads: 0, writes: 0 });
+  for (let minutes = 0; ; minutes++) {
+    const [violation] = await world.complete(bucketViolations(world));
+    if (violation === undefined) return;
+    if (minutes === 25) throw world.queue.failure(violation);
+    await world.settle(60_000);
+  }
+}

@@ -1,0 +1,116 @@
+import assert from 'node:assert/strict';
+import { type ObjectStore, type ObjectStoreOptions, openObjectStore } from '@daybook/broker/objects';
+import { pause, until } from '../chaos/processes.js';
+import type { S3Cases } from './s3-server.js';
+import { TieredBroker, waitMs } from './tiered-broker.js';
+
+interface Source {
+  receive(options: { timeoutMs: number }): Promise<{ text: string } | undefined>;
+  close(): Promise<void>;
+}
+
+async function take(source: Source, count: number): Promise<string[]> {
+  const texts: string[] = [];
+  while (texts.length < count)
+    texts.push((await source.receive({ timeoutMs: waitMs }))?.text ?? assert.fail(`only ${texts.length} messages arrived`));
+  await source.close();
+  return texts;
+}
+
+async function keysOf(items: AsyncIterable<{ key: string }>): Promise<string[]> {
+  const keys: string[] = [];
+  for await (const { key } of items) keys.push(key);
+  return keys;
+}
+
+async function withBroker(to: ObjectStoreOptions, run: (broker: TieredBroker, store: ObjectStore) => Promise<void>): Promise<void> {
+  const store = await openObjectStore(to);
+  await TieredBroker.use(to, (broker) => run(broker, store)).finally(() => store.close());
+}
+
+/** Every way of reading works on offloaded partitions, batches and transactions after a restart. Deletion empties the store. */
+export function offloadRoundTrip(to: ObjectStoreOptions): Promise<void> {
+  return withBroker(to, async (broker, store) => {
+    const { client } = broker;
+    await broker.call('PUT', 'parts/partitions', 3);
+    for (const topic of ['parts', 'plain']) await broker.call('PUT', `${topic}/subscription/s`, 'earliest');
+    const [parts, plain] = [client.producer('parts'), client.producer('plain')];
+    const many = Array.from({ length: 500 }, (_, index) => `m${index}`).sort();
+    await Promise.all(many.map((text, index) => parts.send(text, { key: `k${index >> 5}` })));
+    await plain.send('old', { key: 'a' });
+    await pause(5);
+    const middleMs = Date.now();
+    await client.transaction((tx) => tx.send(plain, 'committed', { key: 'a' }));
+    await assert.rejects(
+      client.transaction((tx) => tx.send(plain, 'aborted', { key: 'a' }).then(() => assert.fail('abort'))),
+      { message: 'abort' },
+    );
+    await plain.send('last', { key: 'b' });
+    for (const topic of ['parts', 'plain']) await broker.offload(topic);
+    assert.equal((await keysOf(store.list(''))).length, 4);
+    await broker.restart();
+
+    assert.deepEqual((await take(client.consumer('parts', 's'), many.length)).sort(), many);
+    assert.deepEqual(await take(client.reader('plain', { startAfter: 'earliest' }), 3), ['old', 'committed', 'last']);
+    assert.match(await broker.admin('subscriptions', 'peek', 'plain', 's'), /old/);
+    await broker.call('POST', `plain/subscription/s/resetcursor/${middleMs}`);
+    assert.deepEqual(await take(client.consumer('plain', 's'), 2), ['committed', 'last']);
+    await broker.call('PUT', 'plain/compaction');
+    await until('compacted', waitMs, async () => (await broker.call<{ status: string }>('GET', 'plain/compaction')).status === 'SUCCESS');
+    assert.deepEqual(await take(client.reader('plain', { startAfter: 'earliest', isCompacted: true }), 2), ['committed', 'last']);
+    assert.match(await (await fetch(`${broker.url}/metrics`)).text(), /daybook_storage_tier_bytes\{.*tier="offloaded".*\} [1-9]/);
+
+    await Promise.all([parts.close(), plain.close()]);
+    for (const path of ['parts/partitions', 'plain']) await broker.call('DELETE', `${path}?force=true`);
+    await until('the objects are deleted', waitMs, async () => (await keysOf(store.list(''))).length === 0);
+  });
+}
+
+const large = Array.from({ length: 30 }, (_, index) => String(index).padEnd(1_000_000, '.'));
+
+/** Returns the key of the multipart upload once it has begun. */
+async function beginUpload(broker: TieredBroker, store: ObjectStore): Promise<string> {
+  await broker.call('PUT', 'large/subscription/s', 'earliest');
+  const producer = broker.client.producer('large');
+  for (const text of large) await producer.send(text);
+  await producer.close();
+  await broker.call('PUT', 'large/offload?keepBytes=0', { ledgerId: Number.MAX_SAFE_INTEGER });
+  let keys: string[] = [];
+  await until('the upload has begun', waitMs, async () => {
+    keys = await keysOf(store.unfinishedUploads(''));
+    return keys.length > 0;
+  });
+  return keys[0] as string;
+}
+
+export const offloadCases: S3Cases = {
+  'offloaded topics are read in every way, and deleted': offloadRoundTrip,
+  'kill -9 during a multipart upload loses nothing and leaves nothing': (bucket) =>
+    withBroker(bucket, async (broker, store) => {
+      const key = await beginUpload(broker, store);
+      await broker.restart();
+      await broker.offload('large');
+      assert.deepEqual(await keysOf(store.unfinishedUploads(key)), []);
+      assert.equal((await keysOf(store.list(''))).length, 1);
+      assert.ok((await take(broker.client.consumer('large', 's'), large.length)).every((text, index) => text === large[index]));
+    }),
+  'a frozen bucket blocks neither publishing nor deleting a topic, and the upload is removed afterwards': (bucket, server) =>
+    withBroker(bucket, async (broker, store) => {
+      const key = await beginUpload(broker, store);
+      server.process.pause();
+      try {
+        const producer = broker.client.producer('large');
+        await producer.send('meanwhile');
+        await producer.close();
+        await broker.call('DELETE', 'large?force=true');
+      } finally {
+        server.process.resume();
+      }
+      await until(
+        'nothing is left',
+        waitMs,
+        async () => [...(await keysOf(store.unfinishedUploads(key))), ...(await keysOf(store.list('')))].length === 0,
+      );
+      assert.ok(!broker.process?.output.includes(bucket.credentials?.secretAccessKey ?? ''));
+    }),
+};
