@@ -30,6 +30,7 @@ export const tasks = {
     ['Production checklist', 'docs/production.md'],
     ['Security', 'docs/security.md'],
     ['Retention', 'docs/retention.md'],
+    ['Tiered storage', 'docs/tiered-storage.md'],
     ['Dead letters', 'docs/dead-letters.md'],
     ['Monitoring and alerts', 'docs/monitoring.md'],
     ['Console', 'docs/console.md'],

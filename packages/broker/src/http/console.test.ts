@@ -62,6 +62,19 @@ t.test('the console in a browser', { skip, timeout: 120_000 }, async (t) => {
     }
   });
 
+  t.test('an offloaded topic → its Storage tab shows both tiers', async (t) => {
+    const config = { managedLedgerOffloadDriver: 'filesystem', fileSystemURI: t.testdir(), managedLedgerOffloadDeletionLagMs: 0 };
+    const { base } = await frontEndUnderTest(t, { config });
+    await rest(base, 'PUT', '/admin/v2/persistent/public/default/cold/subscription/s');
+    await rest(base, 'POST', '/topics/persistent/public/default/cold', '{"messages":[{"payload":"old"}]}');
+    await rest(base, 'PUT', '/admin/v2/persistent/public/default/cold/offload?keepBytes=0', '{"ledgerId":9223372036854775807}');
+    const { page, complaints } = await look(t, browser);
+    await page.goto(`http://${base}/console#/topic/${encodeURIComponent('persistent://public/default/cold')}/storage`);
+    await page.waitForSelector('td >> text=offloaded');
+    await page.waitForSelector('text=On bookies');
+    t.same(complaints, []);
+  });
+
   t.test('every page, light, dark and on a phone → no complaint, nothing in anybody’s way', async (t) => {
     const { base } = await frontEndUnderTest(t);
     const shop = await openShop(base);
