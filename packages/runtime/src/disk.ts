@@ -10,7 +10,7 @@ export interface Disk {
   /** Replaces `to` when it exists. Durable after `syncDirectory` of both parents. */
   rename(from: string, to: string): Promise<void>;
   /** Removes a file; a missing one is not an error. */
-  remove(path: string): Promise<void>;
+  remove(path: string, options?: RemoveOptions): Promise<void>;
   /** Makes a directory with all its parents; durable when it resolves; an existing one is fine. */
   makeDirectory(path: string): Promise<void>;
   /** Names (not paths) in a directory, sorted; empty when there is no such directory. */
@@ -54,4 +54,9 @@ export interface DiskUsage {
 
 export interface DiskLock {
   release(): Promise<void>;
+}
+
+export interface RemoveOptions {
+  /** The name goes at once, but the space may be freed gradually. Reads of the open file may then find it shortened. */
+  readonly isPaced?: boolean;
 }

@@ -16,7 +16,9 @@ export interface JournalFileOptions {
 }
 
 /** Zeros written at a time: a commit that needs them has to wait for one such step, and shares the disk with it. */
-const fillStepBytes = 512 * 1024;
+const fillStepBytesMin = 128 * 1024;
+/** Under load, a step covers several commits. */
+const fillStepCommits = 4;
 
 /** The journal file being written. One call at a time. */
 export class JournalFile {
@@ -31,6 +33,7 @@ export class JournalFile {
   /** As its header says: see {@link FileHeader.endsInZeros}. */
   #endsInZeros = false;
   #zeros: Buffer | undefined;
+  #lastCommitBytes = 0;
   #step: Promise<void> | undefined;
   /** Zeros are only there to make commits cheaper: without room for them there are none. */
   #mayFill: boolean;
@@ -85,6 +88,7 @@ export class JournalFile {
   /** Durable when it resolves (unless sync is off). After a rejection nothing behind {@link end} may be trusted, and the file must not be written again. */
   async commit(bytes: Uint8Array): Promise<void> {
     const end = this.#end + bytes.length;
+    this.#lastCommitBytes = bytes.length;
     // Also for a step that nobody would begin any more: it must not write over this commit.
     while (end + commitAlignmentBytes > this.#filledTo && (this.#step !== undefined || this.#canFill)) await (this.#step ?? this.#fill());
     // Whatever it had to wait for: a file of which a sync failed is not written again.
@@ -125,8 +129,9 @@ export class JournalFile {
   /** One step. Never rejects: `onFillFailure` is told, and commits reject. */
   #fill(): Promise<void> {
     const from = this.#filledTo;
-    const bytes = Math.min(fillStepBytes, this.#options.prefillBytes, this.#options.bytesMax - from);
-    this.#zeros ??= Buffer.alloc(bytes);
+    const stepBytes = Math.max(1, Math.ceil((fillStepCommits * this.#lastCommitBytes) / fillStepBytesMin)) * fillStepBytesMin;
+    const bytes = Math.min(stepBytes, this.#options.prefillBytes, this.#options.bytesMax - from);
+    if (this.#zeros === undefined || this.#zeros.length < bytes) this.#zeros = Buffer.alloc(bytes);
     this.#step = this.#writeZeros(from, this.#zeros.subarray(0, bytes))
       .catch((error: unknown) => {
         this.#mayFill = false;

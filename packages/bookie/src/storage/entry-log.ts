@@ -16,6 +16,8 @@ import { OpenIndex } from './open-index.js';
 import { readWholeFile } from './replace-file.js';
 import { syncOrFail } from './sync-or-fail.js';
 
+export const gentleStepBytes: number = 256 * 1024;
+
 interface Places {
   disk: Disk;
   directory: string;
@@ -123,12 +125,13 @@ export class OpenLog {
     return this.#isTorn;
   }
 
-  async write(records: Buffer): Promise<void> {
+  /** `isGentle`: syncs in small steps, which takes longer but hardly delays a journal on the same disk. */
+  async write(records: Buffer, isGentle: boolean = this.isCompacted): Promise<void> {
     this.#requireWritable();
     await this.#log.writeAt(this.#writtenTo, records);
     this.#writtenTo += records.length;
     this.#unsyncedBytes += records.length;
-    if (this.#unsyncedBytes >= this.#syncStepBytes) await this.#sync(this.#log);
+    if (this.#unsyncedBytes >= Math.min(this.#syncStepBytes, isGentle ? gentleStepBytes / 2 : Number.POSITIVE_INFINITY)) await this.#sync(this.#log);
   }
 
   /**

@@ -23,6 +23,8 @@ export interface FlushLoopOptions {
 
 const fullnessToFlush = 0.75;
 const retryDelayMs = 1000;
+/** Entries that took this long to arrive leave time for a gentle flush. */
+const gentleAfterMs = 1000;
 
 /** Decides when the write cache is flushed: when it fills up, when something in it gets old, and at the end. One flush at a time. */
 export class FlushLoop {
@@ -30,6 +32,7 @@ export class FlushLoop {
   #timer: Timer | undefined;
   #running: Promise<void> | undefined;
   #isDirty = false;
+  #dirtySinceMs = 0;
   #isFailing = false;
   /** The flush that failed got through at last: what came meanwhile has waited long enough. */
   #isCatchingUp = false;
@@ -43,6 +46,7 @@ export class FlushLoop {
   noteChange(): void {
     if (!this.#isDirty) {
       this.#isDirty = true;
+      this.#dirtySinceMs = this.#options.clock.monoMs();
       this.#schedule(this.#options.intervalMs);
     }
     this.startIfNeeded();
@@ -109,7 +113,10 @@ export class FlushLoop {
     this.#isDirty = false;
     try {
       // The marks come first (rule "synced before it is relied on"): everything before them is in the half that is flushed now, or was flushed before.
-      const flushing = storage.flush(this.#options.marks(), { mayIdle });
+      const flushing = storage.flush(this.#options.marks(), {
+        mayIdle,
+        isGentle: startMs - this.#dirtySinceMs >= gentleAfterMs && !this.#options.isRoomNeeded(),
+      });
       this.#options.onRoom();
       const marks = await flushing;
       this.#options.onRoom();

@@ -1,4 +1,4 @@
-import type { OpenLog } from './entry-log.js';
+import { gentleStepBytes, type OpenLog } from './entry-log.js';
 import { encodeLogRecord, logHeaderBytes, logRecordHeaderBytes } from './entry-log-format.js';
 import type { EntryLogs } from './entry-logs.js';
 import { RunBuilder } from './run-builder.js';
@@ -9,6 +9,8 @@ export interface FlushLimits {
   logBytesMax: number;
   /** ... or before its index in memory does. */
   openIndexBytesMax: number;
+  /** Asked for each buffer: whether there is time to write in small steps. */
+  isGentle?(): boolean;
 }
 
 const bufferBytesMax = 1 << 20;
@@ -25,14 +27,15 @@ export async function flushHalf(half: WriteCacheHalf, logs: EntryLogs, limits: F
   try {
     for (const ledgerId of half.ledgerIds()) {
       if (!isWanted(ledgerId)) continue;
-      entries.count = 0;
-      half.visit(ledgerId, entries.push);
-      for (let i = 0; i < entries.count; i++) {
-        const entry = { source: entries.sources[i] as Buffer, start: entries.starts[i] as number, end: entries.ends[i] as number };
-        if (!writer.add(ledgerId, entries.ids[i] as number, entry)) {
-          await writer.makeRoom(entry.end - entry.start + logRecordHeaderBytes);
-          writer.add(ledgerId, entries.ids[i] as number, entry);
+      for (const _ of half.visitInSteps(ledgerId, entries.push)) {
+        for (let i = 0; i < entries.count; i++) {
+          const entry = { source: entries.sources[i] as Buffer, start: entries.starts[i] as number, end: entries.ends[i] as number };
+          if (!writer.add(ledgerId, entries.ids[i] as number, entry)) {
+            await writer.makeRoom(entry.end - entry.start + logRecordHeaderBytes);
+            writer.add(ledgerId, entries.ids[i] as number, entry);
+          }
         }
+        entries.count = 0;
       }
     }
     await writer.commit();
@@ -42,7 +45,7 @@ export async function flushHalf(half: WriteCacheHalf, logs: EntryLogs, limits: F
   }
 }
 
-/** The entries of one ledger, as columns that are used again for the next. */
+/** Some entries of one ledger, as columns that are used again for the next. */
 class EntryColumns {
   count = 0;
   readonly ids: number[] = [];
@@ -63,6 +66,7 @@ class LogWriter {
   readonly #limits: FlushLimits;
   #log: OpenLog | undefined;
   #buffer: Buffer;
+  #isGentle = false;
   #used = 0;
   #runs = new RunBuilder();
 
@@ -77,6 +81,7 @@ class LogWriter {
     const bytes = entry.end - entry.start + logRecordHeaderBytes;
     const log = this.#log;
     if (log === undefined || this.#used + bytes > this.#buffer.length || this.#isFull(log, bytes)) return false;
+    if (this.#isGentle && this.#used >= gentleStepBytes) return false;
     const position = log.writtenTo + this.#used;
     this.#used = encodeLogRecord(this.#buffer, this.#used, entry);
     this.#runs.add(ledgerId, entryId, position, position + bytes);
@@ -86,6 +91,7 @@ class LogWriter {
   /** Writes out the buffer, and goes on with another log when this one is full. */
   async makeRoom(bytes: number): Promise<void> {
     await this.#writeBuffer();
+    this.#isGentle = this.#limits.isGentle?.() === true;
     if (bytes > this.#buffer.length) this.#buffer = Buffer.allocUnsafeSlow(bytes);
     this.#log ??= await this.#logs.open();
     if (!this.#isFull(this.#log, bytes)) return;
@@ -109,7 +115,7 @@ class LogWriter {
 
   async #writeBuffer(): Promise<void> {
     if (this.#used === 0) return;
-    await (this.#log as OpenLog).write(this.#buffer.subarray(0, this.#used));
+    await (this.#log as OpenLog).write(this.#buffer.subarray(0, this.#used), this.#isGentle);
     this.#used = 0;
   }
 }

@@ -44,6 +44,9 @@ export interface LedgerStorageOptions extends OpenLogsOptions {
   onNoRoom?(directory: string): void;
 }
 
+/** A gentle flush speeds up when the other half of the write cache is this full. */
+const gentleFullnessMax = 0.25;
+
 export interface EntryRun {
   first: number;
   last: number;
@@ -231,13 +234,13 @@ export class LedgerStorage implements ScrubbedStorage {
    * failed and is tried again now. Not to be called while it runs. Rejects with `DISK_FULL` when it may be tried again later; after anything else the
    * bookie must stop.
    */
-  async flush(marks: JournalMarks, options: { mayIdle: boolean }): Promise<JournalMarks> {
+  async flush(marks: JournalMarks, options: { mayIdle: boolean; isGentle?: boolean }): Promise<JournalMarks> {
     // In the turn in which the marks were taken.
     const half = this.#writeCache.beginFlush();
     this.#flushMarks ??= marks;
     await this.#turns.run(async () => {
       await this.entryLogs.sealAbandoned();
-      if (!half.isEmpty) await this.#writeSomewhere(half);
+      if (!half.isEmpty) await this.#writeSomewhere(half, () => options.isGentle === true && this.fullness < gentleFullnessMax);
     });
     this.#writeCache.endFlush(options.mayIdle);
     const covered = this.#flushMarks;
@@ -246,11 +249,11 @@ export class LedgerStorage implements ScrubbedStorage {
   }
 
   /** When a directory fails or is full, all of the half goes to another one: nothing behind the last good sync is trusted. */
-  async #writeSomewhere(half: WriteCacheHalf): Promise<void> {
+  async #writeSomewhere(half: WriteCacheHalf, isGentle: () => boolean): Promise<void> {
     for (;;) {
       try {
         await this.entryLogs.requireRoom(() => half.wantedBytes());
-        return await flushHalf(half, this.entryLogs, this.#options, (ledgerId) => this.states.has(ledgerId));
+        return await flushHalf(half, this.entryLogs, { ...this.#options, isGentle }, (ledgerId) => this.states.has(ledgerId));
       } catch (error) {
         const left = this.entryLogs.leaveDirectory(error);
         if (left === undefined) throw error;

@@ -36,7 +36,7 @@ export class RetiredLogs {
       cache.forget(log.logId);
       for (const path of paths) files.forgetFile(path);
       try {
-        for (const path of paths) await disk.remove(path);
+        for (const path of paths) await disk.remove(path, { isPaced: true });
         files.forget(log.logId);
       } catch (error) {
         if (!(error instanceof DaybookError)) throw error;

@@ -123,9 +123,14 @@ export class WriteCacheHalf {
 
   /** Calls `visit` for each entry of a ledger in ascending order; of an entry that came twice, for the newest. */
   visit(ledgerId: number, visit: (entryId: number, bytes: Buffer, start: number, end: number) => void): void {
+    for (const _ of this.visitInSteps(ledgerId, visit));
+  }
+
+  /** The same, yielding after each group of entries. */
+  *visitInSteps(ledgerId: number, visit: (entryId: number, bytes: Buffer, start: number, end: number) => void): Generator<void> {
     const head = this.#heads.get(ledgerId) ?? -1;
     if (this.#batches.isAscending(head)) {
-      for (const node of this.#batches.oldestFirst(head)) this.#visitBatch(node, visit);
+      for (const node of this.#batches.oldestFirst(head)) yield this.#visitBatch(node, visit);
       return;
     }
     const newest = new Map<number, { bytes: Buffer; start: number; end: number }>();
@@ -134,6 +139,7 @@ export class WriteCacheHalf {
       const { bytes, start, end } = newest.get(id) as CachedEntry;
       visit(id, bytes, start, end);
     }
+    yield;
   }
 
   /** Gives the memory back to the pool; what `find` returned is void. */

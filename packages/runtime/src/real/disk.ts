@@ -1,14 +1,17 @@
 import { close, constants, fsync, mkdir, open, readdir, rename, stat, statfs, unlink } from 'node:fs';
 import { dirname, join, resolve as resolvePath } from 'node:path';
-import type { Disk, DiskFile, DiskLock, DiskUsage, OpenOptions } from '../disk.js';
+import type { Disk, DiskFile, DiskLock, DiskUsage, OpenOptions, RemoveOptions } from '../disk.js';
 import { diskFailure, isMissing } from './disk-failure.js';
 import { openRealFile } from './disk-file.js';
 import { isLockName, lockFolder } from './disk-lock.js';
+import { PacedRemoval } from './paced-removal.js';
 
 type Settle<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
 
 /** Files of the operating system. */
 export class RealDisk implements Disk {
+  readonly #paced = new PacedRemoval();
+
   open(path: string, options?: OpenOptions): Promise<DiskFile> {
     return openRealFile(path, options);
   }
@@ -17,7 +20,8 @@ export class RealDisk implements Disk {
     return call(from, (settle: Settle<void>) => rename(from, to, (error) => settle(error, undefined)));
   }
 
-  remove(path: string): Promise<void> {
+  remove(path: string, options?: RemoveOptions): Promise<void> {
+    if (options?.isPaced) return this.#paced.remove(path, () => this.remove(path));
     return call(path, (settle: Settle<void>) => unlink(path, (error) => settle(error?.code === 'ENOENT' ? null : error, undefined)));
   }
 
