@@ -1,6 +1,8 @@
 // Makes what is installed as `daybook` (packages/cli/bundle): all of our packages and their libraries in few files, which need nothing else. Loading 670 modules one
 // by one would also take half of a start. Part of `npm run build`; packages/cli/scripts/newest-build.mjs says when the built modules themselves are used.
-import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { licencesOf } from './licences.mjs';
@@ -65,23 +67,44 @@ const { metafile } = await build({
   metafile: true,
 });
 
-/** The same command without any other than `daybook admin`, in one file (packages/cli/bin/daybook.js). */
-const adminAlone = {
-  name: 'admin alone',
+/** Leaves out all other commands (packages/cli/bin/daybook.js). */
+const onlyCommand = (file) => ({
+  name: 'only one command',
   setup({ onResolve }) {
     onResolve({ filter: /^\.\// }, ({ kind, importer, path }) => ({
-      external: kind === 'dynamic-import' && importer.endsWith('cli/dist/main.js') && path !== './admin/command.js',
+      external: kind === 'dynamic-import' && importer.endsWith('cli/dist/main.js') && path !== file,
     }));
   },
-};
+});
 const nothing = 'data:text/javascript,';
 await build({
   ...settings,
   entryPoints: { admin: 'packages/cli/dist/index.js' },
   // It opens no WebSocket, and starts no processes, for which commander is prepared.
   alias: { ...settings.alias, ws: nothing, 'node:child_process': nothing },
-  plugins: [loadedLate, adminAlone],
+  plugins: [loadedLate, onlyCommand('./admin/command.js')],
 });
+
+// Node.js 20 caches the bytecode of scripts, but not of modules (packages/cli/bin/code-cache.js).
+await build({
+  ...settings,
+  entryPoints: { standalone: 'packages/cli/dist/index.js' },
+  format: 'cjs',
+  outExtension: { '.js': '.cjs' },
+  supported: { 'dynamic-import': false },
+  define: { 'import.meta.url': 'bundleUrl' },
+  banner: { js: '(function (module, require, bundleUrl) {"use strict";' },
+  footer: { js: '})' },
+  plugins: [loadedLate, onlyCommand('./standalone.js')],
+});
+// With and without the flag of packages/cli/bin/daybook. The empty environment keeps the builder's settings out.
+for (const flags of [['--max-semi-space-size=8'], []]) {
+  const data = mkdtempSync(join(tmpdir(), 'daybook-build-'));
+  const options = { env: {}, timeout: 60_000, killSignal: 'SIGKILL' };
+  const { status, stderr } = spawnSync(process.execPath, [...flags, join(root, 'scripts/code-cache.mjs'), data], options);
+  rmSync(data, { recursive: true, force: true });
+  if (status !== 0) console.warn(`No code cache was recorded, so \`daybook standalone\` will start more slowly.\n${stderr}`);
+}
 writeFileSync(join(outdir, 'LICENSES.txt'), licencesOf(Object.keys(metafile.inputs)));
 
 // The console's files are looked for beside the code that serves them.

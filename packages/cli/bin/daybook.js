@@ -5,5 +5,7 @@ import { existsSync } from 'node:fs';
 const bundle = new URL(process.argv[2] === 'admin' ? '../bundle/admin.js' : '../bundle/index.js', import.meta.url);
 const ofRepository = new URL('../scripts/newest-build.mjs', import.meta.url);
 const entry = existsSync(ofRepository) ? (await import(ofRepository.href)).newestOf(bundle) : bundle;
-const { main } = await import(entry.href);
+const isStandalone = entry === bundle && (process.argv[2] ?? 'standalone') === 'standalone';
+const cached = isStandalone ? (await import('./code-cache.js')).loadCached() : undefined;
+const { main } = cached ?? (await import(entry.href));
 await main(process.argv);

@@ -24,8 +24,8 @@ function run(t: Test, { bundleMadeAt, builtAt }: { bundleMadeAt: number | undefi
     write('cli/bundle/admin.js', says('admin alone'), bundleMadeAt);
   }
   const folder = join(dirname(daybookCommand), '..');
-  for (const path of ['bin/daybook.js', 'scripts/newest-build.mjs']) {
-    mkdirSync(join(packages, 'cli', path, '..'));
+  for (const path of ['bin/daybook.js', 'bin/code-cache.js', 'scripts/newest-build.mjs']) {
+    mkdirSync(join(packages, 'cli', path, '..'), { recursive: true });
     copyFileSync(join(folder, path), join(packages, 'cli', path));
   }
   return execFileSync(process.execPath, [join(packages, 'cli/bin/daybook.js'), ...words], { encoding: 'utf8' }).trim();
@@ -57,4 +57,11 @@ t.test('daybook: started through links → the Node options and the limits of th
   t.equal(start(), '--max-semi-space-size=8 4194304 a b');
   t.equal(start({ MALLOC_TRIM_THRESHOLD_: '1' }), '--max-semi-space-size=8 1 a b');
   t.equal(start({}, 'admin'), 'undefined 4194304 admin', 'a short command starts faster without');
+});
+
+t.test('daybook standalone: V8 accepts the code cache of the build, with and without the flag of the command', async (t) => {
+  const program = `import('./code-cache.js').then(({ loadCached }) => process.stdout.write(String(loadCached()?.script.cachedDataRejected)))`;
+  for (const flags of [['--max-semi-space-size=8'], []]) {
+    t.equal(execFileSync(process.execPath, [...flags, '-e', program], { cwd: dirname(daybookCommand), env: {}, encoding: 'utf8' }), 'false');
+  }
 });
