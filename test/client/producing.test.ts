@@ -141,3 +141,33 @@ t.test('names and places of producers: taken → refused with the reason; a name
   while (texts.length < 5) texts.push((await reader.receive())?.text);
   t.same(texts, ['1', '2', 'row 1', 'row 2', 'row 3']);
 });
+
+t.test('batch receipts → every send resolves to the id that consumers see, for any batch size and with partitions', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  const client = new Client(`http://${base}`);
+  t.teardown(() => client.close());
+  await client.admin.call('PUT', '/admin/v2/persistent/public/default/spread/partitions', 3);
+  for (const topic of ['plain', 'spread']) {
+    const consumer = client.consumer(topic, 's');
+    await consumer.ready();
+    const producer = client.producer(topic);
+    // Entry ids from 128 on take another byte, which shifts the rest of the id.
+    for (const [count, perKey] of [
+      [2, 0],
+      [127, 0],
+      [128, 0],
+      [1200, 3],
+      [129, 0],
+    ] as const) {
+      const options = (i: number) => (perKey === 0 ? {} : { key: String(Math.floor(i / perKey) % 4) });
+      const ids = await Promise.all(Array.from({ length: count }, (_, i) => producer.send(String(i), options(i))));
+      const seen: string[] = [];
+      for (let i = 0; i < count; i++) {
+        const message = (await consumer.receive()) as ConsumerMessage;
+        seen[Number(message.text)] = message.id;
+        void message.ack();
+      }
+      t.equal(ids.join(), seen.join(), `${count} messages on ${topic}`);
+    }
+  }
+});

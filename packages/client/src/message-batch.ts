@@ -12,10 +12,19 @@ export interface Answer {
   result: string;
   messageId?: string;
   errorMsg?: string;
+  /** Set if it stands for a whole batch. `messageId` is then that of the first message. */
+  count?: number;
 }
 
-/** Who waits for a message to be stored. */
-export interface Sender {
+/** Who waits for a message to be stored. A promise's bare `resolve` halves what the garbage collector keeps per message. */
+export type Sender = SenderObject | ((outcome: string | Promise<never>) => void);
+
+export function rejectSender(sender: Sender, error: Error): void {
+  if (typeof sender === 'function') sender(Promise.reject(error));
+  else sender.reject(error);
+}
+
+interface SenderObject {
   /** A resend could store the message twice in its transaction, so the send fails instead. */
   readonly isTransactional?: boolean;
   resolve(messageId: string): void;
@@ -64,7 +73,8 @@ export class MessageBatch {
   readonly senders: Sender[] = [];
   readonly #payloads: Uint8Array[] = [];
   #list = '';
-  #plain = '';
+  /** Messages of `#plainSize` bytes without members, which are not in the list yet. */
+  #plainCount = 0;
   #plainSize = -1;
   #payloadBytes = 0;
   #lastSequenceId = Number.NaN;
@@ -85,11 +95,11 @@ export class MessageBatch {
     this.#lastSequenceId = sequenceId;
     const size = payload.length;
     // Most are like the one before.
-    if (own !== '' || members !== '') this.#list += `${this.#separator}{"size":${size}${own}${members}}`;
+    if (own === '' && members === '' && size === this.#plainSize) this.#plainCount++;
     else {
-      if (size !== this.#plainSize) this.#plain = `,{"size":${size}}`;
+      this.#listPlain();
+      this.#list += `${this.#separator}{"size":${size}${own}${members}}`;
       this.#plainSize = size;
-      this.#list += this.#plain;
     }
     this.#payloads.push(payload);
     this.#payloadBytes += payload.length;
@@ -97,11 +107,17 @@ export class MessageBatch {
     this.senders.push(sender);
   }
 
+  #listPlain(): void {
+    if (this.#plainCount > 0) this.#list += `,{"size":${this.#plainSize}}`.repeat(this.#plainCount);
+    this.#plainCount = 0;
+  }
+
   get #separator(): string {
     return this.#list === '' ? '[' : ',';
   }
 
   toFrame(): Uint8Array {
+    this.#listPlain();
     const list = encoder.encode(`${this.#list}]`);
     const frame = new Uint8Array(sizeBytes + list.length + this.#payloadBytes);
     new DataView(frame.buffer).setUint32(0, list.length);

@@ -1,9 +1,10 @@
+import { batchIds } from './batch-ids.js';
 import type { Brokers } from './brokers.js';
 import { Connection, randomName } from './connection.js';
 import { endOfTurn } from './end-of-turn.js';
 import { badArgument, ClientError } from './errors.js';
 import type { TaggedSendOptions } from './message-batch.js';
-import { type Answer, bytesOf, bytesWith, failureOf, jsonBytesOf, MessageBatch, membersOf, type Sender } from './message-batch.js';
+import { type Answer, bytesOf, bytesWith, failureOf, jsonBytesOf, MessageBatch, membersOf, rejectSender, type Sender } from './message-batch.js';
 import { checkOptions } from './options.js';
 import { schemaVersionOf } from './schema-version.js';
 import { refusesBinaryFrames, TextPublisher } from './text-frames.js';
@@ -82,6 +83,8 @@ export class Producer<T = Payload> {
       messageRoutingMode: options.routing ?? 'RoundRobinPartition',
       // Calls have limits of their own.
       sendTimeoutMillis: 0,
+      // Older brokers ignore this and send a receipt per message.
+      batchReceipts: true,
     };
     this.#connection = new Connection(brokers, {
       name: `producer of ${topic}`,
@@ -124,7 +127,7 @@ export class Producer<T = Payload> {
       options.signal?.throwIfAborted();
       const bytes = this.#bytesOf(payload);
       const stored = new Promise<string>((resolve, reject) =>
-        this.#add(bytes, options, { resolve, reject, isTransactional: options.txnId !== undefined }),
+        this.#add(bytes, options, options.txnId === undefined ? resolve : { resolve, reject, isTransactional: true }),
       );
       if (options.timeoutMs === undefined && options.signal === undefined) return stored;
       return within(stored, options, () => this.#timeoutText(options.timeoutMs));
@@ -292,17 +295,26 @@ export class Producer<T = Payload> {
     const frame = this.#frames.shift();
     if (frame === undefined) return;
     this.#sentCount--;
-    for (let index = 0; index < frame.senders.length; index++) {
-      const sender = frame.senders[index] as Sender;
-      const answer = Array.isArray(answers) ? answers[index] : answers;
-      if (answer?.result !== 'ok') sender.reject(failureOf(answer ?? { result: 'no answer' }));
-      else if (frame.sentCount > 1 && sender.isTransactional)
-        sender.reject(new ClientError('SEND_FAILED', 'the connection was lost during a transactional send'));
-      else if (frame.sentCount === 1 && !this.#hasOwnSequence && answer.messageId?.startsWith(storedBefore)) sender.reject(this.#nameTaken());
-      else sender.resolve(answer.messageId ?? '');
+    for (let index = 0, place = 0; place < frame.senders.length; index++) {
+      const answer = (Array.isArray(answers) ? answers[index] : answers) ?? { result: 'no answer' };
+      const { messageId = '', count = 1 } = answer;
+      const failure = this.#failureIn(answer, frame);
+      for (const id of count > 1 ? batchIds(messageId, count) : [messageId]) {
+        const sender = frame.senders[place++] as Sender;
+        if (failure !== undefined) rejectSender(sender, failure);
+        else if (typeof sender === 'function') sender(id);
+        else if (frame.sentCount > 1 && sender.isTransactional)
+          sender.reject(new ClientError('SEND_FAILED', 'the connection was lost during a transactional send'));
+        else sender.resolve(id);
+      }
     }
     this.#settled(frame);
     this.#flush();
+  }
+
+  #failureIn(answer: Answer, { sentCount }: Frame): ClientError | undefined {
+    if (answer.result !== 'ok') return failureOf(answer);
+    return sentCount === 1 && !this.#hasOwnSequence && answer.messageId?.startsWith(storedBefore) ? this.#nameTaken() : undefined;
   }
 
   /** The broker took a message for one it has, and this producer never sent it before. */
@@ -334,7 +346,7 @@ export class Producer<T = Payload> {
     if (this.#batch.senders.length > 0) this.#seal();
     this.#sentCount = 0;
     for (const frame of this.#frames.splice(0)) {
-      for (const { reject } of frame.senders) reject(error);
+      for (const sender of frame.senders) rejectSender(sender, error);
       this.#settled(frame);
     }
     clearTimeout(this.#timer);
@@ -362,7 +374,7 @@ export class Producer<T = Payload> {
     if (this.#batch.senders.length > 0 && this.#batchDeadlineMs <= nowMs) this.#seal();
     const error = new ClientError('TIMEOUT', this.#timeoutText(this.#brokers.timeoutMs));
     for (const frame of this.#frames.filter(({ deadlineMs, senders }) => deadlineMs <= nowMs && senders.length > 0)) {
-      for (const { reject } of frame.senders) reject(error);
+      for (const sender of frame.senders) rejectSender(sender, error);
       frame.senders = [];
       // On the socket it keeps its place until the answer comes.
       if (this.#frames.indexOf(frame) >= this.#sentCount) this.#drop(frame);

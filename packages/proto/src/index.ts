@@ -56,7 +56,7 @@ export { JsonSyntaxError, type LiteralJson, NumberText, parseLiteralJson, unesca
 export * from './managed-ledger-records.js';
 export { masterKey, masterKeyBytes } from './master-key.js';
 export { type BatchedMessage, batchIn, batchMessagesMax, joinBatch, type SingleMessageMetadata, splitBatch } from './message/batch.js';
-export { batchedBytesMax, encodeSharedBatch } from './message/batch-encoder.js';
+export { batchedBytesMax, encodeSharedBatch, encodeSharedPlainBatch, plainBatchBytesMax } from './message/batch-encoder.js';
 export { MessageEncoder, type OutgoingMessage } from './message/encoder.js';
 export { type Compression, compressionNumbers, type EncryptionKey, type KeyValue, type MessageMetadata } from './message/metadata.js';
 export {

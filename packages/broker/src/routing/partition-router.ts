@@ -57,6 +57,12 @@ export class PartitionRouter {
     return indexes;
   }
 
+  /** As {@link routeList} for messages without a key that count on from this id. Undefined if they might not stay together. */
+  routeTogether(firstSequenceId: bigint, partitions: number): number | undefined {
+    const maySpread = firstSequenceId < clockSequenceIdMin || this.#earlierCounts().some(({ lastSequenceId }) => firstSequenceId <= lastSequenceId);
+    return maySpread ? undefined : this.routeList([{ ownSequenceId: firstSequenceId }], partitions)[0];
+  }
+
   #indexOf(key: string | undefined, sequenceId: bigint | undefined, partitions: number): number {
     const { isRoundRobin, hashingScheme } = this.#parameters;
     const staysOnOnePartition = key === undefined && !isRoundRobin;

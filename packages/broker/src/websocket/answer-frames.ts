@@ -48,6 +48,11 @@ export function listedStoredAnswer(messageId: string, context: string | undefine
     : `{"result":"ok","messageId":"${messageId}","context":${jsonContext(context)}}`;
 }
 
+/** For `count` consecutive messages of a list, whose ids differ from the first only in the batch index. */
+export function batchStoredAnswer(firstMessageId: string, count: number): string {
+  return `{"result":"ok","messageId":"${firstMessageId}","count":${count}}`;
+}
+
 export function listedErrorAnswer({ code, text, context }: PublishRefusal): string {
   const echoed = context === undefined ? '' : `,"context":${jsonContext(context)}`;
   return `{"result":"send-error:${code}","errorMsg":${jsonText(text)}${echoed}}`;

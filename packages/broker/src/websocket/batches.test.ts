@@ -208,3 +208,15 @@ t.test('it is not known whether a list was stored → the socket is closed, so t
   await consumer.settled();
   t.same(consumer.frames, []);
 });
+
+t.test('batchReceipts → one result for consecutive messages of an entry; contexts and refusals keep their own', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  const producer = await TestClient.open(base, `producer/${topic}?batchReceipts=true`);
+  const results = async (...messages: object[]): Promise<unknown[]> => {
+    producer.send(messages.map((members) => ({ payload: '', ...members })));
+    return (await answers(producer)).map((answer) => ('count' in answer ? answer.count : (answer.context ?? answer.result)));
+  };
+  t.same(await results({}, {}, {}, { key: 'a' }, { key: 'b' }, { key: 'b' }), [3, 'ok', 2]);
+  t.same(await results({}, { payload: '*' }, {}), ['ok', 'send-error:7', 'ok']);
+  t.same(await results({}, { context: 'mine' }), ['ok', 'mine']);
+});

@@ -245,6 +245,8 @@ export class FrameReader {
   #unmask(from: number, to: number): void {
     const bytes = this.#bytes;
     const key = this.#key;
+    // The mask of `@daybook/client` in Node.js.
+    if (key === 0) return;
     let at = from;
     let phase = this.#phase;
     if (to - from >= 64 && isLittleEndian) {

@@ -7,7 +7,7 @@ import { type PublishRefusal, readListedMessage } from './producer-frame.js';
 export type ListedMessage = PublishRequest | PublishRefusal;
 
 /** Messages, bytes and JSON values in the list of a binary frame: reading more would hold up everybody else. */
-const messagesMax = 5_000;
+export const messagesMax = 5_000;
 const listBytesMax = 1024 * 1024;
 const valuesMax = 40_000;
 const sizeBytes = 4;
@@ -54,12 +54,14 @@ export function readBinaryList(frame: Buffer, nowMs: number): readonly ListedMes
   const list = listOf(frame.subarray(sizeBytes, listEnd));
   if (!Array.isArray(list)) return unreadable(list);
   const messages: ListedMessage[] = [];
+  // Views of a plain array are cheaper than those of a Buffer.
+  const bytes = new Uint8Array(frame.buffer, frame.byteOffset, frame.length);
   let at = listEnd;
   for (const members of list as unknown[]) {
     const size = (members as { size?: unknown } | null)?.size;
     if (typeof size !== 'number' || !Number.isInteger(size) || size < 0)
       return unreadable('each message of a binary frame requires the "size" of its payload');
-    messages.push(messageOf(members as object, frame.subarray(at, at + size), nowMs));
+    messages.push(messageOf(members as object, bytes.subarray(at, at + size), nowMs));
     at += size;
   }
   if (at !== frame.length) return unreadable(`the payload sizes add up to ${at - listEnd} bytes, but ${frame.length - listEnd} were received`);

@@ -1,5 +1,5 @@
 import { type EntryId, type LedgerId, messageIdText, type Position } from '@daybook/proto';
-import { errorAnswer, listedErrorAnswer, listedStoredAnswer, storedAnswer } from './answer-frames.js';
+import { batchStoredAnswer, errorAnswer, listedErrorAnswer, listedStoredAnswer, storedAnswer } from './answer-frames.js';
 import type { PublishRefusal } from './producer-frame.js';
 
 /** Which messages of a list an entry holds, by their places. */
@@ -15,9 +15,11 @@ export type Echo = string | undefined | ListPart;
 export class ListAnswer {
   readonly #contexts: readonly (string | undefined)[];
   readonly #answers: string[];
+  readonly #hasBatchReceipts: boolean;
   #missingCount: number;
 
-  constructor(contexts: readonly (string | undefined)[]) {
+  constructor(contexts: readonly (string | undefined)[], hasBatchReceipts = false) {
+    this.#hasBatchReceipts = hasBatchReceipts && contexts.every((context) => context === undefined);
     this.#contexts = contexts;
     this.#answers = new Array(contexts.length).fill('');
     this.#missingCount = contexts.length;
@@ -25,7 +27,7 @@ export class ListAnswer {
 
   /** Undefined while an answer is missing. */
   get frame(): string | undefined {
-    return this.#missingCount === 0 ? `[${this.#answers.join(',')}]` : undefined;
+    return this.#missingCount === 0 ? `[${this.#answers.filter((answer) => answer !== '').join(',')}]` : undefined;
   }
 
   refuse(place: number, refusal: PublishRefusal): void {
@@ -35,6 +37,12 @@ export class ListAnswer {
   /** The messages at these places are in one entry, in this order. */
   stored(places: readonly number[], { ledgerId, entryId }: Position, partition: number): void {
     const isBatch = places.length > 1 && entryId >= 0;
+    const first = places[0] as number;
+    if (isBatch && this.#hasBatchReceipts && places.at(-1) === first + places.length - 1) {
+      this.#answers[first] = batchStoredAnswer(messageIdText(ledgerId, entryId, partition, 0, places.length), places.length);
+      this.#missingCount -= places.length;
+      return;
+    }
     for (const [index, place] of places.entries()) {
       const id = messageIdText(ledgerId, entryId, partition, isBatch ? index : -1, isBatch ? places.length : 0);
       this.#answer(place, listedStoredAnswer(id, this.#contexts[place]));

@@ -1,4 +1,12 @@
-import { type EntryId, encodeSharedBatch, inTransaction, type LedgerId, messageMetadataBytesMax } from '@daybook/proto';
+import {
+  type EntryId,
+  encodeSharedBatch,
+  encodeSharedPlainBatch,
+  inTransaction,
+  type LedgerId,
+  messageMetadataBytesMax,
+  plainBatchBytesMax,
+} from '@daybook/proto';
 import { factsIn } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
 import { transactionIdFault, transactionIdParts } from '../contract/transactions.js';
@@ -12,6 +20,7 @@ import type { Opening } from '../routing/routes.js';
 import type { Ending } from '../routing/topic-owner.js';
 import type { WebSocketLimits } from './limits.js';
 import { isMessageList, type ListedMessage, readBinaryList, readTextList } from './message-list.js';
+import { type PlainList, scanPlainList } from './plain-list.js';
 import { type Echo, ListAnswer, ProducerAnswers } from './producer-answers.js';
 import { contextAtEnd, type PublishRefusal, readProducerFrame } from './producer-frame.js';
 import { closeWith, type SessionParts } from './session-parts.js';
@@ -72,7 +81,8 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   }
 
   binaryMessage(data: Buffer): void {
-    this.#publishList(readBinaryList(data, this.#options.clock.wallMs()));
+    const plain = scanPlainList(data);
+    if (plain === undefined || !this.#publishPlain(plain)) this.#publishList(readBinaryList(data, this.#options.clock.wallMs()));
   }
 
   tooLargeMessage(message: TooLargeMessage): void {
@@ -138,10 +148,35 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     return refusal;
   }
 
+  /** False, with nothing published, unless all messages are new and fit into one entry. */
+  #publishPlain(list: PlainList): boolean {
+    const { clock, parameters } = this.#options;
+    const sequenceId = BigInt(list.firstSequenceId);
+    const index = this.#router === undefined ? 0 : this.#router.routeTogether(sequenceId, this.#producer.partitionsCount);
+    if (index === undefined) return false;
+    const partition = this.#producer.partition(index);
+    const { producer } = partition;
+    const fits = list.largestSize <= producer.payloadBytesMax && plainBatchBytesMax(list) <= this.#batchBytesMax(partition);
+    if (!fits || producer.isDuplicate(sequenceId)) return false;
+    const { producerName } = producer;
+    const publishTimeMs = clock.wallMs();
+    const messagesInBatch = list.sizes.length;
+    const highestSequenceId = partition.nextSequenceId(sequenceId + BigInt(messagesInBatch - 1));
+    const entry = encodeSharedPlainBatch(producerName, { ...list, publishTimeMs, schemaVersion: parameters.schemaVersion });
+    const answer = new ListAnswer(new Array(messagesInBatch), parameters.hasBatchReceipts);
+    this.#answers.begin(answer);
+    const facts = { producerName, sequenceId, highestSequenceId, publishTimeMs, partitionKey: undefined, messagesInBatch };
+    producer.publish(entry, facts, { list: answer, places: list.sizes.map((_, place) => place) }, entry.length);
+    return true;
+  }
+
   /** Several messages of one frame: those that may share an entry do, and one that is refused concerns no other. */
   #publishList(list: readonly ListedMessage[] | PublishRefusal): void {
     if ('code' in list) return void this.#answers.refuseList(list);
-    const answer = new ListAnswer(list.map(({ context }) => context));
+    const answer = new ListAnswer(
+      list.map(({ context }) => context),
+      this.#options.parameters.hasBatchReceipts,
+    );
     this.#answers.begin(answer);
     const indexes = this.#router?.routeList(
       list.map((message) => ('code' in message ? {} : message)),
@@ -165,7 +200,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   }
 
   #publishShare(share: readonly PublishRequest[], partition: Partition<Echo>, answer: ListAnswer): void {
-    const { clock, parameters, broker, limits } = this.#options;
+    const { clock } = this.#options;
     const { producer } = partition;
     const nowMs = clock.wallMs();
     const taken = share.filter((message) => {
@@ -175,10 +210,14 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
       return refusal === undefined;
     });
     const isDuplicate = ({ sequenceId }: PublishRequest) => producer.isDuplicate(sequenceId);
+    for (const messages of groupIntoEntries(taken, this.#batchBytesMax(partition), isDuplicate)) this.#publishListed(messages, partition, answer);
+  }
+
+  #batchBytesMax({ producer }: Partition<Echo>): number {
+    const { parameters, broker, limits } = this.#options;
     // Clients encrypt message by message.
     const mayBatch = parameters.encryptionKeys === undefined && broker.features.supports('batches');
-    const bytesMax = mayBatch ? Math.min(limits.messageBytesMax, producer.batchBytesMax) : 0;
-    for (const messages of groupIntoEntries(taken, bytesMax, isDuplicate)) this.#publishListed(messages, partition, answer);
+    return mayBatch ? Math.min(limits.messageBytesMax, producer.batchBytesMax) : 0;
   }
 
   #publishListed(messages: readonly PublishRequest[], partition: Partition<Echo>, answer: ListAnswer): void {

@@ -35,6 +35,8 @@ export interface ProducerParameters {
   sendTimeoutMs: number;
   /** Of messages that do not say their own. */
   schemaVersion?: Uint8Array | undefined;
+  /** One receipt may stand for all messages of a batch. */
+  hasBatchReceipts?: boolean;
   /** How a message's key chooses its partition. */
   hashingScheme: 'JavaStringHash' | 'Murmur3_32Hash';
   /** Messages without a key go to each partition in turn, else all to one. */
@@ -187,6 +189,7 @@ function producerParameters(query: Query): ProducerParameters {
     encryptionKeys,
     sendTimeoutMs,
     schemaVersion: query.has('schemaVersion') ? schemaVersionBytes(long(query, 'schemaVersion')) : undefined,
+    ...(bool(query, 'batchReceipts') && { hasBatchReceipts: true }),
     hashingScheme,
     isRoundRobin: routing === 'RoundRobinPartition',
   };

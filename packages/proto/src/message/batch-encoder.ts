@@ -24,16 +24,67 @@ export function batchedBytesMax({ properties, key, payload }: OutgoingMessage): 
 export function encodeSharedBatch(producerName: string, messages: readonly OutgoingMessage[]): Buffer {
   const first = messages[0] as OutgoingMessage;
   const last = messages.at(-1) as OutgoingMessage;
+  let bytesMax = 0;
+  for (const message of messages) bytesMax += batchedBytesMax(message);
+  return encodeEntry({ producerName, first, count: messages.length, highestSequenceId: last.sequenceId }, bytesMax, (target, start) => {
+    let end = start;
+    for (const message of messages) end = writeMessage(target, end, message);
+    return end;
+  });
+}
+
+/** Messages with consecutive sequence ids and no metadata of their own. */
+interface PlainBatch extends Pick<OutgoingMessage, 'publishTimeMs' | 'schemaVersion'> {
+  readonly firstSequenceId: number;
+  readonly sizes: readonly number[];
+  /** One after another. */
+  readonly payloads: Uint8Array;
+}
+
+/** The sum of {@link batchedBytesMax} over its messages. */
+export function plainBatchBytesMax({ sizes, payloads }: Pick<PlainBatch, 'sizes' | 'payloads'>): number {
+  return sizes.length * numbersBytesMax + payloads.length;
+}
+
+/** The same entry as {@link encodeSharedBatch} writes, without allocating per message. */
+export function encodeSharedPlainBatch(producerName: string, batch: PlainBatch): Buffer {
+  const { firstSequenceId, sizes, payloads, publishTimeMs, schemaVersion } = batch;
+  const first = { sequenceId: firstSequenceId, publishTimeMs, schemaVersion };
+  const bytesMax = plainBatchBytesMax(batch);
+  return encodeEntry(
+    { producerName, first, count: sizes.length, highestSequenceId: firstSequenceId + sizes.length - 1 },
+    bytesMax,
+    (target, start) => {
+      // Copying within one buffer needs no views, so the payloads start at its end and move forward.
+      let from = start + bytesMax - payloads.length;
+      target.set(payloads, from);
+      let end = start;
+      for (let index = 0; index < sizes.length; index++) {
+        const size = sizes[index] as number;
+        target[end + 4] = 0x18;
+        let at = writeVarint(target, end + 5, size);
+        target[at] = 0x40;
+        at = writeVarint(target, at + 1, firstSequenceId + index);
+        writeUint32(target, end, at - end - 4);
+        target.copyWithin(at, from, from + size);
+        from += size;
+        end = at + size;
+      }
+      return end;
+    },
+  );
+}
+
+function encodeEntry(own: OwnMetadata, messagesBytesMax: number, writeMessages: (target: Buffer, start: number) => number): Buffer {
+  const { producerName, first } = own;
   // How long the batch's own metadata are is known when they are written, so they are written behind the messages first.
   const ownBytesMax =
     numbersBytesMax + textBytesMax(producerName) + (first.key === undefined ? 0 : textBytesMax(first.key)) + (first.schemaVersion?.length ?? 0);
   const start = headBytes + ownBytesMax;
-  let bytesMax = start + ownBytesMax;
-  for (const message of messages) bytesMax += batchedBytesMax(message);
+  const bytesMax = start + messagesBytesMax + ownBytesMax;
   if (bytesMax > shared.length) shared = Buffer.allocUnsafe(bytesMax);
-  let end = start;
-  for (const message of messages) end = writeMessage(shared, end, message);
-  const ownBytes = writeOwn(shared, end, { producerName, first, count: messages.length, highestSequenceId: last.sequenceId }) - end;
+  const end = writeMessages(shared, start);
+  const ownBytes = writeOwn(shared, end, own) - end;
   shared.copyWithin(start - ownBytes, end, end + ownBytes);
   const entry = shared.subarray(start - ownBytes - headBytes, end);
   finishMessage(entry, 0, ownBytes);
@@ -42,7 +93,7 @@ export function encodeSharedBatch(producerName: string, messages: readonly Outgo
 
 interface OwnMetadata {
   readonly producerName: string;
-  readonly first: OutgoingMessage;
+  readonly first: Omit<OutgoingMessage, 'payload'>;
   readonly count: number;
   readonly highestSequenceId: number | bigint;
 }
