@@ -210,6 +210,7 @@ export class Books {
 
   /** The consumer has left. Its negatively acknowledged messages keep their delay. */
   disown(consumer: Consumer): void {
+    if (consumer.waitingCount === 0) return;
     for (const { redelivery } of this.#levels) redelivery.disown(consumer);
   }
 

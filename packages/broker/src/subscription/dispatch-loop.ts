@@ -153,7 +153,8 @@ export class DispatchLoop {
     if (this.#isClosed || !this.reader.canRead) return;
     if (this.#parts.log.terminatedAt !== undefined && this.#parts.cursor.backlog === 0)
       for (const { session } of this.#consumers) session.reachedEnd?.();
-    const roomCount = Math.ceil(this.#allow(this.#dispatcher?.roomCount ?? 0) / this.#deliveries.messagesPerEntry);
+    const { messagesPerEntry } = this.#deliveries;
+    const roomCount = Math.ceil(this.#allow(this.#dispatcher?.countRoom(this.reader.entriesMax * messagesPerEntry) ?? 0) / messagesPerEntry);
     if (roomCount === 0) return;
     if (this.delayed.nextDueMs !== undefined) {
       this.delayed.release(this.#books.redelivery.readyCount);

@@ -15,8 +15,8 @@ export interface Dispatcher {
   add(consumer: Consumer): void;
   /** The place is free at once. */
   remove(consumer: Consumer): void;
-  /** How many messages could go out now to all consumers together. */
-  readonly roomCount: number;
+  /** How many messages could go out now to all consumers together. Counting may stop at `enough`. */
+  countRoom(enough: number): number;
   /** The consumer for this message: one with `roomCount` > 0. `later`: it has to wait, and those behind it need not. Undefined: nobody has room. */
   next(message: ReadEntry): Consumer | 'later' | undefined;
   /** What has to go out again, in the order that this type keeps. */

@@ -27,7 +27,7 @@ export class ExclusiveDispatcher implements Dispatcher {
     if (this.#consumers[0] === consumer) this.#consumers = [];
   }
 
-  get roomCount(): number {
+  countRoom(): number {
     return this.#consumers[0]?.roomCount ?? 0;
   }
 

@@ -40,12 +40,12 @@ export class FailoverDispatcher implements Dispatcher {
     return this.#former !== undefined && this.#former.heldCount > 0 ? this.#former : undefined;
   }
 
-  get roomCount(): number {
+  countRoom(): number {
     return this.handingOver === undefined ? (this.#active?.roomCount ?? 0) : 0;
   }
 
   next(): Consumer | undefined {
-    return this.roomCount > 0 ? this.#active : undefined;
+    return this.countRoom() > 0 ? this.#active : undefined;
   }
 
   #become(consumers: readonly Consumer[]): void {

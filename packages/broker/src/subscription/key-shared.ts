@@ -15,13 +15,15 @@ export class KeySharedDispatcher implements Dispatcher {
   readonly ready: KeySlots<Consumer>;
   /** With a number that stays the same as long as the consumer does, and when it comes back under its name. */
   readonly #shares = new Map<Consumer, number>();
+  #consumers: readonly Consumer[] | undefined;
 
   constructor(nowMs: () => number) {
     this.ready = new KeySlots((slot) => this.#ownerOf(slot), nowMs);
   }
 
   get consumers(): readonly Consumer[] {
-    return [...this.#shares.keys()];
+    this.#consumers ??= [...this.#shares.keys()];
+    return this.#consumers;
   }
 
   add(consumer: Consumer): void {
@@ -38,16 +40,21 @@ export class KeySharedDispatcher implements Dispatcher {
     let share = murmur3(Buffer.from(consumer.consumerName));
     while (taken.has(share)) share++;
     this.#shares.set(consumer, share);
+    this.#consumers = undefined;
     this.ready.reassign();
   }
 
   remove(consumer: Consumer): void {
+    this.#consumers = undefined;
     if (this.#shares.delete(consumer)) this.ready.reassign();
   }
 
-  get roomCount(): number {
+  countRoom(enough: number): number {
     let total = 0;
-    for (const consumer of this.#shares.keys()) total += consumer.roomCount;
+    for (const consumer of this.#shares.keys()) {
+      total += consumer.roomCount;
+      if (total >= enough) break;
+    }
     return total;
   }
 

@@ -94,3 +94,19 @@ t.test('position map: set, overwritten, deleted, over several ledgers → as a m
   map.clear();
   t.same([map.size, map.get(at(4, 4))], [0, undefined]);
 });
+
+t.test('pending acks: messages change hands between departures → each holder returns exactly what it holds', async (t) => {
+  const pending = new PendingAcks<string>();
+  give(pending, 'a', undefined, 0, 1);
+  give(pending, 'b', undefined, 2, 3, 4);
+  give(pending, 'c', undefined, 5, 6, 7, 8, 9);
+  t.same(pending.removeAllOf('a'), [at(0), at(1)]);
+  pending.remove(at(2));
+  pending.remove(at(3));
+  give(pending, 'b', undefined, 2, 0);
+  give(pending, 'c', undefined, 3);
+  t.same(pending.removeAllOf('b'), [at(0), at(2), at(4)]);
+  for (const entry of [5, 6, 7, 8, 9]) pending.remove(at(entry));
+  give(pending, 'c', undefined, 1);
+  t.same(pending.removeAllOf('c'), [at(1), at(3)]);
+});

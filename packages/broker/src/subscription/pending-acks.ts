@@ -26,6 +26,12 @@ const emptyHandoutsMin = 64;
 export class PendingAcks<Holder> {
   readonly #held = new PositionMap<Handout<Holder>>();
   readonly #deadlines = new Map<Holder, Deadlines<Holder>>();
+  /**
+   * Lets many holders leave for the price of one scan. It may list positions that have moved on, and is dropped after as
+   * many changes as the scan had steps, so that steady delivery does not pay for it.
+   */
+  #byHolder: Map<Holder, Position[]> | undefined;
+  #indexChangesLeft = 0;
 
   get count(): number {
     return this.#held.size;
@@ -57,6 +63,8 @@ export class PendingAcks<Holder> {
 
   add(position: Position, handout: Handout<Holder>): void {
     this.#held.set(position, handout);
+    this.#index(position, handout);
+    this.#ageIndex();
     handout.outstandingCount++;
     if (handout.deadlineMs !== undefined) handout.positions.push(position);
   }
@@ -65,6 +73,7 @@ export class PendingAcks<Holder> {
   remove(position: Position): Holder | undefined {
     const handout = this.#held.delete(position);
     if (handout === undefined) return undefined;
+    this.#ageIndex();
     handout.outstandingCount--;
     if (handout.deadlineMs !== undefined) this.#tidy(handout);
     return handout.holder;
@@ -76,11 +85,24 @@ export class PendingAcks<Holder> {
 
   /** In position order. */
   heldBy(holder: Holder): Position[] {
-    const positions: Position[] = [];
-    this.#held.forEach((position, handout) => {
-      if (handout.holder === holder) positions.push(position);
-    });
-    return positions.sort(comparePositions);
+    if (this.count === 0) return [];
+    if (this.#byHolder === undefined) {
+      this.#byHolder = new Map();
+      this.#indexChangesLeft = this.count;
+      this.#held.forEach((position, handout) => void this.#index(position, handout));
+    }
+    const held = (this.#byHolder.get(holder) ?? []).filter((position) => this.holderOf(position) === holder).sort(comparePositions);
+    return held.filter((position, at) => at === 0 || comparePositions(position, held[at - 1] as Position) !== 0);
+  }
+
+  #index(position: Position, { holder }: Handout<Holder>): void {
+    const positions = this.#byHolder?.get(holder);
+    if (positions === undefined) this.#byHolder?.set(holder, [position]);
+    else positions.push(position);
+  }
+
+  #ageIndex(): void {
+    if (this.#byHolder !== undefined && --this.#indexChangesLeft <= 0) this.#byHolder = undefined;
   }
 
   /** Takes back everything a holder has, in position order. */
@@ -88,6 +110,7 @@ export class PendingAcks<Holder> {
     const positions = this.heldBy(holder);
     for (const position of positions) this.#held.delete(position);
     this.#deadlines.delete(holder);
+    this.#byHolder?.delete(holder);
     return positions;
   }
 

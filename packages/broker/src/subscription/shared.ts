@@ -21,16 +21,19 @@ export class SharedDispatcher implements Dispatcher {
   readonly ready = new ReadyQueue();
   readonly activeConsumer = undefined;
   readonly #levels: Level[] = [];
+  #consumers: readonly Consumer[] | undefined;
   /** The consumer of each chunked message in progress, by uuid: it needs all chunks. */
   readonly #chunked = new Map<string, Consumer>();
   /** The next entry is a chunk for this consumer, so nothing is read until it has room. */
   #awaited: Consumer | undefined;
 
   get consumers(): readonly Consumer[] {
-    return this.#levels.flatMap((level) => level.consumers);
+    this.#consumers ??= ([] as Consumer[]).concat(...this.#levels.map((level) => level.consumers));
+    return this.#consumers;
   }
 
   add(consumer: Consumer): void {
+    this.#consumers = undefined;
     const { priorityLevel } = consumer;
     let index = 0;
     while (index < this.#levels.length && this.#levels[index]!.priorityLevel < priorityLevel) index++;
@@ -40,6 +43,7 @@ export class SharedDispatcher implements Dispatcher {
   }
 
   remove(consumer: Consumer): void {
+    this.#consumers = undefined;
     if (this.#awaited === consumer) this.#awaited = undefined;
     for (const [uuid, owner] of this.#chunked) if (owner === consumer) this.#chunked.delete(uuid);
     const index = this.#levels.findIndex((level) => level.consumers.includes(consumer));
@@ -52,10 +56,12 @@ export class SharedDispatcher implements Dispatcher {
     if (level.consumers.length === 0) this.#levels.splice(index, 1);
   }
 
-  get roomCount(): number {
+  countRoom(enough: number): number {
     if (this.#awaited?.roomCount === 0) return 0;
     let total = 0;
-    for (const level of this.#levels) for (const consumer of level.consumers) total += consumer.roomCount;
+    for (const { consumers, nextIndex } of this.#levels) {
+      for (let i = 0; i < consumers.length && total < enough; i++) total += consumers[(nextIndex + i) % consumers.length]!.roomCount;
+    }
     return total;
   }
 

@@ -71,7 +71,7 @@ export class ExclusiveAccess {
 
   /** A producer has gone. */
   left(producer: Producer): void {
-    if (this.#turn === undefined ? this.#parts.producers().length === 0 : this.#turn.producer === producer) this.#free();
+    if (this.#turn === undefined ? this.#waiting.length > 0 && this.#parts.producers().length === 0 : this.#turn.producer === producer) this.#free();
   }
 
   /** The topic is served no more. */

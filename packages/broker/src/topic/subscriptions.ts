@@ -236,7 +236,7 @@ export class Subscriptions implements SubscriptionHost {
   #checkPlace({ type }: SubscribeOptions, existing: Subscription | undefined): void {
     const { subscriptionTypes, consumersMax, consumersPerSubscriptionMax } = this.limits;
     if (!subscriptionTypes.includes(type)) throw topicErrors.TYPE_DISABLED(this.#topic.full, type, subscriptionTypes.join(', '));
-    if (this.consumersCount >= consumersMax) throw topicErrors.TOO_MANY_CONSUMERS(consumersMax);
+    if (Number.isFinite(consumersMax) && this.consumersCount >= consumersMax) throw topicErrors.TOO_MANY_CONSUMERS(consumersMax);
     if (existing === undefined) this.#checkSubscriptionsCount();
     else if (existing.consumers.length >= consumersPerSubscriptionMax) {
       throw topicErrors.TOO_MANY_CONSUMERS_OF_SUBSCRIPTION(consumersPerSubscriptionMax);

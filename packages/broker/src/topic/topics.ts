@@ -25,6 +25,7 @@ import { topicLimits } from '../policies/topic-limits.js';
 import type { DispatchLimits } from '../subscription/subscription-parts.js';
 import type { RecoveredParticipant } from '../transactions/participant-recovery.js';
 import { recoverParticipant, transactionsKey } from '../transactions/participant-recovery.js';
+import { BundledTopics } from './bundled-topics.js';
 import { GroupRates, type GroupRatesParts } from './group-rates.js';
 import { IdleBacklogs } from './idle-backlogs.js';
 import { LiveTopic } from './live-topic.js';
@@ -87,7 +88,7 @@ type Entry = OpeningEntry | ServedEntry | { at: 'ending'; ended: Promise<void>; 
 export class ServedTopics implements Topics {
   readonly #parts: ServedTopicsParts;
   readonly #host: TopicHost;
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new BundledTopics<Entry>();
   readonly #tombstones: Tombstones;
   readonly #live: LiveRecords;
   readonly #groupRates: GroupRates;
@@ -442,7 +443,7 @@ export class ServedTopics implements Topics {
     if (name.partition !== undefined && !(await this.#isPartition(name))) throw topicErrors.NOT_FOUND(name.full);
     if (isNew) await this.#checkCreatable(name, creation);
     else if (creation === 'explicit') throw topicErrors.EXISTS();
-    entry.bundle = await ownership.claim(name);
+    this.#entries.assign(name.full, entry, await ownership.claim(name));
     if (name.domain === 'non-persistent') return new LiveTopic(this.#host, name, properties);
     const log = await ledgers.open(
       logName,
@@ -545,12 +546,9 @@ export class ServedTopics implements Topics {
     await done;
   }
 
-  /** With its last topic a whole bundle is free to go elsewhere. Another topic may need it while its own bundle is not known yet. */
+  /** With its last topic a whole bundle is free to go elsewhere. */
   async #releaseUnused(bundle: string | undefined, except: string): Promise<void> {
-    if (bundle === undefined || bundle === '') return;
-    for (const [full, entry] of this.#entries) {
-      if (full !== except && (entry.bundle === bundle || entry.bundle === undefined)) return;
-    }
+    if (bundle === undefined || bundle === '' || this.#entries.isNeeded(bundle, except)) return;
     await this.#parts.ownership.release(bundle);
   }
 }

@@ -298,6 +298,10 @@ export class EntryBits {
     let open: { first: number; last: number } | undefined;
     this.forEachWord((wordIndex, word) => {
       if (out.length > runsMax) return;
+      if (word === 0xffffffff && open?.last === wordIndex * 32 - 1) {
+        open.last += 32;
+        return;
+      }
       for (let bit = 0; bit < 32; bit++) {
         if ((word & (1 << bit)) === 0) continue;
         const id = wordIndex * 32 + bit;

@@ -53,26 +53,38 @@ const emptyWordBytes = 2;
 
 /** As many bitmaps together as fit into an entry. A ledger's bits may go on in the next one; the words before them are empty there. */
 function bitmapsOf(acks: AckSet, bytesMax: number): EntryBitmap[][] {
-  const parts: EntryBitmap[][] = [[]];
+  // Two numbers per word: bigint arithmetic would dominate each flush.
+  const parts: { ledgerId: LedgerId; halves: number[] }[][] = [[]];
   let bytes = 0;
   for (const [ledgerId, bits] of acks.ledgers()) {
-    let words: bigint[] = [];
-    (parts.at(-1) as EntryBitmap[]).push({ ledgerId, words });
+    let halves: number[] = [];
+    parts.at(-1)?.push({ ledgerId, halves });
     bits.forEachWord((wordIndex, word) => {
       const index = Math.floor(wordIndex / 2);
-      if (index >= words.length) {
-        if (bytes + (index - words.length) * emptyWordBytes + wordBytesMax > bytesMax && bytes > 0) {
-          words = [];
-          parts.push([{ ledgerId, words }]);
+      if (index >= halves.length / 2) {
+        if (bytes + (index - halves.length / 2) * emptyWordBytes + wordBytesMax > bytesMax && bytes > 0) {
+          halves = [];
+          parts.push([{ ledgerId, halves }]);
           bytes = 0;
         }
-        bytes += (index - words.length) * emptyWordBytes + wordBytesMax;
-        while (words.length <= index) words.push(0n);
+        bytes += (index - halves.length / 2) * emptyWordBytes + wordBytesMax;
+        while (halves.length / 2 <= index) halves.push(0, 0);
       }
-      words[index] = (words[index] as bigint) | (BigInt(word) << (wordIndex % 2 === 0 ? 0n : 32n));
+      halves[wordIndex] = word | 0;
     });
   }
-  return parts;
+  return parts.map((part) => part.map(({ ledgerId, halves }) => ({ ledgerId, words: joined(halves) })));
+}
+
+function joined(halves: readonly number[]): bigint[] {
+  const view = new DataView(new ArrayBuffer(8));
+  const words: bigint[] = [];
+  for (let at = 0; at < halves.length; at += 2) {
+    view.setInt32(4, halves[at] as number);
+    view.setInt32(0, halves[at + 1] as number);
+    words.push(view.getBigUint64(0));
+  }
+  return words;
 }
 
 /** Throws `PROTO_MANAGED_LEDGER_MALFORMED`, `MANAGED_LEDGER_BAD_CURSOR_STATE`. */
