@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { readdirSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
@@ -18,6 +18,10 @@ export async function dropFromPageCache(folder: string): Promise<void> {
   await writeOutDirtyPages();
   for (const name of readdirSync(folder, { recursive: true })) {
     const path = join(folder, String(name));
-    if (statSync(path).isFile()) await run('dd', [`of=${path}`, 'oflag=nocache', 'conv=notrunc,fdatasync', 'count=0', 'status=none']);
+    if (!statSync(path, { throwIfNoEntry: false })?.isFile()) continue;
+    await run('dd', [`of=${path}`, 'oflag=nocache', 'conv=nocreat,notrunc,fdatasync', 'count=0', 'status=none']).catch((error: unknown) => {
+      // A running server may delete it meanwhile.
+      if (existsSync(path)) throw error;
+    });
   }
 }

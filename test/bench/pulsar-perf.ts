@@ -1,28 +1,12 @@
-// node test/dist/bench/pulsar-perf.js [--only NAME,...] [--turns N] [--seconds N] [--alone] [--pulsar KEY=VALUE]
-// Runs Pulsar's own load generator against both servers in alternating turns. Needs Java and Maven.
-import { execFileSync } from 'node:child_process';
+// Pulsar's own load generator, on the binary protocol. Needs Java.
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
 import { ChildProgram, pause, until } from '../chaos/processes.js';
-import { pulsarHome, type Server, startDaybook, startPulsar } from './servers.js';
+import type { Throughput } from './load.js';
+import type { Turn } from './section.js';
+import { pulsarHome, type Server } from './servers.js';
 
-const { values } = parseArgs({
-  options: {
-    only: { type: 'string' },
-    turns: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '8' },
-    alone: { type: 'boolean' },
-    pulsar: { type: 'string', multiple: true, default: [] },
-  },
-});
-/** Of the warm-up, and of the measurement after it. */
-const phaseMs = Number(values.seconds) * 1000;
-const unthrottled = ['-r', '10000000'];
-
-interface Result {
-  readonly rate: number;
-  readonly cpuUs: number;
-}
+/** With the Java client's default memory limit: pulsar-perf otherwise queues without bound. */
+const unthrottled = ['-r', '10000000', '--memory-limit', '64M'];
 
 async function admin(server: Server, method: string, path: string): Promise<Response> {
   return await fetch(`${server.httpUrl}/admin/v2/persistent/public/default/${path}`, { method, signal: AbortSignal.timeout(60_000) });
@@ -37,7 +21,12 @@ function perf({ serviceUrl }: Server, words: readonly string[]): ChildProgram {
 }
 
 /** Reads the rate from the server's own counter, after a warm-up. A finite workload of `total` is measured from 30 % to 90 % at the latest. */
-async function measure(server: Server, words: readonly string[], count: () => Promise<number>, total = Number.POSITIVE_INFINITY): Promise<Result> {
+async function measure(
+  { server, seconds }: Turn,
+  words: readonly string[],
+  count: () => Promise<number>,
+  total = Number.POSITIVE_INFINITY,
+): Promise<Throughput> {
   const load = perf(server, words);
   const sampleAt = async (waitMs: number, countMax: number): Promise<{ count: number; ms: number; cpuMs: number }> => {
     const endMs = performance.now() + waitMs;
@@ -47,17 +36,18 @@ async function measure(server: Server, words: readonly string[], count: () => Pr
   };
   try {
     await sampleAt(60_000, 1);
-    const first = await sampleAt(phaseMs, total * 0.3);
-    const last = await sampleAt(phaseMs, total * 0.9);
+    const first = await sampleAt(seconds * 1000, total * 0.3);
+    const last = await sampleAt(seconds * 1000, total * 0.9);
     const done = last.count - first.count;
+    if (done === 0) throw new Error('the workload ended before it was measured: raise --scale');
     return { rate: (done * 1000) / (last.ms - first.ms), cpuUs: ((last.cpuMs - first.cpuMs) * 1000) / done };
   } finally {
     await load.kill9();
   }
 }
 
-function produce(...flags: string[]): (server: Server, topic: string) => Promise<Result> {
-  return (server, topic) => measure(server, ['produce', topic, ...unthrottled, ...flags], () => counter(server, topic, 'msgInCounter'));
+export function produce(...flags: string[]): (turn: Turn) => Promise<Throughput> {
+  return (turn) => measure(turn, ['produce', turn.topic, ...unthrottled, ...flags], () => counter(turn.server, turn.topic, 'msgInCounter'));
 }
 
 async function fill(server: Server, topic: string, total: number, flags: readonly string[]): Promise<void> {
@@ -67,46 +57,17 @@ async function fill(server: Server, topic: string, total: number, flags: readonl
 }
 
 /** Each transaction consumes one message and publishes one. */
-async function transact(server: Server, topic: string): Promise<Result> {
-  const total = 400_000;
+export async function transact(turn: Turn): Promise<Throughput> {
+  const { server, topic } = turn;
+  const total = Math.round(400_000 * turn.scale);
   await fill(server, topic, total, ['-s', '100', '-db']);
   const words = ['transaction', '--topics-c', topic, '--topics-p', `${topic}-out`, '-ss', 'sub', '-threads', '32'];
-  return measure(server, words, () => counter(server, `${topic}-out`, 'committedTxnCount'), total);
+  return measure(turn, words, () => counter(server, `${topic}-out`, 'committedTxnCount'), total);
 }
 
-const workloads: Record<string, (server: Server, topic: string) => Promise<Result>> = {
-  'batched-100': produce('-s', '100'),
-  'batched-1024': produce('-s', '1024'),
-  'unbatched-1024': produce('-s', '1024', '-db'),
-  transaction: transact,
-  async consume(server, topic) {
-    const total = 1_500_000;
-    await fill(server, topic, total, ['-s', '1024']);
-    return measure(server, ['consume', topic, '-ss', 'sub'], () => counter(server, topic, 'msgOutCounter'), total);
-  },
-};
-
-const servers: Server[] = [];
-try {
-  servers.push(await startDaybook());
-  if (!values.alone) servers.push(await startPulsar(['transactionCoordinatorEnabled=true', ...values.pulsar]));
-  console.log(`| Workload | ${servers.map(({ name }) => name).join(' | ')} |\n|---|${'---|'.repeat(servers.length)}`);
-  for (const [name, run] of Object.entries(workloads)) {
-    if (values.only?.split(',').includes(name) === false) continue;
-    const results: Result[][] = servers.map(() => []);
-    for (let turn = 0; turn < Number(values.turns); turn++) {
-      for (const [index, server] of servers.entries()) {
-        results[index]?.push(await run(server, `${name}-${turn}`));
-        await admin(server, 'DELETE', `${name}-${turn}?force=true`);
-        execFileSync('sync', { timeout: 120_000 });
-      }
-    }
-    const medians = results.map((turns) => turns.sort((one, other) => one.rate - other.rate)[turns.length >> 1] as Result);
-    console.log(
-      `| ${name} | ${medians.map(({ rate, cpuUs }) => `${Math.round(rate).toLocaleString('en')}/s; ${cpuUs.toFixed(2)} µs`).join(' | ')} |`,
-    );
-  }
-  console.log(`| Peak memory | ${servers.map((server) => `${Math.round(server.peakMiB())} MiB`).join(' | ')} |`);
-} finally {
-  for (const server of servers) await server.stop();
+export async function consume(turn: Turn): Promise<Throughput> {
+  const { server, topic } = turn;
+  const total = Math.round(1_500_000 * turn.scale);
+  await fill(server, topic, total, ['-s', '1024']);
+  return measure(turn, ['consume', topic, '-ss', 'sub'], () => counter(server, topic, 'msgOutCounter'), total);
 }

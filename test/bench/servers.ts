@@ -1,17 +1,21 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { ChildProgram, freePort, isHealthy, temporaryFolder, until } from '../chaos/processes.js';
+import { basename, join } from 'node:path';
+import { ChildProgram, clusterMembers, freePort, pause, temporaryFolder } from '../chaos/processes.js';
 import { root } from '../docs/generated-docs.js';
 
 const pulsarVersion = '4.0.8';
+const natsVersion = '2.10.29';
 
-/** A standalone broker on loopback, with an empty data folder. Linux only: usage is read from /proc. */
+/** A server on loopback, with an empty data folder. Linux only: usage is read from /proc. */
 export interface Server {
   readonly name: string;
   readonly httpUrl: string;
   readonly serviceUrl: string;
+  readonly folder: string;
   readonly process: ChildProgram;
+  /** Launches it again on the same data, once its process has ended. Resolves to the milliseconds until it is healthy. */
+  launch(): Promise<number>;
   cpuMs(): number;
   peakMiB(): number;
   stop(): Promise<void>;
@@ -63,26 +67,111 @@ export async function startPulsar(settings: readonly string[] = []): Promise<Ser
   });
 }
 
-async function start(name: string, launch: (place: Place) => ChildProgram): Promise<Server> {
+/** Another built checkout of Daybook, such as an earlier release. */
+export function startBaseline(checkout: string): Promise<Server> {
+  const program = join(checkout, 'packages/cli/bin/daybook');
+  const command = existsSync(program) ? [program] : [process.execPath, `${program}.js`];
+  return start(
+    basename(checkout),
+    ({ folder, httpPort }) => new ChildProgram('env', [...command, 'standalone', '--port', String(httpPort), '--data', folder]),
+  );
+}
+
+/** Three bookies, two brokers and ZooKeeper. */
+export async function startCluster(): Promise<Server> {
+  const { path, remove } = temporaryFolder();
+  const program = new ChildProgram(join(root, 'packages/cli/bin/daybook'), ['cluster', '--port', '0', '--data', path]);
+  const stop = (): Promise<void> => program.stop().then(remove);
+  const brokers = (): string[] =>
+    (existsSync(join(path, 'cluster.json')) ? clusterMembers(path) : [])
+      .filter(({ role }) => role === 'broker')
+      .map(({ address }) => address.replace(/^(\w+:\/\/)?/, 'http://'));
+  await healthy(program, () => `${brokers()[1]}${brokerHealth}`).catch((error: unknown) => stop().then(() => Promise.reject(error)));
+  const pids = clusterMembers(path).map(({ pid }) => pid);
+  const launch = (): Promise<number> => Promise.reject(new Error('the cluster cannot be launched again'));
+  return {
+    name: 'Daybook cluster',
+    httpUrl: brokers()[0] as string,
+    serviceUrl: '',
+    folder: path,
+    process: program,
+    launch,
+    stop,
+    ...usageOf(() => pids),
+  };
+}
+
+/** JetStream from `NATS_SERVER`, or built with Go. By default it acknowledges messages before it syncs them. */
+export function startNats({ isSynced }: { isSynced: boolean }): Promise<Server> {
+  const cache = join(root, `node_modules/.cache/nats-${natsVersion}`);
+  const program = process.env.NATS_SERVER ?? join(cache, 'nats-server');
+  if (!existsSync(program)) {
+    const options = { env: { ...process.env, GOBIN: cache }, stdio: 'inherit', timeout: 600_000 } as const;
+    execFileSync('go', ['install', `github.com/nats-io/nats-server/v2@v${natsVersion}`], options);
+  }
+  const spawn = ({ folder, httpPort, binaryPort }: Place): ChildProgram => {
+    const jetStream = `jetstream { store_dir: "${folder}"${isSynced ? ', sync_interval: always' : ''} }`;
+    writeFileSync(join(folder, 'nats.conf'), `listen: "127.0.0.1:${binaryPort}"\nhttp: "127.0.0.1:${httpPort}"\n${jetStream}\n`);
+    return new ChildProgram(program, ['-c', join(folder, 'nats.conf')]);
+  };
+  return start(isSynced ? 'NATS' : 'NATS, no sync', spawn, { scheme: 'nats', healthPath: '/healthz' });
+}
+
+export function startBareSockets(): Promise<Server> {
+  return start(
+    'Bare sockets',
+    ({ httpPort }) => new ChildProgram(process.execPath, [join(root, 'test/dist/bench/bare-sockets.js'), String(httpPort)]),
+  );
+}
+
+const brokerHealth = '/admin/v2/brokers/health';
+
+async function start(name: string, spawn: (place: Place) => ChildProgram, { scheme = 'pulsar', healthPath = brokerHealth } = {}): Promise<Server> {
   const folder = temporaryFolder();
   const place = { folder: folder.path, httpPort: await freePort(), binaryPort: await freePort() };
-  const program = launch(place);
   const httpUrl = `http://127.0.0.1:${place.httpPort}`;
-  await until(`${name} is healthy`, 180_000, () => {
-    if (!program.isRunning) throw new Error(`${name} has exited:\n${program.output}`);
-    return isHealthy(httpUrl);
-  });
-  const read = (file: string): string => readFileSync(`/proc/${program.pid}/${file}`, 'utf8');
+  let program: ChildProgram;
+  const launch = async (): Promise<number> => {
+    const startMs = performance.now();
+    program = spawn(place);
+    await healthy(program, () => httpUrl + healthPath);
+    return performance.now() - startMs;
+  };
+  await launch();
   return {
     name,
     httpUrl,
-    serviceUrl: `pulsar://127.0.0.1:${place.binaryPort}`,
-    process: program,
-    cpuMs: () => {
-      const [userTicks, systemTicks] = read('stat').replace(/^.*\) /, '').split(' ').slice(11);
-      return (Number(userTicks) + Number(systemTicks)) * 10;
+    serviceUrl: `${scheme}://127.0.0.1:${place.binaryPort}`,
+    folder: folder.path,
+    get process() {
+      return program;
     },
-    peakMiB: () => Number(/VmHWM:\s*(\d+)/.exec(read('status'))?.[1]) / 1024,
+    launch,
+    ...usageOf(() => [program.pid]),
     stop: () => program.kill9().then(folder.remove),
+  };
+}
+
+async function healthy(program: ChildProgram, url: () => string): Promise<void> {
+  const signal = AbortSignal.timeout(180_000);
+  while (!(await fetch(url(), { signal: AbortSignal.timeout(10_000) }).catch(() => undefined))?.ok) {
+    if (!program.isRunning || signal.aborted) throw new Error(`the server did not become healthy:\n${program.output}`);
+    await pause(10);
+  }
+}
+
+function usageOf(pids: () => number[]): Pick<Server, 'cpuMs' | 'peakMiB'> {
+  const sum = (file: string, parse: (text: string) => number): number =>
+    pids().reduce((total, pid) => total + parse(readFileSync(`/proc/${pid}/${file}`, 'utf8')), 0);
+  return {
+    cpuMs: () =>
+      sum('stat', (text) => {
+        const [userTicks, systemTicks] = text
+          .replace(/^.*\) /, '')
+          .split(' ')
+          .slice(11);
+        return (Number(userTicks) + Number(systemTicks)) * 10;
+      }),
+    peakMiB: () => sum('status', (text) => Number(/VmHWM:\s*(\d+)/.exec(text)?.[1]) / 1024),
   };
 }

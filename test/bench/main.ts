@@ -1,0 +1,121 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { loadavg } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { root } from '../docs/generated-docs.js';
+import { markdownOf, plotFile, withSection } from './page.js';
+import type { Report, Run, System } from './section.js';
+import { binary, clients } from './sections/clients.js';
+import { growth } from './sections/growth.js';
+import { drain, tail } from './sections/latency.js';
+import { shapes } from './sections/shapes.js';
+import { startup } from './sections/startup.js';
+import { type Server, startBareSockets, startBaseline, startCluster, startDaybook, startNats, startPulsar } from './servers.js';
+
+const sections: Record<string, (run: Run) => Promise<Report>> = { shapes, clients, binary, tail, drain, startup, growth };
+const starters: Record<System, () => Promise<Server>> = {
+  daybook: () => startDaybook(values.daybook),
+  cluster: startCluster,
+  pulsar: () => startPulsar([`transactionCoordinatorEnabled=${chosen.includes('binary')}`, ...values.pulsar]),
+  nats: () => startNats({ isSynced: true }),
+  'nats-unsynced': () => startNats({ isSynced: false }),
+  bare: startBareSockets,
+  baseline: () => startBaseline(values.baseline as string),
+};
+
+const usage = `npm run bench -- [SECTION...] [FLAGS]
+
+Runs the sections (default: all) and updates their tables in docs/benchmarks.md.
+Needs Linux and Java; Maven unless PULSAR_HOME is set; Go unless NATS_SERVER is set.
+
+Sections: ${Object.keys(sections).join(', ')}
+
+  --systems LIST       some of ${Object.keys(starters).join(',')}
+  --rows PATTERN       only matching workloads of shapes, clients, binary and growth
+  --print              leave the page unchanged
+  --turns 3            per system
+  --seconds 8          length of a throughput turn
+  --scale 1            multiplies the sizes in binary, startup and growth
+  --burst-seconds 20   before tail
+  --tail-seconds 120
+  --rate 2000          messages per second in tail and drain
+  --backlog-mb 5000    in drain
+  --baseline FOLDER    another built checkout of Daybook, for startup
+  --daybook KEY=VALUE  a server setting (repeatable)
+  --pulsar KEY=VALUE   the same for Pulsar`;
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    help: { type: 'boolean' },
+    systems: { type: 'string', default: Object.keys(starters).join(',') },
+    rows: { type: 'string', default: '' },
+    print: { type: 'boolean' },
+    turns: { type: 'string', default: '3' },
+    seconds: { type: 'string', default: '8' },
+    scale: { type: 'string', default: '1' },
+    'burst-seconds': { type: 'string', default: '20' },
+    'tail-seconds': { type: 'string', default: '120' },
+    rate: { type: 'string', default: '2000' },
+    'backlog-mb': { type: 'string', default: '5000' },
+    baseline: { type: 'string' },
+    daybook: { type: 'string', multiple: true, default: [] },
+    pulsar: { type: 'string', multiple: true, default: [] },
+  },
+});
+
+function refuse(reason: string): never {
+  console.error(`${reason}\n\n${usage}`);
+  process.exit(2);
+}
+
+function positive(flag: keyof typeof values): number {
+  return Number(values[flag]) > 0 ? Number(values[flag]) : refuse(`--${flag} must be a positive number`);
+}
+
+if (values.help) {
+  console.log(usage);
+  process.exit();
+}
+const chosen = positionals.length > 0 ? positionals : Object.keys(sections);
+const systems = values.systems.split(',').filter((system) => system !== 'baseline' || values.baseline !== undefined);
+for (const name of chosen) if (!Object.hasOwn(sections, name)) refuse(`unknown section: ${name}`);
+for (const name of systems) if (!Object.hasOwn(starters, name)) refuse(`unknown system: ${name}`);
+
+const running = new Map<System, Server>();
+const run: Run = {
+  turns: Math.ceil(positive('turns')),
+  seconds: positive('seconds'),
+  scale: positive('scale'),
+  burstSeconds: positive('burst-seconds'),
+  tailSeconds: positive('tail-seconds'),
+  rate: positive('rate'),
+  backlogMegabytes: positive('backlog-mb'),
+  rows: new RegExp(values.rows, 'i'),
+  async servers(...wanted) {
+    for (const [system, server] of running) if (!wanted.includes(system) && running.delete(system)) await server.stop();
+    const selected = wanted.filter((system) => systems.includes(system));
+    for (const system of selected) if (!running.has(system)) running.set(system, await starters[system]());
+    return selected.map((system) => running.get(system) as Server);
+  },
+};
+
+let stopping: Promise<never> | undefined;
+for (const event of ['uncaughtException', 'SIGINT', 'SIGTERM']) {
+  process.on(event, (cause: unknown) => {
+    if (stopping === undefined) console.error(cause);
+    stopping ??= run.servers().then(() => process.exit(1));
+  });
+}
+
+for (const name of chosen) {
+  const load = loadavg()[0]?.toFixed(1);
+  const report = (await sections[name]?.(run)) as Report;
+  const markdown = markdownOf(name, { ...report, caption: `${report.caption}, initial load ${load}` });
+  console.log(`\n${name}. ${markdown}`);
+  if (values.print) continue;
+  const page = join(root, 'docs/benchmarks.md');
+  writeFileSync(page, withSection(readFileSync(page, 'utf8'), name, markdown));
+  if (report.plot !== undefined) writeFileSync(join(root, 'docs', plotFile(name)), report.plot);
+}
+await run.servers();

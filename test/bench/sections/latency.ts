@@ -1,0 +1,62 @@
+import { once } from 'node:events';
+import { Worker } from 'node:worker_threads';
+import { pause } from '../../chaos/processes.js';
+import { latencyPlot } from '../latency-plot.js';
+import { driverOf, fill, flood, steadyLatencies } from '../load.js';
+import { dropFromPageCache } from '../page-cache.js';
+import { alternate, figure, median, quantile, type Report, type Run, turnsText } from '../section.js';
+
+const header = ['Receipt latency, ms', 'p50', 'p99', 'p99.9', 'Max'];
+const backlogMessageBytes = 32_000;
+
+const pooled = (turns: number[][] = []): Float64Array => Float64Array.from(turns.flat()).sort();
+const cellsOf = (sorted: Float64Array): string[] => [0.5, 0.99, 0.999, 1].map((share) => figure(quantile(sorted, share)));
+
+/** The burst's topic is deleted, so that its storage is reclaimed during the measurement. */
+export async function tail(run: Run): Promise<Report> {
+  const servers = await run.servers('daybook', 'pulsar', 'nats');
+  const results = await alternate(run, servers, async ({ server, topic }) => {
+    const burst = driverOf(server, `${topic}-burst`);
+    await burst.create();
+    const load = await flood(burst);
+    await pause(run.burstSeconds * 1000);
+    await load.stop();
+    await burst.remove();
+    return steadyLatencies(driverOf(server, topic), run.rate, () => pause(run.tailSeconds * 1000));
+  });
+  const series = servers.map(({ name }, index) => ({ name, sorted: pooled(results[index]) }));
+  return {
+    caption: `${turnsText(run)} of ${run.tailSeconds} s at ${figure(run.rate)}/s after a ${run.burstSeconds} s burst`,
+    table: [header, ...series.map(({ name, sorted }) => [name, ...cellsOf(sorted)])],
+    plot: latencyPlot(series),
+  };
+}
+
+export async function drain(run: Run): Promise<Report> {
+  const servers = await run.servers('daybook', 'pulsar', 'nats');
+  const total = Math.ceil((run.backlogMegabytes * 1e6) / backlogMessageBytes);
+  const results = await alternate(run, servers, async ({ server, topic }) => {
+    const backlog = driverOf(server, topic);
+    await backlog.create({ isSubscribed: true });
+    await fill(backlog, { total, messageBytes: backlogMessageBytes, inFlight: 200 });
+    await dropFromPageCache(server.folder);
+    const { httpUrl, serviceUrl } = server;
+    const worker = new Worker(new URL('../drain-worker.js', import.meta.url), { workerData: { httpUrl, serviceUrl, topic, total } });
+    const drained = once(worker, 'message') as Promise<[number]>;
+    const latencies = await steadyLatencies(driverOf(server, `${topic}-live`), run.rate, () => {
+      worker.postMessage('start');
+      return drained;
+    });
+    await backlog.remove();
+    return { latencies, megabytesPerSecond: ((await drained)[0] * backlogMessageBytes) / 1e6 };
+  });
+  const rows = results.map((turns, index) => [
+    servers[index]?.name ?? '',
+    ...cellsOf(pooled(turns.map(({ latencies }) => latencies))),
+    figure(median(turns.map(({ megabytesPerSecond }) => megabytesPerSecond))),
+  ]);
+  return {
+    caption: `${turnsText(run)} at ${figure(run.rate)}/s while ${figure(run.backlogMegabytes)} MB drain`,
+    table: [[...header, 'Drain, MB/s'], ...rows],
+  };
+}

@@ -1,0 +1,53 @@
+import { pause, until } from '../../chaos/processes.js';
+import { driverOf, fill, flood, throughput, waitMaxMs } from '../load.js';
+import { alternate, compareThroughput, type Report, type Run, type Workload } from '../section.js';
+
+function publish(producers: number, inFlight: number): Workload {
+  return async ({ server, topic, seconds }) => {
+    const driver = driverOf(server, topic);
+    await driver.create();
+    const load = await flood(driver, { producers, inFlight });
+    await pause(seconds * 250);
+    const result = await throughput(server, load.count, pause(seconds * 1000));
+    await load.stop();
+    await driver.remove();
+    return result;
+  };
+}
+
+/** The backlog is what the server stores in one turn. */
+function consume(partitions: number): Workload {
+  return async ({ server, topic, seconds }) => {
+    if (server.name === 'Bare sockets' || (partitions > 0 && server.name.startsWith('NATS'))) return undefined;
+    const driver = driverOf(server, topic);
+    await driver.create({ partitions, isSubscribed: true });
+    // Opening the partitions' ledgers is not part of the turn.
+    await fill(driver, { total: partitions });
+    const load = await flood(driver);
+    await pause(seconds * 1000);
+    await load.stop();
+    let received = 0;
+    const consumer = await driver.consumer(() => void received++);
+    await until('the first message', waitMaxMs, () => received > 0);
+    const endMs = performance.now() + seconds * 1000;
+    const end = until('the turn ends', waitMaxMs, () => received >= load.count() || performance.now() > endMs);
+    const result = await throughput(server, () => received, end);
+    consumer.close();
+    await driver.remove();
+    return result;
+  };
+}
+
+export async function shapes(run: Run): Promise<Report> {
+  const servers = await run.servers('daybook', 'cluster', 'pulsar', 'nats', 'nats-unsynced', 'bare');
+  // Warms up the compilers.
+  await alternate({ ...run, turns: 1 }, servers, consume(0));
+  return compareThroughput(run, servers, {
+    '1 producer, 1,000 in flight': publish(1, 1000),
+    '100 producers, 10 each': publish(100, 10),
+    '100 producers, 1 each': publish(100, 1),
+    Consume: consume(0),
+    'Consume 16 partitions': consume(16),
+    'Consume 100 partitions': consume(100),
+  });
+}

@@ -1,0 +1,27 @@
+import { mkdirSync, rmSync } from 'node:fs';
+import { driverOf, fill } from '../load.js';
+import { alternate, figure, median, type Report, type Run, turnsText } from '../section.js';
+
+export async function startup(run: Run): Promise<Report> {
+  const servers = await run.servers('daybook', 'baseline', 'pulsar', 'nats');
+  const total = Math.ceil(20_000 * run.scale);
+  const results = await alternate(run, servers, async ({ server, topic }) => {
+    await server.process.kill9();
+    rmSync(server.folder, { recursive: true });
+    mkdirSync(server.folder);
+    const emptyMs = await server.launch();
+    const driver = driverOf(server, topic);
+    await driver.create({ isSubscribed: true });
+    await fill(driver, { total });
+    await server.process.kill9();
+    return { emptyMs, killedMs: await server.launch() };
+  });
+  return {
+    caption: `${turnsText(run)}, killed after ${figure(total)} messages`,
+    table: [
+      ['Launch to healthy, ms', ...servers.map(({ name }) => name)],
+      ['Empty', ...results.map((turns) => figure(median(turns.map(({ emptyMs }) => emptyMs))))],
+      ['After `kill -9`', ...results.map((turns) => figure(median(turns.map(({ killedMs }) => killedMs))))],
+    ],
+  };
+}
