@@ -1,6 +1,6 @@
 import type { Command, PulsarFrame } from '@daybook/proto';
 import type { Participant, TransactionId } from '../contract/transactions.js';
-import { checkParticipant, coordinatorOf, transactionIdParts } from '../contract/transactions.js';
+import { checkParticipant, coordinatorOf, transactionErrors, transactionIdParts } from '../contract/transactions.js';
 import { checkSubscriptionName } from '../policies/names.js';
 import type { Peer } from './peer.js';
 import { authorized } from './peer.js';
@@ -12,6 +12,10 @@ interface WireTransactionId {
 }
 
 type Request = 'NEW_TXN' | 'ADD_PARTITION_TO_TXN' | 'ADD_SUBSCRIPTION_TO_TXN' | 'END_TXN';
+
+/** The recent transactions whose end each connection has been told. */
+const confirmedEnds = new WeakMap<Peer, Set<TransactionId>>();
+const confirmedEndsMax = 1000;
 
 export function transactionIdIn({ txnidMostBits = 0n, txnidLeastBits = 0n }: WireTransactionId): TransactionId {
   return `${txnidMostBits}:${txnidLeastBits}`;
@@ -75,9 +79,19 @@ async function enlist(peer: Peer, command: WireTransactionId, participants: read
   return command;
 }
 
-async function end({ parts, identity: { role } }: Peer, command: Command<'END_TXN'>): Promise<WireTransactionId> {
+/** Pulsar reports an ended transaction as not found. So do we, unless the client may have missed the first response. */
+async function end(peer: Peer, command: Command<'END_TXN'>): Promise<WireTransactionId> {
+  const {
+    parts,
+    identity: { role },
+  } = peer;
   const id = transactionIdIn(command);
+  const confirmed = confirmedEnds.get(peer) ?? new Set();
+  confirmedEnds.set(peer, confirmed);
+  if (confirmed.has(id)) throw transactionErrors.NOT_FOUND(id);
   if (command.txnAction === undefined) throw new Rejection('NotAllowedError', 'The action must be COMMIT or ABORT');
   await parts.broker.transactions.call(coordinatorOf(id), 'end', { id, role, outcome: command.txnAction === 'COMMIT' ? 'committed' : 'aborted' });
+  if (confirmed.size >= confirmedEndsMax) confirmed.clear();
+  confirmed.add(id);
   return command;
 }
