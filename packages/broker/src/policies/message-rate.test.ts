@@ -1,7 +1,7 @@
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
+import { names, TopicWorld } from '../subscription/testing/topic-world.js';
 import { MessageRate } from './message-rate.js';
-import { names, TopicWorld } from './testing/topic-world.js';
 
 const unlimited = Number.POSITIVE_INFINITY;
 
