@@ -1,7 +1,7 @@
 // node test/dist/bench/tiered-storage.js [--megabytes 5000] [--size 1024] [--seconds 5] [--set NAME=VALUE ...]
 // Drains one backlog from the bookies and from MinIO, and publishes with and without an offload in progress.
 // One broker, three bookies, ZooKeeper and MinIO on this machine; clients use WebSocket. Needs Linux and micromamba.
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { Client } from '@daybook/client';
 import { forEachOf } from '@daybook/runtime';
@@ -47,7 +47,8 @@ async function untilStatus(isReached: (found: TierStatus) => boolean): Promise<v
 }
 
 async function fill(): Promise<void> {
-  for (const name of ['warm-up', 'bookies', 'bucket', 'keep']) await cluster.call('PUT', `${topic}/subscription/${name}`, '"earliest"');
+  for (const name of ['bookies-warm-up', 'bucket-warm-up', 'bookies', 'bucket', 'keep'])
+    await cluster.call('PUT', `${topic}/subscription/${name}`, '"earliest"');
   const client = new Client(url());
   const producer = client.producer('backlog');
   const payload = Buffer.alloc(Number(values.size), 'daybook');
@@ -58,10 +59,8 @@ async function fill(): Promise<void> {
 
 /** Acknowledges each message without parsing it, to keep the client cheap. */
 async function drain(subscription: string, wanted = count): Promise<{ rate: number; peakMiB: number }> {
-  await writeOutDirtyPages();
-  const broker = `/proc/${cluster.brokers[0]?.pid}`;
-  // Resets the peak.
-  writeFileSync(`${broker}/clear_refs`, '5');
+  // The restarted broker is this process's newest child.
+  const broker = `/proc/${readFileSync(`/proc/self/task/${process.pid}/children`, 'utf8').trim().split(' ').at(-1)}`;
   const socket = new WebSocket(cluster.socketUrls(`consumer/${topic}/${subscription}`)[0] as string, { skipUTF8Validation: true });
   socket.once('upgrade', ({ socket: stream }) =>
     stream.prependListener('data', () => {
@@ -82,6 +81,22 @@ async function drain(subscription: string, wanted = count): Promise<{ rate: numb
   const peakMiB = Math.round(Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`${broker}/status`, 'utf8'))?.[1]) / 1024);
   console.log(`drain, ${subscription}: ${rate.toFixed(1)} MB/s, broker peak ${peakMiB} MiB`);
   return { rate, peakMiB };
+}
+
+/** On a new broker process, so that its peak memory comes from this tier alone. */
+async function measureDrain(tier: string): ReturnType<typeof drain> {
+  cluster.kill('broker', 0);
+  await pause(500);
+  await cluster.restartDead();
+  await until('the topic is served', 60_000, () =>
+    status().then(
+      () => true,
+      () => false,
+    ),
+  );
+  await drain(`${tier}-warm-up`, Math.min(count, 200_000));
+  await writeOutDirtyPages();
+  return drain(tier);
 }
 
 async function publish(): Promise<number> {
@@ -120,12 +135,11 @@ async function comparePublishing(): Promise<void> {
 try {
   await cluster.start();
   await fill();
-  await drain('warm-up', Math.min(count, 200_000));
-  const bookies = await drain('bookies');
+  const bookies = await measureDrain('bookies');
   await comparePublishing();
   await setThreshold(0);
   await untilStatus(({ bookieBytes }) => bookieBytes === 0);
-  const bucket = await drain('bucket');
+  const bucket = await measureDrain('bucket');
   console.log(
     `${megabytes} MB drain from the bucket at ${percent(bucket.rate, bookies.rate)} of the rate from bookies, with ${bucket.peakMiB - bookies.peakMiB} MiB more memory.`,
   );

@@ -30,7 +30,7 @@ export function offloadDestination(config: BrokerConfig): ObjectStoreOptions | u
   if (endpoint && !(/^https?:\/\/[^@?#]+$/.test(endpoint) && URL.canParse(endpoint))) {
     throw brokerConfigErrors.INVALID('s3ManagedLedgerOffloadServiceEndpoint must be an http:// or https:// URL without credentials or a query');
   }
-  return { bucket, endpoint, region: config.s3ManagedLedgerOffloadRegion };
+  return { bucket, endpoint, region: config.s3ManagedLedgerOffloadRegion, skipsPartHashes: true };
 }
 
 function folderOf(uri = ''): string {

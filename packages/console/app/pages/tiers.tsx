@@ -9,7 +9,7 @@ export function Tiers({ topic }: { topic: string }) {
   const { data } = useOffload(topic);
   if (!data?.offloadedBytes && !data?.pendingBytes) return null;
   return (
-    <dl className="stats">
+    <dl className="stats tiers">
       <Stat label="On bookies" value={bytes(data.bookieBytes)} />
       <Stat label="Offloaded" value={bytes(data.offloadedBytes)} />
       <Stat label="To upload" value={bytes(data.pendingBytes)} />

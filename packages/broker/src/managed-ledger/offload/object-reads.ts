@@ -10,9 +10,11 @@ const mebibyte = 1024 * 1024;
 /** Blocks that are cached or in flight, over all readers. */
 export const cacheBytesMax = 32 * mebibyte;
 const aheadBytesMax = 8 * mebibyte;
-const requestBytesMax = 2 * mebibyte;
+const requestBytesMax = 4 * mebibyte;
 /** The total size of the objects whose indexes are cached. An index takes about 1/2000 of that. */
 const indexedBytesMax = 32 * 1024 * mebibyte;
+/** The factor by which a reader's read-ahead grows with each block. */
+const growth = 8;
 const objectsMax = 1024;
 const idleMaxMs = 30_000;
 /** A waiting read holds dispatch memory that other topics need. The request goes on, and a retry finds its result. */
@@ -141,7 +143,7 @@ export class ObjectReads {
     const following = object.blocks[index + 1];
     if (following === undefined) return;
     const share = cacheBytesMax / 2 / (this.#readers.size + 1);
-    const aheadBytes = Math.min(aheadBytesMax, share, reader === undefined ? following.bytes : Math.max(following.bytes, reader.aheadBytes * 4));
+    const aheadBytes = Math.min(aheadBytesMax, share, reader === undefined ? following.bytes : Math.max(following.bytes, reader.aheadBytes * growth));
     this.#readers.set(here, { aheadBytes, usedMs: this.#clock.monoMs() });
     for (let next = index + 1; next < object.blocks.length; next++) {
       if (this.#blocks.get(blockKey(object, next)) !== undefined) continue;

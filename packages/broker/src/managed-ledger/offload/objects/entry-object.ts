@@ -16,7 +16,7 @@ import { type ListedObject, type ObjectStore, objectErrors } from './object-stor
 const blockBytesDefault = 256 * 1024;
 /** Usually holds the whole trailer, so that opening takes one request. */
 const tailBytes = 64 * 1024;
-const scanBytesMax = 2 * 1024 * 1024;
+const scanBytesMax = 4 * 1024 * 1024;
 
 /** What to record about an object, to open it and to detect that it was replaced. */
 export interface WrittenObject extends ListedObject {

@@ -24,6 +24,8 @@ export interface S3Options {
   readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string } | undefined;
   /** For one request, including its retries and its body. Default: 60 s. */
   readonly requestTimeoutMs?: number | undefined;
+  /** Skips the SHA-256 of each uploaded part, which blocks the event loop. For callers that verify what they upload. */
+  readonly skipsPartHashes?: boolean | undefined;
   /** Objects per page of a listing. Default: the service's limit. */
   readonly pageSize?: number | undefined;
 }
@@ -42,7 +44,7 @@ export class S3Store implements ObjectStore {
   readonly #timeoutMs: number;
   readonly #pageSize: number | undefined;
 
-  constructor({ bucket, endpoint, credentials, region, pageSize, requestTimeoutMs = 60_000 }: S3Options) {
+  constructor({ bucket, endpoint, credentials, region, pageSize, skipsPartHashes, requestTimeoutMs = 60_000 }: S3Options) {
     this.location = `s3://${bucket}`;
     this.#bucket = bucket;
     this.#pageSize = pageSize;
@@ -53,10 +55,18 @@ export class S3Store implements ObjectStore {
       ...(endpoint && { endpoint, forcePathStyle: true, region: process.env.AWS_REGION || 'us-east-1' }),
       ...(region && { region }),
       ...(credentials && { credentials: { ...credentials } }),
-      // Many compatible services reject the optional checksums. Request bodies are signed, and objects have their own.
+      // Many compatible services reject the optional checksums. Objects have their own.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
     });
+    if (!skipsPartHashes) return;
+    this.#client.middlewareStack.add(
+      (next) => (args) => {
+        if ('PartNumber' in args.input) (args.request as { headers: Record<string, string> }).headers['x-amz-content-sha256'] = 'UNSIGNED-PAYLOAD';
+        return next(args);
+      },
+      { step: 'build' },
+    );
   }
 
   async put(key: string, chunks: Chunks, stop?: AbortSignal): Promise<void> {
