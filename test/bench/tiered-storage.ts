@@ -24,7 +24,8 @@ const megabytes = Number(values.megabytes);
 const count = Math.ceil((megabytes * 1e6) / Number(values.size));
 const topic = 'persistent/public/default/backlog';
 const waitMs = 3_600_000;
-const rounds = 3;
+/** In this order, neither side gains from drift or from the bookies' periodic flushes. */
+const turns = ['during', 'alone', 'alone', 'during', 'alone', 'during', 'during', 'alone'] as const;
 
 const server = await startS3Server();
 const settings = [
@@ -83,8 +84,7 @@ async function drain(subscription: string, wanted = count): Promise<{ rate: numb
   return { rate, peakMiB };
 }
 
-/** On a new broker process, so that its peak memory comes from this tier alone. */
-async function measureDrain(tier: string): ReturnType<typeof drain> {
+async function restartBroker(): Promise<void> {
   cluster.kill('broker', 0);
   await pause(500);
   await cluster.restartDead();
@@ -94,6 +94,11 @@ async function measureDrain(tier: string): ReturnType<typeof drain> {
       () => false,
     ),
   );
+}
+
+/** On a new broker process, so that its peak memory comes from this tier alone. */
+async function measureDrain(tier: string): ReturnType<typeof drain> {
+  await restartBroker();
   await drain(`${tier}-warm-up`, Math.min(count, 200_000));
   await writeOutDirtyPages();
   return drain(tier);
@@ -109,25 +114,23 @@ async function setThreshold(bytes: number): Promise<void> {
   await cluster.call('POST', `${topic}/offloadPolicies`, JSON.stringify({ managedLedgerOffloadThresholdInBytes: bytes }));
 }
 
-/** Alternates, because the machine's speed drifts. */
 async function comparePublishing(): Promise<void> {
   const sums = { alone: 0, during: 0 };
+  await setThreshold(0);
   await publish();
-  for (let round = 0; round < rounds; round++) {
-    const alone = await publish();
-    await setThreshold(0);
-    await pause(1500);
-    const [before, beganMs] = [await status(), performance.now()];
-    const during = await publish();
-    const { pendingBytes } = await status();
-    if (pendingBytes === 0) throw new Error('the offload ended during the measurement: raise --megabytes or lower --seconds');
-    const offloadRate = (before.pendingBytes - pendingBytes) / 1000 / (performance.now() - beganMs);
-    console.log(`publish: ${alone} messages/s alone, ${during} while offloading ${offloadRate.toFixed(1)} MB/s`);
-    sums.alone += alone;
-    sums.during += during;
-    await setThreshold(-1);
+  for (const turn of turns) {
+    await setThreshold(turn === 'during' ? 0 : -1);
     // Cancels the upload in progress.
-    await cluster.call('PUT', `${topic}/unload`);
+    if (turn === 'alone') await cluster.call('PUT', `${topic}/unload`);
+    await pause(1500).then(writeOutDirtyPages);
+    const [before, beganMs] = [await status(), performance.now()];
+    const rate = await publish();
+    const { pendingBytes } = await status();
+    if (turn === 'during' && pendingBytes === 0) throw new Error('the offload ended during the measurement: raise --megabytes or lower --seconds');
+    console.log(
+      `publish: ${rate} messages/s while offloading ${((before.pendingBytes - pendingBytes) / 1000 / (performance.now() - beganMs)).toFixed(1)} MB/s`,
+    );
+    sums[turn] += rate;
   }
   console.log(`Publishing keeps ${percent(sums.during, sums.alone)} of its rate.`);
 }
@@ -137,6 +140,9 @@ try {
   await fill();
   const bookies = await measureDrain('bookies');
   await comparePublishing();
+  // The rest of the backlog moves at full speed.
+  process.env.DAYBOOK_MANAGED_LEDGER_OFFLOAD_MAX_BYTES_PER_SECOND = '0';
+  await restartBroker();
   await setThreshold(0);
   await untilStatus(({ bookieBytes }) => bookieBytes === 0);
   const bucket = await measureDrain('bucket');

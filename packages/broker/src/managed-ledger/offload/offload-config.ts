@@ -23,6 +23,6 @@ export const offloadSettings = {
   managedLedgerOffloadMaxBytesPerSecond: z
     .int()
     .min(0)
-    .default(10 * 1024 * 1024)
+    .default(8 * 1024 * 1024)
     .describe('Offload rate limit of this broker; 0: no limit.'),
 };
