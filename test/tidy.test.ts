@@ -59,7 +59,7 @@ const brokerLayers = [
   ['compaction', 'dead-letters', 'subscription'],
   ['transactions'],
   ['topic'],
-  ['front-end'],
+  ['backup', 'front-end'],
   ['routing'],
   ['binary', 'http', 'websocket'],
 ];

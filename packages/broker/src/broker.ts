@@ -18,6 +18,7 @@ import { topicNameOfManagedLedger } from '@daybook/proto';
 import { Backoff, type Clock, type Logger, type Metrics, type Random } from '@daybook/runtime';
 import type { CertificateFiles } from '@daybook/runtime/real';
 import { BrokerGate } from './auth/gate.js';
+import { ClusterBackups } from './backup/cluster-backups.js';
 import type { BrokerConfig } from './config.js';
 import type { BinaryAddresses, BookieRackRecord, BrokerApi, Owner, PeerServices, StorageState, ToBrokers } from './contract/broker.js';
 import type { Letterbox } from './contract/dead-letters.js';
@@ -125,6 +126,7 @@ class RunningBroker implements Broker {
   readonly directory: StoredDirectory;
   readonly schemas: StoredSchemas;
   readonly transactions: ClusterTransactions;
+  readonly backups: ClusterBackups;
   readonly gate: BrokerGate;
   readonly toBrokers: ToBrokers;
   readonly bookies: BookieRegistry;
@@ -215,6 +217,7 @@ class RunningBroker implements Broker {
       makeProducerName: producerNames(config.clusterName, random),
       letterboxAt: parts.letterboxAt ?? ((ownerId) => this.#peersFor(ownerId).letterboxAt(ownerId)),
     });
+    this.backups = new ClusterBackups({ broker: this, clock, store, ledgers: this.#managedLedgers, ledgerOptions });
     this.#health = new HealthCheck({ brokerId, clock, random, topics: this.topics });
     if (parts.metrics !== undefined) this.#addMetrics(parts.metrics);
   }

@@ -18,6 +18,7 @@ export const featureLevels = {
   termination: 2,
   // The first level that is advertised.
   redrive: 3,
+  backups: 3,
   binaryProtocol: 3,
   transactions: 3,
   offload: 3,

@@ -91,6 +91,8 @@ export const paths = {
   brokerLoads: '/daybook/broker-loads',
   bundlePlaces: '/daybook/bundle-places',
   redrives: '/daybook/redrives',
+  /** The id of the backup that is being restored. */
+  restore: '/daybook/restore',
   antiAffinity: '/daybook/anti-affinity',
   record: (parent: string, name: string) => `${parent}/${freePart(name)}`,
   /** Children: tenants; their children: namespaces. */
@@ -111,9 +113,11 @@ export const paths = {
   },
   parentsOfTenant: (tenant: string) =>
     ['/admin/local-policies', '/admin/partitioned-topics', '/managed-ledgers', '/namespace', '/schemas'].map((root) => `${root}/${namePart(tenant)}`),
+  allPartitionedTopics: '/admin/partitioned-topics',
   partitionedTopics: (namespaceName: string, domain: TopicName['domain'] = 'persistent') =>
     `/admin/partitioned-topics/${namespacePart(namespaceName)}/${domain}`,
   partitionedTopic: (topic: TopicName) => `/admin/partitioned-topics/${topicPart(topic)}`,
+  allSchemas: '/schemas',
   /** Children: topics, encoded. */
   schemasOfNamespace: (namespaceName: string) => `/schemas/${namespacePart(namespaceName)}`,
   /** Children: versions. */

@@ -2,6 +2,7 @@ import type { RequestOptions } from 'node:http';
 import type { DiskSpace } from '@daybook/ledger';
 import type { BookieMember, BookieRacks, BookieRegistry, RebalancingRecord, Watch } from '@daybook/metadata';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
+import type { Backups } from './backups.js';
 import type { Letterbox } from './dead-letters.js';
 import type { Features } from './features.js';
 import type { Gate } from './gate.js';
@@ -28,6 +29,7 @@ export interface BrokerApi {
   readonly metadataStoreUrl: string;
   readonly schemas: Schemas;
   readonly transactions: Transactions;
+  readonly backups: Backups;
   readonly gate: Gate;
   readonly toBrokers: ToBrokers;
   readonly bookies: BookieRegistry;

@@ -3,6 +3,7 @@ import { metadataErrors } from '@daybook/metadata';
 import { protoErrors } from '@daybook/proto';
 import { batcherErrors, byteBudgetErrors, casErrors, DaybookError, diskErrors } from '@daybook/runtime';
 import { authErrors } from '../auth/errors.js';
+import { backupErrors } from '../contract/backups.js';
 import { topicErrors } from '../contract/errors.js';
 import { transactionErrors } from '../contract/transactions.js';
 import { managedLedgerErrors } from '../managed-ledger/errors.js';
@@ -86,6 +87,16 @@ const transactionStatus: StatusTable<typeof transactionErrors> = {
   TOO_MANY: 429,
   TOO_LARGE: 413,
   COORDINATOR_TOPIC: 405,
+};
+
+const backupStatus: StatusTable<typeof backupErrors> = {
+  NOT_FOUND: 'internal',
+  DAMAGED: 'internal',
+  TRIMMED: 409,
+  TARGET_NOT_EMPTY: 409,
+  RESTORE_UNFINISHED: 409,
+  LOAD_CONFLICT: 409,
+  INVALID: 400,
 };
 
 const authStatus: StatusTable<typeof authErrors> = {
@@ -230,6 +241,7 @@ function add<Key extends string>(errors: { readonly [K in Key]: { readonly code:
 }
 add(accessErrors, accessStatus);
 add(authErrors, authStatus);
+add(backupErrors, backupStatus);
 add(topicErrors, topicStatus);
 add(transactionErrors, transactionStatus);
 add(directoryErrors, directoryStatus);

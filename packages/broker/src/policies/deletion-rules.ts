@@ -13,6 +13,8 @@ export interface DeletionFacts {
   readonly isDeadLetterTopic: boolean;
   /** Compaction is configured, but its cursor does not protect the log yet. */
   readonly awaitsCompactionCursor: boolean;
+  /** A backup or export is copying the topic, or it has just been restored or imported. */
+  readonly isHeld?: boolean;
   /** The topic has properties, grants, compacted data, pending dead letters or a termination mark. */
   readonly hasLastingState: boolean;
 }
@@ -46,10 +48,10 @@ export function deletionRules(facts: DeletionFacts): DeletionRules {
   const { deleteWhileInactive, inactiveTopicDeleteMode, maxInactiveDurationSeconds } = policies.inactive_topic_policies as Policies;
   // A user who sets only this policy on a topic asks for its deletion.
   const hasOwnPolicies = Object.keys(own).some((field) => field !== 'inactive_topic_policies');
-  const isKept = deleteWhileInactive !== true || facts.hasLastingState || facts.awaitsCompactionCursor || hasOwnPolicies;
+  const isKept = deleteWhileInactive !== true || facts.hasLastingState || facts.isHeld || facts.awaitsCompactionCursor || hasOwnPolicies;
   return {
     ttlMs,
-    retention: facts.awaitsCompactionCursor ? keepEverything.retention : retention,
+    retention: facts.isHeld || facts.awaitsCompactionCursor ? keepEverything.retention : retention,
     backlog: backlogLimits(policies),
     unusedSubscriptionMaxMs: Math.max(0, Number(policies.subscription_expiration_time_minutes ?? 0)) * 60_000 || never,
     // After a whole retention period without publishes, no message is retained any longer.

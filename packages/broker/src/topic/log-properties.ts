@@ -11,8 +11,25 @@ export const policiesKey = '#policies';
 export const epochKey = 'pulsar.topic.epoch';
 /** The creation time in ms since 1970. */
 export const createdKey = '#created';
+/** Leases that stop trimming, as JSON. */
+export const holdsKey = '#holds';
+/** Set while a restore or import writes to the topic. */
+export const loadingKey = '#loading';
+/** The id of the last finished restore or import. */
+export const loadedKey = '#loaded';
 
-const internalKeys: readonly string[] = [policiesKey, epochKey, compactionKey, compactionWantedKey, createdKey, transactionsKey, coordinatorEpochKey];
+const internalKeys: readonly string[] = [
+  policiesKey,
+  epochKey,
+  compactionKey,
+  compactionWantedKey,
+  createdKey,
+  transactionsKey,
+  coordinatorEpochKey,
+  holdsKey,
+  loadingKey,
+  loadedKey,
+];
 
 /** Removes the broker's internal keys from a topic's properties. */
 export function userProperties(properties: ReadonlyMap<string, string>): ReadonlyMap<string, string> {

@@ -1,4 +1,5 @@
 import type { Position, TopicName } from '@daybook/proto';
+import type { Timer } from '@daybook/runtime';
 import { Grants } from '../auth/grants.js';
 import { Compaction } from '../compaction/compaction.js';
 import { topicErrors } from '../contract/errors.js';
@@ -37,9 +38,10 @@ import { reasonsOf } from '../subscription/reasons.js';
 import { Inflow } from '../subscription/traffic.js';
 import type { RecoveredParticipant } from '../transactions/participant-recovery.js';
 import { Ageing } from './ageing.js';
+import { whenHoldsLapse } from './backup-holds.js';
 import { explainPublishing } from './explain-publishing.js';
 import type { Usage } from './inactive-topics.js';
-import { changeUserProperties, policiesIn, policiesKey, userProperties } from './log-properties.js';
+import { changeUserProperties, loadingKey, policiesIn, policiesKey, userProperties } from './log-properties.js';
 import { OldestMessages } from './oldest-messages.js';
 import { persistentTopicInternalStats, persistentTopicStats } from './persistent-topic-stats.js';
 import type { TopicState } from './publishing.js';
@@ -70,6 +72,8 @@ export class PersistentTopic implements Topic {
   /** What holds for it; undefined until it is known. */
   effectivePolicies: Readonly<Policies> | undefined;
   readonly oldest: OldestMessages;
+  /** A restore or import is writing to it: clients are refused, and only storage policies apply. Changes only by an unload. */
+  readonly isLoading: boolean;
 
   readonly compaction: Compaction;
   readonly deadLetters: DeadLetterTopic;
@@ -82,6 +86,8 @@ export class PersistentTopic implements Topic {
   /** Undefined until it is known what holds; nobody gets in before. */
   #limits: TopicLimits | undefined;
   #whenKnown: (() => void)[] = [];
+  /** Defined while the log is held. */
+  #holdTimer: Timer | undefined;
 
   #state: TopicState = 'open';
 
@@ -90,6 +96,7 @@ export class PersistentTopic implements Topic {
     this.name = name;
     this.#log = log;
     this.#host = host;
+    this.isLoading = log.properties.has(loadingKey);
 
     this.oldest = new OldestMessages(log, () => this.subscriptions.durableCursors());
     this.subscriptions = new Subscriptions(host, name, log, this.inflow);
@@ -108,6 +115,7 @@ export class PersistentTopic implements Topic {
     this.compaction = new Compaction({ clock, logger, topicName: name, log, ledgers: host.ledgers });
     this.transactions = new TopicTransactions(host, this, log, recovered);
     this.publishing = new Publishing(host, this, log);
+    this.#watchHolds();
     this.#policies = host.followPolicies(name.namespaceName, (policies) => {
       this.#namespacePolicies = policies;
       this.#applyPolicies();
@@ -116,6 +124,10 @@ export class PersistentTopic implements Topic {
 
   get state(): TopicState {
     return this.#state;
+  }
+
+  get log(): ManagedLedger {
+    return this.#log;
   }
 
   get brokerId(): string {
@@ -161,6 +173,7 @@ export class PersistentTopic implements Topic {
     return deletionRules({
       effective,
       own: this.policies,
+      isHeld: this.#holdTimer !== undefined,
       isDeadLetterTopic: this.#log.cursors.has(deadLetterCursor),
       awaitsCompactionCursor: isCompacted && this.compaction.cursor === undefined,
       hasLastingState:
@@ -191,19 +204,32 @@ export class PersistentTopic implements Topic {
     this.#applyPolicies();
   }
 
+  /** Call after a change of the log's holds. */
+  applyHolds(): void {
+    if (this.#state !== 'open') return;
+    this.#watchHolds();
+    this.#ageing.apply(this.deletionRules);
+  }
+
+  #watchHolds(): void {
+    this.#holdTimer?.cancel();
+    this.#holdTimer = whenHoldsLapse(this.#host.clock, this.#log, () => this.applyHolds());
+  }
+
   #applyPolicies(): void {
     const namespace = this.#namespacePolicies;
     if (namespace === undefined || this.#state !== 'open') return;
     const levels = { broker: this.#host.brokerPolicies, namespace, topic: this.policies };
     const effective = effectivePolicies(levels);
+    this.#log.options = this.#host.ledgerOptions(effective);
+    if (this.#log.offload.isEnabled) this.#log.offload.follow(offloadOwner(this, this.#log, levels));
+    if (this.isLoading) return;
     this.effectivePolicies = effective;
     const rules = this.deletionRules;
     this.#ageing.apply(rules);
 
     this.compaction.apply(Number(effective.compaction_threshold ?? 0), () => this.#ageing.apply(this.deletionRules));
     this.#limits = topicLimits(effective);
-    this.#log.options = this.#host.ledgerOptions(effective);
-    if (this.#log.offload.isEnabled) this.#log.offload.follow(offloadOwner(this, this.#log, levels));
     this.subscriptions.limit(this.#limits, effective);
     this.publishing.applyPolicies(effective, this.#limits, rules.backlog);
     this.#wakeEntrants();
@@ -231,6 +257,7 @@ export class PersistentTopic implements Topic {
 
   async #knownLimits(): Promise<TopicLimits> {
     this.assertOpen();
+    if (this.isLoading) throw topicErrors.UNAVAILABLE(this.name.full, 'a restore or import into it has not finished');
     if (this.#limits === undefined) await new Promise<void>((resolve) => this.#whenKnown.push(resolve));
     this.assertOpen();
     return this.#limits as TopicLimits;
@@ -378,6 +405,7 @@ export class PersistentTopic implements Topic {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
     this.#policies.stop();
+    this.#holdTimer?.cancel();
     this.#ageing.close();
     void this.transactions.close(error);
     this.deadLetters.close();

@@ -10,7 +10,7 @@ import { Subscriptions, type SubscriptionsHost } from './subscriptions.js';
  * A cursor property of a durable subscription that started at the beginning and has not acknowledged the whole compacted
  * view. Its position cannot say that, because the view outlives the ledgers that it came from. Persisted.
  */
-const owesViewKey = 'daybook.readsCompacted';
+export const owesViewKey = 'daybook.readsCompacted';
 
 export interface CompactedTopic {
   readonly host: SubscriptionsHost;

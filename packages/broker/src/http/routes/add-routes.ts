@@ -4,6 +4,7 @@ import { withFeatureGates } from '../feature-gates.js';
 import type { Routes } from '../route.js';
 import { addAntiAffinity } from './anti-affinity.js';
 import { addApiRoutes } from './api.js';
+import { addBackupRoutes } from './backups.js';
 import { addBookieRoutes } from './bookies.js';
 import { addBrokerRoutes, addMetricsRoute } from './brokers.js';
 import { addBundleRoutes } from './bundles.js';
@@ -65,6 +66,7 @@ export function addRoutes(server: Routes, context: RouteContext, metrics: Metric
   addTokenRoutes(routes, context);
   addTransactionRoutes(routes, context);
   addTransactionTopicRoutes(routes, context);
+  addBackupRoutes(routes, context);
   addMetricsRoute(routes, metrics);
   addApiRoutes(routes, shown, context.broker.version);
 }

@@ -1,5 +1,5 @@
 import { paths } from '@daybook/metadata';
-import { comparePositions, noEntry, type Position } from '@daybook/proto';
+import { type BatchDeletion, comparePositions, type MessageRange, noEntry, type Position } from '@daybook/proto';
 import type { LedgerChain } from '../chain/ledger-chain.js';
 import { checkProperties } from '../chain/ledger-list.js';
 import type { OwnedLog } from '../chain/next-ledger.js';
@@ -197,6 +197,11 @@ export class LogCursor implements Cursor {
 
   flush(): Promise<void> {
     return this.store?.flush() ?? Promise.resolve();
+  }
+
+  /** Everything that is acknowledged beyond the mark. */
+  acknowledgements(): { ranges: MessageRange[]; batches: BatchDeletion[] } {
+    return { ranges: this.#current.ranges(), batches: [...this.#current.batches.pages()].flat() };
   }
 
   stats(): CursorStats {

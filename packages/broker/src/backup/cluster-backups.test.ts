@@ -1,0 +1,43 @@
+import { parseTopicName } from '@daybook/proto';
+import t from 'tap';
+import { frontEndUnderTest, rest } from '../front-end/testing/front-end-under-test.js';
+import { decodePage, encodePage } from './page-format.js';
+
+const name = parseTopicName('a');
+const payloads = (letters) => [...letters].map((letter) => Buffer.from(letter));
+
+t.test('a load stores each entry once, however its requests are repeated', async (t) => {
+  const { backups } = (await frontEndUnderTest(t)).broker;
+  await backups.beginLoad(name, 'one', []);
+  await backups.append(name, 'one', 0, payloads('ab'));
+  await backups.append(name, 'one', 0, payloads('ab'));
+  await backups.append(name, 'one', 1, payloads('bc'));
+  await t.rejects(backups.append(name, 'one', 2, payloads('xd')), /other entries/);
+  await t.rejects(backups.append(name, 'one', 4, payloads('e')), /missing/);
+  await t.rejects(backups.beginLoad(name, 'two'), /unfinished/);
+  t.match(await backups.beginLoad(name, 'one', []), { isLoading: true, entriesCount: 3 });
+  await backups.finishLoad(name, 'one');
+  await backups.finishLoad(name, 'one');
+  await t.rejects(backups.append(name, 'one', 3, payloads('d')), /no longer running/);
+  await t.rejects(backups.beginLoad(name, 'two', []), { code: 'BACKUP_TARGET_NOT_EMPTY' });
+  const { created, start } = await backups.start(name);
+  const page = await backups.read(name, { created, after: start, upTo: (await backups.end(name)).end, isCompacted: false });
+  t.equal(page.entries.map(({ payload }) => payload).join(''), 'abc');
+  const encoded = encodePage(page);
+  t.same(decodePage(encoded), page);
+  for (let length = 0; length < encoded.length; length++) t.throws(() => decodePage(encoded.subarray(0, length)), { code: 'BACKUP_INVALID' });
+});
+
+t.test('malformed requests get 400', async (t) => {
+  const { base, errors } = await frontEndUnderTest(t);
+  for (const [method, path, body] of [
+    ['PUT', 'restore/x', '{'],
+    ['PUT', 'restore/x', '{"clusterName":"c","records":[["/ledgers/x","{}"]]}'],
+    ['PUT', 'restore/x', '{"clusterName":"c","records":[["/schemas/x","1"]]}'],
+    ['GET', 'persistent/public/default/a/entries?after=x'],
+    ['PUT', 'persistent/public/default/a/load/x/entries?offset=0', 'abc'],
+    ['PUT', 'persistent/public/default/a/restore/x/end', '{}'],
+  ])
+    t.equal((await rest(base, method, `/admin/v2/backup/${path}`, body, { isUndescribed: true })).status, 400, path);
+  t.same(errors, []);
+});

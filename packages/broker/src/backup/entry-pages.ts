@@ -1,0 +1,68 @@
+import { deflateSync } from 'node:zlib';
+import { comparePositions, decodeMessage, encodeMessage, joinBatch, type Position } from '@daybook/proto';
+import { type CompactedEntry, decodeCompactedEntry } from '../compaction/compacted-entry.js';
+import { backupErrors, type EntryPage, type EntryRange } from '../contract/backups.js';
+import { topicErrors } from '../contract/errors.js';
+import type { StoredEntry } from '../managed-ledger/managed-ledger-api.js';
+import { isAborted } from '../managed-ledger/visibility.js';
+import { readableBatch } from '../payloads/decompress.js';
+import type { PersistentTopic } from '../topic/persistent-topic.js';
+import { positionFinder } from './entry-numbers.js';
+import { createdOf } from './topic-snapshot.js';
+
+const pageLimits = { entriesMax: 10_000, bytesMax: 2 * 1024 * 1024 };
+
+export async function readPage(topic: PersistentTopic, range: EntryRange): Promise<EntryPage> {
+  const { log, name } = topic;
+  if (createdOf(log) !== range.created) throw topicErrors.NOT_FOUND(name.full);
+  const found = await (range.isCompacted ? readCompacted(topic, range.after) : readLog(topic, range));
+  const entries = found.filter(({ position }) => comparePositions(position, range.upTo) <= 0);
+  return {
+    entries: entries.filter(({ position }) => !isAborted(log, position)),
+    reached: (entries.length === found.length && entries.at(-1)?.position) || range.upTo,
+  };
+}
+
+async function readLog({ log, name }: PersistentTopic, { after, upTo }: EntryRange): Promise<StoredEntry[]> {
+  const entriesMax = Math.max(1, Math.min(pageLimits.entriesMax, log.countBetween(after, upTo)));
+  const entries = await log.read(after, { ...pageLimits, entriesMax });
+  if (log.lastTrimmed !== undefined && comparePositions(after, log.lastTrimmed) < 0) throw backupErrors.TRIMMED(name.full);
+  return entries;
+}
+
+/** Searches by original position, so the pages of one copy may come from successive compactions. */
+async function readCompacted({ compaction }: PersistentTopic, after: Position): Promise<StoredEntry[]> {
+  const view = await compaction.open(() => {});
+  if (view === undefined) return [];
+  try {
+    const positionOf = positionFinder(view.log);
+    let [low, high] = [0, view.log.entriesCount];
+    while (low < high) {
+      const middle = Math.ceil((low + high) / 2);
+      const { payload } = (await view.log.readOne(positionOf(middle))) as StoredEntry;
+      if (comparePositions(decodeCompactedEntry(payload).entry.position, after) <= 0) low = middle;
+      else high = middle - 1;
+    }
+    return (await view.log.read(positionOf(low), pageLimits)).map(({ payload }) => withoutDropped(decodeCompactedEntry(payload)));
+  } finally {
+    view.stop();
+  }
+}
+
+/** Removes superseded messages from a batch. They would revive keys whose tombstones compaction has already dropped. */
+function withoutDropped({ entry, droppedIndexes }: CompactedEntry): StoredEntry {
+  if (droppedIndexes.length === 0) return entry;
+  const message = decodeMessage(entry.payload);
+  const dropped = new Set(droppedIndexes);
+  const kept = (readableBatch(message) ?? [])
+    .map(({ metadata, payload }, index) => ({ metadata: { sequenceId: message.metadata.sequenceId + BigInt(index), ...metadata }, payload }))
+    .filter((_, index) => !dropped.has(index));
+  const plain = joinBatch(kept);
+  // The broker has no encoder for the other codecs.
+  const compression = (message.metadata.compression ?? 'NONE') === 'NONE' ? 'NONE' : 'ZLIB';
+  const payload = encodeMessage({
+    metadata: { ...message.metadata, compression, messagesInBatch: kept.length, uncompressedBytes: plain.length },
+    payload: compression === 'NONE' ? plain : deflateSync(plain),
+  });
+  return { position: entry.position, payload };
+}

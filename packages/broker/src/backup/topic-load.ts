@@ -1,0 +1,135 @@
+import { batchMessagesMax, comparePositions, encodeMessage, entryPayloadBytesMax } from '@daybook/proto';
+import { backupErrors, type CursorState, type LoadStatus, origin, type RestoredState, type TextPairs } from '../contract/backups.js';
+import { topicErrors } from '../contract/errors.js';
+import type { MessageFacts, ProducerSession } from '../contract/topic.js';
+import { acknowledgeRange } from '../dead-letters/dead-letter-topic.js';
+import { deduplicationCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import { entriesOf } from '../managed-ledger/read/entries-of.js';
+import { topicLimits } from '../policies/topic-limits.js';
+import { EntryDelivery } from '../subscription/consumer.js';
+import { indexesExcept } from '../subscription/split-batches.js';
+import { loadedKey, loadingKey } from '../topic/log-properties.js';
+import type { PersistentTopic } from '../topic/persistent-topic.js';
+import { positionFinder } from './entry-numbers.js';
+
+/** The value of {@link loadingKey}. Persisted. */
+export interface LoadMark {
+  readonly id: string;
+  readonly startedMs: number;
+  /** The entries that the topic had before. Undefined until its producers have been disconnected. */
+  readonly earlierCount?: number;
+}
+
+/** Nothing looks at the facts of an entry while policies are suspended. */
+const facts: MessageFacts = { producerName: '', sequenceId: 0n, publishTimeMs: 0 };
+
+export function markOf({ properties }: ManagedLedger): LoadMark | undefined {
+  const text = properties.get(loadingKey);
+  return text === undefined ? undefined : (JSON.parse(text) as LoadMark);
+}
+
+export function statusOf(log: ManagedLedger): LoadStatus {
+  const mark = markOf(log);
+  if (mark === undefined) return { id: log.properties.get(loadedKey), isLoading: false, startedMs: 0, entriesCount: log.entriesCount };
+  return { id: mark.id, isLoading: true, startedMs: mark.startedMs, entriesCount: log.entriesCount - (mark.earlierCount ?? log.entriesCount) };
+}
+
+/** Throws unless this load has begun on the topic. */
+export function earlierCountOf({ log, name }: PersistentTopic, id: string): number {
+  const mark = markOf(log);
+  if (mark?.id !== id || mark.earlierCount === undefined) throw backupErrors.LOAD_CONFLICT(name.full, 'this restore or import is no longer running');
+  return mark.earlierCount;
+}
+
+/** Stores entries so that `beforeCount` others precede them. */
+export async function appendAt(topic: PersistentTopic, beforeCount: number, given: readonly Buffer[]): Promise<void> {
+  const { log, name } = topic;
+  const entries = given.map(withoutTransaction);
+  if (beforeCount > log.entriesCount) throw backupErrors.LOAD_CONFLICT(name.full, 'earlier entries are missing');
+  const positionOf = positionFinder(log);
+  let storedCount = 0;
+  if (beforeCount < log.entriesCount) {
+    for await (const { payload } of entriesOf(log, positionOf(beforeCount), positionOf(beforeCount + entries.length)))
+      if (!payload.equals(entries[storedCount++] as Buffer))
+        throw backupErrors.LOAD_CONFLICT(name.full, 'it already has other entries in this place');
+  }
+  if (storedCount === entries.length) return;
+  try {
+    await publish(topic, entries.slice(storedCount));
+  } catch (error) {
+    // Failed entries may be stored all the same. Only recovery tells how many.
+    topic.lose(error as Error);
+    throw topicErrors.UNAVAILABLE(name.full, (error as Error).message, { cause: error });
+  }
+}
+
+/** Transaction ids are unique only within one cluster. Recovery would attribute the entry to a transaction of this one. */
+function withoutTransaction(entry: Buffer): Buffer {
+  if (entry.length > entryPayloadBytesMax) throw topicErrors.TOO_LARGE(entry.length, entryPayloadBytesMax);
+  const { message } = new EntryDelivery({ position: origin, payload: entry });
+  if (message === undefined) return entry;
+  const { messagesInBatch = 1, transactionMostBits, transactionLeastBits } = message.metadata;
+  if (messagesInBatch < 1 || messagesInBatch > batchMessagesMax) throw backupErrors.INVALID(`a batch has 1 to ${batchMessagesMax} messages`);
+  if ((transactionMostBits ?? transactionLeastBits) === undefined) return entry;
+  const { transactionMostBits: _most, transactionLeastBits: _least, ...metadata } = message.metadata;
+  return encodeMessage({ ...message, metadata });
+}
+
+async function publish({ publishing }: PersistentTopic, entries: readonly Buffer[]): Promise<void> {
+  let leftCount = entries.length;
+  let settle: (error?: Error) => void = () => {};
+  const outcome = new Promise<Error | undefined>((resolve) => {
+    settle = resolve;
+  });
+  const session: ProducerSession = {
+    published: (_first, count) => {
+      leftCount -= count;
+      if (leftCount === 0) settle();
+    },
+    publishFailed: (_count, error) => settle(error),
+    ended: () => settle(new Error('it was closed during the request')),
+  };
+  const producer = await publishing.addProducer({ producerName: undefined, initialSequenceId: undefined }, session, topicLimits({}));
+  try {
+    for (const entry of entries) producer.publish(entry, facts);
+    const error = await outcome;
+    if (error !== undefined) throw error;
+  } finally {
+    producer.close();
+  }
+}
+
+export async function restoreState({ log }: PersistentTopic, { cursors, sequenceIds, isTerminated }: RestoredState): Promise<void> {
+  for (const cursor of cursors) await restoreCursor(log, cursor);
+  if (sequenceIds.length > 0) {
+    const snapshot = { name: deduplicationCursor, markDelete: log.entriesCount, properties: sequenceIds };
+    await restoreCursor(log, { ...snapshot, acknowledged: [], batches: [], notes: [] });
+  }
+  if (isTerminated) await log.terminate();
+}
+
+async function restoreCursor(log: ManagedLedger, state: CursorState<number>): Promise<void> {
+  const positionOf = positionFinder(log);
+  const cursor = await log.openCursor(state.name, log.beforeFirst);
+  cursor.acknowledgeUpTo(positionOf(state.markDelete));
+  for (const [after, upTo] of state.acknowledged) acknowledgeRange(log, cursor, { after: positionOf(after), upTo: positionOf(upTo) });
+  for (const [entry, pending] of state.batches) {
+    // Indexes beyond the size count as acknowledged, so the batch's real size is not needed.
+    const size = (pending.at(-1) ?? 0) + 2;
+    cursor.acknowledgePart(positionOf(entry), indexesExcept(size, pending), size);
+  }
+  cursor.setProperties(asNumbers(state.properties));
+  await cursor.setNotes(new Map(state.notes));
+}
+
+function asNumbers(pairs: TextPairs): Map<string, bigint> {
+  return new Map(pairs.map(([name, value]) => [name, BigInt(value)]));
+}
+
+/** Keeps imported sequence ids from suppressing the messages of live producers with the same names. */
+export async function hideFromDeduplication(log: ManagedLedger, earlierCount: number): Promise<void> {
+  const cursor = log.cursors.get(deduplicationCursor);
+  if (cursor === undefined || comparePositions(cursor.markDelete, positionFinder(log)(earlierCount)) < 0) return;
+  cursor.acknowledgeUpTo(log.lastConfirmed);
+  await cursor.flush();
+}

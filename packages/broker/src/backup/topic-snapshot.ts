@@ -1,0 +1,88 @@
+import { type BatchDeletion, comparePositions, parseTopicName } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
+import { compactionWantedKey } from '../compaction/compaction.js';
+import { type CursorState, origin, type TextPairs, type TopicEnd, type TopicStart } from '../contract/backups.js';
+import { topicErrors } from '../contract/errors.js';
+import { coordinatorOf, type Transactions } from '../contract/transactions.js';
+import type { LogCursor } from '../managed-ledger/cursors/cursors.js';
+import { deadLetterCursor, deduplicationCursor, isBrokersCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import { lastStable } from '../managed-ledger/visibility.js';
+import { replicatedMark } from '../subscription/subscription-stats.js';
+import { createdKey, epochKey, policiesKey } from '../topic/log-properties.js';
+import type { PersistentTopic } from '../topic/persistent-topic.js';
+import { owesViewKey } from '../topic/subscribe-compacted.js';
+import { portablePolicies } from './portable-policies.js';
+
+const commitWaitMaxMs = 5000;
+
+export function createdOf(log: ManagedLedger): string {
+  return log.properties.get(createdKey) ?? '';
+}
+
+export function startOfTopic({ log, compaction }: PersistentTopic): TopicStart {
+  const cursors = [...log.cursors.values()].filter(({ name }) => !isBrokersCursor(name) || name === deadLetterCursor);
+  return {
+    created: createdOf(log),
+    start: log.beforeFirst,
+    isCompacted: compaction.last !== undefined,
+    cursors: cursors.map((cursor) => stateOf(log, cursor as LogCursor)),
+  };
+}
+
+/** Leaves out dead-letter moves and redrives in progress, which name positions. Their messages stay unacknowledged. */
+function stateOf(log: ManagedLedger, cursor: LogCursor): CursorState {
+  const { name, markDelete, properties, notes } = cursor;
+  const { ranges, batches } = cursor.acknowledgements();
+  const owesView = properties.get(owesViewKey) === 1n && comparePositions(markDelete, log.beforeFirst) <= 0;
+  return {
+    name,
+    markDelete: owesView ? origin : markDelete,
+    acknowledged: ranges.map(({ lower, upper }) => [lower, upper]),
+    batches: batches.map((batch) => [batch.position, pendingIndexes(batch)]),
+    properties: asText(properties).filter(([key]) => key === owesViewKey || key === replicatedMark),
+    notes: name === deadLetterCursor ? [] : [...notes],
+  };
+}
+
+function pendingIndexes({ deleteSet }: BatchDeletion): number[] {
+  const indexes: number[] = [];
+  for (const [at, word] of deleteSet.entries()) for (let bit = 0; bit < 64; bit++) if ((word >> BigInt(bit)) & 1n) indexes.push(at * 64 + bit);
+  return indexes;
+}
+
+function asText(numbers: ReadonlyMap<string, bigint>): TextPairs {
+  return Array.from(numbers, ([name, value]) => [name, String(value)]);
+}
+
+export async function endOfTopic(topic: PersistentTopic, transactions: Transactions, clock: Clock): Promise<TopicEnd> {
+  const { log, compaction, publishing } = topic;
+  await awaitCommits(topic, transactions, clock);
+  await publishing.deduplication.ready();
+  topic.assertOpen();
+  const properties = new Map([...topic.properties, ...[...log.properties].filter(([key]) => key === epochKey)]);
+  properties.set(policiesKey, JSON.stringify(portablePolicies(topic.policies)));
+  if (compaction.isWanted(0)) properties.set(compactionWantedKey, '');
+  const suspended = topic.isLoading ? log.cursors.get(deduplicationCursor) : undefined;
+  return {
+    end: log.lastConfirmed,
+    lastStable: lastStable(log),
+    uncommitted: [...(topic.transactions.participant?.state.published.values() ?? [])].flatMap(({ positions }) => positions),
+    properties: [...properties],
+    sequenceIds: asText(suspended?.properties ?? publishing.deduplication.lastSequenceIds()),
+    isTerminated: log.terminatedAt !== undefined,
+  };
+}
+
+/** A transaction commits at its coordinator, so a client or another topic may know the outcome before this topic does. */
+async function awaitCommits(topic: PersistentTopic, transactions: Transactions, clock: Clock): Promise<void> {
+  const open = topic.transactions.participant?.state.published;
+  if (open === undefined) return;
+  const deadlineMs = clock.monoMs() + commitWaitMaxMs;
+  for (const coordinator of new Set(Array.from(open.keys(), (id) => coordinatorOf(id).full))) {
+    const report = await transactions.call(parseTopicName(coordinator), 'describe', { countMax: Number.MAX_SAFE_INTEGER });
+    while (report.transactions.some(({ id, outcome }) => outcome === 'committed' && open.has(id))) {
+      if (clock.monoMs() > deadlineMs) throw topicErrors.UNAVAILABLE(topic.name.full, 'a committed transaction has not completed on it yet');
+      await clock.sleep(10);
+    }
+  }
+}

@@ -1,0 +1,114 @@
+import type { Position, TopicName } from '@daybook/proto';
+import { defineErrors } from '@daybook/runtime';
+import type { StoredEntry } from '../managed-ledger/managed-ledger-api.js';
+
+export const backupErrors = defineErrors('BACKUP', {
+  NOT_FOUND: { retry: 'never', text: (location: string, what: string) => `${location} has no ${what}` },
+  DAMAGED: { retry: 'never', text: (id: string, why: string) => `backup ${id} cannot be restored, and nothing was written: ${why}` },
+  TRIMMED: { retry: 'never', text: (topic: string) => `messages of ${topic} were deleted before they could be copied: run the command again` },
+  TARGET_NOT_EMPTY: { retry: 'never', text: (what: string) => `the target is not empty (${what}): restore into a new standalone or cluster` },
+  RESTORE_UNFINISHED: { retry: 'never', text: (id: string) => `the cluster has an unfinished restore: continue it with daybook restore --id ${id}` },
+  LOAD_CONFLICT: { retry: 'never', text: (topic: string, why: string) => `cannot write to ${topic}: ${why}` },
+  INVALID: { retry: 'never', text: (why: string) => `invalid backup request: ${why}` },
+});
+
+/** A hold lapses unless it is renewed within this time. */
+export const holdLeaseMs = 15 * 60_000;
+/** Before every entry of every topic. */
+export const origin = { ledgerId: -1, entryId: -1 } as Position;
+
+export type TextPairs = readonly (readonly [name: string, value: string])[];
+
+/* Manifests contain the following types as JSON. Persisted. */
+
+export interface Definitions {
+  readonly clusterName: string;
+  /** Metadata keys and their JSON values, parents first. */
+  readonly records: TextPairs;
+}
+
+/** `P` names an entry: by position in a backup, and by its number (from 1) during a restore. */
+export interface CursorState<P = Position> {
+  readonly name: string;
+  readonly markDelete: P;
+  readonly acknowledged: readonly (readonly [after: P, upTo: P])[];
+  /** Partly acknowledged batches, with the indexes that are still unacknowledged. */
+  readonly batches: readonly (readonly [entry: P, pending: readonly number[]])[];
+  /** The values are 64-bit integers. */
+  readonly properties: TextPairs;
+  readonly notes: TextPairs;
+}
+
+export interface TopicStart {
+  /** Distinguishes topics that have had the same name. */
+  readonly created: string;
+  /** Before the first entry of the log. Only the compacted view has older ones. */
+  readonly start: Position;
+  readonly isCompacted: boolean;
+  readonly cursors: readonly CursorState[];
+}
+
+export interface TopicEnd {
+  readonly end: Position;
+  /** No entry up to here belongs to an open transaction. */
+  readonly lastStable: Position;
+  readonly uncommitted: readonly Position[];
+  readonly properties: TextPairs;
+  readonly sequenceIds: TextPairs;
+  readonly isTerminated: boolean;
+}
+
+export interface EntryRange {
+  readonly created: string;
+  readonly after: Position;
+  readonly upTo: Position;
+  /** Reads the compacted view instead of the log. */
+  readonly isCompacted: boolean;
+}
+
+export interface EntryPage {
+  /** Without those of aborted transactions. */
+  readonly entries: readonly StoredEntry[];
+  /** The next page starts after this position. */
+  readonly reached: Position;
+}
+
+/** A load writes entries to a topic unchanged, for a restore or an import. */
+export interface LoadStatus {
+  /** Of the unfinished or the last finished load. */
+  readonly id: string | undefined;
+  readonly isLoading: boolean;
+  readonly startedMs: number;
+  /** What the unfinished load has stored; without one, the size of the topic. */
+  readonly entriesCount: number;
+}
+
+export interface RestoredState extends Pick<TopicEnd, 'sequenceIds' | 'isTerminated'> {
+  readonly cursors: readonly CursorState<number>[];
+}
+
+/** The broker's part of backup, restore, export and import: docs/internals/backups.md. Every call can be repeated. */
+export interface Backups {
+  definitions(): Promise<Definitions & { readonly topics: readonly string[] }>;
+  /** `BACKUP_TARGET_NOT_EMPTY`, unless the restore of this backup was interrupted. */
+  beginRestore(id: string, definitions: Definitions): Promise<void>;
+  finishRestore(): Promise<void>;
+
+  /* The rest runs on the topic's owner. */
+
+  /** Takes or renews a hold, which stops trimming. */
+  hold(name: TopicName, id: string): Promise<void>;
+  release(name: TopicName, id: string): Promise<void>;
+  start(name: TopicName): Promise<TopicStart>;
+  end(name: TopicName): Promise<TopicEnd>;
+  read(name: TopicName, range: EntryRange): Promise<EntryPage>;
+
+  loadStatus(name: TopicName): Promise<LoadStatus>;
+  /** Closes the topic to clients and suspends its policies. With `restored` properties, it is created or must be empty. */
+  beginLoad(name: TopicName, id: string, restored?: TextPairs): Promise<LoadStatus>;
+  /** `offset` counts the load's earlier entries. Those that are already stored are only compared. */
+  append(name: TopicName, id: string, offset: number, entries: readonly Buffer[]): Promise<void>;
+  finishLoad(name: TopicName, id: string, restored?: RestoredState): Promise<void>;
+  /** Reopens the topic with what has been stored so far. */
+  cancelLoad(name: TopicName): Promise<void>;
+}

@@ -1,0 +1,104 @@
+import { batchMessagesMax, type Position, type TopicName } from '@daybook/proto';
+import { z } from 'zod';
+import { decodePayloads, encodePage } from '../../backup/page-format.js';
+import { backupErrors } from '../../contract/backups.js';
+import type { Rule } from '../../contract/gate.js';
+import { type Answer, jsonAnswer, noContent } from '../answer.js';
+import type { Call } from '../call.js';
+import type { Routes } from '../route.js';
+import { onOwner, type RouteContext } from './route-context.js';
+
+const root = '/admin/v2/backup';
+/** Only superusers send definitions and cursors. */
+const stateBytesMax = 256 * 1024 * 1024;
+const entriesBytesMax = 8 * 1024 * 1024;
+
+function requestShapes() {
+  const count = z.int().min(0);
+  const pairs = z.array(z.tuple([z.string(), z.string()]));
+  const numberPairs = z.array(z.tuple([z.string(), z.string().regex(/^-?\d{1,19}$/)]));
+  const position = z
+    .string()
+    .regex(/^-?\d{1,16}:-?\d{1,16}$/)
+    .transform((text) => text.split(':').map(Number))
+    .transform(([ledgerId, entryId]) => ({ ledgerId, entryId }) as Position);
+  const cursor = z.object({
+    name: z.string().min(1),
+    markDelete: count,
+    acknowledged: z.array(z.tuple([count, count])),
+    batches: z.array(z.tuple([count, z.array(count.max(batchMessagesMax))])),
+    properties: numberPairs,
+    notes: pairs,
+  });
+  return {
+    id: z.string().regex(/^[\w-]{1,80}$/),
+    offset: z.coerce.number().pipe(count),
+    range: z.object({ created: z.string(), after: position, upTo: position, isCompacted: z.stringbool() }),
+    definitions: z.object({ clusterName: z.string().min(1), records: pairs }),
+    properties: pairs,
+    state: z.object({ cursors: z.array(cursor), sequenceIds: numberPairs, isTerminated: z.boolean() }),
+  };
+}
+
+type Shapes = ReturnType<typeof requestShapes>;
+let shapes: Shapes | undefined;
+
+function checked<K extends keyof Shapes>(what: K, value: unknown): z.output<Shapes[K]> {
+  shapes ??= requestShapes();
+  const { data, error } = shapes[what].safeParse(value);
+  const [issue] = error?.issues ?? [];
+  if (issue !== undefined) throw backupErrors.INVALID(`${[what, ...issue.path].join('.')}: ${issue.message}`);
+  return data as z.output<Shapes[K]>;
+}
+
+function bodyOf<K extends keyof Shapes>(what: K, call: Call): z.output<Shapes[K]> {
+  try {
+    return checked(what, JSON.parse(call.body.toString()));
+  } catch (error) {
+    throw error instanceof SyntaxError ? backupErrors.INVALID('the body is not JSON') : error;
+  }
+}
+
+function answerOf(result: unknown): Answer {
+  if (Buffer.isBuffer(result)) return { status: 200, headers: { 'content-type': 'application/octet-stream' }, body: result };
+  return result === undefined ? noContent : jsonAnswer(result);
+}
+
+/** The protocol of `daybook backup`, `restore`, `export` and `import`. It is not part of the public REST API. */
+export function addBackupRoutes(routes: Routes, context: RouteContext): void {
+  const { broker } = context;
+  const add = (method: string, path: string, rule: Rule, act: (call: Call) => Promise<Answer>): void => {
+    const bodyBytesMax = rule === 'superuser' ? stateBytesMax : entriesBytesMax;
+    routes.add(method, `${root}/${path}`, rule, { summary: 'Backup protocol', hide: true, response: {}, bodyBytesMax }, (call) => {
+      const refusal = broker.features.refusal('backups');
+      if (refusal !== undefined) throw refusal;
+      return act(call);
+    });
+  };
+  const onTopic = (method: string, path: string, rule: Rule, act: (name: TopicName, call: Call) => Promise<unknown>): void =>
+    add(method, `persistent/:tenant/:namespace/:topic/${path}`, rule, (call) =>
+      onOwner(context, call, call.topic(), async () => answerOf(await act(call.topic(), call))),
+    );
+  const id = (call: Call): string => checked('id', call.parameter('id'));
+  const { backups } = broker;
+
+  add('GET', 'definitions', 'superuser', () => backups.definitions().then(answerOf));
+  add('PUT', 'restore/:id', 'superuser', (call) => backups.beginRestore(id(call), bodyOf('definitions', call)).then(answerOf));
+  add('DELETE', 'restore', 'superuser', () => backups.finishRestore().then(answerOf));
+  onTopic('PUT', 'restore/:id', 'superuser', (name, call) => backups.beginLoad(name, id(call), bodyOf('properties', call)));
+  onTopic('PUT', 'restore/:id/end', 'superuser', (name, call) => backups.finishLoad(name, id(call), bodyOf('state', call)));
+
+  onTopic('PUT', 'holds/:id', 'topic admin', (name, call) => backups.hold(name, id(call)));
+  onTopic('DELETE', 'holds/:id', 'topic admin', (name, call) => backups.release(name, id(call)));
+  onTopic('GET', 'start', 'topic admin', (name) => backups.start(name));
+  onTopic('GET', 'end', 'topic admin', (name) => backups.end(name));
+  onTopic('GET', 'entries', 'topic admin', (name, call) => backups.read(name, checked('range', call.query)).then(encodePage));
+
+  onTopic('GET', 'load', 'topic admin', (name) => backups.loadStatus(name));
+  onTopic('DELETE', 'load', 'topic admin', (name) => backups.cancelLoad(name));
+  onTopic('PUT', 'load/:id', 'topic admin', (name, call) => backups.beginLoad(name, id(call)));
+  onTopic('PUT', 'load/:id/entries', 'topic admin', (name, call) =>
+    backups.append(name, id(call), checked('offset', call.query.offset), decodePayloads(call.body)),
+  );
+  onTopic('PUT', 'load/:id/end', 'topic admin', (name, call) => backups.finishLoad(name, id(call)));
+}
