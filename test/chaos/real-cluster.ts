@@ -104,6 +104,11 @@ export class RealCluster extends ChaosCluster {
     return performance.now();
   }
 
+  /** kill -9 of every member, for good. */
+  killAll(): void {
+    for (const { pid, address } of this.#members) process.kill(this.#restarted.get(address)?.pid ?? pid, 'SIGKILL');
+  }
+
   async restartDead(): Promise<void> {
     for (const { name, member, command } of this.#dead.splice(0)) {
       this.#restarted.set(member.address, startPrinted(await command));

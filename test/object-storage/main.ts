@@ -1,12 +1,14 @@
 // node test/dist/object-storage/main.js [GROUP ...]
 // Runs the tests that need a real S3 server. Needs micromamba, to install MinIO.
 
+import { backupCases } from './backup-cases.js';
 import { driverCases } from './driver-cases.js';
 import { offloadCases } from './offload-cases.js';
 import { type S3Cases, startS3Server } from './s3-server.js';
 
 const groups: Record<string, S3Cases> = {
   driver: driverCases,
+  backup: backupCases,
   offload: offloadCases,
 };
 

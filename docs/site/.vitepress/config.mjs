@@ -30,6 +30,8 @@ export const tasks = {
     ['Production checklist', 'docs/production.md'],
     ['Security', 'docs/security.md'],
     ['Retention', 'docs/retention.md'],
+    ['Backup and restore', 'docs/backup.md'],
+    ['Export and import', 'docs/export.md'],
     ['Tiered storage', 'docs/tiered-storage.md'],
     ['Dead letters', 'docs/dead-letters.md'],
     ['Monitoring and alerts', 'docs/monitoring.md'],

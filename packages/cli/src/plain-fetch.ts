@@ -9,9 +9,9 @@ type Fetch = NonNullable<ClientOptions['fetch']>;
  */
 export async function plainFetch(
   url: string,
-  { method, headers, body, signal }: Parameters<Fetch>[1],
+  { method, headers, body, signal }: Omit<Parameters<Fetch>[1], 'body'> & { readonly body?: string | Buffer },
   trust: Pick<ConnectionOptions, 'ca' | 'checkServerIdentity'> = {},
-): ReturnType<Fetch> {
+): Promise<Awaited<ReturnType<Fetch>> & { readonly body: Buffer }> {
   // URL parsing resolves dot segments: deleting the subscription ".." would delete its topic.
   if (/^[^?]*\/\.\.?([/?]|$)/.test(url)) throw new ClientError('BAD_ARGUMENT', '"." and ".." cannot be used as names');
   const { request } = await (url.startsWith('https:') ? import('node:https') : import('node:http'));
@@ -22,9 +22,10 @@ export async function plainFetch(
       const parts: Buffer[] = [];
       response.on('data', (part: Buffer) => parts.push(part));
       response.once('error', fail);
-      response.once('end', () =>
-        resolve({ ok: status >= 200 && status < 300, status, statusText, text: async () => Buffer.concat(parts).toString() }),
-      );
+      response.once('end', () => {
+        const whole = Buffer.concat(parts);
+        resolve({ ok: status >= 200 && status < 300, status, statusText, body: whole, text: async () => whole.toString() });
+      });
     });
     asked.once('error', fail);
     asked.end(body);

@@ -1,0 +1,120 @@
+import { createReadStream, createWriteStream, rmSync } from 'node:fs';
+import { lstat, mkdtemp, rename, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { textErrors } from '@daybook/runtime/text';
+import { cliErrors } from '../errors.js';
+import { bytesText, printLine, tableText } from '../shell/output.js';
+import { BrokerCalls, type CallOptions } from './broker-calls.js';
+import type { ExportFile } from './export-file.js';
+import { TopicExport } from './export-topic.js';
+import { cancelImport, importTopic } from './import-topic.js';
+import { type Progress, withProgress } from './progress.js';
+import { isDamage, type LocationOptions, type Manifest, Repository } from './repository.js';
+import { bytesOf, restoreBackup, verifyBackup } from './restore-backup.js';
+import { takeBackup } from './take-backup.js';
+
+type Options = CallOptions & { quiet?: boolean };
+type BackupOptions = Options & LocationOptions & { full?: boolean; keep?: number; list?: boolean };
+type RestoreOptions = Options & LocationOptions & { id?: string; check?: boolean; withoutTtl?: boolean };
+type ImportOptions = Options & { append?: boolean; cancel?: boolean };
+
+const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
+const contentsOf = (manifest: Manifest): string => `${counted(manifest.topics.length, 'topic')}, ${bytesText(bytesOf(manifest))}`;
+
+/** Prints the result of `work`. */
+async function inRepository(
+  location: string,
+  options: Options & LocationOptions,
+  work: (parts: { calls: BrokerCalls; repository: Repository; progress: Progress }) => Promise<string>,
+): Promise<void> {
+  const repository = await Repository.open(location, options);
+  const calls = new BrokerCalls(options);
+  printLine(await withProgress(options.quiet, (progress) => work({ calls, repository, progress })).finally(() => repository.close()));
+}
+
+export function backup(location: string, options: BackupOptions): Promise<void> {
+  return inRepository(location, options, async (parts) => {
+    if (options.list) return listing(parts.repository);
+    const { manifest, copiedBytes } = await takeBackup({ ...parts, isFull: options.full });
+    const done = `Backup ${manifest.id} is complete: ${contentsOf(manifest)} (${bytesText(copiedBytes)} copied).`;
+    if (options.keep === undefined) return done;
+    const deletedCount = await parts.repository.prune(manifest.id, options.keep).catch((cause: Error) => {
+      throw cliErrors.NOT_DONE(`${done} Older backups could not be deleted: ${cause.message}`, { cause });
+    });
+    return `${done} Deleted ${counted(deletedCount, 'older backup')}.`;
+  });
+}
+
+async function listing(repository: Repository): Promise<string> {
+  const rows: object[] = [];
+  const damaged = (error: unknown): string | Promise<never> => (isDamage(error) ? 'damaged' : Promise.reject(error));
+  for (const id of await repository.ids()) rows.push({ id, contents: await repository.manifest(id).then(contentsOf, damaged) });
+  return tableText(rows, `${repository.location} has no complete backup.`);
+}
+
+export function restore(location: string, options: RestoreOptions): Promise<void> {
+  return inRepository(location, options, async (parts) => {
+    const { id, check, withoutTtl } = options;
+    const manifest = await (check ? verifyBackup : restoreBackup)({ ...parts, id, withoutTtl });
+    return `Backup ${manifest.id} is ${check ? 'intact' : 'restored'}: ${contentsOf(manifest)}.`;
+  });
+}
+
+export async function exportTo(topic: string, file: string, options: Options): Promise<void> {
+  const { messagesCount, isComplete } = await withProgress(options.quiet || (file === '-' && process.stdout.isTTY), async (progress) => {
+    const exported = new TopicExport(new BrokerCalls(options), topic, progress);
+    await writeOutput(file, exported.chunks()).catch((cause: NodeJS.ErrnoException) => {
+      if (cause.code !== 'EPIPE') throw cause.syscall === undefined ? cause : cliErrors.NOT_DONE(`cannot write ${file}: ${cause.message}`, { cause });
+    });
+    return exported;
+  });
+  if (isComplete && !options.quiet) process.stderr.write(`Exported ${counted(messagesCount, 'message')}.\n`);
+}
+
+/** A regular file is replaced only by a complete export. */
+async function writeOutput(file: string, chunks: AsyncIterable<string>): Promise<void> {
+  if (file === '-') return pipeline(chunks, process.stdout, { end: false });
+  const existing = await lstat(file).catch(() => undefined);
+  if (existing?.isFile() === false) return pipeline(chunks, createWriteStream(file));
+  const partial = `${file}.${process.pid}.part`;
+  await withTemporary(partial, async () => {
+    await pipeline(chunks, createWriteStream(partial, { flush: true, mode: existing?.mode }));
+    await rename(partial, file);
+  });
+}
+
+export async function importFrom(topic: string, path: string, options: ImportOptions): Promise<void> {
+  const calls = new BrokerCalls(options);
+  if (options.cancel) return printLine((await cancelImport(calls, topic)) ? 'The import is cancelled.' : 'The topic has no unfinished import.');
+  const count = await withRegularFile(path, (file) =>
+    withProgress(options.quiet, (progress) => importTopic({ calls, topic, file, progress, append: options.append })),
+  );
+  printLine(count === undefined ? 'This file was already imported into the topic: nothing was added.' : `Imported ${counted(count, 'message')}.`);
+}
+
+/** An import reads its input twice, so a pipe is saved to a temporary file. */
+async function withRegularFile<T>(path: string, work: (file: ExportFile) => Promise<T>): Promise<T> {
+  const name = path === '-' ? 'standard input' : path;
+  const unreadable = (error: Error): Promise<never> => Promise.reject(textErrors.UNREADABLE(name, error.message));
+  if (path === '-' && process.stdin.isTTY) throw cliErrors.USAGE('name the file to import, or pipe it to standard input');
+  if (path !== '-' && (await stat(path).catch(unreadable)).isFile()) return work({ path, name });
+  const folder = await mkdtemp(join(tmpdir(), 'daybook-import-'));
+  return withTemporary(folder, async () => {
+    const copy = join(folder, 'input');
+    await pipeline(path === '-' ? process.stdin : createReadStream(path), createWriteStream(copy)).catch(unreadable);
+    return await work({ path: copy, name });
+  });
+}
+
+/** Removes `path` after `work`, or when the process is told to stop. */
+async function withTemporary<T>(path: string, work: () => Promise<T>): Promise<T> {
+  const remove = (signal?: NodeJS.Signals): void => {
+    process.off('SIGINT', remove).off('SIGTERM', remove);
+    rmSync(path, { recursive: true, force: true });
+    if (signal !== undefined) process.kill(process.pid, signal);
+  };
+  process.on('SIGINT', remove).on('SIGTERM', remove);
+  return work().finally(remove);
+}

@@ -1,0 +1,92 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ClientError, topicPath } from '@daybook/client';
+import { brokerUrls, type ConnectionOptions } from '../connection.js';
+import { plainFetch } from '../plain-fetch.js';
+
+/** How many topics are worked on in parallel. */
+export const topicsAtOnceMax = 4;
+const requestTimeoutMs = 120_000;
+const retryStatuses: readonly number[] = [429, 502, 503, 504];
+
+export interface CallOptions extends ConnectionOptions {
+  /** For how long a request is retried, in seconds. */
+  retryFor: number;
+}
+
+/** Idempotent requests below `/admin/v2`, retried across brokers while a broker or topic is unavailable. */
+export class BrokerCalls {
+  readonly #options: CallOptions;
+  readonly #urls: readonly string[];
+  #urlIndex = 0;
+  #wasReached = false;
+
+  constructor(options: CallOptions) {
+    this.#options = options;
+    this.#urls = brokerUrls(options.url).map((url) => url.replace(/\/+$/, ''));
+  }
+
+  async json<T = void>(method: string, path: string, body?: unknown): Promise<T> {
+    const response = await this.bytes(method, path, body);
+    return (response.length === 0 ? undefined : JSON.parse(response.toString())) as T;
+  }
+
+  onTopic<T = void>(method: string, topic: string, path: string, body?: unknown): Promise<T> {
+    return this.json(method, `backup/${topicPath(topic)}/${path}`, body);
+  }
+
+  /** A body that is not a buffer is sent as JSON. */
+  async bytes(method: string, path: string, body?: unknown): Promise<Buffer> {
+    let deadlineMs: number | undefined;
+    for (let attempt = 1; ; attempt++) {
+      const index = this.#urlIndex;
+      try {
+        return await this.#request(this.#urls[index] as string, { method, path, body });
+      } catch (error) {
+        const { code, status = 0 } = error as ClientError;
+        if (code !== 'UNREACHABLE' && !retryStatuses.includes(status)) throw error;
+        deadlineMs ??= performance.now() + this.#options.retryFor * 1000;
+        if (this.#wasReached ? performance.now() >= deadlineMs : attempt >= this.#urls.length) throw error;
+        this.#urlIndex = (index + 1) % this.#urls.length;
+      }
+      await sleep(Math.min(1000, 50 * attempt));
+    }
+  }
+
+  async #request(url: string, { method, path, body }: { method: string; path: string; body: unknown }): Promise<Buffer> {
+    const { token } = this.#options;
+    const response = await plainFetch(`${url}/admin/v2/${path}`, {
+      method,
+      signal: AbortSignal.timeout(requestTimeoutMs),
+      headers: {
+        ...(token !== undefined && { authorization: `Bearer ${token}` }),
+        ...(body !== undefined && { 'content-type': Buffer.isBuffer(body) ? 'application/octet-stream' : 'application/json' }),
+      },
+      ...(body !== undefined && { body: Buffer.isBuffer(body) ? body : JSON.stringify(body) }),
+    }).catch((cause: Error) => {
+      throw cause instanceof ClientError
+        ? cause
+        : new ClientError('UNREACHABLE', `${url} cannot be reached (${cause.message})`, undefined, { cause });
+    });
+    this.#wasReached = true;
+    if (response.ok) return response.body;
+    const { reason = `${response.status} ${response.statusText}`, code } = refusalIn(response.body);
+    const isOldBroker = response.status === 404 && path.startsWith('backup/') && !String(code).startsWith('TOPIC_');
+    if (isOldBroker) throw new ClientError('REFUSED', `${url} does not support backups and exports: upgrade it`);
+    throw new ClientError('REFUSED', reason, response.status);
+  }
+}
+
+function refusalIn(body: Buffer): { reason?: string; code?: string } {
+  try {
+    return JSON.parse(body.toString()) ?? {};
+  } catch {
+    return {};
+  }
+}
+
+/** For `catch`: turns a refusal with this status into undefined. */
+export function ignoring(status: number): (error: unknown) => undefined {
+  return (error) => {
+    if (!(error instanceof ClientError && error.status === status)) throw error;
+  };
+}

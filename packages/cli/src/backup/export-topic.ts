@@ -1,0 +1,125 @@
+import type { StoredEntry } from '@daybook/broker';
+import { decompressed, type EntryPage, readableBatch, type TopicStart } from '@daybook/broker/backup';
+import { topicPath } from '@daybook/client';
+import { decodeMessage, messagePayloadBytesMax, parseTopicName, partitionOf, type TopicName } from '@daybook/proto';
+import { cliErrors } from '../errors.js';
+import { type BrokerCalls, ignoring } from './broker-calls.js';
+import { type ControlLine, type ExportedSchema, exportVersion } from './export-file.js';
+import { encodeMessageLine, type LineMessage, versionNumber } from './message-line-format.js';
+import type { Progress } from './progress.js';
+import { compactedRange, positionText, TopicSource } from './topic-source.js';
+
+const chunkLength = 256 * 1024;
+
+export function persistentTopic(text: string): TopicName {
+  const name = parseTopicName(text);
+  if (name.domain !== 'persistent') throw cliErrors.USAGE(`${name.full} is not persistent, so it stores no messages`);
+  return name;
+}
+
+/** 0 for a topic that is not partitioned or does not exist. */
+export async function partitionsCountOf(calls: BrokerCalls, { full }: TopicName): Promise<number> {
+  return (await calls.json<{ partitions: number }>('GET', `${topicPath(full)}/partitions`).catch(ignoring(404)))?.partitions ?? 0;
+}
+
+/** The topics that hold the messages. */
+export function logsOf(name: TopicName, partitions: number): string[] {
+  return partitions === 0 ? [name.full] : Array.from({ length: partitions }, (_, index) => partitionOf(name, index).full);
+}
+
+export function schemasPath({ full }: TopicName): string {
+  return topicPath(full).replace('persistent', 'schemas');
+}
+
+/** One topic as JSON Lines. */
+export class TopicExport {
+  messagesCount = 0;
+  isComplete = false;
+  readonly #calls: BrokerCalls;
+  readonly #name: TopicName;
+  readonly #progress: Progress;
+  readonly #versions = new Set<number>();
+
+  constructor(calls: BrokerCalls, topic: string, progress: Progress) {
+    this.#calls = calls;
+    this.#name = persistentTopic(topic);
+    this.#progress = progress;
+  }
+
+  async *chunks(): AsyncGenerator<string> {
+    const partitions = await partitionsCountOf(this.#calls, this.#name);
+    const source = new TopicSource(this.#calls);
+    try {
+      const logs: [string, TopicStart][] = [];
+      for (const topic of logsOf(this.#name, partitions)) logs.push([topic, await source.start(topic)]);
+      yield control({ export: { version: exportVersion, topic: this.#name.full, partitions } });
+      const current = await this.#calls.json<{ getSchemaResponses: ExportedSchema[] }>('GET', `${schemasPath(this.#name)}/schemas`);
+      for (const { version } of current.getSchemaResponses) yield await this.#schemaLine(version);
+      for (const [index, [topic, start]] of logs.entries()) {
+        const partition = partitions === 0 ? undefined : index;
+        yield* this.#lines(source.pages(topic, compactedRange(start)), partition);
+        const { end, uncommitted } = await source.end(topic);
+        yield* this.#lines(
+          source.pages(topic, { created: start.created, after: start.start, upTo: end, isCompacted: false }, uncommitted),
+          partition,
+        );
+        await source.release(topic);
+      }
+      yield control({ end: { messages: this.messagesCount } });
+      this.isComplete = true;
+    } finally {
+      await source.close();
+    }
+  }
+
+  async *#lines(pages: AsyncIterable<EntryPage>, partition: number | undefined): AsyncGenerator<string> {
+    let chunk = '';
+    for await (const { entries } of pages) {
+      for (const { id, metadata, payload } of messagesIn(entries)) {
+        const version = versionNumber(metadata.schemaVersion);
+        if (version !== undefined && !this.#versions.has(version)) chunk += await this.#schemaLine(version);
+        chunk += `${encodeMessageLine(id, { partition, metadata, payload })}\n`;
+        this.messagesCount++;
+        if (chunk.length < chunkLength) continue;
+        yield chunk;
+        chunk = '';
+      }
+      this.#progress.tell(`exporting: ${this.messagesCount} messages`);
+    }
+    yield chunk;
+  }
+
+  async #schemaLine(version: number): Promise<string> {
+    this.#versions.add(version);
+    const found = await this.#calls.json<ExportedSchema>('GET', `${schemasPath(this.#name)}/schema/${version}`).catch(ignoring(404));
+    if (found !== undefined) return control({ schema: { version, type: found.type, data: found.data, properties: found.properties } });
+    this.#progress.warn(`messages use schema version ${version}, which has been deleted`);
+    return '';
+  }
+}
+
+function control(line: ControlLine): string {
+  return `${JSON.stringify(line)}\n`;
+}
+
+/** Decompresses entries and splits batches. An entry stays whole if that is impossible, or if a part would be too large to import. */
+function* messagesIn(entries: readonly StoredEntry[]): Generator<Omit<LineMessage, 'partition'> & { id: string }> {
+  for (const entry of entries) {
+    const id = positionText(entry.position);
+    const stored = decodeMessage(entry.payload);
+    const { compression: _codec, uncompressedBytes: _bytes, messagesInBatch, ...plain } = stored.metadata;
+    const isOpaque = plain.encryptionKeys.length > 0 || plain.chunkId !== undefined;
+    const single = isOpaque || messagesInBatch !== undefined ? undefined : decompressed(stored);
+    const batch = readableBatch(stored);
+    if (single !== undefined && single.payload.length <= messagePayloadBytesMax) yield { id, metadata: plain, payload: single.payload };
+    else if (batch === undefined || batch.some(({ payload }) => payload.length > messagePayloadBytesMax)) yield { id, ...stored };
+    else {
+      // Clients copy these from the first or last message to the batch.
+      const { partitionKey, isPartitionKeyBase64, isNullPartitionKey, isNullValue, orderingKey, eventTimeMs, highestSequenceId, ...shared } = plain;
+      for (const [index, { metadata, payload }] of batch.entries()) {
+        const sequenceId = BigInt.asUintN(64, shared.sequenceId + BigInt(index));
+        if (!metadata.isCompactedOut) yield { id: `${id}:${index}`, metadata: { ...shared, sequenceId, ...metadata }, payload };
+      }
+    }
+  }
+}

@@ -1,0 +1,133 @@
+import { randomBytes } from 'node:crypto';
+import { backupErrors, type Definitions, type TopicEnd, type TopicStart } from '@daybook/broker/backup';
+import type { ObjectContent, ObjectStore, WrittenObject } from '@daybook/broker/objects';
+import { EntryObject, objectErrors, openObjectStore, writeEntryObject } from '@daybook/broker/objects';
+import type { Position } from '@daybook/proto';
+import { cliErrors } from '../errors.js';
+
+/** An object with entries of one topic. Its key is relative to the repository. Persisted. */
+export interface Segment extends WrittenObject {
+  /** `log` segments are final, and later backups reuse them. A `tail` lacks the entries of open transactions. */
+  readonly kind: 'compacted' | 'log' | 'tail';
+  readonly last: Position;
+  /** The CRC-32C of the last entry. */
+  readonly lastChecksum: number;
+}
+
+/** Persisted. */
+export interface TopicBackup extends TopicStart, Pick<TopicEnd, 'properties' | 'sequenceIds' | 'isTerminated'> {
+  readonly name: string;
+  readonly segments: readonly Segment[];
+}
+
+/** Written last: a backup without one does not exist. Persisted. */
+export interface Manifest {
+  readonly id: string;
+  readonly definitions: Definitions;
+  readonly topics: readonly TopicBackup[];
+}
+
+export interface LocationOptions {
+  s3Endpoint?: string;
+  s3Region?: string;
+}
+
+const manifestVersion = 1;
+/** Other keys in the same place are never read or deleted. */
+const ownKey = /^(?:manifests|data)\/(\d{8}T\d{9}Z-[0-9a-f]{4})(?:-\d+)?$/;
+
+/** Ids sort by time. */
+export function newBackupId(): string {
+  return `${new Date().toISOString().replace(/[-:.]/g, '')}-${randomBytes(2).toString('hex')}`;
+}
+
+export function isDamage(error: unknown): boolean {
+  return objectErrors.CORRUPT.is(error) || objectErrors.NOT_FOUND.is(error);
+}
+
+export function segmentsOf({ topics }: Manifest): Segment[] {
+  return topics.flatMap(({ segments }) => segments);
+}
+
+/** The backups in one folder or bucket prefix: `manifests/ID` and `data/ID-NUMBER`. */
+export class Repository {
+  readonly location: string;
+  readonly #store: ObjectStore;
+  readonly #prefix: string;
+
+  constructor(store: ObjectStore, prefix = '') {
+    this.location = prefix === '' ? store.location : `${store.location}/${prefix}`;
+    this.#store = store;
+    this.#prefix = prefix === '' ? '' : `${prefix}/`;
+  }
+
+  static async open(location: string, { s3Endpoint: endpoint, s3Region: region }: LocationOptions): Promise<Repository> {
+    const [, bucket, prefix] = /^s3:\/\/([^/]+)\/*(.*?)\/*$/i.exec(location) ?? [];
+    if (endpoint !== undefined && !/^https?:\/\/[^/]/.test(endpoint)) throw cliErrors.USAGE('--s3-endpoint must start with http:// or https://');
+    if (bucket !== undefined) return new Repository(await openObjectStore({ bucket, endpoint, region }), prefix);
+    if (location === '' || /^\w{2,}:\//.test(location)) throw cliErrors.USAGE(`"${location}" is neither a folder nor s3://BUCKET/PREFIX`);
+    if ((endpoint ?? region) !== undefined) throw cliErrors.USAGE('--s3-endpoint and --s3-region need a location that starts with s3://');
+    return new Repository(await openObjectStore({ folder: location }));
+  }
+
+  /** Of complete backups, oldest first. */
+  async ids(): Promise<string[]> {
+    return [...(await this.sizes('manifests/')).keys()].map((key) => key.slice('manifests/'.length)).sort();
+  }
+
+  /** The size of each object whose key starts with `prefix`. */
+  async sizes(prefix: string): Promise<Map<string, number>> {
+    const sizes = new Map<string, number>();
+    for await (const { key, bytes } of this.#store.list(this.#prefix + prefix)) {
+      const relative = key.slice(this.#prefix.length);
+      if (ownKey.test(relative)) sizes.set(relative, bytes);
+    }
+    return sizes;
+  }
+
+  async manifest(id: string): Promise<Manifest> {
+    const key = `manifests/${id}`;
+    const bytes = (await this.sizes(key)).get(key);
+    if (bytes === undefined) throw backupErrors.NOT_FOUND(this.location, `complete backup ${id}`);
+    const { description } = await EntryObject.open(this.#store, { key: this.#prefix + key, bytes });
+    if (description.id !== id) throw objectErrors.CORRUPT(key, 'it is not the manifest of this backup');
+    if (description.version !== manifestVersion) throw objectErrors.NEWER_FORMAT(key, Number(description.version));
+    return description as unknown as Manifest;
+  }
+
+  async commit(manifest: Manifest): Promise<void> {
+    const sizes = await this.sizes('data/');
+    for (const { key, bytes } of segmentsOf(manifest)) if (sizes.get(key) !== bytes) throw objectErrors.NOT_FOUND(key);
+    await this.write(`manifests/${manifest.id}`, { description: { version: manifestVersion, ...manifest }, batches: [] });
+  }
+
+  async write(key: string, content: ObjectContent): Promise<WrittenObject> {
+    return { ...(await writeEntryObject(this.#store, this.#prefix + key, content)), key };
+  }
+
+  read(object: WrittenObject): Promise<EntryObject> {
+    return EntryObject.open(this.#store, { ...object, key: this.#prefix + object.key });
+  }
+
+  delete(key: string): Promise<void> {
+    return this.#store.delete(this.#prefix + key);
+  }
+
+  /** Keeps `keepCount` backups up to and including `newestId`. Deletes older ones, and what interrupted ones have left. */
+  async prune(newestId: string, keepCount: number): Promise<number> {
+    const ids = await this.ids();
+    const dropped = ids.splice(0, Math.max(0, ids.indexOf(newestId) + 1 - keepCount));
+    const used = new Set<string>();
+    for (const id of ids) for (const { key } of segmentsOf(await this.manifest(id))) used.add(key);
+    for (const id of dropped) await this.delete(`manifests/${id}`);
+    const isOlder = (key: string): boolean => (ownKey.exec(key)?.[1] ?? newestId) < newestId;
+    for (const key of (await this.sizes('data/')).keys()) if (!used.has(key) && isOlder(key)) await this.delete(key);
+    for await (const upload of this.#store.unfinishedUploads(this.#prefix))
+      if (isOlder(upload.key.slice(this.#prefix.length))) await this.#store.abortUpload(upload);
+    return dropped.length;
+  }
+
+  close(): void {
+    this.#store.close();
+  }
+}

@@ -1,0 +1,174 @@
+import type { StoredEntry } from '@daybook/broker';
+import { type Definitions, type EntryRange, origin, type TopicEnd, type TopicStart } from '@daybook/broker/backup';
+import { comparePositions, type EntryId, type Position } from '@daybook/proto';
+import { crc32c, forEachOf } from '@daybook/runtime';
+import { bytesText } from '../shell/output.js';
+import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.js';
+import type { Progress } from './progress.js';
+import { isDamage, type Manifest, newBackupId, type Repository, type Segment, type TopicBackup } from './repository.js';
+import { compactedRange, TopicSource } from './topic-source.js';
+
+export interface BackupParts {
+  readonly calls: BrokerCalls;
+  readonly repository: Repository;
+  readonly progress: Progress;
+  /** Reuses nothing of the previous backup. */
+  readonly isFull?: boolean | undefined;
+  readonly segmentBytes?: number;
+}
+
+export interface BackupResult {
+  readonly manifest: Manifest;
+  readonly copiedBytes: number;
+}
+
+interface Draft {
+  readonly name: string;
+  readonly start: TopicStart;
+  readonly segments: Segment[];
+  end?: TopicEnd;
+}
+
+const segmentBytesDefault = 64 * 1024 * 1024;
+
+export async function takeBackup(parts: BackupParts): Promise<BackupResult> {
+  const source = new TopicSource(parts.calls);
+  return new Backup(parts, source).run().finally(() => source.close());
+}
+
+function withoutAcknowledgements(start: TopicStart): TopicStart {
+  return { ...start, cursors: start.cursors.map((cursor) => ({ ...cursor, markDelete: origin, acknowledged: [], batches: [] })) };
+}
+
+class Backup {
+  readonly #id = newBackupId();
+  readonly #parts: BackupParts;
+  readonly #source: TopicSource;
+  readonly #drafts = new Map<string, Draft>();
+  readonly #done: TopicBackup[] = [];
+  #objectsCount = 0;
+  #copiedBytes = 0;
+
+  constructor(parts: BackupParts, source: TopicSource) {
+    this.#parts = parts;
+    this.#source = source;
+  }
+
+  /**
+   * All subscription positions are taken before any topic's end. So if the backup has an acknowledgement, it also has
+   * whatever the consumer published before it. Topics that appear later are therefore copied without acknowledgements.
+   */
+  async run(): Promise<BackupResult> {
+    const previous = await this.#previous();
+    await this.#startTopics((start) => start);
+    await this.#endTopics();
+    // After the ends, so that every message has its schema version.
+    const definitions = await this.#startTopics(withoutAcknowledgements);
+    await this.#endTopics();
+    await this.#each(this.#drafts.keys(), (name) => this.#copyTopic(this.#drafts.get(name) as Required<Draft>, previous.get(name)));
+    const manifest = { id: this.#id, definitions, topics: this.#done.sort((a, b) => (a.name < b.name ? -1 : 1)) };
+    await this.#parts.repository.commit(manifest);
+    return { manifest, copiedBytes: this.#copiedBytes };
+  }
+
+  async #previous(): Promise<Map<string, TopicBackup>> {
+    const { repository, isFull } = this.#parts;
+    const id = (await repository.ids()).at(-1);
+    const manifest = id === undefined || isFull ? undefined : await this.#unlessDamaged(repository.manifest(id));
+    return new Map(manifest?.topics.map((topic) => [topic.name, topic]));
+  }
+
+  async #unlessDamaged<T>(reading: Promise<T>): Promise<T | undefined> {
+    return reading.catch((error: Error) => {
+      if (!isDamage(error)) throw error;
+      return void this.#parts.progress.warn(`the previous backup is damaged, so its messages are copied again: ${error.message}`);
+    });
+  }
+
+  async #startTopics(recorded: (start: TopicStart) => TopicStart): Promise<Definitions> {
+    const { topics, ...definitions } = await this.#parts.calls.json<Definitions & { topics: string[] }>('GET', 'backup/definitions');
+    const listed = new Set(topics);
+    for (const name of this.#drafts.keys()) if (!listed.has(name)) this.#drop(name);
+    await this.#each(topics, async (name) => {
+      if (!this.#drafts.has(name)) this.#drafts.set(name, { name, start: recorded(await this.#source.start(name)), segments: [] });
+      this.#parts.progress.tell(`recording subscriptions: ${this.#drafts.size} of ${topics.length} topics`);
+    });
+    return definitions;
+  }
+
+  #endTopics(): Promise<void> {
+    return this.#each(this.#drafts.keys(), async (name) => {
+      const draft = this.#drafts.get(name) as Draft;
+      if (draft.end !== undefined) return;
+      await this.#copy(draft, 'compacted', compactedRange(draft.start));
+      draft.end = await this.#source.end(name);
+    });
+  }
+
+  #each(names: Iterable<string>, work: (name: string) => Promise<void>): Promise<void> {
+    return forEachOf(names, topicsAtOnceMax, (name) => work(name).catch((error: unknown) => ignoring(404)(error) ?? this.#drop(name)));
+  }
+
+  #drop(name: string): void {
+    this.#drafts.delete(name);
+    this.#parts.progress.warn(`${name} was deleted during the backup and is left out`);
+  }
+
+  async #copyTopic(draft: Required<Draft>, previous: TopicBackup | undefined): Promise<void> {
+    const { name, start, segments } = draft;
+    const { end, lastStable, properties, sequenceIds, isTerminated } = draft.end;
+    const reused = await this.#reusable(draft, previous);
+    for (const segment of reused) segments.push(segment);
+    const range = { created: start.created, isCompacted: false };
+    await this.#copy(draft, 'log', { ...range, after: reused.at(-1)?.last ?? start.start, upTo: lastStable });
+    await this.#copy(draft, 'tail', { ...range, after: lastStable, upTo: end });
+    await this.#source.release(name);
+    this.#done.push({ name, ...start, properties, sequenceIds, isTerminated, segments });
+  }
+
+  async #reusable({ name, start: { created, start }, end }: Required<Draft>, previous: TopicBackup | undefined): Promise<Segment[]> {
+    if (previous?.created !== created || comparePositions(previous.start, start) > 0) return [];
+    const reused: Segment[] = [];
+    for (const segment of previous.segments) {
+      if (segment.kind !== 'log' || comparePositions(segment.last, start) <= 0) continue;
+      if ((await this.#unlessDamaged(this.#parts.repository.read(segment))) === undefined) break;
+      reused.push(segment);
+    }
+    const newest = reused.at(-1);
+    if (newest === undefined || comparePositions(newest.last, end.lastStable) > 0) return [];
+    // A source that was rolled back to a copy of its disks reuses positions for other messages.
+    const after: Position = { ...newest.last, entryId: (newest.last.entryId - 1) as EntryId };
+    for await (const { entries } of this.#source.pages(name, { created, after, upTo: newest.last, isCompacted: false }))
+      if (entries.some(({ payload }) => crc32c(payload) === newest.lastChecksum)) return reused;
+    return [];
+  }
+
+  async #copy({ name, segments, end }: Draft, kind: Segment['kind'], range: EntryRange): Promise<void> {
+    const { repository, progress, segmentBytes = segmentBytesDefault } = this.#parts;
+    const pages = this.#source.pages(name, range, kind === 'tail' ? end?.uncommitted : []);
+    const next = async (): Promise<readonly StoredEntry[] | undefined> => {
+      for (let page = await pages.next(); !page.done; page = await pages.next()) if (page.value.entries.length > 0) return page.value.entries;
+      return undefined;
+    };
+    const counted = (batch: readonly StoredEntry[]): number => {
+      const bytes = batch.reduce((sum, { payload }) => sum + payload.length, 0);
+      this.#copiedBytes += bytes;
+      progress.tell(`copying: ${bytesText(this.#copiedBytes)}, ${this.#done.length} of ${this.#drafts.size} topics done`);
+      return bytes;
+    };
+    let entries = await next();
+    let last!: StoredEntry;
+    async function* oneSegment(): AsyncGenerator<readonly StoredEntry[]> {
+      for (let bytes = 0; entries !== undefined && bytes < segmentBytes; entries = await next()) {
+        last = entries.at(-1) as StoredEntry;
+        bytes += counted(entries);
+        yield entries;
+      }
+    }
+    while (entries !== undefined) {
+      const content = { description: { backup: this.#id, topic: name, kind }, batches: oneSegment() };
+      const written = await repository.write(`data/${this.#id}-${this.#objectsCount++}`, content);
+      segments.push({ ...written, kind, last: last.position, lastChecksum: crc32c(last.payload) });
+    }
+  }
+}

@@ -1,0 +1,62 @@
+import { randomUUID } from 'node:crypto';
+import { decodePage, type EntryPage, type EntryRange, holdLeaseMs, origin, type TopicEnd, type TopicStart } from '@daybook/broker/backup';
+import { topicPath } from '@daybook/client';
+import { comparePositions, type Position } from '@daybook/proto';
+import { forEachOf } from '@daybook/runtime';
+import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.js';
+
+export function positionText({ ledgerId, entryId }: Position): string {
+  return `${ledgerId}:${entryId}`;
+}
+
+/** The part of the compacted view that the log no longer has. */
+export function compactedRange({ created, start, isCompacted }: TopicStart): EntryRange {
+  return { created, after: origin, upTo: isCompacted ? start : origin, isCompacted: true };
+}
+
+/** Reads topics for one backup or export, and keeps them from being trimmed meanwhile. */
+export class TopicSource {
+  readonly #calls: BrokerCalls;
+  readonly #hold = `holds/${randomUUID()}`;
+  readonly #held = new Set<string>();
+  readonly #renewal: NodeJS.Timeout;
+
+  constructor(calls: BrokerCalls) {
+    this.#calls = calls;
+    // If a hold lapses and entries are trimmed, reading them fails.
+    const renew = (topic: string): Promise<void> => calls.onTopic('PUT', topic, this.#hold).catch(() => {});
+    this.#renewal = setInterval(() => void forEachOf(this.#held, topicsAtOnceMax, renew), holdLeaseMs / 3).unref();
+  }
+
+  async start(topic: string): Promise<TopicStart> {
+    await this.#calls.onTopic('PUT', topic, this.#hold);
+    this.#held.add(topic);
+    return this.#calls.onTopic('GET', topic, 'start');
+  }
+
+  /** Read the compacted view first: a later compaction may drop a key's value in favour of one beyond this end. */
+  end(topic: string): Promise<TopicEnd> {
+    return this.#calls.onTopic('GET', topic, 'end');
+  }
+
+  async *pages(topic: string, range: EntryRange, uncommitted: readonly Position[] = []): AsyncGenerator<EntryPage> {
+    const { created, upTo, isCompacted } = range;
+    const hidden = new Set(uncommitted.map(positionText));
+    for (let { after } = range; comparePositions(after, upTo) < 0; ) {
+      const query = new URLSearchParams({ created, after: positionText(after), upTo: positionText(upTo), isCompacted: String(isCompacted) });
+      const { entries, reached } = decodePage(await this.#calls.bytes('GET', `backup/${topicPath(topic)}/entries?${query}`));
+      yield { reached, entries: hidden.size === 0 ? entries : entries.filter(({ position }) => !hidden.has(positionText(position))) };
+      after = reached;
+    }
+  }
+
+  async release(topic: string): Promise<void> {
+    if (this.#held.delete(topic)) await this.#calls.onTopic('DELETE', topic, this.#hold).catch(ignoring(404));
+  }
+
+  /** Holds that cannot be released lapse by themselves. */
+  async close(): Promise<void> {
+    clearInterval(this.#renewal);
+    await forEachOf(this.#held, topicsAtOnceMax, (topic) => this.release(topic)).catch(() => {});
+  }
+}

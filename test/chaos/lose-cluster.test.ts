@@ -1,0 +1,13 @@
+import t from 'tap';
+import { loseCluster } from './lose-cluster.js';
+import { temporaryFolder } from './processes.js';
+
+t.setTimeout(240_000);
+
+const options = { timeout: 240_000, skip: process.env.DAYBOOK_WITHOUT_ZOOKEEPER === '1' };
+
+t.test('cluster: backed up under load, then destroyed -> a restore has every confirmed message and subscription position', options, async (t) => {
+  const folder = temporaryFolder();
+  t.teardown(folder.remove);
+  await t.resolves(loseCluster([folder.path], { log: (line) => t.comment(line) }));
+});
