@@ -3,7 +3,7 @@ import { backupErrors, type CursorState, type LoadStatus, origin, type RestoredS
 import { topicErrors } from '../contract/errors.js';
 import type { MessageFacts, ProducerSession } from '../contract/topic.js';
 import { acknowledgeRange } from '../dead-letters/dead-letter-topic.js';
-import { deduplicationCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import { deduplicationCursor, type ManagedLedger, storesAllBatchesKey } from '../managed-ledger/managed-ledger-api.js';
 import { entriesOf } from '../managed-ledger/read/entries-of.js';
 import { topicLimits } from '../policies/topic-limits.js';
 import { EntryDelivery } from '../subscription/consumer.js';
@@ -118,7 +118,9 @@ async function restoreCursor(log: ManagedLedger, state: CursorState<number>): Pr
     const size = (pending.at(-1) ?? 0) + 2;
     cursor.acknowledgePart(positionOf(entry), indexesExcept(size, pending), size);
   }
-  cursor.setProperties(asNumbers(state.properties));
+  const properties = asNumbers(state.properties);
+  if (state.batches.length > 0) properties.set(storesAllBatchesKey, 1n);
+  cursor.setProperties(properties);
   await cursor.setNotes(new Map(state.notes));
 }
 
