@@ -35,6 +35,7 @@ Sections: ${Object.keys(sections).join(', ')}
   --print              leave the page unchanged
   --turns 3            per system
   --seconds 8          length of a throughput turn
+  --java-warm-up 15    seconds each of publishing and consuming on Pulsar before shapes
   --scale 1            multiplies the sizes in binary, startup and growth
   --burst-seconds 20   before tail
   --tail-seconds 120
@@ -53,6 +54,7 @@ const { values, positionals } = parseArgs({
     print: { type: 'boolean' },
     turns: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '8' },
+    'java-warm-up': { type: 'string', default: '15' },
     scale: { type: 'string', default: '1' },
     'burst-seconds': { type: 'string', default: '20' },
     'tail-seconds': { type: 'string', default: '120' },
@@ -86,6 +88,7 @@ const running = new Map<System, Server>();
 const run: Run = {
   turns: Math.ceil(positive('turns')),
   seconds: positive('seconds'),
+  javaWarmUpSeconds: positive('java-warm-up'),
   scale: positive('scale'),
   burstSeconds: positive('burst-seconds'),
   tailSeconds: positive('tail-seconds'),

@@ -8,6 +8,7 @@ export type System = 'daybook' | 'cluster' | 'pulsar' | 'nats' | 'nats-unsynced'
 export interface Run {
   readonly turns: number;
   readonly seconds: number;
+  readonly javaWarmUpSeconds: number;
   readonly scale: number;
   readonly burstSeconds: number;
   readonly tailSeconds: number;

@@ -41,7 +41,9 @@ function consume(partitions: number): Workload {
 export async function shapes(run: Run): Promise<Report> {
   const servers = await run.servers('daybook', 'cluster', 'pulsar', 'nats', 'nats-unsynced', 'bare');
   // Warms up the compilers.
-  await alternate({ ...run, turns: 1 }, servers, consume(0));
+  await alternate({ ...run, turns: 1 }, servers, (turn) =>
+    consume(0)(turn.server.name === 'Pulsar' ? { ...turn, seconds: run.javaWarmUpSeconds } : turn),
+  );
   return compareThroughput(run, servers, {
     '1 producer, 1,000 in flight': publish(1, 1000),
     '100 producers, 10 each': publish(100, 10),
