@@ -91,7 +91,8 @@ export class MessageBatch {
     const { payload, members, sequenceId } = message;
     // Those that follow count on from the one before.
     // The broker routes a message that states its id by that id alone, so a restarted program may batch differently.
-    const own = !message.isOwnSequence && sequenceId === this.#lastSequenceId + 1 ? '' : `,"sequenceId":${sequenceId}`;
+    // V8 would run a plain conversion to text for every message, even where the result is unused.
+    const own = !message.isOwnSequence && sequenceId === this.#lastSequenceId + 1 ? '' : `,"sequenceId":${JSON.stringify(sequenceId)}`;
     this.#lastSequenceId = sequenceId;
     const size = payload.length;
     // Most are like the one before.

@@ -97,3 +97,19 @@ t.test('outbox: a sink that is gone → nothing is written, nothing is kept', as
   t.equal(writes.length, 0);
   t.equal(outbox.bytesWaiting, 0);
 });
+
+t.test('outbox: much output in one turn → the first part is written at once, and the rest follows in order', async (t) => {
+  const { queue, writes, outbox } = world();
+  outbox.open();
+  for (const letter of 'abc') outbox.text(letter.repeat(50_000));
+  t.equal(writes.length, 1);
+  await queue.run({ untilMs: 1 });
+  t.equal(
+    writes
+      .join('')
+      .match(/a{50000}|b{50000}|c{50000}/g)
+      ?.map((text) => text[0])
+      .join(''),
+    'abc',
+  );
+});

@@ -10,6 +10,8 @@ export interface ByteSink {
 
 /** What waits for a client is written in pieces, so that one sees it move. */
 const pieceBytes = 256 * 1024;
+/** This much is written before the turn ends: the client can start on it, and V8 allocates larger strings slowly. */
+const earlyWriteBytes = 96 * 1024;
 
 /**
  * Server-to-client frames of one WebSocket. What is added during an event-loop turn goes out as one write, in order: the single largest saving on this
@@ -100,7 +102,8 @@ export class Outbox {
   #flush(): void {
     const frames = this.#turn;
     this.#turn = '';
-    if (frames === '' || this.#sink.destroyed) return;
+    if (this.#sink.destroyed) return;
+    if (frames === '') return void this.#sent();
     if (!this.#isFull && frames.length <= pieceBytes) this.#write(frames);
     else {
       this.#waiting.push(frames);
@@ -133,7 +136,13 @@ export class Outbox {
   }
 
   #schedule(): void {
-    if (this.#isScheduled || this.#isHeld || this.#turn === '') return;
+    const frames = this.#turn;
+    if (this.#isHeld || frames === '') return;
+    if (frames.length >= earlyWriteBytes && frames.length <= pieceBytes && !this.#isFull && !this.#sink.destroyed) {
+      this.#turn = '';
+      this.#write(frames);
+    }
+    if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#clock.endOfTurn(() => {
       this.#isScheduled = false;

@@ -76,7 +76,7 @@ export class CursorStore {
   /** The state has changed. */
   changed(): void {
     this.#changes++;
-    if (this.#state === 'open') this.#arm(this.#context.settings.cursorFlushDelayMs);
+    if (this.#state === 'open') this.#arm();
   }
 
   get notes(): ManagedCursorInfo['cursorProperties'] {
@@ -148,9 +148,12 @@ export class CursorStore {
     return { log: this.#log.name, cursor: this.#cursor.name };
   }
 
-  #arm(delayMs: number): void {
+  /** All cursors flush on the same beat, so that their writes share requests to the bookies and journal syncs. */
+  #arm(retryMs?: number): void {
     if (this.#timer !== undefined || this.#writing !== undefined) return;
-    this.#timer = this.#context.clock.after(delayMs, () => {
+    const { clock, settings } = this.#context;
+    const beatMs = Math.max(1, settings.cursorFlushDelayMs);
+    this.#timer = clock.after(retryMs ?? beatMs - (Math.floor(clock.monoMs()) % beatMs), () => {
       this.#timer = undefined;
       this.#start();
     });
@@ -162,7 +165,7 @@ export class CursorStore {
       this.#writing = undefined;
       if (this.#state !== 'open' || this.#changes === this.#durable) return;
       if (retryMs === undefined && this.#waiters.length > 0) this.#start();
-      else this.#arm(retryMs ?? this.#context.settings.cursorFlushDelayMs);
+      else this.#arm(retryMs);
     });
     this.#context.background(this.#writing);
   }
