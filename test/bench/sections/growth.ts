@@ -14,6 +14,9 @@ interface Trial {
   step(name: string, operations?: number): void;
 }
 
+/** For a process of 2 GiB. Without a limit, the heap may grow to twice its live size. */
+const heapLimit = '--max-old-space-size=1750';
+
 const times = (count: number, task: (index: number) => Promise<unknown>): Promise<void> =>
   forEachOf(Array(count).keys(), 100, async (index) => void (await task(index)));
 
@@ -21,8 +24,9 @@ async function topics({ server, size, step }: Trial): Promise<void> {
   const topic = (index: number): WebSocketDriver => new WebSocketDriver(server.httpUrl, `topic-${index}`);
   await times(size, (index) => topic(index).admin('PUT', '/subscription/bench'));
   step('create');
-  await times(size, (index) => topic(index).admin('PUT', '/unload'));
-  step('unload');
+  const unloadedCount = Math.ceil(size / 10);
+  await times(unloadedCount, (index) => topic(index).admin('PUT', '/unload'));
+  step('unload', unloadedCount);
 }
 
 async function subscriptions({ driver, size, step }: Trial): Promise<void> {
@@ -108,7 +112,7 @@ const workloads = [
 
 async function measure(workload: (trial: Trial) => Promise<void>, size: number): Promise<{ steps: string; cpuUs: string; peakMiB: string }> {
   // The default limits would stop delivery long before a million holes.
-  const server = await startDaybook(['maxUnackedMessagesPerConsumer=0', 'maxUnackedMessagesPerSubscription=0']);
+  const server = await startDaybook(['maxUnackedMessagesPerConsumer=0', 'maxUnackedMessagesPerSubscription=0'], [`NODE_OPTIONS=${heapLimit}`]);
   try {
     const steps = new Map<string, string>();
     let cpuMs = server.cpuMs();
@@ -133,5 +137,5 @@ export async function growth(run: Run): Promise<Report> {
     const full = await measure(workload, count);
     table.push(progress([`${figure(count)} ${name}: ${full.steps}`, tenth.cpuUs, full.cpuUs, full.peakMiB]));
   }
-  return { caption: 'One turn', table };
+  return { caption: `One turn with \`${heapLimit}\``, table };
 }

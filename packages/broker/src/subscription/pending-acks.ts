@@ -1,4 +1,5 @@
 import { comparePositions, type Position } from '@daybook/proto';
+import { LazyMap } from '../contract/lazy-map.js';
 import { PositionMap } from './position-map.js';
 
 /** Messages given to one holder in one go. They share their deadline, so that nothing but a map entry is kept per message. */
@@ -25,7 +26,7 @@ const emptyHandoutsMin = 64;
  */
 export class PendingAcks<Holder> {
   readonly #held = new PositionMap<Handout<Holder>>();
-  readonly #deadlines = new Map<Holder, Deadlines<Holder>>();
+  readonly #deadlines = new LazyMap<Holder, Deadlines<Holder>>();
   /**
    * Lets many holders leave for the price of one scan. It may list positions that have moved on, and is dropped after as
    * many changes as the scan had steps, so that steady delivery does not pay for it.

@@ -1,8 +1,9 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
+import { LazyMap } from '../contract/lazy-map.js';
 
 /** A map by position: one inner map per ledger, so that no key object or text is made per entry. */
 export class PositionMap<V> {
-  readonly #ledgers = new Map<LedgerId, Map<EntryId, V>>();
+  readonly #ledgers = new LazyMap<LedgerId, Map<EntryId, V>>();
   #size = 0;
   #lastLedgerId: LedgerId | undefined;
   #last: Map<EntryId, V> | undefined;

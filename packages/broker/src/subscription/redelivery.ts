@@ -1,4 +1,5 @@
 import { comparePositions, entryId, type Position } from '@daybook/proto';
+import { LazyMap } from '../contract/lazy-map.js';
 import { PositionMap } from './position-map.js';
 import { type ReadyMessages, ReadyQueue, type RedeliveryRun } from './ready-messages.js';
 
@@ -33,7 +34,7 @@ export class Redelivery<Owner> {
   readonly #counts = new PositionMap<number>();
   readonly #waiting = new PositionMap<Waiting<Owner>>();
   /** By tick; `#ticks` holds its keys, ascending. */
-  readonly #byTick = new Map<number, { readonly entries: Waiting<Owner>[]; waitingCount: number }>();
+  readonly #byTick = new LazyMap<number, { readonly entries: Waiting<Owner>[]; waitingCount: number }>();
   #ticks: number[] = [];
   #ready: ReadyMessages = new ReadyQueue();
 

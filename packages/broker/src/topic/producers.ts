@@ -1,5 +1,6 @@
 import { callerIn, factsIn } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
+import { LazyMap } from '../contract/lazy-map.js';
 import type { AccessMode, Caller, EndReason, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../contract/topic.js';
 import type { TransactionUse } from '../contract/transactions.js';
 import { transactionOf } from '../contract/transactions.js';
@@ -136,7 +137,7 @@ export class Producer implements TopicProducer {
 
 /** The producers of one topic: a name belongs to one of them, and is free the moment it closes. */
 export class Producers {
-  readonly #byName = new Map<string, Producer>();
+  readonly #byName = new LazyMap<string, Producer>();
   #nextId = 0;
 
   get count(): number {

@@ -328,7 +328,8 @@ export class Subscriptions implements SubscriptionHost {
     try {
       await done;
     } finally {
-      this.#busy.delete(name);
+      this.#busy?.delete(name);
+      if (this.#busy?.size === 0) this.#busy = undefined;
     }
   }
 

@@ -65,7 +65,7 @@ export class Appender implements RoomWaiter {
     this.#context = context;
     this.#log = log;
     this.#queue = queue;
-    this.#next = new NextLedger(context, log, this.#stop.signal);
+    this.#next = new NextLedger(context, log, this.#stop);
     this.#current = this.#listenTo(writer);
   }
 

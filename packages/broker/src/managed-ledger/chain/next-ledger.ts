@@ -24,14 +24,15 @@ export type RollReason = 'entries' | 'bytes' | 'age' | 'bookies' | 'asked' | 'sp
 export class NextLedger {
   readonly #context: LogContext;
   readonly #log: Pick<OwnedLog, 'name' | 'options'>;
-  readonly #stop: AbortSignal;
+  /** Node.js creates the signal, of 0.7 KiB, when it is first used. */
+  readonly #stop: Pick<AbortController, 'signal'>;
   /** A ledger that nothing forces is not made before this moment. */
   #notBeforeMs = 0;
   #couldLieBetterSinceMs: number | undefined;
   #lastFailure: Error | undefined;
   #lastMakeFailureWallMs: number | undefined;
 
-  constructor(context: LogContext, log: Pick<OwnedLog, 'name' | 'options'>, stop: AbortSignal) {
+  constructor(context: LogContext, log: Pick<OwnedLog, 'name' | 'options'>, stop: Pick<AbortController, 'signal'>) {
     this.#context = context;
     this.#log = log;
     this.#stop = stop;
@@ -92,12 +93,12 @@ export class NextLedger {
   async untilMade(): Promise<LedgerWriter> {
     const delay = retryDelay(this.#context);
     for (;;) {
-      if (this.#stop.aborted) throw managedLedgerErrors.CLOSED(this.#log.name);
+      if (this.#stop.signal.aborted) throw managedLedgerErrors.CLOSED(this.#log.name);
       try {
         return await this.#make();
       } catch (error) {
         this.#context.logger.warn({ log: this.#log.name, error }, 'cannot create a new ledger: appends are waiting');
-        await sleepOrBookieChange(this.#context, delay.nextDelayMs(), this.#stop);
+        await sleepOrBookieChange(this.#context, delay.nextDelayMs(), this.#stop.signal);
       }
     }
   }

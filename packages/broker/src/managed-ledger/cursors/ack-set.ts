@@ -1,4 +1,5 @@
 import { comparePositions, type EntryId, type LedgerId, type MessageRange, type Position } from '@daybook/proto';
+import { LazyMap } from '../../contract/lazy-map.js';
 import { BatchAcks, type BatchPart } from './batch-acks.js';
 import { popcount } from './popcount.js';
 
@@ -20,7 +21,7 @@ export class AckSet {
   readonly batches = new BatchAcks();
   readonly #order: PositionOrder;
   #mark: Position;
-  #bits = new Map<LedgerId, EntryBits>();
+  #bits = new LazyMap<LedgerId, EntryBits>();
   #aboveCount = 0;
 
   constructor(order: PositionOrder, mark: Position) {

@@ -1,4 +1,5 @@
 import { type BatchDeletion, batchMessagesMax, comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
+import { LazyMap } from '../../contract/lazy-map.js';
 import { popcount } from './popcount.js';
 
 /** What is kept durably: the oldest batches of which a part is acknowledged. Of later ones, acknowledged messages come again after a crash. */
@@ -13,7 +14,7 @@ export type BatchPart = readonly number[] | { readonly firstCount: number };
  * Of entries that hold a batch, and of which a part is acknowledged: the messages that are left, a bit each. What is beyond the last bit is acknowledged. Pure.
  */
 export class BatchAcks {
-  readonly #ledgers = new Map<LedgerId, Map<EntryId, Uint32Array>>();
+  readonly #ledgers = new LazyMap<LedgerId, Map<EntryId, Uint32Array>>();
 
   get isEmpty(): boolean {
     return this.#ledgers.size === 0;

@@ -23,7 +23,7 @@ function stateOf(mark: number, step: number): { acks: AckSet; entries: Buffer[] 
 
 async function newLedgerWith(world: LogWorld, entries: readonly Buffer[]) {
   const { client: ledgers } = world.bookies.connect();
-  const writer = await world.settle(createLedger({ ledgers }, smallOptions, { name: 'log', cursor: 's' }));
+  const writer = await world.settle(createLedger({ ledgers, store: {} }, smallOptions, { name: 'log', cursor: 's' }));
   for (const entry of entries) await world.settle(writer.append(entry));
   return writer;
 }
@@ -60,7 +60,7 @@ t.test('cursor recovery: ledger gone because the owner before moved on meanwhile
   const { client: ledgers } = world.bookies.connect();
   const { acks, entries } = stateOf(10, 3);
   const [left, right] = [
-    await world.settle(createLedger({ ledgers }, smallOptions, { name: 'log', cursor: 's' })),
+    await world.settle(createLedger({ ledgers, store: {} }, smallOptions, { name: 'log', cursor: 's' })),
     await newLedgerWith(world, entries),
   ];
   await world.settle(ledgers.delete(left.ledgerId));

@@ -34,7 +34,7 @@ export class CursorStore {
   readonly #cursor: NamedCursor;
   readonly #record: CursorRecord;
   readonly #stop = new AbortController();
-  readonly #retry: Backoff;
+  #retry: Backoff | undefined;
   #ledger: CursorLedger | undefined;
   /** Counts changes; what is durable trails behind. */
   #changes = 0;
@@ -56,7 +56,6 @@ export class CursorStore {
     this.#log = log;
     this.#cursor = cursor;
     this.#record = record;
-    this.#retry = retryDelay(context);
     this.lastSwitchMs = record.info.lastActiveMs ?? 0;
     this.#notes = record.info.cursorProperties;
   }
@@ -184,9 +183,10 @@ export class CursorStore {
       else if (this.#state === 'open') {
         this.#context.logger.warn({ ...this.#names, error }, 'acknowledgements cannot be stored yet');
       }
+      this.#retry ??= retryDelay(this.#context);
       return this.#retry.nextDelayMs();
     }
-    this.#retry.reset();
+    this.#retry = undefined;
     this.#durable = changes;
     const done = this.#waiters.filter((waiter) => waiter.changes <= changes);
     this.#waiters = this.#waiters.filter((waiter) => waiter.changes > changes);
