@@ -68,7 +68,7 @@ async function sockets({ driver, size, step }: Trial): Promise<void> {
 
 /** All are due at the same time. */
 async function delayed({ driver, size, step }: Trial): Promise<void> {
-  const deliverAt = Date.now() + 2000 + Math.round(size / 50);
+  const deliverAt = Date.now() + 5000 + Math.round(size / 25);
   let received = 0;
   const consumer = await driver.consumer(() => {
     if (Date.now() < deliverAt) throw new Error('a delayed message was delivered early');
@@ -122,6 +122,10 @@ async function measure(workload: (trial: Trial) => Promise<void>, size: number):
     };
     await workload({ server, size, step, driver: new WebSocketDriver(server.httpUrl, 'growth') });
     return { steps: [...steps.keys()].join('; '), cpuUs: [...steps.values()].join('; '), peakMiB: figure(server.peakMiB()) };
+  } catch (error) {
+    // Stopping the server resets the open sockets, whose error would hide this one.
+    console.error(error);
+    throw error;
   } finally {
     await server.stop();
   }
