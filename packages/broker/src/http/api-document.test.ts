@@ -35,9 +35,9 @@ t.test('the API about itself: every route is in it, with its parameters and answ
   addRoutes(routes, anything as RouteContext, undefined);
   t.ok(count > 100);
   t.same(
-    hidden.filter((path) => !/\*$|^\/console|\/internal\/|getMessageIdByIndex$/.test(path)),
+    hidden.filter((path) => !/\*$|^\/console|\/internal\/|^\/admin\/v2\/backup\/|getMessageIdByIndex$/.test(path)),
     [],
-    'only pages, calls between brokers, and what is not there, are left out',
+    'only pages, calls between brokers, backup calls, and what is not there, are left out',
   );
   const operations = Object.entries(document.paths).flatMap(([path, methods]) => Object.values(methods).map((operation) => ({ path, operation })));
   t.equal(new Set(operations.map(({ operation }) => operation.operationId)).size, operations.length, 'each has a name of its own');
