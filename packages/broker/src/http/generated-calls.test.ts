@@ -113,8 +113,6 @@ async function withBroker(t: Test, use: (call: (method: string, path: string, bo
   t.teardown(() => agent.destroy());
   await use(async (method, path, body) => {
     const { status, text } = await rest(base, method, path, /GET|HEAD|OPTIONS/.test(method) ? undefined : body, { agent });
-    // A generated call can start a restore, which makes its topic unavailable.
-    if (status === 503 && text.includes('a restore or import into it has not finished')) return;
     if (status >= 500) throw new Error(`${method} ${path.slice(0, 300)} ${body?.slice(0, 300)} → ${status} ${text}`);
   });
   t.equal((await rest(base, 'GET', '/admin/v2/brokers/health')).text, 'ok');
