@@ -100,7 +100,11 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
   const binary = new BinaryFrontEnd({ ...parts, messageBytesMax: limits.messageBytesMax }, connections);
   const app = createHttpServer({
     addRoutes: (routes) =>
-      addRoutes(routes, { broker, clock, forwarder, peers, publisher, isConsoleReadOnly: options.consoleReadOnly }, options.metrics),
+      addRoutes(
+        routes,
+        { broker, clock, forwarder, peers, publisher, messageBytesMax: limits.messageBytesMax, isConsoleReadOnly: options.consoleReadOnly },
+        options.metrics,
+      ),
     clock,
     random,
     logger,

@@ -90,8 +90,8 @@ export class Client {
   }
 
   /**
-   * Shuts down gracefully within the timeout: stores pending sends, finishes and acknowledges messages in progress,
-   * then closes all connections.
+   * Shuts down gracefully: ends open transactions, finishes and acknowledges messages in progress, stores pending sends,
+   * then closes all connections. The timeout applies to each step, so that a stuck handler does not cost pending sends.
    */
   async close(options: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
     if (this.#running.size > 0)

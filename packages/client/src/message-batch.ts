@@ -12,11 +12,11 @@ export interface Answer {
   result: string;
   messageId?: string;
   errorMsg?: string;
-  /** Set if it stands for a whole batch. `messageId` is then that of the first message. */
+  /** Set if the receipt covers a whole batch. `messageId` is then that of the first message. */
   count?: number;
 }
 
-/** Who waits for a message to be stored. A promise's bare `resolve` halves what the garbage collector keeps per message. */
+/** The caller that waits for a message's receipt. A promise's bare `resolve` halves what the garbage collector keeps per message. */
 export type Sender = SenderObject | ((outcome: string | Promise<never>) => void);
 
 export function rejectSender(sender: Sender, error: Error): void {

@@ -59,6 +59,41 @@ var tests = map[string]func(topic string){
 		consumer.Close()
 		expect(subscribe(topic, options), "ac")
 	},
+	"a transaction for each message of a batch": func(topic string) {
+		batch(topic, "abc")
+		options := pulsar.ConsumerOptions{Type: pulsar.Shared, EnableBatchIndexAcknowledgment: true}
+		consumer := subscribe(topic, options)
+		producer := must(client.CreateProducer(pulsar.ProducerOptions{Topic: topic + "-out", DisableBatching: true}))
+		output := subscribe(producer.Topic(), pulsar.ConsumerOptions{})
+		for index, message := range expect(consumer, "abc") {
+			transaction := must(client.NewTransaction(time.Minute))
+			must(producer.Send(ctx, &pulsar.ProducerMessage{Payload: message.Payload(), Transaction: transaction}))
+			same(consumer.AckWithTxn(message, transaction), nil)
+			if index == 1 {
+				same(transaction.Abort(ctx), nil)
+			} else {
+				same(transaction.Commit(ctx), nil)
+			}
+		}
+		expect(output, "ac")
+		consumer.Close()
+		batch(topic, "d")
+		expect(subscribe(topic, options), "bd")
+	},
+	"one transaction for a batch": func(topic string) {
+		batch(topic, "abc")
+		options := pulsar.ConsumerOptions{EnableBatchIndexAcknowledgment: true}
+		consumer := subscribe(topic, options)
+		transaction := must(client.NewTransaction(time.Minute))
+		for _, message := range expect(consumer, "abc") {
+			same(consumer.AckWithTxn(message, transaction), nil)
+		}
+		producer := must(client.CreateProducer(pulsar.ProducerOptions{Topic: topic}))
+		must(producer.Send(ctx, &pulsar.ProducerMessage{Payload: []byte("d"), Transaction: transaction}))
+		same(transaction.Commit(ctx), nil)
+		consumer.Close()
+		expect(subscribe(topic, options), "d")
+	},
 	"reader and seek": func(topic string) {
 		batch(topic, "ab")
 		batch(topic, "cd")
@@ -107,7 +142,7 @@ func run(name string) {
 }
 
 func main() {
-	client = must(pulsar.NewClient(pulsar.ClientOptions{URL: os.Args[1], Logger: log.DefaultNopLogger()}))
+	client = must(pulsar.NewClient(pulsar.ClientOptions{URL: os.Args[1], Logger: log.DefaultNopLogger(), EnableTransaction: true}))
 	for name := range tests {
 		run(name)
 	}

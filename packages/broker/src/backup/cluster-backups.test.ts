@@ -1,7 +1,7 @@
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
 import { frontEndUnderTest, rest } from '../front-end/testing/front-end-under-test.js';
-import { decodePage, encodePage } from './page-format.js';
+import { decodePage, encodePage, encodePayloads } from './page-format.js';
 
 const name = parseTopicName('a');
 const payloads = (letters) => [...letters].map((letter) => Buffer.from(letter));
@@ -40,4 +40,18 @@ t.test('malformed requests get 400', async (t) => {
   ])
     t.equal((await rest(base, method, `/admin/v2/backup/${path}`, body, { isUndescribed: true })).status, 400, path);
   t.same(errors, []);
+});
+
+t.test('a topic that is being loaded refuses requests and oversized entries, and explains why', async (t) => {
+  const { base, broker } = await frontEndUnderTest(t, { limits: { messageBytesMax: 1000 } });
+  await broker.backups.beginLoad(name, 'one', []);
+  t.match(await rest(base, 'PUT', '/admin/v2/persistent/public/default/a/subscription/s'), { status: 409, json: { code: 'TOPIC_BEING_LOADED' } });
+  t.match((await broker.topics.load(name, { create: false })).explain().publishing, [{ code: 'being-loaded' }]);
+  const response = await fetch(`http://${base}/admin/v2/backup/persistent/public/default/a/load/one/entries?offset=0`, {
+    method: 'PUT',
+    headers: { 'content-type': 'application/octet-stream' },
+    body: encodePayloads([Buffer.from('a'), Buffer.alloc(70_000)]),
+  });
+  t.match(await response.json(), { code: 'BACKUP_ENTRY_TOO_LARGE' });
+  t.match(await broker.backups.loadStatus(name), { entriesCount: 0 });
 });

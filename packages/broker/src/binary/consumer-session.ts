@@ -4,8 +4,11 @@ import { encodePulsarFrame } from '@daybook/proto';
 import { keyRangesConflict, topicErrors } from '../contract/errors.js';
 import type { ConsumerSession, Delivery, InitialPosition, MessageIds, SubscribeOptions, Topic, TopicConsumer } from '../contract/topic.js';
 import type { TransactionId } from '../contract/transactions.js';
+import { transactionErrors } from '../contract/transactions.js';
 import { allOf } from '../contract/watches.js';
+import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import { checkSubscriptionName } from '../policies/names.js';
+import { AccumulatedAcks } from './accumulated-acks.js';
 import { acknowledgedBy, ackSetOf, bitsCountOf, entryPositionOf, startAt } from './message-ids.js';
 import type { Peer } from './peer.js';
 import { authorized, callerWith, evictDeadHolders, holdPlace, noRequest, ownTopic, recordOf } from './peer.js';
@@ -16,6 +19,7 @@ import { transactionIdIn } from './transactions.js';
 
 /** Bounds the work for one ACK, whose ids may claim any batch size. */
 const ackBitsMax = 4_000_000;
+const ambiguousAck = 'the request does not identify one message of the batch: set EnableBatchIndexAcknowledgment, and nack the message to retry';
 
 interface Attached {
   readonly topic: Topic;
@@ -34,6 +38,7 @@ export class BinaryConsumer implements ConsumerSession {
   #earlyPermits = 0;
   #isActive: boolean | undefined;
   #epoch: bigint | undefined;
+  #accumulated: AccumulatedAcks | undefined;
   #isEndTold = false;
   #isClosed = false;
 
@@ -129,19 +134,32 @@ export class BinaryConsumer implements ConsumerSession {
   }
 
   async #acknowledgeIn(id: TransactionId, ids: readonly MessageIds[], isCumulative: boolean): Promise<Failure | undefined> {
-    const { parts, identity } = this.#peer;
+    const { parts, identity, caller } = this.#peer;
+    const accumulates = !isCumulative && /^Pulsar[ -]Go/.test(caller.clientVersion ?? '');
     try {
       await parts.broker.transactions.call(this.#ready().topic.name, 'acknowledge', {
         id,
         role: identity.role,
         subscription: this.#command.subscription,
-        ids,
+        ids: accumulates ? await this.#newlyAcknowledged(id, ids) : ids,
         isCumulative,
       });
       return undefined;
     } catch (error) {
       return failureOf(error, parts.logger);
     }
+  }
+
+  async #newlyAcknowledged(transaction: TransactionId, ids: readonly MessageIds[]): Promise<MessageIds[]> {
+    this.#accumulated ??= new AccumulatedAcks();
+    const own: MessageIds[] = [];
+    for (const id of ids) {
+      const batchSize = (await this.#ready().topic.read(id))?.message?.metadata.messagesInBatch ?? 1;
+      const index = this.#accumulated.added(id, batchSize);
+      if (index === undefined) throw transactionErrors.CONFLICT(transaction, positionText(id), ambiguousAck);
+      own.push(batchSize === 1 ? id : { ...id, batchSize, batchIndexes: [index] });
+    }
+    return own;
   }
 
   /** Clients keep their own redelivery delays. Ordered subscriptions rewind, because the client has dropped its queue. */

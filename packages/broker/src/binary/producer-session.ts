@@ -1,6 +1,6 @@
 import type { Watch } from '@daybook/metadata';
 import type { Command, Position } from '@daybook/proto';
-import { batchMessagesMax, decodeMessage, messageMetadataBytesMax, verifyMessageChecksum } from '@daybook/proto';
+import { batchMessagesMax, decodeMessage, encodeMessage, messageMetadataBytesMax, verifyMessageChecksum } from '@daybook/proto';
 import { topicErrors } from '../contract/errors.js';
 import type { MessageFacts, ProducerOptions, ProducerSession, Topic, TopicProducer } from '../contract/topic.js';
 import { isTransactionRefusal, transactionOf } from '../contract/transactions.js';
@@ -83,11 +83,13 @@ export class BinaryProducer implements ProducerSession {
     this.#peer.send('PRODUCER_SUCCESS', { ...this.#success, requestId });
   }
 
-  send(command: Command<'SEND'>, entry: Buffer): void {
+  send(command: Command<'SEND'>, given: Buffer): void {
     const producer = this.#producer;
     if (producer === undefined || this.#whenDrained !== undefined) return;
     let failure: Failure | undefined;
     try {
+      verifyMessageChecksum(given);
+      const entry = withTransactionOf(command, given);
       producer.publish(entry, this.#factsOf(command, entry, producer));
     } catch (error) {
       // The next PRODUCER command reports these. A SEND_ERROR would make some clients close the whole connection.
@@ -106,7 +108,7 @@ export class BinaryProducer implements ProducerSession {
     this.#respond(first, count);
   }
 
-  /** Nothing may overtake a failed message. The client reconnects and resends all that is pending. */
+  /** A refused transaction fails only its own send. After any other failure the client reconnects and resends, which keeps the order. */
   publishFailed(_count: number, error: Error): void {
     const [oldest] = this.#pending;
     if (oldest === undefined || !isTransactionRefusal(error)) return void this.ended();
@@ -178,7 +180,6 @@ export class BinaryProducer implements ProducerSession {
   }
 
   #factsOf(command: Command<'SEND'>, entry: Buffer, { payloadBytesMax, delayMaxMs }: TopicProducer): MessageFacts {
-    verifyMessageChecksum(entry);
     const { metadata, payload, brokerEntry } = decodeMessage(entry);
     const { messagesInBatch = 1, deliverAtMs, markerType, chunkId } = metadata;
     if ((brokerEntry ?? markerType ?? command.messageId) !== undefined)
@@ -222,4 +223,13 @@ export class BinaryProducer implements ProducerSession {
       if (!topicErrors.SUBSCRIPTION_EXISTS.is(error)) throw error;
     });
   }
+}
+
+/** Go's client names the transaction only in the command. Recovery needs it in the stored entry. */
+function withTransactionOf(command: Command<'SEND'>, entry: Buffer): Buffer {
+  if (command.txnidMostBits === undefined) return entry;
+  const message = decodeMessage(entry);
+  if (transactionOf(message.metadata) !== undefined) return entry;
+  const { txnidMostBits: transactionMostBits, txnidLeastBits: transactionLeastBits = 0n } = command;
+  return encodeMessage({ ...message, metadata: { ...message.metadata, transactionMostBits, transactionLeastBits } });
 }

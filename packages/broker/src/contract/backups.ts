@@ -9,6 +9,11 @@ export const backupErrors = defineErrors('BACKUP', {
   TARGET_NOT_EMPTY: { retry: 'never', text: (what: string) => `the target is not empty (${what}): restore into a new standalone or cluster` },
   RESTORE_UNFINISHED: { retry: 'never', text: (id: string) => `the cluster has an unfinished restore: continue it with daybook restore --id ${id}` },
   LOAD_CONFLICT: { retry: 'never', text: (topic: string, why: string) => `cannot write to ${topic}: ${why}` },
+  ENTRY_TOO_LARGE: {
+    retry: 'never',
+    text: (topic: string, bytes: number, max: number) =>
+      `an entry of ${topic} has ${bytes} bytes, and maxMessageSize is ${max}: raise it (on Apache bookies, nettyMaxFrameSizeBytes) and run the command again`,
+  },
   INVALID: { retry: 'never', text: (why: string) => `invalid backup request: ${why}` },
 });
 

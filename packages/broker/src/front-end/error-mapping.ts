@@ -62,6 +62,7 @@ const topicStatus: StatusTable<typeof topicErrors> = {
   FEWER_PARTITIONS: 422,
   COMPACTION_RUNNING: 409,
   REDRIVE_RUNNING: 409,
+  BEING_LOADED: 409,
   NO_DEAD_LETTERS: 412,
   SCHEMA_GONE: 409,
   NOT_PERSISTENT: 405,
@@ -96,6 +97,7 @@ const backupStatus: StatusTable<typeof backupErrors> = {
   TARGET_NOT_EMPTY: 409,
   RESTORE_UNFINISHED: 409,
   LOAD_CONFLICT: 409,
+  ENTRY_TOO_LARGE: 413,
   INVALID: 400,
 };
 

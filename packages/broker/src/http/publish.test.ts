@@ -116,3 +116,9 @@ t.test('HTTP: numbers in place of strings keep their spelling; other types → a
   t.match(await rest(base, 'POST', path, '{"messages":[{"payload":"","key":{}}]}'), { status: 400, text: /key must be/ });
   t.match((await rest(base, 'POST', path, '{"messages":[{"payload":"","sequenceId":18446744073709551617}]}')).text, /64-bit integer/);
 });
+
+t.test('HTTP: a transaction id is refused', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  for (const body of [{ txnId: '0:1', messages: [{ payload: 'a' }] }, { messages: [{ payload: 'a', txnId: '0:1' }] }])
+    t.match(await publish(base, 'persistent/public/default/t', body), { status: 400, json: { reason: /transactions/ } });
+});

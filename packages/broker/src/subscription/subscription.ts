@@ -280,7 +280,8 @@ export class Subscription implements ConsumerOwner {
       host: { transactions },
       log,
     } = this.#parts;
-    const isHeldBack = this.cursor.backlog > 0 && isHeld(log, log.next(this.#loop.reader.position));
+    // Without a consumer nothing is read, so the reader never reaches the transaction.
+    const isHeldBack = this.cursor.backlog > 0 && (this.consumers.length === 0 || isHeld(log, log.next(this.#loop.reader.position)));
     return explain({
       heldBy: isHeldBack ? transactions?.heldBy : undefined,
       reservedBy: transactions?.reserved.get(this.name)?.anyHolder,

@@ -1,10 +1,18 @@
 import type { Reason } from '../contract/explanation.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { levelTexts } from '../policies/message-rate.js';
+import { loadingKey } from './log-properties.js';
 import type { PublishControl } from './publish-control.js';
+
+export const beingLoaded: Reason = {
+  code: 'being-loaded',
+  text: 'a restore or import into the topic has not finished: producers and consumers are refused',
+  wayOut: 'wait for it, run it again if it was interrupted, or cancel an import: daybook import TOPIC --cancel',
+};
 
 /** Why producers of a topic wait or are refused; one reason at least. */
 export function explainPublishing(log: ManagedLedger, control: PublishControl | undefined, producersCount: number): Reason[] {
+  if (log.properties.has(loadingKey)) return [beingLoaded];
   if (log.terminatedAt !== undefined) {
     return [{ code: 'terminated', text: 'the topic was terminated: it accepts no more messages', wayOut: 'publish to another topic' }];
   }

@@ -39,7 +39,7 @@ import { Inflow } from '../subscription/traffic.js';
 import type { RecoveredParticipant } from '../transactions/participant-recovery.js';
 import { Ageing } from './ageing.js';
 import { whenHoldsLapse } from './backup-holds.js';
-import { explainPublishing } from './explain-publishing.js';
+import { beingLoaded, explainPublishing } from './explain-publishing.js';
 import type { Usage } from './inactive-topics.js';
 import { changeUserProperties, loadingKey, policiesIn, policiesKey, userProperties } from './log-properties.js';
 import { OldestMessages } from './oldest-messages.js';
@@ -257,7 +257,7 @@ export class PersistentTopic implements Topic {
 
   async #knownLimits(): Promise<TopicLimits> {
     this.assertOpen();
-    if (this.isLoading) throw topicErrors.UNAVAILABLE(this.name.full, 'a restore or import into it has not finished');
+    if (this.isLoading) throw topicErrors.BEING_LOADED(this.name.full);
     if (this.#limits === undefined) await new Promise<void>((resolve) => this.#whenKnown.push(resolve));
     this.assertOpen();
     return this.#limits as TopicLimits;
@@ -350,7 +350,7 @@ export class PersistentTopic implements Topic {
 
   explainSubscription(name: string): SubscriptionExplanation {
     const subscription = this.subscriptions.get(name);
-    return { backlog: subscription.cursor.backlog, reasons: reasonsOf(subscription.explain()) };
+    return { backlog: subscription.cursor.backlog, reasons: this.isLoading ? [beingLoaded] : reasonsOf(subscription.explain()) };
   }
 
   terminate(caller?: Caller): Promise<Position> {

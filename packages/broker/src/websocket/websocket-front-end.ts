@@ -257,6 +257,8 @@ export class WebSocketFrontEnd implements SessionHost {
     // A name that is too long for a new topic or subscription.
     if (protoErrors.TOPIC_NAME_INVALID.is(error) || directoryErrors.INVALID.is(error))
       return new Refused(400, `Invalid query params: ${error.message}`);
+    // Clients reconnect after 503.
+    if (topicErrors.BEING_LOADED.is(error)) return new Refused(503, error.message, error.code);
     const status = topicErrors.TOO_MANY_TOPICS.is(error) ? 409 : statusOf(error);
     if (status !== undefined) {
       // Who was let in, and failed then.

@@ -76,12 +76,28 @@ export function skipCommand(): Command {
     .argument('<topic>')
     .argument('<subscription>')
     .argument('<messages>', 'a number of messages, oldest first; or LEDGER:ENTRY for one entry, which may be unreadable or a whole batch')
-    .action(async (topic: string, subscription: string, what: string, options: ConnectionOptions) => {
+    .option('--entries', 'count stored entries of one topic or partition instead of messages; they may be unreadable')
+    .action(async (topic: string, subscription: string, what: string, options: ConnectionOptions & { entries?: boolean }) => {
       if (!/^\d{1,15}(:\d{1,15})?$/.test(what) || Number(what) === 0)
         throw cliErrors.USAGE(`expected a positive number or LEDGER:ENTRY, not "${what}"`);
       const backlog = await backlogOf(topic, subscription, options);
-      await (what.includes(':') ? skipEntry(backlog, what) : skipMessages(backlog, Number(what)));
+      if (what.includes(':')) await skipEntry(backlog, what);
+      else await (options.entries ? skipEntries : skipMessages)(backlog, Number(what));
     });
+}
+
+async function entriesCountOf({ admin, subscription }: Backlog, topic: string): Promise<number> {
+  const { subscriptions } = (await admin.get(`${topicPath(topic)}/stats`)) as { subscriptions: Record<string, { msgBacklog: number }> };
+  return subscriptions[subscription]?.msgBacklog ?? 0;
+}
+
+async function skipEntries(backlog: Backlog, count: number): Promise<void> {
+  const [topic, other] = backlog.topics;
+  if (topic === undefined || other !== undefined) throw cliErrors.USAGE('--entries needs one partition: name it as TOPIC-partition-N');
+  const available = await entriesCountOf(backlog, topic);
+  await backlog.admin.call('POST', `${pathOf(topic, backlog.subscription)}/skip/${count}`);
+  if (available === 0) throw cliErrors.NOT_DONE('nothing was skipped: the backlog is empty');
+  if (available < count) printWarning(`skipped only ${available} of ${count} entries`);
 }
 
 /** Peeking gets slower with depth, so a long skip proceeds in rounds. */
@@ -109,9 +125,8 @@ async function skipMessages(backlog: Backlog, count: number): Promise<void> {
 async function nextShares(backlog: Backlog, count: number): Promise<Map<string, number>> {
   const [only, other] = backlog.topics;
   if (only !== undefined && other === undefined) {
-    const { subscriptions } = (await backlog.admin.get(`${topicPath(only)}/stats`)) as { subscriptions: Record<string, { msgBacklog: number }> };
     // Every entry holds at least one message, so these need not be read.
-    const known = Math.min(count, subscriptions[backlog.subscription]?.msgBacklog ?? 0);
+    const known = Math.min(count, await entriesCountOf(backlog, only));
     if (known >= Math.min(count, roundMessagesMax)) return new Map([[only, known]]);
   }
   const shares = new Map<string, number>();

@@ -88,6 +88,15 @@ t.test('peek and skip count messages, also inside a batch', async (t) => {
   for (const what of ['1', '99999:0']) t.match(await admin(`subscriptions skip batched s ${what}`), { code: 1, errors: /nothing was skipped/ });
 });
 
+t.test('skip --entries passes whole batches', async (t) => {
+  await text('subscriptions create whole s');
+  for (const batch of ['abc', 'de']) await client.producer('whole').sendAll([...batch]);
+  await text('subscriptions skip whole s 1 --entries');
+  t.equal(await text('subscriptions peek whole s -n 9'), 'd\ne\n');
+  t.match(await admin('subscriptions skip whole s 5 --entries'), { code: 0, errors: /only 1 of 5 entries/ });
+  t.match(await admin('subscriptions skip whole s 1 --entries'), { code: 1, errors: /nothing was skipped/ });
+});
+
 t.test('peek and skip merge partitions by publish time', async (t) => {
   await text('topics create-partitioned merged 3');
   await text('subscriptions create merged s');

@@ -249,7 +249,7 @@ t.test('an interrupted restore continues, and meanwhile neither policies nor cli
   const { id } = (await backUp({ segmentBytes: 1 })).manifest;
   to.calls.at(/entries/, () => assert.fail('interrupted'), 2);
   await t.rejects(restore(), /interrupted/);
-  await t.rejects(to.publish('a', entries('x')), /has not finished/);
+  await t.rejects(to.publish('a', entries('x')), /closed until a restore/);
   await to.admin.put(`${topics}/a/unload`);
   await (await to.load('a')).log.trim();
   t.ok((await to.admin.get(`${topics}/a/stats`)).storageSize > 0);

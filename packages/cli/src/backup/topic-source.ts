@@ -44,7 +44,11 @@ export class TopicSource {
     const hidden = new Set(uncommitted.map(positionText));
     for (let { after } = range; comparePositions(after, upTo) < 0; ) {
       const query = new URLSearchParams({ created, after: positionText(after), upTo: positionText(upTo), isCompacted: String(isCompacted) });
-      const { entries, reached } = decodePage(await this.#calls.bytes('GET', `backup/${topicPath(topic)}/entries?${query}`));
+      const page = await this.#calls.bytes('GET', `backup/${topicPath(topic)}/entries?${query}`).catch((error: Error) => {
+        if (!error.message.includes(topic)) error.message = `cannot read ${topic}: ${error.message}`;
+        throw error;
+      });
+      const { entries, reached } = decodePage(page);
       yield { reached, entries: hidden.size === 0 ? entries : entries.filter(({ position }) => !hidden.has(positionText(position))) };
       after = reached;
     }

@@ -27,7 +27,7 @@ export function OverviewPage() {
       <dl className="stats">
         <Stat label="Messages in" value={rate(total('brk_in_rate'))} unit="/s" />
         <Stat label="Messages out" value={rate(total('brk_out_rate'))} unit="/s" />
-        <Stat label="Backlog" value={count(total('brk_msg_backlog'))} unit="messages" />
+        <Stat label="Backlog" value={count(total('brk_msg_backlog'))} unit="entries" />
         <Stat label="Stored" value={bytes(total('brk_storage_size'))} />
         <Stat label="Active topics" value={count(total('brk_no_of_topics'))} />
         <Stat label="Producers" value={count(total('brk_no_of_producers'))} />

@@ -142,7 +142,11 @@ function SubscriptionActs({ topic, name, backlog }: { topic: string; name: strin
         opener="Skip all"
         title={`Skip the backlog of ${name}?`}
         description={
-          <p>{sentence(`${plural(backlog, 'message')} will be marked as acknowledged. Replay can redeliver those that are still stored`)}</p>
+          <p>
+            {sentence(
+              `${plural(backlog, 'message or batch', 'messages or batches')} will be marked as acknowledged. Replay can redeliver those that are still stored`,
+            )}
+          </p>
         }
         submit="Skip backlog"
         isDangerous

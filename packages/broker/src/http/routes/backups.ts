@@ -1,4 +1,4 @@
-import { batchMessagesMax, type Position, type TopicName } from '@daybook/proto';
+import { batchMessagesMax, messageMetadataBytesMax, type Position, type TopicName } from '@daybook/proto';
 import { z } from 'zod';
 import { decodePayloads, encodePage } from '../../backup/page-format.js';
 import { backupErrors } from '../../contract/backups.js';
@@ -59,6 +59,14 @@ function bodyOf<K extends keyof Shapes>(what: K, call: Call): z.output<Shapes[K]
   }
 }
 
+/** An Apache bookie closes its connection on an entry that is too large, which would interrupt every topic. */
+function entriesOf(call: Call, { messageBytesMax }: RouteContext): Buffer[] {
+  const entries = decodePayloads(call.body);
+  const oversized = entries.find(({ length }) => length > messageBytesMax + messageMetadataBytesMax);
+  if (oversized !== undefined) throw backupErrors.ENTRY_TOO_LARGE(call.topic().full, oversized.length, messageBytesMax);
+  return entries;
+}
+
 function answerOf(result: unknown): Answer {
   if (Buffer.isBuffer(result)) return { status: 200, headers: { 'content-type': 'application/octet-stream' }, body: result };
   return result === undefined ? noContent : jsonAnswer(result);
@@ -98,7 +106,7 @@ export function addBackupRoutes(routes: Routes, context: RouteContext): void {
   onTopic('DELETE', 'load', 'topic admin', (name) => backups.cancelLoad(name));
   onTopic('PUT', 'load/:id', 'topic admin', (name, call) => backups.beginLoad(name, id(call)));
   onTopic('PUT', 'load/:id/entries', 'topic admin', (name, call) =>
-    backups.append(name, id(call), checked('offset', call.query.offset), decodePayloads(call.body)),
+    backups.append(name, id(call), checked('offset', call.query.offset), entriesOf(call, context)),
   );
   onTopic('PUT', 'load/:id/end', 'topic admin', (name, call) => backups.finishLoad(name, id(call)));
 }

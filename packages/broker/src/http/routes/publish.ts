@@ -59,6 +59,8 @@ function nameOf(call: Call): TopicName {
 function given(call: Call): GivenMessages {
   const body = call.json<GivenMessages>();
   if (body === undefined || body === null) throw new Refused(400, String(givenMessages.description));
+  if ([body, ...body.messages].some((part) => 'txnId' in part && part.txnId !== null))
+    throw new Refused(400, 'REST publishing does not support transactions: remove txnId, or publish over WebSocket');
   return withScalarsAsText(body, () => jsonBodyText(call.headers['content-type'], call.body) ?? '');
 }
 

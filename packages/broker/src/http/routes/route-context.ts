@@ -19,6 +19,8 @@ export interface RouteContext {
   forwarder: Forwarder;
   peers: Peers;
   publisher: MessagePublisher;
+  /** The broker's `maxMessageSize`. */
+  messageBytesMax: number;
   /** The console shows and changes nothing. */
   isConsoleReadOnly?: boolean | undefined;
 }
