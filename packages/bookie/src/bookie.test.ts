@@ -1,5 +1,7 @@
 import t from 'tap';
 import type { Bookie } from './bookie-api.js';
+import { bookieConfigSchema } from './config.js';
+import { bookieLimits } from './limits.js';
 import { entryOf, otherKey, testKey } from './testing/batches.js';
 import { appended, SimBookie } from './testing/sim-bookie.js';
 
@@ -180,6 +182,17 @@ t.test('bookie: a missing entry log → the bookie starts, and answers IO_ERROR 
     t.equal((await sim.readLac(2)).code, 'OK');
     await sim.queue.runFor(60_000);
   }
+  await sim.close();
+});
+
+t.test('bookie: with default limits, the 64 MiB that a broker has in flight wait instead of being refused', async (t) => {
+  const sim = new SimBookie({ limits: bookieLimits(bookieConfigSchema.parse({ journalDirectories: ['/j'], ledgerDirectories: ['/l'] })) });
+  await sim.start();
+  const codes: string[] = [];
+  for (let first = 0; first < 66; first++)
+    void appended(sim.service, { ledger: 1, first, count: 1, bytes: 1 << 20 }).then((code) => codes.push(code));
+  await sim.queue.runFor(60_000);
+  t.same(codes, Array(66).fill('OK'));
   await sim.close();
 });
 

@@ -16,7 +16,10 @@ export interface BookieLimits {
   /** Used-up journal files kept to be written over. */
   journalSparesMax: number;
   writeCacheBytesMax: number;
-  /** Appends that find no room wait, up to this; beyond it they are answered TOO_MANY_REQUESTS. */
+  /**
+   * Appends that find no room wait, up to this; beyond it they are answered TOO_MANY_REQUESTS. Callers already keep these
+   * bytes in memory. It must exceed their backpressure limits, because a refused writer backs off for up to seconds.
+   */
   heldAppendsBytesMax: number;
   readCacheBytesMax: number;
   readAheadBytes: number;
@@ -58,7 +61,7 @@ export function bookieLimits(config: BookieConfig): BookieLimits {
     journalSparesMax: config.journalMaxBackups,
     journalFileAgeMsMax: config.journalMaxAgeMs,
     writeCacheBytesMax: config.writeCacheMaxSizeMB * mib,
-    heldAppendsBytesMax: 16 * mib,
+    heldAppendsBytesMax: 128 * mib,
     readCacheBytesMax: config.readCacheMaxSizeMB * mib,
     readAheadBytes: 256 * 1024,
     readReplyBytesMax: 8 * mib,

@@ -49,7 +49,7 @@ export { bookieAccessErrors };
 
 export interface GrpcBookieOptions {
   clock: Clock;
-  /** Unanswered appends to one bookie, all ledgers together. Default 64 MiB. */
+  /** Unanswered appends to one bookie, all ledgers together. Default 128 MiB, twice what a broker has in flight. */
   outstandingBytesMax?: number;
   /** Default 5,000. */
   appendTimeoutMs?: number;
@@ -183,7 +183,7 @@ class GrpcBookie implements BookieService {
       clock: options.clock,
       expected: this.#expected,
       open: (events) => this.#openAppends(events),
-      outstandingBytesMax: options.outstandingBytesMax ?? 64 * 1024 * 1024,
+      outstandingBytesMax: options.outstandingBytesMax ?? 128 * 1024 * 1024,
       timeoutMs: options.appendTimeoutMs ?? 5_000,
     });
     this.#reads = new ReadStream({

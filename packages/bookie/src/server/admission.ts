@@ -2,7 +2,7 @@ import type { ReadRequest } from '@daybook/proto';
 import { ByteBudget } from '@daybook/runtime';
 
 /**
- * What clients may keep in this bookie's memory, in bytes, all connections together. Appends stay below what the journal's queue and the held appends take,
+ * What clients may keep in this bookie's memory, in bytes, all connections together. Appends stay below `heldAppendsBytesMax`,
  * so that remote writers are slowed down by their sockets, not refused.
  */
 export interface Admission {

@@ -1,5 +1,8 @@
 import { ByteBudget } from '@daybook/runtime';
 
+/** Half of what may be queued for one bookie, so that producers are paused before appends are refused. */
+const appendBytesCap = 64 * 1024 * 1024;
+
 /** What is no larger than this never waits for memory: many small messages pass by a few large ones that are stuck. */
 export const smallMessageBytes = 64 * 1024;
 
@@ -20,5 +23,5 @@ export interface MessageMemory {
 export function messageMemory(bytesMax: number, largestBytes: number): MessageMemory {
   const quarter = Math.max(Math.floor(bytesMax / 4), largestBytes);
   // What is being stored is in memory twice, for the bookies and for those who read the newest: the fourth quarter.
-  return { receiving: new ByteBudget(quarter), appendBytesMax: quarter, delivering: new ByteBudget(quarter) };
+  return { receiving: new ByteBudget(quarter), appendBytesMax: Math.min(quarter, appendBytesCap), delivering: new ByteBudget(quarter) };
 }

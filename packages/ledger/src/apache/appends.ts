@@ -9,7 +9,7 @@ interface Append {
   code: BookieCode;
 }
 
-const outstandingBytesMax = 64 * 1024 * 1024;
+const outstandingBytesMax = 128 * 1024 * 1024;
 /** A bookie rejects adds beyond 10,000 per thread, from all its clients together. */
 const inFlightEntriesMax = 2_000;
 
