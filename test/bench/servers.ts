@@ -40,19 +40,10 @@ export function pulsarHome(): string {
   return home;
 }
 
-export function startDaybook(settings: readonly string[] = [], environment: readonly string[] = []): Promise<Server> {
+export function startDaybook(settings: readonly string[] = []): Promise<Server> {
   return start('Daybook', ({ folder, httpPort, binaryPort }) => {
     const flags = [`brokerServicePort=${binaryPort}`, ...settings].flatMap((setting) => ['--set', setting]);
-    return new ChildProgram('env', [
-      ...environment,
-      join(root, 'packages/cli/bin/daybook'),
-      'standalone',
-      '--port',
-      String(httpPort),
-      '--data',
-      folder,
-      ...flags,
-    ]);
+    return new ChildProgram(join(root, 'packages/cli/bin/daybook'), ['standalone', '--port', String(httpPort), '--data', folder, ...flags]);
   });
 }
 

@@ -14,9 +14,6 @@ interface Trial {
   step(name: string, operations?: number): void;
 }
 
-/** For a process of 2 GiB. Without a limit, the heap may grow to twice its live size. */
-const heapLimit = '--max-old-space-size=1750';
-
 const times = (count: number, task: (index: number) => Promise<unknown>): Promise<void> =>
   forEachOf(Array(count).keys(), 100, async (index) => void (await task(index)));
 
@@ -112,7 +109,7 @@ const workloads = [
 
 async function measure(workload: (trial: Trial) => Promise<void>, size: number): Promise<{ steps: string; cpuUs: string; peakMiB: string }> {
   // The default limits would stop delivery long before a million holes.
-  const server = await startDaybook(['maxUnackedMessagesPerConsumer=0', 'maxUnackedMessagesPerSubscription=0'], [`NODE_OPTIONS=${heapLimit}`]);
+  const server = await startDaybook(['maxUnackedMessagesPerConsumer=0', 'maxUnackedMessagesPerSubscription=0']);
   try {
     const steps = new Map<string, string>();
     let cpuMs = server.cpuMs();
@@ -141,5 +138,5 @@ export async function growth(run: Run): Promise<Report> {
     const full = await measure(workload, count);
     table.push(progress([`${figure(count)} ${name}: ${full.steps}`, tenth.cpuUs, full.cpuUs, full.peakMiB]));
   }
-  return { caption: `One turn with \`${heapLimit}\``, table };
+  return { caption: 'One turn', table };
 }

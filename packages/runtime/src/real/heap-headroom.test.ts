@@ -8,10 +8,12 @@ import { bufferAccountingFlags, growingPercent, keepHeapHeadroom } from './heap-
 
 const mib = 1024 * 1024;
 
-t.test('heap headroom: share of what is live → the headroom, at least the double', (t) => {
+t.test('heap headroom: share of what is live → the headroom, then the double, then a bounded growth', (t) => {
   t.equal(growingPercent(10 * mib, 48 * mib), 480);
   t.equal(growingPercent(48 * mib, 48 * mib), 100);
-  t.equal(growingPercent(400 * mib, 48 * mib), 100);
+  t.equal(growingPercent(150 * mib, 48 * mib), 100);
+  t.equal(growingPercent(400 * mib, 48 * mib), 48);
+  t.equal(growingPercent(2000 * mib, 48 * mib), 15);
   t.equal(growingPercent(0, 1), 100);
   t.end();
 });

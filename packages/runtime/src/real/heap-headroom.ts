@@ -4,12 +4,15 @@ import { runInNewContext } from 'node:vm';
 
 /** Enough for a small heap to be marked a few times a second at most, whatever passes through. */
 const headroomBytesDefault = 48 * 1024 * 1024;
-/** A large heap grows by its size at least: marking it costs in proportion to that. */
-const growingPercentMin = 100;
+/** Marking costs in proportion to the heap, so a larger one may double, up to this growth. */
+const doublingBytesMax = 192 * 1024 * 1024;
+/** Keeps the cost of marking linear for the largest heaps. */
+const growingPercentMin = 15;
 
 /** By how many per cent of what is live the heap has to be allowed to grow, so that it grows by `headroomBytes`. */
 export function growingPercent(liveBytes: number, headroomBytes: number): number {
-  return Math.max(growingPercentMin, Math.ceil((headroomBytes / Math.max(liveBytes, 1)) * 100));
+  const growthBytes = Math.max(headroomBytes, Math.min(liveBytes, doublingBytesMax));
+  return Math.max(growingPercentMin, Math.ceil((growthBytes / Math.max(liveBytes, 1)) * 100));
 }
 
 /**
@@ -27,7 +30,7 @@ export function bufferAccountingFlags(nodeMajor = Number.parseInt(process.versio
 const nodeMajorMax = 26;
 
 /**
- * Lets V8's heap grow by so many bytes (default 48 MiB), or to its double, before all of it is marked again. V8 takes buffers that come and go (what sockets and files deliver,
+ * Lets V8's heap grow by so many bytes (default 48 MiB), or by more if it is large, before all of it is marked again. V8 takes buffers that come and go (what sockets and files deliver,
  * what is sent) for growth, and decides by shares of what is live: a process that moves 100 MB/s through a heap of 10 MB marks it ten times a second, on all
  * cores; one with a large heap takes four times of it. For the whole process, until it ends; never keeps it alive.
  */
