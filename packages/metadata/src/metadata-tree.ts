@@ -49,7 +49,7 @@ export class MetadataTree {
     return this.#nodes.entries();
   }
 
-  /** Applies a write, adding what changed to `changes`; throws the errors of `MetadataStore.put`, then nothing has changed. `value` is kept, not copied. */
+  /** Applies a write, adding what changed to `changes`; throws the errors of `MetadataStore.put`, then nothing has changed. `value` may be kept. */
   put(path: string, value: Buffer, expected: Expected, options: PutOptions & { owner: number }, changes: TreeChange[]): PutResult {
     const owner = options.ephemeral === true ? options.owner : noOwner;
     if (options.sequential === true) {
@@ -72,7 +72,7 @@ export class MetadataTree {
     if (expected === 'absent') throw metadataErrors.EXISTS(path);
     if (expected !== 'any' && expected !== node.version) throw metadataErrors.BAD_VERSION(path);
     changes.push({ kind: 'put', path, node, before: { value: node.value, version: node.version } });
-    node.value = value;
+    node.value = unpooled(value);
     node.version += 1;
     return { path, version: node.version };
   }
@@ -111,7 +111,7 @@ export class MetadataTree {
       node = newNode(value, version, noOwner);
       this.#attach(path, node);
     }
-    node.value = value;
+    node.value = unpooled(value);
     node.version = version;
   }
 
@@ -160,8 +160,13 @@ export class MetadataTree {
   }
 }
 
+/** A slice of Node's buffer pool would keep the whole 8 KiB slab alive for as long as the value exists. */
+function unpooled(value: Buffer): Buffer {
+  return value.length === value.buffer.byteLength ? value : Buffer.alloc(value.length, value);
+}
+
 function newNode(value: Buffer, version: number, owner: number): TreeNode {
-  return { value, version, owner, nextSequence: 0, children: undefined };
+  return { value: unpooled(value), version, owner, nextSequence: 0, children: undefined };
 }
 
 function hasChildren({ children }: TreeNode): boolean {
