@@ -19,12 +19,13 @@ export function createdOf(log: ManagedLedger): string {
   return log.properties.get(createdKey) ?? '';
 }
 
-export function startOfTopic({ log, compaction }: PersistentTopic): TopicStart {
+export function startOfTopic({ log, compaction, isLoading }: PersistentTopic): TopicStart {
   const cursors = [...log.cursors.values()].filter(({ name }) => !isBrokersCursor(name) || name === deadLetterCursor);
   return {
     created: createdOf(log),
     start: log.beforeFirst,
     isCompacted: compaction.last !== undefined,
+    ...(isLoading && { isLoading }),
     cursors: cursors.map((cursor) => stateOf(log, cursor as LogCursor)),
   };
 }

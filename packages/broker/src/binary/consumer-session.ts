@@ -19,7 +19,7 @@ import { transactionIdIn } from './transactions.js';
 
 /** Bounds the work for one ACK, whose ids may claim any batch size. */
 const ackBitsMax = 4_000_000;
-const ambiguousAck = 'the request does not identify one message of the batch: set EnableBatchIndexAcknowledgment, and nack the message to retry';
+const ambiguousAck = 'the request does not identify one message of the batch: nack it to retry, and check that EnableBatchIndexAcknowledgment is set';
 
 interface Attached {
   readonly topic: Topic;

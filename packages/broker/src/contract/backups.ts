@@ -51,6 +51,8 @@ export interface TopicStart {
   readonly start: Position;
   readonly isCompacted: boolean;
   readonly cursors: readonly CursorState[];
+  /** Set while an import into the topic is unfinished. */
+  readonly isLoading?: true;
 }
 
 export interface TopicEnd {

@@ -262,3 +262,12 @@ t.test('an interrupted restore continues, and meanwhile neither policies nor cli
   await to.moveAndTrim('a');
   t.ok(Buffer.concat(await to.stored('a')).equals(Buffer.concat(large)));
 });
+
+t.test('a backup warns of an unfinished import', async (t) => {
+  const { from, backUp } = await setUp(t);
+  await from.publish('a', entries('x'));
+  await from.calls.onTopic('PUT', 'a', 'load/import');
+  const warnings = [];
+  await backUp({ progress: { tell() {}, warn: (text) => warnings.push(text) } });
+  t.match(warnings, [/import into .*a is unfinished/]);
+});

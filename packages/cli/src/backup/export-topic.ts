@@ -48,7 +48,7 @@ export class TopicExport {
 
   async *chunks(): AsyncGenerator<string> {
     const partitions = await partitionsCountOf(this.#calls, this.#name);
-    const source = new TopicSource(this.#calls);
+    const source = new TopicSource(this.#calls, this.#progress);
     try {
       const logs: [string, TopicStart][] = [];
       for (const topic of logsOf(this.#name, partitions)) logs.push([topic, await source.start(topic)]);

@@ -32,7 +32,7 @@ interface Draft {
 const segmentBytesDefault = 64 * 1024 * 1024;
 
 export async function takeBackup(parts: BackupParts): Promise<BackupResult> {
-  const source = new TopicSource(parts.calls);
+  const source = new TopicSource(parts.calls, parts.progress);
   return new Backup(parts, source).run().finally(() => source.close());
 }
 

@@ -4,6 +4,7 @@ import { topicPath } from '@daybook/client';
 import { comparePositions, type Position } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.js';
+import type { Progress } from './progress.js';
 
 export function positionText({ ledgerId, entryId }: Position): string {
   return `${ledgerId}:${entryId}`;
@@ -17,11 +18,13 @@ export function compactedRange({ created, start, isCompacted }: TopicStart): Ent
 /** Reads topics for one backup or export, and keeps them from being trimmed meanwhile. */
 export class TopicSource {
   readonly #calls: BrokerCalls;
+  readonly #progress: Pick<Progress, 'warn'>;
   readonly #hold = `holds/${randomUUID()}`;
   readonly #held = new Set<string>();
   readonly #renewal: NodeJS.Timeout;
 
-  constructor(calls: BrokerCalls) {
+  constructor(calls: BrokerCalls, progress: Pick<Progress, 'warn'>) {
+    this.#progress = progress;
     this.#calls = calls;
     // If a hold lapses and entries are trimmed, reading them fails.
     const renew = (topic: string): Promise<void> => calls.onTopic('PUT', topic, this.#hold).catch(() => {});
@@ -31,7 +34,9 @@ export class TopicSource {
   async start(topic: string): Promise<TopicStart> {
     await this.#calls.onTopic('PUT', topic, this.#hold);
     this.#held.add(topic);
-    return this.#calls.onTopic('GET', topic, 'start');
+    const { isLoading, ...start } = await this.#calls.onTopic<TopicStart>('GET', topic, 'start');
+    if (isLoading) this.#progress.warn(`an import into ${topic} is unfinished: the copy has only the messages imported so far`);
+    return start;
   }
 
   /** Read the compacted view first: a later compaction may drop a key's value in favour of one beyond this end. */
