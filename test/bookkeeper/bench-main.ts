@@ -43,11 +43,16 @@ function cpuUs(processes: Side['bookies']): number {
   return (ticks.reduce((sum, each) => sum + Number(each), 0) * 10_000) / processes.length;
 }
 
-async function turn({ name, bookies, client }: Side, bytes: number): Promise<number> {
+async function turn({ name, bookies, client }: Side, bytes: number, attempt = 1): Promise<number> {
   const groups = [bookies, [client]];
   const before = groups.map(cpuUs);
   const { perSecond, entries, errors, p99Ms } = await client.ask(`pipelined ${bytes} ${inFlight} ${seconds} 3 3 2`);
-  if (errors !== 0) throw new Error(`${errors} adds failed on ${name}`);
+  if (errors !== 0) {
+    // Apache's bookies occasionally fail adds when the machine is saturated.
+    console.log(`  ${name}, ${bytes} B: ${errors} adds failed`);
+    if (name === 'Daybook' || attempt === 3) throw new Error(`adds fail on ${name}`);
+    return turn({ name, bookies, client }, bytes, attempt + 1);
+  }
   const [bookieUs, clientUs] = groups.map((group, i) => ((cpuUs(group) - (before[i] ?? 0)) / Number(entries)).toFixed(1));
   console.log(`  ${name}, ${bytes} B: ${perSecond}/s, p99 ${p99Ms} ms; CPU per entry: each bookie ${bookieUs} µs, client ${clientUs} µs`);
   return Number(perSecond);
