@@ -185,8 +185,8 @@ export const brokerConfigSchema = z.strictObject({
     .describe('Time after which the deduplication state of a disconnected producer is dropped. Messages resent later are stored again.'),
   dispatcherMaxReadBatchSize: count(10_000).default(100).describe('Entries in a first read for a subscription; a backlog raises it tenfold.'),
   dispatcherMaxReadSizeBytes: count(64 * 1024 * 1024)
-    .default(5 * 1024 * 1024)
-    .describe('Bytes in one read for a subscription.'),
+    .default(1024 * 1024)
+    .describe('Bytes in one read for a subscription. Larger reads delay the clients of other topics.'),
 });
 
 export type BrokerConfig = z.output<typeof brokerConfigSchema>;

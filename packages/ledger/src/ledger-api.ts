@@ -62,6 +62,8 @@ export interface OpenLedgerOptions {
   password: Uint8Array;
   /** Default: what the metadata says. A different one is `LEDGER_WRONG_DIGEST`. */
   digestType?: DigestType;
+  /** `openWithoutRecovery` contacts no bookie, and an open ledger's `lastAddConfirmed` starts at -1. For callers of `readUnconfirmed`. */
+  skipsLacQuery?: boolean;
 }
 
 /** Told in entry order, per watermark and not per entry, from the event loop (never from inside `push`). */

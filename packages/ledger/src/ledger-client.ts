@@ -118,7 +118,7 @@ class EnsembleClient implements LedgerClient {
     const stored = await this.#readRecord(ledgerId, options);
     const { metadata } = stored;
     if (metadata.state === 'CLOSED') return this.#newReader(ledgerId, stored, metadata.lastEntryId);
-    return this.#newReader(ledgerId, stored, await this.#learnEnd(ledgerId, metadata));
+    return this.#newReader(ledgerId, stored, options.skipsLacQuery ? (-1 as EntryId) : await this.#learnEnd(ledgerId, metadata));
   }
 
   async delete(ledgerId: LedgerId): Promise<void> {

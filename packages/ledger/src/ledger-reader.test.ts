@@ -153,3 +153,16 @@ t.test('ledger reader: ledger deleted → LEDGER_NOT_FOUND once the replicas can
   for (const bookie of world.cluster.bookies.values()) bookie.wipe();
   t.equal((await world.rejection(reader.read(id(0), id(1)))).code, 'LEDGER_NOT_FOUND');
 });
+
+t.test('ledger reader: skipsLacQuery opens while all bookies stall, and reads unconfirmed entries afterwards', async (t) => {
+  const world = new SimWorld();
+  const { client } = world.cluster.connect();
+  const writer = await world.run(client.create(ledgerOptions(3, 3, 2)));
+  for (const text of 'ab') await world.run(writer.append(Buffer.from(text)));
+  for (const bookie of world.cluster.bookies.values()) bookie.stall();
+  const reader = await world.run(client.openWithoutRecovery(writer.ledgerId, { password, skipsLacQuery: true }));
+  t.equal(reader.lastAddConfirmed, -1);
+  for (const bookie of world.cluster.bookies.values()) bookie.resume();
+  t.equal((await world.run(reader.readUnconfirmed(0, 1, 1000))).map(({ payload }) => payload).join(''), 'ab');
+  await reader.close();
+});

@@ -145,7 +145,7 @@ export class LedgerReaders {
     if (opened === undefined) {
       this.#makeRoom();
       opened = {
-        reader: this.#ledgers.openWithoutRecovery(ledgerId, { password: noPassword }),
+        reader: this.#ledgers.openWithoutRecovery(ledgerId, { password: noPassword, skipsLacQuery: true }),
         usersCount: 0,
         lastUsedMs: 0,
         isDropped: false,
