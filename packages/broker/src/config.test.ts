@@ -3,12 +3,12 @@ import t from 'tap';
 import { brokerConfigSchema } from './config.js';
 import { brokerLimits } from './limits.js';
 
-t.test("broker config: nothing given → Pulsar's defaults", async (t) => {
+t.test("broker config: nothing given → Pulsar's defaults, but smaller reads", async (t) => {
   const config = brokerConfigSchema.parse({});
   t.match(config, { clusterName: 'standalone', maxMessageSize: 5_242_880, managedLedgerMaxEntriesPerLedger: 50_000 });
   t.match(brokerLimits(config), {
     ledgers: { ensembleSize: 2, bytesPerLedgerMax: 2_147_483_648, rolloverTimeMinMs: 600_000, rolloverTimeMaxMs: 14_400_000 },
-    dispatch: { readEntriesMax: 100, readBytesMax: 5_242_880, delayedBytesMax: 67_108_864 },
+    dispatch: { readEntriesMax: 100, readBytesMax: 1_048_576, delayedBytesMax: 67_108_864 },
   });
 });
 
@@ -25,7 +25,7 @@ t.test(
     const mebibyte = 1024 * 1024;
     const shares = (config: object, usableMemoryBytes?: number) => {
       const { receiving, appendBytesMax, delivering } = brokerLimits(brokerConfigSchema.parse(config), usableMemoryBytes).memory;
-      t.same([appendBytesMax, delivering.bytesMax], [receiving.bytesMax, receiving.bytesMax]);
+      t.same([appendBytesMax, delivering.bytesMax], [Math.min(receiving.bytesMax, 64 * mebibyte), receiving.bytesMax]);
       return receiving.bytesMax;
     };
     t.equal(shares({}), 64 * mebibyte);
