@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
+import { randomInt } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -12,16 +13,23 @@ process.setMaxListeners(100);
 
 export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** A TCP port of 127.0.0.1 that is free right now. */
+/** Below the ephemeral range, from which the kernel could give a port to another process before its server binds it. */
+const testPorts = { first: 20_000, count: 10_000 };
+const givenPorts = new Set<number>();
+
+/** A TCP port of 127.0.0.1 that is free right now, and another one with each call. */
 export async function freePort(): Promise<number> {
-  return await new Promise((resolve, reject) => {
-    const server = createServer();
-    server.once('error', reject);
-    server.listen(0, '127.0.0.1', () => {
-      const address = server.address();
-      server.close(() => resolve(typeof address === 'object' && address !== null ? address.port : 0));
+  for (let attempt = 0; attempt < testPorts.count; attempt++) {
+    const port = testPorts.first + randomInt(testPorts.count);
+    if (givenPorts.has(port)) continue;
+    givenPorts.add(port);
+    const isFree = await new Promise<boolean>((resolve) => {
+      const server = createServer().once('error', () => resolve(false));
+      server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
     });
-  });
+    if (isFree) return port;
+  }
+  throw new Error('no test port is free');
 }
 
 export function temporaryFolder(): { path: string; remove(): void } {
