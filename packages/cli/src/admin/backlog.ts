@@ -95,8 +95,8 @@ async function skipEntries(backlog: Backlog, count: number): Promise<void> {
   const [topic, other] = backlog.topics;
   if (topic === undefined || other !== undefined) throw cliErrors.USAGE('--entries needs one partition: name it as TOPIC-partition-N');
   const available = await entriesCountOf(backlog, topic);
-  await backlog.admin.call('POST', `${pathOf(topic, backlog.subscription)}/skip/${count}`);
   if (available === 0) throw cliErrors.NOT_DONE('nothing was skipped: the backlog is empty');
+  await backlog.admin.call('POST', `${pathOf(topic, backlog.subscription)}/skip/${Math.min(count, available)}`);
   if (available < count) printWarning(`skipped only ${available} of ${count} entries`);
 }
 
