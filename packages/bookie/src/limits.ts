@@ -18,7 +18,7 @@ export interface BookieLimits {
   writeCacheBytesMax: number;
   /**
    * Appends that find no room wait, up to this; beyond it they are answered TOO_MANY_REQUESTS. Callers already keep these
-   * bytes in memory. It must exceed their backpressure limits, because a refused writer backs off for up to seconds.
+   * bytes in memory. This limit must exceed their backpressure limits, because a refused writer backs off for up to seconds.
    */
   heldAppendsBytesMax: number;
   readCacheBytesMax: number;

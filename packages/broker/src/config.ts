@@ -133,8 +133,7 @@ export const brokerConfigSchema = z.strictObject({
     .default(256)
     .describe(
       "Memory for in-flight messages (being received, stored or delivered), capped at a quarter of the process's limit. " +
-        'At most 64 MiB are being stored at a time. ' +
-        'When it is full, the broker pauses reading from clients.',
+        'When it is full, the broker pauses reading from clients. Pending writes to bookies use at most 64 MiB of it.',
     ),
   brokerMaxConnections: limit().describe('Maximum number of concurrent connections to this broker; 0: no limit.'),
   brokerMaxConnectionsPerIp: limit().describe(
