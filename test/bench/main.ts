@@ -10,7 +10,17 @@ import { growth } from './sections/growth.js';
 import { drain, tail } from './sections/latency.js';
 import { shapes } from './sections/shapes.js';
 import { startup } from './sections/startup.js';
-import { type Server, startBareSockets, startBaseline, startCluster, startDaybook, startNats, startPulsar } from './servers.js';
+import {
+  type Server,
+  startBareCluster,
+  startBareSockets,
+  startBareSynced,
+  startBaseline,
+  startCluster,
+  startDaybook,
+  startNats,
+  startPulsar,
+} from './servers.js';
 
 const sections: Record<string, (run: Run) => Promise<Report>> = { shapes, clients, binary, tail, drain, startup, growth };
 const starters: Record<System, () => Promise<Server>> = {
@@ -20,6 +30,8 @@ const starters: Record<System, () => Promise<Server>> = {
   nats: () => startNats({ isSynced: true }),
   'nats-unsynced': () => startNats({ isSynced: false }),
   bare: startBareSockets,
+  'bare-synced': startBareSynced,
+  'bare-cluster': startBareCluster,
   baseline: () => startBaseline(values.baseline as string),
 };
 

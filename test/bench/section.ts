@@ -2,7 +2,7 @@ import type { Throughput } from './load.js';
 import { writeOutDirtyPages } from './page-cache.js';
 import type { Server } from './servers.js';
 
-export type System = 'daybook' | 'cluster' | 'pulsar' | 'nats' | 'nats-unsynced' | 'bare' | 'baseline';
+export type System = 'daybook' | 'cluster' | 'pulsar' | 'nats' | 'nats-unsynced' | 'bare' | 'bare-synced' | 'bare-cluster' | 'baseline';
 
 /** The flags of `npm run bench`, and its servers. */
 export interface Run {

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { ChildProgram, clusterMembers, freePort, pause, temporaryFolder } from '../chaos/processes.js';
+import { ChildProgram, clusterMembers, freePort, pause, temporaryFolder, until } from '../chaos/processes.js';
 import { root } from '../docs/generated-docs.js';
 
 const pulsarVersion = '4.0.8';
@@ -117,11 +117,26 @@ export function startNats({ isSynced }: { isSynced: boolean }): Promise<Server> 
   return start(isSynced ? 'NATS' : 'NATS, no sync', spawn, { scheme: 'nats', healthPath: '/healthz' });
 }
 
+function bareProgram(...words: (string | number)[]): ChildProgram {
+  return new ChildProgram(process.execPath, [join(root, 'test/dist/bench/bare-sockets.js'), ...words.map(String)]);
+}
+
 export function startBareSockets(): Promise<Server> {
-  return start(
-    'Bare sockets',
-    ({ httpPort }) => new ChildProgram(process.execPath, [join(root, 'test/dist/bench/bare-sockets.js'), String(httpPort)]),
-  );
+  return start('Bare, no sync', ({ httpPort }) => bareProgram(httpPort));
+}
+
+export function startBareSynced(): Promise<Server> {
+  return start('Bare', ({ httpPort, folder }) => bareProgram(httpPort, 'synced', join(folder, 'log')));
+}
+
+export async function startBareCluster(): Promise<Server> {
+  const { path, remove } = temporaryFolder();
+  const ports = [await freePort(), await freePort(), await freePort()];
+  const replicas = ports.map((port) => bareProgram(port, 'replica', join(path, String(port))));
+  await until('the replicas listen', 30_000, () => replicas.every(({ output }) => output.includes('listening')));
+  const front = await start('Bare cluster', ({ httpPort }) => bareProgram(httpPort, 'quorum', ...ports));
+  const stop = (): Promise<void> => Promise.all([front.stop(), ...replicas.map((replica) => replica.kill9())]).then(remove);
+  return { ...front, ...usageOf(() => [front.process, ...replicas].map(({ pid }) => pid)), stop };
 }
 
 const brokerHealth = '/admin/v2/brokers/health';

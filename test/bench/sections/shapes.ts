@@ -18,7 +18,7 @@ function publish(producers: number, inFlight: number): Workload {
 /** The backlog is what the server stores in one turn. */
 function consume(partitions: number): Workload {
   return async ({ server, topic, seconds }) => {
-    if (server.name === 'Bare sockets' || (partitions > 0 && server.name.startsWith('NATS'))) return undefined;
+    if (server.name.startsWith('Bare') || (partitions > 0 && server.name.startsWith('NATS'))) return undefined;
     const driver = driverOf(server, topic);
     await driver.create({ partitions, isSubscribed: true });
     // Opening the partitions' ledgers is not part of the turn.
@@ -39,7 +39,7 @@ function consume(partitions: number): Workload {
 }
 
 export async function shapes(run: Run): Promise<Report> {
-  const servers = await run.servers('daybook', 'cluster', 'pulsar', 'nats', 'nats-unsynced', 'bare');
+  const servers = await run.servers('daybook', 'cluster', 'pulsar', 'nats', 'nats-unsynced', 'bare-synced', 'bare-cluster', 'bare');
   // Warms up the compilers.
   await alternate({ ...run, turns: 1 }, servers, (turn) =>
     consume(0)(turn.server.name === 'Pulsar' ? { ...turn, seconds: run.javaWarmUpSeconds } : turn),
