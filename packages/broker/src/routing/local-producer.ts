@@ -118,7 +118,6 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
   }
 
   #answered(): void {
-    if (this.#inFlight.count === 0) this.#disarmTimeout();
     const task = this.#whenAnswered;
     this.#whenAnswered = undefined;
     task?.();
@@ -131,7 +130,7 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
     return skipped;
   }
 
-  /** One timer, for the oldest publish. */
+  /** One timer, due no later than the oldest publish. It outlives that publish, so that no message pays for its own. */
   #armTimeout(): void {
     const { sendTimeoutMs } = this.#request;
     const { oldest } = this.#inFlight;
@@ -152,9 +151,10 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
   #expire(): void {
     const { sendTimeoutMs } = this.#request;
     const dueMs = this.#clock.monoMs() - sendTimeoutMs;
-    const error = new Refused(504, `The message was not confirmed within the send timeout of ${sendTimeoutMs} ms`);
+    let error: Error | undefined;
     while (this.#inFlight.oldest !== undefined && this.#inFlight.oldest.sentAtMs <= dueMs) {
       if (!this.#producer.withdraw(this.#inFlight.count)) this.#expiredCount++;
+      error ??= new Refused(504, `The message was not confirmed within the send timeout of ${sendTimeoutMs} ms`);
       this.#fail(1, error);
     }
   }
