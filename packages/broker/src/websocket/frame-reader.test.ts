@@ -97,7 +97,9 @@ t.test('frame reader: any messages in any pieces, read with any pauses → each 
             hearer.isReady = i % 3 !== 0;
             hearer.hasMemory = i % 4 !== 0;
           }
-          reader.push(Buffer.from(wire.subarray(at, at + piece)));
+          const chunk = Buffer.from(wire.subarray(at, at + piece));
+          reader.push(chunk);
+          chunk.fill(0xee);
           at += piece;
         }
         hearer.isReady = true;

@@ -71,7 +71,7 @@ export class FrameReader {
     this.#messageBytesMax = messageBytesMax;
   }
 
-  /** More bytes of the connection; they are changed. */
+  /** More bytes of the connection; they are changed, and the caller may reuse them afterwards. */
   push(bytes: Buffer): void {
     if (this.#hasEnded) return;
     this.#bytes = this.#at === this.#bytes.length ? bytes : Buffer.concat([this.#bytes.subarray(this.#at), bytes]);
@@ -80,6 +80,10 @@ export class FrameReader {
     this.#queue = nothing;
     this.#receivedBytes += bytes.length;
     this.read();
+    if (this.#bytes !== bytes) return;
+    this.#bytes = Buffer.from(bytes.subarray(this.#at));
+    this.#at = 0;
+    this.#words = undefined;
   }
 
   get waitingBytes(): number {

@@ -10,6 +10,7 @@ import type { KeepAlive, Pinged } from './keep-alive.js';
 import type { WebSocketLimits } from './limits.js';
 import { Outbox } from './outbox.js';
 import type { HeldSocket } from './read-ahead.js';
+import { onInput } from './socket-input.js';
 
 /** With its last bytes. */
 export type TooLargeMessage = Parameters<FrameListener['tooLarge']>[0];
@@ -116,7 +117,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
     this.#handler = handler;
     socket.setTimeout(0);
     socket.setNoDelay(true);
-    socket.on('data', (bytes: Buffer) => this.#received(bytes));
+    onInput(socket, (bytes) => this.#received(bytes));
     socket.on('drain', () => this.#outbox.drained());
     // Without a close frame before it: the client was cut off.
     socket.on('end', () => {

@@ -1,0 +1,66 @@
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import t, { type Test } from 'tap';
+import { onInput } from './socket-input.js';
+
+const event = (socket: Socket, name: string) => once(socket, name, { signal: AbortSignal.timeout(20_000) });
+
+async function pair(t: Test) {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const client = connect((server.address() as AddressInfo).port, '127.0.0.1');
+  const [socket] = (await once(server, 'connection')) as [Socket];
+  t.teardown(() => {
+    client.destroy();
+    socket.destroy();
+    server.close();
+  });
+  return { client, socket };
+}
+
+t.test('two sockets read into the same memory', async (t) => {
+  const buffers: ArrayBufferLike[] = [];
+  for (const { client, socket } of [await pair(t), await pair(t)]) {
+    onInput(socket, (bytes) => buffers.push(bytes.buffer));
+    client.end('x');
+    await event(socket, 'end');
+  }
+  t.equal(buffers.length, 2);
+  t.ok(buffers[0] === buffers[1]);
+});
+
+t.test('sockets with early input that keep pausing get their own bytes, in order and never while paused', async (t) => {
+  const run = async (seed: number) => {
+    const { client, socket } = await pair(t);
+    const sent = Buffer.from(Uint32Array.from({ length: 500_000 }, (_, index) => index * seed).buffer);
+    const parts: Buffer[] = [];
+    client.end(sent);
+    await sleep(10);
+    onInput(socket, (bytes) => {
+      if (socket.isPaused()) t.fail('input while paused');
+      if (parts.push(Buffer.from(bytes)) % seed !== 0) return;
+      socket.pause();
+      setTimeout(() => socket.resume(), 2);
+    });
+    await event(socket, 'end');
+    t.ok(Buffer.concat(parts).equals(sent));
+  };
+  await Promise.all([1, 2, 3, 7].map(run));
+});
+
+t.test('a paused socket buffers little', async (t) => {
+  const { client, socket } = await pair(t);
+  onInput(socket, () => socket.pause());
+  client.write(Buffer.alloc(8_000_000));
+  await event(socket, 'pause');
+  await sleep(100);
+  t.ok(socket.bytesRead <= 256 * 1024, `${socket.bytesRead} bytes`);
+});
+
+t.test('a paused socket notices that the client has gone', async (t) => {
+  const { client, socket } = await pair(t);
+  onInput(socket, () => socket.pause());
+  client.end('x');
+  await t.resolves(event(socket, 'end'));
+});
