@@ -38,14 +38,14 @@ async function subscriptions({ driver, size, step }: Trial): Promise<void> {
   for (const consumer of consumers) consumer.close();
 }
 
-/** Half are producers and half are consumers of one Shared subscription. */
-async function sockets({ driver, size, step }: Trial): Promise<void> {
+/** Half are producers and half are consumers of one subscription. */
+async function sockets({ driver, size, step }: Trial, query = 'subscriptionType=Shared'): Promise<void> {
   const rounds = 20;
   let received = 0;
   const consumers: Connection[] = [];
   const publishers: Publisher[] = [];
   await times(Math.ceil(size / 2), async () => {
-    consumers.push(await driver.consumer(() => received++, 'bench?subscriptionType=Shared'));
+    consumers.push(await driver.consumer(() => received++, `bench?${query}`));
     publishers.push(await driver.publisher(100, () => undefined));
   });
   step('connect');
@@ -103,6 +103,7 @@ const workloads = [
   { name: 'topics', size: 100_000, workload: topics },
   { name: 'subscriptions', size: 1000, workload: subscriptions },
   { name: 'sockets', size: 10_000, workload: sockets },
+  { name: 'Key_Shared sockets', size: 10_000, workload: (trial: Trial) => sockets(trial, 'subscriptionType=Key_Shared&ackTimeoutMillis=60000') },
   { name: 'delayed messages', size: 1_000_000, workload: delayed },
   { name: 'acknowledgement holes', size: 1_000_000, workload: holes },
 ];

@@ -214,8 +214,9 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
   }
 
   #offer(slot: Slot<H>): void {
+    if (slot.queuedCount === 0) return;
     const owner = this.#owner(slot);
-    if (slot.queuedCount === 0 || owner === undefined || !this.#isFree(slot)) return;
+    if (owner === undefined || !this.#isFree(slot)) return;
     const slots = this.#offers.get(owner);
     if (slots === undefined) this.#offers.set(owner, new Set([slot]));
     else slots.add(slot);
