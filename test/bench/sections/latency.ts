@@ -8,6 +8,8 @@ import { alternate, figure, median, quantile, type Report, type Run, turnsText }
 
 const header = ['Receipt latency, ms', 'p50', 'p99', 'p99.9', 'Max'];
 const backlogMessageBytes = 32_000;
+/** A VM stalls while it returns the evicted pages to its host. That is an effect of the setup, not of the drain. */
+const settleMsPerMegabyte = 6;
 
 const pooled = (turns: number[][] = []): Float64Array => Float64Array.from(turns.flat()).sort();
 const cellsOf = (sorted: Float64Array): string[] => [0.5, 0.99, 0.999, 1].map((share) => figure(quantile(sorted, share)));
@@ -40,6 +42,7 @@ export async function drain(run: Run): Promise<Report> {
     await backlog.create({ isSubscribed: true });
     await fill(backlog, { total, messageBytes: backlogMessageBytes, inFlight: 200 });
     await dropFromPageCache(server.folder);
+    await pause(run.backlogMegabytes * settleMsPerMegabyte);
     const { httpUrl, serviceUrl } = server;
     const worker = new Worker(new URL('../drain-worker.js', import.meta.url), { workerData: { httpUrl, serviceUrl, topic, total } });
     const drained = once(worker, 'message') as Promise<[number]>;
