@@ -185,7 +185,11 @@ class RunningBroker implements Broker {
     this.features = new ClusterFeatures({ ...this.#parts, probe: (otherId) => probeFeatureLevel(otherId, this.toBrokers) });
     this.#isolation = new Isolation(this.directory.isolationRules(config.clusterName), clock);
     this.#ownership = this.#newOwnership();
-    const settings = { tailCacheBytesMax: limits.tailCacheBytesMax, totalAppendBytesMax: limits.memory.appendBytesMax };
+    const settings = {
+      tailCacheBytesMax: limits.tailCacheBytesMax,
+      backlogYieldMaxMs: limits.backlogYieldMaxMs,
+      totalAppendBytesMax: limits.memory.appendBytesMax,
+    };
     this.#managedLedgers =
       parts.managedLedgers ?? createManagedLedgers({ ...this.#parts, settings, features: this.features, onDeleting: (log) => this.#logDeleted(log) });
     const tombstones = new Tombstones(clock);

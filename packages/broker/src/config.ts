@@ -186,6 +186,12 @@ export const brokerConfigSchema = z.strictObject({
   dispatcherMaxReadSizeBytes: count(64 * 1024 * 1024)
     .default(1024 * 1024)
     .describe('Bytes in one read for a subscription. Larger reads delay the clients of other topics.'),
+  backlogReadYieldMs: z
+    .int()
+    .min(0)
+    .max(100)
+    .default(4)
+    .describe('Under a light publish load, how long each 256 KiB of a backlog may wait for publishes in flight; 0: backlogs drain at full speed.'),
 });
 
 export type BrokerConfig = z.output<typeof brokerConfigSchema>;

@@ -24,6 +24,7 @@ export interface BrokerLimits {
   /** How long a producer may be away before deduplication forgets it. */
   producerInactiveMs: number;
   tailCacheBytesMax: number;
+  backlogYieldMaxMs: number;
   memory: MessageMemory;
 }
 
@@ -64,6 +65,7 @@ export function brokerLimits(config: BrokerConfig, usableMemoryBytes = Number.PO
       dispatchRate: rateLimit({ messages: config.dispatchThrottlingRateInMsg, bytes: config.dispatchThrottlingRateInByte }),
     },
     producerInactiveMs: config.brokerDeduplicationProducerInactivityTimeoutMinutes * minuteMs,
+    backlogYieldMaxMs: config.backlogReadYieldMs,
     tailCacheBytesMax: config.managedLedgerCacheSizeMB * mebibyte,
     memory: messageMemory(
       Math.min(config.inFlightMaxSizeMB * mebibyte, usableMemoryBytes / 4),

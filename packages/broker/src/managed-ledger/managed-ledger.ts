@@ -50,7 +50,8 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     this.list = log.list;
     this.#keeper = log.keeper;
     this.offload = new LogOffload(context, this);
-    this.#reads = new LogReads({ chain: this.chain, tail: this.#queue, readers: context.readers, readAhead: context.readAhead, tiers: this.offload });
+    const { readers, readAhead, pacer } = context;
+    this.#reads = new LogReads({ chain: this.chain, tail: this.#queue, readers, readAhead, pacer, tiers: this.offload });
     this.#cursors = new Cursors(context, this);
     this.#appender = new Appender(context, this, this.#queue, log.writer);
     this.#nextTrimMs = context.clock.monoMs() + context.settings.trimDelayMs;

@@ -3,7 +3,7 @@ import { type BookieRegistry, type MetadataStore, metadataErrors, nameOfPart, pa
 import type { LedgerId } from '@daybook/proto';
 import { type Clock, type Logger, type Random, TaskSet, type Timer } from '@daybook/runtime';
 import type { Features } from '../contract/features.js';
-import { AppendBudget } from './append/payload-queue.js';
+import { AppendBudget } from './append/append-budget.js';
 import { type ChainLedger, LedgerChain } from './chain/ledger-chain.js';
 import { chainLedger, LedgerList, logNames, propertiesOf, withEnd, without, withProperties } from './chain/ledger-list.js';
 import { checkNotSwept, createLedger, discardLedger, dropLedgers, isOutOfSpace, recoveredEnd } from './chain/next-ledger.js';
@@ -13,6 +13,7 @@ import { managedLedgerErrors } from './errors.js';
 import { type LogKeeper, OpenManagedLedger } from './managed-ledger.js';
 import type { CursorBacklog, LogDescription, ManagedLedger, ManagedLedgerOptions, ManagedLedgers } from './managed-ledger-api.js';
 import { discardAllUnlisted, hasTier, offloadedLogs } from './offload/discard.js';
+import { BacklogPacer } from './read/backlog-pacer.js';
 import { EntryCache } from './read/entry-cache.js';
 import { LedgerReaders } from './read/log-reads.js';
 import { ReadAheadCache } from './read/read-ahead-cache.js';
@@ -64,8 +65,9 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     };
     const readers = new LedgerReaders({ ledgers, clock, openMax: settings.openReadersMax, idleMaxMs: settings.readersIdleMaxMs, background });
     const cache = new EntryCache({ clock, bytesMax: settings.tailCacheBytesMax, ageMaxMs: settings.tailCacheAgeMaxMs });
-    const reading = { readers, cache, readAhead: new ReadAheadCache(clock) };
     const budget = new AppendBudget(settings.totalAppendBytesMax);
+    const reading = { readers, cache, readAhead: new ReadAheadCache(clock), pacer: new BacklogPacer(clock, budget, settings.backlogYieldMaxMs) };
+
     const { stop } = this.#tasks;
     this.#context = { clock, random, store, ledgers, registry, logger, settings, ...reading, budget, background, stop, features, onDeleting, tier };
   }

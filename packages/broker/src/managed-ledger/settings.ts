@@ -2,8 +2,9 @@ import type { LedgerClient } from '@daybook/ledger';
 import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
 import { Backoff, type Clock, type Logger, type Random } from '@daybook/runtime';
 import type { Features } from '../contract/features.js';
-import type { AppendBudget } from './append/payload-queue.js';
+import type { AppendBudget } from './append/append-budget.js';
 import type { Tier } from './offload/tier.js';
+import type { BacklogPacer } from './read/backlog-pacer.js';
 import type { EntryCache } from './read/entry-cache.js';
 import type { LedgerReaders } from './read/log-reads.js';
 import type { ReadAheadCache } from './read/read-ahead-cache.js';
@@ -21,6 +22,7 @@ export interface LogContext {
   readonly cache: EntryCache;
   readonly readers: LedgerReaders;
   readonly readAhead: ReadAheadCache;
+  readonly pacer: BacklogPacer;
   /** Undefined without an offload driver. */
   readonly tier?: Tier | undefined;
   readonly budget: AppendBudget;
@@ -55,6 +57,8 @@ export interface ManagedLedgersSettings {
   totalAppendBytesMax: number;
   /** After this long without an answer an append fails (the message may exist all the same). */
   appendWaitMaxMs: number;
+  /** How long a backlog read waits for appends in flight; see {@link BacklogPacer}. */
+  backlogYieldMaxMs?: number;
   tailCacheBytesMax: number;
   tailCacheAgeMaxMs: number;
   /** Opened readers kept over all logs. */
@@ -92,6 +96,7 @@ export const defaultSettings: Readonly<ManagedLedgersSettings> = Object.freeze({
   appendBytesMax: 16 * mebibyte,
   totalAppendBytesMax: 128 * mebibyte,
   appendWaitMaxMs: 30_000,
+  backlogYieldMaxMs: 4,
   tailCacheBytesMax: 64 * mebibyte,
   tailCacheAgeMaxMs: 2_000,
   openReadersMax: 256,

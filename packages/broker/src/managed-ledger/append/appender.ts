@@ -15,7 +15,8 @@ import {
 import { managedLedgerErrors } from '../errors.js';
 import type { ManagedAppendListener, ManagedLedgerStats } from '../managed-ledger-api.js';
 import type { LogContext } from '../settings.js';
-import type { PayloadQueue, RoomWaiter } from './payload-queue.js';
+import type { RoomWaiter } from './append-budget.js';
+import type { PayloadQueue } from './payload-queue.js';
 
 /** The ledger that takes a log's appends: the last one of the chain. */
 interface CurrentLedger {

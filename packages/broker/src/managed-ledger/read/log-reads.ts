@@ -4,6 +4,7 @@ import type { Clock } from '@daybook/runtime';
 import type { PayloadQueue } from '../append/payload-queue.js';
 import type { LedgerChain } from '../chain/ledger-chain.js';
 import type { StoredEntry } from '../managed-ledger-api.js';
+import type { BacklogPacer } from './backlog-pacer.js';
 import type { ReadAheadCache, ReadLimits } from './read-ahead-cache.js';
 
 /** Chooses between the bookies and tiered storage. */
@@ -18,8 +19,17 @@ export class LogReads {
   readonly #readers: LedgerReaders;
   readonly #readAhead: ReadAheadCache;
   readonly #tiers: Tiers;
+  readonly #pacer: BacklogPacer;
 
-  constructor(parts: { chain: LedgerChain; tail: PayloadQueue; readers: LedgerReaders; readAhead: ReadAheadCache; tiers: Tiers }) {
+  constructor(parts: {
+    chain: LedgerChain;
+    tail: PayloadQueue;
+    readers: LedgerReaders;
+    readAhead: ReadAheadCache;
+    pacer: BacklogPacer;
+    tiers: Tiers;
+  }) {
+    this.#pacer = parts.pacer;
     this.#tiers = parts.tiers;
     this.#chain = parts.chain;
     this.#tail = parts.tail;
@@ -33,10 +43,7 @@ export class LogReads {
       const first = this.#chain.next(after);
       if (!this.#chain.has(first)) return [];
       try {
-        return (
-          this.#cached(first, limits) ??
-          (await this.#tiers.read(first, limits, () => this.#readAhead.read(first, limits, (wanted) => this.#fetch(first, wanted))))
-        );
+        return this.#cached(first, limits) ?? (await this.#pacer.read(limits, (slice) => this.#stored(first, slice)));
       } catch (error) {
         // Trimmed meanwhile: then what follows is next.
         if (this.#chain.get(first.ledgerId) !== undefined) throw error;
@@ -58,6 +65,10 @@ export class LogReads {
 
   #cached({ ledgerId, entryId }: Position, { entriesMax, bytesMax }: ReadLimits): StoredEntry[] | undefined {
     return this.#tail.read(ledgerId, entryId, { entriesMax: Math.max(1, entriesMax), bytesMax });
+  }
+
+  #stored(first: Position, limits: ReadLimits): Promise<StoredEntry[]> {
+    return this.#tiers.read(first, limits, () => this.#readAhead.read(first, limits, (wanted) => this.#fetch(first, wanted)));
   }
 
   async #fetch({ ledgerId, entryId }: Position, { entriesMax, bytesMax }: ReadLimits): Promise<StoredEntry[]> {

@@ -1,0 +1,62 @@
+import { entryId, ledgerId } from '@daybook/proto';
+import { EventQueue, SimClock } from '@daybook/runtime/sim';
+import t from 'tap';
+import { AppendBudget } from '../append/append-budget.js';
+import { BacklogPacer } from './backlog-pacer.js';
+
+const whole = { kib: 1024, tookMs: 0 };
+
+function world(yieldMaxMs = 4) {
+  const queue = new EventQueue({ seed: 1 });
+  const clock = new SimClock(queue);
+  const appends = new AppendBudget(1e9);
+  const pacer = new BacklogPacer(clock, appends, yieldMaxMs);
+  async function read({ bytesMax = 1024 * 1024, fetchMs = 0 } = {}) {
+    const startMs = clock.monoMs();
+    const entries = pacer.read({ entriesMax: 1, bytesMax }, async (limits) => {
+      if (fetchMs > 0) await clock.sleep(fetchMs);
+      return [{ position: { ledgerId: ledgerId(1), entryId: entryId(0) }, payload: Buffer.alloc(limits.bytesMax) }];
+    });
+    const [entry] = await queue.complete(entries);
+    return { kib: (entry?.payload.length ?? 0) / 1024, tookMs: Math.round(clock.monoMs() - startMs) };
+  }
+  return { queue, clock, appends, read };
+}
+
+t.test('a slice waits for the appends in flight, but not for later ones', async (t) => {
+  const { queue, clock, appends, read } = world();
+  appends.add(1000);
+  t.same(await read(), { kib: 256, tookMs: 0 });
+  clock.after(1, () => appends.add(1000));
+  clock.after(2, () => appends.remove(1000));
+  t.same(await read(), { kib: 256, tookMs: 2 });
+  t.equal(queue.pendingCount, 0);
+});
+
+t.test('a stuck append costs a bounded wait, and soon none', async (t) => {
+  const { appends, read } = world();
+  appends.add(1000);
+  await read();
+  t.same(await read(), { kib: 256, tookMs: 4 });
+  t.same(await read({ fetchMs: 100 }), { kib: 256, tookMs: 100 });
+  t.same(await read(), whole);
+});
+
+t.test('small reads do not wait', async (t) => {
+  const { appends, read } = world();
+  appends.add(1000);
+  for (let i = 0; i < 5; i++) t.same(await read({ bytesMax: 1024 }), { kib: 1, tookMs: 0 });
+});
+
+t.test('no pacing without producers, with heavy ones, or when turned off', async (t) => {
+  t.same(await world().read(), whole);
+  const heavy = world();
+  heavy.appends.add(1000);
+  await heavy.read();
+  heavy.appends.add(100_000);
+  heavy.appends.remove(100_000);
+  t.same(await heavy.read(), whole);
+  const off = world(0);
+  off.appends.add(1000);
+  t.same(await off.read(), whole);
+});
