@@ -130,7 +130,7 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
     return skipped;
   }
 
-  /** One timer, due no later than the oldest publish. It outlives that publish, so that no message pays for its own. */
+  /** The timer fires by the oldest publish's deadline. It stays armed after a receipt, which avoids a timer per message. */
   #armTimeout(): void {
     const { sendTimeoutMs } = this.#request;
     const { oldest } = this.#inFlight;

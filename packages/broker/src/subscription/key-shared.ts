@@ -4,7 +4,6 @@ import type { ReadEntry } from '../contract/topic.js';
 import type { Consumer } from './consumer.js';
 import type { Dispatcher } from './dispatcher.js';
 import { KeySlots, type KeyWait } from './key-slots.js';
-
 import { SlotOwners, slotsCount } from './slot-owners.js';
 
 /** Any number of consumers; the messages of a key go to one of them, in order. Keys are spread by themselves, or as consumers say which slots they take. */

@@ -2,7 +2,7 @@ import { mixed, murmur3 } from '@daybook/proto';
 import type { KeyRange } from '../contract/topic.js';
 
 export const slotsCount = 65_536;
-/** With fewer members, a search costs too little for a table of 256 KiB. */
+/** Smaller groups search on every lookup, which saves the 256 KiB table. */
 const tableMembersMin = 32;
 
 interface Member {

@@ -71,7 +71,7 @@ export class FrameReader {
     this.#messageBytesMax = messageBytesMax;
   }
 
-  /** More bytes of the connection; they are changed, and the caller may reuse them afterwards. */
+  /** Unmasks `bytes` in place and copies any unread part, so the caller may reuse the buffer. */
   push(bytes: Buffer): void {
     if (this.#hasEnded) return;
     this.#bytes = this.#at === this.#bytes.length ? bytes : Buffer.concat([this.#bytes.subarray(this.#at), bytes]);

@@ -21,7 +21,7 @@ export class AppendBudget {
     return this.#bytes;
   }
 
-  /** All that were ever added. */
+  /** Cumulative bytes appended, including those in flight. */
   get totalBytes(): number {
     return this.#settledBytes + this.#bytes;
   }
