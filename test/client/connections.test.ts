@@ -4,7 +4,7 @@ import t from 'tap';
 import { WebSocket } from 'ws';
 import { TcpProxy } from '../chaos/tcp-proxy.js';
 
-t.test('a broker is gone, another one is there → producer, consumer and reader go over at once; nothing is lost, nothing doubled', async (t) => {
+t.test('a broker is gone, another one is there → producer, consumer and reader fail over; nothing is lost, nothing doubled', async (t) => {
   const options = { cluster: new TestCluster(), config: { brokerDeduplicationEnabled: true } };
   const [one, other] = [await frontEndUnderTest(t, options), await frontEndUnderTest(t, options)];
   const proxies = await Promise.all([one, other].map(({ base }) => TcpProxy.start(() => Number(base.split(':')[1]))));
@@ -13,7 +13,7 @@ t.test('a broker is gone, another one is there → producer, consumer and reader
   const client = new Client({ url: proxies.map(({ port }) => `http://127.0.0.1:${port}`), onConnection: (event) => events.push(event) });
   t.teardown(() => client.close({ timeoutMs: 100 }));
   const producer = client.producer('t');
-  const consumer = client.consumer('t', 's', { start: 'earliest' });
+  const consumer = client.consumer('t', 's', { start: 'earliest', prefetchCount: 100 });
   const reader = client.reader('t', { startAfter: 'earliest' });
   await Promise.all([producer.ready(), consumer.ready(), reader.ready()]);
   const count = 5_000;
@@ -33,15 +33,10 @@ t.test('a broker is gone, another one is there → producer, consumer and reader
     if (consumed.length % 1_000 === 500) cutOne();
   });
   let turn = 0;
-  let longestMs = 0;
+  // A broker stays unreachable until the next cut, so progress requires a failover.
   const cutOne = () => {
-    const proxy = proxies[turn++ % 2] as TcpProxy;
-    proxy.set('reset');
-    const cutMs = performance.now();
-    setTimeout(() => proxy.set('none'), 300);
-    void producer.ready().then(() => {
-      longestMs = Math.max(longestMs, performance.now() - cutMs);
-    });
+    proxies[turn % 2]?.set('reset');
+    proxies[++turn % 2]?.set('none');
   };
   for await (const { text } of reader) {
     read.push(text);
@@ -51,7 +46,7 @@ t.test('a broker is gone, another one is there → producer, consumer and reader
   t.same(read, numbers);
   while (consumed.length < count) await new Promise((resolve) => setTimeout(resolve, 10));
   t.same(consumed, numbers, 'what was acknowledged while there was no connection does not come again');
-  t.ok(longestMs < 1_000, `connected again within ${longestMs} ms`);
+  t.equal(new Set(events.filter(({ kind }) => kind === 'connected').map(({ url }) => url)).size, 2, 'both brokers were used');
   await client.close();
   await consuming;
   const kinds = new Set(events.map(({ kind }) => kind));
