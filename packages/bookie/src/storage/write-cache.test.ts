@@ -88,3 +88,24 @@ t.test('write cache: ledger forgotten → found and flushed no more, in neither 
   t.ok(found(cache, 1, 7)?.equals(entryOf(1, 7)));
   t.equal(found(cache, 1, 2), undefined);
 });
+
+t.test('write cache: a timed flush → memory is reused while appends continue, follows the load down, and is released when idle', async (t) => {
+  const mib = 1 << 20;
+  const cache = new WriteCache(64 * mib);
+  let first = 0;
+  const add = (count) => {
+    for (let i = 0; i < count; i++) cache.add(1, makeBatch({ ledger: 1, first: first++, count: 1, bytes: 100_000 }).bytes);
+  };
+  const flush = (countMeanwhile) => {
+    cache.beginFlush();
+    add(countMeanwhile);
+    cache.endFlush(true);
+    return cache.spareBytes / mib;
+  };
+  add(100);
+  t.equal(flush(1), 10);
+  add(19);
+  t.equal(cache.spareBytes / mib, 9, 'the next chunk came from the pool');
+  t.equal(flush(1), 2);
+  t.equal(flush(0), 0);
+});

@@ -37,9 +37,9 @@ export class ChunkPool {
     return this.#free.length * this.#chunkBytes;
   }
 
-  /** Returns the memory to the process. */
-  drop(): void {
-    this.#free = [];
+  /** Returns the memory beyond `keptBytes` to the process. */
+  shrink(keptBytes: number): void {
+    this.#free.splice(Math.ceil(keptBytes / this.#chunkBytes));
   }
 }
 
@@ -248,10 +248,19 @@ export class WriteCache {
     return this.#flushing;
   }
 
-  /** Drops the flushed half: its entries must be found in the entry log from this turn on. `dropMemory` when it may take long until the next one. */
-  endFlush(dropMemory: boolean): void {
+  /** Memory kept for reuse. */
+  get spareBytes(): number {
+    return this.#pool.bytes;
+  }
+
+  /**
+   * Drops the flushed half: its entries must be found in the entry log from this turn on. `mayIdle` releases spare memory.
+   * While appends keep arriving, enough stays for another such half: replacing it would cause a full V8 collection.
+   */
+  endFlush(mayIdle: boolean): void {
+    const flushedBytes = this.#flushing?.bytes ?? 0;
     this.#flushing?.clear();
     this.#flushing = undefined;
-    if (dropMemory) this.#pool.drop();
+    if (mayIdle) this.#pool.shrink(this.#active.isEmpty ? 0 : flushedBytes);
   }
 }

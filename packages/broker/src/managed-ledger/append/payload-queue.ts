@@ -1,7 +1,7 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import type { StoredEntry } from '../managed-ledger-api.js';
-import type { Slab } from '../read/entry-cache.js';
+import { keepRange, type Slab } from '../read/entry-cache.js';
 
 /** Consecutive entries of one ledger. */
 interface Run {
@@ -13,7 +13,7 @@ interface Run {
 const compactAt = 1024;
 
 /** In place of one that nobody needs any more, until the list of them is made shorter: a thousand large messages would stay in memory. */
-const noSlab: Slab = { bytes: Buffer.alloc(0), usedBytes: 0, isEvicted: true, lastUsedMs: 0, owners: new Set() };
+const noSlab: Slab = { bytes: Buffer.alloc(0), usedBytes: 0, pendingCount: 0, isEvicted: true, lastUsedMs: 0, owners: new Set() };
 
 /**
  * A log's newest payloads, in order, from the append until nobody needs them in memory any more. No object per append: what happens to them moves a border.
@@ -65,6 +65,7 @@ export class PayloadQueue {
   }
 
   add(slab: Slab, offset: number, length: number): void {
+    slab.pendingCount++;
     this.#slabs.push(slab);
     this.#offsets.push(offset);
     this.#lengths.push(length);
@@ -72,10 +73,12 @@ export class PayloadQueue {
     this.#addedTotal++;
   }
 
-  /** The oldest waiting payload, to be pushed next. */
+  /** The oldest waiting payload, to be pushed next. The view is valid until the payload is confirmed or dropped. */
   nextWaiting(): Buffer {
     invariant(this.waitingCount > 0, 'there is an append to push');
-    return this.#payloadAt(this.#firstPushed + this.#pushedCount);
+    const index = this.#firstPushed + this.#pushedCount;
+    const offset = this.#offsets[index] as number;
+    return (this.#slabs[index] as Slab).bytes.subarray(offset, offset + (this.#lengths[index] as number));
   }
 
   markPushed(): void {
@@ -90,6 +93,7 @@ export class PayloadQueue {
     for (let index = from; index < from + count; index++) {
       bytes += this.#lengths[index] as number;
       const slab = this.#slabs[index] as Slab;
+      slab.pendingCount--;
       if (slab !== this.#lastSlab) {
         this.#lastSlab = slab;
         if (!slab.isEvicted) slab.owners.add(this);
@@ -185,18 +189,26 @@ export class PayloadQueue {
     return this.#head + this.#storedCount;
   }
 
-  #payloadAt(index: number): Buffer {
-    const offset = this.#offsets[index] as number;
-    return (this.#slabs[index] as Slab).bytes.subarray(offset, offset + (this.#lengths[index] as number));
-  }
-
   #take(index: number, from: { ledgerId: LedgerId; entryId: number; count: number }, bytesMax: number): StoredEntry[] {
+    const lengths = this.#lengths;
+    let end = index + 1;
+    for (let bytes = lengths[index] as number; end < index + from.count; end++) {
+      bytes += lengths[end] as number;
+      if (bytes > bytesMax) break;
+    }
     const out: StoredEntry[] = [];
-    let bytes = 0;
-    for (let i = 0; i < from.count; i++) {
-      bytes += this.#lengths[index + i] as number;
-      if (i > 0 && bytes > bytesMax) break;
-      out.push({ position: { ledgerId: from.ledgerId, entryId: (from.entryId + i) as EntryId }, payload: this.#payloadAt(index + i) });
+    for (let at = index; at < end; ) {
+      // Adjacent payloads share one copy.
+      const slab = this.#slabs[at] as Slab;
+      const start = this.#offsets[at] as number;
+      let stop = start;
+      let next = at;
+      while (next < end && this.#slabs[next] === slab && this.#offsets[next] === stop) stop += lengths[next++] as number;
+      const kept = keepRange(slab, start, stop);
+      for (let offset = 0; at < next; offset += lengths[at++] as number) {
+        const position = { ledgerId: from.ledgerId, entryId: (from.entryId + at - index) as EntryId };
+        out.push({ position, payload: kept.subarray(offset, offset + (lengths[at] as number)) });
+      }
     }
     return out;
   }
@@ -205,7 +217,10 @@ export class PayloadQueue {
   #forget(from: number, count: number): number {
     if (count === 0) return 0;
     let bytes = 0;
-    for (let index = from; index < from + count; index++) bytes += this.#lengths[index] as number;
+    for (let index = from; index < from + count; index++) {
+      bytes += this.#lengths[index] as number;
+      (this.#slabs[index] as Slab).pendingCount--;
+    }
     this.#bytes -= bytes;
     this.#slabs.splice(from, count);
     this.#offsets.splice(from, count);

@@ -1,5 +1,7 @@
+import assert from 'node:assert';
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
+import fc from 'fast-check';
 import t from 'tap';
 import { PayloadQueue } from '../append/payload-queue.js';
 import { EntryCache } from './entry-cache.js';
@@ -69,4 +71,57 @@ t.test('entry cache: a payload larger than a slab → one of its own', async () 
   put(cache, tail, 0, Buffer.alloc(5 << 20, 3));
   put(cache, tail, 1, Buffer.from('y'));
   t.equal(tail.read(ledgerId, 0 as EntryId, everything)?.length, 2);
+});
+
+t.test('entry cache: a steady load → the buffers of evicted slabs are reused, within the limit', async (t) => {
+  const cache = new EntryCache({ clock: new SimClock(new EventQueue({ seed: 1 })), bytesMax: 4 * 64 * 1024, ageMaxMs: 1000 });
+  const tail = new PayloadQueue();
+  const buffers = new Set();
+  for (let i = 0; i < 1000; i++) {
+    const slab = cache.copy(Buffer.alloc(1000));
+    buffers.add(slab.bytes);
+    tail.add(slab, cache.lastOffset, 1000);
+    tail.markPushed();
+    tail.confirm(ledgerId, i, 1);
+  }
+  t.equal(buffers.size, 4);
+  put(cache, tail, 1000, Buffer.alloc(200_000));
+  t.ok(cache.bytes <= 4 * 64 * 1024);
+});
+
+t.test('entry cache: logs append, confirm, resend and read while slabs are reused → no payload ever changes', async (t) => {
+  const step = fc.record({
+    log: fc.nat(2),
+    kind: fc.constantFrom('add', 'add', 'add', 'push', 'confirm', 'resend'),
+    bytes: fc.constantFrom(0, 10, 20_000, 40_000, 65_536, 70_000),
+  });
+  let readCount = 0;
+  fc.assert(
+    fc.property(fc.array(step, { minLength: 100, maxLength: 200 }), (steps) => {
+      const cache = new EntryCache({ clock: new SimClock(new EventQueue({ seed: 1 })), bytesMax: 4 * 64 * 1024, ageMaxMs: 1000 });
+      const logs = [0, 1, 2].map(() => ({ tail: new PayloadQueue(), payloads: [], confirmed: 0 }));
+      const handedOut = [];
+      for (const [number, { log: index, kind, bytes }] of steps.entries()) {
+        const log = logs[index];
+        const { tail, payloads } = log;
+        if (kind === 'add') {
+          payloads.push(Buffer.alloc(bytes, number));
+          tail.add(cache.copy(payloads.at(-1)), cache.lastOffset, bytes);
+        } else if (kind === 'resend') tail.requeue();
+        else if (kind === 'push') {
+          for (; tail.waitingCount > 0; tail.markPushed()) assert.ok(tail.nextWaiting().equals(payloads[log.confirmed + tail.pushedCount]));
+        } else if (kind === 'confirm' && tail.pushedCount > 0) {
+          const count = tail.pushedCount;
+          tail.confirm(ledgerId, log.confirmed, count);
+          log.confirmed += count;
+        }
+        for (const { position, payload } of tail.read(ledgerId, tail.firstOf(ledgerId), everything) ?? [])
+          handedOut.push([payload, payloads[position.entryId]]);
+      }
+      readCount += handedOut.length;
+      return handedOut.every(([payload, expected]) => payload.equals(expected));
+    }),
+    { seed: 25, numRuns: 100 },
+  );
+  t.ok(readCount > 1000);
 });

@@ -1,21 +1,34 @@
-import type { Clock } from '@daybook/runtime';
+import { type Clock, invariant } from '@daybook/runtime';
 
 const slabBytes = 64 * 1024;
+const reclaimed = Buffer.alloc(0);
 
-/** A block of copied payloads of any number of logs. Never written again once full; views of it may outlive its place in the cache. */
+/** A block of copied payloads of any number of logs. Its buffer is reused after eviction, so views of it must not be kept. */
 export interface Slab {
-  readonly bytes: Buffer;
+  bytes: Buffer;
   usedBytes: number;
-  /** The bytes are still right, but the cache no longer counts them: readers have to ask the bookies. */
+  /** Payloads that are not stored yet. A slab that is evicted with any keeps its buffer. */
+  pendingCount: number;
+  /** The cache no longer counts it: readers have to ask the bookies. */
   isEvicted: boolean;
   lastUsedMs: number;
   /** Logs that have entries in it, to be told when it is dropped. */
   readonly owners: Set<{ prune(): void }>;
 }
 
+/** A range of a slab that the caller may keep. */
+export function keepRange({ bytes }: Slab, start: number, end: number): Buffer {
+  invariant(end <= bytes.length, 'a slab is not read after its buffer was reclaimed');
+  const view = bytes.subarray(start, end);
+  return bytes.length === slabBytes ? Buffer.from(view) : view;
+}
+
 /**
  * The newest payloads of all logs of a broker, so that whoever reads at the tail needs no bookie. Payloads are copied once, at the append, into shared
  * slabs that are dropped oldest first, by size or age: an idle log holds nothing.
+ *
+ * Slabs live long enough to reach V8's old generation. Reusing their buffers spares a steady load the full collections
+ * that would otherwise free them.
  */
 export class EntryCache {
   readonly #clock: Clock;
@@ -23,6 +36,8 @@ export class EntryCache {
   readonly #ageMaxMs: number;
   #slabs: Slab[] = [];
   #bytes = 0;
+  /** Buffers of evicted slabs, kept until the next sweep. With the slabs, they stay within the limit. */
+  #spares: Buffer[] = [];
   /** Where in the slab {@link copy} put the payload. */
   lastOffset = 0;
 
@@ -33,7 +48,7 @@ export class EntryCache {
   }
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#bytes + this.#spares.length * slabBytes;
   }
 
   /** Copies a payload to `lastOffset` of the slab returned. */
@@ -48,9 +63,11 @@ export class EntryCache {
 
   /** Drops what is too old; called now and then. */
   sweep(): void {
+    this.#spares = [];
     const limitMs = this.#clock.monoMs() - this.#ageMaxMs;
     while (this.#slabs.length > 0 && (this.#slabs[0] as Slab).lastUsedMs < limitMs) this.#evictOldest();
     const newest = this.#slabs.at(-1);
+    if (newest === undefined) this.#spares = [];
     // The newest one may still be filling: from now on it counts as used only when it grows again.
     if (newest !== undefined && newest.usedBytes !== this.#sweptBytes) {
       newest.lastUsedMs = this.#clock.monoMs();
@@ -62,9 +79,12 @@ export class EntryCache {
   #newSlab(payloadBytes: number): Slab {
     const capacity = Math.max(slabBytes, payloadBytes);
     while (this.#slabs.length > 0 && this.#bytes + capacity > this.#bytesMax) this.#evictOldest();
+    const spare = capacity === slabBytes ? this.#spares.pop() : undefined;
+    while (this.#spares.length > 0 && this.bytes + capacity > this.#bytesMax) this.#spares.pop();
     const slab: Slab = {
-      bytes: Buffer.allocUnsafeSlow(capacity),
+      bytes: spare ?? Buffer.allocUnsafeSlow(capacity),
       usedBytes: 0,
+      pendingCount: 0,
       isEvicted: false,
       lastUsedMs: this.#clock.monoMs(),
       owners: new Set(),
@@ -81,5 +101,8 @@ export class EntryCache {
     this.#bytes -= slab.bytes.length;
     for (const owner of slab.owners) owner.prune();
     slab.owners.clear();
+    if (slab.pendingCount > 0 || slab.bytes.length !== slabBytes) return;
+    this.#spares.push(slab.bytes);
+    slab.bytes = reclaimed;
   }
 }
