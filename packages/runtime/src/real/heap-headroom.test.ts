@@ -60,6 +60,26 @@ t.test('heap headroom: idle after large buffers came and went → their memory i
   t.same([stdout, stderr], ['8 true\n', '']);
 });
 
+t.test('heap headroom: a load that keeps buffer memory constant → no forced collection until it ends', async (t) => {
+  const program = `
+    const [module] = process.argv.slice(1);
+    const { constants } = await import('node:perf_hooks');
+    let forcedCount = 0;
+    new PerformanceObserver((list) => {
+      forcedCount += list.getEntries().filter(({ detail }) => detail.flags & constants.NODE_PERFORMANCE_GC_FLAGS_FORCED).length;
+    }).observe({ entryTypes: ['gc'] });
+    globalThis.used = Buffer.alloc(50e6, 1);
+    (await import(module)).releaseBuffersWhenIdle(20);
+    for (const endMs = performance.now() + 300; performance.now() < endMs; ) await new Promise(setImmediate);
+    const underLoad = forcedCount;
+    while (forcedCount === 0) await new Promise((resolve) => setTimeout(resolve, 20));
+    console.log(underLoad);
+  `;
+  const module = fileURLToPath(new URL('./heap-headroom.js', import.meta.url));
+  const { stdout, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program, module], { encoding: 'utf8', timeout: 20_000 });
+  t.same([stdout, stderr], ['0\n', '']);
+});
+
 /** Lets so many buffers of 64 KiB pass through a small heap, and prints how often all of it was marked meanwhile. */
 const markingsProgram = `
   const [module, isKept] = process.argv.slice(1);

@@ -1,4 +1,4 @@
-import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
+import { constants, type PerformanceEntry, PerformanceObserver, performance } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
@@ -47,23 +47,28 @@ export function keepHeapHeadroom(headroomBytes: number = headroomBytesDefault, s
 
 /** Fewer bytes are not worth a pause. */
 const idleBytesMin = 32 * 1024 * 1024;
+/** A busier event loop is serving clients, who would notice the pause. */
+const idleUtilizationMax = 0.05;
 
 /**
  * Gives back the buffers of large messages once a process is idle: V8 looks for garbage while new objects are made, so that what a burst left may stay for
- * ever. Collects once after a burst, never while buffers come and go; never keeps the process alive.
+ * ever. Collects once after a burst, never under load; never keeps the process alive.
  */
 export function releaseBuffersWhenIdle(intervalMs = 5000): void {
   let bytesThen = 0;
   let bytesKept = 0;
+  let loopThen = performance.eventLoopUtilization();
   const look = (): void => {
     const { external_memory: bytes } = getHeapStatistics();
-    const isIdle = Math.abs(bytes - bytesThen) < idleBytesMin / 32;
+    const { utilization } = performance.eventLoopUtilization(loopThen);
+    const isIdle = utilization < idleUtilizationMax && Math.abs(bytes - bytesThen) < idleBytesMin / 32;
     if (isIdle && bytes > bytesKept + idleBytesMin) {
       collectGarbage();
       bytesKept = getHeapStatistics().external_memory;
     }
     bytesKept = Math.min(bytesKept, bytes);
     bytesThen = bytes;
+    loopThen = performance.eventLoopUtilization();
   };
   setInterval(look, intervalMs).unref();
 }
