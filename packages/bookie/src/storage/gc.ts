@@ -231,7 +231,7 @@ export class GarbageCollector {
     } catch (error) {
       if (!(error instanceof DaybookError) || bookieErrors.FAILED.is(error)) throw error;
       this.#tally.noteError(error);
-      this.#options.logger.warn({ error }, `garbage collection: ${text}; retrying in the next run`);
+      this.#options.logger.warn({ error }, `${text}; retrying in the next run`);
       return false;
     }
   }
@@ -252,7 +252,7 @@ export class GarbageCollector {
       const deleted = deletedLedgers.deletedCount - deletedCount;
       const kept = deletedLedgers.keptCount - keptCount;
       this.#tally.noteLedgers(deleted);
-      if (deleted > 0) logger.info({ deleted }, 'garbage collection: ledgers deleted');
+      if (deleted > 0) logger.info({ deleted }, 'ledgers deleted');
       if (kept > 0) logger.warn({ kept }, `${unknownLedgersText}: \`daybook shell unknownledgers list\``);
       if (deleted > 0 || kept > 0) await flush();
     }
@@ -277,7 +277,7 @@ export class GarbageCollector {
     for (const log of logs.sealed()) if (await this.#retireIfDead(log)) removed++;
     if (removed > 0) {
       await storage.publishLogs();
-      logger.info({ removed }, 'garbage collection: removed entry logs without live data');
+      logger.info({ removed }, 'removed entry logs without live data');
     }
     await storage.map.tidy(() => logs.sealed(), stop);
   }
