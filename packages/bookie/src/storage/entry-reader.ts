@@ -141,7 +141,7 @@ export class EntryReader {
     const { files, readCache } = this.#parts;
     const first = (entryIds[from] as number) - run.firstEntryId;
     const wanted = wantedEnd(run, entryIds, from, out);
-    const ahead = this.#aheadEnd(run, first, wanted);
+    const ahead = this.#aheadEnd(run, first, wanted, out.bytes);
     const positions = run.positions.subarray(run.at + first, run.at + ahead + 1);
     const start = positions[0] as number;
     const bytes = Buffer.allocUnsafeSlow((positions[ahead - first] as number) - start);
@@ -167,11 +167,13 @@ export class EntryReader {
     return { is: 'taken', count: wanted - first };
   }
 
-  /** How far to read, as an index in the run: behind what is wanted only for those who read on and on. */
-  #aheadEnd(run: Run, first: number, wanted: number): number {
+  /** How far to read, as an index in the run. Only small sequential requests gain from reading ahead: it costs a copy of each entry. */
+  #aheadEnd(run: Run, first: number, wanted: number, takenBytes: number): number {
     const { readCache, readAheadBytes } = this.#parts;
     if (wanted - first === 1 && !readCache.isSequential(run.ledgerId, run.firstEntryId + first)) return wanted;
-    const limit = (run.positions[run.at + wanted] as number) + readAheadBytes;
+    const end = run.positions[run.at + wanted] as number;
+    if (takenBytes + end - (run.positions[run.at + first] as number) >= readAheadBytes / 2) return wanted;
+    const limit = end + readAheadBytes;
     let ahead = wanted;
     while (ahead < run.count && (run.positions[run.at + ahead + 1] as number) <= limit) ahead++;
     return ahead;

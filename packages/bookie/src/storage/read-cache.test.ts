@@ -45,3 +45,12 @@ t.test('read cache: ledger forgotten → found no more, nor taken for read one a
   t.notOk(cache.isSequential(1, 6));
   t.ok(cache.find(2, 0));
 });
+
+t.test('read cache: a reader reaches the end of a span → its memory is released', async (t) => {
+  const cache = new ReadCache(10_000);
+  cache.add(span(1, 4));
+  t.ok(cache.find(1, 4));
+  t.ok(cache.bytes > 0);
+  t.same(cache.find(1, 5), Buffer.alloc(10, 4));
+  t.equal(cache.bytes, 0);
+});

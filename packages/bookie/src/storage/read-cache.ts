@@ -46,15 +46,19 @@ export class ReadCache {
     return this.#misses;
   }
 
-  /** The record of an entry: part of the cache, to be copied. */
+  /**
+   * The record of an entry: part of the cache, to be copied. Finding the last one of a span drops the span: kept any longer,
+   * the spans of a backlog read would reach V8's old generation and cause several full collections per second.
+   */
   find(ledgerId: number, entryId: number): Buffer | undefined {
     for (const key of this.#spansOf.get(ledgerId) ?? []) {
       const span = this.#spans.peek(key);
       if (span === undefined || entryId < span.firstEntryId || entryId - span.firstEntryId >= span.positions.length - 1) continue;
-      this.#spans.get(key);
       this.#hits++;
       const start = span.positions[0] as number;
       const index = entryId - span.firstEntryId;
+      if (index === span.positions.length - 2) this.#spans.delete(key);
+      else this.#spans.get(key);
       return span.bytes.subarray((span.positions[index] as number) - start, (span.positions[index + 1] as number) - start);
     }
     this.#misses++;
