@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { root } from '../docs/generated-docs.js';
+import { watchMachine } from './machine.js';
 import { markdownOf, plotFile, withSection } from './page.js';
 import type { Report, Run, System } from './section.js';
 import { binary, clients } from './sections/clients.js';
@@ -23,10 +23,10 @@ import {
 } from './servers.js';
 
 const sections: Record<string, (run: Run) => Promise<Report>> = { shapes, clients, binary, tail, drain, startup, growth };
-const starters: Record<System, () => Promise<Server>> = {
-  daybook: () => startDaybook(values.daybook),
+const starters: Record<System, (settings: readonly string[]) => Promise<Server>> = {
+  daybook: (settings) => startDaybook([...settings, ...values.daybook]),
   cluster: startCluster,
-  pulsar: () => startPulsar([`transactionCoordinatorEnabled=${chosen.includes('binary')}`, ...values.pulsar]),
+  pulsar: (settings) => startPulsar([`transactionCoordinatorEnabled=${chosen.includes('binary')}`, ...settings, ...values.pulsar]),
   nats: () => startNats({ isSynced: true }),
   'nats-unsynced': () => startNats({ isSynced: false }),
   bare: startBareSockets,
@@ -97,6 +97,7 @@ for (const name of chosen) if (!Object.hasOwn(sections, name)) refuse(`unknown s
 for (const name of systems) if (!Object.hasOwn(starters, name)) refuse(`unknown system: ${name}`);
 
 const running = new Map<System, Server>();
+let runningSettings = '';
 const run: Run = {
   turns: Math.ceil(positive('turns')),
   seconds: positive('seconds'),
@@ -107,10 +108,13 @@ const run: Run = {
   rate: positive('rate'),
   backlogMegabytes: positive('backlog-mb'),
   rows: new RegExp(values.rows, 'i'),
-  async servers(...wanted) {
-    for (const [system, server] of running) if (!wanted.includes(system) && running.delete(system)) await server.stop();
+  servers: (...wanted) => run.serversWith([], ...wanted),
+  async serversWith(settings, ...wanted) {
+    const kept = settings.join() === runningSettings ? wanted : [];
+    runningSettings = settings.join();
+    for (const [system, server] of running) if (!kept.includes(system) && running.delete(system)) await server.stop();
     const selected = wanted.filter((system) => systems.includes(system));
-    for (const system of selected) if (!running.has(system)) running.set(system, await starters[system]());
+    for (const system of selected) if (!running.has(system)) running.set(system, await starters[system](settings));
     return selected.map((system) => running.get(system) as Server);
   },
 };
@@ -124,9 +128,9 @@ for (const event of ['uncaughtException', 'SIGINT', 'SIGTERM']) {
 }
 
 for (const name of chosen) {
-  const load = loadavg()[0]?.toFixed(1);
+  const conditions = watchMachine();
   const report = (await sections[name]?.(run)) as Report;
-  const markdown = markdownOf(name, { ...report, caption: `${report.caption}, initial load ${load}` });
+  const markdown = markdownOf(name, { ...report, caption: `${report.caption}, ${conditions()}` });
   console.log(`\n${name}. ${markdown}`);
   if (values.print) continue;
   const page = join(root, 'docs/benchmarks.md');

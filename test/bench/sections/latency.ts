@@ -1,4 +1,6 @@
 import { once } from 'node:events';
+import { readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { pause } from '../../chaos/processes.js';
 import { latencyPlot } from '../latency-plot.js';
@@ -14,22 +16,38 @@ const settleMsPerMegabyte = 6;
 const pooled = (turns: number[][] = []): Float64Array => Float64Array.from(turns.flat()).sort();
 const cellsOf = (sorted: Float64Array): string[] => [0.5, 0.99, 0.999, 1].map((share) => figure(quantile(sorted, share)));
 
-/** The burst's topic is deleted, so that its storage is reclaimed during the measurement. */
+/** By default, neither bookie would collect garbage or compact within two minutes. */
+const eagerReclaim = ['gcWaitTime=20000', 'minorCompactionInterval=40', 'majorCompactionInterval=60', `logSizeLimit=${256 * 2 ** 20}`];
+
+function megabytesIn(folder: string): number {
+  const sizes = readdirSync(folder, { recursive: true }).map((name) => statSync(join(folder, String(name)), { throwIfNoEntry: false })?.size ?? 0);
+  return sizes.reduce((sum, size) => sum + size, 0) / 1e6;
+}
+
+/** The burst goes to two topics. Deleting the larger one leaves sparse entry logs, which are compacted during the measurement. */
 export async function tail(run: Run): Promise<Report> {
-  const servers = await run.servers('daybook', 'pulsar', 'nats');
+  const servers = await run.serversWith(eagerReclaim, 'daybook', 'pulsar', 'nats');
   const results = await alternate(run, servers, async ({ server, topic }) => {
-    const burst = driverOf(server, `${topic}-burst`);
-    await burst.create();
-    const load = await flood(burst);
+    const [deleted, kept] = [driverOf(server, `${topic}-deleted`), driverOf(server, `${topic}-kept`)];
+    await deleted.create();
+    await kept.create({ isSubscribed: true });
+    const loads = [await flood(deleted, { inFlight: 950 }), await flood(kept, { inFlight: 50 })];
     await pause(run.burstSeconds * 1000);
-    await load.stop();
-    await burst.remove();
-    return steadyLatencies(driverOf(server, topic), run.rate, () => pause(run.tailSeconds * 1000));
+    await Promise.all(loads.map((load) => load.stop()));
+    const beforeMegabytes = megabytesIn(server.folder);
+    await deleted.remove();
+    const latencies = await steadyLatencies(driverOf(server, topic), run.rate, () => pause(run.tailSeconds * 1000));
+    const afterMegabytes = megabytesIn(server.folder);
+    await kept.remove();
+    return { latencies, beforeMegabytes, afterMegabytes };
   });
-  const series = servers.map(({ name }, index) => ({ name, sorted: pooled(results[index]) }));
+  const series = servers.map(({ name }, index) => ({ name, sorted: pooled(results[index]?.map(({ latencies }) => latencies)) }));
+  const disk = results.map((turns) =>
+    (['beforeMegabytes', 'afterMegabytes'] as const).map((moment) => figure(median(turns.map((turn) => turn[moment])))).join('; '),
+  );
   return {
     caption: `${turnsText(run)} of ${run.tailSeconds} s at ${figure(run.rate)}/s after a ${run.burstSeconds} s burst`,
-    table: [header, ...series.map(({ name, sorted }) => [name, ...cellsOf(sorted)])],
+    table: [[...header, 'Disk before; after, MB'], ...series.map(({ name, sorted }, index) => [name, ...cellsOf(sorted), disk[index] ?? ''])],
     plot: latencyPlot(series),
   };
 }
