@@ -47,10 +47,10 @@ Sections: ${Object.keys(sections).join(', ')}
   --print              leave the page unchanged
   --turns 3            per system
   --seconds 8          length of a throughput turn
-  --java-warm-up 15    seconds each of publishing and consuming on Pulsar before shapes
+  --java-warm-up 15    seconds of publishing and consuming on Pulsar before shapes and tail
   --scale 1            multiplies the sizes in binary, startup and growth
-  --burst-seconds 20   before tail
-  --tail-seconds 120
+  --burst-seconds 20   length of the burst before each turn of tail
+  --tail-seconds 120   length of a turn of tail
   --rate 2000          messages per second in tail and drain
   --backlog-mb 5000    in drain
   --baseline FOLDER    another built checkout of Daybook, for startup

@@ -27,6 +27,10 @@ function megabytesIn(folder: string): number {
 /** The burst goes to two topics. Deleting the larger one leaves sparse entry logs, which are compacted during the measurement. */
 export async function tail(run: Run): Promise<Report> {
   const servers = await run.serversWith(eagerReclaim, 'daybook', 'pulsar', 'nats');
+  // The burst does not warm up Pulsar's consumer path, and a cold JVM can fall seconds behind.
+  for (const server of servers.filter(({ name }) => name === 'Pulsar')) {
+    await steadyLatencies(driverOf(server, 'warm-up'), run.rate, () => pause(run.javaWarmUpSeconds * 1000));
+  }
   const results = await alternate(run, servers, async ({ server, topic }) => {
     const [deleted, kept] = [driverOf(server, `${topic}-deleted`), driverOf(server, `${topic}-kept`)];
     await deleted.create();
