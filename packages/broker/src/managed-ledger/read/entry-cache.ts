@@ -24,7 +24,7 @@ export function keepRange({ bytes }: Slab, start: number, end: number): Buffer {
 }
 
 /**
- * The newest payloads of all logs of a broker, so that whoever reads at the tail needs no bookie. Payloads are copied once, at the append, into shared
+ * The newest payloads of all logs of a broker, so that whoever reads at the tail needs no bookie. Payloads are copied at the append into shared
  * slabs that are dropped oldest first, by size or age: an idle log holds nothing.
  *
  * Slabs live long enough to reach V8's old generation. Reusing their buffers spares a steady load the full collections
