@@ -17,7 +17,7 @@ export interface Run {
   readonly rows: RegExp;
   /** Starts those of the systems that the flags select, unless they are running, and stops all others. */
   servers(...systems: System[]): Promise<Server[]>;
-  /** The same, with `KEY=VALUE` settings for standalone Daybook and Pulsar. */
+  /** Like {@link servers}, with `KEY=VALUE` settings for standalone Daybook and Pulsar. */
   serversWith(settings: readonly string[], ...systems: System[]): Promise<Server[]>;
 }
 

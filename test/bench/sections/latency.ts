@@ -16,7 +16,7 @@ const settleMsPerMegabyte = 6;
 const pooled = (turns: number[][] = []): Float64Array => Float64Array.from(turns.flat()).sort();
 const cellsOf = (sorted: Float64Array): string[] => [0.5, 0.99, 0.999, 1].map((share) => figure(quantile(sorted, share)));
 
-/** By default, neither bookie would collect garbage or compact within two minutes. */
+/** With default intervals, neither Daybook nor Pulsar would collect garbage or compact within two minutes. */
 const eagerReclaim = ['gcWaitTime=20000', 'minorCompactionInterval=40', 'majorCompactionInterval=60', `logSizeLimit=${256 * 2 ** 20}`];
 
 function megabytesIn(folder: string): number {

@@ -7,9 +7,9 @@ const reclaimed = Buffer.alloc(0);
 export interface Slab {
   bytes: Buffer;
   usedBytes: number;
-  /** Payloads that are not stored yet. A slab that is evicted with any keeps its buffer. */
+  /** Unconfirmed payloads. The buffer is reused only if this is 0 at eviction. */
   pendingCount: number;
-  /** The cache no longer counts it: readers have to ask the bookies. */
+  /** The slab has left the cache: readers have to ask the bookies. */
   isEvicted: boolean;
   lastUsedMs: number;
   /** Logs that have entries in it, to be told when it is dropped. */
