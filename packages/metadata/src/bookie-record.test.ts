@@ -21,7 +21,7 @@ t.test("bookie record: bytes -> BookKeeper's format, with an endpoint for each p
     ['32', '23', '0a0e', hex('daybook-bookie'), '1001', '1a01', hex('h'), '220c', hex('daybook-grpc')],
     ['32', '19', '0a06', hex('bookie'), '1001', '1a01', hex('h'), '220a', hex('bookie-rpc')],
     ['3a', '18', '0a13', hex('daybook.incarnation'), '1201', hex('i')],
-    ['3a', '19', '0a14', hex('daybook.featureLevel'), '1201', hex('3')],
+    ['3a', '19', '0a14', hex('daybook.featureLevel'), '1201', hex('4')],
   ];
   tt.equal(bytes.toString('hex'), expected.flat().join(''));
 });

@@ -16,12 +16,16 @@ export const featureLevels = {
   retention: 2,
   schemas: 2,
   termination: 2,
-  // The first level that is advertised.
+  // Release 6913115, the first that advertises its level.
   redrive: 3,
   backups: 3,
   binaryProtocol: 3,
   transactions: 3,
   offload: 3,
+  // Unreleased.
+  brokerEntryMetadata: 4,
+  largeProperties: 4,
+  sharedTopicPolicies: 4,
 } as const;
 
 export type Feature = keyof typeof featureLevels;
