@@ -1,14 +1,12 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { ByteBudget, Clock, Logger, Random } from '@daybook/runtime';
 import type { Letterbox } from '../contract/dead-letters.js';
-import { callerIn } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
 import type { ConsumerSession, EndReason, InitialPosition, SeekTarget, SubscribeOptions } from '../contract/topic.js';
 import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { skipAborted } from '../managed-ledger/visibility.js';
 import type { DeletionRules } from '../policies/deletion-rules.js';
 import { MessageRate, noRates, type RateLevel, type RateLimit } from '../policies/message-rate.js';
-import { checkNewSubscriptionName } from '../policies/names.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { subscriptionDispatchRate, topicDispatchRate } from '../policies/rates.js';
 import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
@@ -17,6 +15,7 @@ import { Subscription } from '../subscription/subscription.js';
 import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../subscription/subscription-parts.js';
 import type { Inflow } from '../subscription/traffic.js';
 import { ParticipantState } from '../transactions/participant-state.js';
+import { admitConsumer, admitSubscription, SubscribeRate } from './admission.js';
 import type { GroupRate } from './group-rates.js';
 import { begun, resolvedStart, startOf } from './start-position.js';
 import { Tombstones } from './tombstones.js';
@@ -50,8 +49,7 @@ export class Subscriptions implements SubscriptionHost {
   #busy: Map<string, Promise<void>> | undefined;
   #openingCount = 0;
   readonly #tombstones: Tombstones;
-  /** How often each consumer has come in this period; undefined until somebody limits it. */
-  #arrivals: { readonly untilMs: number; readonly counts: Map<string, number> } | undefined;
+  readonly #subscribeRate = new SubscribeRate();
   #isClosed = false;
   /** Of subscriptions that are gone. */
   #goneMessagesOut = 0;
@@ -132,6 +130,10 @@ export class Subscriptions implements SubscriptionHost {
     return count;
   }
 
+  get subscriptionsCount(): number {
+    return this.#byName.size + this.#openingCount;
+  }
+
   outTotals(): { messages: number; bytes: number } {
     const total = { messages: this.#goneMessagesOut, bytes: this.#goneBytesOut };
     for (const subscription of this.#byName.values()) {
@@ -150,7 +152,7 @@ export class Subscriptions implements SubscriptionHost {
 
   async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<Consumer> {
     const name = options.subscription;
-    this.#countArrival(options);
+    this.#subscribeRate.count(this.#host.clock, this.limits, options);
     for (;;) {
       this.#assertOpen();
       const existing = this.#byName.get(name);
@@ -160,8 +162,7 @@ export class Subscriptions implements SubscriptionHost {
         await busy;
       } else {
         if (this.#tombstones.has(name)) throw topicErrors.RECENTLY_DELETED(`subscription ${name} of ${this.#topic.full}`);
-        checkNewSubscriptionName(name);
-        this.#checkPlace(options, undefined);
+        admitConsumer(this.#topic, this, options, undefined);
         if (options.isDurable) await this.#whileBusy(name, () => this.#open(name, options.initial));
         else this.#add(begun(this.#log.openTransientCursor(name, startOf(this.#log, options.initial)), options.initial), options.initial);
       }
@@ -174,8 +175,7 @@ export class Subscriptions implements SubscriptionHost {
     while (this.#busy?.has(name)) await this.#busy.get(name);
     this.#assertOpen();
     if (this.#byName.has(name)) throw topicErrors.SUBSCRIPTION_EXISTS();
-    checkNewSubscriptionName(name);
-    this.#checkSubscriptionsCount();
+    admitSubscription(this.#topic, this, name);
     this.#tombstones.lift(name);
     await this.#whileBusy(name, () => this.#open(name, initial));
   }
@@ -233,29 +233,6 @@ export class Subscriptions implements SubscriptionHost {
     for (const subscription of this.list()) subscription.close(reason);
   }
 
-  #checkPlace({ type }: SubscribeOptions, existing: Subscription | undefined): void {
-    const { subscriptionTypes, consumersMax, consumersPerSubscriptionMax } = this.limits;
-    if (!subscriptionTypes.includes(type)) throw topicErrors.TYPE_DISABLED(this.#topic.full, type, subscriptionTypes.join(', '));
-    if (Number.isFinite(consumersMax) && this.consumersCount >= consumersMax) throw topicErrors.TOO_MANY_CONSUMERS(consumersMax);
-    if (existing === undefined) this.#checkSubscriptionsCount();
-    else if (existing.consumers.length >= consumersPerSubscriptionMax) {
-      throw topicErrors.TOO_MANY_CONSUMERS_OF_SUBSCRIPTION(consumersPerSubscriptionMax);
-    }
-  }
-
-  /** Who has no name cannot be told from others at the same address. */
-  #countArrival({ consumerName, ...origin }: SubscribeOptions): void {
-    const { count, periodMs } = this.limits.subscribeRate;
-    if (count === Number.POSITIVE_INFINITY || consumerName === undefined) return;
-    const nowMs = this.#host.clock.monoMs();
-    if (this.#arrivals === undefined || nowMs >= this.#arrivals.untilMs) this.#arrivals = { untilMs: nowMs + periodMs, counts: new Map() };
-    const { counts } = this.#arrivals;
-    const consumer = `${consumerName} at ${callerIn(origin).address.replace(/:\d+$/, '')}`;
-    const before = counts.get(consumer) ?? 0;
-    if (before >= count) throw topicErrors.SUBSCRIBED_TOO_OFTEN(consumer, count, periodMs / 1000);
-    counts.set(consumer, before + 1);
-  }
-
   /** Those that nobody has used for as long as the policies allow. */
   async removeUnused({ unusedSubscriptionMaxMs }: DeletionRules): Promise<void> {
     for (const { name, cursor, unusedMs } of this.list()) {
@@ -265,13 +242,8 @@ export class Subscriptions implements SubscriptionHost {
     }
   }
 
-  #checkSubscriptionsCount(): void {
-    const { subscriptionsMax } = this.limits;
-    if (this.#byName.size + this.#openingCount >= subscriptionsMax) throw topicErrors.TOO_MANY_SUBSCRIPTIONS(this.#topic.full, subscriptionsMax);
-  }
-
   #attach(subscription: Subscription, options: SubscribeOptions, session: ConsumerSession): Consumer {
-    this.#checkPlace(options, subscription);
+    admitConsumer(this.#topic, this, options, subscription);
     if (subscription.cursor.isDurable !== options.isDurable) {
       const kind = subscription.cursor.isDurable ? 'Durable' : 'NonDurable';
       throw topicErrors.CONSUMER_BUSY(`${kind} subscription with the same name already exists.`);
@@ -280,7 +252,6 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   async #open(name: string, initial: InitialPosition): Promise<void> {
-    if (isBrokersCursor(name)) throw topicErrors.CONSUMER_BUSY(`${name} is reserved by the broker: choose another name for the subscription`);
     this.#openingCount++;
     const cursor = await this.#log.openCursor(name, startOf(this.#log, initial)).finally(() => this.#openingCount--);
     this.#assertOpen();

@@ -28,8 +28,8 @@ import { recoverParticipant, transactionsKey } from '../transactions/participant
 import { BundledTopics } from './bundled-topics.js';
 import { GroupRates, type GroupRatesParts } from './group-rates.js';
 import { IdleBacklogs } from './idle-backlogs.js';
-import { LiveTopic } from './live-topic.js';
 import { createdKey, userProperties } from './log-properties.js';
+import { NonPersistentTopic } from './non-persistent-topic.js';
 import type { StoredPartitions } from './partitioned-topics.js';
 import { PersistentTopic } from './persistent-topic.js';
 import type { Tombstones } from './tombstones.js';
@@ -78,7 +78,7 @@ interface OpenRequest {
   properties: ReadonlyMap<string, string>;
 }
 
-export type ServedTopic = PersistentTopic | LiveTopic;
+export type ServedTopic = PersistentTopic | NonPersistentTopic;
 type OpeningEntry = { at: 'opening'; opened: Promise<ServedTopic>; bundle: string | undefined };
 type ServedEntry = { at: 'served'; topic: ServedTopic; bundle: string | undefined };
 /** opening -> served -> ending (then it leaves the map). One per topic, so that whatever happens to a topic happens one after the other. */
@@ -444,7 +444,7 @@ export class ServedTopics implements Topics {
     if (isNew) await this.#checkCreatable(name, creation);
     else if (creation === 'explicit') throw topicErrors.EXISTS();
     this.#entries.assign(name.full, entry, await ownership.claim(name));
-    if (name.domain === 'non-persistent') return new LiveTopic(this.#host, name, properties);
+    if (name.domain === 'non-persistent') return new NonPersistentTopic(this.#host, name, properties);
     const log = await ledgers.open(
       logName,
       await this.#ledgerOptions(name.namespaceName),
@@ -517,7 +517,7 @@ export class ServedTopics implements Topics {
     await this.#end(full, bundle, async () => {
       await topic.delete();
       // For a persistent topic, the deletion of its log does this.
-      if (topic instanceof LiveTopic) await this.#parts.forget(topic.name);
+      if (topic instanceof NonPersistentTopic) await this.#parts.forget(topic.name);
       await this.#releaseUnused(bundle, full);
     });
     this.#parts.logger.info({ topic: full, caller: caller?.address }, 'topic deleted');

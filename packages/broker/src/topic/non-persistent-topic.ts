@@ -24,17 +24,18 @@ import type { Policies } from '../policies/namespace-policies.js';
 import { effectivePolicies } from '../policies/policy-table.js';
 import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
 import { EntryDelivery } from '../subscription/consumer.js';
-import { LiveSubscription, nowhere } from '../subscription/live-subscription.js';
+import { NonPersistentSubscription, nowhere } from '../subscription/non-persistent-subscription.js';
 import { Inflow } from '../subscription/traffic.js';
+import { admitConsumer, SubscribeRate } from './admission.js';
 import type { Usage } from './inactive-topics.js';
-import { liveTopicStats, noLog } from './live-topic-stats.js';
+import { noLog, nonPersistentTopicStats } from './non-persistent-topic-stats.js';
 import { type Producer, type ProducerOwner, Producers } from './producers.js';
 import type { TopicHost } from './topic-host.js';
 
 /**
  * A non-persistent topic: what is published goes to the consumers that are there and have room at that moment, and is gone. It lives as long as its broker serves it.
  */
-export class LiveTopic implements Topic, ProducerOwner {
+export class NonPersistentTopic implements Topic, ProducerOwner {
   readonly name: TopicName;
   readonly producers = new Producers();
   readonly inflow = new Inflow();
@@ -47,10 +48,11 @@ export class LiveTopic implements Topic, ProducerOwner {
   /** What was sent before is known to nobody. */
   readonly deduplication = { joined: () => undefined, isDuplicate: () => false };
   readonly #host: TopicHost;
-  readonly #subscriptions = new Map<string, LiveSubscription>();
+  readonly #subscriptions = new Map<string, NonPersistentSubscription>();
   /** Publishes of this turn, to be answered at its end. */
   #unanswered = new Map<Producer, number>();
   readonly #policies: { stop(): void };
+  readonly #subscribeRate = new SubscribeRate();
   #hasGrants = false;
   #isClosed = false;
 
@@ -65,14 +67,14 @@ export class LiveTopic implements Topic, ProducerOwner {
   }
 
   get payloadBytesMax(): number {
-    return this.#limits.payloadBytesMax;
+    return this.limits.payloadBytesMax;
   }
 
   get delayMaxMs(): number {
-    return this.#limits.delayMaxMs;
+    return this.limits.delayMaxMs;
   }
 
-  get #limits(): TopicLimits {
+  get limits(): TopicLimits {
     return topicLimits(this.effectivePolicies ?? this.#host.brokerPolicies);
   }
 
@@ -84,12 +86,16 @@ export class LiveTopic implements Topic, ProducerOwner {
     return [...this.#subscriptions.keys()];
   }
 
-  get subscriptions(): readonly LiveSubscription[] {
+  get subscriptions(): readonly NonPersistentSubscription[] {
     return [...this.#subscriptions.values()];
   }
 
   get consumersCount(): number {
     return this.subscriptions.reduce((sum, { consumers }) => sum + consumers.length, 0);
+  }
+
+  get subscriptionsCount(): number {
+    return this.#subscriptions.size;
   }
 
   get connectionsCount(): number {
@@ -116,7 +122,7 @@ export class LiveTopic implements Topic, ProducerOwner {
     this.#assertOpen();
     const { makeProducerName, clock } = this.#host;
     if ((options.accessMode ?? 'Shared') !== 'Shared') throw topicErrors.NOT_PERSISTENT(`accessMode=${options.accessMode}`);
-    const { producersMax } = this.#limits;
+    const { producersMax } = this.limits;
     if (this.producers.count >= producersMax) throw topicErrors.TOO_MANY_PRODUCERS(this.name.full, producersMax);
     return this.producers.add({
       owner: this,
@@ -131,13 +137,12 @@ export class LiveTopic implements Topic, ProducerOwner {
 
   async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer> {
     this.#assertOpen();
-    const { subscriptionTypes, consumersMax } = this.#limits;
-    if (!subscriptionTypes.includes(options.type)) throw topicErrors.TYPE_DISABLED(this.name.full, options.type, subscriptionTypes.join(', '));
-    if (this.consumersCount >= consumersMax) throw topicErrors.TOO_MANY_CONSUMERS(consumersMax);
+    this.#subscribeRate.count(this.#host.clock, this.limits, options);
     const known = this.#subscriptions.get(options.subscription);
+    admitConsumer(this.name, this, options, known);
     if (known !== undefined) return known.add(options, session);
     const { clock, random } = this.#host;
-    const made = new LiveSubscription({
+    const made = new NonPersistentSubscription({
       name: options.subscription,
       type: options.type,
       isDurable: options.isDurable,
@@ -235,7 +240,7 @@ export class LiveTopic implements Topic, ProducerOwner {
   }
 
   stats(): TopicStats {
-    return liveTopicStats(this, this.#host.clock.monoMs());
+    return nonPersistentTopicStats(this, this.#host.clock.monoMs());
   }
 
   async lookAtAges(): Promise<void> {

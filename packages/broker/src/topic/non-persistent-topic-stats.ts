@@ -1,22 +1,22 @@
 import { noSubscriptionStats, noTopicStats, type SubscriptionStats, type TopicStats } from '../contract/topic-stats.js';
 import type { ManagedLedgerStats } from '../managed-ledger/managed-ledger-api.js';
-import type { LiveSubscription } from '../subscription/live-subscription.js';
-import { nowhere } from '../subscription/live-subscription.js';
+import type { NonPersistentSubscription } from '../subscription/non-persistent-subscription.js';
+import { nowhere } from '../subscription/non-persistent-subscription.js';
 import { consumerStats, trafficStats } from '../subscription/subscription-stats.js';
 import type { Inflow } from '../subscription/traffic.js';
 import { inflowStats, publisherStats } from './persistent-topic-stats.js';
 import type { Producers } from './producers.js';
 
 /** What the figures are made from. */
-export interface MeasuredLiveTopic {
-  readonly subscriptions: readonly LiveSubscription[];
+export interface MeasuredNonPersistentTopic {
+  readonly subscriptions: readonly NonPersistentSubscription[];
   readonly producers: Pick<Producers, 'list'>;
   readonly inflow: Inflow;
   readonly brokerId: string;
 }
 
 /** Of a non-persistent topic; `monoMs`: now. */
-export function liveTopicStats(topic: MeasuredLiveTopic, monoMs: number): TopicStats {
+export function nonPersistentTopicStats(topic: MeasuredNonPersistentTopic, monoMs: number): TopicStats {
   const all = topic.subscriptions.map((subscription) => [subscription.name, subscriptionStats(subscription, monoMs)] as const);
   const sum = (field: 'msgRateOut' | 'msgThroughputOut' | 'bytesOutCounter' | 'msgOutCounter' | 'msgDropRate') =>
     all.reduce((total, [, stats]) => total + (stats[field] ?? 0), 0);
@@ -37,7 +37,7 @@ export function liveTopicStats(topic: MeasuredLiveTopic, monoMs: number): TopicS
   };
 }
 
-function subscriptionStats(subscription: LiveSubscription, monoMs: number): SubscriptionStats {
+function subscriptionStats(subscription: NonPersistentSubscription, monoMs: number): SubscriptionStats {
   const { consumers, isDurable } = subscription;
   return {
     ...noSubscriptionStats,

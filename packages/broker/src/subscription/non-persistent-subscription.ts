@@ -21,30 +21,30 @@ import { countAcknowledged, countDelivered, RateWindow, Traffic } from './traffi
 /** Messages of a non-persistent topic have no place: all have the same id. */
 export const nowhere: Position = { ledgerId: 0 as LedgerId, entryId: 0 as EntryId };
 
-export interface LiveSubscriptionParts {
+export interface NonPersistentSubscriptionParts {
   readonly name: string;
   readonly type: SubscriptionType;
   readonly isDurable: boolean;
   readonly clock: Clock;
   readonly random: Random;
   /** Its last consumer left, and it ends with it; or somebody deletes it. */
-  remove(subscription: LiveSubscription): void;
+  remove(subscription: NonPersistentSubscription): void;
 }
 
 /** Hands on what is published at this moment: whoever has no room for a message never gets it. */
-export class LiveSubscription {
+export class NonPersistentSubscription {
   readonly name: string;
   readonly isDurable: boolean;
   readonly traffic = new Traffic();
   /** Messages that nobody had room for. */
   readonly dropRate = new RateWindow();
-  readonly #parts: LiveSubscriptionParts;
+  readonly #parts: NonPersistentSubscriptionParts;
   #type: SubscriptionType;
   /** Lowest priority level first, then the one that has been connected longest. */
-  #consumers: readonly LiveConsumer[] = [];
+  #consumers: readonly NonPersistentConsumer[] = [];
   #nextIndex = 0;
 
-  constructor(parts: LiveSubscriptionParts) {
+  constructor(parts: NonPersistentSubscriptionParts) {
     this.#parts = parts;
     this.#type = parts.type;
     this.name = parts.name;
@@ -55,24 +55,24 @@ export class LiveSubscription {
     return this.#type;
   }
 
-  get consumers(): readonly LiveConsumer[] {
+  get consumers(): readonly NonPersistentConsumer[] {
     return this.#consumers;
   }
 
   /** Gets everything; undefined for types that share. */
-  get activeConsumer(): LiveConsumer | undefined {
+  get activeConsumer(): NonPersistentConsumer | undefined {
     return this.#type === 'Exclusive' || this.#type === 'Failover' ? this.#consumers[0] : undefined;
   }
 
   /** `TOPIC_CONSUMER_BUSY`. */
-  add(options: SubscribeOptions, session: ConsumerSession): LiveConsumer {
+  add(options: SubscribeOptions, session: ConsumerSession): NonPersistentConsumer {
     if (this.#consumers.length > 0 && options.type !== this.#type) {
       throw topicErrors.CONSUMER_BUSY(`Subscription is of different type: its consumers are ${this.#type}, and this one is ${options.type}`);
     }
     if (this.#consumers.length > 0 && options.type === 'Exclusive') throw topicErrors.CONSUMER_BUSY('Exclusive consumer is already connected');
     this.#type = options.type;
     const { clock, random } = this.#parts;
-    const consumer = new LiveConsumer({
+    const consumer = new NonPersistentConsumer({
       subscription: this,
       session,
       options,
@@ -83,7 +83,7 @@ export class LiveSubscription {
     return consumer;
   }
 
-  removed(consumer: LiveConsumer): void {
+  removed(consumer: NonPersistentConsumer): void {
     this.#consumers = this.#consumers.filter((one) => one !== consumer);
     if (this.#consumers.length === 0 && !this.isDurable) this.end();
   }
@@ -116,7 +116,7 @@ export class LiveSubscription {
     for (const consumer of this.#consumers) consumer.end(reason);
   }
 
-  #next(message: ReadEntry): LiveConsumer | undefined {
+  #next(message: ReadEntry): NonPersistentConsumer | undefined {
     if (this.activeConsumer !== undefined) return this.activeConsumer;
     if (this.#type === 'Key_Shared') return this.#ownerOf(slotOf(message));
     for (let tried = 0; tried < this.#consumers.length; tried++) {
@@ -127,16 +127,19 @@ export class LiveSubscription {
   }
 
   /** Whoever draws the highest lot, so that others keep their keys when one comes or goes; or who named the slot. */
-  #ownerOf(slot: number): LiveConsumer | undefined {
-    const lotOf = ({ consumerName }: LiveConsumer) => mixed(Math.imul(slot, 0x9e37_79b1) ^ murmur3(Buffer.from(consumerName)));
+  #ownerOf(slot: number): NonPersistentConsumer | undefined {
+    const lotOf = ({ consumerName }: NonPersistentConsumer) => mixed(Math.imul(slot, 0x9e37_79b1) ^ murmur3(Buffer.from(consumerName)));
     const named = this.#consumers.filter(({ keyRanges }) => keyRanges !== undefined);
     if (named.length > 0) return named.find(({ keyRanges }) => keyRanges?.some(({ first, last }) => slot >= first && slot <= last));
-    return this.#consumers.reduce<LiveConsumer | undefined>((best, one) => (best === undefined || lotOf(one) > lotOf(best) ? one : best), undefined);
+    return this.#consumers.reduce<NonPersistentConsumer | undefined>(
+      (best, one) => (best === undefined || lotOf(one) > lotOf(best) ? one : best),
+      undefined,
+    );
   }
 }
 
 /** A consumer of a non-persistent topic. An acknowledgement makes room for another message, whichever it names. */
-export class LiveConsumer implements TopicConsumer {
+export class NonPersistentConsumer implements TopicConsumer {
   readonly consumerName: string;
   readonly priorityLevel: number;
   readonly keyRanges: SubscribeOptions['keyRanges'];
@@ -146,7 +149,7 @@ export class LiveConsumer implements TopicConsumer {
   readonly permits: Permits;
   readonly markDelete = nowhere;
   heldCount = 0;
-  readonly #subscription: LiveSubscription;
+  readonly #subscription: NonPersistentSubscription;
   readonly #session: ConsumerSession;
   readonly #clock: Clock;
   /** Of this turn. */
@@ -154,7 +157,7 @@ export class LiveConsumer implements TopicConsumer {
   #isClosed = false;
 
   constructor(parts: {
-    subscription: LiveSubscription;
+    subscription: NonPersistentSubscription;
     session: ConsumerSession;
     options: SubscribeOptions;
     clock: Clock;
