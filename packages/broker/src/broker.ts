@@ -196,7 +196,7 @@ class RunningBroker implements Broker {
     const forget = (name: TopicName): Promise<void> => this.#forget(name);
     const ledgerOptions = parts.hasOneBookie ? () => limits.ledgers : ledgerOptionsBy(limits.ledgers);
     this.partitionedTopics = new StoredPartitions({
-      ...{ store, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
+      ...{ store, clock, features: this.features, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
       checkRoom: (name, newCount) => this.topics.checkRoom(name, newCount),
     });
     this.transactions = this.#newTransactions();

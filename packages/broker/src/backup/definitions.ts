@@ -52,12 +52,19 @@ export async function readDefinitions({ store, broker: { clusterName } }: Defini
     const below: string[] = [];
     await forEachOf(level, readAtOnceMax, async (path) => {
       const [found, children] = await Promise.all([readRecord(store, path), store.children(path)]);
-      if (found !== undefined && found.record.deleted !== true) records.push([path, stringifyJson(portablePolicies(found.record))]);
+      if (found !== undefined && found.record.deleted !== true) records.push([path, stringifyJson(portableRecord(path, found.record))]);
       for (const child of children) below.push(`${path}/${child}`);
     });
     level = below.filter((path) => isBackedUp(path, clusterName));
   }
   return { clusterName, records: records.sort(([a], [b]) => (a < b ? -1 : 1)) };
+}
+
+/** A partitioned topic's policies are saved with each partition, where every release can restore them. */
+function portableRecord(path: string, record: Readonly<Policies>): Policies {
+  if (!isBelow(paths.allPartitionedTopics, path)) return portablePolicies(record);
+  const { policies: _policies, policyRevisions: _revisions, ...rest } = record;
+  return rest;
 }
 
 /** Claims an empty cluster for one backup, and writes its definitions. */

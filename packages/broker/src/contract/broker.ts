@@ -153,6 +153,18 @@ export interface PartitionedTopics {
   /** To so many partitions, which is nothing when there are as many. `TOPIC_NOT_PARTITIONED`, `TOPIC_FEWER_PARTITIONS`, `TOPIC_PARTITIONS_INVALID`. */
   grow(name: TopicName, partitions: number, caller: Caller, lastSequenceIds?: LastSequenceIds): Promise<void>;
   setProperties(name: TopicName, change: (properties: Map<string, string>) => void): Promise<void>;
+  /**
+   * Changes a policy in the topic's record; `check` may refuse the result. Does nothing while the policies are stored only
+   * on the partitions. Loaded partitions follow shortly, or on {@link refreshPolicies}.
+   */
+  setPolicy(name: TopicName, key: string, value: unknown, check?: (after: Readonly<Record<string, unknown>>) => void): Promise<void>;
+  /**
+   * The policies in the topic's record, after collecting those that an earlier release stored on its partitions.
+   * Undefined if there is no such persistent topic, or the cluster's feature level is too low to collect them.
+   */
+  migratePolicies(name: TopicName): Promise<Readonly<Record<string, unknown>> | undefined>;
+  /** Resolves when this broker's partitions of the topic apply its stored policies. */
+  refreshPolicies(name: TopicName): Promise<void>;
   /** The topic is gone for everybody at once; then `deletePartition` is called for each partition that holds anything. To be called again when it did not resolve. */
   delete(name: TopicName, options: { force: boolean }, deletePartition: DeletePartition, caller: Caller): Promise<void>;
   /** Goes on with a deletion that something has stopped, if there is one. */
@@ -182,6 +194,8 @@ export interface PartitionedTopic {
   readonly isDeleting: boolean;
   /** Oldest first. */
   readonly growths?: readonly Growth[];
+  /** Undefined while they are stored only on its partitions. */
+  readonly policies?: Readonly<Record<string, unknown>>;
   readonly properties: ReadonlyMap<string, string>;
 }
 

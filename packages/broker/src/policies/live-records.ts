@@ -17,7 +17,8 @@ interface Followed {
   readonly listeners: Set<(record: Fields) => void>;
   readonly watch: Watch;
   record: Fields | undefined;
-  isReading: boolean;
+  /** Defined while it is being read. */
+  reading: Promise<void> | undefined;
   isChanged: boolean;
 }
 
@@ -35,7 +36,7 @@ export class LiveRecords {
     let followed = this.#records.get(name);
     if (followed === undefined) {
       const watch = this.#parts.store.watch(this.#parts.pathOf(name), () => this.#changed(name));
-      followed = { listeners: new Set(), watch, record: undefined, isReading: false, isChanged: false };
+      followed = { listeners: new Set(), watch, record: undefined, reading: undefined, isChanged: false };
       this.#records.set(name, followed);
       this.#changed(name);
     }
@@ -57,6 +58,12 @@ export class LiveRecords {
     return this.#records.get(name)?.record;
   }
 
+  /** Resolves when the followers know the stored record, without waiting for the watch. */
+  async refresh(name: string): Promise<void> {
+    this.#changed(name);
+    await this.#records.get(name)?.reading;
+  }
+
   /** What else counts beside the records has changed, for all or for some of them. */
   tellAgain(isMeant: (record: Fields) => boolean = () => true): void {
     for (const { listeners, record } of this.#records.values()) {
@@ -68,13 +75,12 @@ export class LiveRecords {
     const followed = this.#records.get(name);
     if (followed === undefined) return;
     followed.isChanged = true;
-    if (!followed.isReading) void this.#read(name, followed);
+    followed.reading ??= this.#read(name, followed);
   }
 
   /** Until nothing changes meanwhile, and nobody wants it any more. */
   async #read(name: string, followed: Followed): Promise<void> {
     const { clock, logger, read } = this.#parts;
-    followed.isReading = true;
     while (followed.isChanged && this.#records.get(name) === followed) {
       followed.isChanged = false;
       try {
@@ -88,6 +94,6 @@ export class LiveRecords {
         await clock.sleep(retryMs);
       }
     }
-    followed.isReading = false;
+    followed.reading = undefined;
   }
 }

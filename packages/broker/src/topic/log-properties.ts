@@ -7,6 +7,8 @@ import { transactionsKey } from '../transactions/participant-recovery.js';
 
 /** The topic's own policies, as JSON. */
 export const policiesKey = '#policies';
+/** For a partition: the revision of its topic's policies at which each of its own was set, as JSON. */
+export const policyRevisionsKey = '#policyRevisions';
 /** How often a producer has taken exclusive access, counted from 0. Pulsar uses the same name. */
 export const epochKey = 'pulsar.topic.epoch';
 /** The creation time in ms since 1970. */
@@ -20,6 +22,7 @@ export const loadedKey = '#loaded';
 
 const internalKeys: readonly string[] = [
   policiesKey,
+  policyRevisionsKey,
   epochKey,
   compactionKey,
   compactionWantedKey,

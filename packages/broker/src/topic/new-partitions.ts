@@ -5,6 +5,8 @@ import { compactionKey, compactionWantedKey } from '../compaction/compaction.js'
 import type { Growth } from '../contract/broker.js';
 import type { LogDescription, ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import { isBrokersCursor } from '../managed-ledger/managed-ledger-api.js';
+import type { Policies } from '../policies/namespace-policies.js';
+import { commonPolicies } from '../policies/topic-policies.js';
 import { policiesIn, policiesKey } from './log-properties.js';
 
 export interface NewPartitions {
@@ -13,32 +15,49 @@ export interface NewPartitions {
   readonly from: number;
   readonly to: number;
   readonly options: ManagedLedgerOptions;
+  /** The policies in the topic's record. Undefined if only its partitions have them. */
+  readonly sharedPolicies: Readonly<Policies> | undefined;
+  /** Some brokers read policies only from the partitions. */
+  readonly needsPolicyCopies: boolean;
 }
+
+/** By partition index; undefined for a partition without a log. */
+type Logs = readonly (LogDescription | undefined)[];
 
 const readAtOnceMax = 16;
 
-/**
- * Gives new partitions the state of their topic before any client can see them: policies, subscriptions, compaction
- * and termination. Safe to repeat after an interruption.
- */
-export async function preparePartitions(ledgers: ManagedLedgers, { name, from, to, options }: NewPartitions): Promise<void> {
-  const logOf = (index: number): string => managedLedgerName(partitionOf(name, index));
-  const existing: (LogDescription | undefined)[] = Array.from({ length: from });
-  await forEachOf(existing.keys(), readAtOnceMax, async (index) => {
-    existing[index] = await ledgers.describe(logOf(index));
+export async function describePartitions(ledgers: ManagedLedgers, name: TopicName, count: number): Promise<Logs> {
+  const logs: (LogDescription | undefined)[] = Array.from({ length: count });
+  await forEachOf(logs.keys(), readAtOnceMax, async (index) => {
+    logs[index] = await ledgers.describe(managedLedgerName(partitionOf(name, index)));
   });
-  const [first] = existing;
-  if (first === undefined) return;
-  const properties = new Map([[policiesKey, JSON.stringify(topicWidePolicies(existing))]]);
-  if (first.properties.has(compactionKey) || first.properties.has(compactionWantedKey)) properties.set(compactionWantedKey, '');
+  return logs;
+}
+
+/** The policies of a topic that has a copy of them on each partition, as earlier releases store them. */
+export function copiedPolicies(logs: Logs): Policies {
+  return commonPolicies(logs.map((log) => policiesIn(log?.properties ?? new Map())));
+}
+
+/**
+ * Gives new partitions the state of their topic before any client can see them: subscriptions, compaction, termination
+ * and, in a mixed cluster, policies. Safe to repeat after an interruption.
+ */
+export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPartitions): Promise<void> {
+  const { name, from, to, options, sharedPolicies, needsPolicyCopies } = growth;
+  const existing = await describePartitions(ledgers, name, from);
+  const copies = needsPolicyCopies ? (sharedPolicies ?? copiedPolicies(existing)) : {};
+  if (existing.every((log) => log === undefined) && Object.keys(copies).length === 0) return;
+  const properties = new Map([[policiesKey, JSON.stringify(copies)]]);
+  if (existing.some((log) => log?.properties.has(compactionKey) || log?.properties.has(compactionWantedKey))) properties.set(compactionWantedKey, '');
+  const subscriptions = topicWideSubscriptions(existing);
   for (let index = from; index < to; index++) {
-    const log = await ledgers.open(logOf(index), options);
+    const log = await ledgers.open(managedLedgerName(partitionOf(name, index)), options);
     try {
       await log.setProperties((all) => {
         for (const [key, value] of properties) all.set(key, value);
       });
-      for (const [subscription, notes] of first.cursors) {
-        if (isBrokersCursor(subscription)) continue;
+      for (const [subscription, notes] of subscriptions) {
         const cursor = await log.openCursor(subscription, log.beforeFirst);
         if (notes.size > 0) await cursor.setNotes(notes);
       }
@@ -49,17 +68,15 @@ export async function preparePartitions(ledgers: ManagedLedgers, { name, from, t
   }
 }
 
-/** The policies that every partition sets, each with its most common value. A policy of a single partition does not spread. */
-function topicWidePolicies(partitions: readonly (LogDescription | undefined)[]): Record<string, unknown> {
-  const all = partitions.map((log) => policiesIn(log?.properties ?? new Map()));
-  const fields = Object.keys(all[0] ?? {}).filter((field) => all.every((policies) => field in policies));
-  return Object.fromEntries(fields.map((field) => [field, JSON.parse(mostCommon(all.map((policies) => JSON.stringify(policies[field]))))]));
-}
-
-function mostCommon(texts: readonly string[]): string {
-  const counts = new Map<string, number>();
-  for (const text of texts) counts.set(text, (counts.get(text) ?? 0) + 1);
-  return [...counts].reduce((best, one) => (one[1] > best[1] ? one : best))[0];
+/** The subscriptions of partition 0, as in Pulsar, and those of half the partitions or more: partition 0 may have been deleted. */
+function topicWideSubscriptions(logs: Logs): LogDescription['cursors'] {
+  const found = new Map<string, { notes: ReadonlyMap<string, string>; count: number }>();
+  for (const [name, notes] of logs.flatMap((log) => [...(log?.cursors ?? [])])) {
+    const { count = 0, notes: first = notes } = found.get(name) ?? {};
+    if (!isBrokersCursor(name)) found.set(name, { notes: first, count: count + 1 });
+  }
+  const wide = [...found].filter(([name, { count }]) => logs[0]?.cursors.has(name) || count * 2 >= logs.length);
+  return new Map(wide.map(([name, { notes }]) => [name, notes]));
 }
 
 /** These bound the record of a partitioned topic to about 256 KiB. */

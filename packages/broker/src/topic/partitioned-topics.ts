@@ -1,14 +1,28 @@
 import { deleteKey, type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
-import { checkNewTopicName, formDecode, managedLedgerName, partitionOf, type TopicName, topicNameOf, topicNameOfManagedLedger } from '@daybook/proto';
-import type { Logger } from '@daybook/runtime';
+import {
+  checkNewTopicName,
+  formDecode,
+  managedLedgerName,
+  parseTopicName,
+  partitionedTopicOf,
+  partitionOf,
+  type TopicName,
+  topicNameOf,
+  topicNameOfManagedLedger,
+} from '@daybook/proto';
+import type { Clock, Logger } from '@daybook/runtime';
 import type { DeletePartition, Growth, LastSequenceIds, PartitionedTopic, PartitionedTopics } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
+import type { Features } from '../contract/features.js';
 import type { Caller } from '../contract/topic.js';
 import { isCoordinatorTopic, transactionErrors } from '../contract/transactions.js';
 import type { ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
+import { LiveRecords } from '../policies/live-records.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { changeRecord, createRecord, readRecord } from '../policies/records.js';
-import { preparePartitions, withGrowth } from './new-partitions.js';
+import { noPolicies, type RevisedPolicies, revised } from '../policies/topic-policies.js';
+import { copiedPolicies, describePartitions, preparePartitions, withGrowth } from './new-partitions.js';
+import type { SharedPolicies } from './own-policies.js';
 import type { Tombstones } from './tombstones.js';
 
 /** Each one is a topic with a log and sessions of its own, and all are in every list. */
@@ -16,6 +30,8 @@ const partitionsMax = 10_000;
 
 export interface StoredPartitionsParts {
   readonly store: MetadataStore;
+  readonly clock: Clock;
+  readonly features: Features;
   /** Removes the grants and the schema of a deleted topic. */
   forget(topic: TopicName): Promise<void>;
   readonly ledgers: ManagedLedgers;
@@ -34,21 +50,26 @@ export interface StoredPartitionsParts {
  */
 export class StoredPartitions implements PartitionedTopics {
   readonly #parts: StoredPartitionsParts;
+  /** The records of topics with a partition that is loaded here. */
+  readonly #followed: LiveRecords;
   /** Of one broker, changes come one after another. */
   #turn: Promise<unknown> = Promise.resolve();
 
   constructor(parts: StoredPartitionsParts) {
     this.#parts = parts;
+    const pathOf = (full: string): string => paths.partitionedTopic(parseTopicName(full));
+    this.#followed = new LiveRecords({ ...parts, pathOf, read: async (full) => (await readRecord(parts.store, pathOf(full)))?.record });
   }
 
   async find(name: TopicName): Promise<PartitionedTopic | undefined> {
     const found = await readRecord(this.#parts.store, paths.partitionedTopic(name));
     if (found === undefined) return undefined;
-    const { partitions, deleted, properties, growths } = found.record;
+    const { partitions, deleted, properties, growths, policies } = found.record;
     return {
       partitions: Number(partitions),
       isDeleting: deleted === true,
       ...(growths !== undefined && { growths: growths as Growth[] }),
+      ...(policies !== undefined && { policies: policies as Policies }),
       properties: new Map(Object.entries((properties ?? {}) as Record<string, string>)),
     };
   }
@@ -61,7 +82,12 @@ export class StoredPartitions implements PartitionedTopics {
       await this.#checkNamespace(name);
       await this.#parts.checkRoom(name, partitions);
       const path = paths.partitionedTopic(name);
-      const record = { partitions, deleted: false, ...(properties.size === 0 ? {} : { properties: Object.fromEntries(properties) }) };
+      const record = {
+        partitions,
+        deleted: false,
+        ...(properties.size > 0 && { properties: Object.fromEntries(properties) }),
+        ...(name.domain === 'persistent' && this.#parts.features.supports('sharedTopicPolicies') && { policies: {} }),
+      };
       if (!(await createRecord(store, path, record))) throw topicErrors.EXISTS();
       try {
         // Whoever makes a plain topic, or deletes the namespace, looks after their own write, too: one of the two sees the other.
@@ -84,12 +110,15 @@ export class StoredPartitions implements PartitionedTopics {
       if (partitions < topic.partitions) throw topicErrors.FEWER_PARTITIONS(partitions, topic.partitions);
       if (partitions === topic.partitions) return;
       await this.#parts.checkRoom(name, partitions - topic.partitions);
-      const { ledgers, ledgerOptions, policies } = this.#parts;
+      const { ledgers, ledgerOptions, policies, features } = this.#parts;
+      const sharedPolicies = await this.migratePolicies(name);
       await preparePartitions(ledgers, {
         name,
         from: topic.partitions,
         to: partitions,
         options: ledgerOptions((await policies(name.namespaceName)) ?? {}),
+        sharedPolicies,
+        needsPolicyCopies: sharedPolicies === undefined || !features.supports('sharedTopicPolicies'),
       });
       const growths = withGrowth(topic.growths ?? [], topic.partitions, (await lastSequenceIds?.()) ?? new Map());
       const change = (record: Record<string, unknown>) => ({
@@ -108,6 +137,50 @@ export class StoredPartitions implements PartitionedTopics {
       change(properties);
       return { ...record, properties: Object.fromEntries(properties) };
     });
+  }
+
+  async setPolicy(name: TopicName, key: string, value: unknown, check?: (after: Readonly<Policies>) => void): Promise<void> {
+    if ((await this.migratePolicies(name)) === undefined) return;
+    const isChanged = await changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) => {
+      const after = revised(policiesOfRecord(record), key, value);
+      check?.(after.policies);
+      return { ...record, ...after };
+    });
+    if (!isChanged) throw topicErrors.NOT_FOUND(name.full);
+  }
+
+  async migratePolicies(name: TopicName): Promise<Readonly<Policies> | undefined> {
+    const { store, ledgers, features } = this.#parts;
+    const topic = await this.find(name);
+    if (topic === undefined || topic.isDeleting || name.domain !== 'persistent') return undefined;
+    if (topic.policies !== undefined || !features.supports('sharedTopicPolicies')) return topic.policies;
+    // The copies stay on the partitions as exceptions of revision 0, so no partition's policies change.
+    let policies = copiedPolicies(await describePartitions(ledgers, name, topic.partitions));
+    await changeRecord(store, paths.partitionedTopic(name), (record) => {
+      policies = (record.policies as Policies | undefined) ?? policies;
+      return { ...record, policies };
+    });
+    return policies;
+  }
+
+  refreshPolicies(name: TopicName): Promise<void> {
+    return this.#followed.refresh(partitionedTopicOf(name).full);
+  }
+
+  /** For a topic that is about to open; undefined unless it is a partition. */
+  async sharedPoliciesOf(partition: TopicName): Promise<SharedPolicies | undefined> {
+    if (partition.partition === undefined) return undefined;
+    const name = partitionedTopicOf(partition);
+    const found = await readRecord(this.#parts.store, paths.partitionedTopic(name));
+    if (found === undefined) throw topicErrors.NOT_FOUND(partition.full);
+    return {
+      initial: policiesOfRecord(found.record),
+      follow: (listener) =>
+        this.#followed.follow(name.full, (record) => {
+          // A partition that outlives its topic's record keeps the last policies.
+          if (record.partitions !== undefined) listener(policiesOfRecord(record));
+        }),
+    };
   }
 
   delete(name: TopicName, { force }: { force: boolean }, deletePartition: DeletePartition, caller?: Caller): Promise<void> {
@@ -203,6 +276,10 @@ export class StoredPartitions implements PartitionedTopics {
     this.#turn = done.catch(() => undefined);
     return done;
   }
+}
+
+function policiesOfRecord({ policies = noPolicies.policies, policyRevisions = noPolicies.policyRevisions }: Readonly<Policies>): RevisedPolicies {
+  return { policies, policyRevisions } as RevisedPolicies;
 }
 
 function partitionsNamed(name: TopicName, count: number): TopicName[] {

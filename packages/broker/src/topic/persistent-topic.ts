@@ -41,8 +41,9 @@ import { Ageing } from './ageing.js';
 import { whenHoldsLapse } from './backup-holds.js';
 import { beingLoaded, explainPublishing } from './explain-publishing.js';
 import type { Usage } from './inactive-topics.js';
-import { changeUserProperties, loadingKey, policiesIn, policiesKey, userProperties } from './log-properties.js';
+import { changeUserProperties, loadingKey, userProperties } from './log-properties.js';
 import { OldestMessages } from './oldest-messages.js';
+import { OwnPolicies, type SharedPolicies } from './own-policies.js';
 import { persistentTopicInternalStats, persistentTopicStats } from './persistent-topic-stats.js';
 import type { TopicState } from './publishing.js';
 import { Publishing } from './publishing.js';
@@ -82,6 +83,7 @@ export class PersistentTopic implements Topic {
 
   readonly #ageing: Ageing;
   readonly #policies: { stop(): void };
+  readonly #ownPolicies: OwnPolicies;
   #namespacePolicies: Readonly<Policies> | undefined;
   /** Undefined until it is known what holds; nobody gets in before. */
   #limits: TopicLimits | undefined;
@@ -92,11 +94,12 @@ export class PersistentTopic implements Topic {
   #state: TopicState = 'open';
 
   /** Over a log that was just opened: nobody listens to it yet. */
-  constructor(host: TopicHost, name: TopicName, log: ManagedLedger, recovered?: RecoveredParticipant) {
+  constructor(host: TopicHost, name: TopicName, log: ManagedLedger, recovered?: RecoveredParticipant, shared?: SharedPolicies) {
     this.name = name;
     this.#log = log;
     this.#host = host;
     this.isLoading = log.properties.has(loadingKey);
+    this.#ownPolicies = new OwnPolicies(log, shared, () => this.#applyPolicies());
 
     this.oldest = new OldestMessages(log, () => this.subscriptions.durableCursors());
     this.subscriptions = new Subscriptions(host, name, log, this.inflow);
@@ -195,12 +198,12 @@ export class PersistentTopic implements Topic {
   }
 
   get policies(): Readonly<Record<string, unknown>> {
-    return policiesIn(this.#log.properties);
+    return this.#ownPolicies.values;
   }
 
-  async setPolicy(field: string, value: unknown): Promise<void> {
+  async setPolicy(key: string, value: unknown): Promise<void> {
     this.assertOpen();
-    await this.#log.setProperties((all) => all.set(policiesKey, JSON.stringify({ ...policiesIn(all), [field]: value })));
+    await this.#ownPolicies.set(key, value);
     this.#applyPolicies();
   }
 
@@ -405,6 +408,7 @@ export class PersistentTopic implements Topic {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
     this.#policies.stop();
+    this.#ownPolicies.stop();
     this.#holdTimer?.cancel();
     this.#ageing.close();
     void this.transactions.close(error);

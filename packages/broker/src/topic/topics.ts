@@ -30,6 +30,7 @@ import { GroupRates, type GroupRatesParts } from './group-rates.js';
 import { IdleBacklogs } from './idle-backlogs.js';
 import { createdKey, userProperties } from './log-properties.js';
 import { NonPersistentTopic } from './non-persistent-topic.js';
+import type { SharedPolicies } from './own-policies.js';
 import type { StoredPartitions } from './partitioned-topics.js';
 import { PersistentTopic } from './persistent-topic.js';
 import type { Tombstones } from './tombstones.js';
@@ -195,6 +196,7 @@ export class ServedTopics implements Topics {
     const { ledgers, ownership } = this.#parts;
     if (isCoordinatorTopic(name)) throw transactionErrors.COORDINATOR_TOPIC();
     const log = managedLedgerName(name);
+    if (name.partition !== undefined) await this.#parts.partitioned.migratePolicies(partitionedTopicOf(name));
     for (;;) {
       while (this.#underWay(name) !== undefined) await this.#underWay(name);
       const entry = this.#entries.get(name.full);
@@ -454,7 +456,7 @@ export class ServedTopics implements Topics {
       await log.delete();
       throw topicErrors.IS_PARTITIONED(name.full);
     }
-    const recovered = await this.#recover(name, log).catch(async (error: unknown) => {
+    const { recovered, shared } = await this.#recover(name, log).catch(async (error: unknown) => {
       await log.close();
       throw error;
     });
@@ -463,14 +465,15 @@ export class ServedTopics implements Topics {
       throw topicErrors.UNAVAILABLE(name.full, this.#isClosed ? 'this broker is shutting down' : 'the metadata session was lost');
     }
     logger.info({ topic: name.full, tookMs: Math.round(clock.monoMs() - startMs) }, 'topic loaded');
-    return new PersistentTopic(this.#host, name, log, recovered);
+    return new PersistentTopic(this.#host, name, log, recovered, shared);
   }
 
-  async #recover(name: TopicName, log: ManagedLedger): Promise<RecoveredParticipant | undefined> {
+  async #recover(name: TopicName, log: ManagedLedger): Promise<{ recovered: RecoveredParticipant | undefined; shared: SharedPolicies | undefined }> {
     // The retention policy is not known yet.
     log.keepAfter = log.beforeFirst;
     if (hasDeadLetterName(name)) await holdDeadLetters(log);
-    return log.properties.has(transactionsKey) ? recoverParticipant(this.#host, log) : undefined;
+    const shared = await this.#parts.partitioned.sharedPoliciesOf(name);
+    return { shared, recovered: log.properties.has(transactionsKey) ? await recoverParticipant(this.#host, log) : undefined };
   }
 
   async #checkCreatable(name: TopicName, creation: Creation): Promise<void> {

@@ -1,11 +1,14 @@
 import { Refused } from '../../front-end/error-mapping.js';
 import { checkedQuota, checkQuotaBelowRetention, type QuotaType, quotaTypes } from '../../policies/backlog-quota.js';
+import type { Policies } from '../../policies/namespace-policies.js';
 import { type Policy, policyTable } from '../../policies/policy-table.js';
 import { ownRatesField } from '../../policies/rates.js';
+import { entryKey } from '../../policies/topic-policies.js';
 import { emptyAnswer, jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
 import { does, type JsonSchema, names, type Routes, tells, text } from '../route.js';
 import { onTopic, type RouteContext, requireNamespace } from './route-context.js';
+import { changeTopicPolicy } from './topic-policy-changes.js';
 
 const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
@@ -33,12 +36,8 @@ export function addBacklogQuota(routes: Routes, context: RouteContext): void {
   const ofTopic = (of: (call: Call) => unknown) => (call: Call) => {
     const type = quotaType(call);
     const value = of(call);
-    return onTopic(context, call, call.topic(), async (topic) => {
-      const quotas = changed(topic.policies, type, value);
-      if (value !== undefined) checkQuotaBelowRetention({ ...topic.policies, [quotaField]: quotas }, quotaField, 'topic');
-      await topic.setPolicy(quotaField, quotas, call.caller);
-      return noContent;
-    });
+    const check = value === undefined ? undefined : (after: Policies) => checkQuotaBelowRetention(after, quotaField, 'topic');
+    return changeTopicPolicy(context, call, { key: entryKey(quotaField, type), value, check });
   };
   const given = (where: (call: Call) => string) => (call: Call) => checkedQuota(call.json(), where(call));
   const none = () => undefined;
@@ -112,10 +111,7 @@ export function addTopicReplication(routes: Routes, context: RouteContext): void
       if (!clusters.includes(context.broker.clusterName)) {
         throw new Refused(412, 'Can not remove local cluster from the local topic-level replication clusters policy');
       }
-      return onTopic(context, call, call.topic(), async (topic) => {
-        await topic.setPolicy('replication_clusters', clusters, call.caller);
-        return noContent;
-      });
+      return changeTopicPolicy(context, call, { key: 'replication_clusters', value: clusters });
     },
   );
 }
@@ -124,14 +120,7 @@ export function addTopicReplication(routes: Routes, context: RouteContext): void
 export function addSubscriptionRates(routes: Routes, context: RouteContext): void {
   const one = `${topicPath}/:subscription/dispatchRate`;
   const { kind } = policyTable.find(({ topic }) => topic === 'dispatchRate') as Policy;
-  const change = (call: Call, value: unknown) => {
-    const name = call.subscription();
-    return onTopic(context, call, call.topic(), async (topic) => {
-      const others = Object.entries(topic.policies[ownRatesField] ?? {}).filter(([other]) => other !== name);
-      await topic.setPolicy(ownRatesField, Object.fromEntries(value === undefined ? others : [...others, [name, value]]), call.caller);
-      return noContent;
-    });
-  };
+  const change = (call: Call, value: unknown) => changeTopicPolicy(context, call, { key: entryKey(ownRatesField, call.subscription()), value });
   routes
     .add(
       'GET',

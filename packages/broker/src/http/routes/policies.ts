@@ -1,14 +1,16 @@
 import { Refused } from '../../front-end/error-mapping.js';
 import { checkQuotaBelowRetention } from '../../policies/backlog-quota.js';
-import { defaultPolicies } from '../../policies/namespace-policies.js';
+import { defaultPolicies, type Policies } from '../../policies/namespace-policies.js';
 import { effectivePolicies, type Policy, type PolicyLevels, policyTable, wordOfNamespace } from '../../policies/policy-table.js';
 import { schemaStrategy } from '../../policies/schema-strategy.js';
+import { allPoliciesKey } from '../../policies/topic-policies.js';
 import { type Answer, emptyAnswer, jsonAnswer, noContent, notSupported, textAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { does, done, flag, type Routes, tells } from '../route.js';
 import { deleteBundle } from './bundles.js';
 import { addBacklogQuota, addBookieAffinity, addSubscriptionRates, addTopicReplication } from './policies-in-parts.js';
 import { onTopic, type RouteContext, requireNamespace, requireTopic } from './route-context.js';
+import { addPolicyRefreshRoute, changeTopicPolicy } from './topic-policy-changes.js';
 
 const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
@@ -25,6 +27,7 @@ export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
   addTopicReplication(routes, context);
   addBookieAffinity(routes, context);
   addTopicPoliciesDeletion(routes, context);
+  addPolicyRefreshRoute(routes, context);
   addLevel(routes, 'namespace', namespacePath, {
     require: (call) => requireNamespace(broker, call.namespaceName()),
     get: async (call, policy) =>
@@ -56,19 +59,11 @@ export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
       }),
     set: (call, policy) => {
       const value = given(call, policy);
-      return onTopic(context, call, call.topic(), async (topic) => {
-        if (policy.field === 'retention_policies') {
-          checkQuotaBelowRetention({ ...topic.policies, retention_policies: value }, policy.field, 'topic');
-        }
-        await topic.setPolicy(policy.field, value, call.caller);
-        return noContent;
-      });
+      const check =
+        policy.field === 'retention_policies' ? (after: Policies) => checkQuotaBelowRetention(after, 'retention_policies', 'topic') : undefined;
+      return changeTopicPolicy(context, call, { key: policy.field, value, check });
     },
-    unset: (call, policy) =>
-      onTopic(context, call, call.topic(), async (topic) => {
-        if (topic.policies[policy.field] !== undefined) await topic.setPolicy(policy.field, undefined, call.caller);
-        return noContent;
-      }),
+    unset: (call, policy) => changeTopicPolicy(context, call, { key: policy.field, value: undefined }),
   });
 }
 
@@ -85,10 +80,7 @@ interface LevelActs {
 /** Takes back all that a topic says. */
 function addTopicPoliciesDeletion(routes: Routes, context: RouteContext): void {
   routes.add('DELETE', `${topicPath}/policies`, 'tenant admin', does('Removes all policies of a topic'), (call) =>
-    onTopic(context, call, call.topic(), async (topic) => {
-      for (const field of Object.keys(topic.policies)) await topic.setPolicy(field, undefined, call.caller);
-      return noContent;
-    }),
+    changeTopicPolicy(context, call, { key: allPoliciesKey, value: undefined }),
   );
 }
 

@@ -1,4 +1,5 @@
 import { explainPolicies } from '../../policies/explain-policies.js';
+import type { Policies } from '../../policies/namespace-policies.js';
 import { jsonAnswer } from '../answer.js';
 import { object, type Routes, tells } from '../route.js';
 import { onOneTopic, type RouteContext, requireNamespace } from './route-context.js';
@@ -23,10 +24,12 @@ export function addPolicySourceRoutes(routes: Routes, context: RouteContext): vo
       '/admin/v2/persistent/:tenant/:namespace/:topic/policies/explain',
       'topic admin',
       tells("Returns a topic's effective policies and their sources", schema),
-      (call) =>
-        onOneTopic(context, call, call.topic(), async (topic) => {
-          const namespace = await requireNamespace(broker, topic.name.namespaceName);
-          return jsonAnswer(explainPolicies({ broker: broker.policies, namespace, topic: topic.policies }, 'topic'));
-        }),
+      async (call) => {
+        const name = call.topic();
+        const explain = async (topic: Readonly<Policies>) =>
+          jsonAnswer(explainPolicies({ broker: broker.policies, namespace: await requireNamespace(broker, name.namespaceName), topic }, 'topic'));
+        const shared = await broker.partitionedTopics.migratePolicies(name);
+        return shared === undefined ? onOneTopic(context, call, name, ({ policies }) => explain(policies)) : explain(shared);
+      },
     );
 }

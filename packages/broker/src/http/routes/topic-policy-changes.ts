@@ -1,0 +1,60 @@
+import { type TopicName, topicUrlPath } from '@daybook/proto';
+import type { Policies } from '../../policies/namespace-policies.js';
+import { withPolicy } from '../../policies/topic-policies.js';
+import { type Answer, noContent } from '../answer.js';
+import type { Call } from '../call.js';
+import { does, type Routes } from '../route.js';
+import { textOfDone } from './each-partition.js';
+import { onTopic, partitionsOf, type RouteContext } from './route-context.js';
+
+/** A broker that does not confirm a change within this time learns of it from its metadata watch. */
+const confirmationWaitMaxMs = 2000;
+
+export interface PolicyChange {
+  /** See policies/topic-policies.ts. */
+  readonly key: string;
+  /** Undefined removes the policy. */
+  readonly value: unknown;
+  /** Throws if the topic's policies after the change contradict each other. */
+  readonly check?: ((after: Readonly<Policies>) => void) | undefined;
+}
+
+/** Changes a policy of a plain topic, a partitioned topic or one partition. */
+export async function changeTopicPolicy(context: RouteContext, call: Call, { key, value, check }: PolicyChange): Promise<Answer> {
+  const { broker } = context;
+  const name = call.topic();
+  if (name.domain === 'persistent' && (await partitionsOf(context, name)) > 0) {
+    await broker.partitionedTopics.setPolicy(name, key, value, check);
+    // Older brokers read only the copies on the partitions.
+    if (broker.features.supports('sharedTopicPolicies')) return atMost(context, refreshEverywhere(context, call, name));
+  }
+  return onTopic(context, call, name, async (topic) => {
+    if (topic.name.partition !== undefined) await atMost(context, broker.partitionedTopics.refreshPolicies(name));
+    check?.(withPolicy(topic.policies, key, value));
+    if (value !== undefined || Object.keys(topic.policies).length > 0) await topic.setPolicy(key, value, call.caller);
+    return noContent;
+  });
+}
+
+export function addPolicyRefreshRoute(routes: Routes, context: RouteContext): void {
+  const schema = does("Rereads a partitioned topic's policies on this broker", { hide: true });
+  routes.add('POST', '/admin/v2/persistent/:tenant/:namespace/:topic/policies/refresh', 'tenant admin', schema, (call) =>
+    atMost(context, context.broker.partitionedTopics.refreshPolicies(call.topic())),
+  );
+}
+
+/** Makes the change apply on every broker before the caller gets its response. */
+async function refreshEverywhere({ broker, forwarder }: RouteContext, { headers, identity }: Call, name: TopicName): Promise<void> {
+  const request = { method: 'POST', url: `/admin/v2/${topicUrlPath(name)}/policies/refresh`, headers, identity, body: Buffer.alloc(0) };
+  const refreshes = (await broker.liveBrokers()).map(async (brokerId) =>
+    brokerId === broker.brokerId ? broker.partitionedTopics.refreshPolicies(name) : textOfDone(await forwarder.rest(request, brokerId)),
+  );
+  await Promise.allSettled(refreshes);
+}
+
+async function atMost({ clock }: RouteContext, refresh: Promise<void>): Promise<Answer> {
+  const stop = new AbortController();
+  await Promise.race([refresh.catch(() => {}), clock.sleep(confirmationWaitMaxMs, stop.signal)]);
+  stop.abort();
+  return noContent;
+}

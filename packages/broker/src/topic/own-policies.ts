@@ -1,0 +1,48 @@
+import type { Watch } from '@daybook/metadata';
+import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import type { Policies } from '../policies/namespace-policies.js';
+import { noPolicies, partitionPolicies, type RevisedPolicies, withException } from '../policies/topic-policies.js';
+import { policiesIn, policiesKey, policyRevisionsKey } from './log-properties.js';
+
+/** The policies of a partition's topic. They are read before the partition opens, so it never acts without them. */
+export interface SharedPolicies {
+  readonly initial: RevisedPolicies;
+  follow(listener: (shared: RevisedPolicies) => void): Watch;
+}
+
+/** The topic-level policies of a loaded topic: those in its log, over those of its partitioned topic if it has one. */
+export class OwnPolicies {
+  readonly #log: ManagedLedger;
+  readonly #watch: Watch | undefined;
+  #shared: RevisedPolicies;
+
+  constructor(log: ManagedLedger, shared: SharedPolicies | undefined, changed: () => void) {
+    this.#log = log;
+    this.#shared = shared?.initial ?? noPolicies;
+    this.#watch = shared?.follow((next) => {
+      this.#shared = next;
+      changed();
+    });
+  }
+
+  get values(): Readonly<Policies> {
+    return partitionPolicies(storedIn(this.#log.properties), this.#shared);
+  }
+
+  async set(key: string, value: unknown): Promise<void> {
+    await this.#log.setProperties((all) => {
+      const { policies, policyRevisions } = withException(storedIn(all), this.#shared, key, value);
+      all.set(policiesKey, JSON.stringify(policies));
+      if (Object.keys(policyRevisions).length === 0) all.delete(policyRevisionsKey);
+      else all.set(policyRevisionsKey, JSON.stringify(policyRevisions));
+    });
+  }
+
+  stop(): void {
+    this.#watch?.stop();
+  }
+}
+
+function storedIn(properties: ReadonlyMap<string, string>): RevisedPolicies {
+  return { policies: policiesIn(properties), policyRevisions: JSON.parse(properties.get(policyRevisionsKey) ?? '{}') as Record<string, number> };
+}
