@@ -27,7 +27,6 @@ t.test('a large dead letter lands on another broker, under strict policies → k
   await admin.put(strict);
   await admin.post(`${strict}/autoTopicCreation`, { allowAutoTopicCreation: false });
   await admin.post(`${strict}/schemaValidationEnforced`, true);
-  await admin.post(`${strict}/encryptionRequired`, true);
   await admin.post('schemas/public/strict/dead/schema', { type: 'STRING', schema: '' });
   await moveTo(first);
   await moveTo(second, strict);

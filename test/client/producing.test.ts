@@ -13,13 +13,13 @@ t.test('send → resolves when stored, in the order of the calls; those of a tur
     producer.send('text'),
     producer.send(new Uint8Array([0, 255])),
     producer.send({ id: 7 }, { key: 'ü', properties: { kind: 'order' }, eventTime }),
-    producer.send('x', { properties: { large: 'x'.repeat(70_000) } }),
+    producer.send('x', { properties: { large: 'x'.repeat(5_300_000) } }),
     producer.send(new Uint8Array(6_000_000)),
     producer.send(''),
   ]);
   t.match(
     sent.map((result) => (result.status === 'fulfilled' ? 'ok' : (result.reason as ClientError))),
-    ['ok', 'ok', 'ok', { code: 'SEND_FAILED', message: /65536/ }, { code: 'SEND_FAILED', message: /5242880/ }, 'ok'],
+    ['ok', 'ok', 'ok', { code: 'SEND_FAILED', message: /together limited to 5242880/ }, { code: 'SEND_FAILED', message: /5242880/ }, 'ok'],
   );
   const got: (ConsumerMessage | undefined)[] = [];
   while (got.length < 4) got.push(await consumer.receive());

@@ -17,7 +17,7 @@ import { readInt64, writeInt64 } from './wire/int64.js';
  */
 export const entryHeaderBytes = 32;
 
-/** What goes with a message's payload into its entry has at most so many bytes: producer, key, properties, times. */
+/** The room in an entry for a message's metadata beside the largest payload. Larger metadata needs a smaller payload. */
 export const messageMetadataBytesMax = 64 * 1024;
 
 /** The largest payload of a message, and so the greatest limit that a broker can be given. */

@@ -81,7 +81,7 @@ export class ClusterBackups implements Backups {
 
   beginLoad(name: TopicName, id: string, restored?: TextPairs): Promise<LoadStatus> {
     return this.#exclusively(name, async () => {
-      const fresh: LoadMark = { id, startedMs: this.#parts.clock.wallMs() };
+      const fresh: LoadMark = { id, startedMs: this.#parts.clock.wallMs(), isImport: restored === undefined };
       if (restored !== undefined) await this.#create(name, fresh, restored);
       let { log } = await this.#topic(name);
       const status = statusOf(log);

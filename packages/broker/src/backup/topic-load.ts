@@ -1,11 +1,12 @@
-import { batchMessagesMax, comparePositions, encodeMessage, entryPayloadBytesMax } from '@daybook/proto';
+import { comparePositions, encodeMessage, entryPayloadBytesMax } from '@daybook/proto';
 import { backupErrors, type CursorState, type LoadStatus, origin, type RestoredState, type TextPairs } from '../contract/backups.js';
 import { topicErrors } from '../contract/errors.js';
-import type { MessageFacts, ProducerSession } from '../contract/topic.js';
+import { propertiesCountFault } from '../contract/message-limits.js';
+import { allAccepted, type EncodedMessage, publishAll } from '../contract/publish-all.js';
+import type { MessageFacts } from '../contract/topic.js';
 import { acknowledgeRange } from '../dead-letters/dead-letter-topic.js';
 import { deduplicationCursor, type ManagedLedger, storesAllBatchesKey } from '../managed-ledger/managed-ledger-api.js';
 import { entriesOf } from '../managed-ledger/read/entries-of.js';
-import { topicLimits } from '../policies/topic-limits.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { indexesExcept } from '../subscription/split-batches.js';
 import { loadedKey, loadingKey } from '../topic/log-properties.js';
@@ -18,10 +19,12 @@ export interface LoadMark {
   readonly startedMs: number;
   /** The entries that the topic had before. Undefined until its producers have been disconnected. */
   readonly earlierCount?: number;
+  /** The topic's policies apply to the entries of an import, but not to those of a restore. */
+  readonly isImport?: boolean;
 }
 
-/** Nothing looks at the facts of an entry while policies are suspended. */
-const facts: MessageFacts = { producerName: '', sequenceId: 0n, publishTimeMs: 0 };
+/** For an entry that is not a message. */
+const noFacts: MessageFacts = { producerName: '', sequenceId: 0n, publishTimeMs: 0 };
 
 export function markOf({ properties }: ManagedLedger): LoadMark | undefined {
   const text = properties.get(loadingKey);
@@ -44,59 +47,42 @@ export function earlierCountOf({ log, name }: PersistentTopic, id: string): numb
 /** Stores entries so that `beforeCount` others precede them. */
 export async function appendAt(topic: PersistentTopic, beforeCount: number, given: readonly Buffer[]): Promise<void> {
   const { log, name } = topic;
-  const entries = given.map(withoutTransaction);
+  const isImport = markOf(log)?.isImport === true;
+  const entries = given.map((entry) => loadable(entry, isImport));
   if (beforeCount > log.entriesCount) throw backupErrors.LOAD_CONFLICT(name.full, 'earlier entries are missing');
   const positionOf = positionFinder(log);
   let storedCount = 0;
   if (beforeCount < log.entriesCount) {
     for await (const { payload } of entriesOf(log, positionOf(beforeCount), positionOf(beforeCount + entries.length)))
-      if (!payload.equals(entries[storedCount++] as Buffer))
+      if (!payload.equals((entries[storedCount++] as EncodedMessage).entry))
         throw backupErrors.LOAD_CONFLICT(name.full, 'it already has other entries in this place');
   }
   if (storedCount === entries.length) return;
-  try {
-    await publish(topic, entries.slice(storedCount));
-  } catch (error) {
-    // Failed entries may be stored all the same. Only recovery tells how many.
-    topic.lose(error as Error);
-    throw topicErrors.UNAVAILABLE(name.full, (error as Error).message, { cause: error });
-  }
-}
-
-/** Transaction ids are unique only within one cluster. Recovery would attribute the entry to a transaction of this one. */
-function withoutTransaction(entry: Buffer): Buffer {
-  if (entry.length > entryPayloadBytesMax) throw topicErrors.TOO_LARGE(entry.length, entryPayloadBytesMax);
-  const { message } = new EntryDelivery({ position: origin, payload: entry });
-  if (message === undefined) return entry;
-  const { messagesInBatch = 1, transactionMostBits, transactionLeastBits } = message.metadata;
-  if (messagesInBatch < 1 || messagesInBatch > batchMessagesMax) throw backupErrors.INVALID(`a batch has 1 to ${batchMessagesMax} messages`);
-  if ((transactionMostBits ?? transactionLeastBits) === undefined) return entry;
-  const { transactionMostBits: _most, transactionLeastBits: _least, ...metadata } = message.metadata;
-  return encodeMessage({ ...message, metadata });
-}
-
-async function publish({ publishing }: PersistentTopic, entries: readonly Buffer[]): Promise<void> {
-  let leftCount = entries.length;
-  let settle: (error?: Error) => void = () => {};
-  const outcome = new Promise<Error | undefined>((resolve) => {
-    settle = resolve;
+  const outcomes = await publishAll(topic, {
+    options: { producerName: undefined, forwards: isImport ? 'import' : 'restore', limitsEachMessage: true },
+    messages: (producer) => allAccepted(producer, entries.slice(storedCount)),
+    encode: (message) => message,
+    stopsAtError: true,
   });
-  const session: ProducerSession = {
-    published: (_first, count) => {
-      leftCount -= count;
-      if (leftCount === 0) settle();
-    },
-    publishFailed: (_count, error) => settle(error),
-    ended: () => settle(new Error('it was closed during the request')),
-  };
-  const producer = await publishing.addProducer({ producerName: undefined, initialSequenceId: undefined }, session, topicLimits({}));
-  try {
-    for (const entry of entries) producer.publish(entry, facts);
-    const error = await outcome;
-    if (error !== undefined) throw error;
-  } finally {
-    producer.close();
-  }
+  const error = outcomes.find((outcome) => outcome instanceof Error);
+  if (error === undefined) return;
+  // Failed entries may be stored all the same. Only recovery tells how many.
+  topic.lose(error);
+  throw topicErrors.UNAVAILABLE(name.full, error.message, { cause: error });
+}
+
+/** Removes the transaction id, which is unique only within one cluster: recovery would attribute the entry to a transaction of this one. */
+function loadable(entry: Buffer, isImport: boolean): EncodedMessage {
+  if (entry.length > entryPayloadBytesMax) throw topicErrors.TOO_LARGE(entry.length, entryPayloadBytesMax);
+  const tooCostly = isImport ? propertiesCountFault(entry) : undefined;
+  if (tooCostly !== undefined) throw tooCostly;
+  const { message } = new EntryDelivery({ position: origin, payload: entry });
+  if (message === undefined) return { entry, facts: noFacts };
+  const { transactionMostBits, transactionLeastBits, ...metadata } = message.metadata;
+  // A load addresses entries by their number, so it cannot drop a marker as other producers do.
+  if (isImport && metadata.markerType !== undefined) throw backupErrors.INVALID('an entry is a marker, not a message');
+  const isTransactional = (transactionMostBits ?? transactionLeastBits) !== undefined;
+  return { entry: isTransactional ? encodeMessage({ ...message, metadata }) : entry, facts: { ...metadata, markerType: undefined } };
 }
 
 export async function restoreState({ log }: PersistentTopic, { cursors, sequenceIds, isTerminated }: RestoredState): Promise<void> {

@@ -9,7 +9,6 @@ import type { Caller, Topic } from '../contract/topic.js';
 import type { Forwarder } from '../front-end/forward.js';
 import type { FrameSocket } from '../front-end/frame-socket.js';
 import type { BrokerAddresses } from './broker-addresses.js';
-import { Rejection } from './server-errors.js';
 
 /** What all connections of the binary front end share. */
 export interface BinaryParts {
@@ -39,12 +38,7 @@ export interface Peer {
 /** The request id of commands that the broker sends by itself. */
 export const noRequest = -1n;
 
-const metadataLengthMax = 1024;
-
 export function callerWith({ caller }: Peer, metadata: readonly KeyValue[] = []): Caller {
-  if (metadata.reduce((sum, { key, value }) => sum + key.length + value.length, 0) > metadataLengthMax) {
-    throw new Rejection('NotAllowedError', `Producer and consumer metadata may have at most ${metadataLengthMax} characters`);
-  }
   return { ...caller, metadata: recordOf(metadata) };
 }
 

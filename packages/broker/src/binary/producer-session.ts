@@ -1,11 +1,15 @@
 import type { Watch } from '@daybook/metadata';
 import type { Command, Position } from '@daybook/proto';
-import { batchMessagesMax, decodeMessage, encodeMessage, messageMetadataBytesMax, verifyMessageChecksum } from '@daybook/proto';
+import { decodeMessage, encodeMessage, verifyMessageChecksum } from '@daybook/proto';
+import { passes } from '../auth/passes.js';
 import { topicErrors } from '../contract/errors.js';
-import type { MessageFacts, ProducerOptions, ProducerSession, Topic, TopicProducer } from '../contract/topic.js';
+import type { Target } from '../contract/gate.js';
+import { propertiesCountFault } from '../contract/message-limits.js';
+import type { EncodedMessage } from '../contract/publish-all.js';
+import type { ProducerOptions, ProducerSession, Topic, TopicProducer } from '../contract/topic.js';
 import { isTransactionRefusal, transactionOf } from '../contract/transactions.js';
 import { allOf } from '../contract/watches.js';
-import { checkSubscriptionName, isSystemTopic } from '../policies/names.js';
+import { checkSubscriptionName } from '../policies/names.js';
 import type { Peer } from './peer.js';
 import { authorized, callerWith, evictDeadHolders, holdPlace, noRequest, ownTopic } from './peer.js';
 import { registerSchema } from './schemas.js';
@@ -15,6 +19,8 @@ import { transactionIdIn } from './transactions.js';
 
 /** The broker stops reading the connection at this many sends in flight. */
 const pendingMax = 10_000;
+
+type CursorOptions = Pick<ProducerOptions, 'initialSubscription' | 'publishesDeadLetters'>;
 
 interface PendingSend {
   readonly command: Command<'SEND'>;
@@ -26,16 +32,19 @@ interface PendingSend {
 export class BinaryProducer implements ProducerSession {
   readonly #peer: Peer;
   readonly #id: bigint;
-  readonly #removed: () => void;
+  readonly #removed: (unreported: Failure | undefined) => void;
   readonly #leaving = new AbortController();
   readonly #watches: Watch[] = [];
   readonly #pending: PendingSend[] = [];
   #producer: TopicProducer | undefined;
+  #topic = '';
+  #unreported: Failure | undefined;
   #success: Command<'PRODUCER_SUCCESS'> | undefined;
   /** Set while closing: sends are dropped, and this runs after the last response. */
   #whenDrained: (() => void) | undefined;
 
-  constructor(peer: Peer, id: bigint, removed: () => void) {
+  /** `removed` gets the refusal that the client's next PRODUCER command with this id has to fail with, if any. */
+  constructor(peer: Peer, id: bigint, removed: (unreported: Failure | undefined) => void) {
     this.#peer = peer;
     this.#id = id;
     this.#removed = removed;
@@ -44,22 +53,20 @@ export class BinaryProducer implements ProducerSession {
   async open(command: Command<'PRODUCER'>): Promise<void> {
     const peer = this.#peer;
     const target = await authorized(peer, 'producer', command.topic);
-    if (isSystemTopic(target.topic)) throw new Rejection('NotAllowedError', `${target.topic.full} is a system topic: clients cannot publish to it`);
     const upgradePending = peer.parts.broker.features.refusal('binaryProtocol');
     if (upgradePending !== undefined) throw upgradePending;
     const topic = await ownTopic(peer, target.topic, true);
     const schemaVersion = await registerSchema(peer.parts.broker, topic, command.schema);
-    if (command.initialSubscriptionName) await this.#createSubscription(topic, command.initialSubscriptionName);
-    // Java's client names its dead-letter producers like this, whatever the topic is called.
-    if (command.producerName?.endsWith('-DLQ') && topic.name.domain === 'persistent') await topic.storage.deadLetters.hold();
+    const cursors = await this.#cursorOptions(topic, command, target);
     const placeOf = (name: string | undefined): string => JSON.stringify(['producer', topic.name.full, name]);
     await evictDeadHolders(peer, [placeOf(command.producerName), placeOf(undefined)]);
-    const producer = await this.#join(topic, command, schemaVersion);
+    const producer = await this.#join(topic, command, schemaVersion, cursors);
     if (this.#leaving.signal.aborted) {
       producer.close();
       throw new Rejection('ServiceNotReady', 'The producer was closed while it was being created');
     }
     this.#producer = producer;
+    this.#topic = command.topic;
     const { producerName, topicEpoch } = producer;
     this.#watches.push(
       holdPlace(peer, placeOf(topicEpoch === undefined ? producerName : undefined)),
@@ -77,9 +84,10 @@ export class BinaryProducer implements ProducerSession {
   }
 
   /** The client has repeated its PRODUCER command. */
-  confirm(requestId: bigint): void {
+  confirm({ requestId, topic }: Command<'PRODUCER'>): void {
     if (this.#success === undefined || this.#whenDrained !== undefined)
       throw new Rejection('ServiceNotReady', 'The producer is being created or closed');
+    if (topic !== this.#topic) throw new Rejection('NotAllowedError', `The producer id ${this.#id} is in use for another topic`);
     this.#peer.send('PRODUCER_SUCCESS', { ...this.#success, requestId });
   }
 
@@ -88,13 +96,13 @@ export class BinaryProducer implements ProducerSession {
     if (producer === undefined || this.#whenDrained !== undefined) return;
     let failure: Failure | undefined;
     try {
-      verifyMessageChecksum(given);
-      const entry = withTransactionOf(command, given);
-      producer.publish(entry, this.#factsOf(command, entry, producer));
+      const { entry, facts } = messageOf(command, given);
+      producer.publish(entry, facts);
     } catch (error) {
       // The next PRODUCER command reports these. A SEND_ERROR would make some clients close the whole connection.
       if (topicErrors.TERMINATED.is(error) || topicErrors.QUOTA_EXCEEDED.is(error)) return void this.#dismiss();
       failure = this.#sendFailure(error);
+      if (this.#defers(failure)) return void this.#dismiss();
     }
     this.#pending.push({ command, failure });
     if (failure !== undefined) this.#respond(undefined, 0);
@@ -113,7 +121,9 @@ export class BinaryProducer implements ProducerSession {
     const [oldest] = this.#pending;
     if (oldest === undefined || !isTransactionRefusal(error)) return void this.ended();
     oldest.failure = this.#sendFailure(error);
-    this.#respond(undefined, 0);
+    // The sends behind a refused transaction have not reached the topic yet.
+    if (this.#defers(oldest.failure)) this.ended();
+    else this.#respond(undefined, 0);
   }
 
   ended(): void {
@@ -138,7 +148,7 @@ export class BinaryProducer implements ProducerSession {
     this.#leaving.abort();
     this.#producer?.close();
     allOf(this.#watches).stop();
-    this.#removed();
+    this.#removed(this.#unreported);
     this.#peer.parts.clock.endOfTurn(() => this.#peer.socket.release(this));
   }
 
@@ -146,6 +156,20 @@ export class BinaryProducer implements ProducerSession {
   #sendFailure(error: unknown): Failure {
     const failure = failureOf(error, this.#peer.parts.logger, 'NotAllowedError');
     return isTransactionRefusal(error) ? { ...failure, error: 'NotAllowedError' } : failure;
+  }
+
+  /**
+   * True if the failure is kept for the client's reconnect.
+   * Go's client forgets a producer for good when a send fails with `NotAllowedError`. So its producer is closed instead, and
+   * the reconnect fails once with the only error on which the client fails its pending messages and tries again.
+   */
+  #defers({ error, message }: Failure): boolean {
+    if (error !== 'NotAllowedError' || !/^Pulsar.Go/.test(this.#peer.caller.clientVersion ?? '')) return false;
+    this.#unreported = {
+      error: 'ProducerBlockedQuotaExceededException',
+      message: `A message was refused, so the pending ones were not stored: ${message}`,
+    };
+    return true;
   }
 
   #dismiss(): void {
@@ -179,24 +203,10 @@ export class BinaryProducer implements ProducerSession {
     this.#whenDrained?.();
   }
 
-  #factsOf(command: Command<'SEND'>, entry: Buffer, { payloadBytesMax, delayMaxMs }: TopicProducer): MessageFacts {
-    const { metadata, payload, brokerEntry } = decodeMessage(entry);
-    const { messagesInBatch = 1, deliverAtMs, markerType, chunkId } = metadata;
-    if ((brokerEntry ?? markerType ?? command.messageId) !== undefined)
-      throw new Rejection('NotAllowedError', 'Markers, broker metadata and shadow topics are not supported');
-    if (command.txnidMostBits !== undefined && transactionIdIn(command) !== transactionOf(metadata))
-      throw new Rejection('NotAllowedError', 'The command and the message name different transactions');
-    if (messagesInBatch < 1 || messagesInBatch > batchMessagesMax)
-      throw new Rejection('NotAllowedError', `A batch has 1 to ${batchMessagesMax} messages`);
-    if (entry.length - payload.length > messageMetadataBytesMax) throw topicErrors.METADATA_TOO_LARGE(messageMetadataBytesMax);
-    if (payload.length > payloadBytesMax && chunkId === undefined) throw topicErrors.TOO_LARGE(payload.length, payloadBytesMax);
-    if (deliverAtMs !== undefined && deliverAtMs - this.#peer.parts.clock.wallMs() > delayMaxMs) throw topicErrors.DELAY_TOO_LONG(delayMaxMs);
-    return metadata;
-  }
-
-  async #join(topic: Topic, command: Command<'PRODUCER'>, schemaVersion: Uint8Array): Promise<TopicProducer> {
+  async #join(topic: Topic, command: Command<'PRODUCER'>, schemaVersion: Uint8Array, cursors: CursorOptions): Promise<TopicProducer> {
     const { requestId, producerName = '' } = command;
     const options: ProducerOptions = {
+      ...cursors,
       producerName: producerName || undefined,
       initialSequenceId: undefined,
       isEncrypted: command.encrypted === true,
@@ -215,21 +225,33 @@ export class BinaryProducer implements ProducerSession {
     });
   }
 
-  async #createSubscription(topic: Topic, name: string): Promise<void> {
-    if (topic.name.domain !== 'persistent' || topic.subscriptionNames.includes(name)) return;
-    checkSubscriptionName(name);
-    await authorized(this.#peer, 'consumer', topic.name.full, name);
-    await topic.createSubscription(name, 'earliest', this.#peer.caller).catch((error: unknown) => {
-      if (!topicErrors.SUBSCRIPTION_EXISTS.is(error)) throw error;
-    });
+  /** Both options make the topic keep messages, which takes the permission to consume. */
+  async #cursorOptions(topic: Topic, { producerName, initialSubscriptionName }: Command<'PRODUCER'>, target: Target): Promise<CursorOptions> {
+    if (topic.name.domain !== 'persistent') return {};
+    const peer = this.#peer;
+    const initialSubscription =
+      initialSubscriptionName && !topic.subscriptionNames.includes(initialSubscriptionName) ? initialSubscriptionName : undefined;
+    if (initialSubscription !== undefined) {
+      checkSubscriptionName(initialSubscription);
+      await authorized(peer, 'consumer', topic.name.full, initialSubscription);
+    }
+    // The Java and Go clients name their dead-letter producers like this, whatever the topic is called.
+    const publishesDeadLetters = producerName?.endsWith('-DLQ') === true && (await passes(peer.parts.broker.gate, 'consumer', peer.identity, target));
+    return { initialSubscription, publishesDeadLetters };
   }
 }
 
-/** Go's client names the transaction only in the command. Recovery needs it in the stored entry. */
-function withTransactionOf(command: Command<'SEND'>, entry: Buffer): Buffer {
-  if (command.txnidMostBits === undefined) return entry;
-  const message = decodeMessage(entry);
-  if (transactionOf(message.metadata) !== undefined) return entry;
+/** Decodes the message of a SEND once. */
+function messageOf(command: Command<'SEND'>, entry: Buffer): EncodedMessage {
+  verifyMessageChecksum(entry);
+  const tooCostly = propertiesCountFault(entry);
+  if (tooCostly !== undefined) throw tooCostly;
+  const { metadata, payload, brokerEntry } = decodeMessage(entry);
+  if ((brokerEntry ?? command.messageId) !== undefined) throw new Rejection('NotAllowedError', 'Broker metadata and shadow topics are not supported');
   const { txnidMostBits: transactionMostBits, txnidLeastBits: transactionLeastBits = 0n } = command;
-  return encodeMessage({ ...message, metadata: { ...message.metadata, transactionMostBits, transactionLeastBits } });
+  if (transactionMostBits === undefined || transactionOf(metadata) === transactionIdIn(command)) return { entry, facts: metadata };
+  if (transactionOf(metadata) !== undefined) throw new Rejection('NotAllowedError', 'The command and the message name different transactions');
+  // Go's client names the transaction only in the command. Recovery needs it in the stored entry.
+  const facts = { ...metadata, transactionMostBits, transactionLeastBits };
+  return { entry: encodeMessage({ metadata: facts, payload }), facts };
 }

@@ -1,4 +1,4 @@
-import type { Command, CommandType, PulsarFrame, ServerError } from '@daybook/proto';
+import type { Command, CommandType, KeyValue, PulsarFrame, ServerError } from '@daybook/proto';
 import type { InitialPosition } from '../contract/topic.js';
 import { BinaryConsumer } from './consumer-session.js';
 import { lookup, partitionedMetadata } from './lookups.js';
@@ -15,6 +15,20 @@ import { coordinatorWork } from './transactions.js';
 const runningMax = 5000;
 /** Producers, consumers and topic watchers of one connection together. */
 const sessionsMax = 50_000;
+/** The names and metadata of all producers of one connection together. They stay in memory for the statistics. */
+const producerBytesMax = 64 * 1024 * 1024;
+/** The memory of one pair of metadata beside its texts. */
+const pairOverheadBytes = 64;
+/** Pulsar's limit. */
+const consumerMetadataLengthMax = 1024;
+/** For how long sends may still arrive for a closed producer. Pulsar waits as long. */
+const closedProducerMs = 30_000;
+
+interface ClosedProducer {
+  readonly closedAtMs: number;
+  /** The error for the next PRODUCER command with this id. */
+  readonly unreported: Failure | undefined;
+}
 
 /** The producers, consumers and watchers of one authenticated connection, and the routing of its commands to them. */
 export class Requests {
@@ -24,17 +38,20 @@ export class Requests {
   readonly #watchers = new Map<bigint, TopicListWatcher>();
   /** Where readers that have sought start when they subscribe again, by consumer id. */
   readonly #nextStarts = new Map<bigint, InitialPosition>();
+  /** By id, oldest first. */
+  readonly #closedProducers = new Map<bigint, ClosedProducer>();
+  #producerBytes = 0;
   #runningCount = 0;
 
   constructor(peer: Peer) {
     this.#peer = peer;
   }
 
-  /** False for a command that clients must not send. Commands for unknown ids are dropped: they may have crossed a close by the broker. */
+  /** False for a command that clients must not send. Commands for unknown consumers are dropped: they may have crossed a close by the broker. */
   handle(frame: PulsarFrame): boolean {
     const { type, command, payload } = frame;
-    if (type === 'SEND') this.#producers.get(command.producerId)?.send(command, payload);
-    else if (type === 'ACK') this.#acknowledge(command);
+    if (type === 'SEND') return this.#send(command, payload);
+    if (type === 'ACK') this.#acknowledge(command);
     else if (type === 'FLOW') this.#consumers.get(command.consumerId)?.permit(command.messagePermits);
     else if (type === 'REDELIVER_UNACKNOWLEDGED_MESSAGES') this.#consumers.get(command.consumerId)?.redeliver(command);
     else {
@@ -98,6 +115,27 @@ export class Requests {
     peer.socket.release(this);
   }
 
+  /** Some clients ignore CLOSE_PRODUCER. Only the end of their connection makes them reconnect. */
+  #send(command: Command<'SEND'>, entry: Buffer): boolean {
+    const producer = this.#producers.get(command.producerId);
+    producer?.send(command, entry);
+    return producer !== undefined || this.#recentlyClosed(command.producerId) !== undefined;
+  }
+
+  #recentlyClosed(id: bigint): ClosedProducer | undefined {
+    const closed = this.#closedProducers.get(id);
+    return closed !== undefined && this.#peer.parts.clock.monoMs() - closed.closedAtMs < closedProducerMs ? closed : undefined;
+  }
+
+  #noteClosed(id: bigint, unreported: Failure | undefined): void {
+    this.#closedProducers.delete(id);
+    this.#closedProducers.set(id, { closedAtMs: this.#peer.parts.clock.monoMs(), unreported });
+    for (const oldest of this.#closedProducers.keys()) {
+      if (this.#closedProducers.size <= sessionsMax && this.#recentlyClosed(oldest) !== undefined) return;
+      this.#closedProducers.delete(oldest);
+    }
+  }
+
   #acknowledge(command: Command<'ACK'>): void {
     const { consumerId, requestId } = command;
     const respond = (failure?: Failure): void => {
@@ -118,9 +156,28 @@ export class Requests {
   async #addProducer(command: Command<'PRODUCER'>): Promise<void> {
     const { producerId: id } = command;
     const known = this.#producers.get(id);
-    if (known !== undefined) return known.confirm(command.requestId);
-    const producer = new BinaryProducer(this.#peer, id, () => this.#producers.delete(id));
-    await this.#add(this.#producers, id, producer, () => producer.open(command));
+    if (known !== undefined) return known.confirm(command);
+    const unreported = this.#recentlyClosed(id)?.unreported;
+    if (unreported !== undefined) {
+      this.#noteClosed(id, undefined);
+      throw new Rejection(unreported.error, unreported.message);
+    }
+    const { producerName = '', metadata = [] } = command;
+    const bytes = producerName.length + lengthOf(metadata) + pairOverheadBytes * metadata.length;
+    if (this.#producerBytes + bytes > producerBytesMax)
+      throw new Rejection(
+        'NotAllowedError',
+        `The names and metadata of a connection's producers may have at most ${producerBytesMax} bytes together`,
+      );
+    const producer = new BinaryProducer(this.#peer, id, (failure) => {
+      this.#producers.delete(id);
+      this.#producerBytes -= bytes;
+      this.#noteClosed(id, failure);
+    });
+    await this.#add(this.#producers, id, producer, () => {
+      this.#producerBytes += bytes;
+      return producer.open(command);
+    });
   }
 
   async #closeProducer(command: Command<'CLOSE_PRODUCER'>): Promise<void> {
@@ -133,6 +190,8 @@ export class Requests {
     const { consumerId: id } = command;
     const known = this.#consumers.get(id);
     if (known !== undefined) return known.confirm(command.requestId);
+    if (lengthOf(command.metadata) > consumerMetadataLengthMax)
+      throw new Rejection('NotAllowedError', `Consumer metadata may have at most ${consumerMetadataLengthMax} characters`);
     const consumer = new BinaryConsumer(this.#peer, command, (nextStart) => {
       this.#consumers.delete(id);
       if (nextStart !== undefined) this.#nextStarts.set(id, nextStart);
@@ -172,4 +231,8 @@ export class Requests {
       throw error;
     }
   }
+}
+
+function lengthOf(pairs: readonly KeyValue[] = []): number {
+  return pairs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 }

@@ -22,12 +22,15 @@ export interface Sender {
 }
 
 /** Publishes dead letters and redriven messages to other topics. */
-export interface Letterbox {
+export interface DeadLetterPublisher {
   /** Which of these messages, as `ledger:entry[:index]`, are among the target's most recent entries. */
   arrived(target: TopicName, sender: Sender, wanted: ReadonlySet<string>): Promise<ReadonlySet<string>>;
   /** All are stored when it resolves; after a failure some may be. */
   send(target: TopicName, sender: Sender, letters: readonly Letter[]): Promise<void>;
 }
+
+/** The earlier name. */
+export type Letterbox = DeadLetterPublisher;
 
 export interface RedriveRequest {
   /** Moves the backlog of this subscription instead of the pending dead letters. */
@@ -51,8 +54,6 @@ export interface RedriveStatus {
 
 /** A topic in its role as a dead-letter topic. */
 export interface TopicDeadLetters {
-  /** Marks the topic as a dead-letter topic. Durable when it resolves. */
-  hold(): Promise<void>;
   readonly status: RedriveStatus;
   /** Starts a redrive, durably. Repeating the request of a running one has no effect. `TOPIC_REDRIVE_RUNNING`, `TOPIC_NO_DEAD_LETTERS`. */
   redrive(request: RedriveRequest): Promise<void>;

@@ -17,7 +17,7 @@ export const topicErrors = defineErrors('TOPIC', {
   PRODUCER_FENCED: { retry: 'never', text: (detail: string) => detail },
   ENCRYPTION_REQUIRED: {
     retry: 'never',
-    text: (topic: string) => `Encryption is required in ${topic}: connect with encryptionKeys (policy encryptionRequired)`,
+    text: (topic: string) => `Encryption is required in ${topic}: connect with encryptionKeys and encrypt every message (policy encryptionRequired)`,
   },
   CONSUMER_BUSY: { retry: 'later', text: (detail: string) => detail },
   QUOTA_EXCEEDED: {
@@ -114,7 +114,19 @@ export const topicErrors = defineErrors('TOPIC', {
   },
   METADATA_TOO_LARGE: {
     retry: 'never',
-    text: (max: number) => `Context, key and properties of a message are limited to ${max} bytes: put larger data in the payload`,
+    text: (max: number) => `Key, properties and payload of a message are together limited to ${max} bytes`,
+  },
+  MESSAGE_INVALID: { retry: 'never', text: (why: string) => `The message cannot be published: ${why}` },
+  SYSTEM_TOPIC: { retry: 'never', text: (topic: string) => `${topic} is a system topic: clients cannot create it or publish to it` },
+  INITIAL_SUBSCRIPTION_REFUSED: {
+    retry: 'never',
+    text: (subscription: string, topic: string) =>
+      `The initial subscription ${subscription} of ${topic} cannot be created automatically: create it first (policy autoSubscriptionCreation)`,
+  },
+  DEAD_LETTERS_TAKEN: {
+    retry: 'never',
+    text: (topic: string, subscription: string, source: string) =>
+      `${topic} holds the dead letters of subscription ${subscription} of ${source}: name another dead-letter topic`,
   },
 });
 

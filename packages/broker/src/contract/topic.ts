@@ -173,7 +173,18 @@ export interface ProducerOptions extends SessionOrigin {
   queued?: () => void;
   /** Above the backlog quota, `publish` throws instead of waiting. For connections that also carry the acknowledgements that lift it. */
   failsOverQuota?: boolean;
+  /** The size limit applies to each message of an uncompressed batch. For batches that the broker has formed itself. */
+  limitsEachMessage?: boolean;
+  /** Set if the producer forwards the messages of others. Encryption and schema are then checked only per message. */
+  forwards?: Forwarded | undefined;
+  /** The client publishes its own dead letters, and its role may also consume the topic: docs/dead-letters.md. */
+  publishesDeadLetters?: boolean;
+  /** A durable subscription to create first, at the earliest message. `TOPIC_INITIAL_SUBSCRIPTION_REFUSED`. */
+  initialSubscription?: string | undefined;
 }
+
+/** No policy applies to `restore`, whose messages the topic has accepted before. */
+export type Forwarded = 'dead-letters' | 'redrive' | 'import' | 'restore';
 
 /**
  * All but the first want the topic for themselves: if nobody else is there; as soon as nobody is there; or at once, so that all others are sent away, with the reason
@@ -205,6 +216,10 @@ export interface MessageFacts {
   readonly transactionLeastBits?: bigint | undefined;
   /** The cluster it came from. */
   readonly replicatedFrom?: string | undefined;
+  /** Not empty if the payload is encrypted. */
+  readonly encryptionKeys?: readonly unknown[] | undefined;
+  /** Set for a control message of Pulsar's geo-replication, which is confirmed with -1:-1 and dropped. */
+  readonly markerType?: number | undefined;
 }
 
 /** Implemented by the session; called from the event loop, never from inside `publish`. */
@@ -230,16 +245,18 @@ export interface TopicProducer {
   isDuplicate(sequenceId: bigint): boolean;
   /**
    * Appends one entry (MessageMetadata + payload, encoded by the session or its client), of which the session knows the facts. Both may be used again when it
-   * returns. Throws `LEDGER_TOO_LARGE` and `TOPIC_TERMINATED`: then this entry is not under way, and all others are not concerned.
+   * returns. Throws what {@link refusalOf} returns, `TOPIC_QUOTA_EXCEEDED` and `TOPIC_TERMINATED`: then the entry is not in flight, and no other is affected.
    */
   publish(entry: Uint8Array, facts?: MessageFacts): void;
+  /** The error if the topic's rules refuse this message: size, delay, encryption or schema. */
+  refusalOf(entry: Uint8Array, facts: MessageFacts): Error | undefined;
   /** True while the topic takes no more: stop reading the socket until `onDrain`. Rate limits depend on the clock, so read it once per decision. */
   readonly isFull: boolean;
   /** Calls `task` once when there may be room, even if {@link isFull} has turned false since it was read. */
   onDrain(task: () => void): void;
   /** The client was told that the oldest of its `unansweredCount` publishes failed. True: it was not under way yet, and is dropped; nobody answers it. */
   withdraw(unansweredCount: number): boolean;
-  /** The largest payload that the topic takes right now; a broker's own limit may be lower. */
+  /** The largest payload that the topic accepts now. */
   readonly payloadBytesMax: number;
   /** For how long a message may be delayed. */
   readonly delayMaxMs: number;

@@ -9,9 +9,16 @@ import type { RedriveParts } from './redrive.js';
 import { Redrive } from './redrive.js';
 
 export interface DeadLetterTopicParts extends RedriveParts {
-  /** The topic has become a dead-letter topic, which changes its deletion rules. */
+  /** {@link DeadLetterTopic.isExemptFromExpiry} may have changed, and with it the topic's deletion rules. */
   marked(): void;
 }
+
+/**
+ * A property of the dead-letter cursor, for topics that a client has chosen as its target. It says whether the namespace's
+ * TTL and eviction apply. Without it they do not. Persisted.
+ */
+const inheritedExpiryKey = 'daybook.inheritedExpiry';
+const inheritedExpiry = { applies: 1n, afterOrdinaryMessage: 2n } as const;
 
 /** Opens the cursor that holds dead letters. A new one starts with the backlog of the slowest subscription, or with everything. */
 export async function holdDeadLetters(log: ManagedLedger): Promise<Cursor> {
@@ -37,13 +44,14 @@ export function acknowledgeRange(log: ManagedLedger, cursor: Cursor, { after, up
  */
 export class DeadLetterTopic implements TopicDeadLetters {
   readonly #parts: DeadLetterTopicParts;
+  #cursor: Cursor | undefined;
   #redrive: Redrive | undefined;
   #isClosed = false;
 
   constructor(parts: DeadLetterTopicParts) {
     this.#parts = parts;
-    const cursor = parts.log.cursors.get(deadLetterCursor);
-    if (cursor !== undefined) this.#redrive = new Redrive(parts, cursor);
+    this.#cursor = parts.log.cursors.get(deadLetterCursor);
+    if (this.#cursor !== undefined) this.#redrive = new Redrive(parts, this.#cursor);
   }
 
   get pendingCount(): number {
@@ -54,17 +62,48 @@ export class DeadLetterTopic implements TopicDeadLetters {
     return { status: 'NOT_RUN', moved: 0, skipped: 0, lastError: '', ...this.#redrive?.progress, pending: this.pendingCount };
   }
 
-  async hold(): Promise<void> {
+  /** True if only a TTL or eviction quota that is set on this topic expires its messages. */
+  get isExemptFromExpiry(): boolean {
+    return this.#cursor !== undefined && this.#cursor.properties.get(inheritedExpiryKey) !== inheritedExpiry.applies;
+  }
+
+  /**
+   * Call before the broker stores a consumer's dead letters. The consumer may name any topic that it can publish to, so a
+   * topic with other messages keeps its expiry and its retention policy.
+   */
+  async expectFromBroker({ hasRetention }: { hasRetention: boolean }): Promise<void> {
+    if (this.#parts.log.entriesCount === 0) await this.#hold(inheritedExpiry.afterOrdinaryMessage);
+    else if (!hasRetention) await this.#hold(inheritedExpiry.applies);
+  }
+
+  /** Call when a client says that it publishes dead letters. An empty topic then keeps them as a subscription would. */
+  async expectFromClient(): Promise<void> {
+    if (this.#parts.log.entriesCount === 0) await this.#hold(inheritedExpiry.applies);
+  }
+
+  /** Runs for every message that is not a dead letter. */
+  ordinaryMessagePublished(): void {
+    const cursor = this.#cursor;
+    if (cursor?.properties.get(inheritedExpiryKey) !== inheritedExpiry.afterOrdinaryMessage) return;
+    cursor.setProperties(new Map(cursor.properties).set(inheritedExpiryKey, inheritedExpiry.applies));
+    // New deletion rules replace the publish control, which is in use right now.
+    this.#parts.host.clock.endOfTurn(() => this.#parts.marked());
+  }
+
+  async #hold(expiry?: bigint): Promise<void> {
     const cursor = await holdDeadLetters(this.#parts.log);
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.name.full, 'it is being closed');
-    if (this.#redrive !== undefined) return;
+    if (this.#cursor !== undefined) return;
+    if (expiry !== undefined) cursor.setProperties(new Map(cursor.properties).set(inheritedExpiryKey, expiry));
+    this.#cursor = cursor;
     this.#redrive = new Redrive(this.#parts, cursor);
     this.#parts.marked();
+    await cursor.flush();
   }
 
   async redrive(request: RedriveRequest): Promise<void> {
     if (this.#redrive === undefined && !(await this.#endsWithDeadLetter())) throw topicErrors.NO_DEAD_LETTERS(this.#parts.name.full);
-    await this.hold();
+    await this.#hold();
     await this.#redrive?.start(request);
   }
 

@@ -20,6 +20,10 @@ export function hasDeadLetterName(name: TopicName): boolean {
   return partitionedTopicOf(name).local.endsWith('-DLQ');
 }
 
+export function defaultDeadLetterTopic(topic: TopicName, subscription: string): string {
+  return `${partitionedTopicOf(topic).full}-${subscription}-DLQ`;
+}
+
 /** `ledger:entry`, or `ledger:entry:index` inside a batch. */
 export function refText(ref: MessageRef): string {
   return ref.batch === undefined ? positionText(ref) : `${positionText(ref)}:${ref.batch.index}`;
@@ -72,6 +76,10 @@ export function originTopicOf(message: StoredMessage): TopicName | undefined {
     if (protoErrors.TOPIC_NAME_INVALID.is(error)) return undefined;
     throw error;
   }
+}
+
+export function originSubscriptionOf(message: StoredMessage): string | undefined {
+  return propertyOf(message, property.subscription);
 }
 
 function propertyOf({ metadata }: StoredMessage, name: string): string | undefined {

@@ -8,6 +8,7 @@ import { topicErrors } from '../contract/errors.js';
 import type { MessageIds } from '../contract/topic.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { isPassed, lastStable } from '../managed-ledger/visibility.js';
+import { schemaErrors } from '../schemas/errors.js';
 import { idsOf, lettersIn, originTopicOf, refText } from './letter-format.js';
 import type { Move } from './message-mover.js';
 import { letterBytesMax, lettersAtOnceMax, MessageMover, unacknowledgedOf } from './message-mover.js';
@@ -43,6 +44,17 @@ interface Job {
 const jobKey = 'redrive';
 /** A cursor property, so that the count is stored together with the acknowledgements. Persisted. */
 const movedKey = 'daybook.redriven';
+
+/** Refusals that a retry does not cure. */
+const topicRefusals = [topicErrors.NOT_FOUND, topicErrors.TERMINATED, topicErrors.SYSTEM_TOPIC];
+const messageRefusals = [
+  topicErrors.ENCRYPTION_REQUIRED,
+  topicErrors.SCHEMA_GONE,
+  topicErrors.TOO_LARGE,
+  topicErrors.METADATA_TOO_LARGE,
+  topicErrors.MESSAGE_INVALID,
+  schemaErrors.REQUIRED,
+];
 
 /** Moves dead letters back to the topics they came from. The job is stored with the topic, and its next owner continues it. */
 export class Redrive {
@@ -173,14 +185,21 @@ export class Redrive {
   async #moveAll(mover: MessageMover, moves: readonly Move[], job: Job, stop: AbortSignal): Promise<void> {
     for (const full of new Set(moves.map(({ target }) => target.full))) {
       const left = moves.filter(({ target }) => target.full === full);
-      try {
-        while (left.length > 0 && !stop.aborted) left.splice(0, await mover.move(left.slice(0, lettersAtOnceMax)));
-        this.#failure = undefined;
-      } catch (error) {
-        if (!isPermanentRefusal(error)) throw error;
-        mover.forget();
-        job.skipped += left.length;
-        job.lastError = (error as Error).message;
+      for (let countMax = lettersAtOnceMax; left.length > 0 && !stop.aborted; ) {
+        try {
+          left.splice(0, await mover.move(left.slice(0, countMax)));
+          this.#failure = undefined;
+        } catch (error) {
+          const isAboutMessage = hasCodeOf(error, messageRefusals);
+          if (!isAboutMessage && !hasCodeOf(error, topicRefusals)) throw error;
+          // A refused move has stored nothing. Moving its messages one by one finds the refused ones.
+          mover.forget();
+          if (!isAboutMessage || countMax === 1) {
+            job.skipped += left.splice(0, isAboutMessage ? 1 : left.length).length;
+            job.lastError = (error as Error).message;
+          }
+          countMax = 1;
+        }
       }
     }
   }
@@ -199,7 +218,6 @@ export class Redrive {
 }
 
 /** Compares codes, because the refusal may come from another broker. */
-function isPermanentRefusal(error: unknown): boolean {
-  const { NOT_FOUND, TERMINATED, ENCRYPTION_REQUIRED, SCHEMA_GONE } = topicErrors;
-  return [NOT_FOUND, TERMINATED, ENCRYPTION_REQUIRED, SCHEMA_GONE].some(({ code }) => code === (error as { code?: unknown }).code);
+function hasCodeOf(error: unknown, rows: readonly { readonly code: string }[]): boolean {
+  return rows.some(({ code }) => code === (error as { code?: unknown }).code);
 }

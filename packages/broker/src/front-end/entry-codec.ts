@@ -13,10 +13,11 @@ interface Encryption {
  * keep it.
  */
 export class PublishRequest implements MessageFacts, OutgoingMessage {
-  /** These three are the session's to say. */
+  /** The session sets these four. */
   producerName = '';
   sequenceId = 0n;
   publishTimeMs = 0;
+  encryptionKeys: readonly unknown[] | undefined = undefined;
   /** What the client wants `sequenceId` to be. Only messages of a list are asked; Pulsar's frames have the member, and it means nothing there. */
   ownSequenceId: bigint | undefined = undefined;
   /** What the client did to the payload, as it says it: for producers with encryption keys. */

@@ -75,6 +75,10 @@ const topicStatus: StatusTable<typeof topicErrors> = {
   TOO_LARGE: 413,
   FRAME_TOO_LARGE: 413,
   METADATA_TOO_LARGE: 413,
+  MESSAGE_INVALID: 400,
+  SYSTEM_TOPIC: 403,
+  INITIAL_SUBSCRIPTION_REFUSED: 412,
+  DEAD_LETTERS_TAKEN: 409,
 };
 
 const transactionStatus: StatusTable<typeof transactionErrors> = {

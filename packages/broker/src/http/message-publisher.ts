@@ -1,12 +1,9 @@
-import { MessageEncoder, messageMetadataBytesMax, type Position, parseJson, parseTopicName, type TopicName } from '@daybook/proto';
+import { MessageEncoder, type Position, parseJson, parseTopicName, type TopicName } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
-import { topicErrors } from '../contract/errors.js';
-import type { Caller, Topic } from '../contract/topic.js';
+import { type EncodedMessage, publishAll } from '../contract/publish-all.js';
+import type { Caller, Topic, TopicProducer } from '../contract/topic.js';
 import type { RoutingParts } from '../routing/local-owner.js';
 import type { Handlers } from '../routing/peers/peer-messages.js';
-import { type Encoded, type Published, publishAll } from '../routing/publish-all.js';
-import { limitFault } from '../routing/publish-limits.js';
-import type { PartitionProducer } from '../routing/topic-owner.js';
 import { type GivenMessages, messageReader, type Publishable, schemaFor } from './given-messages.js';
 
 export interface PublishResult {
@@ -38,41 +35,36 @@ export class MessagePublisher {
   }
 
   async publish(name: TopicName, body: GivenMessages, caller: Caller): Promise<PublishAnswer> {
-    const { broker, clock } = this.#parts;
-    const topic = await broker.topics.load(name, { create: true }, caller);
-    const schema = await schemaFor(broker, name, topic.name.domain === 'persistent' ? topic.policies : {}, body);
-    const messages = body.messages.map(await messageReader(schema, () => clock.wallMs()));
-    const producerName = body.producerName || undefined;
-    const publishing = () => this.#publishAll(topic, messages, producerName, caller);
-    const published = await (producerName === undefined ? publishing() : this.#inTurn(`${name.full} ${producerName}`, publishing));
-    return { messagePublishResults: published.map((one) => resultOf(one, name, schema.version)), schemaVersion: schema.version };
+    const topic = await this.#parts.broker.topics.load(name, { create: true }, caller);
+    const publishing = () => this.#publishAll(topic, body, caller);
+    return body.producerName ? this.#inTurn(`${name.full} ${body.producerName}`, publishing) : publishing();
   }
 
-  #publishAll(topic: Topic, messages: readonly (Publishable | Error)[], producerName: string | undefined, caller: Caller): Promise<Published[]> {
-    let encoder: MessageEncoder | undefined;
-    const encode = (message: Publishable | Error, producer: PartitionProducer<number>): Encoded => {
-      encoder ??= new MessageEncoder(producer.producerName);
-      return message instanceof Error ? message : this.#encode(message, producer, encoder);
-    };
-    return publishAll(this.#parts, topic, { request: { producerName, hasSchema: true, caller }, messages, timeoutMs, encode });
+  async #publishAll(topic: Topic, body: GivenMessages, caller: Caller): Promise<PublishAnswer> {
+    const { broker, clock } = this.#parts;
+    let schemaVersion = -1;
+    const outcomes = await publishAll<Publishable | Error>(topic, {
+      options: { producerName: body.producerName || undefined, hasSchema: true, caller },
+      timeout: { clock, ms: timeoutMs },
+      // Only an admitted producer may give the topic a schema.
+      messages: async () => {
+        const schema = await schemaFor(broker, topic.name, topic.policies, body);
+        schemaVersion = schema.version;
+        return body.messages.map(await messageReader(schema, () => clock.wallMs()));
+      },
+      encode: (message, producer) => (message instanceof Error ? message : this.#encode(message, producer)),
+    });
+    return { messagePublishResults: outcomes.map((outcome) => resultOf(outcome, topic.name, schemaVersion)), schemaVersion };
   }
 
-  #encode(message: Publishable, producer: PartitionProducer<number>, encoder: MessageEncoder): Encoded {
+  #encode(message: Publishable, producer: TopicProducer): EncodedMessage | Error {
     const { broker, clock } = this.#parts;
-    const { payload, key, ownSequenceId, deliverAtMs } = message;
+    const { producerName } = producer;
     const publishTimeMs = clock.wallMs();
-    const unsupported = (deliverAtMs ?? 0) > publishTimeMs ? broker.features.refusal('delayedDelivery') : undefined;
-    const fault = unsupported ?? limitFault(producer, payload.length, deliverAtMs, clock);
-    if (fault !== undefined) return fault;
-    const facts = {
-      ...message,
-      producerName: producer.producerName,
-      sequenceId: producer.nextSequenceId(ownSequenceId),
-      publishTimeMs,
-      partitionKey: key,
-    };
-    const entry = encoder.encodeShared(facts);
-    return entry.length - payload.length > messageMetadataBytesMax ? topicErrors.METADATA_TOO_LARGE(messageMetadataBytesMax) : { entry, facts };
+    const unsupported = (message.deliverAtMs ?? 0) > publishTimeMs ? broker.features.refusal('delayedDelivery') : undefined;
+    if (unsupported !== undefined) return unsupported;
+    const facts = { ...message, producerName, sequenceId: producer.nextSequenceId(message.ownSequenceId), publishTimeMs, partitionKey: message.key };
+    return { entry: new MessageEncoder(producerName).encodeShared(facts), facts };
   }
 
   async #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {

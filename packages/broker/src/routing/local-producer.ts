@@ -10,7 +10,6 @@ const inFlightBytesMax = 16 * 1024 * 1024;
 
 /** A producer on a topic of this broker. Matches the topic's responses with their tags, and applies the send timeout. */
 export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSession {
-  readonly batchBytesMax = Number.POSITIVE_INFINITY;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #topic: Topic;
@@ -33,7 +32,7 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
   }
 
   async join(giveUp?: AbortSignal): Promise<void> {
-    this.#producer = await this.#topic.addProducer({ ...this.#request, giveUp }, this);
+    this.#producer = await this.#topic.addProducer({ ...this.#request, limitsEachMessage: true, giveUp }, this);
     if (!this.#isEnded) this.#listener.attached(this);
   }
 
@@ -45,12 +44,8 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
     return this.#producer.topicEpoch;
   }
 
-  get payloadBytesMax(): number {
+  get batchBytesMax(): number {
     return this.#producer.payloadBytesMax;
-  }
-
-  get delayMaxMs(): number {
-    return this.#producer.delayMaxMs;
   }
 
   get isFull(): boolean {

@@ -25,9 +25,7 @@ export interface RemoteIdentity {
 export class RemoteProducer<Tag> implements PartitionProducer<Tag> {
   readonly producerName: string;
   readonly topicEpoch: number | undefined;
-  readonly payloadBytesMax = Number.POSITIVE_INFINITY;
-  readonly delayMaxMs = Number.POSITIVE_INFINITY;
-  /** The owner's last known size limit. A larger message travels alone, so the owner can refuse it alone. */
+  /** The owner's last known size limit. */
   batchBytesMax = 0;
   /** Whether the client has supplied a sequence id. */
   isNumbered = false;

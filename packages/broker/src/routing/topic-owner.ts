@@ -51,12 +51,9 @@ export interface ProducerRequest extends Omit<ProducerOptions, 'giveUp' | 'queue
   readonly sendTimeoutMs: number;
 }
 
-/**
- * A `TopicProducer` that may be on another broker. There, `isDuplicate` is also true for possible duplicates, and the owner
- * checks the limits on size and delay.
- */
-export interface PartitionProducer<Tag> extends Omit<TopicProducer, 'publish' | 'withdraw'> {
-  /** Messages may share an entry up to this size. */
+/** A `TopicProducer` that may be on another broker. There, `isDuplicate` is also true for possible duplicates. */
+export interface PartitionProducer<Tag> extends Omit<TopicProducer, 'publish' | 'refusalOf' | 'withdraw' | 'payloadBytesMax' | 'delayMaxMs'> {
+  /** Messages may share an entry up to this size. A larger message travels alone, so that the topic can refuse it alone. */
   readonly batchBytesMax: number;
   /** The listener gets the outcome with `tag`, possibly before this returns. `bytes` is the memory that the publish holds. */
   publish(entry: Uint8Array, facts: MessageFacts, tag: Tag, bytes: number): void;

@@ -1,5 +1,5 @@
+import { LocalDeadLetterPublisher } from '../dead-letters/dead-letter-publisher.js';
 import { DeadLetterTopic } from '../dead-letters/dead-letter-topic.js';
-import { TopicLetterbox } from '../dead-letters/letterbox.js';
 import { AckSet } from '../managed-ledger/cursors/ack-set.js';
 import { BatchAcks } from '../managed-ledger/cursors/batch-acks.js';
 import { CursorStore } from '../managed-ledger/cursors/cursor-store.js';
@@ -61,7 +61,12 @@ export const brokerDefects: readonly BrokerDefect[] = [
   instead('messages that are ready again are forgotten', ReadyQueue, 'add', () => () => undefined),
   instead('sent again counts as new', Deduplication, 'isDuplicate', () => () => false),
   instead('what is found in the log does not count for deduplication', Deduplication, 'found', () => () => undefined),
-  instead('dead letters are sent without a look at those that are there', TopicLetterbox, 'arrived', () => () => Promise.resolve(new Set<string>())),
+  instead(
+    'dead letters are sent without a look at those that are there',
+    LocalDeadLetterPublisher,
+    'arrived',
+    () => () => Promise.resolve(new Set<string>()),
+  ),
   instead(
     'full-disk cleanup ignores retention',
     StoredMessages,
@@ -81,7 +86,7 @@ export const brokerDefects: readonly BrokerDefect[] = [
         return found && { ...found, properties: new Map() };
       },
   ),
-  instead('nothing holds dead letters', DeadLetterTopic, 'hold', () => async () => undefined),
+  instead('nothing holds dead letters', DeadLetterTopic, 'expectFromBroker', () => async () => undefined),
   instead(
     'a Failover consumer that is active again waits for itself',
     FailoverDispatcher,

@@ -1,14 +1,87 @@
-import type { TopicName } from '@daybook/proto';
+import { batchIn, batchMessagesMax, bytesBeforePayload, decodeMessage, messageMetadataBytesMax, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { callerIn } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
-import type { SubscribeOptions } from '../contract/topic.js';
+import { propertiesCountFault } from '../contract/message-limits.js';
+import type { MessageFacts, ProducerOptions, SubscribeOptions } from '../contract/topic.js';
 import { isBrokersCursor } from '../managed-ledger/managed-ledger-api.js';
-import { checkNewSubscriptionName } from '../policies/names.js';
+import { checkNewSubscriptionName, isSystemTopic } from '../policies/names.js';
 import type { TopicLimits } from '../policies/topic-limits.js';
+import { schemaErrors } from '../schemas/errors.js';
+
+// The rules for producers, consumers and messages. Both topic kinds run them, so no front end has its own.
 
 /** Pulsar names the cursors and producers of geo-replication with this prefix. */
 const replicatorPrefix = 'pulsar.repl.';
+
+/** Clients reject a frame that exceeds the message size by 10 KiB, and its command needs room too. */
+const frameAllowanceBytes = 8 * 1024;
+
+/** The producers of a topic of either kind. */
+export interface ProducedTopic {
+  readonly name: TopicName;
+  readonly clock: Clock;
+  readonly limits: TopicLimits;
+  /** The lower of the topic's and the broker's limit. */
+  readonly payloadBytesMax: number;
+  /** `schemaValidationEnforced` is set, and the topic has a schema. */
+  readonly isSchemaRequired: boolean;
+  readonly count: number;
+}
+
+/** The options of a producer that its messages are checked against. */
+export type ProducerClaims = Pick<ProducerOptions, 'isEncrypted' | 'hasSchema' | 'forwards' | 'limitsEachMessage'>;
+
+/** Throws unless the producer may connect. */
+export function admitProducer({ name, limits, isSchemaRequired, count }: ProducedTopic, producer: ProducerClaims): void {
+  if (producer.forwards === 'restore') return;
+  if (isSystemTopic(name)) throw topicErrors.SYSTEM_TOPIC(name.full);
+  if (lacksEncryption(limits, producer)) throw topicErrors.ENCRYPTION_REQUIRED(name.full);
+  if (isSchemaRequired && !producer.hasSchema && producer.forwards === undefined) throw schemaErrors.REQUIRED(name.full);
+  if (count >= limits.producersMax) throw topicErrors.TOO_MANY_PRODUCERS(name.full, limits.producersMax);
+}
+
+/** As in Pulsar, this is the only rule whose change disconnects a client. */
+export function lacksEncryption({ isEncryptionRequired }: TopicLimits, { isEncrypted, forwards }: ProducerClaims): boolean {
+  return isEncryptionRequired && !isEncrypted && forwards === undefined;
+}
+
+/** The error if the topic refuses this message. It runs for every entry, and decodes only entries that exceed a size limit. */
+export function checkMessage(topic: ProducedTopic, producer: ProducerClaims, entry: Uint8Array, facts: MessageFacts): Error | undefined {
+  const { messagesInBatch = 1, deliverAtMs } = facts;
+  if (messagesInBatch < 1 || messagesInBatch > batchMessagesMax) return topicErrors.MESSAGE_INVALID(`a batch has 1 to ${batchMessagesMax} messages`);
+  if (producer.forwards === 'restore' || facts.markerType !== undefined) return undefined;
+  const { name, limits } = topic;
+  if (limits.isEncryptionRequired && !facts.encryptionKeys?.length) return topicErrors.ENCRYPTION_REQUIRED(name.full);
+  if (topic.isSchemaRequired && !producer.hasSchema && !facts.schemaVersion?.length) return schemaErrors.REQUIRED(name.full);
+  if (deliverAtMs !== undefined && deliverAtMs - topic.clock.wallMs() > limits.delayMaxMs) return topicErrors.DELAY_TOO_LONG(limits.delayMaxMs);
+  if (entry.length <= Math.min(topic.payloadBytesMax, messageMetadataBytesMax)) return undefined;
+  return payloadFault(topic, producer, entry, facts) ?? metadataFault(topic, producer, entry, facts);
+}
+
+function payloadFault({ payloadBytesMax }: ProducedTopic, producer: ProducerClaims, entry: Uint8Array, facts: MessageFacts): Error | undefined {
+  let bytes = entry.length - bytesBeforePayload(entry);
+  // As in Pulsar, chunks are exempt: clients cut them to the broker's limit, and do not know the topic's.
+  if (bytes <= payloadBytesMax || (facts.chunkId !== undefined && (facts.chunksCount ?? 0) > 1)) return undefined;
+  if (producer.limitsEachMessage && facts.messagesInBatch !== undefined) {
+    const batch = batchIn(decodeMessage(Buffer.from(entry.buffer, entry.byteOffset, entry.length)));
+    bytes = batch?.reduce((largest, { payload }) => Math.max(largest, payload.length), 0) ?? bytes;
+  }
+  return bytes > payloadBytesMax ? topicErrors.TOO_LARGE(bytes, payloadBytesMax) : undefined;
+}
+
+/** Up to 64 KiB of metadata come on top of the payload limit. Larger metadata shares that limit with the payload. */
+function metadataFault({ payloadBytesMax }: ProducedTopic, { forwards }: ProducerClaims, entry: Uint8Array, facts: MessageFacts): Error | undefined {
+  if (bytesBeforePayload(entry) <= messageMetadataBytesMax) return undefined;
+  // The broker adds properties to these, which must not push an accepted message over a limit.
+  const isMoved = forwards === 'dead-letters' || forwards === 'redrive';
+  if (entry.length > payloadBytesMax + (isMoved ? messageMetadataBytesMax : frameAllowanceBytes))
+    return topicErrors.METADATA_TOO_LARGE(payloadBytesMax);
+  // Deduplication and chunk tracking keep these in memory.
+  if (facts.producerName.length + (facts.uuid?.length ?? 0) > messageMetadataBytesMax)
+    return topicErrors.MESSAGE_INVALID(`its producer name and chunk id have more than ${messageMetadataBytesMax} characters`);
+  return isMoved ? undefined : propertiesCountFault(entry);
+}
 
 /** The subscriptions of a topic of either kind. */
 export interface SubscribedTopic {

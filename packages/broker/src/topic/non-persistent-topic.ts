@@ -30,22 +30,19 @@ import { admitConsumer, SubscribeRate } from './admission.js';
 import type { Usage } from './inactive-topics.js';
 import { noLog, nonPersistentTopicStats } from './non-persistent-topic-stats.js';
 import { type Producer, type ProducerOwner, Producers } from './producers.js';
+import { PublishControl, publishRates } from './publish-control.js';
 import type { TopicHost } from './topic-host.js';
 
-/**
- * A non-persistent topic: what is published goes to the consumers that are there and have room at that moment, and is gone. It lives as long as its broker serves it.
- */
+/** A topic that stores nothing: a message goes to the consumers that have permits at that moment. It exists while its broker serves it. */
 export class NonPersistentTopic implements Topic, ProducerOwner {
   readonly name: TopicName;
-  readonly producers = new Producers();
+  readonly producers: Producers;
   readonly inflow = new Inflow();
   readonly properties: Map<string, string>;
   readonly policies = {};
-  /** Its namespace's; undefined until they are known. */
+  /** Undefined until the namespace's policies have loaded. No client is admitted before. */
   effectivePolicies: Readonly<Policies> | undefined;
   readonly lastPosition = nowhere;
-  readonly isFull = false;
-  /** What was sent before is known to nobody. */
   readonly deduplication = { joined: () => undefined, isDuplicate: () => false };
   readonly #host: TopicHost;
   readonly #subscriptions = new Map<string, NonPersistentSubscription>();
@@ -53,6 +50,9 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
   #unanswered = new Map<Producer, number>();
   readonly #policies: { stop(): void };
   readonly #subscribeRate = new SubscribeRate();
+  readonly #whenKnown: (() => void)[] = [];
+  /** Undefined without a publish rate. */
+  #control: PublishControl | undefined;
   #hasGrants = false;
   #isClosed = false;
 
@@ -60,22 +60,33 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
     this.#host = host;
     this.name = name;
     this.properties = new Map(properties);
-    this.#policies = host.followPolicies(name.namespaceName, (policies) => {
-      this.effectivePolicies = effectivePolicies({ broker: host.brokerPolicies, namespace: policies, topic: {} });
-      this.#hasGrants = new Grants(policies).hasAnyOnTopic(name.full);
-    });
+    this.producers = new Producers(host, name);
+    this.#policies = host.followPolicies(name.namespaceName, (policies) => this.#applyPolicies(policies));
   }
 
-  get payloadBytesMax(): number {
-    return this.limits.payloadBytesMax;
+  #applyPolicies(namespace: Readonly<Policies>): void {
+    const { clock, brokerPolicies } = this.#host;
+    this.effectivePolicies = effectivePolicies({ broker: brokerPolicies, namespace, topic: {} });
+    this.#hasGrants = new Grants(namespace).hasAnyOnTopic(this.name.full);
+    this.producers.applyLimits(topicLimits(this.effectivePolicies));
+    this.#control?.close();
+    const rates = publishRates(this.#host, this.effectivePolicies);
+    // Without a backlog quota, the control holds no message back.
+    this.#control =
+      rates.length === 0 ? undefined : new PublishControl({ clock, topicName: this.name.full, rates, quota: undefined, publish: () => {} });
+    for (const wake of this.#whenKnown.splice(0)) wake();
   }
 
-  get delayMaxMs(): number {
-    return this.limits.delayMaxMs;
+  async #policiesKnown(): Promise<void> {
+    if (this.effectivePolicies === undefined && !this.#isClosed) await new Promise<void>((resolve) => this.#whenKnown.push(resolve));
+  }
+
+  get isFull(): boolean {
+    return this.#control?.isFull === true;
   }
 
   get limits(): TopicLimits {
-    return topicLimits(this.effectivePolicies ?? this.#host.brokerPolicies);
+    return this.producers.limits;
   }
 
   get brokerId(): string {
@@ -119,23 +130,15 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
   }
 
   async addProducer(options: ProducerOptions, session: ProducerSession): Promise<TopicProducer> {
-    this.#assertOpen();
-    const { makeProducerName, clock } = this.#host;
     if ((options.accessMode ?? 'Shared') !== 'Shared') throw topicErrors.NOT_PERSISTENT(`accessMode=${options.accessMode}`);
-    const { producersMax } = this.limits;
-    if (this.producers.count >= producersMax) throw topicErrors.TOO_MANY_PRODUCERS(this.name.full, producersMax);
-    return this.producers.add({
-      owner: this,
-      session,
-      options,
-      makeName: makeProducerName,
-      connectedSinceMs: clock.wallMs(),
-      topicName: this.name.full,
-      topicEpoch: undefined,
-    });
+    await this.#policiesKnown();
+    await this.producers.lookUpSchema();
+    this.#assertOpen();
+    return this.producers.add(this, options, session);
   }
 
   async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer> {
+    await this.#policiesKnown();
     this.#assertOpen();
     this.#subscribeRate.count(this.#host.clock, this.limits, options);
     const known = this.#subscriptions.get(options.subscription);
@@ -154,23 +157,24 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
     return made.add(options, session);
   }
 
-  /** Whatever becomes of it, it is answered as done. */
-  append(producer: Producer, entry: Uint8Array, { messagesInBatch = 1 }: MessageFacts): void {
+  /** Every message is confirmed, also if no consumer receives it. */
+  append(producer: Producer, entry: Uint8Array, { messagesInBatch = 1, markerType }: MessageFacts): void {
+    if (this.#unanswered.size === 0) this.#host.clock.endOfTurn(() => this.#answer());
+    this.#unanswered.set(producer, (this.#unanswered.get(producer) ?? 0) + 1);
+    if (markerType !== undefined) return;
+    this.#control?.published(messagesInBatch, entry.length);
     this.inflow.add(messagesInBatch, entry.length);
     producer.inflow.add(messagesInBatch, entry.length);
     if (this.#subscriptions.size > 0) {
       const message = new EntryDelivery({ position: nowhere, payload: Buffer.from(entry) });
       for (const subscription of this.#subscriptions.values()) subscription.publish(message);
     }
-    if (this.#unanswered.size === 0) this.#host.clock.endOfTurn(() => this.#answer());
-    this.#unanswered.set(producer, (this.#unanswered.get(producer) ?? 0) + 1);
   }
 
   left(): void {
     // Nobody waits for its place.
   }
 
-  /** Everything is answered in the turn in which it came. */
   admit(): never {
     throw topicErrors.NOT_PERSISTENT('A transaction');
   }
@@ -180,7 +184,8 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
   }
 
   onDrain(task: () => void): void {
-    this.#host.clock.endOfTurn(task);
+    if (this.#control === undefined) this.#host.clock.endOfTurn(task);
+    else this.#control.onDrain(task);
   }
 
   async createSubscription(): Promise<void> {
@@ -285,6 +290,8 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
     this.#answer();
     this.#isClosed = true;
     this.#policies.stop();
+    this.#control?.close();
+    for (const wake of this.#whenKnown.splice(0)) wake();
     for (const subscription of this.subscriptions) subscription.close(reason);
     for (const producer of this.producers.list()) producer.end(reason);
   }
@@ -296,6 +303,7 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
     this.inflow.settle(monoMs);
     for (const [producer, count] of unanswered) {
       producer.inflow.settle(monoMs);
+      producer.responded(count);
       for (let i = 0; i < count && !producer.isClosed; i++) producer.session.published(nowhere, 1);
     }
   }

@@ -25,7 +25,6 @@ import type {
 import type { TopicStats } from '../contract/topic-stats.js';
 import { DeadLetterTopic } from '../dead-letters/dead-letter-topic.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
-import { deadLetterCursor } from '../managed-ledger/managed-ledger-api.js';
 import { isAborted, isHeld, lastReadable } from '../managed-ledger/visibility.js';
 import { isSubscriptionCreated } from '../policies/auto-creation.js';
 import type { DeletionRules } from '../policies/deletion-rules.js';
@@ -177,7 +176,7 @@ export class PersistentTopic implements Topic {
       effective,
       own: this.policies,
       isHeld: this.#holdTimer !== undefined,
-      isDeadLetterTopic: this.#log.cursors.has(deadLetterCursor),
+      isDeadLetterTopic: this.deadLetters.isExemptFromExpiry,
       awaitsCompactionCursor: isCompacted && this.compaction.cursor === undefined,
       hasLastingState:
         isCompacted || hasGrants || this.properties.size > 0 || this.deadLetters.pendingCount > 0 || this.#log.terminatedAt !== undefined,
@@ -226,7 +225,11 @@ export class PersistentTopic implements Topic {
     const effective = effectivePolicies(levels);
     this.#log.options = this.#host.ledgerOptions(effective);
     if (this.#log.offload.isEnabled) this.#log.offload.follow(offloadOwner(this, this.#log, levels));
-    if (this.isLoading) return;
+    if (this.isLoading) {
+      this.#limits = topicLimits(effective);
+      this.publishing.producers.applyLimits(this.#limits);
+      return void this.#wakeEntrants();
+    }
     this.effectivePolicies = effective;
     const rules = this.deletionRules;
     this.#ageing.apply(rules);
@@ -258,12 +261,11 @@ export class PersistentTopic implements Topic {
     stop.abort();
   }
 
-  async #knownLimits(): Promise<TopicLimits> {
+  async #knownLimits({ isLoader = false } = {}): Promise<void> {
     this.assertOpen();
-    if (this.isLoading) throw topicErrors.BEING_LOADED(this.name.full);
+    if (this.isLoading && !isLoader) throw topicErrors.BEING_LOADED(this.name.full);
     if (this.#limits === undefined) await new Promise<void>((resolve) => this.#whenKnown.push(resolve));
     this.assertOpen();
-    return this.#limits as TopicLimits;
   }
 
   #wakeEntrants(): void {
@@ -271,7 +273,8 @@ export class PersistentTopic implements Topic {
   }
 
   async addProducer(options: ProducerOptions, session: ProducerSession): Promise<TopicProducer> {
-    return this.publishing.addProducer(options, session, await this.#knownLimits());
+    await this.#knownLimits({ isLoader: options.forwards === 'import' || options.forwards === 'restore' });
+    return this.publishing.addProducer(options, session);
   }
 
   async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer> {

@@ -1,12 +1,17 @@
+import { messagePayloadBytesMax, type TopicName } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
 import { callerIn, factsIn } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
 import { LazyMap } from '../contract/lazy-map.js';
 import type { AccessMode, Caller, EndReason, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../contract/topic.js';
 import type { TransactionUse } from '../contract/transactions.js';
 import { transactionOf } from '../contract/transactions.js';
+import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
 import { Inflow } from '../subscription/traffic.js';
 import { AdmissionQueue } from '../transactions/admission-queue.js';
+import { admitProducer, checkMessage, lacksEncryption, type ProducedTopic, type ProducerClaims } from './admission.js';
 import type { DeduplicationLog } from './deduplication-log.js';
+import type { TopicHost } from './topic-host.js';
 
 /** What a producer asks of the topic it belongs to. */
 export interface ProducerOwner {
@@ -16,8 +21,6 @@ export interface ProducerOwner {
   append(producer: Producer, entry: Uint8Array, facts: MessageFacts): void;
   readonly isFull: boolean;
   onDrain(task: () => void): void;
-  readonly payloadBytesMax: number;
-  readonly delayMaxMs: number;
   /** It is closed, and its name free. */
   left(producer: Producer): void;
   withdraw(producer: Producer, unansweredCount: number): boolean;
@@ -32,6 +35,7 @@ export class Producer implements TopicProducer {
   readonly accessMode: AccessMode;
   readonly failsOverQuota: boolean;
   readonly topicEpoch: number | undefined;
+  readonly claims: ProducerClaims;
   readonly inflow = new Inflow();
   readonly session: ProducerSession;
   readonly #owner: ProducerOwner;
@@ -39,6 +43,7 @@ export class Producer implements TopicProducer {
   inFlightCount = 0;
   #admissions: AdmissionQueue | undefined;
   #nextSequenceId: bigint;
+  #isEvicted = false;
   #isClosed = false;
 
   constructor(parts: {
@@ -61,6 +66,8 @@ export class Producer implements TopicProducer {
     this.accessMode = parts.options.accessMode ?? 'Shared';
     this.failsOverQuota = parts.options.failsOverQuota === true;
     this.topicEpoch = parts.topicEpoch;
+    const { isEncrypted = false, hasSchema = false, forwards, limitsEachMessage = false } = parts.options;
+    this.claims = { isEncrypted, hasSchema, forwards, limitsEachMessage };
     const lastSequenceId = parts.owner.deduplication.joined(parts.producerName);
     this.#nextSequenceId = (parts.options.initialSequenceId ?? lastSequenceId ?? -1n) + 1n;
   }
@@ -78,9 +85,15 @@ export class Producer implements TopicProducer {
     return this.#owner.deduplication.isDuplicate({ producerName: this.producerName, sequenceId });
   }
 
+  refusalOf(entry: Uint8Array, facts: MessageFacts): Error | undefined {
+    return checkMessage(this.#producers, this.claims, entry, facts);
+  }
+
   publish(entry: Uint8Array, facts: MessageFacts = factsIn(entry)): void {
     if (this.#isClosed) return;
-    const id = transactionOf(facts);
+    const refusal = this.refusalOf(entry, facts);
+    if (refusal !== undefined) throw refusal;
+    const id = facts.markerType === undefined ? transactionOf(facts) : undefined;
     const admission = id === undefined ? undefined : this.#owner.admit({ id, role: this.caller.role });
     if (admission === undefined && this.#admissions?.isEmpty !== false) return void this.append(entry, facts);
     this.#admissions ??= new AdmissionQueue(this);
@@ -96,7 +109,15 @@ export class Producer implements TopicProducer {
   responded(count: number): void {
     this.inFlightCount -= count;
     // The topic is still in the middle of its responses.
-    if (this.inFlightCount === 0 && this.#admissions?.isEmpty === false) queueMicrotask(() => this.#admissions?.advance());
+    if (this.inFlightCount > 0) return;
+    if (this.#admissions?.isEmpty === false) queueMicrotask(() => this.#admissions?.advance());
+    if (this.#isEvicted) queueMicrotask(() => this.evict());
+  }
+
+  /** Disconnects the producer once its publishes have their responses. It learns the reason when it reconnects. */
+  evict(): void {
+    this.#isEvicted = true;
+    if (this.inFlightCount === 0) this.end('unloaded');
   }
 
   get isFull(): boolean {
@@ -114,11 +135,11 @@ export class Producer implements TopicProducer {
   }
 
   get payloadBytesMax(): number {
-    return this.#owner.payloadBytesMax;
+    return this.#producers.payloadBytesMax;
   }
 
   get delayMaxMs(): number {
-    return this.#owner.delayMaxMs;
+    return this.#producers.limits.delayMaxMs;
   }
 
   close(): void {
@@ -135,10 +156,43 @@ export class Producer implements TopicProducer {
   }
 }
 
-/** The producers of one topic: a name belongs to one of them, and is free the moment it closes. */
-export class Producers {
+/** The producers of one topic, and the limits that apply to them. A name belongs to one producer, and is free when that closes. */
+export class Producers implements ProducedTopic {
+  readonly name: TopicName;
+  readonly clock: Clock;
+  limits: TopicLimits;
+  payloadBytesMax = messagePayloadBytesMax;
+  readonly #host: TopicHost;
   readonly #byName = new LazyMap<string, Producer>();
+  #topicHasSchema = false;
   #nextId = 0;
+
+  constructor(host: TopicHost, name: TopicName) {
+    this.#host = host;
+    this.name = name;
+    this.clock = host.clock;
+    this.limits = topicLimits(host.brokerPolicies);
+  }
+
+  get isSchemaRequired(): boolean {
+    return this.limits.isSchemaEnforced && this.#topicHasSchema;
+  }
+
+  /** Also applies to connected producers. */
+  applyLimits(limits: TopicLimits): void {
+    this.limits = limits;
+    this.payloadBytesMax = Math.min(limits.payloadBytesMax, topicLimits(this.#host.brokerPolicies).payloadBytesMax, messagePayloadBytesMax);
+    if (this.count === 0) return;
+    for (const producer of this.list()) if (lacksEncryption(limits, producer.claims)) producer.evict();
+    this.lookUpSchema().catch((error: unknown) => {
+      this.#host.logger.warn({ topic: this.name.full, error }, 'cannot read the schema, so connected producers are not checked for one');
+    });
+  }
+
+  /** Updates {@link isSchemaRequired}. Call it before admitting a producer. */
+  async lookUpSchema(): Promise<void> {
+    if (this.limits.isSchemaEnforced) this.#topicHasSchema = await this.#host.hasSchema(this.name);
+  }
 
   get count(): number {
     return this.#byName.size;
@@ -153,28 +207,22 @@ export class Producers {
     return [...this.#byName.values()];
   }
 
-  /** `TOPIC_PRODUCER_BUSY`. `makeName` is asked when the client gave no name, until one is free. */
-  add(parts: {
-    owner: ProducerOwner;
-    session: ProducerSession;
-    options: ProducerOptions;
-    makeName: () => string;
-    connectedSinceMs: number;
-    topicName: string;
-    topicEpoch: number | undefined;
-  }): Producer {
-    let { producerName } = parts.options;
-    if (producerName !== undefined && this.#byName.has(producerName)) throw topicErrors.PRODUCER_BUSY(producerName, parts.topicName);
-    while (producerName === undefined || this.#byName.has(producerName)) producerName = parts.makeName();
+  /** Throws what {@link admitProducer} throws, and `TOPIC_PRODUCER_BUSY`. */
+  add(owner: ProducerOwner, options: ProducerOptions, session: ProducerSession, topicEpoch?: number): Producer {
+    admitProducer(this, options);
+    let { producerName } = options;
+    if (producerName !== undefined && this.#byName.has(producerName)) throw topicErrors.PRODUCER_BUSY(producerName, this.name.full);
+    while (producerName === undefined || this.#byName.has(producerName)) producerName = this.#host.makeProducerName();
+    const connectedSinceMs = this.clock.wallMs();
     const producer = new Producer({
-      owner: parts.owner,
-      session: parts.session,
-      options: parts.options,
+      owner,
+      session,
+      options,
       producerName,
       producerId: this.#nextId++,
-      connectedSinceMs: parts.connectedSinceMs,
+      connectedSinceMs,
       producers: this,
-      topicEpoch: parts.topicEpoch,
+      topicEpoch,
     });
     this.#byName.set(producerName, producer);
     return producer;

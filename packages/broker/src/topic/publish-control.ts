@@ -7,10 +7,12 @@ import { transactionOf } from '../contract/transactions.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import type { BacklogLimits } from '../policies/backlog-quota.js';
 import { MessageRate, tightest } from '../policies/message-rate.js';
+import type { Policies } from '../policies/namespace-policies.js';
 import { publishRate } from '../policies/rates.js';
 import { DueTimer } from '../subscription/due-timer.js';
 import { BacklogQuota, type BacklogQuotaParts } from './backlog-quota.js';
 import type { Producer } from './producers.js';
+import type { TopicHost } from './topic-host.js';
 
 /** What producers may send while the quota makes them wait: enough to tell them when their time-out comes. */
 const heldBytesMax = 64 * 1024;
@@ -155,26 +157,28 @@ function keptFacts({
   uuid,
   chunkId,
   chunksCount,
+  markerType,
 }: MessageFacts): MessageFacts {
-  return { producerName, sequenceId, highestSequenceId, publishTimeMs, messagesInBatch, uuid, chunkId, chunksCount };
+  return { producerName, sequenceId, highestSequenceId, publishTimeMs, messagesInBatch, uuid, chunkId, chunksCount, markerType };
+}
+
+/** The publish rates of a topic: its own, its resource group's and the broker's. */
+export function publishRates(host: Pick<TopicHost, 'clock' | 'groupRate' | 'publishRate'>, effective: Readonly<Policies>): MessageRate[] {
+  const limit = publishRate(effective);
+  const rates = [limit && new MessageRate(host.clock, 'Topic', limit), host.groupRate(effective.resource_group_name)?.publish, host.publishRate];
+  return rates.filter((rate) => rate !== undefined);
 }
 
 export interface PublishPolicies {
-  readonly effective: Readonly<Record<string, unknown>>;
   readonly backlog: BacklogLimits;
-  /** Of this and other topics together. */
-  readonly sharedRates: readonly (MessageRate | undefined)[];
+  readonly rates: readonly MessageRate[];
 }
 
 /** Undefined where no policy limits publishing: then messages go straight to the log. */
 export function publishControl(
-  { effective, backlog, sharedRates }: PublishPolicies,
+  { backlog, rates }: PublishPolicies,
   parts: Omit<PublishControlParts, 'rates' | 'quota'> & Omit<BacklogQuotaParts, 'lifted'> & { readonly log: ManagedLedger },
 ): PublishControl | undefined {
-  const { clock } = parts;
-  const limit = publishRate(effective);
-  const rates = [limit && new MessageRate(clock, 'Topic', limit), ...sharedRates].filter((rate) => rate !== undefined);
-
   const hasQuota = Math.min(backlog.bytes, backlog.ageMs) !== Number.POSITIVE_INFINITY;
   if (rates.length === 0 && !hasQuota) return undefined;
   const quota = hasQuota ? new BacklogQuota({ ...parts, lifted: () => control.release() }, backlog) : undefined;

@@ -5,14 +5,17 @@ import { topicErrors } from '../contract/errors.js';
 import type { Caller, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../contract/topic.js';
 import type { TransactionUse } from '../contract/transactions.js';
 import { transactionOf } from '../contract/transactions.js';
+import type { DeadLetterTopic } from '../dead-letters/dead-letter-topic.js';
 import type { ManagedAppendListener, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import { ageLimits } from '../policies/ageing.js';
+import { isSubscriptionCreated } from '../policies/auto-creation.js';
 import type { BacklogLimits } from '../policies/backlog-quota.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import type { TopicLimits } from '../policies/topic-limits.js';
-import { schemaErrors } from '../schemas/errors.js';
 import type { Inflow } from '../subscription/traffic.js';
 import { fingerprintOf } from '../transactions/participant-state.js';
 import type { TopicParticipant } from '../transactions/topic-participant.js';
+import { admitProducer } from './admission.js';
 import { AppendRuns } from './append-runs.js';
 import { DeduplicationLog, deduplicationSettings } from './deduplication-log.js';
 import { ExclusiveAccess } from './exclusive-access.js';
@@ -21,12 +24,12 @@ import type { OldestMessages } from './oldest-messages.js';
 import type { ProducerOwner } from './producers.js';
 import { type Producer, Producers } from './producers.js';
 import type { HeldPublish } from './publish-control.js';
-import { type PublishControl, publishControl } from './publish-control.js';
+import { type PublishControl, publishControl, publishRates } from './publish-control.js';
 import type { Subscriptions } from './subscriptions.js';
 import type { TopicHost } from './topic-host.js';
 import type { TopicTransactions } from './topic-transactions.js';
 
-/** The position of what was stored before: as Pulsar says it. */
+/** The position in the receipt of a duplicate, as in Pulsar, and of a dropped marker. */
 const storedBefore: Position = { ledgerId: -1 as LedgerId, entryId: noEntry };
 
 /** How long an unload waits for publishes under way before it fails them. */
@@ -41,20 +44,21 @@ export interface PublishedTopic {
   readonly oldest: OldestMessages;
   readonly subscriptions: Subscriptions;
   readonly transactions: TopicTransactions;
+  readonly deadLetters: DeadLetterTopic;
+  readonly effectivePolicies: Readonly<Policies> | undefined;
   assertOpen(): void;
   lose(error: Error): void;
 }
 
 /** The write path of a persistent topic: admits producers, appends their entries and returns receipts in order. */
 export class Publishing implements ProducerOwner, ManagedAppendListener {
-  readonly producers = new Producers();
+  readonly producers: Producers;
   readonly deduplication: DeduplicationLog;
   readonly access: ExclusiveAccess;
   readonly #host: TopicHost;
   readonly #topic: PublishedTopic;
   readonly #log: ManagedLedger;
   readonly #runs = new AppendRuns<Producer>();
-  #limits: TopicLimits | undefined;
   #control: PublishControl | undefined;
   #terminating: Promise<Position> | undefined;
   #whenAnswered: (() => void)[] = [];
@@ -63,6 +67,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     this.#host = host;
     this.#topic = topic;
     this.#log = log;
+    this.producers = new Producers(host, topic.name);
     log.listen(this);
     const { clock, logger, producerInactiveMs: inactiveMs } = host;
     this.access = new ExclusiveAccess({
@@ -84,24 +89,16 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     return this.#control;
   }
 
-  get payloadBytesMax(): number {
-    return this.#limits?.payloadBytesMax ?? Number.POSITIVE_INFINITY;
-  }
-
-  get delayMaxMs(): number {
-    return this.#limits?.delayMaxMs ?? Number.POSITIVE_INFINITY;
-  }
-
   get isFull(): boolean {
     return this.#topic.state !== 'open' || this.#log.isFull || this.#control?.isFull === true;
   }
 
   applyPolicies(effective: Readonly<Policies>, limits: TopicLimits, backlog: BacklogLimits): void {
-    this.#limits = limits;
+    this.producers.applyLimits(limits);
     this.deduplication.apply(deduplicationSettings(effective));
     const before = this.#control;
     this.#control = publishControl(
-      { effective, backlog, sharedRates: [this.#host.groupRate(effective.resource_group_name)?.publish, this.#host.publishRate] },
+      { backlog, rates: publishRates(this.#host, effective) },
       {
         clock: this.#host.clock,
         topicName: this.#topic.name.full,
@@ -118,32 +115,43 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     else for (const one of held) this.#publishHeld(one);
   }
 
-  async addProducer(options: ProducerOptions, session: ProducerSession, limits: TopicLimits): Promise<TopicProducer> {
-    const { producersMax, isEncryptionRequired, isSchemaEnforced } = limits;
-    if (isEncryptionRequired && !options.isEncrypted) throw topicErrors.ENCRYPTION_REQUIRED(this.#topic.name.full);
-    if (isSchemaEnforced && !options.hasSchema && (await this.#host.hasSchema(this.#topic.name))) throw schemaErrors.REQUIRED(this.#topic.name.full);
+  async addProducer(options: ProducerOptions, session: ProducerSession): Promise<TopicProducer> {
+    await this.producers.lookUpSchema();
     await this.deduplication.ready();
-    this.#topic.assertOpen();
-    this.#assertNotTerminated();
-    if (this.producers.count >= producersMax) throw topicErrors.TOO_MANY_PRODUCERS(this.#topic.name.full, producersMax);
-    this.#control?.quota?.publishing();
-    const excess = this.#control?.quota?.excess;
-    if (excess !== undefined) throw topicErrors.PRODUCER_OVER_QUOTA(excess.detail);
-    const join = (topicEpoch: number | undefined) => {
+    // A producer that is refused must not create a cursor or fence another producer.
+    this.#admitProducer(options);
+    if (options.initialSubscription !== undefined) await this.#createSubscription(options.initialSubscription);
+    if (options.forwards === 'dead-letters') await this.#topic.deadLetters.expectFromBroker({ hasRetention: this.#hasRetention });
+    else if (options.publishesDeadLetters) await this.#topic.deadLetters.expectFromClient();
+    const join = (topicEpoch: number | undefined): Producer => {
       this.#topic.assertOpen();
-      return this.producers.add({
-        owner: this,
-        session,
-        options,
-        makeName: () => this.#host.makeProducerName(),
-        connectedSinceMs: this.#host.clock.wallMs(),
-        topicName: this.#topic.name.full,
-        topicEpoch,
-      });
+      return this.producers.add(this, options, session, topicEpoch);
     };
     if ((options.accessMode ?? 'Shared') !== 'Shared') return this.access.take(options, join);
     this.access.checkShared();
     return join(undefined);
+  }
+
+  #admitProducer(options: ProducerOptions): void {
+    this.#topic.assertOpen();
+    this.#assertNotTerminated();
+    admitProducer(this.producers, options);
+    this.#control?.quota?.publishing();
+    const excess = this.#control?.quota?.excess;
+    if (excess !== undefined) throw topicErrors.PRODUCER_OVER_QUOTA(excess.detail);
+  }
+
+  async #createSubscription(subscription: string): Promise<void> {
+    const { name, subscriptions, effectivePolicies = {} } = this.#topic;
+    if (subscriptions.names.includes(subscription)) return;
+    if (!isSubscriptionCreated(effectivePolicies)) throw topicErrors.INITIAL_SUBSCRIPTION_REFUSED(subscription, name.full);
+    await subscriptions.create(subscription, 'earliest').catch((error: unknown) => {
+      if (!topicErrors.SUBSCRIPTION_EXISTS.is(error)) throw error;
+    });
+  }
+
+  get #hasRetention(): boolean {
+    return ageLimits(this.#topic.effectivePolicies ?? {}).retention.ageMs > 0;
   }
 
   left(producer: Producer): void {
@@ -250,7 +258,8 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   #publish(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {
     const { messagesInBatch = 1 } = facts;
-    if (this.deduplication.isDuplicate(facts) || !this.#storeOnce(entry, facts)) {
+    const isMarker = facts.markerType !== undefined;
+    if (isMarker || this.deduplication.isDuplicate(facts) || !this.#storeOnce(entry, facts)) {
       this.#runs.pushDuplicate(producer);
       // Behind what is under way, and never from inside `publish`.
       if (this.#runs.count === 0) this.#host.clock.endOfTurn(() => this.#answer(0));
@@ -258,7 +267,9 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
       this.#control?.published(messagesInBatch, entry.length);
       this.#runs.push(producer);
       this.deduplication.published(facts);
+      if (producer.claims.forwards !== 'dead-letters') this.#topic.deadLetters.ordinaryMessagePublished();
     }
+    if (isMarker) return;
     this.#topic.inflow.add(messagesInBatch, entry.length);
     producer.inflow.add(messagesInBatch, entry.length);
   }

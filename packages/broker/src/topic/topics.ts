@@ -8,9 +8,9 @@ import type { Schemas } from '../contract/schemas.js';
 import type { Caller, InitialPosition } from '../contract/topic.js';
 import { isCoordinatorTopic, transactionErrors } from '../contract/transactions.js';
 import { allOf } from '../contract/watches.js';
+import { ClusterDeadLetterPublisher, LocalDeadLetterPublisher } from '../dead-letters/dead-letter-publisher.js';
 import { holdDeadLetters } from '../dead-letters/dead-letter-topic.js';
 import { hasDeadLetterName } from '../dead-letters/letter-format.js';
-import { ClusterLetterbox, TopicLetterbox } from '../dead-letters/letterbox.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { logOfCompacted, type ManagedLedgerOptions, type ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import { heartbeatBroker } from '../ownership/lookup.js';
@@ -65,6 +65,8 @@ export interface ServedTopicsParts {
   producerInactiveMs: number;
   memory: ByteBudget;
   makeProducerName: () => string;
+  /** Clients need permissions. */
+  isAuthorizing?: boolean;
   /** For dead letters that go to a topic of another broker. */
   letterboxAt: (brokerId: string) => Letterbox;
 }
@@ -103,9 +105,13 @@ export class ServedTopics implements Topics {
   constructor(parts: ServedTopicsParts) {
     this.#parts = parts;
     const { brokerId, clock, random, limits, logger, memory, makeProducerName, producerInactiveMs } = parts;
-    const own = new TopicLetterbox({ clock, load: (name, { create }) => this.#load(name, create ? 'for-dead-letters' : 'never') });
+    const own = new LocalDeadLetterPublisher({
+      clock,
+      isAuthorizing: parts.isAuthorizing,
+      load: (name, { create }) => this.#load(name, create ? 'for-dead-letters' : 'never'),
+    });
     this.letterbox = own;
-    const letterbox = new ClusterLetterbox({ ...parts, own, isLoaded: (name) => this.isLoaded(name) });
+    const letterbox = new ClusterDeadLetterPublisher({ ...parts, own, isLoaded: (name) => this.isLoaded(name) });
     const live = new LiveRecords({ ...parts, pathOf: paths.namespace, read: parts.policies });
     this.#live = live;
     this.#groupRates = new GroupRates(parts, (group) => live.tellAgain(({ resource_group_name: name }) => name === group));
@@ -480,6 +486,8 @@ export class ServedTopics implements Topics {
     if (creation === 'never') throw topicErrors.NOT_FOUND(name.full);
     if (heartbeatBroker(name) !== undefined) return;
     checkNewTopicName(name);
+    // These do not count against maxTopicsPerNamespace.
+    if (creation !== 'explicit' && isSystemTopic(name)) throw topicErrors.SYSTEM_TOPIC(name.full);
     if (creation === 'automatic' && this.#tombstones.has(name.full)) throw topicErrors.RECENTLY_DELETED(name.full);
     const { policies: policiesOf, partitioned, brokerPolicies } = this.#parts;
     const policies = await policiesOf(name.namespaceName);

@@ -74,11 +74,10 @@ t.test('lists: a frame that is no list of messages → refused as a whole, with 
     [list('{"size":0}'), /at least one/],
     [list('[{]'), /not valid JSON/],
     [list(`[${'{"size":0},'.repeat(5_000)}{"size":0}]`), /limited to 5000 messages/],
-    [list(`["${'x'.repeat(1024 * 1024)}"]`), /limited to 1048576 bytes/],
     // Each would take a tenth of a second to read, or more.
     ...['[', '{},', '1,', '"",', '{"a":'].map((part): [Buffer, RegExp] => [
       list(`[{"size":0,"x":[${part.repeat(200_000)}`),
-      /limited to 40000 values/,
+      /limited to 51000 values/,
     ]),
     [Buffer.concat([Buffer.from([0, 0, 0, 1]), Buffer.from([0xff])]), /UTF-8/],
   ];

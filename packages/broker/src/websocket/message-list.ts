@@ -1,15 +1,13 @@
 import { isUtf8 } from 'node:buffer';
 import { JsonSyntaxError, type LiteralJson, NumberText, parseLiteralJson } from '@daybook/proto';
 import { PublishRequest } from '../front-end/entry-codec.js';
-import { type PublishRefusal, readListedMessage } from './producer-frame.js';
+import { frameValuesMax, type PublishRefusal, readListedMessage } from './producer-frame.js';
 
 /** A message of a list, or why this one is refused. */
 export type ListedMessage = PublishRequest | PublishRefusal;
 
-/** Messages, bytes and JSON values in the list of a binary frame: reading more would hold up everybody else. */
+/** Reading more messages at once would hold the event loop. */
 export const messagesMax = 5_000;
-const listBytesMax = 1024 * 1024;
-const valuesMax = 40_000;
 const sizeBytes = 4;
 const openBracket = 0x5b;
 
@@ -22,7 +20,7 @@ export function isMessageList(frame: Buffer): boolean {
 export function readTextList(frame: Buffer, nowMs: number): readonly ListedMessage[] | PublishRefusal {
   let list: LiteralJson;
   try {
-    list = parseLiteralJson(frame.toString('utf8'));
+    list = parseLiteralJson(frame.toString('utf8'), frameValuesMax);
   } catch (error) {
     if (error instanceof JsonSyntaxError) return unreadable(error.message);
     throw error;
@@ -30,6 +28,7 @@ export function readTextList(frame: Buffer, nowMs: number): readonly ListedMessa
   const messages = list as Map<string, LiteralJson>[];
   if (messages.length === 0 || !messages.every((message) => message instanceof Map))
     return unreadable('a list of messages must contain only JSON objects, and at least one');
+  if (messages.length > messagesMax) return unreadable(`a frame is limited to ${messagesMax} messages`);
   return messages.map((members) => {
     const message = readListedMessage(members, members.get('payload'), nowMs);
     // What was decoded is overwritten with the next one.
@@ -50,7 +49,6 @@ export function readTextList(frame: Buffer, nowMs: number): readonly ListedMessa
 export function readBinaryList(frame: Buffer, nowMs: number): readonly ListedMessage[] | PublishRefusal {
   const listEnd = frame.length < sizeBytes ? Number.POSITIVE_INFINITY : sizeBytes + frame.readUInt32BE(0);
   if (listEnd > frame.length) return unreadable('a binary frame must start with the size of its list of messages, in 4 bytes, big-endian');
-  if (listEnd > listBytesMax) return unreadable(`the list of a binary frame is limited to ${listBytesMax} bytes: send several frames`);
   const list = listOf(frame.subarray(sizeBytes, listEnd));
   if (!Array.isArray(list)) return unreadable(list);
   const messages: ListedMessage[] = [];
@@ -71,8 +69,8 @@ export function readBinaryList(frame: Buffer, nowMs: number): readonly ListedMes
 /** A text says what is wrong. */
 function listOf(json: Buffer): unknown[] | string {
   if (!isUtf8(json)) return 'the list of messages is not valid UTF-8';
-  if (json.length > 2 * valuesMax && valuesIn(json) > valuesMax)
-    return `the list of a binary frame is limited to ${valuesMax} values: send several frames`;
+  if (json.length > 2 * frameValuesMax && valuesIn(json) > frameValuesMax)
+    return `the list of a binary frame is limited to ${frameValuesMax} values: send several frames`;
   let list: unknown;
   try {
     list = JSON.parse(json.toString('utf8'));
@@ -114,16 +112,18 @@ function messageOf(members: object, payload: Uint8Array, nowMs: number): ListedM
     message.payload = payload;
     return message;
   }
-  const message = readListedMessage(literal(members) as Map<string, LiteralJson>, '', nowMs);
+  const message = readListedMessage(literal(members, 3) as Map<string, LiteralJson>, '', nowMs);
   if (message instanceof PublishRequest) message.payload = payload;
   return message;
 }
 
-function literal(value: unknown): LiteralJson {
+/** No member of a message is nested deeper than its properties, so deeper values are cut off. */
+function literal(value: unknown, depth: number): LiteralJson {
   if (typeof value === 'number') return new NumberText(String(value));
-  if (Array.isArray(value)) return value.map(literal);
   if (typeof value !== 'object' || value === null) return value as string | boolean | null;
-  return new Map(Object.entries(value).map(([name, item]) => [name, literal(item)]));
+  if (depth === 0) return null;
+  if (Array.isArray(value)) return value.map((item) => literal(item, depth - 1));
+  return new Map(Object.entries(value).map(([name, item]) => [name, literal(item, depth - 1)]));
 }
 
 function unreadable(text: string): PublishRefusal {

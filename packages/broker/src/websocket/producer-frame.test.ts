@@ -159,7 +159,7 @@ t.test('producer frame: any payload and context → come out as they went in', a
   );
 });
 
-t.test('producer frame: a large payload → taken in any spelling and place; anything else that is large → refused', async (t) => {
+t.test('producer frame: a large payload, key or property → taken in any spelling and place; too many values → refused', async (t) => {
   const payload = Buffer.alloc(1_200_000, 'Daybook');
   const base64 = payload.toString('base64');
   const taken = [
@@ -171,11 +171,16 @@ t.test('producer frame: a large payload → taken in any spelling and place; any
   ];
   for (const frame of taken)
     t.equal((outcome(readProducerFrame, frame) as { payload?: string }).payload, payload.toString('hex'), frame.slice(0, 60));
+  const request = new PublishRequest();
+  for (const value of [base64, `${base64}"quoted"`]) {
+    t.equal(readProducerFrame(Buffer.from(JSON.stringify({ properties: { payload: value }, payload: 'eA==' })), 0, request), undefined);
+    t.ok(request.properties?.payload === value && request.payload.length === 1);
+  }
+  t.equal(readProducerFrame(Buffer.from(`{"payload":"","key":"${base64}"}`), 0, request), undefined);
+  t.ok(request.partitionKey === base64);
   const refused: [string, number][] = [
-    [`{"payload":"","key":"${base64}","context":"c"}`, 8],
-    [`{"properties":{"payload":"${base64}"},"payload":"","context":"c"}`, 8],
-    [`{"x":{"payload":"${base64}"},"context":"c"}`, 8],
-    [`{"payload":"","x":[${'1,'.repeat(1_000_000)}1],"context":"c"}`, 8],
+    [`{"x":{"payload":"${base64}"},"context":"c"}`, 7],
+    [`{"payload":"","x":[${'1,'.repeat(1_000_000)}1],"context":"c"}`, 3],
     [`{"payload":"${base64}*","key":"k","context":"c"}`, 7],
     [`{"payload":"${base64.slice(0, -4)}_-__","key":"k","context":"c"}`, 7],
     [`{"payload":"${base64}","properties":[],"context":"c"}`, 3],

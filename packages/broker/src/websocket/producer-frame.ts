@@ -1,5 +1,5 @@
 import { JsonSyntaxError, type LiteralJson, messageMetadataBytesMax, NumberText, parseLiteralJson, unescapedText } from '@daybook/proto';
-import { topicErrors } from '../contract/errors.js';
+import { messagePropertiesMax } from '../contract/message-limits.js';
 import { smallMessageBytes } from '../contract/message-memory.js';
 import { schemaVersionBytes } from '../contract/schemas.js';
 import { PublishRequest } from '../front-end/entry-codec.js';
@@ -39,8 +39,7 @@ function scanCanonicalFrame(frame: Buffer, request: PublishRequest): boolean {
     if (!startsWith(frame, middle, end)) return false;
     const from = end + middle.length;
     const to = frame.length - 2;
-    if (to < from || to - from > messageMetadataBytesMax || frame[to] !== quote || frame[to + 1] !== 0x7d || !isPlainAscii(frame, from, to))
-      return false;
+    if (to < from || frame[to] !== quote || frame[to + 1] !== 0x7d || !isPlainAscii(frame, from, to)) return false;
     context = frame.toString('latin1', from, to);
   }
   const to = head.length + unpaddedLength(frame, head.length, end);
@@ -124,23 +123,21 @@ export function contextAtEnd(frame: Buffer): string | undefined {
   return /,"context":"([^"\\]*)"\}$/.exec(frame.toString('utf8', Math.max(0, frame.length - 1024)))?.[1];
 }
 
-/** In a frame of this size there can be little but the payload. */
+/** The JSON values of one frame: the most properties of a message, and its other members. */
+export const frameValuesMax = messagePropertiesMax + 1000;
 const largeFrameBytes = 1024 * 1024;
-/** Context, key and properties of the largest message as JSON, where a byte may take several. */
+/** A payload fills a frame if no more than this is left. */
 const restBytesMax = 4 * messageMetadataBytesMax;
 /** Stands for the payload while the rest is read: no base64. */
 const payloadMark = '*';
 
-/** The payload of a large frame is taken out before the rest is read, so that this takes no time worth speaking of, whatever is in it. */
+/** A payload that fills a large frame is decoded from its bytes, without passing through the JSON parser. */
 function membersOf(frame: Buffer): { members: Map<string, LiteralJson>; payload: LiteralJson | Buffer | undefined } {
-  if (frame.length < largeFrameBytes) {
-    const members = parseMembers(frame.toString('utf8'));
-    return { members, payload: members.get('payload') };
-  }
-  const found = largePayload(frame);
+  const found = frame.length < largeFrameBytes ? undefined : largePayload(frame);
   const members = found && parseMembers(frame.toString('utf8', 0, found.start) + payloadMark + frame.toString('utf8', found.end));
   if (found === undefined || members?.get('payload') !== payloadMark) {
-    throw new Refused(8, topicErrors.METADATA_TOO_LARGE(messageMetadataBytesMax).message, contextAtEnd(frame));
+    const all = parseMembers(frame.toString('utf8'));
+    return { members: all, payload: all.get('payload') };
   }
   const payload = frame.subarray(found.start, found.end);
   return { members, payload: payload.includes('\\') ? unescapedText(payload.toString('latin1')) : payload };
@@ -155,13 +152,14 @@ function largePayload(frame: Buffer): { start: number; end: number } | undefined
     const start = name + (/^"payload"\s*:\s*"?/.exec(frame.toString('latin1', name, name + 100))?.[0].length ?? 0);
     end = frame.indexOf(quote, start);
     if (end < 0) return undefined;
-    if (end - start >= frame.length - restBytesMax) return { start, end };
+    // After a backslash, the quote may be part of the text.
+    if (end - start >= frame.length - restBytesMax && frame[start - 1] === quote && frame[end - 1] !== 0x5c) return { start, end };
   }
   return undefined;
 }
 
 function parseMembers(text: string): Map<string, LiteralJson> {
-  const value = parseLiteralJson(text);
+  const value = parseLiteralJson(text, frameValuesMax);
   if (!(value instanceof Map)) throw new JsonSyntaxError(`a message must be a JSON object, not ${kindOf(value)}`);
   return value;
 }
@@ -173,8 +171,7 @@ function fill(members: Map<string, LiteralJson>, payload: LiteralJson | Buffer |
   const properties = propertiesOf(members.get('properties'));
   request.partitionKey = scalarText(members, 'key');
   request.transaction = scalarText(members, 'txnId');
-  const replicateTo = replicateToOf(members.get('replicationClusters'));
-  request.replicateTo = replicateTo;
+  request.replicateTo = replicateToOf(members.get('replicationClusters'));
   const eventTime = scalarText(members, 'eventTime');
   const deliverAtMs = long(members, 'deliverAt') ?? 0n;
   const deliverAfterMs = long(members, 'deliverAfterMs') ?? 0n;
@@ -188,10 +185,6 @@ function fill(members: Map<string, LiteralJson>, payload: LiteralJson | Buffer |
   }
   bool(members, 'disableReplication');
 
-  const isTooLarge = (context?.length ?? 0) > messageMetadataBytesMax;
-  if (isTooLarge || textLength(request.partitionKey, properties, replicateTo) > messageMetadataBytesMax) {
-    throw new Refused(8, topicErrors.METADATA_TOO_LARGE(messageMetadataBytesMax).message, isTooLarge ? undefined : context);
-  }
   request.context = context;
   fillPayload(payload, request);
   const record = Object.create(null) as Record<string, string>;
@@ -209,14 +202,6 @@ function fill(members: Map<string, LiteralJson>, payload: LiteralJson | Buffer |
   }
   const dueMs = deliverAfterMs > 0n ? BigInt.asIntN(64, BigInt(nowMs) + deliverAfterMs) : deliverAtMs;
   if (deliverAfterMs > 0n || deliverAtMs > 0n) request.deliverAtMs = Number(dueMs);
-}
-
-/** A lower bound of the bytes it takes in an entry. */
-function textLength(key: string | undefined, properties: readonly (readonly [string, string | null])[], replicateTo: readonly string[]): number {
-  let length = key?.length ?? 0;
-  for (const [name, value] of properties) length += name.length + (value?.length ?? 0);
-  for (const cluster of replicateTo) length += cluster.length;
-  return length;
 }
 
 function fillPayload(payload: LiteralJson | Buffer | undefined, request: PublishRequest): void {

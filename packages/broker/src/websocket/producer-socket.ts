@@ -1,12 +1,4 @@
-import {
-  type EntryId,
-  encodeSharedBatch,
-  encodeSharedPlainBatch,
-  inTransaction,
-  type LedgerId,
-  messageMetadataBytesMax,
-  plainBatchBytesMax,
-} from '@daybook/proto';
+import { type EntryId, encodeSharedBatch, encodeSharedPlainBatch, inTransaction, type LedgerId, plainBatchBytesMax } from '@daybook/proto';
 import { factsIn } from '../contract/defaults.js';
 import { topicErrors } from '../contract/errors.js';
 import { transactionIdFault, transactionIdParts } from '../contract/transactions.js';
@@ -14,7 +6,6 @@ import { encryptedEntry, encryptionFault } from '../front-end/encryption.js';
 import { PublishRequest } from '../front-end/entry-codec.js';
 import { groupIntoEntries } from '../front-end/shared-entries.js';
 import { PartitionRouter } from '../routing/partition-router.js';
-import { limitFault } from '../routing/publish-limits.js';
 import { type Partition, type ProducerClient, RoutedProducer } from '../routing/routed-producer.js';
 import type { Opening } from '../routing/routes.js';
 import type { Ending } from '../routing/topic-owner.js';
@@ -133,19 +124,13 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
 
   #publishOne(message: PublishRequest, nowMs: number): PublishRefusal | undefined {
     const partition = this.#producer.partition(this.#router?.route(message.partitionKey, this.#producer.partitionsCount) ?? 0);
-    const fault = this.#faultOf(message, partition);
+    const fault = this.#faultOf(message);
     if (fault !== undefined) return fault;
     this.#complete(message, partition, undefined, nowMs);
     const entry = this.#encode(message, partition);
-    const refusal = metadataTooLarge(entry, message);
-    if (refusal === undefined)
-      partition.producer.publish(
-        entry,
-        message.transaction === undefined ? message : factsIn(entry),
-        message.context,
-        entry.length + (message.context?.length ?? 0),
-      );
-    return refusal;
+    const facts = message.transaction === undefined ? message : factsIn(entry);
+    partition.producer.publish(entry, facts, message.context, entry.length + (message.context?.length ?? 0));
+    return undefined;
   }
 
   /** False, with nothing published, unless all messages are new and fit into one entry. */
@@ -156,8 +141,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     if (index === undefined) return false;
     const partition = this.#producer.partition(index);
     const { producer } = partition;
-    const fits = list.largestSize <= producer.payloadBytesMax && plainBatchBytesMax(list) <= this.#batchBytesMax(partition);
-    if (!fits || producer.isDuplicate(sequenceId)) return false;
+    if (plainBatchBytesMax(list) > this.#batchBytesMax(partition) || producer.isDuplicate(sequenceId)) return false;
     const { producerName } = producer;
     const publishTimeMs = clock.wallMs();
     const messagesInBatch = list.sizes.length;
@@ -204,7 +188,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     const { producer } = partition;
     const nowMs = clock.wallMs();
     const taken = share.filter((message) => {
-      const refusal = this.#faultOf(message, partition);
+      const refusal = this.#faultOf(message);
       if (refusal === undefined) this.#complete(message, partition, message.ownSequenceId, nowMs);
       else answer.refuse(message.place, refusal);
       return refusal === undefined;
@@ -224,14 +208,11 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     const first = messages[0] as PublishRequest;
     const isBatch = messages.length > 1;
     const entry = isBatch ? withTransaction(encodeSharedBatch(first.producerName, messages), first) : this.#encode(first, partition);
-    const refusal = isBatch ? undefined : metadataTooLarge(entry, first);
-    if (refusal !== undefined) {
-      answer.refuse(first.place, refusal);
-      return;
-    }
-    const { producerName, sequenceId, publishTimeMs, partitionKey } = first;
+    const { producerName, sequenceId, publishTimeMs, partitionKey, schemaVersion } = first;
     const highestSequenceId = messages.at(-1)?.sequenceId;
-    const facts = isBatch ? { producerName, sequenceId, highestSequenceId, publishTimeMs, partitionKey, messagesInBatch: messages.length } : first;
+    const facts = isBatch
+      ? { producerName, sequenceId, highestSequenceId, publishTimeMs, partitionKey, schemaVersion, messagesInBatch: messages.length }
+      : first;
     partition.producer.publish(
       entry,
       first.transaction === undefined ? facts : factsIn(entry),
@@ -245,6 +226,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     message.producerName = partition.producer.producerName;
     message.sequenceId = partition.nextSequenceId(ownSequenceId);
     message.publishTimeMs = nowMs;
+    message.encryptionKeys = this.#options.parameters.encryptionKeys;
     message.schemaVersion ??= this.#options.parameters.schemaVersion;
   }
 
@@ -253,11 +235,12 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     return withTransaction(encryptionKeys === undefined ? encoder.encodeShared(message) : encryptedEntry(message, encryptionKeys), message);
   }
 
-  #faultOf(message: PublishRequest, { producer }: Partition<Echo>): PublishRefusal | undefined {
-    const { context, payload, deliverAtMs } = message;
-    const { limits, clock, parameters } = this.#options;
-    const bounds = { payloadBytesMax: Math.min(limits.messageBytesMax, producer.payloadBytesMax), delayMaxMs: producer.delayMaxMs };
-    const error = limitFault(bounds, payload.length, deliverAtMs, clock) ?? this.#unsupported(message);
+  /** Why this broker cannot encode or forward the message. The topic checks it against its policies. */
+  #faultOf(message: PublishRequest): PublishRefusal | undefined {
+    const { context, payload } = message;
+    const { limits, parameters } = this.#options;
+    const error =
+      payload.length > limits.messageBytesMax ? topicErrors.TOO_LARGE(payload.length, limits.messageBytesMax) : this.#unsupported(message);
     if (error !== undefined) return { code: 8, text: error.message, context };
     const fault = parameters.encryptionKeys === undefined ? undefined : encryptionFault(message);
     return fault === undefined ? undefined : { code: 7, text: fault, context };
@@ -287,11 +270,6 @@ function numberAll(list: readonly ListedMessage[]): void {
 function frameTooLarge({ bytes, end, isText }: TooLargeMessage, { messageBytesMax }: WebSocketLimits): { refusal: PublishRefusal; isList: boolean } {
   const text = topicErrors.FRAME_TOO_LARGE(bytes, messageBytesMax).message;
   return { refusal: { code: 8, text, context: contextAtEnd(end) }, isList: !isText || end.toString('latin1').trimEnd().endsWith(']') };
-}
-
-function metadataTooLarge(entry: Uint8Array, { payload, context }: PublishRequest): PublishRefusal | undefined {
-  if (entry.length - payload.length <= messageMetadataBytesMax) return undefined;
-  return { code: 8, text: topicErrors.METADATA_TOO_LARGE(messageMetadataBytesMax).message, context };
 }
 
 function withTransaction(entry: Buffer, { transaction }: PublishRequest): Buffer {

@@ -13,6 +13,7 @@ import {
 } from '@daybook/proto';
 import { schemaVersionBytes } from '../contract/schemas.js';
 import type { AccessMode, Flow, InitialPosition, KeyRange, SubscribeOptions, SubscriptionType } from '../contract/topic.js';
+import { defaultDeadLetterTopic } from '../dead-letters/letter-format.js';
 import { readEncryptionKeys } from '../front-end/encryption.js';
 import { Refused } from '../front-end/error-mapping.js';
 import { parseMessageId } from '../front-end/message-id-text.js';
@@ -248,7 +249,7 @@ function deadLetters(query: Query, { topic, subscription }: Source): ConsumerPar
   if (!query.has('maxRedeliverCount') && asked === undefined) return undefined;
   const maxRedeliverCount = int(query, 'maxRedeliverCount', 0);
   if (maxRedeliverCount <= 0) throw new InvalidParameter('MaxRedeliverCount must be > 0.');
-  const name = asked ?? defaultDeadLetterTopic({ topic, subscription });
+  const name = asked ?? defaultDeadLetterTopic(topic, subscription);
   try {
     const target = parseTopicName(name);
     checkNewTopicName(target);
@@ -258,10 +259,6 @@ function deadLetters(query: Query, { topic, subscription }: Source): ConsumerPar
     if (!protoErrors.TOPIC_NAME_INVALID.is(error)) throw error;
   }
   throw new InvalidParameter(`dead letters cannot go to ${name.slice(0, 200)}: name another persistent topic as deadLetterTopic`);
-}
-
-export function defaultDeadLetterTopic({ topic, subscription }: Source): string {
-  return `${partitionedTopicOf(topic).full}-${subscription}-DLQ`;
 }
 
 /**

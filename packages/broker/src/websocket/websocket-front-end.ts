@@ -16,7 +16,6 @@ import { type EarlierSessions, type Turn, turnOf } from '../front-end/earlier-se
 import { Refused, statusOf } from '../front-end/error-mapping.js';
 import { clientOf, type Forwarder, forwardedHeader, onceMoreWithoutOwner } from '../front-end/forward.js';
 import { directoryErrors } from '../policies/errors.js';
-import { isSystemTopic } from '../policies/names.js';
 import { PeerOwner } from '../routing/peers/peer-owner.js';
 import type { Peers } from '../routing/peers/peers.js';
 import type { TopicOwner } from '../routing/topic-owner.js';
@@ -31,7 +30,7 @@ import type { WebSocketLimits } from './limits.js';
 import { ProducerSocket } from './producer-socket.js';
 import type { SessionParts } from './session-parts.js';
 import { InvalidParameter, parseSessionRequest, type SessionRequest } from './session-request.js';
-import { sessionRules } from './session-rules.js';
+import { type SessionRule, sessionRules } from './session-rules.js';
 import { type SessionHandler, type SessionHost, SessionSocket } from './session-socket.js';
 import { TransactionSocket, transactionsPath } from './transaction-socket.js';
 
@@ -55,7 +54,7 @@ interface Admitted {
   readonly head: Buffer;
   readonly asked: SessionRequest;
   readonly identity: Identity;
-  readonly rules: ReturnType<typeof sessionRules>;
+  readonly rules: readonly SessionRule[];
   readonly turn: Turn | undefined;
   /** Its sockets to brokers of an older release. */
   legacySockets?: Set<LegacySocket>;
@@ -123,10 +122,12 @@ export class WebSocketFrontEnd implements SessionHost {
     if (withoutQuery(request.url) === transactionsPath)
       return this.#acceptTransactions({ request, socket, head, identity, rules: [], turn: undefined });
     const asked = parseSessionRequest(request.url ?? '');
-    const rules = sessionRules(asked, { isFromBroker: await gate.isBroker(credentialsOf(request).brokerToken) });
+    const rules = await sessionRules(this.#options.broker, asked, {
+      identity,
+      isFromBroker: await gate.isBroker(credentialsOf(request).brokerToken),
+    });
     await this.#check(rules, identity);
     const { topic } = asked;
-    if (asked.kind === 'producer' && isSystemTopic(topic)) throw new Refused(403, `${topic.full} is a system topic: clients cannot publish to it`);
     if (topic.partition !== undefined && !(await this.#options.broker.topics.exists(topic))) {
       throw new Refused(404, `${failedTo(asked.kind)}Topic ${topic.full} not found: there is no such partition`);
     }

@@ -1,6 +1,4 @@
 import { decodeMessage, type EntryId, type LedgerId, type StoredMessage } from '@daybook/proto';
-import type { Clock } from '@daybook/runtime';
-import { limitFault } from '../publish-limits.js';
 import { type ProducerClient, RoutedProducer } from '../routed-producer.js';
 import type { Opening, RoutesOptions } from '../routes.js';
 import type { Ending, ProducerRequest } from '../topic-owner.js';
@@ -12,7 +10,6 @@ import type { ServedChannel, ServedSession } from './served-channel.js';
 export class ServedProducer implements ServedSession, ProducerClient<number> {
   needsOrder = false;
   readonly #channel: ServedChannel;
-  readonly #clock: Clock;
   readonly #producer: RoutedProducer<number>;
   readonly #outcomes = new FrameBatch<Outcome>((outcomes) => this.#report(outcomes));
   /** Bounded by the sender's window. */
@@ -32,7 +29,6 @@ export class ServedProducer implements ServedSession, ProducerClient<number> {
 
   constructor(options: RoutesOptions, request: ProducerRequest, channel: ServedChannel) {
     this.#channel = channel;
-    this.#clock = options.clock;
     this.#producer = new RoutedProducer(options, request, this);
   }
 
@@ -81,21 +77,14 @@ export class ServedProducer implements ServedSession, ProducerClient<number> {
 
   #publishNext(): void {
     const { entry, message } = this.#waiting.shift()!;
-    const { metadata, payload } = message;
-    const { producer } = this.#producer.partition(0);
-    const serial = this.#nextSerial++;
-    // The sender keeps batches within the limit that was last reported.
-    const fault = metadata.messagesInBatch === undefined ? limitFault(producer, payload.length, metadata.deliverAtMs, this.#clock) : undefined;
-    if (fault === undefined) producer.publish(entry, metadata, serial, entry.length);
-    else this.failed(serial, fault);
+    this.#producer.partition(0).producer.publish(entry, message.metadata, this.#nextSerial++, entry.length);
   }
 
   #report(outcomes: readonly Outcome[]): void {
     this.#channel.send('published', { outcomes, isBlocked: this.#isBlocked, payloadBytesMax: this.#payloadBytesMax });
   }
 
-  /** JSON has no infinity. */
   get #payloadBytesMax(): number {
-    return this.#producer.isAttached ? Math.min(this.#producer.partition(0).producer.payloadBytesMax, Number.MAX_SAFE_INTEGER) : 0;
+    return this.#producer.isAttached ? this.#producer.partition(0).producer.batchBytesMax : 0;
   }
 }

@@ -1,0 +1,11 @@
+import { bytesBeforePayload, exceedsPropertiesCount, messageMetadataBytesMax } from '@daybook/proto';
+import { topicErrors } from './errors.js';
+
+/** Properties may fill the message size, but each one costs time and memory wherever the message is decoded. */
+export const messagePropertiesMax = 50_000;
+
+/** The error for a message that would be too costly to decode. Call it before decoding a client's bytes. Throws `PROTO_MESSAGE_MALFORMED`. */
+export function propertiesCountFault(entry: Uint8Array): Error | undefined {
+  if (bytesBeforePayload(entry) <= messageMetadataBytesMax || !exceedsPropertiesCount(entry, messagePropertiesMax)) return undefined;
+  return topicErrors.MESSAGE_INVALID(`it has more than ${messagePropertiesMax} properties or other metadata fields`);
+}
