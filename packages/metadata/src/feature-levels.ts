@@ -24,7 +24,6 @@ export const featureLevels = {
   offload: 3,
   // Unreleased.
   brokerEntryMetadata: 4,
-  largeProperties: 4,
   sharedTopicPolicies: 4,
 } as const;
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"strings"
 	"time"
 
 	"github.com/apache/pulsar-client-go/pulsar"
@@ -93,6 +94,20 @@ var tests = map[string]func(topic string){
 		same(transaction.Commit(ctx), nil)
 		consumer.Close()
 		expect(subscribe(topic, options), "d")
+	},
+	"a refused message": func(topic string) {
+		consumer := subscribe(topic, pulsar.ConsumerOptions{})
+		producer := must(client.CreateProducer(pulsar.ProducerOptions{Topic: topic, DisableBatching: true}))
+		properties := map[string]string{}
+		for index := range 32_769 {
+			properties[fmt.Sprint(index)] = ""
+		}
+		for _, value := range "ab" {
+			_, err := producer.Send(ctx, &pulsar.ProducerMessage{Payload: []byte("x"), Properties: properties})
+			same(err != nil && strings.Contains(err.Error(), "more than 32768 properties"), true)
+			must(producer.Send(ctx, &pulsar.ProducerMessage{Payload: []byte{byte(value)}}))
+		}
+		expect(consumer, "ab")
 	},
 	"reader and seek": func(topic string) {
 		batch(topic, "ab")

@@ -19,7 +19,8 @@ t.test('tokens and passwords → only valid ones connect', async (t) => {
   for (const bad of [{}, by('token', 'x'), by('basic', 'root:pä'), by('basic', 'other:pä:ss'), by('tls', '')]) {
     t.match(await open().connect(bad), { command: { error: 'AuthenticationError' } });
   }
-  t.match(await open().connect({ ...by('basic', 'root:pä:ss'), originalPrincipal: 'a' }), { command: { error: 'AuthorizationError' } });
+  for (const proxied of [{ originalPrincipal: 'a' }, { originalAuthData: 'a' }])
+    t.match(await open().connect({ ...by('basic', 'root:pä:ss'), ...proxied }), { command: { error: 'AuthorizationError' } });
   const headers = { authorization: `Basic ${Buffer.from('root:pä:ss').toString('base64')}` };
   t.equal((await rest(base, 'GET', '/admin/v2/tenants', undefined, { headers })).status, 200);
 });

@@ -139,8 +139,8 @@ export class Connection implements Peer, FrameHandler {
     if (protocolVersion < protocolVersionMin)
       throw new Rejection('UnsupportedVersionError', `Protocol version ${protocolVersionMin} or later is required`);
     const identity = await this.#identify(command);
-    // Ignoring the field would give the client all permissions of the proxy.
-    if (command.originalPrincipal && identity.role !== undefined)
+    // Ignoring these fields would give the client all permissions of the proxy.
+    if ((command.originalPrincipal || command.originalAuthData) && identity.role !== undefined)
       throw new Rejection('AuthorizationError', 'Proxy roles are not supported: connect to a broker');
     this.caller = { role: identity.role, address, clientVersion: command.clientVersion.slice(0, 200).replace(/[^ -~]/g, '?') };
     const onward = isRelayed ? undefined : await openRelay(this.parts, command, identity, this.caller);

@@ -1,8 +1,11 @@
 import { bytesBeforePayload, exceedsPropertiesCount, messageMetadataBytesMax } from '@daybook/proto';
 import { topicErrors } from './errors.js';
 
-/** Properties may fill the message size, but each one costs time and memory wherever the message is decoded. */
-export const messagePropertiesMax = 50_000;
+/**
+ * Properties may fill the message size, but each one costs time and memory wherever the message is decoded. No more than
+ * this fit into 64 KiB, so smaller metadata needs no counting.
+ */
+export const messagePropertiesMax = 32_768;
 
 /** The error for a message that would be too costly to decode. Call it before decoding a client's bytes. Throws `PROTO_MESSAGE_MALFORMED`. */
 export function propertiesCountFault(entry: Uint8Array): Error | undefined {

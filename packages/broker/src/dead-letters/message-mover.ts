@@ -1,6 +1,6 @@
 import type { Position, TopicName } from '@daybook/proto';
 import { comparePositions, decodeMessage, entryId, ledgerId, parseTopicName } from '@daybook/proto';
-import type { Letter, Letterbox, MessageRef, Sender } from '../contract/dead-letters.js';
+import type { DeadLetterPublisher, Letter, MessageRef, Sender } from '../contract/dead-letters.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import { lettersIn, refText } from './letter-format.js';
@@ -16,7 +16,7 @@ export interface Move {
 
 export interface MessageMoverParts {
   readonly sender: Sender;
-  readonly letterbox: Letterbox;
+  readonly letterbox: DeadLetterPublisher;
   readonly log: Pick<ManagedLedger, 'readOne' | 'internalStats'>;
   /** Its properties record the messages in flight. */
   readonly cursor: Cursor;

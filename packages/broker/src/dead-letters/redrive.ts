@@ -3,7 +3,7 @@ import { comparePositions, decodeMessage } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
 import { Backoff } from '@daybook/runtime';
 import type { NamedRecords } from '../contract/broker.js';
-import type { Letter, Letterbox, MessageRef, RedriveRequest, RedriveStatus } from '../contract/dead-letters.js';
+import type { DeadLetterPublisher, Letter, MessageRef, RedriveRequest, RedriveStatus } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
 import type { MessageIds } from '../contract/topic.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
@@ -23,7 +23,7 @@ export interface RedriveParts {
     readonly clock: Clock;
     readonly random: Random;
     readonly logger: Pick<Logger, 'info' | 'warn'>;
-    readonly letterbox: Letterbox;
+    readonly letterbox: DeadLetterPublisher;
     readonly redrives: Pick<NamedRecords, 'set'>;
   };
   readonly name: TopicName;

@@ -70,6 +70,8 @@ export async function onceMoreWithoutOwner<T>(act: () => Promise<T>): Promise<T>
 }
 
 const refusalBytesMax = 64 * 1024;
+/** A peeked message has its properties in a header, where escaping can take six bytes for one. */
+const responseHeaderBytesMax = 32 * 1024 * 1024;
 /** Headers that belong to one connection only (RFC 9110 section 7.6.1). */
 const hopHeaders = ['connection', 'keep-alive', 'transfer-encoding', 'te', 'trailer', 'upgrade', 'proxy-connection'];
 
@@ -116,7 +118,14 @@ export class Forwarder {
     }
     if (call.body.length > 0) headers['content-length'] = String(call.body.length);
     return await new Promise((resolve, reject) => {
-      const request = httpRequest({ ...addressOf(brokerId), method: call.method, path: call.url, headers, agent: this.#agent });
+      const request = httpRequest({
+        ...addressOf(brokerId),
+        method: call.method,
+        path: call.url,
+        headers,
+        agent: this.#agent,
+        maxHeaderSize: responseHeaderBytesMax,
+      });
       const giveUp = (status: number, reason: string) => {
         reject(new Refused(status, reason));
         request.destroy();

@@ -196,7 +196,7 @@ const messageRules: Record<string, MessageRule> = {
   },
   'the number of properties': {
     refused: { properties: manyProperties(messagePropertiesMax + 1) },
-    error: /more than 50000 properties/,
+    error: /more than 32768 properties/,
     accepted: { properties: manyProperties(messagePropertiesMax) },
     // The broker's own properties must not make an accepted message invalid.
     cannotRefuse: /dead letters|redrive/,

@@ -77,7 +77,7 @@ t.test('lists: a frame that is no list of messages → refused as a whole, with 
     // Each would take a tenth of a second to read, or more.
     ...['[', '{},', '1,', '"",', '{"a":'].map((part): [Buffer, RegExp] => [
       list(`[{"size":0,"x":[${part.repeat(200_000)}`),
-      /limited to 51000 values/,
+      /limited to 40000 values/,
     ]),
     [Buffer.concat([Buffer.from([0, 0, 0, 1]), Buffer.from([0xff])]), /UTF-8/],
   ];

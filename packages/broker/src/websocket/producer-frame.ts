@@ -1,5 +1,4 @@
 import { JsonSyntaxError, type LiteralJson, messageMetadataBytesMax, NumberText, parseLiteralJson, unescapedText } from '@daybook/proto';
-import { messagePropertiesMax } from '../contract/message-limits.js';
 import { smallMessageBytes } from '../contract/message-memory.js';
 import { schemaVersionBytes } from '../contract/schemas.js';
 import { PublishRequest } from '../front-end/entry-codec.js';
@@ -123,8 +122,8 @@ export function contextAtEnd(frame: Buffer): string | undefined {
   return /,"context":"([^"\\]*)"\}$/.exec(frame.toString('utf8', Math.max(0, frame.length - 1024)))?.[1];
 }
 
-/** The JSON values of one frame: the most properties of a message, and its other members. */
-export const frameValuesMax = messagePropertiesMax + 1000;
+/** The JSON values of one frame. A message with the most properties fits. */
+export const frameValuesMax = 40_000;
 const largeFrameBytes = 1024 * 1024;
 /** A payload fills a frame if no more than this is left. */
 const restBytesMax = 4 * messageMetadataBytesMax;

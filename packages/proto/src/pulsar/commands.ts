@@ -89,6 +89,7 @@ export const commandTable = {
       authMethodName: [5, 'string'],
       proxyToBrokerUrl: [6, 'string'],
       originalPrincipal: [7, 'string'],
+      originalAuthData: [8, 'string'],
       featureFlags: [10, featureFlags],
     },
   ],

@@ -87,5 +87,18 @@ export function messageAnswer(found: ReadEntry | undefined, missing: string): An
 
 /** Headers take nothing else; the escapes are those of JSON. */
 function ascii(text: string): string {
-  return text.replace(/[^\x20-\x7e]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  if (!/[^\x20-\x7e]/.test(text)) return text;
+  // Properties can have megabytes, and a callback per character would hold the event loop.
+  const out = Buffer.allocUnsafe(6 * text.length);
+  let end = 0;
+  for (let i = 0; i < text.length; i++) {
+    const code = text.charCodeAt(i);
+    if (code >= 0x20 && code <= 0x7e) out[end++] = code;
+    else {
+      out[end++] = 0x5c;
+      out[end++] = 0x75;
+      for (let shift = 12; shift >= 0; shift -= 4) out[end++] = '0123456789abcdef'.charCodeAt((code >> shift) & 15);
+    }
+  }
+  return out.toString('latin1', 0, end);
 }

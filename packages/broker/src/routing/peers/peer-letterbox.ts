@@ -1,12 +1,12 @@
 import { decodeMessage, encodeMessage, parseTopicName } from '@daybook/proto';
-import type { Letterbox } from '../../contract/dead-letters.js';
+import type { DeadLetterPublisher } from '../../contract/dead-letters.js';
 import type { Handlers } from './peer-messages.js';
 import type { Peers } from './peers.js';
 
 const timeoutMs = 30_000;
 
 /** The letterbox of another broker. Messages travel in their stored form, so no metadata is lost. */
-export function peerLetterbox(peers: Peers, brokerId: string): Letterbox {
+export function peerLetterbox(peers: Peers, brokerId: string): DeadLetterPublisher {
   return {
     async arrived({ full: topic }, sender, wanted) {
       return new Set(await peers.call(brokerId, 'findLetters', { topic, sender, wanted: [...wanted] }, { timeoutMs }));
@@ -20,7 +20,7 @@ export function peerLetterbox(peers: Peers, brokerId: string): Letterbox {
 }
 
 /** The other end of {@link peerLetterbox}. */
-export function letterboxService(letterbox: Letterbox): Handlers {
+export function letterboxService(letterbox: DeadLetterPublisher): Handlers {
   return {
     findLetters: async ({ topic, sender, wanted }) => [...(await letterbox.arrived(parseTopicName(topic), sender, new Set(wanted)))],
     storeLetters({ topic, sender, positions }, entries) {
