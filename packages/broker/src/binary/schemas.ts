@@ -4,14 +4,16 @@ import type { BrokerApi } from '../contract/broker.js';
 import type { Schema } from '../contract/schemas.js';
 import { schemaVersionBytes } from '../contract/schemas.js';
 import type { Topic } from '../contract/topic.js';
+import { hasDeadLetterName } from '../dead-letters/letter-format.js';
 import { schemaStrategy } from '../policies/schema-strategy.js';
-import { partsOf } from '../schemas/compatibility.js';
+import { partsOf, readerObjection } from '../schemas/compatibility.js';
 import { schemaErrors } from '../schemas/errors.js';
 import type { Peer } from './peer.js';
 import { authorized, ownTopic, recordOf } from './peer.js';
 import { Rejection } from './server-errors.js';
 
 const noVersion = new Uint8Array(0);
+const plainBytes: Schema = { type: 'NONE', data: '', properties: {} };
 const withDefinition: ReadonlySet<string> = new Set(['AVRO', 'JSON', 'PROTOBUF', 'PROTOBUF_NATIVE']);
 
 /** Undefined for plain bytes, and for a consumer that takes any schema. */
@@ -46,14 +48,24 @@ function wireForm(name: TopicName, schema: Schema): WireSchema {
   };
 }
 
-/** Returns the version of a producer's schema, which is added if the policies allow that; empty without a schema. */
-export async function registerSchema(
-  { schemas, directory }: BrokerApi,
-  { name, policies }: Topic,
-  wire: WireSchema | undefined,
-): Promise<Uint8Array> {
+/**
+ * Returns the version of a producer's schema, which is added if the policies allow that; empty without a schema. The Go
+ * client names plain bytes as a schema, and needs a version to look up for them unless the topic has a real schema.
+ */
+export async function registerSchema(broker: BrokerApi, topic: Topic, wire: WireSchema | undefined): Promise<Uint8Array> {
   const schema = storedForm(wire);
-  if (schema === undefined) return noVersion;
+  if (schema !== undefined) return register(broker, topic, schema);
+  if (wire === undefined || (wire.type ?? 'NONE') !== 'NONE' || isTyped(await broker.schemas.find(topic.name))) return noVersion;
+  return register(broker, topic, plainBytes).catch((error: unknown) =>
+    schemaErrors.UPDATES_DISABLED.is(error) || schemaErrors.INCOMPATIBLE.is(error) ? noVersion : Promise.reject(error),
+  );
+}
+
+function isTyped(schema: Schema | undefined): boolean {
+  return schema !== undefined && schema.type !== plainBytes.type;
+}
+
+async function register({ schemas, directory }: BrokerApi, { name, policies }: Topic, schema: Schema): Promise<Uint8Array> {
   const namespace = (await directory.namespace(name.namespaceName)) ?? {};
   const version = await (namespace.is_allow_auto_update_schema === false
     ? schemas.versionOf(name, schema)
@@ -66,18 +78,25 @@ export async function registerSchema(
 export async function checkConsumerSchema(broker: BrokerApi, topic: Topic, wire: WireSchema | undefined): Promise<void> {
   const schema = storedForm(wire);
   if (schema === undefined) return;
-  if ((await broker.schemas.find(topic.name)) === undefined) {
-    if (topic.bytesFrom('earliest') === 0) await registerSchema(broker, topic, wire);
+  const strategy = schemaStrategy(topic.policies, (await broker.directory.namespace(topic.name.namespaceName)) ?? {});
+  // Before the schemas are read: a typed producer registers its schema before it publishes.
+  const isEmpty = topic.bytesFrom('earliest') === 0;
+  const versions = await broker.schemas.list(topic.name);
+  if (!isTyped(versions.at(-1))) {
+    if (isEmpty) await register(broker, topic, schema);
+    // Earlier releases stored dead letters without their schema.
+    else if (strategy !== 'ALWAYS_COMPATIBLE' && !hasDeadLetterName(topic.name))
+      throw schemaErrors.INCOMPATIBLE(`${topic.name.full} has messages but no schema: upload their schema, or consume them as bytes`);
     return;
   }
-  const strategy = schemaStrategy(topic.policies, (await broker.directory.namespace(topic.name.namespaceName)) ?? {});
-  const reading = strategy === 'FULL_TRANSITIVE' || strategy === 'BACKWARD_TRANSITIVE' ? 'BACKWARD_TRANSITIVE' : 'BACKWARD';
-  const objection = await broker.schemas.objection(topic.name, schema, strategy.startsWith('ALWAYS') ? strategy : reading);
+  const objection = await readerObjection(schema, versions, strategy);
   if (objection !== undefined) throw schemaErrors.INCOMPATIBLE(objection);
 }
 
 export async function getSchema(peer: Peer, { requestId, topic, schemaVersion }: Command<'GET_SCHEMA'>): Promise<void> {
   const { topic: name } = await authorized(peer, 'topic user', topic);
+  // The Go client asks for the empty version that a producer of plain bytes was given.
+  if (schemaVersion?.length === 0) return peer.send('GET_SCHEMA_RESPONSE', { requestId, schema: wireForm(name, plainBytes), schemaVersion });
   if (schemaVersion !== undefined && schemaVersion.length !== 8) throw new Rejection('IncompatibleSchema', 'A schema version has 8 bytes');
   const version = schemaVersion === undefined ? -1 : Number(Buffer.from(schemaVersion).readBigInt64BE());
   const found = await peer.parts.broker.schemas.find(name, version < 0 ? undefined : version);
@@ -87,5 +106,9 @@ export async function getSchema(peer: Peer, { requestId, topic, schemaVersion }:
 
 export async function getOrCreateSchema(peer: Peer, { requestId, topic, schema }: Command<'GET_OR_CREATE_SCHEMA'>): Promise<void> {
   const loaded = await ownTopic(peer, (await authorized(peer, 'producer', topic)).topic, false);
-  peer.send('GET_OR_CREATE_SCHEMA_RESPONSE', { requestId, schemaVersion: await registerSchema(peer.parts.broker, loaded, schema) });
+  const stored = storedForm(schema);
+  peer.send('GET_OR_CREATE_SCHEMA_RESPONSE', {
+    requestId,
+    schemaVersion: stored === undefined ? noVersion : await register(peer.parts.broker, loaded, stored),
+  });
 }

@@ -71,7 +71,7 @@ t.test('schemas: what defines nothing is refused, in words', async (t) => {
 
 t.test('schemas: unions of 1,500 records → compared', async (t) => {
   const union = (count: number): Schema => {
-    const types = Array.from({ length: count }, (_, index) => `{"type":"record","name":"R${index}","fields":[${a}]}`);
+    const types = Array.from({ length: count }, (_, index) => `{"type":"record","name":"R${index}","fields":[{"name":"f${index}","type":"int"}]}`);
     return record(`{"name":"x","type":[${types}]}`);
   };
   t.equal(await objectionTo(union(1500), [union(1499)], 'BACKWARD'), undefined);
@@ -86,4 +86,29 @@ t.test('schemas: key-value pairs are equivalent by the types and definitions of 
   });
   const versions = [pair('STRING', '9007199254740993'), pair('INT32', '9007199254740992'), pair('INT32', '9007199254740993')];
   t.equal(findEquivalent(versions, pair('INT32', '9007199254740993,"doc":"d"')), versions[2]);
+});
+
+t.test('schemas: type JSON takes a JSON Schema, whose versions share their id', async (t) => {
+  const json = (id: string): Schema => ({ type: 'JSON', data: `{"type":"object","id":"${id}"}`, properties: {} });
+  await checkSchema(json('a'));
+  await t.rejects(checkSchema({ ...json('a'), type: 'AVRO' }), { code: schemaErrors.INVALID.code });
+  t.match(await objectionTo(json('b'), [json('a')], 'FULL'), /different ids/);
+  t.equal(await objectionTo(record(a, { type: 'JSON' }), [json('a')], 'FULL'), undefined);
+});
+
+t.test('schemas: protobuf descriptors must define the root message', async (t) => {
+  const sized = (field: number, ...parts: (string | Buffer)[]): Buffer => {
+    const bytes = Buffer.concat(parts.map((part) => Buffer.from(part)));
+    return Buffer.concat([Buffer.from([field * 8 + 2, bytes.length]), bytes]);
+  };
+  const set = sized(1, sized(1, 'shop.proto'), sized(2, 'my.shop'), sized(4, sized(1, 'Order'), sized(3, sized(1, 'Line'))));
+  const check = (rootMessageTypeName: string, bytes = set, rootFileDescriptorName = 'shop.proto'): Promise<void> => {
+    const data = JSON.stringify({ fileDescriptorSet: bytes.toString('base64'), rootMessageTypeName, rootFileDescriptorName });
+    return checkSchema({ type: 'PROTOBUF_NATIVE', data, properties: {} });
+  };
+  await check('my.shop.Order');
+  await check('my.shop.Order.Line');
+  await t.rejects(check('my.shop.Line'), /no message my.shop.Line in shop.proto/);
+  await t.rejects(check('my.shop.Order', set, 'other.proto'), /no message/);
+  await t.rejects(check('my.shop.Order', set.subarray(0, 9)), /not a serialized FileDescriptorSet/);
 });

@@ -4,6 +4,7 @@ import { canonicalForm } from './avro/canonical-form.js';
 import { parseAvro } from './avro/definition.js';
 import { readingProblem } from './avro/resolution.js';
 import { schemaErrors } from './errors.js';
+import { definesMessage } from './protobuf-descriptors.js';
 import { canonicalJson, schemaJsonLimits, withoutComments } from './schema-json.js';
 
 /** Described in Avro's language, also where messages are JSON or protobuf. */
@@ -21,11 +22,11 @@ export async function checkSchema(schema: Schema): Promise<void> {
   if (plain.has(type)) {
     if (data !== '') throw schemaErrors.INVALID(`${type} needs no definition: leave it empty`);
   } else if (withAvro.has(type)) {
-    parseAvro(data);
+    if (jsonSchemaIn(schema) === undefined) parseAvro(data);
   } else if (type === 'KEY_VALUE') {
     for (const part of Object.values(partsOf(schema))) await checkSchema(part);
   } else if (type === 'PROTOBUF_NATIVE') {
-    rootMessageOf(schema);
+    checkDescriptors(schema);
   } else {
     throw schemaErrors.INVALID(`type must be one of ${schemaTypes.join(', ')}`);
   }
@@ -41,7 +42,7 @@ export function findEquivalent<Version extends Schema>(versions: readonly Versio
 function identityOf(schema: Schema): string {
   const { type, data, properties } = schema;
   try {
-    if (withAvro.has(type)) return canonicalForm(parseAvro(data));
+    if (withAvro.has(type) && jsonSchemaIn(schema) === undefined) return canonicalForm(parseAvro(data));
     if (type !== 'KEY_VALUE') return data && canonicalJson(parseLiteralJson(data));
     const { key, value } = partsOf(schema);
     return JSON.stringify([properties['kv.encoding.type'] ?? 'INLINE', key.type, identityOf(key), value.type, identityOf(value)]);
@@ -52,7 +53,9 @@ function identityOf(schema: Schema): string {
 }
 
 /** Why a schema must not follow those that are there, the oldest first; undefined when it may. */
-export async function objectionTo(schema: Schema, earlier: readonly Schema[], strategy: SchemaStrategy): Promise<string | undefined> {
+export async function objectionTo(schema: Schema, versions: readonly Schema[], strategy: SchemaStrategy): Promise<string | undefined> {
+  // A producer of plain bytes registers NONE, which promises nothing.
+  const earlier = versions.filter(({ type }) => type !== 'NONE');
   if (strategy === 'ALWAYS_COMPATIBLE' || earlier.length === 0) return undefined;
   if (strategy === 'ALWAYS_INCOMPATIBLE') return 'this topic accepts no schema changes (ALWAYS_INCOMPATIBLE)';
   const [direction, isTransitive] = strategy.split('_') as ['BACKWARD' | 'FORWARD' | 'FULL', string?];
@@ -65,9 +68,24 @@ export async function objectionTo(schema: Schema, earlier: readonly Schema[], st
   return undefined;
 }
 
+/** Why a consumer with this schema cannot read a topic with these versions; undefined when it can. */
+export async function readerObjection(schema: Schema, versions: readonly Schema[], strategy: SchemaStrategy): Promise<string | undefined> {
+  const known = findEquivalent(versions, schema);
+  if (known === undefined) await checkSchema(schema);
+  if (strategy.startsWith('ALWAYS')) return known === undefined ? objectionTo(schema, versions, strategy) : undefined;
+  const isTransitive = strategy === 'FULL_TRANSITIVE' || strategy === 'BACKWARD_TRANSITIVE';
+  return known !== undefined && known === versions.at(-1)
+    ? undefined
+    : objectionTo(schema, versions, isTransitive ? 'BACKWARD_TRANSITIVE' : 'BACKWARD');
+}
+
 async function problemOf({ reader, writer }: { reader: Schema; writer: Schema }): Promise<string | undefined> {
   const { type } = reader;
   if (type !== writer.type) return `${writer.type} cannot be read as ${type}`;
+  const [readJson, writtenJson] = [jsonSchemaIn(reader), jsonSchemaIn(writer)];
+  if (readJson && writtenJson) return readJson.id === writtenJson.id ? undefined : 'the JSON Schemas have different ids';
+  // As in Pulsar, a topic may change between the two forms.
+  if (readJson || writtenJson) return undefined;
   if (withAvro.has(type)) return readingProblem({ reader: parseAvro(reader.data), writer: parseAvro(writer.data) });
   if (type === 'PROTOBUF_NATIVE') {
     const [read, written] = [rootMessageOf(reader), rootMessageOf(writer)];
@@ -84,13 +102,36 @@ export function partsOf({ data, properties }: Schema): Readonly<Record<'key' | '
   const part = (name: 'key' | 'value'): Schema => {
     const definition = both[name] ?? '';
     const isText = typeof definition === 'string';
-    return {
-      type: properties[`${name}.schema.type`] ?? (isText ? 'STRING' : 'JSON'),
-      data: isText ? definition : stringifyJson(definition),
-      properties: {},
-    };
+    const type = properties[`${name}.schema.type`] ?? (isText ? 'STRING' : 'JSON');
+    // A text is either a whole definition in quotes or the Avro definition of a primitive type, such as "string".
+    const isQuoted = isText && !(withAvro.has(type) && /^\w+$/.test(definition));
+    return { type, data: isQuoted ? definition : stringifyJson(definition), properties: {} };
   };
   return { key: part('key'), value: part('value') };
+}
+
+/** Early Pulsar clients describe JSON messages in JSON Schema. Undefined for an Avro definition. */
+function jsonSchemaIn({ type, data }: Schema): { readonly id?: unknown } | undefined {
+  if (type !== 'JSON') return undefined;
+  try {
+    const root = objectIn(data, 'a JSON Schema');
+    return ['object', 'number', 'integer', 'any'].includes(root.type as string) ? root : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function checkDescriptors(schema: Schema): void {
+  const fullName = rootMessageOf(schema);
+  const { fileDescriptorSet, rootFileDescriptorName: fileName } = objectIn(schema.data, 'descriptors');
+  if (typeof fileDescriptorSet !== 'string' || typeof fileName !== 'string')
+    throw schemaErrors.INVALID('fileDescriptorSet or rootFileDescriptorName is missing');
+  try {
+    if (definesMessage(Buffer.from(fileDescriptorSet, 'base64'), { fileName, fullName })) return;
+  } catch (cause) {
+    throw schemaErrors.INVALID('fileDescriptorSet is not a serialized FileDescriptorSet in base64', { cause });
+  }
+  throw schemaErrors.INVALID(`fileDescriptorSet has no message ${fullName.slice(0, 100)} in ${fileName.slice(0, 100)}`);
 }
 
 function rootMessageOf({ data }: Schema): string {

@@ -37,12 +37,13 @@ export class StoredSchemas implements Schemas {
   }
 
   async add(topic: TopicName, schema: Schema, strategy: SchemaStrategy): Promise<number> {
-    await checkSchema(schema);
     for (;;) {
       const next = ((await this.#numbers(topic)).at(-1) ?? -1) + 1;
       const current = await this.#current(topic);
       const known = findEquivalent(current, schema);
+      // A version that an earlier release accepted stays usable.
       if (known !== undefined) return known.version;
+      await checkSchema(schema);
       const objection = await objectionTo(schema, current, strategy);
       if (objection !== undefined) throw schemaErrors.INCOMPATIBLE(objection);
       if (await this.#write(topic, next, { ...schema, timestamp: this.#clock.wallMs() })) return next;
@@ -50,9 +51,10 @@ export class StoredSchemas implements Schemas {
   }
 
   async objection(topic: TopicName, schema: Schema, strategy: SchemaStrategy): Promise<string | undefined> {
-    await checkSchema(schema);
     const current = await this.#current(topic);
-    return findEquivalent(current, schema) !== undefined ? undefined : objectionTo(schema, current, strategy);
+    if (findEquivalent(current, schema) !== undefined) return undefined;
+    await checkSchema(schema);
+    return objectionTo(schema, current, strategy);
   }
 
   async versionOf(topic: TopicName, schema: Schema): Promise<number | undefined> {

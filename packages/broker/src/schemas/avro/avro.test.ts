@@ -27,7 +27,6 @@ const samples: readonly (readonly [definition: string, value: string])[] = [
   ['{"type":"fixed","name":"F","size":2}', '"ab"'],
   ['{"type":"fixed","name":"F","size":1}', '"a"'],
   ['{"type":"enum","name":"E","symbols":["A","B"]}', '"B"'],
-  ['{"type":"enum","name":"E","symbols":["A"]}', '"A"'],
   ['{"type":"enum","name":"G","aliases":["E"],"symbols":["A"],"default":"A"}', '"A"'],
   [record(''), '{"extra":1}'],
   [field('"int"', ',"default":7'), '{}'],
@@ -51,6 +50,55 @@ t.test('Avro: encodings and resolution agree with an independent implementation'
       readable,
       reader,
     );
+  }
+});
+
+const named = (kind: string, name: string, more: string): string => `{"type":"${kind}","name":"${name}",${more}}`;
+const symbols = (name: string, list = '"A","B"', aliases = ''): string => named('enum', name, `"symbols":[${list}],"aliases":[${aliases}]`);
+const holding = (name: string, member: string): string => named('record', name, `"fields":[${member}]`);
+const x = '{"name":"x","type":"int"}';
+const renamedX = '{"name":"z","aliases":["x"],"type":"int"}';
+
+t.test("Avro: a changed type is readable exactly where Pulsar 4.0.8's check says so", async (t) => {
+  for (const [writer, reader, isReadable] of [
+    [symbols('a.E'), symbols('a.E', '"A"'), true],
+    [symbols('a.E'), symbols('b.E'), true],
+    [symbols('a.E'), symbols('a.F'), false],
+    [symbols('a.E'), symbols('a.F', undefined, '"E"'), true],
+    [symbols('a.E'), symbols('b.F', undefined, '"E"'), false],
+    [symbols('a.E'), symbols('b.F', undefined, '"a.E"'), true],
+    [symbols('a.E'), `["null",${symbols('b.E')}]`, false],
+    [`["null",${symbols('a.E')}]`, `["null",${symbols('b.E')}]`, true],
+    [`["null",${symbols('b.E')}]`, `["null",${symbols('a.E', '"A"')}]`, false],
+    [named('fixed', 'b.X', '"size":2'), named('fixed', 'a.Y', '"size":2,"aliases":["X"]'), false],
+    [holding('a.P', x), `["null",${holding('a.Q', x)}]`, true],
+    [holding('a.P', x), `[${holding('b.P', '{"name":"x","type":"string"}')},${holding('c.P', x)}]`, true],
+    [holding('a.P', x), holding('a.P', renamedX), true],
+    [holding('a.Q', x), holding('a.P', renamedX), false],
+  ] as const) {
+    const problem = readingProblem({ reader: parseAvro(field(reader)), writer: parseAvro(field(writer)) });
+    t.equal(problem === undefined, isReadable, `${writer} as ${reader}: ${problem}`);
+  }
+});
+
+t.test("Avro: a default makes a new field readable exactly where Pulsar 4.0.8's check says so", async (t) => {
+  for (const [type, value, isReadable] of [
+    ['["null","string"]', 'null', true],
+    ['["null","string"]', '"x"', false],
+    ['["int","string"]', '{"int":1}', false],
+    ['"int"', '1.5', true],
+    ['"int"', '"1"', false],
+    ['"double"', '"NaN"', true],
+    [named('fixed', 'X', '"size":2'), '"x"', true],
+    [symbols('E'), '"x"', false],
+    ['{"type":"array","items":"int"}', 'null', true],
+    ['{"type":"array","items":"int"}', '["x"]', false],
+    ['{"type":"map","values":"int"}', '[1]', false],
+    [holding('P', x), '{}', false],
+    [holding('P', x), '{"x":1}', true],
+  ] as const) {
+    const problem = readingProblem({ reader: parseAvro(field(type, `,"default":${value}`)), writer: parseAvro(record('')) });
+    t.equal(problem === undefined, isReadable, `${type} = ${value}: ${problem}`);
   }
 });
 

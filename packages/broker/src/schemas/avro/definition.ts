@@ -137,7 +137,7 @@ function namespaceOf(members: Members, outer: string): string {
   return typeof own === 'string' ? own : outer;
 }
 
-function qualified(name: string, namespace: string): string {
+export function qualified(name: string, namespace: string): string {
   return (name.includes('.') ? name : `${namespace}.${name}`).replace(/^\./, '');
 }
 

@@ -15,12 +15,6 @@ export function encodeAvro(type: AvroType, text: string): Buffer {
   return encoder.result();
 }
 
-/** A definition may have a default that does not fit its field; such a default cannot replace a missing value. */
-export function hasUsableDefault(field: AvroField): boolean {
-  const encoder = new Encoder();
-  return encoder.attempt(() => encoder.defaultOf(field, field.name));
-}
-
 class Mismatch extends Error {}
 
 function mismatch(path: string, expected: string): never {
