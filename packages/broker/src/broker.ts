@@ -229,7 +229,7 @@ class RunningBroker implements Broker {
   #addMetrics(metrics: Metrics): void {
     const { clock, logger, config, tier } = this.#parts;
     addTopicMetrics(metrics, this.topics, clock);
-    addLabelledMetrics(metrics, this.topics, { clock, logger, topicsMax: config.topicMetricsMax });
+    addLabelledMetrics(metrics, this.topics, { clock, logger, topicsMax: config.topicMetricsMax, clusterName: config.clusterName });
     addOffloadMetrics(metrics, this.topics, tier);
   }
 

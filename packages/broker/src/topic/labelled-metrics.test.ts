@@ -36,6 +36,17 @@ t.test('metrics by topic and subscription: counts, backlog and its age; above th
   ]) {
     t.ok(page.includes(line), `${line} in\n${page.join('\n')}`);
   }
+  const pulsarLabels = `cluster="standalone",namespace="public/default",${label}`;
+  const text = (await world.complete(metrics.text())).split('\n');
+  for (const line of [
+    `pulsar_producers_count{${pulsarLabels}} 1`,
+    `pulsar_subscriptions_count{${pulsarLabels}} 2`,
+    `pulsar_subscription_back_log{${pulsarLabels},subscription="idle"} 3`,
+  ]) {
+    t.ok(text.includes(line), line);
+  }
+  const rate = text.find((line) => line.startsWith(`pulsar_rate_in{${pulsarLabels}}`));
+  t.ok(Math.abs(Number(rate?.split(' ').at(-1)) - 3 / 5) < 0.1, `${rate}`);
   const age = page.find((line) => line.startsWith(`daybook_subscription_backlog_age_seconds{${label},subscription="idle"}`));
   t.ok(Math.abs(Number(age?.split(' ').at(-1)) - 5) < 0.5, `${age}`);
   await world.complete(broker.topics.load(topicName('second'), { create: true }));

@@ -12,6 +12,7 @@ interface LabelledMetricsOptions {
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'warn'>;
   readonly topicsMax: number;
+  readonly clusterName: string;
 }
 
 interface Reported {
@@ -52,6 +53,70 @@ export function addLabelledMetrics(metrics: Metrics, topics: ServedTopics, optio
   ofTopic('backlog_messages', 'Messages not acknowledged, over all durable subscriptions.', 'computedGauge', ({ backlog }) => backlog);
   addSubscriptionMetrics(metrics, select);
   addBacklogAges(metrics, select, options.clock);
+  addPulsarMetrics(metrics, select, options);
+}
+
+/** The series of Pulsar's topic dashboard, with Pulsar's names and labels. */
+function addPulsarMetrics(metrics: Metrics, select: Selection, { clock, clusterName: cluster }: LabelledMetricsOptions): void {
+  const labelsOf = (topic: string) => ({ cluster, namespace: topic.split('/', 4).slice(2).join('/'), topic });
+  const ofTopic = (
+    name: string,
+    help: string,
+    measure: (topic: PersistentTopic) => number,
+    ofIdle: (topic: Reported) => number | undefined = () => 0,
+  ): void => {
+    metrics.computedGauge({
+      ...{ name: `pulsar_${name}`, help, labels: ['cluster', 'namespace', 'topic'] },
+      collect: (set) => {
+        for (const one of select().reported) {
+          const value = one.loaded === undefined ? ofIdle(one) : measure(one.loaded);
+          if (value !== undefined) set(value, labelsOf(one.topic));
+        }
+      },
+    });
+  };
+  const ofSubscription = (
+    name: string,
+    help: string,
+    measure: (one: Subscription) => number,
+    ofIdle?: (one: SubscriptionBacklog) => number,
+  ): void => {
+    metrics.computedGauge({
+      ...{ name: `pulsar_subscription_${name}`, help, labels: ['cluster', 'namespace', 'topic', 'subscription'] },
+      collect: (set) => {
+        for (const { topic, loaded, idle } of select().reported) {
+          const labels = labelsOf(topic);
+          for (const one of loaded?.subscriptions.list() ?? []) set(measure(one), { ...labels, subscription: one.name });
+          for (const one of idle) set(ofIdle?.(one) ?? 0, { ...labels, subscription: one.name });
+        }
+      },
+    });
+  };
+  const rateOut = ({ traffic }: Subscription) => traffic.outRate.read(clock.monoMs());
+  ofTopic('rate_in', 'Messages published per second.', ({ inflow }) => inflow.rate.read(clock.monoMs()).countPerSecond);
+  ofTopic('throughput_in', 'Bytes published per second.', ({ inflow }) => inflow.rate.read(clock.monoMs()).bytesPerSecond);
+  ofTopic('producers_count', 'Connected producers.', ({ publishing }) => publishing.producers.count);
+  ofTopic('consumers_count', 'Connected consumers.', ({ subscriptions }) => subscriptions.consumersCount);
+  ofTopic(
+    'subscriptions_count',
+    'Subscriptions.',
+    ({ subscriptions }) => subscriptions.list().length,
+    ({ idle }) => idle.length,
+  );
+  ofTopic(
+    'storage_size',
+    'Bytes of stored messages.',
+    ({ storageBytes }) => storageBytes,
+    () => undefined,
+  );
+  ofSubscription('msg_rate_out', 'Messages delivered per second.', (one) => rateOut(one).countPerSecond);
+  ofSubscription('msg_throughput_out', 'Bytes delivered per second.', (one) => rateOut(one).bytesPerSecond);
+  ofSubscription(
+    'back_log',
+    'Entries not acknowledged; a batch counts once.',
+    ({ cursor }) => cursor.backlog,
+    ({ backlog }) => backlog,
+  );
 }
 
 function addSubscriptionMetrics(metrics: Metrics, select: Selection): void {
