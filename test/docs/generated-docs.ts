@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { policyRows } from '@daybook/broker';
-import { areaOf, type DescribedRoute, describedRoutes, rules } from '@daybook/broker/testing';
+import { areaOf, type DescribedRoute, describedRoutes, ignoredParameters, ignoredPolicies, rules } from '@daybook/broker/testing';
 import { configTable, type DefinedErrors, definedErrors } from '@daybook/runtime';
 import protobuf from 'protobufjs';
 import { adminTypes } from './admin-types.js';
@@ -39,17 +39,33 @@ A topic policy overrides the namespace policy, which overrides the [broker setti
 returns a topic's effective value. Changes apply immediately, including to connected clients. A limit of 0 means
 unlimited. Policies without effect are validated and stored.
 
+A policy of a partitioned topic applies to all its partitions, including those added later. A policy set on one
+partition overrides it there, until the same policy is set or removed on the topic.
+
+With \`?isGlobal=true\`, a request addresses the topic's global policy. That applies where the topic has no local one,
+and only in this cluster.
+
 | Namespace policy | Topic policy | Value | Default | Has effect |
 |---|---|---|---|---|
 ${policyRows().join('\n')}
 `;
 }
 
+const ignoredStart = '<!-- made from the ignored parameters and policies by npm run docs -->';
+
+function ignoredTables(): string {
+  const code = (texts: readonly string[]): string => texts.map((text) => `\`${text}\``).join(', ');
+  const parameters = ignoredParameters.map(({ names, paths, reason }) => `| ${code(names)} | ${paths ? code(paths) : 'all'} | ${reason} |\n`);
+  const policies = ignoredPolicies().map(([name, reason]) => `| ${name} | ${reason} |\n`);
+  return `| Query parameter | Routes | Reason |\n|---|---|---|\n${parameters.join('')}\n| Policy | Reason |\n|---|---|\n${policies.join('')}`;
+}
+
 const tableStart = '<!-- made from the routes by npm run docs -->';
 
-/** Written by hand but for the table at its end. */
+/** Written by hand but for the tables below the two marks. */
 function restPage(): string {
-  const [prose = ''] = readFileSync(join(root, 'docs/rest-api.md'), 'utf8').split(tableStart);
+  const [written = ''] = readFileSync(join(root, 'docs/rest-api.md'), 'utf8').split(tableStart);
+  const prose = written.replace(new RegExp(`${ignoredStart}\\n(\\n|\\|.*\\n)*`), () => `${ignoredStart}\n\n${ignoredTables()}\n`);
   const areas = new Map<string, string[]>();
   for (const route of describedRoutes()) areas.set(areaOf(route.path), [...(areas.get(areaOf(route.path)) ?? []), routeRow(route)]);
   const tables = Array.from(

@@ -1,11 +1,11 @@
-// node test/dist/pulsar-clients/main.js [java] [python] [go] [transactions]
+// node test/dist/pulsar-clients/main.js [java] [python] [go] [go-http] [transactions]
 // Runs programs on Pulsar's own clients against standalone and against a cluster. Needs Maven, Python and Go.
 import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
 import { RealCluster } from '../chaos/real-cluster.js';
 import { toolchains } from './toolchains.js';
 
 const wanted = process.argv.slice(2);
-const programs = Object.entries({ ...toolchains, transactions: () => toolchains.java('Transactions.java') })
+const programs = Object.entries({ ...toolchains, 'go-http': toolchains.go, transactions: () => toolchains.java('Transactions.java') })
   .filter(([name]) => wanted.length === 0 || wanted.includes(name))
   .map(([name, install]) => ({ name, command: install() }));
 const total = { passed: 0, failed: 0 };
@@ -16,7 +16,7 @@ async function runAll(where: string, httpUrl: string): Promise<void> {
     name,
     command: [file = '', ...words],
   } of programs) {
-    const program = new ChildProgram(file, [...words, brokerUrl, httpUrl]);
+    const program = new ChildProgram(file, [...words, name === 'go-http' ? httpUrl : brokerUrl, httpUrl]);
     await until(`${name} has ended`, 240_000, () => !program.isRunning).catch(() => program.kill9());
     const passed = program.output.match(/^PASS /gm)?.length ?? 0;
     const failed = program.output.match(/^FAIL /gm)?.length ?? Number(program.exitCode !== 0 || passed === 0);

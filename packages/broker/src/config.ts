@@ -72,6 +72,11 @@ const policySettings = {
   brokerDeduplicationEnabled: z.boolean().default(false).describe('Enable deduplication: a message resent with the same sequence id is stored once.'),
   ttlDurationDefaultInSeconds: limit().describe('Message TTL: unacknowledged messages older than this expire; 0: never.'),
   defaultRetentionTimeInMinutes: z.int().min(-1).default(0).describe('Retention time for acknowledged messages; -1: no limit.'),
+  forceDeleteNamespaceAllowed: z.boolean().default(false).describe('Allow deleting a namespace together with its topics (`?force=true`).'),
+  forceDeleteTenantAllowed: z
+    .boolean()
+    .default(false)
+    .describe('Allow deleting a tenant together with its namespaces (`?force=true`). Also needs `forceDeleteNamespaceAllowed`.'),
   allowAutoTopicCreation: z.boolean().default(true).describe('Create a topic automatically when a client connects to it.'),
   allowAutoTopicCreationType: z
     .enum(['non-partitioned', 'partitioned'])

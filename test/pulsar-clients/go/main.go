@@ -1,4 +1,4 @@
-// Checks a broker with Pulsar's Go client. Usage: clients SERVICE_URL
+// Checks a broker with Pulsar's Go client. Usage: clients SERVICE_URL, which may be an http:// URL
 package main
 
 import (
@@ -52,6 +52,14 @@ func expect(consumer pulsar.Consumer, values string) (messages []pulsar.Message)
 }
 
 var tests = map[string]func(topic string){
+	"bytes schema": func(topic string) {
+		consumer := subscribe(topic, pulsar.ConsumerOptions{Schema: pulsar.NewBytesSchema(nil)})
+		producer := must(client.CreateProducer(pulsar.ProducerOptions{Topic: topic, Schema: pulsar.NewBytesSchema(nil)}))
+		must(producer.Send(ctx, &pulsar.ProducerMessage{Value: []byte("a")}))
+		var value []byte
+		same(must(consumer.Receive(ctx)).GetSchemaValue(&value), nil)
+		same(string(value), "a")
+	},
 	"batch index acknowledgements": func(topic string) {
 		batch(topic, "abc")
 		options := pulsar.ConsumerOptions{EnableBatchIndexAcknowledgment: true, AckWithResponse: true}

@@ -2,9 +2,10 @@ import type { Watch } from '@daybook/metadata';
 import type { Command } from '@daybook/proto';
 import { parseTopicName, partitionedTopicOf } from '@daybook/proto';
 import { crc32c, DaybookError } from '@daybook/runtime';
+import { lookUpTopics } from '../front-end/lookups.js';
 import { matchingNames } from '../front-end/topic-pattern.js';
-import { textOfDone } from '../http/routes/each-partition.js';
-import { isSystemTopic, splitNamespaceName } from '../policies/names.js';
+import { liveTopics } from '../http/routes/live-topics.js';
+import { splitNamespaceName } from '../policies/names.js';
 import type { Peer } from './peer.js';
 import { Rejection } from './server-errors.js';
 
@@ -18,30 +19,14 @@ function hashOf(topics: readonly string[]): string {
   return bytes.toString('hex');
 }
 
-async function listTopics(peer: Peer, { namespace, mode = 'PERSISTENT' }: Command<'GET_TOPICS_OF_NAMESPACE'>): Promise<string[]> {
-  const { broker, forwarder } = peer.parts;
+async function listTopics(peer: Peer, { namespace, mode }: Command<'GET_TOPICS_OF_NAMESPACE'>): Promise<string[]> {
+  const { broker } = peer.parts;
   const { tenant } = splitNamespaceName(namespace);
   await broker.gate.check('namespace consumer', peer.identity, () => ({ tenant, namespaceName: namespace }));
-  const topics = mode === 'NON_PERSISTENT' ? [] : await broker.topics.list(namespace);
-  if (mode !== 'PERSISTENT') {
-    // Only its broker knows a non-persistent topic.
+  return lookUpTopics(broker, { namespaceName: namespace, mode }, async () => {
     const token = await broker.gate.brokerToken();
-    const call = {
-      method: 'GET',
-      url: `/admin/v2/non-persistent/${namespace}`,
-      headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
-      body: Buffer.alloc(0),
-      identity: null,
-    };
-    for (const brokerId of await broker.liveBrokers()) {
-      topics.push(
-        ...(brokerId === broker.brokerId
-          ? broker.topics.live(namespace)
-          : (JSON.parse(await textOfDone(await forwarder.rest(call, brokerId))) as string[])),
-      );
-    }
-  }
-  return [...new Set(topics)].filter((full) => !isSystemTopic(parseTopicName(full))).sort();
+    return liveTopics(peer.parts, { headers: token === undefined ? {} : { authorization: `Bearer ${token}` }, identity: null }, namespace);
+  });
 }
 
 /** Undefined for a pattern that JavaScript cannot evaluate as Java would. The client then filters by itself. */

@@ -206,6 +206,8 @@ export interface SharedSettings {
   readonly initial: Readonly<Record<string, string>>;
   /** Those that were changed, as texts. */
   values(): Promise<Record<string, string>>;
+  /** Reads the stored value, so a change through another broker counts at once. */
+  isEnabled(name: 'forceDeleteNamespaceAllowed' | 'forceDeleteTenantAllowed'): Promise<boolean>;
   /** `DIRECTORY_INVALID` for one that cannot be changed so, and for what is no value of it. */
   set(name: string, value: string): Promise<void>;
   unset(name: string): Promise<void>;

@@ -1,9 +1,10 @@
-import { topicNameOf } from '@daybook/proto';
+import { type TopicName, topicNameOf } from '@daybook/proto';
 import type { FastifyRequest } from 'fastify';
 import { authErrors } from '../auth/errors.js';
 import type { Gate, Rule, Target } from '../contract/gate.js';
 import { credentialsOf } from '../front-end/credentials.js';
 import { Refused } from '../front-end/error-mapping.js';
+import { lookupRule } from '../front-end/lookups.js';
 import { domainOf } from './call.js';
 
 /** Where Pulsar answers 401 to somebody it knows, and 403 elsewhere. */
@@ -11,12 +12,12 @@ const refusedWith401: ReadonlySet<Rule> = new Set(['superuser', 'topic admin', '
 
 /** Finds out who calls, and whether they may. Paths without a route tell strangers nothing. */
 export async function admit(request: FastifyRequest, gate: Pick<Gate, 'identify' | 'check'>): Promise<void> {
-  const rule = request.routeOptions.config.rule ?? 'known';
+  const { rule = 'known', isLookup } = request.routeOptions.config;
   if (rule === 'anybody') return;
   const identity = await gate.identify(credentialsOf(request.raw));
   request.identity = identity;
   try {
-    await gate.check(rule, identity, () => targetOf(request));
+    await gate.check(isLookup ? lookupRule(targetOf(request).topic as TopicName) : rule, identity, () => targetOf(request));
   } catch (error) {
     throw authErrors.FORBIDDEN.is(error) && refusedWith401.has(rule) ? new Refused(401, error.message, error.code) : error;
   }

@@ -18,12 +18,12 @@ declare module 'fastify' {
 
 const nonPersistent = /^\/+admin\/+v2\/+non-persistent(?=\/)/;
 
-/** The one thing that pulsar-admin still asks below the first version's paths. */
-const firstVersion = /^\/+admin\/+namespaces(?=\/[^/]+\/antiAffinity\/)/;
+/** Paths of the API's first version that mean the same as in the second. */
+const firstVersion = /^\/+admin\/+(?=(?:clusters|brokers|broker-stats)(?:[/?]|$)|namespaces\/[^/]+\/antiAffinity\/)/;
 
 /** Where the routes of a path are: those of topics are the same for both domains. */
 export function routedUrl(url: string): string {
-  return url.replace(nonPersistent, '/admin/v2/persistent').replace(firstVersion, '/admin/v2/namespaces');
+  return url.replace(nonPersistent, '/admin/v2/persistent').replace(firstVersion, '/admin/v2/');
 }
 
 /** Of the topics that an address is about, unless it names their domain elsewhere. */
@@ -70,6 +70,11 @@ export class Call {
 
   flag(name: string): boolean {
     return this.query[name]?.toLowerCase() === 'true';
+  }
+
+  /** All values of a repeated query parameter. */
+  values(name: string): string[] {
+    return new URLSearchParams(this.url.split('?').slice(1).join('?')).getAll(name);
   }
 
   cluster(): string {

@@ -7,6 +7,7 @@ import { Call } from './call.js';
 declare module 'fastify' {
   interface FastifyContextConfig {
     rule?: Rule;
+    isLookup?: boolean | undefined;
     bodyBytesMax?: number | undefined;
   }
 }
@@ -19,6 +20,7 @@ export interface JsonSchema {
   readonly properties?: Readonly<Record<string, JsonSchema>>;
   readonly additionalProperties?: JsonSchema | boolean;
   readonly items?: JsonSchema;
+  readonly maxItems?: number;
   readonly required?: readonly string[];
   readonly anyOf?: readonly JsonSchema[];
   readonly not?: JsonSchema;
@@ -36,7 +38,10 @@ export interface RouteSchema {
   readonly summary: string;
   /** Not shown: no route of the API. */
   readonly hide?: boolean;
+  /** Pulsar's clients use it to find a topic, so access is that of a lookup over the binary protocol. */
+  readonly isLookup?: boolean;
   readonly params?: JsonSchema;
+  /** The parameters that the route reads. Those of Pulsar that it does not are in ignored-parameters.ts. */
   readonly querystring?: JsonSchema;
   readonly body?: JsonSchema;
   /** Replaces the server's limit for this route. The caller is authorized before such a body is read. */
@@ -62,7 +67,7 @@ export function routesOf(app: FastifyInstance, send: (reply: FastifyReply, answe
         method: method === '*' ? everyMethod : method === 'GET' ? ['GET', 'HEAD'] : method,
         url: path,
         schema,
-        config: { rule, bodyBytesMax: schema.bodyBytesMax },
+        config: { rule, isLookup: schema.isLookup, bodyBytesMax: schema.bodyBytesMax },
         handler: async (request, reply) => send(reply, await handler(new Call(request))),
       });
       return this;
@@ -88,6 +93,10 @@ export function tells(summary: string, what: JsonSchema, asked: Omit<RouteSchema
 /** For one that does something and has nothing to say then. */
 export function does(summary: string, asked: Omit<RouteSchema, 'summary' | 'response'> = {}): RouteSchema {
   return { summary, ...asked, response: { 204: done } };
+}
+
+export function query(properties: Readonly<Record<string, JsonSchema>>): JsonSchema {
+  return { type: 'object', properties };
 }
 
 export function object(description: string): JsonSchema {

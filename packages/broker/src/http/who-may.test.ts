@@ -117,7 +117,9 @@ t.test('every route × everybody → nobody gets in where they do not belong, no
     }
   }
   t.same(wrong, []);
-  const openToAll = all.filter(({ method, rule }) => method !== 'GET' && (rule === 'anybody' || rule === 'known'));
+  // These check the tenant that their body names: see pulsar-options.test.ts.
+  const checksItself = (path: string): boolean => path.endsWith('PermissionsOnTopics');
+  const openToAll = all.filter(({ method, path, rule }) => method !== 'GET' && !checksItself(path) && (rule === 'anybody' || rule === 'known'));
   const other = await rest(under.base, 'GET', '/admin/v2/non-persistent/t/n/a/stats', undefined, { headers: under.headers.get('topic-consumer')! });
   t.equal(other.status, 401, 'of the same name, and another topic');
   t.same(openToAll, [], 'what changes something is for those who were allowed to');

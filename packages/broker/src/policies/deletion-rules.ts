@@ -3,6 +3,7 @@ import { ageLimits } from './ageing.js';
 import type { BacklogLimits, StoredQuota } from './backlog-quota.js';
 import { backlogLimits } from './backlog-quota.js';
 import type { Policies } from './namespace-policies.js';
+import { resolvedPolicies } from './topic-policies.js';
 
 /** The facts about a topic that decide what may be deleted automatically. */
 export interface DeletionFacts {
@@ -41,8 +42,9 @@ const keepEverything: DeletionRules = {
 
 /** The one decision behind every automatic deletion that docs/retention.md lists. Unknown policies keep everything. */
 export function deletionRules(facts: DeletionFacts): DeletionRules {
-  const { effective, own } = facts;
+  const { effective } = facts;
   if (effective === undefined) return keepEverything;
+  const own = resolvedPolicies(facts.own);
   const policies = facts.isDeadLetterTopic ? withoutInheritedExpiry(effective, own) : effective;
   const { ttlMs, retention } = ageLimits(policies);
   const { deleteWhileInactive, inactiveTopicDeleteMode, maxInactiveDurationSeconds } = policies.inactive_topic_policies as Policies;

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { effectivePolicies, type PolicyLevels, policyTable, settingNamesOf, wordOfNamespace } from './policy-table.js';
+import { resolvedPolicies } from './topic-policies.js';
 
 /** What holds for a topic or namespace, and who says so. */
 export interface ExplainedPolicy {
@@ -24,6 +25,7 @@ export interface ExplainedPolicy {
 /** Every policy that a topic, or a namespace, has. */
 export function explainPolicies(levels: PolicyLevels, level: 'namespace' | 'topic'): ExplainedPolicy[] {
   const effective = effectivePolicies(levels);
+  const ofTopic = resolvedPolicies(levels.topic);
   return policyTable.flatMap((policy) => {
     const name = policy[level];
     if (name === undefined) return [];
@@ -31,7 +33,7 @@ export function explainPolicies(levels: PolicyLevels, level: 'namespace' | 'topi
     const word = (value: unknown) =>
       isNothing(value) || (policy.setting === undefined && isDeepStrictEqual(value, policy.default)) ? undefined : value;
     const says = {
-      topic: word(levels.topic[policy.field]),
+      topic: word(ofTopic[policy.field]),
       namespace: word(wordOfNamespace(policy, levels.namespace)),
       broker: levels.broker[policy.field],
     };

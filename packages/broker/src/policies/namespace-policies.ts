@@ -62,6 +62,7 @@ export function newPolicies(asked: Policies, options: NewPoliciesOptions): Polic
     if (value === null || value === undefined) continue;
     if (key === 'bundles') policies.bundles = askedBundles(value, options.bundlesCount);
     else if (key === 'replication_clusters') policies.replication_clusters = askedClusters(value, policies, options);
+    else if (key === 'allowed_clusters' && plain(value) === plain([options.clusterName])) policies.allowed_clusters = value;
     else if (key === 'auth_policies') policies.auth_policies = checkedGrants(value);
     else if (key === 'properties') policies.properties = askedProperties(value);
     else if (settable.has(key)) policies[key] = settable.get(key)?.(value);
@@ -102,7 +103,7 @@ function askedBundles(value: unknown, defaultCount: number): Bundles {
   return evenBundles(count);
 }
 
-function askedClusters(value: unknown, policies: Policies, { tenant, allowedClusters }: NewPoliciesOptions): unknown {
+function askedClusters(value: unknown, policies: Policies, { tenant, allowedClusters, clusterName }: NewPoliciesOptions): unknown {
   if (!Array.isArray(value) || !value.every((one): one is string => typeof one === 'string')) {
     throw directoryErrors.INVALID('replication_clusters must be a list of cluster names');
   }
@@ -110,8 +111,14 @@ function askedClusters(value: unknown, policies: Policies, { tenant, allowedClus
   if (clusters.length === 0) return policies.replication_clusters;
   const refused = clusters.find((cluster) => !allowedClusters.includes(cluster));
   if (refused !== undefined) throw directoryErrors.CLUSTER_NOT_ALLOWED(refused, tenant);
-  if (clusters.length > 1) throw directoryErrors.INVALID('Replication between clusters is not supported by this version of Daybook');
+  checkReplicationClusters(clusters, clusterName);
   return clusters;
+}
+
+/** `DIRECTORY_INVALID` unless the list names this cluster alone: messages would not reach any other. */
+export function checkReplicationClusters(clusters: readonly string[], clusterName: string): void {
+  if (clusters.length === 1 && clusters[0] === clusterName) return;
+  throw directoryErrors.INVALID(`Replication between clusters is not supported by this version of Daybook: name only this cluster, ${clusterName}`);
 }
 
 function askedProperties(value: unknown): unknown {

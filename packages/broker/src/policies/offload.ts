@@ -1,4 +1,5 @@
 import type { OffloadRules } from '../managed-ledger/offload/offload-api.js';
+import { resolvedPolicies } from './topic-policies.js';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -13,7 +14,7 @@ export const offloadPolicyFields = [
 export function offloadRules({ broker, namespace, topic }: Record<'broker' | 'namespace' | 'topic', Fields>): OffloadRules {
   const rule = (part: (typeof offloadPolicyFields)[number], field: string, unset?: number): number => {
     const partOf = (level: Fields): unknown => (level.offload_policies as Fields | undefined)?.[part];
-    const levels = [partOf(topic), namespace[field] === unset ? undefined : namespace[field], partOf(namespace), broker[field]];
+    const levels = [partOf(resolvedPolicies(topic)), namespace[field] === unset ? undefined : namespace[field], partOf(namespace), broker[field]];
     // Earlier releases stored any value.
     const value = Number(levels.find((one) => typeof one === 'number' || typeof one === 'bigint'));
     return value >= 0 ? value : Number.POSITIVE_INFINITY;

@@ -5,11 +5,14 @@ import { checkedQuotas } from './backlog-quota.js';
 import { directoryErrors } from './errors.js';
 import { offloadPolicyFields, withoutSecrets } from './offload.js';
 import { ownRatesField } from './rates.js';
+import { resolvedPolicies } from './topic-policies.js';
 
 /** What a policy may say. */
 interface Kind {
   /** For people. */
   readonly text: string;
+  /** The fields of an object, if it has no others. */
+  readonly fields?: readonly string[];
   /** The value as it is stored. `DIRECTORY_POLICY_MALFORMED` for another type, `DIRECTORY_INVALID` for a value out of range. */
   check(value: unknown, name: string): unknown;
 }
@@ -23,7 +26,12 @@ type Policies = Record<string, unknown>;
  * A policy, as Pulsar names it. Its routes, its check, its page in the documentation and what holds for a topic follow from its row; obeying it is up to whoever reads
  * the field in what {@link effectivePolicies} gives.
  */
-export interface Policy {
+export type Policy = PolicyRow & Effect;
+
+/** A row has to say what its policy does, so that none is accepted and forgotten. */
+type Effect = { readonly isObeyed: true } | { readonly isRefused: true } | { readonly whyNeedless: string };
+
+interface PolicyRow {
   /** In the stored policies, of a namespace and of a topic. */
   readonly field: string;
   /** Its path below a namespace; undefined: namespaces do not have it. */
@@ -52,8 +60,12 @@ export interface Policy {
   readonly isPerCluster?: true;
   /** Brokers do what it says. */
   readonly isObeyed?: true;
-  /** Why nothing is left to do about it. */
+  /** Every attempt to set it fails. */
+  readonly isRefused?: true;
+  /** Why a policy that can be set is not obeyed. Only for one that cannot change delivery, deletion or security. */
   readonly whyNeedless?: string;
+  /** The same for single fields of its value. */
+  readonly ignoredFields?: Readonly<Record<string, string>>;
 }
 
 const whole: Kind = {
@@ -131,6 +143,7 @@ function listOf(kind: Kind): Kind {
 function fields(parts: Readonly<Record<string, readonly [Kind, unknown?]>>, checkAll: (value: Record<string, unknown>) => void = () => {}): Kind {
   return {
     text: `{${Object.keys(parts).join(', ')}}`,
+    fields: Object.keys(parts),
     check(value, name) {
       if (typeof value !== 'object' || value === null || Array.isArray(value))
         throw directoryErrors.POLICY_MALFORMED(`${name} must be a JSON object`);
@@ -246,11 +259,11 @@ const both = (path: string) => ({ namespace: path, topic: path });
 
 export const policyTable: readonly Policy[] = [
   // Set for one subscription at a time, at `{subscription}/dispatchRate`.
-  { field: ownRatesField },
+  { field: ownRatesField, isObeyed: true },
   {
     ...both('retention'),
     field: 'retention_policies',
-    kind: checkedBy('{retentionTimeInMinutes, retentionSizeInMB}', checkedRetention),
+    kind: { ...checkedBy('{retentionTimeInMinutes, retentionSizeInMB}', checkedRetention), fields: ['retentionTimeInMinutes', 'retentionSizeInMB'] },
     setting: { retentionTimeInMinutes: 'defaultRetentionTimeInMinutes', retentionSizeInMB: 'defaultRetentionSizeInMB' },
     whenEmpty: null,
     isObeyed: true,
@@ -274,6 +287,10 @@ export const policyTable: readonly Policy[] = [
   { ...both('deduplicationSnapshotInterval'), field: 'deduplicationSnapshotIntervalSeconds', kind: count, whenEmpty: null, isObeyed: true },
   {
     ...{ ...both('persistence'), field: 'persistence', kind: persistence, isObeyed: true },
+    ignoredFields: {
+      managedLedgerMaxMarkDeleteRate: 'acknowledgements are stored in batches, at a fixed interval',
+      managedLedgerStorageClassName: 'there is one storage class',
+    },
     setting: {
       bookkeeperEnsemble: 'managedLedgerDefaultEnsembleSize',
       bookkeeperWriteQuorum: 'managedLedgerDefaultWriteQuorum',
@@ -297,6 +314,7 @@ export const policyTable: readonly Policy[] = [
   },
   {
     ...{ ...both('delayedDelivery'), field: 'delayed_delivery_policies', kind: delays, isObeyed: true },
+    ignoredFields: { tickTime: 'each delayed message is delivered at its own time' },
     setting: { active: 'delayedDeliveryEnabled', maxDeliveryDelayInMillis: 'delayedDeliveryMaxDelayInMillis' },
   },
   {
@@ -350,7 +368,13 @@ export const policyTable: readonly Policy[] = [
       dispatchThrottlingRateInByte: 'dispatchThrottlingRatePerSubscriptionInByte',
     },
   },
-  { ...both('replicatorDispatchRate'), field: 'replicatorDispatchRate', kind: dispatchRate, isPerCluster: true },
+  {
+    ...both('replicatorDispatchRate'),
+    field: 'replicatorDispatchRate',
+    kind: dispatchRate,
+    isPerCluster: true,
+    whyNeedless: 'there are no replicators',
+  },
   {
     ...{ ...both('publishRate'), field: 'publishMaxMessageRate', isPerCluster: true, unsetIs204: 'topic', isObeyed: true },
     setting: { publishThrottlingRateInMsg: 'maxPublishRatePerTopicInMessages', publishThrottlingRateInByte: 'maxPublishRatePerTopicInBytes' },
@@ -388,7 +412,13 @@ export const policyTable: readonly Policy[] = [
     isObeyed: true,
   },
   { namespace: 'offloadDeletionLagMs', field: 'offload_deletion_lag_ms', kind: whole, setting: 'managedLedgerOffloadDeletionLagMs', isObeyed: true },
-  { ...both('offloadPolicies'), field: 'offload_policies', kind: offloadPolicies, isObeyed: true },
+  {
+    ...both('offloadPolicies'),
+    field: 'offload_policies',
+    kind: offloadPolicies,
+    isObeyed: true,
+    ignoredFields: { 'driver, bucket, credentials and tuning': "the broker's settings choose the destination" },
+  },
   {
     ...both('schemaCompatibilityStrategy'),
     field: 'schema_compatibility_strategy',
@@ -412,7 +442,7 @@ export const policyTable: readonly Policy[] = [
     kind: flag,
     default: false,
     whenEmpty: true,
-    whyNeedless: 'not needed: every acknowledgement is stored, however many there are',
+    whyNeedless: 'every acknowledgement is stored, however many there are',
   },
   { namespace: 'antiAffinity', field: 'antiAffinityGroup', kind: text, unsetIs204: 'namespace', isBare: true, isObeyed: true },
   {
@@ -427,14 +457,14 @@ export const policyTable: readonly Policy[] = [
     kind: checkedBy('{destination_storage, message_age}, each {limitSize, limitTime, policy}', checkedQuotas),
     setting: { destination_storage: backlogQuotaSettings, message_age: backlogQuotaSettings },
   },
-  { ...both('entryFilters'), field: 'entryFilters', kind: noFilter },
-  { namespace: 'allowedClusters', field: 'allowed_clusters', default: [] },
+  { ...both('entryFilters'), field: 'entryFilters', kind: noFilter, isRefused: true },
+  { namespace: 'allowedClusters', field: 'allowed_clusters', default: [], whyNeedless: 'the list must include this cluster, and no other is used' },
   { namespace: 'resourcegroup', field: 'resource_group_name', isBare: true, isObeyed: true },
-  { topic: 'shadowTopics', field: 'shadowTopics' },
-  { topic: 'replication', field: 'replication_clusters', kind: listOf(text) },
+  { topic: 'shadowTopics', field: 'shadowTopics', isRefused: true },
+  { topic: 'replication', field: 'replication_clusters', kind: listOf(text), whyNeedless: 'only this cluster is accepted' },
 ];
 
-/** What each level says, by field: those of a namespace as they are stored. */
+/** What each level says, by field: those of a namespace and a topic as they are stored. */
 export interface PolicyLevels {
   readonly broker: Readonly<Policies>;
   readonly namespace: Readonly<Policies>;
@@ -447,7 +477,7 @@ const shared = new WeakMap<Readonly<Policies>, { readonly broker: Readonly<Polic
 /** What holds for a topic, by field: its own word, else its namespace's, else the broker's. */
 export function effectivePolicies(levels: PolicyLevels): Readonly<Policies> {
   const { broker, namespace, topic } = levels;
-  if (Object.keys(topic).length > 0) return combined(levels);
+  if (Object.keys(topic).length > 0) return combined({ broker, namespace, topic: resolvedPolicies(topic) });
   const known = shared.get(namespace);
   if (known?.broker === broker) return known.effective;
   const effective = combined(levels);
@@ -502,13 +532,21 @@ function said(value: unknown): unknown {
   return Array.isArray(value) && value.length === 0 ? undefined : value;
 }
 
+/** Policies and their fields that are stored without effect, each with the reason. */
+export function ignoredPolicies(): [name: string, reason: string][] {
+  return policyTable.flatMap(({ namespace, topic, whyNeedless, ignoredFields = {} }): [string, string][] => {
+    const name = `\`${namespace ?? topic}\``;
+    if (whyNeedless !== undefined) return [[name, whyNeedless]];
+    return Object.entries(ignoredFields).map(([field, reason]) => [`${name}: ${field.includes(' ') ? field : `\`${field}\``}`, reason]);
+  });
+}
+
 /** For docs/policies.md. */
 export function policyRows(): string[] {
   const code = (path: string | undefined) => (path === undefined ? '' : `\`${path}\``);
   const shown = policyTable.filter(({ namespace, topic }) => namespace !== undefined || topic !== undefined);
   return shown.map((policy) => {
-    const without = policy.kind === undefined ? 'cannot be set yet' : 'none yet';
-    const effect = policy.isObeyed ? 'yes' : (policy.whyNeedless ?? without);
+    const effect = policy.isObeyed ? 'yes' : policy.isRefused ? 'refused' : `no: ${policy.whyNeedless}`;
     const { setting } = policy;
     const isFixed = setting === undefined && policy.default !== undefined;
     const unset = isFixed

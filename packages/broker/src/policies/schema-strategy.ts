@@ -1,5 +1,6 @@
 import type { SchemaStrategy } from '../contract/schemas.js';
 import type { Policies } from './namespace-policies.js';
+import { resolvedPolicies } from './topic-policies.js';
 
 /** How schemas may change where nobody says it. */
 const unsaid: SchemaStrategy = 'FULL';
@@ -18,7 +19,7 @@ const olderWords: Readonly<Record<string, SchemaStrategy>> = {
 
 /** How the schema of a topic may change, by its own policies and those of its namespace. */
 export function schemaStrategy(topic: Readonly<Policies>, namespace: Readonly<Policies>): SchemaStrategy {
-  const words = [topic.schema_compatibility_strategy, namespace.schema_compatibility_strategy];
+  const words = [resolvedPolicies(topic).schema_compatibility_strategy, namespace.schema_compatibility_strategy];
   const said = words.find((word) => word !== undefined && word !== 'UNDEFINED') as SchemaStrategy | undefined;
   return said ?? olderWords[String(namespace.schema_auto_update_compatibility_strategy)] ?? unsaid;
 }

@@ -20,7 +20,7 @@ export interface SharedSettingsParts {
 
 /** Settings that an operator changes for all brokers while they run, over those that each was started with: the lowest level of the policies. */
 export class StoredSettings implements SharedSettings {
-  readonly names: readonly string[] = brokerSettingNames;
+  readonly names: readonly string[] = [...brokerSettingNames, 'forceDeleteNamespaceAllowed', 'forceDeleteTenantAllowed'].sort();
   readonly initial: Readonly<Record<string, string>>;
   readonly #parts: SharedSettingsParts;
   readonly #watch: Watch;
@@ -55,11 +55,16 @@ export class StoredSettings implements SharedSettings {
     return ((await readRecord(this.#parts.store, paths.brokerSettings))?.record ?? {}) as Record<string, string>;
   }
 
-  async set(name: string, value: string): Promise<void> {
-    this.#check(name);
-    const { store, config } = this.#parts;
-    // Pulsar's tools may write anything for a switch. Brokers leave out what is neither true nor false.
-    if (typeof config[name as keyof BrokerConfig] !== 'boolean') this.#parsed(name, value);
+  async isEnabled(name: keyof BrokerConfig): Promise<boolean> {
+    const text = (await this.values())[name];
+    return (text === undefined ? this.#parts.config[name] : this.#parsed(name, text)) === true;
+  }
+
+  async set(name: string, text: string): Promise<void> {
+    const { store } = this.#parts;
+    const parsed = this.#parsed(name, text);
+    // Older brokers read a boolean only in lower case.
+    const value = typeof parsed === 'boolean' ? String(parsed) : text;
     const isThere = await changeRecord(store, paths.brokerSettings, (before) => ({ ...before, [name]: value }));
     if (!isThere && !(await createRecord(store, paths.brokerSettings, { [name]: value }))) await this.set(name, value);
   }
@@ -82,7 +87,7 @@ export class StoredSettings implements SharedSettings {
   #parsed(name: string, text: string): unknown {
     this.#check(name);
     const schema = brokerConfigSchema.shape[name as keyof BrokerConfig];
-    for (const value of [asJson(text), text, text.split(',')]) {
+    for (const value of [asJson(text), text, text.split(','), asJson(text.toLowerCase())]) {
       const parsed = schema.safeParse(value);
       if (value !== undefined && parsed.success) return parsed.data;
     }

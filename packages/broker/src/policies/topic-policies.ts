@@ -1,5 +1,6 @@
-import type { Policies } from './namespace-policies.js';
 import { ownRatesField } from './rates.js';
+
+type Policies = Record<string, unknown>;
 
 /**
  * Topic policies with the revision at which each was last set or removed. A partitioned topic keeps one such set in its
@@ -17,8 +18,32 @@ export const noPolicies: RevisedPolicies = { policies: {}, policyRevisions: {} }
 /** The key that removes every policy. */
 export const allPoliciesKey = '*';
 
+/** Precedes the field of a global policy, which Pulsar sets for all clusters. A local policy overrides it. Persisted. */
+const globalPrefix = 'global:';
+
 /** Maps whose entries are set one at a time. */
-const mapFields: readonly string[] = ['backlog_quota_map', ownRatesField];
+const mapFields: readonly string[] = ['backlog_quota_map', ownRatesField].flatMap((field) => [field, globalPrefix + field]);
+
+export function globalKey(key: string): string {
+  return key === allPoliciesKey ? key : globalPrefix + key;
+}
+
+/** Splits stored policies by scope. */
+export function policyScopes(stored: Readonly<Policies>): { local: Policies; global: Policies } {
+  const scopes: { local: Policies; global: Policies } = { local: {}, global: {} };
+  for (const [field, value] of Object.entries(stored)) {
+    if (field.startsWith(globalPrefix)) scopes.global[field.slice(globalPrefix.length)] = value;
+    else scopes.local[field] = value;
+  }
+  return scopes;
+}
+
+/** The topic level of the effective policies: stored local policies over global ones. */
+export function resolvedPolicies(stored: Readonly<Policies>): Readonly<Policies> {
+  if (!Object.keys(stored).some((field) => field.startsWith(globalPrefix))) return stored;
+  const { local, global } = policyScopes(stored);
+  return byField(new Map([...byKey(global), ...byKey(local)]));
+}
 
 /** A policy's key is its field, except for an entry of a map. */
 export function entryKey(field: string, entry: string): string {

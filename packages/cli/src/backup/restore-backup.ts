@@ -115,7 +115,12 @@ async function compact({ calls, progress }: RestoreParts, topic: string): Promis
 /** Removes the TTL from the policies of namespaces and topics, and from the dynamic broker settings. */
 function withoutTtl({ id, definitions, topics }: Manifest): Manifest {
   const strip = ([key, json]: TextPairs[number]): TextPairs[number] => {
-    const { message_ttl_in_seconds: _policy, ttlDurationDefaultInSeconds: _setting, ...rest } = parseJson(json) as Record<string, unknown>;
+    const {
+      message_ttl_in_seconds: _policy,
+      'global:message_ttl_in_seconds': _global,
+      ttlDurationDefaultInSeconds: _setting,
+      ...rest
+    } = parseJson(json) as Record<string, unknown>;
     return [key, stringifyJson(rest)];
   };
   return {

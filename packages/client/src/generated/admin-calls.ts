@@ -190,7 +190,7 @@ export interface AdminCalls {
     /** Lists the namespaces of an anti-affinity group, optionally for one tenant */
     "namespaces/{cluster}/antiAffinity/{group}": { query: "tenant" | "property"; body: undefined; answer: string[] };
     /** Returns the hash positions of a bundle's topics */
-    "namespaces/{tenant}/{namespace}/{bundle}/topicHashPositions": { query: never; body: undefined; answer: Record<string, unknown> };
+    "namespaces/{tenant}/{namespace}/{bundle}/topicHashPositions": { query: "topics"; body: undefined; answer: Record<string, unknown> };
     /** Returns the permissions on a namespace, by role */
     "namespaces/{tenant}/{namespace}/permissions": { query: never; body: undefined; answer: Record<string, string[]> };
     /** Lists the subscriptions that are restricted to certain roles */
@@ -202,13 +202,13 @@ export interface AdminCalls {
     /** Returns a topic's effective policies and their sources */
     "persistent/{tenant}/{namespace}/{topic}/policies/explain": { query: never; body: undefined; answer: (Record<string, unknown>)[] };
     /** Returns a subscription's dispatch rate limit */
-    "persistent/{tenant}/{namespace}/{topic}/{subscription}/dispatchRate": { query: never; body: undefined; answer: unknown };
+    "persistent/{tenant}/{namespace}/{topic}/{subscription}/dispatchRate": { query: "applied" | "isGlobal"; body: undefined; answer: unknown };
     /** Returns a namespace's bookie affinity groups */
     "namespaces/{tenant}/{namespace}/persistence/bookieAffinity": { query: never; body: undefined; answer: Record<string, unknown> | undefined };
     /** Returns a namespace policy */
     "namespaces/{tenant}/{namespace}/{policy}": { query: "applied"; body: undefined; answer: unknown | undefined };
     /** Returns a topic policy */
-    "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: "applied"; body: undefined; answer: unknown | undefined };
+    "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: "applied" | "isGlobal"; body: undefined; answer: unknown | undefined };
     /** Explains why a subscription receives no messages */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/explain": { query: never; body: undefined; answer: { topic: string; broker?: string; subscription?: string; backlog?: number; reasons: Reason[] } };
     /** Explains why publishing or delivery on a topic is stalled */
@@ -240,13 +240,11 @@ export interface AdminCalls {
     /** Returns a topic's number of partitions */
     "persistent/{tenant}/{namespace}/{topic}/partitions": { query: "checkAllowAutoCreation"; body: undefined; answer: { partitions: number; deleted: boolean; properties?: Record<string, string> } };
     /** Returns aggregated and per-partition statistics */
-    "persistent/{tenant}/{namespace}/{topic}/partitioned-stats": { query: "perPartition"; body: undefined; answer: { msgRateIn: number; msgThroughputIn: number; msgRateOut: number; msgThroughputOut: number; bytesInCounter: number; msgInCounter: number; systemTopicBytesInCounter: number; bytesOutCounter: number; msgOutCounter: number; bytesOutInternalCounter: number; averageMsgSize: number; msgChunkPublished: boolean; storageSize: number; backlogSize: number; backlogQuotaLimitSize: number; backlogQuotaLimitTime: number; oldestBacklogMessageAgeSeconds: number; oldestBacklogMessageSubscriptionName?: string; publishRateLimitedTimes: number; earliestMsgPublishTimeInBacklogs: number; offloadedStorageSize: number; lastOffloadLedgerId: number; lastOffloadSuccessTimeStamp: number; lastOffloadFailureTimeStamp: number; ongoingTxnCount: number; abortedTxnCount: number; committedTxnCount: number; publishers: PublisherStats[]; waitingPublishers: number; subscriptions: Record<string, SubscriptionStats>; replication: {  }; deduplicationStatus?: string; nonContiguousDeletedMessagesRanges: number; nonContiguousDeletedMessagesRangesSerializedSize: number; delayedMessageIndexSizeInBytes: number; compaction: { lastCompactionRemovedEventCount: number; lastCompactionSucceedTimestamp: number; lastCompactionFailedTimestamp: number; lastCompactionDurationTimeInMills: number }; ownerBroker?: string; topicCreationTimeStamp: number; lastPublishTimeStamp: number; msgDropRate?: number; metadata: { partitions: number; deleted: boolean; properties?: Record<string, string> }; partitions: Record<string, TopicStats> } };
+    "persistent/{tenant}/{namespace}/{topic}/partitioned-stats": { query: "perPartition" | "excludePublishers" | "excludeConsumers" | "getEarliestTimeInBacklog"; body: undefined; answer: { msgRateIn: number; msgThroughputIn: number; msgRateOut: number; msgThroughputOut: number; bytesInCounter: number; msgInCounter: number; systemTopicBytesInCounter: number; bytesOutCounter: number; msgOutCounter: number; bytesOutInternalCounter: number; averageMsgSize: number; msgChunkPublished: boolean; storageSize: number; backlogSize: number; backlogQuotaLimitSize: number; backlogQuotaLimitTime: number; oldestBacklogMessageAgeSeconds: number; oldestBacklogMessageSubscriptionName?: string; publishRateLimitedTimes: number; earliestMsgPublishTimeInBacklogs: number; offloadedStorageSize: number; lastOffloadLedgerId: number; lastOffloadSuccessTimeStamp: number; lastOffloadFailureTimeStamp: number; ongoingTxnCount: number; abortedTxnCount: number; committedTxnCount: number; publishers: PublisherStats[]; waitingPublishers: number; subscriptions: Record<string, SubscriptionStats>; replication: {  }; deduplicationStatus?: string; nonContiguousDeletedMessagesRanges: number; nonContiguousDeletedMessagesRangesSerializedSize: number; delayedMessageIndexSizeInBytes: number; compaction: { lastCompactionRemovedEventCount: number; lastCompactionSucceedTimestamp: number; lastCompactionFailedTimestamp: number; lastCompactionDurationTimeInMills: number }; ownerBroker?: string; topicCreationTimeStamp: number; lastPublishTimeStamp: number; msgDropRate?: number; metadata: { partitions: number; deleted: boolean; properties?: Record<string, string> }; partitions: Record<string, TopicStats> } };
     /** Returns the stored ledger and cursor metadata of a topic, or of each partition */
     "persistent/{tenant}/{namespace}/{topic}/internal-info": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Returns the ledgers and cursors of each partition */
     "persistent/{tenant}/{namespace}/{topic}/partitioned-internalStats": { query: never; body: undefined; answer: Record<string, unknown> };
-    /** Lists the full names of a namespace's topics */
-    "persistent/{tenant}/{namespace}": { query: "bundle"; body: undefined; answer: string[] };
     /** Returns a topic's statistics and connected clients */
     "persistent/{tenant}/{namespace}/{topic}/stats": { query: "excludePublishers" | "excludeConsumers" | "getEarliestTimeInBacklog"; body: undefined; answer: TopicStats };
     /** Returns a topic's ledgers and cursors */
@@ -255,6 +253,12 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/compaction": { query: never; body: undefined; answer: { status: "NOT_RUN" | "RUNNING" | "SUCCESS" | "ERROR"; lastError: string } };
     /** Returns the id of a topic's last message */
     "persistent/{tenant}/{namespace}/{topic}/lastMessageId": { query: never; body: undefined; answer: { ledgerId: number; entryId: number; partitionIndex: number; batchSize?: number; batchIndex?: number } };
+    /** Lists the full names of a namespace's topics */
+    "persistent/{tenant}/{namespace}": { query: "bundle"; body: undefined; answer: string[] };
+    /** Lists the full names of a bundle's topics */
+    "persistent/{tenant}/{namespace}/{bundle}": { query: never; body: undefined; answer: string[] };
+    /** Returns the backlog of each of a topic's subscriptions */
+    "persistent/{tenant}/{namespace}/{topic}/backlog": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Returns a topic's properties */
     "persistent/{tenant}/{namespace}/{topic}/properties": { query: never; body: undefined; answer: Record<string, string | number | boolean> | null };
     /** Returns a topic's latest schema */
@@ -268,7 +272,7 @@ export interface AdminCalls {
     /** Lists the active brokers */
     "brokers": { query: never; body: undefined; answer: string[] };
     /** Checks health with a test message */
-    "brokers/health": { query: "topicVersion"; body: undefined; answer: string };
+    "brokers/health": { query: "topicVersion" | "brokerId"; body: undefined; answer: string };
     /** Checks readiness to serve */
     "brokers/ready": { query: never; body: undefined; answer: string };
     /** Returns the broker's version */
@@ -343,6 +347,8 @@ export interface AdminCalls {
     "namespaces/{tenant}/{namespace}/properties": { query: never; body: Record<string, string>; answer: undefined };
     /** Sets a namespace property */
     "namespaces/{tenant}/{namespace}/property/{key}/{value}": { query: never; body: undefined; answer: undefined };
+    /** Sets a topic's replication clusters; only this cluster is accepted */
+    "persistent/{tenant}/{namespace}/{topic}/replication": { query: "isGlobal"; body: string[]; answer: undefined };
     /** Unloads topics, so that they are assigned to brokers again */
     "namespaces/{tenant}/{namespace}/unload": { query: "destinationBroker"; body: undefined; answer: undefined };
     /** Unloads topics, so that they are assigned to brokers again */
@@ -350,9 +356,9 @@ export interface AdminCalls {
     /** Splits a bundle */
     "namespaces/{tenant}/{namespace}/{bundle}/split": { query: "unload" | "splitAlgorithmName"; body: unknown; answer: undefined };
     /** Sets a policy */
-    "namespaces/{tenant}/{namespace}/{policy}": { query: never; body: unknown; answer: undefined };
+    "namespaces/{tenant}/{namespace}/{policy}": { query: "messageTTL"; body: unknown; answer: undefined };
     /** Sets a policy */
-    "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: never; body: unknown; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: "messageTTL" | "isGlobal"; body: unknown; answer: undefined };
     /** Creates a subscription at the end of the topic, or at the position in the body */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}": { query: "replicated"; body: null | "latest" | "earliest" | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null }; answer: undefined };
     /** Returns the backlog size in bytes after a message */
@@ -391,11 +397,13 @@ export interface AdminCalls {
     "clusters/{cluster}/namespaceIsolationPolicies/{name}": { query: never; body: { namespaces?: string[]; primary?: string[]; secondary?: string[]; auto_failover_policy?: Record<string, unknown> | null }; answer: undefined };
     /** Updates a tenant */
     "tenants/{tenant}": { query: never; body: { adminRoles?: string[] | null; allowedClusters?: string[] | null } | null; answer: undefined };
-    /** Sets a namespace's replication clusters */
+    /** Sets a namespace's replication clusters; only this cluster is accepted */
     "namespaces/{tenant}/{namespace}/replication": { query: never; body: string[]; answer: undefined };
+    /** Sets a topic's replication clusters; only this cluster is accepted */
+    "persistent/{tenant}/{namespace}/{topic}/replication": { query: "isGlobal"; body: string[]; answer: undefined };
     /** Sets a namespace's allowed clusters */
     "namespaces/{tenant}/{namespace}/allowedClusters": { query: never; body: string[]; answer: undefined };
-    /** Marks a namespace as migrated to another cluster */
+    /** Clears a namespace's migration mark; setting it is refused */
     "namespaces/{tenant}/{namespace}/migration": { query: never; body: boolean; answer: undefined };
     /** Sets a namespace's anti-affinity group, whose members should not share a broker */
     "namespaces/{tenant}/{namespace}/antiAffinity": { query: never; body: unknown; answer: undefined };
@@ -417,22 +425,24 @@ export interface AdminCalls {
     "namespaces/{tenant}/{namespace}/permissions/subscription/{subscription}": { query: never; body: string[]; answer: undefined };
     /** Grants a role permissions on a topic */
     "persistent/{tenant}/{namespace}/{topic}/permissions/{role}": { query: never; body: ("produce" | "consume" | "functions" | "sources" | "sinks" | "packages")[]; answer: undefined };
+    /** Grants permissions on several topics of one namespace; only for admins of its tenant */
+    "namespaces/grantPermissionsOnTopics": { query: never; body: ({ topic: string; role: string; actions: ("produce" | "consume" | "functions" | "sources" | "sinks" | "packages")[] })[]; answer: undefined };
+    /** Revokes permissions on several topics of one namespace; only for admins of its tenant */
+    "namespaces/revokePermissionsOnTopics": { query: never; body: ({ topic: string; role: string })[]; answer: undefined };
     /** Assigns a namespace to a resource group */
     "namespaces/{tenant}/{namespace}/resourcegroup/{group}": { query: never; body: undefined; answer: undefined };
     /** Sets a backlog quota and the action when it is exceeded */
     "namespaces/{tenant}/{namespace}/backlogQuota": { query: "backlogQuotaType"; body: unknown; answer: undefined };
     /** Sets a backlog quota and the action when it is exceeded */
-    "persistent/{tenant}/{namespace}/{topic}/backlogQuota": { query: "backlogQuotaType"; body: unknown; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/backlogQuota": { query: "backlogQuotaType" | "isGlobal"; body: unknown; answer: undefined };
     /** Sets a subscription's dispatch rate limit */
-    "persistent/{tenant}/{namespace}/{topic}/{subscription}/dispatchRate": { query: never; body: unknown; answer: undefined };
-    /** Sets a topic's replication clusters. Stored only: geo-replication is not implemented */
-    "persistent/{tenant}/{namespace}/{topic}/replication": { query: never; body: string[]; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/{subscription}/dispatchRate": { query: "isGlobal"; body: unknown; answer: undefined };
     /** Sets a namespace's bookie affinity groups */
     "namespaces/{tenant}/{namespace}/persistence/bookieAffinity": { query: never; body: { bookkeeperAffinityGroupPrimary?: string; bookkeeperAffinityGroupSecondary?: string } | null; answer: undefined };
     /** Sets a policy */
-    "namespaces/{tenant}/{namespace}/{policy}": { query: never; body: unknown; answer: undefined };
+    "namespaces/{tenant}/{namespace}/{policy}": { query: "messageTTL"; body: unknown; answer: undefined };
     /** Sets a policy */
-    "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: never; body: unknown; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: "messageTTL" | "isGlobal"; body: unknown; answer: undefined };
     /** Clears a subscription's backlog */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/skip_all": { query: never; body: undefined; answer: undefined };
     /** Resets a subscription to a publish time */
@@ -487,9 +497,9 @@ export interface AdminCalls {
     "clusters/{cluster}/failureDomains/{name}": { query: never; body: undefined; answer: undefined };
     /** Namespace isolation policies: deletes one */
     "clusters/{cluster}/namespaceIsolationPolicies/{name}": { query: never; body: undefined; answer: undefined };
-    /** Deletes a tenant without namespaces */
+    /** Deletes an empty tenant; with force, also its namespaces and topics */
     "tenants/{tenant}": { query: "force"; body: undefined; answer: undefined };
-    /** Deletes a namespace without topics */
+    /** Deletes an empty namespace; with force, also its topics */
     "namespaces/{tenant}/{namespace}": { query: "force"; body: undefined; answer: undefined };
     /** Deletes all namespace properties */
     "namespaces/{tenant}/{namespace}/properties": { query: never; body: undefined; answer: undefined };
@@ -510,9 +520,9 @@ export interface AdminCalls {
     /** Removes a backlog quota */
     "namespaces/{tenant}/{namespace}/backlogQuota": { query: "backlogQuotaType"; body: undefined; answer: undefined };
     /** Removes a backlog quota */
-    "persistent/{tenant}/{namespace}/{topic}/backlogQuota": { query: "backlogQuotaType"; body: undefined; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/backlogQuota": { query: "backlogQuotaType" | "isGlobal"; body: undefined; answer: undefined };
     /** Removes a subscription's dispatch rate limit */
-    "persistent/{tenant}/{namespace}/{topic}/{subscription}/dispatchRate": { query: never; body: undefined; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/{subscription}/dispatchRate": { query: "isGlobal"; body: undefined; answer: undefined };
     /** Removes a namespace's bookie affinity groups */
     "namespaces/{tenant}/{namespace}/persistence/bookieAffinity": { query: never; body: undefined; answer: undefined };
     /** Removes all policies of a topic */
@@ -520,7 +530,7 @@ export interface AdminCalls {
     /** Removes a policy */
     "namespaces/{tenant}/{namespace}/{policy}": { query: never; body: undefined; answer: undefined };
     /** Removes a policy */
-    "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: never; body: undefined; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: "isGlobal"; body: undefined; answer: undefined };
     /** Deletes a subscription; requires force if it has consumers */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}": { query: "force"; body: undefined; answer: undefined };
     /** Cancels a running redrive */

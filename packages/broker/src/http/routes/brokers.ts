@@ -3,7 +3,7 @@ import type { Metrics } from '@daybook/runtime';
 import { Refused } from '../../front-end/error-mapping.js';
 import { type Answer, emptyAnswer, jsonAnswer, noContent, notSupported, textAnswer } from '../answer.js';
 import type { Call } from '../call.js';
-import { does, done, names, notYet, object, oneOf, plainText, type RouteSchema, type Routes, tells } from '../route.js';
+import { does, done, names, notYet, object, oneOf, plainText, type RouteSchema, type Routes, tells, text } from '../route.js';
 import type { RouteContext } from './route-context.js';
 
 const root = '/admin/v2/brokers';
@@ -29,9 +29,11 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
       `${root}/health`,
       'superuser',
       tells('Checks health with a test message', plainText, {
-        querystring: { type: 'object', properties: { topicVersion: oneOf('topicVersion', 'V1', 'V2') } },
+        querystring: { type: 'object', properties: { topicVersion: oneOf('topicVersion', 'V1', 'V2'), brokerId: text } },
       }),
-      async () => {
+      async (call) => {
+        const { brokerId } = call.query;
+        if (brokerId && brokerId !== broker.brokerId) return askOther(call, context, brokerId);
         await healthy();
         return textAnswer(200, 'ok');
       },
@@ -75,6 +77,7 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
       bundlesOf(call, context),
     )
     .add('*', `${root}/*`, 'superuser', notYet, (call) => {
+      if (call.parameter('*') === 'shutdown') throw new Refused(405, 'Shutdown over REST is not supported: send SIGTERM for a graceful shutdown');
       throw notSupported(`${call.method} ${call.parameter('*')} of a broker`);
     })
     .add('GET', '/healthz', 'anybody', tells('Liveness check: reports that the process is running', plainText), () => textAnswer(200, 'ok'))
@@ -87,11 +90,16 @@ export function addBrokerRoutes(routes: Routes, context: RouteContext): void {
     });
 }
 
-/** Those with topics that somebody has used since the broker started. */
-async function bundlesOf(call: Call, { broker, forwarder }: RouteContext): Promise<Answer> {
-  const brokerId = call.parameter('broker');
+async function askOther(call: Call, { broker, forwarder }: RouteContext, brokerId: string): Promise<Answer> {
   if (!(await broker.liveBrokers()).includes(brokerId)) throw new Refused(404, `Broker id '${brokerId}' not found in available brokers.`);
-  if (brokerId !== broker.brokerId) return forwarder.rest(call, brokerId);
+  return forwarder.rest(call, brokerId);
+}
+
+/** Those with topics that somebody has used since the broker started. */
+async function bundlesOf(call: Call, context: RouteContext): Promise<Answer> {
+  const { broker } = context;
+  const brokerId = call.parameter('broker');
+  if (brokerId !== broker.brokerId) return askOther(call, context, brokerId);
   const assignment = { broker_assignment: 'shared', is_controlled: false, is_active: true };
   return jsonAnswer(Object.fromEntries(broker.topics.served().map(({ name }) => [`${name.namespaceName}/${broker.bundleOf(name)}`, assignment])));
 }

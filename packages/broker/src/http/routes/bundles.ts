@@ -1,11 +1,11 @@
-import { parseTopicName, type TopicName, topicHash } from '@daybook/proto';
+import { parseTopicName, partitionedTopicOf, type TopicName, topicHash } from '@daybook/proto';
 import type { Topic } from '../../contract/topic.js';
 import { Refused } from '../../front-end/error-mapping.js';
 import { forwardedHeader, onceMoreWithoutOwner } from '../../front-end/forward.js';
 import { type Bundles, bundleOf, bundlesOf, checkBundle, splitBundle } from '../../policies/bundles.js';
 import { type Answer, jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
-import { does, flag, object, type Routes, tells, text } from '../route.js';
+import { does, flag, object, query, type Routes, tells, text } from '../route.js';
 import { textOfDone } from './each-partition.js';
 import { type RouteContext, requireNamespace } from './route-context.js';
 
@@ -53,10 +53,13 @@ export function addBundleRoutes(routes: Routes, context: RouteContext): void {
       'GET',
       `${one}/:bundle/topicHashPositions`,
       'tenant admin',
-      tells("Returns the hash positions of a bundle's topics", object('hashes by topic')),
+      tells("Returns the hash positions of a bundle's topics", object('hashes by topic'), { querystring: query({ topics: text }) }),
       async (call) => {
         const bundle = (await existing(context, call, call.parameter('bundle'))) as string;
-        const names = await topicsIn(context, call, bundle);
+        const asked = new Set(call.values('topics').map((name) => parseTopicName(name).full));
+        const names = (await topicsIn(context, call, bundle)).filter(
+          (name) => asked.size === 0 || asked.has(name.full) || asked.has(partitionedTopicOf(name).full),
+        );
         const hashes = Object.fromEntries(names.map((name) => [name.full, topicHash(name)]));
         return jsonAnswer({ namespace: call.namespaceName(), bundle, topicHashPositions: hashes });
       },

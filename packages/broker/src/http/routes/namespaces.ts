@@ -1,8 +1,12 @@
 import { Refused } from '../../front-end/error-mapping.js';
+import { lookUpTopics } from '../../front-end/lookups.js';
+import { directoryErrors } from '../../policies/errors.js';
 import type { Answer } from '../answer.js';
-import { emptyAnswer, jsonAnswer, noContent, textAnswer } from '../answer.js';
+import { jsonAnswer, noContent, textAnswer } from '../answer.js';
 import type { Call } from '../call.js';
-import { does, done, force, type JsonSchema, names, notYet, object, oneOf, plainText, type Routes, tells, text } from '../route.js';
+import { does, force, type JsonSchema, names, notYet, object, oneOf, plainText, type Routes, tells, text } from '../route.js';
+import { addClusterListRoutes } from './cluster-lists.js';
+import { checkForceAllowed, forceDeleteNamespace } from './forced-deletion.js';
 import { liveTopics } from './live-topics.js';
 import { type RouteContext, requireNamespace } from './route-context.js';
 
@@ -40,11 +44,11 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
       return jsonAnswer({ ...policies, clusterDispatchRate: policies.topicDispatchRate ?? {} });
     })
     .add('PUT', one, 'tenant admin', does('Creates a namespace', { body: policiesSchema }), async (call) => createNamespace(call, context))
-    .add('DELETE', one, 'tenant admin', does('Deletes a namespace without topics', { querystring: force }), async (call) => {
+    .add('DELETE', one, 'tenant admin', does('Deletes an empty namespace; with force, also its topics', { querystring: force }), async (call) => {
       const name = call.namespaceName();
       if ((await directory.namespace(name)) === undefined) throw new Refused(404, `Namespace ${name} does not exist.`);
-      if (call.flag('force')) throw new Refused(405, "Broker doesn't allow forced deletion of namespaces");
-      await directory.deleteNamespace(name);
+      if (call.flag('force')) await checkForceAllowed(context, 'Namespace');
+      await (call.flag('force') ? forceDeleteNamespace(context, call, name) : directory.deleteNamespace(name));
       return noContent;
     })
     .add(
@@ -57,9 +61,7 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
       async (call) => {
         const name = call.namespaceName();
         await requireNamespace(broker, name);
-        const persistent = call.query.mode === 'NON_PERSISTENT' ? [] : await broker.topics.list(name, call.caller);
-        const others = call.query.mode === 'NON_PERSISTENT' || call.query.mode === 'ALL' ? await liveTopics(context, call) : [];
-        return jsonAnswer([...persistent, ...others]);
+        return jsonAnswer(await lookUpTopics(broker, { namespaceName: name, mode: call.query.mode }, () => liveTopics(context, call, name)));
       },
     )
     .add('GET', `${one}/bundles`, 'namespace user', tells("Returns a namespace's bundles", object('boundaries, numBundles')), async (call) =>
@@ -70,6 +72,19 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
     );
   addPropertyRoutes(routes, context);
   addClusterListRoutes(routes, context);
+  routes.add('GET', `${one}/scanOffloadedLedgers`, 'tenant admin', notYet, () => {
+    throw new Refused(405, "Scanning the offload bucket is not supported by this version of Daybook: see each topic's internalStats");
+  });
+  routes.add(
+    'GET',
+    '/admin/namespaces/:tenant/:cluster',
+    'tenant admin',
+    tells('Returns an empty list: no namespace has a cluster in its name', names),
+    async (call) => {
+      if ((await directory.cluster(call.cluster())) === undefined) throw directoryErrors.CLUSTER_NOT_FOUND();
+      return jsonAnswer([]);
+    },
+  );
   routes.add('*', `${one}/*`, 'tenant admin', notYet, async (call) => {
     await requireNamespace(broker, call.namespaceName());
     throw new Refused(404, `Not Found: a namespace has no ${call.parameter('*').slice(0, 60)}`);
@@ -105,51 +120,6 @@ function addPropertyRoutes(routes: Routes, { broker }: RouteContext): void {
       await write(call, ({ [key(call)]: _, ...others }) => others);
       return textAnswer(200, was);
     });
-}
-
-/** Lists of clusters: the only one that holds messages here is this one. */
-function addClusterListRoutes(routes: Routes, { broker }: RouteContext): void {
-  const set = (field: string) => async (call: Call) => {
-    const name = call.namespaceName();
-    const clusters = [...new Set(call.json<string[]>() ?? [])];
-    await requireNamespace(broker, name);
-    const known = await broker.directory.clusters();
-    const unknown = clusters.find((cluster) => !known.includes(cluster));
-    if (unknown !== undefined) throw new Refused(403, `Invalid cluster id: ${unknown}`);
-    const allowed = (await broker.directory.tenant(call.tenant()))?.allowedClusters ?? [];
-    const refused = clusters.filter((cluster) => !allowed.includes(cluster));
-    if (refused.length > 0)
-      throw new Refused(403, `Cluster [${refused.join(', ')}] is not in the list of allowed clusters list for tenant [${call.tenant()}]`);
-    if (clusters.length > 1) throw new Refused(412, 'Replication between clusters is not supported by this version of Daybook: name one cluster');
-    await broker.directory.updateNamespace(name, (before) => ({ ...before, [field]: clusters }));
-    return emptyAnswer;
-  };
-  routes
-    .add(
-      'POST',
-      `${one}/replication`,
-      'tenant admin',
-      tells("Sets a namespace's replication clusters", done, { body: names }),
-      set('replication_clusters'),
-    )
-    .add(
-      'POST',
-      `${one}/allowedClusters`,
-      'tenant admin',
-      tells("Sets a namespace's allowed clusters", done, { body: names }),
-      set('allowed_clusters'),
-    )
-    .add(
-      'POST',
-      `${one}/migration`,
-      'superuser',
-      does('Marks a namespace as migrated to another cluster', { body: { type: 'boolean', description: 'true or false' } }),
-      async (call) => {
-        const migrated = call.json<boolean>() === true;
-        await broker.directory.updateNamespace(call.namespaceName(), (before) => ({ ...before, migrated }));
-        return noContent;
-      },
-    );
 }
 
 async function createNamespace(call: Call, { broker }: RouteContext): Promise<Answer> {

@@ -1,18 +1,20 @@
-import { hasPartitionMark, type TopicName, topicUrlPath } from '@daybook/proto';
+import { hasPartitionMark, type TopicName } from '@daybook/proto';
 import { topicErrors } from '../../contract/errors.js';
 import type { TopicStats } from '../../contract/topic-stats.js';
 import { Refused, statusOf } from '../../front-end/error-mapping.js';
-import { partitionsForClient } from '../../front-end/partitions-for-client.js';
+import { lookUpPartitions } from '../../front-end/lookups.js';
 import { isSystemTopic } from '../../policies/names.js';
 import { type Answer, jsonAnswer, noContent, Unreadable } from '../answer.js';
 import { partitionedStats, partitionsInfo } from '../answer-schemas.js';
 import type { Call } from '../call.js';
 import { isJsonObject } from '../json-body.js';
-import { does, flag, force, type JsonSchema, names, object, type Routes, tells } from '../route.js';
-import { eachPartition, forPartition, textOfDone } from './each-partition.js';
+import { does, flag, force, type JsonSchema, names, object, query, type Routes, tells } from '../route.js';
+import { eachPartition, forPartition } from './each-partition.js';
+import { forceDeleteTopic } from './forced-deletion.js';
 import { togetherOf } from './partitioned-stats.js';
-import { onOwner, partitionsOf, type RouteContext, requireNamespace, requireTopic } from './route-context.js';
+import { onOwner, partitionsOf, type RouteContext, requireNamespace } from './route-context.js';
 import { topicActs } from './topic-acts.js';
+import { statsFlags } from './topic-stats-options.js';
 
 const namespace = '/admin/v2/persistent/:tenant/:namespace';
 const one = `${namespace}/:topic`;
@@ -42,16 +44,14 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
       `${one}/partitions`,
       'topic user',
       tells("Returns a topic's number of partitions", partitionsInfo, {
-        querystring: { type: 'object', properties: { checkAllowAutoCreation: flag } },
+        querystring: query({ checkAllowAutoCreation: flag }),
+        isLookup: true,
       }),
       async (call) => {
         const name = call.topic();
-        if (call.flag('checkAllowAutoCreation')) await partitionsForClient(broker, name, { mayCreate: true, caller: call.caller });
-        const found = await partitionedTopics.find(name);
-        const isThere = found !== undefined && !found.isDeleting;
-        if (!isThere && !call.flag('checkAllowAutoCreation')) await requireTopic(broker, name);
-        const properties = isThere && found.properties.size > 0 ? { properties: Object.fromEntries(found.properties) } : {};
-        return jsonAnswer({ partitions: isThere ? found.partitions : 0, deleted: false, ...properties });
+        const partitions = await lookUpPartitions(broker, name, { mayCreate: call.flag('checkAllowAutoCreation'), caller: call.caller });
+        const properties = partitions > 0 ? (await partitionedTopics.find(name))?.properties : undefined;
+        return jsonAnswer({ partitions, deleted: false, ...(properties?.size && { properties: Object.fromEntries(properties) }) });
       },
     )
     .add('PUT', `${one}/partitions`, 'tenant admin', does('Creates a partitioned topic', { body: countSchema }), (call) =>
@@ -92,7 +92,7 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
 }
 
 function addPartitionedStats(routes: Routes, context: RouteContext): void {
-  const querystring = { type: 'object', properties: { perPartition: flag } };
+  const querystring = query({ perPartition: flag, ...statsFlags });
   const missing = (call: Call) => new Refused(404, `Partitioned Topic ${call.topic().full} not found`);
   const byName = (answers: readonly PartitionAnswer[]) => Object.fromEntries(answers.map(({ partition, answer }) => [partition.full, answer]));
   routes
@@ -183,7 +183,7 @@ async function createPartitioned(call: Call, context: RouteContext): Promise<Ans
   return onOwner(context, call, name, async () => {
     const { partitionedTopics } = context.broker;
     // Something had stopped its deletion.
-    await partitionedTopics.finishDeletion(name, (partition) => deletePartition(call, context, partition));
+    await partitionedTopics.finishDeletion(name, (partition) => forceDeleteTopic(context, call, partition));
     await partitionedTopics.create(name, partitions, properties, call.caller);
     return noContent;
   });
@@ -203,7 +203,7 @@ async function deletePartitioned(call: Call, context: RouteContext): Promise<Ans
     if (stats.some(({ answer }) => isInUse(answer))) throw new Refused(412, 'Topic has active producers/subscriptions');
   }
   return onOwner(context, call, name, async () => {
-    await broker.partitionedTopics.delete(name, { force }, (partition) => deletePartition(call, context, partition), call.caller);
+    await broker.partitionedTopics.delete(name, { force }, (partition) => forceDeleteTopic(context, call, partition), call.caller);
     return noContent;
   });
 }
@@ -211,22 +211,6 @@ async function deletePartitioned(call: Call, context: RouteContext): Promise<Ans
 function isInUse(stats: Record<string, unknown>): boolean {
   const { publishers, subscriptions } = stats as unknown as TopicStats;
   return publishers.length > 0 || Object.values(subscriptions).some(({ consumers }) => consumers.length > 0);
-}
-
-/** Whoever uses it: the topic is gone. */
-async function deletePartition(call: Call, context: RouteContext, partition: TopicName): Promise<void> {
-  const url = `/admin/v2/${topicUrlPath(partition)}?force=true`;
-  const onward = { ...forPartition(call, partition), method: 'DELETE', url, body: Buffer.alloc(0) };
-  try {
-    const answer = await onOwner(context, onward, partition, async () => {
-      await context.broker.topics.delete(partition, { force: true }, call.caller);
-      return noContent;
-    });
-    await textOfDone(answer);
-  } catch (error) {
-    // Nobody had used it, or it went before.
-    if (statusOf(error) !== 404) throw error;
-  }
 }
 
 /** How many partitions the body wants, and with which properties. */

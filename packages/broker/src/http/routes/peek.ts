@@ -64,8 +64,20 @@ export function messageAnswer(found: ReadEntry | undefined, missing: string): An
     'X-Pulsar-event-time': metadata.eventTimeMs && isoTime(metadata.eventTimeMs),
     'X-Pulsar-deliver-at-time': metadata.deliverAtMs && isoTime(metadata.deliverAtMs),
     'X-Pulsar-partition-key': metadata.partitionKey && ascii(metadata.partitionKey),
-    'X-Pulsar-Base64-ordering-key': metadata.orderingKey && Buffer.from(metadata.orderingKey).toString('base64'),
-    'X-Pulsar-Base64-schema-version': metadata.schemaVersion && Buffer.from(metadata.schemaVersion).toString('base64'),
+    'X-Pulsar-partition-key-b64-encoded': metadata.isPartitionKeyBase64,
+    'X-Pulsar-null-partition-key': metadata.isNullPartitionKey,
+    'X-Pulsar-null-value': metadata.isNullValue,
+    'X-Pulsar-Base64-ordering-key': base64(metadata.orderingKey),
+    'X-Pulsar-Base64-schema-version': base64(metadata.schemaVersion),
+    'X-Pulsar-Base64-schema-version-b64encoded': base64(metadata.schemaVersion),
+    'X-Pulsar-highest-sequence-id': metadata.highestSequenceId,
+    'X-Pulsar-txnid-most-bits': metadata.transactionMostBits,
+    'X-Pulsar-txnid-least-bits': metadata.transactionLeastBits,
+    'X-Pulsar-replicated-from': metadata.replicatedFrom && ascii(metadata.replicatedFrom),
+    'X-Pulsar-uuid': metadata.uuid && ascii(metadata.uuid),
+    'X-Pulsar-chunk-id': metadata.chunkId,
+    'X-Pulsar-num-chunks-from-msg': metadata.chunksCount,
+    'X-Pulsar-total-chunk-msg-size': metadata.totalChunkBytes,
     'X-Pulsar-num-batch-message': metadata.messagesInBatch,
     'X-Pulsar-batch-size': metadata.messagesInBatch && payload.length,
     'X-Pulsar-PROPERTY':
@@ -83,6 +95,10 @@ export function messageAnswer(found: ReadEntry | undefined, missing: string): An
   };
   for (const [name, value] of Object.entries(optional)) if (value !== undefined) headers[name] = String(value);
   return { status: 200, headers, body: payload };
+}
+
+function base64(bytes: Uint8Array | undefined): string | undefined {
+  return bytes && Buffer.from(bytes).toString('base64');
 }
 
 /** Headers take nothing else; the escapes are those of JSON. */

@@ -1,8 +1,11 @@
+import { parseTopicName } from '@daybook/proto';
 import { type Action, actions, Grants } from '../../auth/grants.js';
+import type { Identity } from '../../contract/gate.js';
+import { Refused } from '../../front-end/error-mapping.js';
 import { jsonAnswer, noContent, Unreadable } from '../answer.js';
 import { byRole } from '../answer-schemas.js';
 import type { Call } from '../call.js';
-import { does, type JsonSchema, names, type Routes, tells } from '../route.js';
+import { does, type JsonSchema, names, type Routes, tells, text } from '../route.js';
 import { type RouteContext, requireNamespace } from './route-context.js';
 
 const namespace = '/admin/v2/namespaces/:tenant/:namespace/permissions';
@@ -76,9 +79,45 @@ export function addPermissionRoutes(routes: Routes, { broker }: RouteContext): v
       const { full } = call.topic();
       return change(call, (grants) => grants.withOnTopic(full, call.parameter('role'), undefined));
     });
+  addBulkRoutes(routes, broker);
 }
 
-function given<T extends string>(call: Call, { description }: JsonSchema): readonly T[] {
+/** Each change copies the namespace's grants. */
+const bulkChangesMax = 1000;
+
+interface TopicPermission {
+  readonly topic: string;
+  readonly role: string;
+  readonly actions?: readonly Action[];
+}
+
+/** Changes the permissions on several topics of one namespace in one write. The body names it, so the handler checks access. */
+function addBulkRoutes(routes: Routes, broker: RouteContext['broker']): void {
+  for (const isGrant of [true, false]) {
+    const properties = { topic: text, role: text, ...(isGrant && { actions: actionsSchema }) };
+    const required = Object.keys(properties);
+    const description = `the body must be an array of at most ${bulkChangesMax} objects {${required.join(', ')}}`;
+    const body = { type: 'array', items: { type: 'object', properties, required }, maxItems: bulkChangesMax, description };
+    const schema = does(`${isGrant ? 'Grants' : 'Revokes'} permissions on several topics of one namespace; only for admins of its tenant`, { body });
+    routes.add('POST', `/admin/v2/namespaces/${isGrant ? 'grant' : 'revoke'}PermissionsOnTopics`, 'known', schema, async (call) => {
+      const changes = given<TopicPermission>(call, body).map((one) => ({ ...one, name: parseTopicName(one.topic) }));
+      const { tenant, namespaceName } = changes[0]?.name ?? {};
+      if (namespaceName === undefined || changes.some(({ name }) => name.namespaceName !== namespaceName))
+        throw new Refused(400, 'The namespace should be the same: name one or more topics of one namespace');
+      if (changes.some(({ role }) => role === '')) throw new Refused(400, 'A role must not be empty');
+      await broker.gate.check('tenant admin', call.identity as Identity, () => ({ tenant, namespaceName }));
+      await broker.directory.updateNamespace(namespaceName, (before) =>
+        changes.reduce(
+          (policies, { name, role, actions: granted }) => ({ ...new Grants(policies).withOnTopic(name.full, role, isGrant ? granted : undefined) }),
+          before,
+        ),
+      );
+      return noContent;
+    });
+  }
+}
+
+function given<T>(call: Call, { description }: JsonSchema): readonly T[] {
   const list = call.json<readonly T[]>();
   if (list === undefined || list === null) throw new Unreadable(String(description));
   return list;

@@ -1,14 +1,14 @@
 import { Refused } from '../../front-end/error-mapping.js';
 import { checkedQuota, checkQuotaBelowRetention, type QuotaType, quotaTypes } from '../../policies/backlog-quota.js';
 import type { Policies } from '../../policies/namespace-policies.js';
-import { type Policy, policyTable } from '../../policies/policy-table.js';
+import { effectivePolicies, type Policy, policyTable } from '../../policies/policy-table.js';
 import { ownRatesField } from '../../policies/rates.js';
 import { entryKey } from '../../policies/topic-policies.js';
 import { emptyAnswer, jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
-import { does, type JsonSchema, names, type Routes, tells, text } from '../route.js';
+import { does, flag, type JsonSchema, query, type Routes, tells, text } from '../route.js';
 import { onTopic, type RouteContext, requireNamespace } from './route-context.js';
-import { changeTopicPolicy } from './topic-policy-changes.js';
+import { askedPolicies, changeTopicPolicy, globalFlag } from './topic-policy-changes.js';
 
 const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
@@ -18,7 +18,6 @@ const quotaField = 'backlog_quota_map';
 /** The one policy that is set in parts: by size, and by age. */
 export function addBacklogQuota(routes: Routes, context: RouteContext): void {
   const { directory } = context.broker;
-  const params = { querystring: { type: 'object', properties: { backlogQuotaType: text } } };
   const changed = (policies: Readonly<Record<string, unknown>>, type: QuotaType, value: unknown) => {
     const { [type]: _, ...others } = (policies[quotaField] ?? {}) as Record<string, unknown>;
     return value === undefined ? others : { ...others, [type]: value };
@@ -41,16 +40,21 @@ export function addBacklogQuota(routes: Routes, context: RouteContext): void {
   };
   const given = (where: (call: Call) => string) => (call: Call) => checkedQuota(call.json(), where(call));
   const none = () => undefined;
-  const sets = does('Sets a backlog quota and the action when it is exceeded', {
-    ...params,
-    body: { description: '{limitSize, limitTime, policy}' },
-  });
-  const unsets = does('Removes a backlog quota', params);
+  const sets = (querystring: JsonSchema) =>
+    does('Sets a backlog quota and the action when it is exceeded', { querystring, body: { description: '{limitSize, limitTime, policy}' } });
+  const unsets = (querystring: JsonSchema) => does('Removes a backlog quota', { querystring });
+  const [forNamespace, forTopic] = [query({ backlogQuotaType: text }), query({ backlogQuotaType: text, isGlobal: flag })];
   routes
-    .add('POST', `${namespacePath}/backlogQuota`, 'tenant admin', sets, ofNamespace(given((call) => `namespace[${call.namespaceName()}]`)))
-    .add('DELETE', `${namespacePath}/backlogQuota`, 'tenant admin', unsets, ofNamespace(none))
-    .add('POST', `${topicPath}/backlogQuota`, 'tenant admin', sets, ofTopic(given((call) => `topic[${call.topic().full}]`)))
-    .add('DELETE', `${topicPath}/backlogQuota`, 'tenant admin', unsets, ofTopic(none));
+    .add(
+      'POST',
+      `${namespacePath}/backlogQuota`,
+      'tenant admin',
+      sets(forNamespace),
+      ofNamespace(given((call) => `namespace[${call.namespaceName()}]`)),
+    )
+    .add('DELETE', `${namespacePath}/backlogQuota`, 'tenant admin', unsets(forNamespace), ofNamespace(none))
+    .add('POST', `${topicPath}/backlogQuota`, 'tenant admin', sets(forTopic), ofTopic(given((call) => `topic[${call.topic().full}]`)))
+    .add('DELETE', `${topicPath}/backlogQuota`, 'tenant admin', unsets(forTopic), ofTopic(none));
 }
 
 function quotaType(call: Call): QuotaType {
@@ -97,25 +101,6 @@ const affinity: JsonSchema = {
   properties: { bookkeeperAffinityGroupPrimary: text, bookkeeperAffinityGroupSecondary: text },
 };
 
-/** Clusters that have a topic: this one is always among them. */
-export function addTopicReplication(routes: Routes, context: RouteContext): void {
-  routes.add(
-    'POST',
-    `${topicPath}/replication`,
-    'tenant admin',
-    does("Sets a topic's replication clusters. Stored only: geo-replication is not implemented", {
-      body: { ...names, description: 'the clusters must be an array of strings' },
-    }),
-    (call) => {
-      const clusters = [...new Set(call.json<string[]>() ?? [])];
-      if (!clusters.includes(context.broker.clusterName)) {
-        throw new Refused(412, 'Can not remove local cluster from the local topic-level replication clusters policy');
-      }
-      return changeTopicPolicy(context, call, { key: 'replication_clusters', value: clusters });
-    },
-  );
-}
-
 /** The rate of one subscription, over that of all of its topic. */
 export function addSubscriptionRates(routes: Routes, context: RouteContext): void {
   const one = `${topicPath}/:subscription/dispatchRate`;
@@ -126,12 +111,22 @@ export function addSubscriptionRates(routes: Routes, context: RouteContext): voi
       'GET',
       one,
       'tenant admin',
-      tells("Returns a subscription's dispatch rate limit", { description: 'DispatchRate, or an empty body' }),
+      tells(
+        "Returns a subscription's dispatch rate limit",
+        { description: 'DispatchRate, or an empty body' },
+        { querystring: query({ applied: flag, isGlobal: flag }) },
+      ),
       (call) => {
         const name = call.subscription();
-        return onTopic(context, call, call.topic(), (topic) => {
-          const found = Object.entries(topic.policies[ownRatesField] ?? {}).find(([other]) => other === name);
-          return found === undefined ? emptyAnswer : jsonAnswer(found[1]);
+        return onTopic(context, call, call.topic(), async (topic) => {
+          const own = askedPolicies(call, topic);
+          const found = Object.entries(own[ownRatesField] ?? {}).find(([other]) => other === name);
+          if (found !== undefined) return jsonAnswer(found[1]);
+          if (!call.flag('applied')) return emptyAnswer;
+          const namespace = await requireNamespace(context.broker, topic.name.namespaceName);
+          return jsonAnswer(
+            kind?.check(effectivePolicies({ broker: context.broker.policies, namespace, topic: own }).subscriptionDispatchRate, name),
+          );
         });
       },
     )
@@ -139,8 +134,10 @@ export function addSubscriptionRates(routes: Routes, context: RouteContext): voi
       'POST',
       one,
       'tenant admin',
-      does("Sets a subscription's dispatch rate limit", { body: { description: "same format as a topic's dispatchRate" } }),
+      does("Sets a subscription's dispatch rate limit", { querystring: globalFlag, body: { description: "same format as a topic's dispatchRate" } }),
       (call) => change(call, kind?.check(call.json(), 'dispatchRate')),
     )
-    .add('DELETE', one, 'tenant admin', does("Removes a subscription's dispatch rate limit"), (call) => change(call, undefined));
+    .add('DELETE', one, 'tenant admin', does("Removes a subscription's dispatch rate limit", { querystring: globalFlag }), (call) =>
+      change(call, undefined),
+    );
 }

@@ -6,11 +6,12 @@ import { schemaStrategy } from '../../policies/schema-strategy.js';
 import { allPoliciesKey } from '../../policies/topic-policies.js';
 import { type Answer, emptyAnswer, jsonAnswer, noContent, notSupported, textAnswer } from '../answer.js';
 import type { Call } from '../call.js';
-import { does, done, flag, type Routes, tells } from '../route.js';
+import { isJsonObject, type JsonValue } from '../json-body.js';
+import { does, done, flag, query, type Routes, tells, text } from '../route.js';
 import { deleteBundle } from './bundles.js';
-import { addBacklogQuota, addBookieAffinity, addSubscriptionRates, addTopicReplication } from './policies-in-parts.js';
+import { addBacklogQuota, addBookieAffinity, addSubscriptionRates } from './policies-in-parts.js';
 import { onTopic, type RouteContext, requireNamespace, requireTopic } from './route-context.js';
-import { addPolicyRefreshRoute, changeTopicPolicy } from './topic-policy-changes.js';
+import { addPolicyRefreshRoute, askedPolicies, changeTopicPolicy } from './topic-policy-changes.js';
 
 const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
@@ -24,7 +25,6 @@ export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
   const { directory } = broker;
   addBacklogQuota(routes, context);
   addSubscriptionRates(routes, context);
-  addTopicReplication(routes, context);
   addBookieAffinity(routes, context);
   addTopicPoliciesDeletion(routes, context);
   addPolicyRefreshRoute(routes, context);
@@ -53,9 +53,10 @@ export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
       onTopic(context, call, call.topic(), async (topic) => {
         // Only lists and maps are shown empty; other values that nobody set are nothing.
         const unset = Array.isArray(policy.default) || policy.isMerged || policy.kind === undefined ? policy.default : undefined;
-        if (!call.flag('applied')) return answerOf(policy, 'topic', topic.policies[policy.field] ?? unset);
+        const own = askedPolicies(call, topic);
+        if (!call.flag('applied')) return answerOf(policy, 'topic', own[policy.field] ?? unset);
         const namespace = await requireNamespace(broker, topic.name.namespaceName);
-        return answerOf(policy, 'topic', holding(policy, { broker: broker.policies, namespace, topic: topic.policies }));
+        return answerOf(policy, 'topic', holding(policy, { broker: broker.policies, namespace, topic: own }));
       }),
     set: (call, policy) => {
       const value = given(call, policy);
@@ -99,11 +100,18 @@ function addLevel(routes: Routes, level: Level, path: string, { require, get, se
     throw notSupported(`${call.method} ${name} of a ${level}`);
   };
   const params = { type: 'object', properties: { policy: { type: 'string', description: [...policies.keys()].join(', ') } } };
-  const querystring = { type: 'object', properties: { applied: flag } };
+  const scope = level === 'topic' ? { isGlobal: flag } : {};
+  const querystring = query({ applied: flag, ...scope });
   const nothing = { type: 'null', description: 'not set; sent as a 200 without a body' };
   const value = { description: "the policy's value, as described in docs/policies.md" };
   const said = { description: `${value.description}; a value sent as a bare name (antiAffinity, resourcegroup) is returned as text/plain` };
-  const sets = { summary: 'Sets a policy', params, body: value, response: { 200: done, 204: done } };
+  const sets = {
+    summary: 'Sets a policy',
+    params,
+    querystring: query({ messageTTL: text, ...scope }),
+    body: value,
+    response: { 200: done, 204: done },
+  };
   const one = `${path}/:policy`;
   routes
     .add(
@@ -115,7 +123,7 @@ function addLevel(routes: Routes, level: Level, path: string, { require, get, se
     )
     .add('PUT', one, 'tenant admin', sets, withPolicy(set))
     .add('POST', one, 'tenant admin', sets, withPolicy(set))
-    .add('DELETE', one, 'tenant admin', does('Removes a policy', { params }), withPolicy(unset));
+    .add('DELETE', one, 'tenant admin', does('Removes a policy', { params, querystring: query(scope) }), withPolicy(unset));
 }
 
 /** What nobody said is left to the broker, or to the default of a rate or strategy. */
@@ -130,6 +138,11 @@ function given(call: Call, policy: Policy): unknown {
   const name = call.parameter('policy');
   const value = call.json() === undefined ? (call.query[name] ?? policy.whenEmpty) : call.json();
   if (value === undefined) throw new Refused(400, 'The request entity cannot be empty.');
+  // Missing fields have defaults, so a misspelt name would switch the policy off.
+  const parts = policy.kind?.fields;
+  const names = isJsonObject(value as JsonValue) ? Object.keys(value as object) : [];
+  if (parts !== undefined && names.length > 0 && !names.some((one) => parts.includes(one)))
+    throw new Refused(400, `${name} has no field ${names[0]?.slice(0, 60)}: its fields are ${parts.join(', ')}`);
   return value === null ? undefined : policy.kind?.check(value, name);
 }
 

@@ -38,7 +38,7 @@ export function onOwner(context: RouteContext, call: ForwardedCall, name: TopicN
 /** What another broker answers to a question of ours, asked for the caller. */
 export async function askBroker<T>(
   { forwarder }: Pick<RouteContext, 'forwarder'>,
-  { headers, identity }: Call,
+  { headers, identity }: Pick<Call, 'headers' | 'identity'>,
   { url, brokerId }: { url: string; brokerId: string },
 ): Promise<T> {
   return JSON.parse(await textOfDone(await forwarder.rest({ method: 'GET', url, headers, body: Buffer.alloc(0), identity }, brokerId))) as T;

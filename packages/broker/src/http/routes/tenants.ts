@@ -3,6 +3,7 @@ import { Refused } from '../../front-end/error-mapping.js';
 import { jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
 import { does, force, type JsonSchema, names, type Routes, tells } from '../route.js';
+import { checkForceAllowed, forceDeleteNamespace } from './forced-deletion.js';
 import type { RouteContext } from './route-context.js';
 
 const tenantSchema: JsonSchema = {
@@ -16,8 +17,8 @@ function texts(name: string): JsonSchema {
 }
 
 /** `/admin/v2/tenants`. */
-export function addTenantRoutes(routes: Routes, { broker }: RouteContext): void {
-  const { directory } = broker;
+export function addTenantRoutes(routes: Routes, context: RouteContext): void {
+  const { directory } = context.broker;
   const infoOf = async (call: Call): Promise<TenantInfo> => {
     const info = tenantInfo(call);
     const known = new Set(await directory.clusters());
@@ -46,13 +47,24 @@ export function addTenantRoutes(routes: Routes, { broker }: RouteContext): void 
       await directory.updateTenant(call.tenant(), await infoOf(call));
       return noContent;
     })
-    .add('DELETE', '/admin/v2/tenants/:tenant', 'superuser', does('Deletes a tenant without namespaces', { querystring: force }), async (call) => {
-      const name = call.tenant();
-      if ((await directory.tenant(name)) === undefined) throw new Refused(404, "Tenant doesn't exist");
-      if (call.flag('force')) throw new Refused(405, "Broker doesn't allow forced deletion of tenants");
-      await directory.deleteTenant(name);
-      return noContent;
-    });
+    .add(
+      'DELETE',
+      '/admin/v2/tenants/:tenant',
+      'superuser',
+      does('Deletes an empty tenant; with force, also its namespaces and topics', { querystring: force }),
+      async (call) => {
+        const name = call.tenant();
+        if ((await directory.tenant(name)) === undefined) throw new Refused(404, "Tenant doesn't exist");
+        if (call.flag('force')) {
+          await checkForceAllowed(context, 'Tenant');
+          const namespaces = await directory.namespaces(name);
+          if (namespaces.length > 0) await checkForceAllowed(context, 'Namespace');
+          for (const namespaceName of namespaces) await forceDeleteNamespace(context, call, namespaceName);
+        }
+        await directory.deleteTenant(name);
+        return noContent;
+      },
+    );
 }
 
 function tenantInfo(call: Call): TenantInfo {

@@ -1,14 +1,24 @@
 import { type TopicName, topicUrlPath } from '@daybook/proto';
+import type { Topic } from '../../contract/topic.js';
 import type { Policies } from '../../policies/namespace-policies.js';
-import { withPolicy } from '../../policies/topic-policies.js';
+import { globalKey, policyScopes, resolvedPolicies, withPolicy } from '../../policies/topic-policies.js';
 import { type Answer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
-import { does, type Routes } from '../route.js';
+import { does, flag, type JsonSchema, query, type Routes } from '../route.js';
 import { textOfDone } from './each-partition.js';
 import { onTopic, partitionsOf, type RouteContext } from './route-context.js';
 
 /** A broker that does not confirm a change within this time learns of it from its metadata watch. */
 const confirmationWaitMaxMs = 2000;
+
+export const globalFlag: JsonSchema = query({ isGlobal: flag });
+
+/** The topic-level policies that a GET asks for: the local ones, the global ones, or with `applied` both. */
+export function askedPolicies(call: Call, topic: Topic): Readonly<Policies> {
+  const { local, global } = policyScopes(topic.policies);
+  if (call.flag('isGlobal')) return global;
+  return call.flag('applied') ? resolvedPolicies(topic.policies) : local;
+}
 
 export interface PolicyChange {
   /** See policies/topic-policies.ts. */
@@ -20,9 +30,15 @@ export interface PolicyChange {
 }
 
 /** Changes a policy of a plain topic, a partitioned topic or one partition. */
-export async function changeTopicPolicy(context: RouteContext, call: Call, { key, value, check }: PolicyChange): Promise<Answer> {
+export async function changeTopicPolicy(context: RouteContext, call: Call, change: PolicyChange): Promise<Answer> {
   const { broker } = context;
   const name = call.topic();
+  const { value } = change;
+  const isGlobal = call.flag('isGlobal');
+  const key = isGlobal ? globalKey(change.key) : change.key;
+  const check = (after: Readonly<Policies>): void => change.check?.(policyScopes(after)[isGlobal ? 'global' : 'local']);
+  const refusal = isGlobal && value !== undefined ? broker.features.refusal('sharedTopicPolicies') : undefined;
+  if (refusal !== undefined) throw refusal;
   if (name.domain === 'persistent' && (await partitionsOf(context, name)) > 0) {
     await broker.partitionedTopics.setPolicy(name, key, value, check);
     // Older brokers read only the copies on the partitions.
@@ -30,7 +46,7 @@ export async function changeTopicPolicy(context: RouteContext, call: Call, { key
   }
   return onTopic(context, call, name, async (topic) => {
     if (topic.name.partition !== undefined) await atMost(context, broker.partitionedTopics.refreshPolicies(name));
-    check?.(withPolicy(topic.policies, key, value));
+    check(withPolicy(topic.policies, key, value));
     if (value !== undefined || Object.keys(topic.policies).length > 0) await topic.setPolicy(key, value, call.caller);
     return noContent;
   });
@@ -38,14 +54,14 @@ export async function changeTopicPolicy(context: RouteContext, call: Call, { key
 
 export function addPolicyRefreshRoute(routes: Routes, context: RouteContext): void {
   const schema = does("Rereads a partitioned topic's policies on this broker", { hide: true });
-  routes.add('POST', '/admin/v2/persistent/:tenant/:namespace/:topic/policies/refresh', 'tenant admin', schema, (call) =>
+  routes.add('POST', '/admin/v2/persistent/:tenant/:namespace/:topic/internal/refreshPolicies', 'tenant admin', schema, (call) =>
     atMost(context, context.broker.partitionedTopics.refreshPolicies(call.topic())),
   );
 }
 
 /** Makes the change apply on every broker before the caller gets its response. */
 async function refreshEverywhere({ broker, forwarder }: RouteContext, { headers, identity }: Call, name: TopicName): Promise<void> {
-  const request = { method: 'POST', url: `/admin/v2/${topicUrlPath(name)}/policies/refresh`, headers, identity, body: Buffer.alloc(0) };
+  const request = { method: 'POST', url: `/admin/v2/${topicUrlPath(name)}/internal/refreshPolicies`, headers, identity, body: Buffer.alloc(0) };
   const refreshes = (await broker.liveBrokers()).map(async (brokerId) =>
     brokerId === broker.brokerId ? broker.partitionedTopics.refreshPolicies(name) : textOfDone(await forwarder.rest(request, brokerId)),
   );

@@ -1,4 +1,7 @@
 import type { TopicStats } from '../../contract/topic-stats.js';
+import { flag, type JsonSchema } from '../route.js';
+
+export const statsFlags: Readonly<Record<string, JsonSchema>> = { excludePublishers: flag, excludeConsumers: flag, getEarliestTimeInBacklog: flag };
 
 /** Leaves out what the caller does not want to see (`excludePublishers`, `excludeConsumers`), or has not asked for (`getEarliestTimeInBacklog`). */
 export function withoutParts(stats: TopicStats, query: Readonly<Record<string, string | undefined>>): TopicStats {

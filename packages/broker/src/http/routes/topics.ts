@@ -6,11 +6,13 @@ import { isSystemTopic } from '../../policies/names.js';
 import { type Answer, jsonAnswer, noContent, notSupported } from '../answer.js';
 import { jobStatus, messageId, topicStats } from '../answer-schemas.js';
 import type { Call } from '../call.js';
-import { does, flag, force, names, notYet, object, type Routes, tells, text } from '../route.js';
+import { does, flag, force, names, notYet, object, query, type Routes, tells, text } from '../route.js';
 import { liveTopics } from './live-topics.js';
 import { onOwner, onOwners, onTopic, partitionsOf, type RouteContext, requireNamespace, requireTopic } from './route-context.js';
 import { topicActs } from './topic-acts.js';
+import { addTopicBacklogRoute } from './topic-backlog.js';
 import { addTopicProperties, propertiesOf, propertiesSchema } from './topic-properties.js';
+import { statsFlags } from './topic-stats-options.js';
 
 const namespace = '/admin/v2/persistent/:tenant/:namespace';
 const one = `${namespace}/:topic`;
@@ -19,19 +21,6 @@ const one = `${namespace}/:topic`;
 export function addTopicRoutes(routes: Routes, context: RouteContext): void {
   const { broker } = context;
   routes
-    .add(
-      'GET',
-      namespace,
-      'namespace user',
-      tells("Lists the full names of a namespace's topics", names, { querystring: { type: 'object', properties: { bundle: text } } }),
-      async (call) => {
-        const name = call.namespaceName();
-        await requireNamespace(broker, name);
-        const bundle = call.query.bundle;
-        const topics = call.domain === 'persistent' ? await broker.topics.list(name, call.caller) : await liveTopics(context, call);
-        return jsonAnswer(bundle === undefined ? topics : topics.filter((full) => broker.bundleOf(parseTopicName(full)) === bundle));
-      },
-    )
     .add('PUT', one, 'tenant admin', does('Creates a topic', { body: propertiesSchema }), (call) => createTopic(call, context))
     .add('DELETE', one, 'tenant admin', does('Deletes a topic; requires force if it is in use', { querystring: force }), async (call) => {
       const name = call.topic();
@@ -48,7 +37,7 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
       `${one}/stats`,
       'topic user',
       tells("Returns a topic's statistics and connected clients", topicStats, {
-        querystring: { type: 'object', properties: { excludePublishers: flag, excludeConsumers: flag, getEarliestTimeInBacklog: flag } },
+        querystring: query(statsFlags),
       }),
       (call) => onPlainTopic(context, call, (topic) => topicActs.stats(topic, call)),
     )
@@ -69,11 +58,31 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
     (call) => onPlainTopic(context, call, topicActs['internal/sequenceIds']),
   );
   addTopicActs(routes, context);
+  addTopicLists(routes, context);
+  addTopicBacklogRoute(routes, context);
   addTopicProperties(routes, context);
   routes.add('*', `${one}/*`, 'topic admin', notYet, async (call) => {
     await requireTopic(broker, call.topic());
     throw notSupported(`${call.method} ${call.parameter('*')} of a topic`);
   });
+}
+
+function addTopicLists(routes: Routes, context: RouteContext): void {
+  const { broker } = context;
+  const list = async (call: Call, bundle: string | undefined): Promise<Answer> => {
+    const name = call.namespaceName();
+    await requireNamespace(broker, name);
+    const topics = call.domain === 'persistent' ? await broker.topics.list(name, call.caller) : await liveTopics(context, call, name);
+    return jsonAnswer(bundle === undefined ? topics : topics.filter((full) => broker.bundleOf(parseTopicName(full)) === bundle));
+  };
+  const all = tells("Lists the full names of a namespace's topics", names, { querystring: query({ bundle: text }) });
+  routes
+    .add('GET', namespace, 'namespace user', all, (call) => list(call, call.query.bundle))
+    .add('GET', `${namespace}/:bundle`, 'namespace user', tells("Lists the full names of a bundle's topics", names), (call) => {
+      const bundle = call.parameter('bundle');
+      if (!/^0x[\da-f]{8}_0x[\da-f]{8}$/i.test(bundle)) throw new Refused(405, 'Method Not Allowed: a topic takes PUT and DELETE; see its /stats');
+      return list(call, bundle.toLowerCase());
+    });
 }
 
 /** What is done to a topic as a whole. */

@@ -1,0 +1,67 @@
+import { Refused } from '../../front-end/error-mapping.js';
+import { checkReplicationClusters } from '../../policies/namespace-policies.js';
+import { type Answer, emptyAnswer, noContent, notSupported } from '../answer.js';
+import type { Call } from '../call.js';
+import { does, done, type JsonSchema, names, type Routes, tells } from '../route.js';
+import { type RouteContext, requireNamespace } from './route-context.js';
+import { changeTopicPolicy, globalFlag } from './topic-policy-changes.js';
+
+const namespace = '/admin/v2/namespaces/:tenant/:namespace';
+const topic = '/admin/v2/persistent/:tenant/:namespace/:topic';
+const body: JsonSchema = { ...names, description: 'the clusters must be an array of strings' };
+
+/** The clusters of a namespace or topic. Only this cluster stores messages, so a list that asks for more is refused. */
+export function addClusterListRoutes(routes: Routes, context: RouteContext): void {
+  const { directory, clusterName } = context.broker;
+  const set = async (call: Call, field: string, value: unknown): Promise<void> =>
+    directory.updateNamespace(call.namespaceName(), (before) => ({ ...before, [field]: value }));
+  const setsClusters = (level: string): string => `Sets a ${level}'s replication clusters; only this cluster is accepted`;
+  const setOnTopic = async (call: Call): Promise<Answer> => {
+    if (!call.json<string[]>()?.includes(clusterName))
+      throw new Refused(412, 'Can not remove local cluster from the local topic-level replication clusters policy');
+    const clusters = await givenClusters(context, call);
+    checkReplicationClusters(clusters, clusterName);
+    return changeTopicPolicy(context, call, { key: 'replication_clusters', value: clusters });
+  };
+  routes
+    .add('POST', `${namespace}/replication`, 'tenant admin', tells(setsClusters('namespace'), done, { body }), async (call) => {
+      const clusters = await givenClusters(context, call);
+      checkReplicationClusters(clusters, clusterName);
+      await set(call, 'replication_clusters', clusters);
+      return emptyAnswer;
+    })
+    .add('POST', `${topic}/replication`, 'tenant admin', does(setsClusters('topic'), { body, querystring: globalFlag }), setOnTopic)
+    .add('PUT', `${topic}/replication`, 'tenant admin', does(setsClusters('topic'), { body, querystring: globalFlag }), setOnTopic)
+    .add('POST', `${namespace}/allowedClusters`, 'tenant admin', tells("Sets a namespace's allowed clusters", done, { body }), async (call) => {
+      const clusters = await givenClusters(context, call);
+      if (clusters.length > 0 && !clusters.includes(clusterName))
+        throw new Refused(400, `Allowed clusters do not contain the replication cluster [${clusterName}], which stores the namespace`);
+      await set(call, 'allowed_clusters', clusters);
+      return emptyAnswer;
+    })
+    .add(
+      'POST',
+      `${namespace}/migration`,
+      'superuser',
+      does("Clears a namespace's migration mark; setting it is refused", { body: { type: 'boolean', description: 'true or false' } }),
+      async (call) => {
+        if (call.json<boolean>() === true) throw notSupported('Migrating a namespace to another cluster');
+        await set(call, 'migrated', false);
+        return noContent;
+      },
+    );
+}
+
+/** The clusters in the body, which must exist and be allowed for the tenant. */
+async function givenClusters({ broker }: RouteContext, call: Call): Promise<string[]> {
+  const clusters = [...new Set(call.json<string[]>() ?? [])];
+  await requireNamespace(broker, call.namespaceName());
+  const known = await broker.directory.clusters();
+  const unknown = clusters.find((cluster) => !known.includes(cluster));
+  if (unknown !== undefined) throw new Refused(403, `Invalid cluster id: ${unknown}`);
+  const allowed = (await broker.directory.tenant(call.tenant()))?.allowedClusters ?? [];
+  const refused = clusters.filter((cluster) => !allowed.includes(cluster));
+  if (refused.length > 0)
+    throw new Refused(403, `Cluster [${refused.join(', ')}] is not in the list of allowed clusters list for tenant [${call.tenant()}]`);
+  return clusters;
+}
