@@ -17,6 +17,8 @@ const completionWaitMs = 2000;
 const topicsAtOnceMax = 64;
 
 interface Progress {
+  /** The monotonic clock plus this is the time for its timeout, so that a step of the wall clock does not move it. */
+  readonly clockOffsetMs: number;
   /** Resolves when the transaction's last record is durable. */
   durable?: Promise<void>;
   timeout?: Timer;
@@ -97,7 +99,7 @@ export class Coordinator implements CoordinatorCalls {
   }
 
   async #decide(id: TransactionId, decide: () => CoordinatorRecord | undefined): Promise<void> {
-    this.#record(id, this.#state.expire(id, this.#host.clock.wallMs()));
+    this.#record(id, this.#expired(id));
     try {
       this.#record(id, decide());
     } catch (refusal) {
@@ -106,6 +108,10 @@ export class Coordinator implements CoordinatorCalls {
       throw refusal;
     }
     await this.#progress.get(id)?.durable;
+  }
+
+  #expired(id: TransactionId): CoordinatorRecord | undefined {
+    return this.#state.expire(id, this.#host.clock.monoMs() + (this.#progress.get(id)?.clockOffsetMs ?? 0));
   }
 
   #record(id: TransactionId, record: CoordinatorRecord | undefined): void {
@@ -119,7 +125,8 @@ export class Coordinator implements CoordinatorCalls {
   #track(id: TransactionId): void {
     const { clock, logger } = this.#host;
     const { role, decision, openedMs, timeoutMs } = this.#state.unfinished.get(id) as Unfinished;
-    const progress = this.#progress.get(id) ?? {};
+    // After a takeover only the wall clock tells its age. If that clock is behind, the timeout starts again.
+    const progress = this.#progress.get(id) ?? { clockOffsetMs: Math.max(clock.wallMs(), openedMs) - clock.monoMs() };
     this.#progress.set(id, progress);
     progress.timeout?.cancel();
     if (this.#isClosed) return;
@@ -129,8 +136,8 @@ export class Coordinator implements CoordinatorCalls {
       progress.completion = this.#complete({ type: 'finished', id, role, decision }, progress).catch(() => {});
       return;
     }
-    progress.timeout = clock.after(Math.max(1, openedMs + timeoutMs - clock.wallMs()), () => {
-      const record = this.#state.expire(id, clock.wallMs());
+    progress.timeout = clock.after(Math.max(1, openedMs + timeoutMs - progress.clockOffsetMs - clock.monoMs()), () => {
+      const record = this.#expired(id);
       if (record === undefined) this.#track(id);
       else this.#record(id, record);
     });
