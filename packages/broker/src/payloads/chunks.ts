@@ -12,9 +12,16 @@ export function isLeadingChunk({ chunkId, chunksCount = 1 }: Pick<MessageFacts, 
 /** The estimated memory overhead of a buffered chunk. */
 const chunkOverheadBytes = 1024;
 
+interface Chunk {
+  readonly position: Position;
+  readonly chunkId: number;
+  readonly chunksCount: number;
+  readonly payload: Buffer;
+}
+
+/** The chunks with one uuid, by position. A restarted producer reuses uuids, so they may belong to several attempts. */
 interface Incomplete {
-  readonly payloads: Map<number, Buffer>;
-  readonly positions: Position[];
+  readonly chunks: Map<string, Chunk>;
   bytes: number;
 }
 
@@ -55,13 +62,14 @@ export class ChunkJoiner {
 
   #add({ entry, redeliveryCount }: Delivery, message: StoredMessage): Delivery | undefined {
     const { uuid = '', chunkId = 0, chunksCount = 1, ...metadata } = message.metadata;
-    const parts: Incomplete = this.#incomplete.get(uuid) ?? { payloads: new Map(), positions: [], bytes: 0 };
-    parts.payloads.set(chunkId, Buffer.from(message.payload));
+    const chunk = { position: entry.position, chunkId, chunksCount, payload: Buffer.from(message.payload) };
+    const parts: Incomplete = this.#incomplete.get(uuid) ?? { chunks: new Map(), bytes: 0 };
     if (isLeadingChunk(message.metadata)) {
+      const bytes = parts.chunks.has(positionText(entry.position)) ? 0 : entry.payload.length + chunkOverheadBytes;
+      parts.chunks.set(positionText(entry.position), chunk);
       this.#incomplete.set(uuid, parts);
-      parts.positions.push(entry.position);
-      parts.bytes += entry.payload.length + chunkOverheadBytes;
-      this.#bytes += entry.payload.length + chunkOverheadBytes;
+      parts.bytes += bytes;
+      this.#bytes += bytes;
       for (const oldest of this.#incomplete.keys()) {
         if (this.#bytes <= plainBytesMax) break;
         this.#remove(oldest);
@@ -69,9 +77,12 @@ export class ChunkJoiner {
       return undefined;
     }
     this.#remove(uuid);
-    if (parts.payloads.size !== chunksCount) return void this.#lost([...parts.positions, entry.position]);
-    this.#leading.set(positionText(entry.position), { last: entry.position, positions: parts.positions });
-    const payload = Buffer.concat([...parts.payloads].sort(([a], [b]) => a - b).map(([, bytes]) => bytes));
+    const earlier = [...parts.chunks.values()].sort((a, b) => comparePositions(a.position, b.position));
+    // Chunks of abandoned attempts are settled along with the message, since nothing else would ever acknowledge them.
+    const positions = earlier.map(({ position }) => position).filter((position) => comparePositions(position, entry.position) < 0);
+    const payload = joined(earlier.slice(0, positions.length), chunk);
+    if (payload === undefined) return void this.#lost([...positions, entry.position]);
+    this.#leading.set(positionText(entry.position), { last: entry.position, positions });
     return { entry, redeliveryCount, messagesCount: 1, acknowledgedIndexes: [], message: { ...message, metadata, payload } };
   }
 
@@ -79,4 +90,12 @@ export class ChunkJoiner {
     this.#bytes -= this.#incomplete.get(uuid)?.bytes ?? 0;
     this.#incomplete.delete(uuid);
   }
+}
+
+/** The payload from the newest of each earlier chunk; undefined if one is missing. */
+function joined(earlier: readonly Chunk[], last: Chunk): Buffer | undefined {
+  const payloads = [last.payload];
+  for (const { chunkId, chunksCount, payload } of earlier.toReversed())
+    if (chunksCount === last.chunksCount && chunkId === last.chunkId - payloads.length) payloads.push(payload);
+  return payloads.length === last.chunksCount ? Buffer.concat(payloads.reverse()) : undefined;
 }
