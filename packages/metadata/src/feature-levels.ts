@@ -24,6 +24,7 @@ export const featureLevels = {
   offload: 3,
   // Unreleased.
   brokerEntryMetadata: 4,
+  compactedTombstones: 4,
   sharedTopicPolicies: 4,
 } as const;
 

@@ -16,6 +16,10 @@ export interface LedgerInfo {
   readonly size: number | undefined;
   /** When it was closed; 0 while it is open. */
   readonly timestampMs: number | undefined;
+  /** The broker's stamp of its last entry; undefined while it is open, and if an older release closed it. */
+  readonly lastStamp?:
+    | { readonly storedAtMs: number; readonly messagesCount: number; readonly publishTimeMaxMs: number; readonly hasChunks: boolean }
+    | undefined;
   readonly unknown?: Uint8Array;
 }
 

@@ -1,13 +1,12 @@
 import { deflateSync } from 'node:zlib';
 import { comparePositions, decodeMessage, encodeMessage, joinBatch, type Position } from '@daybook/proto';
-import { type CompactedEntry, decodeCompactedEntry } from '../compaction/compacted-entry.js';
+import type { CompactedEntry } from '../compaction/compacted-entry.js';
 import { backupErrors, type EntryPage, type EntryRange } from '../contract/backups.js';
 import { topicErrors } from '../contract/errors.js';
 import type { StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import { isAborted } from '../managed-ledger/visibility.js';
 import { readableBatch } from '../payloads/decompress.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
-import { positionFinder } from './entry-numbers.js';
 import { createdOf } from './topic-snapshot.js';
 
 const pageLimits = { entriesMax: 10_000, bytesMax: 2 * 1024 * 1024 };
@@ -31,32 +30,24 @@ async function readLog({ log, name }: PersistentTopic, { after, upTo }: EntryRan
 }
 
 /** Searches by original position, so the pages of one copy may come from successive compactions. */
-async function readCompacted({ compaction }: PersistentTopic, after: Position): Promise<StoredEntry[]> {
-  const view = await compaction.open(() => {});
-  if (view === undefined) return [];
-  try {
-    const positionOf = positionFinder(view.log);
-    let [low, high] = [0, view.log.entriesCount];
-    while (low < high) {
-      const middle = Math.ceil((low + high) / 2);
-      const { payload } = (await view.log.readOne(positionOf(middle))) as StoredEntry;
-      if (comparePositions(decodeCompactedEntry(payload).entry.position, after) <= 0) low = middle;
-      else high = middle - 1;
-    }
-    return (await view.log.read(positionOf(low), pageLimits)).map(({ payload }) => withoutDropped(decodeCompactedEntry(payload)));
-  } finally {
-    view.stop();
+async function readCompacted({ compaction }: PersistentTopic, start: Position): Promise<StoredEntry[]> {
+  for (let after = start; ; ) {
+    const page = await compaction.withView((view) => view.read(after, pageLimits));
+    const entries = page?.entries.flatMap((entry) => liveMessagesOf(entry) ?? []) ?? [];
+    if (page === undefined || page.isLast || entries.length > 0) return entries;
+    after = page.entries.at(-1)?.entry.position ?? after;
   }
 }
 
-/** Removes superseded messages from a batch. They would revive keys whose tombstones compaction has already dropped. */
-function withoutDropped({ entry, droppedIndexes }: CompactedEntry): StoredEntry {
-  if (droppedIndexes.length === 0) return entry;
+/** Removes superseded messages and tombstones. Without their tombstones, superseded messages would revive deleted keys. */
+function liveMessagesOf({ entry, droppedIndexes, tombstoneIndexes }: CompactedEntry): StoredEntry | undefined {
+  const dropped = new Set([...droppedIndexes, ...tombstoneIndexes]);
+  if (dropped.size === 0) return entry;
   const message = decodeMessage(entry.payload);
-  const dropped = new Set(droppedIndexes);
   const kept = (readableBatch(message) ?? [])
     .map(({ metadata, payload }, index) => ({ metadata: { sequenceId: message.metadata.sequenceId + BigInt(index), ...metadata }, payload }))
     .filter((_, index) => !dropped.has(index));
+  if (kept.length === 0) return undefined;
   const plain = joinBatch(kept);
   // The broker has no encoder for the other codecs.
   const compression = (message.metadata.compression ?? 'NONE') === 'NONE' ? 'NONE' : 'ZLIB';

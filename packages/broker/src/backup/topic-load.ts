@@ -7,11 +7,11 @@ import type { MessageFacts } from '../contract/topic.js';
 import { acknowledgeRange } from '../dead-letters/dead-letter-topic.js';
 import { deduplicationCursor, type ManagedLedger, storesAllBatchesKey } from '../managed-ledger/managed-ledger-api.js';
 import { entriesOf } from '../managed-ledger/read/entries-of.js';
+import { positionFinder } from '../managed-ledger/read/entry-numbers.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { indexesExcept } from '../subscription/split-batches.js';
 import { loadedKey, loadingKey } from '../topic/log-properties.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
-import { positionFinder } from './entry-numbers.js';
 
 /** The value of {@link loadingKey}. Persisted. */
 export interface LoadMark {

@@ -1,6 +1,6 @@
 import type { Watch } from '@daybook/metadata';
 import type { Command } from '@daybook/proto';
-import { encodePulsarFrame } from '@daybook/proto';
+import { batchMessagesMax, encodePulsarFrame } from '@daybook/proto';
 import { keyRangesConflict, topicErrors } from '../contract/errors.js';
 import type { ConsumerSession, Delivery, InitialPosition, MessageIds, SubscribeOptions, Topic, TopicConsumer } from '../contract/topic.js';
 import type { TransactionId } from '../contract/transactions.js';
@@ -9,7 +9,7 @@ import { allOf } from '../contract/watches.js';
 import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import { checkSubscriptionName } from '../policies/names.js';
 import { AccumulatedAcks } from './accumulated-acks.js';
-import { acknowledgedBy, ackSetOf, bitsCountOf, entryPositionOf, startAt } from './message-ids.js';
+import { acknowledgedBy, ackSetOf, bitsCountOf, entryPositionOf, startAt, withAllIndexes } from './message-ids.js';
 import type { Peer } from './peer.js';
 import { authorized, callerWith, evictDeadHolders, holdPlace, noRequest, ownTopic, recordOf } from './peer.js';
 import { checkConsumerSchema } from './schemas.js';
@@ -54,7 +54,7 @@ export class BinaryConsumer implements ConsumerSession {
   async open(start: InitialPosition | undefined): Promise<void> {
     const peer = this.#peer;
     const command = this.#command;
-    const { subscription, subType, subscriptionProperties } = command;
+    const { subscription, subType } = command;
     checkSubscriptionName(subscription);
     const target = await authorized(peer, 'consumer', command.topic, subscription);
     const topic = await ownTopic(peer, target.topic, command.forceTopicCreation !== false);
@@ -62,18 +62,13 @@ export class BinaryConsumer implements ConsumerSession {
     await checkConsumerSchema(peer.parts.broker, topic, command.schema);
     const place = JSON.stringify(['subscription', topic.name.full, subscription]);
     await evictDeadHolders(peer, [place]);
-    const consumer = await topic.subscribe({ ...options, initial: start ?? options.initial }, this).catch((error: Error) => {
-      throw topicErrors.CONSUMER_BUSY.is(error) && error.cause === keyRangesConflict ? new Rejection('ConsumerAssignError', error.message) : error;
-    });
+    const consumer = await topic
+      .subscribe(start === undefined ? options : { ...options, initial: start, isResuming: false }, this)
+      .catch((error: Error) => {
+        throw topicErrors.CONSUMER_BUSY.is(error) && error.cause === keyRangesConflict ? new Rejection('ConsumerAssignError', error.message) : error;
+      });
     try {
-      if (
-        subscriptionProperties !== undefined &&
-        options.isDurable &&
-        topic.name.domain === 'persistent' &&
-        topic.storage.notesOf(subscription).properties.size === 0
-      ) {
-        await topic.storage.setNotes(subscription, { properties: new Map(Object.entries(recordOf(subscriptionProperties))) });
-      }
+      if (options.isDurable && topic.name.domain === 'persistent') await storeNotes(topic, command);
       if (this.#isClosed) throw new Rejection('ServiceNotReady', 'The consumer was closed while it was being created');
     } catch (error) {
       consumer.close({ isClean: true });
@@ -121,33 +116,52 @@ export class BinaryConsumer implements ConsumerSession {
     }
   }
 
-  /** In a transaction, the result comes once the pending acknowledgement is durable. */
+  /** If the client asks for a receipt, the result comes once the acknowledgement is durable. */
   acknowledge(command: Command<'ACK'>): Failure | undefined | Promise<Failure | undefined> {
-    const { ackType, messageId = [], txnidMostBits } = command;
+    const { ackType, messageId = [], txnidMostBits, validationError, requestId } = command;
     if (messageId.reduce((sum, id) => sum + bitsCountOf(id), 0) > ackBitsMax)
       return { error: 'NotAllowedError', message: `One acknowledgement may cover at most ${ackBitsMax} batched messages` };
     const isCumulative = ackType === 'Cumulative';
     const ids = (isCumulative ? messageId.slice(0, 1) : messageId).map((id) => acknowledgedBy(id, isCumulative)).filter((id) => id !== undefined);
     if (txnidMostBits !== undefined) return this.#acknowledgeIn(transactionIdIn(command), ids, isCumulative);
-    if (!isCumulative || this.#isOrdered) this.#attached?.consumer.acknowledge(ids, { isCumulative });
-    return undefined;
+    const consumer = this.#attached?.consumer;
+    if (consumer === undefined) return { error: 'ServiceNotReady', message: 'The consumer is still being created' };
+    if (isCumulative && !this.#isOrdered) return { error: 'NotAllowedError', message: topicErrors.CUMULATIVE_REFUSED().message };
+    if (validationError !== undefined)
+      consumer.reportUndeliverable?.({ positions: ids.slice(0, 1), cause: `the client discarded it with ${validationError}`, isSkipped: true });
+    consumer.acknowledge(ids, { isCumulative });
+    if (requestId === undefined) return undefined;
+    return consumer.persistAcknowledgements?.().then(
+      () => undefined,
+      (error: unknown) => failureOf(error, this.#peer.parts.logger),
+    );
   }
 
   async #acknowledgeIn(id: TransactionId, ids: readonly MessageIds[], isCumulative: boolean): Promise<Failure | undefined> {
     const { parts, identity, caller } = this.#peer;
     const accumulates = !isCumulative && /^Pulsar[ -]Go/.test(caller.clientVersion ?? '');
     try {
+      const named = await this.#withAllIndexes(ids);
       await parts.broker.transactions.call(this.#ready().topic.name, 'acknowledge', {
         id,
         role: identity.role,
         subscription: this.#command.subscription,
-        ids: accumulates ? await this.#newlyAcknowledged(id, ids) : ids,
+        ids: accumulates ? await this.#newlyAcknowledged(id, named) : named,
         isCumulative,
       });
       return undefined;
     } catch (error) {
       return failureOf(error, parts.logger);
     }
+  }
+
+  async #withAllIndexes(ids: readonly MessageIds[]): Promise<MessageIds[]> {
+    const named: MessageIds[] = [];
+    for (const id of ids) {
+      const stored = id.restFrom === undefined || id.batchSize ? undefined : await this.#ready().topic.read(id);
+      named.push(withAllIndexes(id, stored?.message?.metadata.messagesInBatch ?? Math.min(id.batchSize ?? 0, batchMessagesMax)));
+    }
+    return named;
   }
 
   async #newlyAcknowledged(transaction: TransactionId, ids: readonly MessageIds[]): Promise<MessageIds[]> {
@@ -173,9 +187,7 @@ export class BinaryConsumer implements ConsumerSession {
     const { topic } = this.#ready();
     const to = messageId === undefined ? (publishTimeMs === undefined ? undefined : { publishTimeMs }) : startAt(messageId);
     if (to === undefined) throw new Rejection('MetadataError', 'A seek needs a message id or a publish time');
-    // A reader's subscription ends with its consumer, so the connection remembers the position.
-    if (this.#command.durable === false) this.#dismiss(await topic.storage.startOf(to));
-    else await topic.seek(this.#command.subscription, to, this.#peer.caller);
+    await topic.seek(this.#command.subscription, to, this.#peer.caller);
     this.#peer.send('SUCCESS', { requestId });
   }
 
@@ -214,9 +226,12 @@ export class BinaryConsumer implements ConsumerSession {
     this.#peer.send('REACHED_END_OF_TOPIC', this.#command);
   }
 
-  /** Only a reconnect makes the client drop its prefetched messages and send new permits. */
-  repositioned(): void {
-    this.ended();
+  /**
+   * Only a reconnect makes the client drop its prefetched messages and send new permits. A non-durable subscription ends
+   * with its last consumer, so the connection remembers where it starts again.
+   */
+  repositioned(start: InitialPosition): void {
+    this.#dismiss(this.#command.durable === false ? start : undefined);
   }
 
   ended(): void {
@@ -244,6 +259,15 @@ export class BinaryConsumer implements ConsumerSession {
   }
 }
 
+/** As in Pulsar, a consumer sets the properties only of a subscription that has none, and never clears the replicated mark. */
+async function storeNotes({ storage }: Topic, command: Command<'SUBSCRIBE'>): Promise<void> {
+  const { subscription, subscriptionProperties, replicateSubscriptionState } = command;
+  const { properties, isReplicated } = storage.notesOf(subscription);
+  if (subscriptionProperties !== undefined && properties.size === 0)
+    await storage.setNotes(subscription, { properties: new Map(Object.entries(recordOf(subscriptionProperties))) });
+  if (replicateSubscriptionState === true && !isReplicated) await storage.setNotes(subscription, { isReplicated: true });
+}
+
 async function subscribeOptions(peer: Peer, topic: Topic, command: Command<'SUBSCRIBE'>): Promise<SubscribeOptions> {
   const { subType: type, durable: isDurable = true, startMessageId, startMessageRollbackDurationSec: rollbackS = 0, keySharedMeta } = command;
   if (command.readCompacted && (type === 'Shared' || type === 'Key_Shared' || topic.name.domain !== 'persistent')) {
@@ -258,7 +282,8 @@ async function subscribeOptions(peer: Peer, topic: Topic, command: Command<'SUBS
   ) {
     throw new Rejection('ConsumerAssignError', 'A sticky consumer needs 1 to 1000 hash ranges within 0 to 65535');
   }
-  if (keyRanges !== undefined && type !== 'Key_Shared') throw new Rejection('NotAllowedError', 'Hash ranges need a Key_Shared subscription');
+  if (keyRanges !== undefined && type !== 'Key_Shared' && type !== 'Exclusive')
+    throw new Rejection('NotAllowedError', 'Hash ranges need a Key_Shared or Exclusive subscription, or a reader');
   let initial: InitialPosition = command.initialPosition === 'Earliest' ? 'earliest' : 'latest';
   if (rollbackS > 0) initial = await topic.storage.startOf({ publishTimeMs: peer.parts.clock.wallMs() - rollbackS * 1000 });
   else if (!isDurable && startMessageId !== undefined) initial = startAt({ ...startMessageId, ackSet: undefined });
@@ -270,6 +295,9 @@ async function subscribeOptions(peer: Peer, topic: Topic, command: Command<'SUBS
     ackTimeoutMs: 0,
     flow: { kind: 'credit' },
     isCompacted: command.readCompacted,
+    // A reconnecting reader names the last message that it has read.
+    isResuming: rollbackS === 0 && typeof initial === 'object',
+    allowsOutOfOrder: type === 'Key_Shared' && keySharedMeta?.allowOutOfOrderDelivery,
     caller: callerWith(peer, command.metadata),
   };
 }

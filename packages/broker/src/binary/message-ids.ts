@@ -14,7 +14,7 @@ export function ackSetOf({ acknowledgedIndexes, message }: Delivery): bigint[] |
   return [...words];
 }
 
-/** How many batch indexes an id covers. Java leaves out trailing words that are 0. */
+/** How many batch indexes an id names. Clients leave out trailing words that are 0, and only some send the batch size. */
 export function bitsCountOf({ ackSet, batchSize = 0 }: WireMessageId): number {
   return ackSet === undefined ? 0 : Math.min(batchMessagesMax, Math.max(batchSize, ackSet.length * wordBits));
 }
@@ -32,6 +32,11 @@ function firstSet(ackSet: readonly bigint[] = []): number {
   return index;
 }
 
+function lastSet(ackSet: readonly bigint[]): number {
+  const word = ackSet.findLastIndex((one) => one !== 0n);
+  return word * wordBits + BigInt.asUintN(wordBits, ackSet[word] ?? 0n).toString(2).length - 1;
+}
+
 /** Undefined for an id that no entry can have. */
 export function entryPositionOf({ ledgerId, entryId }: WireMessageId): Position | undefined {
   return ledgerId >= 0 && entryId >= 0 && Math.max(ledgerId, entryId) <= Number.MAX_SAFE_INTEGER ? ({ ledgerId, entryId } as Position) : undefined;
@@ -42,9 +47,19 @@ export function acknowledgedBy(id: WireMessageId, isCumulative: boolean): Messag
   const position = entryPositionOf(id);
   const { ackSet, batchSize } = id;
   if (position === undefined || ackSet === undefined || firstSet(ackSet) < 0) return position;
-  const batchIndexes: number[] = isCumulative ? [firstSet(ackSet) - 1] : [];
-  if (!isCumulative) for (let index = 0, count = bitsCountOf(id); index < count; index++) if (!isSet(ackSet, index)) batchIndexes.push(index);
-  return { ...position, batchIndexes, batchSize: Math.max(0, batchSize ?? 0) };
+  // All messages after the last set bit are acknowledged, however many the batch has.
+  const restFrom = Math.min(batchMessagesMax, lastSet(ackSet) + 1);
+  if (isCumulative) return { ...position, batchIndexes: [firstSet(ackSet) - 1], batchSize: Math.max(restFrom, batchSize ?? 0) };
+  const batchIndexes: number[] = [];
+  for (let index = 0; index < restFrom; index++) if (!isSet(ackSet, index)) batchIndexes.push(index);
+  return { ...position, batchIndexes, restFrom, batchSize: Math.max(0, batchSize ?? 0) };
+}
+
+/** The same messages with every index named, as transactions reserve them. */
+export function withAllIndexes({ restFrom, ...id }: MessageIds, batchSize: number): MessageIds {
+  if (restFrom === undefined) return id;
+  const rest = Array.from({ length: Math.max(0, batchSize - restFrom) }, (_, offset) => restFrom + offset);
+  return { ...id, batchIndexes: [...(id.batchIndexes ?? []), ...rest], batchSize };
 }
 
 /** Where a reader or a seek starts: with the entry itself, because the client drops what it does not want. */

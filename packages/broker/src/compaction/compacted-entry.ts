@@ -1,23 +1,29 @@
 import { type EntryId, type LedgerId, ledgerId, type Position } from '@daybook/proto';
 import type { StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 
-/** An entry that a compaction kept: where it was in the topic, and which messages of its batch are no longer their keys' last. */
+/** An entry of a compacted view, with its position in the topic. */
 export interface CompactedEntry {
   readonly entry: StoredEntry;
+  /** The messages of a batch that are no longer the last of their keys. */
   readonly droppedIndexes: readonly number[];
+  /** Tombstones, kept only for subscriptions that may have seen their keys. A single message has the index 0. */
+  readonly tombstoneIndexes: readonly number[];
 }
 
 const indexBytes = 4;
 const positionBytes = 16;
 const tailBytes = positionBytes + indexBytes;
+/** Added to the index of a tombstone. Persisted, from feature level 4 on. */
+const tombstoneFlag = 2 ** 31;
 
-/** The entry as it was, then the dropped indexes (4 bytes each), ledger and entry id (8 bytes each), and the count of dropped indexes (4 bytes); all big-endian. */
-export function encodeCompactedEntry({ entry: { position, payload }, droppedIndexes }: CompactedEntry): Buffer {
-  const tail = Buffer.alloc(droppedIndexes.length * indexBytes + tailBytes);
-  for (const [place, index] of droppedIndexes.entries()) tail.writeUInt32BE(index, place * indexBytes);
+/** The message, then the indexes (4 bytes each), ledger and entry id (8 bytes each), and the number of indexes (4 bytes); all big-endian. */
+export function encodeCompactedEntry({ entry: { position, payload }, droppedIndexes, tombstoneIndexes }: CompactedEntry): Buffer {
+  const indexes = [...droppedIndexes, ...tombstoneIndexes.map((index) => index + tombstoneFlag)];
+  const tail = Buffer.alloc(indexes.length * indexBytes + tailBytes);
+  for (const [place, index] of indexes.entries()) tail.writeUInt32BE(index, place * indexBytes);
   tail.writeBigUInt64BE(BigInt(position.ledgerId), tail.length - tailBytes);
   tail.writeBigUInt64BE(BigInt(position.entryId), tail.length - tailBytes + 8);
-  tail.writeUInt32BE(droppedIndexes.length, tail.length - indexBytes);
+  tail.writeUInt32BE(indexes.length, tail.length - indexBytes);
   return Buffer.concat([payload, tail]);
 }
 
@@ -25,9 +31,14 @@ export function decodeCompactedEntry(stored: Buffer): CompactedEntry {
   const tailAt = stored.length - tailBytes;
   const indexesAt = tailAt - stored.readUInt32BE(stored.length - indexBytes) * indexBytes;
   const droppedIndexes: number[] = [];
-  for (let at = indexesAt; at < tailAt; at += indexBytes) droppedIndexes.push(stored.readUInt32BE(at));
+  const tombstoneIndexes: number[] = [];
+  for (let at = indexesAt; at < tailAt; at += indexBytes) {
+    const index = stored.readUInt32BE(at);
+    if (index < tombstoneFlag) droppedIndexes.push(index);
+    else tombstoneIndexes.push(index - tombstoneFlag);
+  }
   const position: Position = { ledgerId: idAt(stored, tailAt), entryId: idAt(stored, tailAt + 8) as number as EntryId };
-  return { entry: { position, payload: stored.subarray(0, indexesAt) }, droppedIndexes };
+  return { entry: { position, payload: stored.subarray(0, indexesAt) }, droppedIndexes, tombstoneIndexes };
 }
 
 function idAt(stored: Buffer, at: number): LedgerId {

@@ -1,30 +1,30 @@
-import type { Position, TopicName } from '@daybook/proto';
+import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
-import type { CompactionStatus, EndReason } from '../contract/topic.js';
-import { type Cursor, compactedLogNames, compactionCursor, type ManagedLedger, type ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
+import type { CompactionStatus } from '../contract/topic.js';
+import {
+  beforeAll,
+  type Cursor,
+  compactedLogNames,
+  compactionCursor,
+  type ManagedLedger,
+  type ManagedLedgers,
+} from '../managed-ledger/managed-ledger-api.js';
 import { entriesOf } from '../managed-ledger/read/entries-of.js';
 import { isAborted, lastStable } from '../managed-ledger/visibility.js';
 import { type CompactedEntry, decodeCompactedEntry, encodeCompactedEntry } from './compacted-entry.js';
+import { CompactedView, type ViewRecord } from './compacted-view.js';
 import { LastOfKeys } from './last-of-keys.js';
 
 /** A topic with more has to be divided. */
 const keyBytesMax = 128 * 1024 * 1024;
+/** A reader that reconnects within this time learns of the keys that were deleted meanwhile. */
+const tombstoneGraceMs = 24 * 60 * 60 * 1000;
 
 /** Among the log's properties: what the last compaction left. */
 export const compactionKey = '#compaction';
 /** Set on a partition that was added to a compacted topic: it keeps its messages until its first compaction. */
 export const compactionWantedKey = '#compactionWanted';
-
-/** What is left of everything up to a position. */
-interface Compacted {
-  /** One log is read while the next one is written into the other. */
-  readonly slot: 0 | 1;
-  readonly upTo: Position;
-  readonly removedCount: number;
-  readonly endedMs: number;
-  readonly tookMs: number;
-}
 
 export interface CompactionParts {
   readonly topicName: TopicName;
@@ -33,6 +33,8 @@ export interface CompactionParts {
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   /** Here lie the compacted logs, beside the topic's own. */
   readonly ledgers: Pick<ManagedLedgers, 'open' | 'delete'>;
+  /** For each subscription that reads compacted, the position after which it still needs tombstones. */
+  tombstonesNeededAfter(): readonly Position[];
 }
 
 /**
@@ -42,8 +44,7 @@ export interface CompactionParts {
 export class Compaction {
   readonly #parts: CompactionParts;
   readonly #stop = new AbortController();
-  /** The compacted log that is read now. */
-  #opened: { readonly slot: number; readonly log: Promise<ManagedLedger>; readonly readers: Set<(reason: EndReason) => void> } | undefined;
+  #view: CompactedView | undefined;
   #running: Promise<void> | undefined;
   /** 0: never. */
   failedMs = 0;
@@ -52,11 +53,17 @@ export class Compaction {
 
   constructor(parts: CompactionParts) {
     this.#parts = parts;
+    const text = parts.log.properties.get(compactionKey);
+    if (text !== undefined) this.#view = this.#viewOf(JSON.parse(text) as ViewRecord);
   }
 
-  get last(): Compacted | undefined {
-    const text = this.#parts.log.properties.get(compactionKey);
-    return text === undefined ? undefined : (JSON.parse(text) as Compacted);
+  /** The result of the last run. The next run replaces and closes it. */
+  get view(): CompactedView | undefined {
+    return this.#view;
+  }
+
+  get last(): ViewRecord | undefined {
+    return this.#view?.record;
   }
 
   /** Keeps what no run has seen yet. */
@@ -86,7 +93,7 @@ export class Compaction {
     if (this.last === undefined) return;
     await this.#exclusively(async () => {
       await this.#parts.log.setProperties((all) => all.set(compactionWantedKey, '').delete(compactionKey));
-      await this.#closeOpened('unloaded');
+      await this.#replaceView(undefined);
       await this.#deleteUnused();
     });
   }
@@ -119,26 +126,22 @@ export class Compaction {
       });
   }
 
-  /** The compacted log, for a reader that is told when another one takes its place. Undefined: there is none. */
-  async open(ended: (reason: EndReason) => void): Promise<{ log: ManagedLedger; upTo: Position; stop(): void } | undefined> {
-    const { last } = this;
-    if (last === undefined) return undefined;
-    this.#opened ??= { slot: last.slot, log: this.#openLog(last.slot), readers: new Set() };
-    const opened = this.#opened;
-    opened.readers.add(ended);
-    try {
-      return { log: await opened.log, upTo: last.upTo, stop: () => opened.readers.delete(ended) };
-    } catch (error) {
-      opened.readers.delete(ended);
-      if (this.#opened === opened) this.#opened = undefined;
-      throw error;
+  /** Runs `task` on the current view, and again if a compaction replaces that meanwhile. Undefined without a view. */
+  async withView<T>(task: (view: CompactedView) => Promise<T>): Promise<T | undefined> {
+    for (let view = this.#view; view !== undefined; view = this.#view) {
+      try {
+        return await task(view);
+      } catch (error) {
+        if (view === this.#view) throw error;
+      }
     }
+    return undefined;
   }
 
-  async close(reason: EndReason): Promise<void> {
+  async close(): Promise<void> {
     this.#stop.abort();
     await this.#running;
-    await this.#closeOpened(reason);
+    await this.#view?.close();
   }
 
   /** Goes on where something has stopped an earlier run in the middle of deleting a log. One that goes on now does that itself. */
@@ -172,60 +175,63 @@ export class Compaction {
     return log;
   }
 
-  async #closeOpened(reason: EndReason): Promise<void> {
-    const opened = this.#opened;
-    this.#opened = undefined;
-    if (opened === undefined) return;
-    for (const ended of [...opened.readers]) ended(reason);
-    await opened.log.then(
-      (log) => log.close(),
-      () => undefined,
-    );
+  #viewOf(record: ViewRecord): CompactedView {
+    return new CompactedView(record, () => this.#openLog(record.slot));
+  }
+
+  async #replaceView(record: ViewRecord | undefined): Promise<void> {
+    const before = this.#view;
+    this.#view = record && this.#viewOf(record);
+    await before?.close();
   }
 
   async #run(): Promise<void> {
     const { log, clock, logger, topicName, ledgers } = this.#parts;
     const startMs = clock.monoMs();
-    const before = this.last;
+    const before = this.#view;
     const upTo = lastStable(log);
     const cursor = this.cursor ?? (await log.openCursor(compactionCursor, before?.upTo ?? log.beforeFirst));
-    const slot = before?.slot === 0 ? 1 : 0;
+    const slot = before?.record.slot === 0 ? 1 : 0;
     await ledgers.delete(this.#nameOf(slot));
-    const last = new LastOfKeys(keyBytesMax);
-    // Whoever reads the old one now shares it with this run.
-    const source = await this.open(() => {});
-    try {
-      for await (const entry of this.#entries(source?.log, before?.upTo, upTo)) last.note(entry);
-      await this.#write(slot, this.#entries(source?.log, before?.upTo, upTo), last);
-    } finally {
-      source?.stop();
-    }
-    const compacted: Compacted = {
-      slot,
-      upTo,
-      removedCount: last.removedCount,
-      endedMs: clock.wallMs(),
-      tookMs: Math.round(clock.monoMs() - startMs),
-    };
-    await log.setProperties((properties) => properties.set(compactionKey, JSON.stringify(compacted)));
+    const tombstones = this.#tombstonesKept(upTo);
+    const last = new LastOfKeys(keyBytesMax, tombstones.tombstonesAfter ?? upTo);
+    for await (const entry of this.#entries(before, upTo)) last.note(entry);
+    const lastLiveNumber = await this.#write(slot, this.#entries(before, upTo), last);
+    const { removedCount } = last;
+    const tookMs = Math.round(clock.monoMs() - startMs);
+    const record: ViewRecord = { slot, upTo, ...tombstones, lastLiveNumber, removedCount, endedMs: clock.wallMs(), tookMs };
+    await log.setProperties((properties) => properties.set(compactionKey, JSON.stringify(record)));
+    await this.#replaceView(record);
     cursor.acknowledgeUpTo(upTo);
-    await this.#closeOpened('unloaded');
-    if (before !== undefined) await ledgers.delete(this.#nameOf(before.slot));
-    logger.info({ topic: topicName.full, removedCount: last.removedCount, tookMs: compacted.tookMs }, 'topic compacted');
+    if (before !== undefined) await ledgers.delete(this.#nameOf(before.record.slot));
+    logger.info({ topic: topicName.full, removedCount, tookMs }, 'topic compacted');
   }
 
-  /** What the last run left, then what came since. */
-  async *#entries(compacted: ManagedLedger | undefined, after: Position | undefined, upTo: Position): AsyncGenerator<CompactedEntry> {
+  /** A tombstone stays until its grace period is over and no subscription needs it. */
+  #tombstonesKept(upTo: Position): Pick<ViewRecord, 'tombstonesAfter' | 'grace'> {
+    const { clock, log } = this.#parts;
+    if (!log.mayWrite('compactedTombstones')) return {};
+    const keptAfter = this.#view?.tombstonesAfter ?? beforeAll;
+    const renewed = { upTo, sinceMs: clock.wallMs() };
+    const { grace = renewed } = this.last ?? {};
+    if (renewed.sinceMs - grace.sinceMs < tombstoneGraceMs) return { tombstonesAfter: keptAfter, grace };
+    const [needed = grace.upTo] = [grace.upTo, ...this.#parts.tombstonesNeededAfter()].sort(comparePositions);
+    return { tombstonesAfter: comparePositions(needed, keptAfter) > 0 ? needed : keptAfter, grace: renewed };
+  }
+
+  /** The previous view, then the entries that were published since. */
+  async *#entries(view: CompactedView | undefined, upTo: Position): AsyncGenerator<CompactedEntry> {
     const { log } = this.#parts;
+    const compacted = await view?.log();
     if (compacted !== undefined) {
       for await (const { payload } of entriesOf(compacted, compacted.beforeFirst, compacted.lastConfirmed)) {
         this.#assertOpen();
         yield decodeCompactedEntry(payload);
       }
     }
-    for await (const entry of entriesOf(log, after ?? log.beforeFirst, upTo)) {
+    for await (const entry of entriesOf(log, view?.upTo ?? log.beforeFirst, upTo)) {
       this.#assertOpen();
-      if (!isAborted(log, entry.position)) yield { entry, droppedIndexes: [] };
+      if (!isAborted(log, entry.position)) yield { entry, droppedIndexes: [], tombstoneIndexes: [] };
     }
   }
 
@@ -233,19 +239,24 @@ export class Compaction {
     if (this.#stop.signal.aborted) throw topicErrors.UNAVAILABLE(this.#parts.topicName.full, 'it is being closed');
   }
 
-  async #write(slot: 0 | 1, entries: AsyncGenerator<CompactedEntry>, last: LastOfKeys): Promise<void> {
+  /** Returns the number of the last entry with a live message. */
+  async #write(slot: 0 | 1, entries: AsyncGenerator<CompactedEntry>, last: LastOfKeys): Promise<number> {
     const target = await this.#openLog(slot);
     const answers = new Answers();
     target.listen(answers);
+    let [count, lastLiveNumber] = [0, 0];
     try {
       for await (const entry of entries) {
         const left = last.keep(entry);
         if (left === undefined) continue;
         if (target.isFull) await Promise.race([new Promise<void>((resolve) => target.onDrain(resolve)), answers.failure]);
         answers.begin();
-        target.append(encodeCompactedEntry(left));
+        target.append(encodeCompactedEntry(left), { messagesCount: 1, publishTimeMs: left.publishTimeMs });
+        count++;
+        if (left.isLive) lastLiveNumber = count;
       }
       await answers.done();
+      return lastLiveNumber;
     } finally {
       await target.close();
     }

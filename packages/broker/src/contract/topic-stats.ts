@@ -38,7 +38,10 @@ export const noSubscriptionStats = {
   msgRateRedeliver: 0,
   messageAckRate: 0,
   chunkedMessageRate: 0,
+  /** In entries, as in Pulsar: a batch counts once. */
   msgBacklog: 0,
+  /** Ours: the backlog in messages. */
+  backlogMessages: 0,
   backlogSize: 0,
   earliestMsgPublishTimeInBacklog: 0,
   msgBacklogNoDelayed: 0,

@@ -44,7 +44,7 @@ export interface TopicAdministration {
   skip(subscription: string, what: SkipTarget, caller: Caller): Promise<void>;
   /** Moves a subscription, see {@link TopicConsumer.seek}. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
   seek(subscription: string, to: SeekTarget, caller: Caller): Promise<void>;
-  /** Acknowledges everything up to a message, or that was published until then. `TOPIC_SUBSCRIPTION_NOT_FOUND`, `TOPIC_NOTHING_TO_EXPIRE`. */
+  /** Acknowledges everything up to a message, or that the broker stored until then. `TOPIC_SUBSCRIPTION_NOT_FOUND`, `TOPIC_NOTHING_TO_EXPIRE`. */
   expire(subscription: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller: Caller): Promise<void>;
   readonly properties: ReadonlyMap<string, string>;
   /** Durable when it resolves. */
@@ -59,7 +59,7 @@ export interface TopicAdministration {
   compact(caller: Caller): void;
   readonly compactionStatus: CompactionStatus;
   stats(): TopicStats;
-  /** Reads the oldest unacknowledged message, or that of each subscription, so that {@link stats} knows the age. What cannot be read in time has none. */
+  /** Reads the oldest unacknowledged message, or that of each subscription, so that {@link stats} knows the age, and counts the backlogs in messages. What cannot be read in time has no age, and an estimated count. */
   lookAtAges(waitMaxMs: number, options: { readonly ofAll: boolean }): Promise<void>;
   /** About how many bytes the messages have that a subscription would get from there on. */
   bytesFrom(initial: InitialPosition): number;
@@ -292,8 +292,10 @@ export interface SubscribeOptions extends SessionOrigin {
   /** Undefined: the broker makes one. */
   consumerName: string | undefined;
   priorityLevel: number;
-  /** Key_Shared: the keys it wants; undefined: the broker spreads them. `TOPIC_CONSUMER_BUSY` when another one has some of them. */
+  /** Key_Shared and Exclusive: the keys it gets; undefined: the broker decides. `TOPIC_CONSUMER_BUSY` when another one has some of them. */
   keyRanges?: readonly KeyRange[] | undefined;
+  /** Key_Shared: a key moves to another consumer without waiting for acknowledgements. All consumers must agree. */
+  allowsOutOfOrder?: boolean | undefined;
   negativeAckDelayMs: number;
   /** Each time a message is given back its delay doubles, up to this. */
   negativeAckDelayMaxMs?: number | undefined;
@@ -306,6 +308,8 @@ export interface SubscribeOptions extends SessionOrigin {
   isCompacted?: boolean | undefined;
   /** A compacted reader that begins behind a message gets everything since, with what deleted keys, or is `outrun` where some of it is gone, or less is left of all. */
   needsDeletions?: boolean | undefined;
+  /** A compacted reader may have read everything before `initial`, so it gets the tombstones after that. */
+  isResuming?: boolean | undefined;
   /** The session reassembles chunked messages, so only the last chunk takes a slot or permit. */
   joinsChunks?: boolean | undefined;
 }
@@ -333,7 +337,7 @@ export interface ConsumerSession {
   /** Failover: whether this consumer is the active one; on joining and on each change. */
   activeChanged?(isActive: boolean): void;
   /** The subscription was moved by a seek or reset. */
-  repositioned?(): void;
+  repositioned?(start: InitialPosition): void;
   /** The topic is terminated and fully acknowledged. May be called repeatedly. */
   reachedEnd?(): void;
 }
@@ -358,6 +362,17 @@ export interface MessageIds extends Position {
   readonly batchIndexes?: readonly number[];
   /** How many messages the batch has, as far as the client says. */
   readonly batchSize?: number | undefined;
+  /** With `batchIndexes`: also every message from this index on. An ack set names no more than that. */
+  readonly restFrom?: number | undefined;
+}
+
+/** One message that a session could not pass on, or that its client could not read. */
+export interface UndeliverableReport {
+  /** Its entries: several for a chunked message. */
+  readonly positions: readonly Position[];
+  readonly cause: string;
+  /** It is acknowledged anyway. */
+  readonly isSkipped: boolean;
 }
 
 export interface TopicConsumer {
@@ -378,6 +393,10 @@ export interface TopicConsumer {
    * messages of a batch stay with their consumer.
    */
   negativeAcknowledge(ids: MessageIds | readonly MessageIds[] | 'all', delayMs?: number): void;
+  /** Resolves when all acknowledgements so far survive a failover. Absent where nothing is stored. */
+  persistAcknowledgements?(): Promise<void>;
+  /** Shows the message in `explain` and the metrics, and frees its slots. */
+  reportUndeliverable?(report: UndeliverableReport): void;
   /** The subscription begins there again, whatever was acknowledged. Its consumers stay, hold nothing any more, and get what comes from there. Durable when it resolves. */
   seek(to: SeekTarget): Promise<void>;
   /** Deletes the subscription when this is its only consumer, else `TOPIC_SUBSCRIPTION_IN_USE`. */

@@ -1,6 +1,9 @@
 import type { BookieGroups } from '@daybook/ledger';
-import type { EntryId, LedgerId, Position } from '@daybook/proto';
+import type { Feature } from '@daybook/metadata';
+import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
+import type { ChainLedger } from './chain/ledger-chain.js';
 import type { BatchPart } from './cursors/batch-acks.js';
+import type { EntryFacts, EntryStamp } from './entry-stamp.js';
 import type { Offload, OffloadedLedger } from './offload/offload-api.js';
 
 const topicsLog = /^([^/]+\/[^/]+)\/persistent\/(.*)$/s;
@@ -31,6 +34,25 @@ export const deadLetterCursor = '__dead_letters';
 /** A cursor with this property stores all of its partly acknowledged batches, however many there are. Persisted. */
 export const storesAllBatchesKey = 'daybook.storesAllBatches';
 
+/**
+ * A cursor with this property keeps its position and acknowledgements in trimmed ledgers, whose entries live on in a
+ * compacted view. Any other cursor counts trimmed entries as acknowledged. Persisted.
+ */
+export const keepsTrimmedKey = 'daybook.keepsTrimmed';
+
+/** Before every entry of every log. */
+export const beforeAll = { ledgerId: 0, entryId: -1 } as Position;
+
+/** The position directly before this one, whether or not an entry has it. */
+export function justBefore({ ledgerId, entryId }: Position): Position {
+  return { ledgerId, entryId: (entryId - 1) as EntryId };
+}
+
+/** True if entries after this position have been trimmed. */
+export function precedesTrimmed({ lastTrimmed }: Pick<ManagedLedger, 'lastTrimmed'>, position: Position): boolean {
+  return lastTrimmed !== undefined && comparePositions(position, lastTrimmed) < 0;
+}
+
 export function isBrokersCursor(name: string): boolean {
   return name === deduplicationCursor || name === compactionCursor || name === deadLetterCursor;
 }
@@ -52,7 +74,7 @@ export interface ManagedLedgers {
   cursorNames(name: string): Promise<string[]>;
   /** Reads the metadata of a log without opening it; undefined when there is no such log. */
   describe(name: string): Promise<LogDescription | undefined>;
-  /** Messages not acknowledged, over all cursors, without opening the log: as of what is stored now. */
+  /** Entries not acknowledged, over all cursors, without opening the log: as of what is stored now. */
   backlog(name: string): Promise<number>;
   /** The same for each cursor. */
   backlogs(name: string): Promise<CursorBacklog[]>;
@@ -125,6 +147,11 @@ export interface ManagedLedger {
   visibility?: Visibility;
   readonly offload: Offload;
 
+  /** Whether every member of the cluster can read this format. */
+  mayWrite(feature: Feature): boolean;
+  /** A copy of the chain, oldest first. */
+  ledgers(): ChainLedger[];
+
   /** Set once, before the first append. */
   listen(listener: ManagedAppendListener): void;
   /** True at the byte bound: stop appending (stop reading sockets) until `onDrain`. */
@@ -132,8 +159,8 @@ export interface ManagedLedger {
   onDrain(task: () => void): void;
   /** Holds for ledgers from now on; the present one makes room for such a one within seconds, when there are bookies for it. */
   options: ManagedLedgerOptions;
-  /** The hot path. The payload is copied; `LEDGER_TOO_LARGE` concerns this one alone. While a new ledger is being made, appends wait inside (bounded by the same bound). A ledger that fails is replaced and what was not acknowledged is sent again, in order. */
-  append(payload: Uint8Array): void;
+  /** The hot path. The payload is copied; `LEDGER_TOO_LARGE` concerns this one alone. While a new ledger is being made, appends wait inside (bounded by the same bound). A ledger that fails is replaced and what was not acknowledged is sent again, in order. With `facts`, the entry gets a stamp. */
+  append(payload: Uint8Array, facts?: EntryFacts): void;
   /** Entries after `after` in order, across ledgers, from the tail cache or the bookies: at least one if any is confirmed, else an empty list. */
   read(after: Position, limits: { entriesMax: number; bytesMax: number }): Promise<StoredEntry[]>;
   readOne(position: Position): Promise<StoredEntry | undefined>;
@@ -151,10 +178,10 @@ export interface ManagedLedger {
   positionBefore(bytes: number): Position;
   /** How many entries there have been up to and including this one, trimmed ones included; counted from when the log was opened, so that only differences say something. */
   ordinal(position: Position): number;
-  /** A durable read position. Creates it at `initial` when there is none of that name. */
-  openCursor(name: string, initial: Position): Promise<Cursor>;
+  /** A durable read position. Creates it at `initial`, with `properties`, when there is none of that name. */
+  openCursor(name: string, initial: Position, properties?: ReadonlyMap<string, bigint>): Promise<Cursor>;
   /** A position in memory only; holds nothing back from trimming. */
-  openTransientCursor(name: string, initial: Position): Cursor;
+  openTransientCursor(name: string, initial: Position, properties?: ReadonlyMap<string, bigint>): Cursor;
   /** The durable ones that are open. */
   readonly cursors: ReadonlyMap<string, Cursor>;
   deleteCursor(name: string): Promise<void>;
@@ -184,6 +211,8 @@ export interface ManagedLedger {
 export interface StoredEntry {
   readonly position: Position;
   readonly payload: Buffer;
+  /** Absent if an older release or a mixed cluster stored the entry. */
+  readonly stamp?: EntryStamp;
 }
 
 /**
@@ -195,8 +224,14 @@ export interface Cursor {
   readonly isDurable: boolean;
   /** Every entry up to and including this one is acknowledged. */
   readonly markDelete: Position;
-  /** Entries not yet acknowledged, up to lastConfirmed. */
+  /** Lets ledgers up to here be trimmed although they are unacknowledged. Not persisted. */
+  releasedUpTo: Position | undefined;
+  /** Entries not yet acknowledged, up to lastConfirmed. Trimmed ones never count. */
   readonly backlog: number;
+  /** The same in messages. With batches it is an estimate, unless {@link countBacklog} has run since the last acknowledgement. */
+  readonly backlogMessages: number;
+  /** Makes {@link backlogMessages} exact. Stops reading when `isWanted` returns false. */
+  countBacklog(isWanted?: () => boolean): Promise<void>;
   /** Returns false when it was acknowledged already, is trimmed, or never existed. */
   acknowledge(position: Position): boolean;
   /** Some messages of a batch of `size`; with the last one the entry is acknowledged. Returns how many were not acknowledged before. */
@@ -255,7 +290,9 @@ export interface ManagedLedgerStats {
 /** The stored state of a cursor whose log is not open here. */
 export interface CursorBacklog {
   readonly name: string;
+  /** In entries. */
   readonly backlog: number;
+  countMessages(): Promise<number>;
   /** Reads the first unacknowledged entry; undefined without a backlog. */
   readOldest(): Promise<StoredEntry | undefined>;
 }

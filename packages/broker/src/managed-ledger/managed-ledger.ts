@@ -1,15 +1,18 @@
 import type { LedgerWriter } from '@daybook/ledger';
+import type { Feature } from '@daybook/metadata';
 import { comparePositions, type EntryId, type LedgerId, noEntry, type Position } from '@daybook/proto';
 import { Appender } from './append/appender.js';
 import { PayloadQueue } from './append/payload-queue.js';
-import type { LedgerChain } from './chain/ledger-chain.js';
+import type { ChainLedger, LedgerChain } from './chain/ledger-chain.js';
 import { type LedgerList, propertiesOf, withProperties } from './chain/ledger-list.js';
 import { dropLedgers, isOutOfSpace, type OwnedLog } from './chain/next-ledger.js';
 import { Cursors, type LogCursor } from './cursors/cursors.js';
+import type { EntryFacts } from './entry-stamp.js';
 import { managedLedgerErrors } from './errors.js';
 import type { Cursor, ManagedAppendListener, ManagedLedger, ManagedLedgerOptions, ManagedLedgerStats, StoredEntry } from './managed-ledger-api.js';
 import { LogOffload } from './offload/log-offload.js';
 import { LogReads } from './read/log-reads.js';
+import { MessageCounts } from './read/message-counts.js';
 import { deleteLog } from './removal.js';
 import type { LogContext } from './settings.js';
 
@@ -34,6 +37,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   readonly #cursors: Cursors;
   readonly #stop = new AbortController();
   readonly #keeper: LogKeeper;
+  #messageCounts: MessageCounts | undefined;
   #trimming: Promise<void> | undefined;
   #nextTrimMs: number;
   #spaceNotBeforeMs = 0;
@@ -81,6 +85,19 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
 
   get totalBytes(): number {
     return this.chain.totalBytes;
+  }
+
+  get messageCounts(): MessageCounts {
+    this.#messageCounts ??= new MessageCounts(this.chain, (position) => this.readOne(position));
+    return this.#messageCounts;
+  }
+
+  mayWrite(feature: Feature): boolean {
+    return this.#context.features?.supports(feature) !== false;
+  }
+
+  ledgers(): ChainLedger[] {
+    return this.chain.ledgers();
   }
 
   get pendingBytes(): number {
@@ -133,8 +150,8 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     this.#appender.onDrain(task);
   }
 
-  append(payload: Uint8Array): void {
-    this.#appender.append(payload);
+  append(payload: Uint8Array, facts?: EntryFacts): void {
+    this.#appender.append(payload, facts);
   }
 
   async read(after: Position, limits: { entriesMax: number; bytesMax: number }): Promise<StoredEntry[]> {
@@ -167,13 +184,13 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     return this.chain.ordinal(position);
   }
 
-  async openCursor(name: string, initial: Position): Promise<Cursor> {
+  async openCursor(name: string, initial: Position, properties: ReadonlyMap<string, bigint> = new Map()): Promise<Cursor> {
     this.#assertOpen();
-    return this.#cursors.open(name, initial);
+    return this.#cursors.open(name, initial, properties);
   }
 
-  openTransientCursor(name: string, initial: Position): Cursor {
-    return this.#cursors.openTransient(name, initial);
+  openTransientCursor(name: string, initial: Position, properties: ReadonlyMap<string, bigint> = new Map()): Cursor {
+    return this.#cursors.openTransient(name, initial, properties);
   }
 
   async deleteCursor(name: string): Promise<void> {
@@ -296,7 +313,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
 
   async #trim(isForced: boolean): Promise<void> {
     this.#nextTrimMs = this.#context.clock.monoMs() + this.#context.settings.trimDelayMs;
-    const marks = Array.from(this.cursors.values(), (cursor) => cursor.markDelete);
+    const marks = Array.from(this.cursors.values(), (cursor) => cursor.heldAfter);
     if (this.keepAfter !== undefined && !isForced) marks.push(this.keepAfter);
     const count = this.chain.trimmableCount(marks);
     if (count === 0) return;
@@ -318,7 +335,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   #isConsumed(): boolean {
     const { entriesCount, lastConfirmed } = this.chain;
     if (this.keepAfter !== undefined && comparePositions(this.keepAfter, lastConfirmed) < 0) return false;
-    return entriesCount > 0 && [...this.cursors.values()].every(({ markDelete }) => comparePositions(markDelete, lastConfirmed) >= 0);
+    return entriesCount > 0 && [...this.cursors.values()].every(({ heldAfter }) => comparePositions(heldAfter, lastConfirmed) >= 0);
   }
 
   /** The disks are full, perhaps of this very ledger: it does not wait until it has its full size or age. */

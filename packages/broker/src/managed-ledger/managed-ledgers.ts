@@ -8,7 +8,7 @@ import { type ChainLedger, LedgerChain } from './chain/ledger-chain.js';
 import { chainLedger, LedgerList, logNames, propertiesOf, withEnd, without, withProperties } from './chain/ledger-list.js';
 import { checkNotSwept, createLedger, discardLedger, dropLedgers, isOutOfSpace, recoveredEnd } from './chain/next-ledger.js';
 import { CursorRecord, cursorsOf } from './cursors/cursor-record.js';
-import { backlogOf, backlogsOf, isConsumed } from './cursors/cursor-recovery.js';
+import { backlogOf, backlogsOf, isConsumed } from './cursors/stored-backlogs.js';
 import { managedLedgerErrors } from './errors.js';
 import { type LogKeeper, OpenManagedLedger } from './managed-ledger.js';
 import type { CursorBacklog, LogDescription, ManagedLedger, ManagedLedgerOptions, ManagedLedgers } from './managed-ledger-api.js';
@@ -262,8 +262,8 @@ async function openLog(context: LogContext, log: OpenLogRequest): Promise<OpenMa
 /** How the last ledger ended; undefined when the metadata says that it is gone. */
 async function endOf(context: LogContext, name: string, last: ChainLedger): Promise<ChainLedger | undefined> {
   try {
-    const { lastEntryId, length } = await recoveredEnd(context, last.ledgerId);
-    return { ledgerId: last.ledgerId, entries: lastEntryId + 1, bytes: length, closedAtMs: context.clock.wallMs() };
+    const { lastEntryId, length, lastStamp } = await recoveredEnd(context, last.ledgerId);
+    return { ledgerId: last.ledgerId, entries: lastEntryId + 1, bytes: length, closedAtMs: context.clock.wallMs(), lastStamp };
   } catch (error) {
     if (!ledgerErrors.NOT_FOUND.is(error)) throw error;
     context.logger.warn({ log: name, ledgerId: last.ledgerId }, 'the last ledger of a log is missing: continuing without it');

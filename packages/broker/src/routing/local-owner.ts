@@ -60,6 +60,7 @@ export class LocalOwner implements TopicOwner {
       writable: () => consumer.writable(),
       acknowledge: (ids, how) => consumer.acknowledge(ids, how),
       negativeAcknowledge: (ids, delayMs) => consumer.negativeAcknowledge(ids, delayMs),
+      reportUndeliverable: (report) => consumer.reportUndeliverable?.(report),
       seek: (to) => consumer.seek(to).then(() => consumer.markDelete),
       query: (question) => (question === 'isEndOfTopic' ? consumer.isEndOfTopic() : consumer.hasPassed(readableEnd)),
       resizeWindow: (size) => consumer.resizeWindow?.(size),

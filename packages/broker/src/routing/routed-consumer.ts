@@ -1,6 +1,6 @@
 import type { Position, TopicName } from '@daybook/proto';
 import { topicErrors } from '../contract/errors.js';
-import type { Delivery, InitialPosition, SeekTarget, SubscribeOptions } from '../contract/topic.js';
+import type { Delivery, InitialPosition, SeekTarget, SubscribeOptions, UndeliverableReport } from '../contract/topic.js';
 import type { TransactionId } from '../contract/transactions.js';
 import { transactionErrors } from '../contract/transactions.js';
 import { Refused } from '../front-end/error-mapping.js';
@@ -139,6 +139,23 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     this.#settle(ids, (route, own) => route.negativeAcknowledge(own, delayMs));
   }
 
+  /** For a single topic only. */
+  reportUndeliverable(report: UndeliverableReport): void {
+    this.#routes.all[0]?.consumer?.reportUndeliverable?.(report);
+  }
+
+  /** The client cannot be given this message. A subscription keeps it unacknowledged, and a reader moves on. */
+  undeliverable(topic: TopicName, positions: readonly Position[], cause: string, permitsCount: number): void {
+    const { logger, subscribe, clock } = this.#options;
+    const route = this.#routes.all.find((one) => one.topic.full === topic.full);
+    logger.warn({ topic: topic.full, subscription: subscribe.subscription, position: positions.at(-1) }, `a message is not delivered: ${cause}`);
+    const entries = route?.withChunks(positions) ?? positions;
+    route?.consumer?.reportUndeliverable?.({ positions: entries, cause, isSkipped: !subscribe.isDurable });
+    if (!subscribe.isDurable) route?.acknowledge(entries);
+    // The client will not use the permits that the message has taken.
+    clock.endOfTurn(() => this.permit(permitsCount));
+  }
+
   /** A seek to a message moves only that message's topic. */
   async seek(to: SeekTarget): Promise<Position | undefined> {
     let routes = this.#routes.all;
@@ -216,14 +233,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     this.permit(this.#client.discard(route.topic));
   }
 
-  /** A subscription keeps them unacknowledged. A reader, which may have started in the middle of the message, moves on. */
   chunksLost(route: ConsumerRoute, ids: readonly Position[]): void {
-    const { logger, subscribe, clock } = this.#options;
-    logger.warn({ topic: route.topic.full, position: ids.at(-1) }, 'a chunked message is incomplete or too large, and is not delivered');
-    if (!subscribe.isDurable) route.acknowledge(ids);
-    // The client will not use the permit that the last chunk has taken.
-    if (this.#origins === undefined) route.consumer?.permit(1);
-    else clock.endOfTurn(() => this.permit(1));
+    // For a single topic, the pool counts only what was delivered.
+    if (this.#origins === undefined && this.#options.subscribe.flow.kind === 'credit') this.#pool.take(1);
+    this.undeliverable(route.topic, ids, 'its chunks are incomplete, or larger than 64 MiB together', 1);
   }
 
   lost(route: ConsumerRoute, ending: Ending): void {

@@ -70,7 +70,7 @@ export interface ProducerListener<Tag> {
 }
 
 /** A `TopicConsumer` that may be on another broker. There, queries return promises. */
-export interface PartitionConsumer extends Pick<TopicConsumer, 'permit' | 'writable' | 'unsubscribe' | 'close'> {
+export interface PartitionConsumer extends Pick<TopicConsumer, 'permit' | 'writable' | 'reportUndeliverable' | 'unsubscribe' | 'close'> {
   acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number): void;
   /** Resolves with the new mark-delete position, if the owner reports it. */

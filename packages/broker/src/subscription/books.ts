@@ -4,6 +4,7 @@ import type { MessageRef } from '../contract/dead-letters.js';
 import type { Delivery, MessageIds } from '../contract/topic.js';
 import type { BatchPart } from '../managed-ledger/cursors/batch-acks.js';
 import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
+import { isLeadingChunk } from '../payloads/chunks.js';
 import type { Consumer } from './consumer.js';
 import type { Dispatcher } from './dispatcher.js';
 import { earliest } from './due-timer.js';
@@ -17,6 +18,12 @@ interface HeldBatch {
   /** An encrypted batch is delivered and acknowledged as a whole. */
   readonly isOpaque: boolean;
   outstandingCount: number;
+}
+
+/** The indexes that a part names, and those of `known` that its range covers. */
+function indexesOf(part: BatchPart, known: Iterable<number>): readonly number[] {
+  if ('firstCount' in part) return [...known].filter((index) => index >= 0 && index < part.firstCount);
+  return 'restFrom' in part ? [...part.indexes, ...[...known].filter((index) => index >= part.restFrom)] : part;
 }
 
 /**
@@ -104,12 +111,30 @@ export class Books {
   /** A whole entry goes out to the holder of this handout. */
   give({ entry: { position }, message, messagesCount }: Delivery, handout: Handout<Consumer>): void {
     const size = message?.metadata.messagesInBatch;
+    const { holder } = handout;
+    // A consumer cannot acknowledge part of a message, so its first chunks must not use up its limit.
+    const isFree = messagesCount === 0 || (message !== undefined && isLeadingChunk(message.metadata) && holder.permits.flow.kind === 'credit');
     if (size !== undefined)
       this.#batches.set(position, { size, isOpaque: message?.metadata.encryptionKeys.length !== 0, outstandingCount: messagesCount });
-    else if (messagesCount === 0) this.#batches.set(position, { size: 0, isOpaque: true, outstandingCount: 0 });
-    handout.holder.take(messagesCount);
+    else if (isFree) this.#batches.set(position, { size: 0, isOpaque: true, outstandingCount: 0 });
+    holder.take(size === undefined && isFree ? 0 : messagesCount, messagesCount);
     this.pending.add(position, handout);
-    this.#dispatcher?.gave?.(position, handout.holder);
+    this.#dispatcher?.gave?.(position, holder, message?.metadata);
+  }
+
+  /** The consumer holds this entry without using a slot for it. */
+  holdWithoutSlot(position: Position, consumer: Consumer): void {
+    this.#batches.set(position, { size: 0, isOpaque: true, outstandingCount: 0 });
+    this.pending.add(position, this.pending.open(consumer, undefined));
+  }
+
+  /** A held entry stays unacknowledged, but no longer fills its holder's window. */
+  freeSlots(position: Position): void {
+    const holder = this.pending.holderOf(position);
+    if (holder === undefined) return;
+    const batch = this.#batches.get(position);
+    holder.release(batch?.outstandingCount ?? 1);
+    this.#batches.set(position, { size: batch?.size ?? 0, isOpaque: true, outstandingCount: 0 });
   }
 
   /** True for a batch whose messages have to be delivered through {@link readyMessages}. */
@@ -169,20 +194,21 @@ export class Books {
 
   /** Undefined unless the entry is a batch that is held or split. */
   batchSize(position: Position): number | undefined {
-    return (this.#batches.get(position) ?? this.#split?.batches.get(position))?.size;
+    return (this.#batches.get(position) ?? this.#split?.batches.get(position))?.size || undefined;
   }
 
   /** Part of a batch was acknowledged, `count` messages of it for the first time; others are left. */
   releasePart(position: Position, part: BatchPart, count: number): void {
     const batch = this.#batches.get(position);
     if (batch !== undefined) {
-      batch.outstandingCount -= count;
-      this.pending.holderOf(position)?.release(count);
+      const releasedCount = Math.min(count, batch.outstandingCount);
+      batch.outstandingCount -= releasedCount;
+      this.pending.holderOf(position)?.release(releasedCount);
       return;
     }
     const leaving = this.#leaving.get(position);
     const known = this.#split?.batches.get(position)?.open ?? leaving ?? [];
-    for (const index of 'firstCount' in part ? [...known].filter((one) => one >= 0 && one < part.firstCount) : part) {
+    for (const index of indexesOf(part, known)) {
       this.#split?.forgetMessage(position, index);
       if (leaving?.delete(index) && leaving.size === 0) this.#leaving.delete(position);
     }
@@ -238,6 +264,14 @@ export class Books {
     this.#parked?.forEach(visit);
     this.#split?.batches.forEach(visit);
     for (const position of positions) this.forget(position);
+  }
+
+  /** Everything that is held or awaits redelivery counts as unread again. Dead letters and reserved messages stay. */
+  forgetDelivered(): void {
+    const positions: Position[] = [];
+    for (const tracked of [this.pending, this.redelivery, this.#split?.batches])
+      tracked?.forEach((position: Position) => void positions.push(position));
+    for (const position of positions) if (!this.#leaving.has(position) && !this.#parked?.has(position)) this.forget(position);
   }
 
   #splitBatches(): SplitBatches {

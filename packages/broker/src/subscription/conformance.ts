@@ -183,7 +183,7 @@ export function dispatcherConformance(type: SubscriptionType): void {
   });
 
   t.test(`${s}: unacked limit of the subscription → no new messages above it, acks go on at once`, async (t) => {
-    const world = await open({ unackedPerSubscriptionMax: 5 });
+    const world = await open(type === 'Exclusive' || type === 'Failover' ? { orderedTrackedMax: 5 } : { unackedPerSubscriptionMax: 5 });
     const c = await world.consumer({ type, negativeAckDelayMs: 1000 });
     await world.publish(...names('m', 10));
     t.same(c.texts, names('m', 5));

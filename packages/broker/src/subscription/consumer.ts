@@ -13,6 +13,7 @@ import type {
   SeekTarget,
   SubscribeOptions,
   TopicConsumer,
+  UndeliverableReport,
 } from '../contract/topic.js';
 import type { Cursor, StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import type { Handout } from './pending-acks.js';
@@ -33,6 +34,8 @@ export interface ConsumerOwner {
   unsubscribe(consumer: Consumer): Promise<void>;
   /** The topic was terminated, and nobody else has what this consumer could still get. */
   isAtEnd(consumer: Consumer): boolean;
+  persistAcknowledgements(): Promise<void>;
+  reportUndeliverable(report: UndeliverableReport): void;
   hasPassed(position: Position): boolean;
   closed(consumer: Consumer, isClean: boolean): void;
 }
@@ -86,6 +89,13 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   readonly #negativeAckDelayMaxMs: number;
   readonly ackTimeoutMs: number;
   readonly isCompacted: boolean;
+  /** Reads the compacted view. One that needs every message since its start reads the log instead. */
+  readonly readsView: boolean;
+  /** An Exclusive consumer with key ranges. */
+  readonly filtersKeys: boolean;
+  readonly allowsOutOfOrder: boolean;
+  /** Nothing of it depends on single deliveries: no window, timeout or dead letters. */
+  readonly mayBeUntracked: boolean;
   readonly joinsChunks: boolean;
   readonly caller: Caller;
   readonly connectedSinceMs: number;
@@ -95,6 +105,10 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   heldCount = 0;
   /** Given back by it and not yet due. */
   waitingCount = 0;
+  /** It has received entries that are not in the books. */
+  hasUntracked = false;
+  /** Entries outside its key ranges that were passed over. */
+  filteredCount = 0;
   /** Messages taken in this turn, and where they are booked. */
   turn: { deliveries: Delivery[]; handout: Handout<Consumer> | undefined } | undefined;
   readonly #owner: ConsumerOwner;
@@ -115,11 +129,20 @@ export class Consumer implements TopicConsumer, ResizableWindow {
     this.#negativeAckDelayMaxMs = options.negativeAckDelayMaxMs ?? options.negativeAckDelayMs;
     this.ackTimeoutMs = options.ackTimeoutMs;
     this.isCompacted = options.isCompacted === true;
+    this.readsView = readsView(options);
+    this.filtersKeys = options.type === 'Exclusive' && options.keyRanges !== undefined;
+    this.allowsOutOfOrder = options.allowsOutOfOrder === true;
+    this.mayBeUntracked = this.#isInOrder && options.flow.kind === 'credit' && options.ackTimeoutMs === 0 && options.deadLetters === undefined;
     this.joinsChunks = options.joinsChunks === true;
     this.caller = callerIn(options);
     this.connectedSinceMs = parts.connectedSinceMs;
     if (options.flow.kind === 'window') this.traffic.lastFlowMs = parts.connectedSinceMs;
     this.permits = new Permits(options.flow);
+  }
+
+  /** What it leaves unacknowledged cannot be redelivered from the books. */
+  get needsRewind(): boolean {
+    return this.readsView || this.hasUntracked || this.filteredCount > 0;
   }
 
   /** How many unacknowledged messages it may hold. */
@@ -152,9 +175,9 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   }
 
   /** Messages go to it. */
-  take(count: number): void {
+  take(count: number, permitsCount = count): void {
     this.heldCount += count;
-    this.permits.take(count);
+    this.permits.take(permitsCount);
   }
 
   /** Messages it held are no longer its own. */
@@ -197,6 +220,14 @@ export class Consumer implements TopicConsumer, ResizableWindow {
     if (!this.#isClosed) this.#owner.negativeAcknowledge(this, ids === 'all' ? ids : idList(ids), delayMs);
   }
 
+  async persistAcknowledgements(): Promise<void> {
+    await this.#owner.persistAcknowledgements();
+  }
+
+  reportUndeliverable(report: UndeliverableReport): void {
+    if (!this.#isClosed) this.#owner.reportUndeliverable(report);
+  }
+
   async seek(to: SeekTarget): Promise<void> {
     if (!this.#isClosed) await this.#owner.seek(to);
   }
@@ -226,6 +257,10 @@ export class Consumer implements TopicConsumer, ResizableWindow {
     this.close();
     this.session.ended(reason);
   }
+}
+
+export function readsView({ isCompacted, needsDeletions, initial }: SubscribeOptions): boolean {
+  return isCompacted === true && !(needsDeletions === true && typeof initial === 'object');
 }
 
 /** As Pulsar names consumers: five letters or digits. */

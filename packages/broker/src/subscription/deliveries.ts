@@ -10,6 +10,8 @@ import type { Settlement } from './settlement.js';
 import { indexesExcept } from './split-batches.js';
 import type { SubscriptionParts } from './subscription-parts.js';
 
+const orderedTrackedMax = 200_000;
+
 /** Turns an entry and its chosen consumer into deliveries, or into dead letters once the consumer's limit is exceeded. */
 export class Deliveries {
   /** A moving average: room is counted in messages, reads in entries. */
@@ -26,6 +28,20 @@ export class Deliveries {
     this.#settlement = settlement;
     // The previous owner may have had dead letters in flight. Consumers must not get those.
     if (parts.cursor.properties.size > 0) for (const position of this.#deadLetters().positions) books.leave(position);
+  }
+
+  /**
+   * At so many unacknowledged entries, nothing new is read. As in Pulsar, the policy applies only to Shared and Key_Shared:
+   * other consumers may acknowledge rarely, or never.
+   */
+  get unackedMax(): number {
+    const { dispatcher } = this.#books;
+    if (dispatcher?.isOrdered !== true) return this.#parts.host.limits.unackedPerSubscriptionMax;
+    return dispatcher.activeConsumer?.mayBeUntracked ? Number.POSITIVE_INFINITY : this.#trackedMax;
+  }
+
+  get #trackedMax(): number {
+    return this.#parts.limits.orderedTrackedMax ?? orderedTrackedMax;
   }
 
   /** Adds the entry to the consumer's turn. A consumer whose turn begins is added to `touched`. */
@@ -47,9 +63,14 @@ export class Deliveries {
     this.messagesPerEntry += (delivery.messagesCount - this.messagesPerEntry) / 16;
     if (consumer.joinsChunks && message !== undefined && isLeadingChunk(message.metadata)) delivery.messagesCount = 0;
     const turn = turnOf(consumer, touched);
+    turn.deliveries.push(delivery);
+    if (consumer.mayBeUntracked && this.#books.count >= this.#trackedMax) {
+      consumer.hasUntracked = true;
+      consumer.take(0, delivery.messagesCount);
+      return;
+    }
     turn.handout ??= this.#books.pending.open(consumer, this.#deadlineMs(consumer));
     this.#books.give(delivery, turn.handout);
-    turn.deliveries.push(delivery);
   }
 
   /** Delivers the ready messages of a split batch: one delivery for each run with the same redelivery count. */

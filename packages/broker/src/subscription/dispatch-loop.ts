@@ -1,20 +1,24 @@
 import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
 import type { StoredEntry } from '../managed-ledger/managed-ledger-api.js';
-import { positionText } from '../managed-ledger/managed-ledger-api.js';
+import { justBefore, positionText } from '../managed-ledger/managed-ledger-api.js';
 import { isHeld, isPassed } from '../managed-ledger/visibility.js';
 import type { Books } from './books.js';
+import { CompactedReads } from './compacted-reads.js';
 import { type Consumer, EntryDelivery } from './consumer.js';
 import { DelayedDelivery } from './delayed-delivery.js';
 import type { Deliveries } from './deliveries.js';
 import type { Dispatcher } from './dispatcher.js';
 import { DueTimer, earliest } from './due-timer.js';
 import { EntryReader } from './entry-reader.js';
+import { isInKeyRanges } from './key-shared.js';
 import type { RedeliveryRun } from './ready-messages.js';
 import { missingOf } from './redelivery.js';
+import type { Settlement } from './settlement.js';
 import type { SubscriptionParts } from './subscription-parts.js';
 import { Throttle } from './throttle.js';
 import { countDelivered, type Traffic } from './traffic.js';
+import { leaveView } from './view-position.js';
 
 const attemptsBeforeWarning = 4;
 /** How long the next active consumer waits for what the former one holds; then it gets that, too. */
@@ -31,6 +35,7 @@ export class DispatchLoop {
   readonly #parts: SubscriptionParts;
   readonly #books: Books;
   readonly #deliveries: Deliveries;
+  readonly #settlement: Settlement;
   readonly #traffic: Traffic;
   readonly delayed: DelayedDelivery;
   /** Up to here what is read may be in the books already. */
@@ -40,14 +45,17 @@ export class DispatchLoop {
 
   /** Until when one consumer waits for what this one holds. */
   #handover: { readonly from: Consumer; readonly dueMs: number } | undefined;
+  /** The consumer that the read position was set for. */
+  #served: Consumer | undefined;
   #missedCount = 0;
   #isWakeScheduled = false;
   #isClosed = false;
 
-  constructor(parts: SubscriptionParts, books: Books, deliveries: Deliveries, traffic: Traffic) {
+  constructor(parts: SubscriptionParts, books: Books, deliveries: Deliveries, settlement: Settlement, traffic: Traffic) {
     this.#parts = parts;
     this.#books = books;
     this.#deliveries = deliveries;
+    this.#settlement = settlement;
     this.#traffic = traffic;
     this.#readUpTo = [parts.cursor.markDelete, ...(this.#deliveries.deadLetters?.positions ?? [])].sort(comparePositions).at(-1) as Position;
     this.throttle = new Throttle(parts.clock);
@@ -93,6 +101,35 @@ export class DispatchLoop {
     this.wake();
   }
 
+  /** Forgets what was delivered, and reads everything unacknowledged again in order. */
+  rewind(): void {
+    const consumer = this.#served;
+    this.#books.forgetDelivered();
+    this.reader.compacted?.close();
+    this.reader.compacted = consumer?.readsView
+      ? new CompactedReads(this.#parts, { settle: (id) => void this.#settlement.settle(id), outrun: () => this.#outrun() })
+      : undefined;
+    if (consumer !== undefined) [consumer.hasUntracked, consumer.filteredCount] = [false, 0];
+    this.readAgainFrom(this.#parts.cursor.markDelete);
+  }
+
+  /** Rewinds if the active consumer has changed and the books do not tell what it has to get. Returns whether it did. */
+  followActiveConsumer(): boolean {
+    const active = this.#dispatcher?.activeConsumer ?? this.#consumers[0];
+    if (active === undefined || this.#dispatcher?.handingOver !== undefined) return false;
+    if (!active.readsView) leaveView(this.#parts.cursor);
+    const before = this.#served;
+    this.#served = active;
+    const mustRewind = active !== before && (active.readsView || before?.needsRewind === true);
+    if (mustRewind) this.rewind();
+    return mustRewind;
+  }
+
+  /** True if the compacted view has entries that the subscription has not acknowledged. They are not in the cursor's backlog. */
+  get isInView(): boolean {
+    return this.reader.compacted?.covers(this.#parts.cursor.markDelete) === true;
+  }
+
   /** Nothing is due while nobody is connected: what waits is looked at when somebody comes. */
   arm(): void {
     const from = this.#dispatcher?.handingOver;
@@ -107,6 +144,7 @@ export class DispatchLoop {
   close(): void {
     this.#isClosed = true;
     this.reader.close();
+    this.reader.compacted?.close();
     this.#timer.arm(undefined);
   }
 
@@ -126,7 +164,11 @@ export class DispatchLoop {
       { topic: topicName, subscription: this.#parts.name, missedCount: count },
       'messages were removed before a reader received them: it continues after them',
     );
-    // What a compaction left has the rest. Not now: a read is under way.
+    this.#outrun();
+  }
+
+  /** Compacted readers have to rebuild their state. They are closed after the read in progress. */
+  #outrun(): void {
     const outrun = this.#consumers.filter(({ isCompacted }) => isCompacted);
     if (outrun.length === 0) return;
     this.#parts.clock.endOfTurn(() => {
@@ -151,7 +193,8 @@ export class DispatchLoop {
   /** Starts the next read if there is room for what it brings: given-back messages first, then new ones. */
   #step(): void {
     if (this.#isClosed || !this.reader.canRead) return;
-    if (this.#parts.log.terminatedAt !== undefined && this.#parts.cursor.backlog === 0)
+    this.followActiveConsumer();
+    if (this.#parts.log.terminatedAt !== undefined && this.#parts.cursor.backlog === 0 && !this.isInView)
       for (const { session } of this.#consumers) session.reachedEnd?.();
     const { messagesPerEntry } = this.#deliveries;
     const roomCount = Math.ceil(this.#allow(this.#dispatcher?.countRoom(this.reader.entriesMax * messagesPerEntry) ?? 0) / messagesPerEntry);
@@ -165,20 +208,21 @@ export class DispatchLoop {
       this.reader.readRun(run);
       return;
     }
-    const newCount = Math.min(roomCount, this.#parts.host.limits.unackedPerSubscriptionMax - this.#books.count);
+    const newCount = Math.min(roomCount, this.#deliveries.unackedMax - this.#books.count);
     if (newCount > 0) this.reader.readNew(newCount);
   }
 
   /** Of so many messages that consumers have room for, how many the rates let go out now. */
   #allow(roomCount: number): number {
     const { log } = this.#parts;
-    if (roomCount === 0 || this.throttle.rates.length === 0 || this.#parts.cursor.backlog === 0) return roomCount;
+    if (roomCount === 0 || this.throttle.rates.length === 0 || (this.#parts.cursor.backlog === 0 && !this.isInView)) return roomCount;
     const allowedCount = this.throttle.allow(roomCount, log.totalBytes / Math.max(1, log.entriesCount * this.#deliveries.messagesPerEntry));
     if (allowedCount === 0) this.arm();
     return allowedCount;
   }
 
   #received(entries: readonly StoredEntry[], run: RedeliveryRun | undefined): void {
+    if (this.followActiveConsumer()) return;
     const touched: Consumer[] = [];
     if (run === undefined) this.#handOutNew(entries, touched);
     else this.#handOutAgain(entries, run, touched);
@@ -199,7 +243,7 @@ export class DispatchLoop {
           const consumer = this.#dispatcher?.next(delivery);
           if (consumer === undefined) break;
           if (consumer === 'later') this.#books.redelivery.putAside(entry.position);
-          else this.#deliveries.give(consumer, delivery, touched);
+          else this.#give(consumer, delivery, touched);
         }
       }
       this.reader.position = entry.position;
@@ -209,8 +253,13 @@ export class DispatchLoop {
 
   #handOutAgain(entries: readonly StoredEntry[], run: RedeliveryRun, touched: Consumer[]): void {
     const missing = missingOf(run, entries).filter((position) => this.#books.redelivery.isReady(position));
-    for (const position of missing) this.#books.forget(position);
-    if (missing.length > 0) this.#missed(missing.length);
+    // The compacted view has later values of their keys.
+    const areSuperseded = this.reader.compacted?.covers(justBefore(run.first)) === true;
+    for (const position of missing) {
+      if (areSuperseded) this.#settlement.settle(position);
+      else this.#books.forget(position);
+    }
+    if (missing.length > 0 && !areSuperseded) this.#missed(missing.length);
     for (const entry of entries) {
       if (!this.#books.redelivery.isReady(entry.position)) continue;
       if (this.#parts.cursor.isAcknowledged(entry.position)) {
@@ -227,7 +276,17 @@ export class DispatchLoop {
       if (consumer === undefined) return;
       if (consumer === 'later') continue;
       this.#books.redelivery.take(entry.position);
-      this.#deliveries.give(consumer, delivery, touched);
+      this.#give(consumer, delivery, touched);
+    }
+  }
+
+  /** An entry outside the key ranges of an Exclusive consumer stays in a durable backlog for the next consumer. */
+  #give(consumer: Consumer, delivery: EntryDelivery, touched: Consumer[]): void {
+    if (!consumer.filtersKeys || isInKeyRanges(delivery, consumer.keyRanges)) this.#deliveries.give(consumer, delivery, touched);
+    else if (!this.#parts.cursor.isDurable) this.#settlement.settle(delivery.entry.position);
+    else {
+      this.#books.forget(delivery.entry.position);
+      consumer.filteredCount++;
     }
   }
 

@@ -1,5 +1,5 @@
 import type { Position } from '@daybook/proto';
-import type { ReadEntry, SubscriptionType } from '../contract/topic.js';
+import type { MessageFacts, ReadEntry, SubscriptionType } from '../contract/topic.js';
 import type { Consumer } from './consumer.js';
 import type { KeyWait } from './key-slots.js';
 import type { ReadyMessages } from './ready-messages.js';
@@ -22,7 +22,7 @@ export interface Dispatcher {
   /** What has to go out again, in the order that this type keeps. */
   readonly ready: ReadyMessages;
   /** Types that keep an order by key hear who holds what. */
-  gave?(position: Position, consumer: Consumer): void;
+  gave?(position: Position, consumer: Consumer, facts?: MessageFacts): void;
   released?(position: Position): void;
   keyWaits?(): readonly KeyWait<Consumer>[];
   /** Shown as `activeConsumerName` in the statistics. */

@@ -3,7 +3,7 @@ import type { StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import { EntryReader } from './entry-reader.js';
 import { names, TopicWorld } from './testing/topic-world.js';
 
-async function open(bytesMax = 1024): Promise<{ world: TopicWorld; reader: EntryReader; received: StoredEntry[][]; wakes: { count: number } }> {
+async function open(bytesMax = 4096): Promise<{ world: TopicWorld; reader: EntryReader; received: StoredEntry[][]; wakes: { count: number } }> {
   const world = await TopicWorld.open();
   const received: StoredEntry[][] = [];
   const wakes = { count: 0 };

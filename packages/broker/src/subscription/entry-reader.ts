@@ -3,6 +3,7 @@ import type { BudgetWaiter, ByteBudget, Clock } from '@daybook/runtime';
 import { smallMessageBytes } from '../contract/message-memory.js';
 import type { ManagedLedger, StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import { lastStable } from '../managed-ledger/visibility.js';
+import type { CompactedReads } from './compacted-reads.js';
 import type { RedeliveryRun } from './ready-messages.js';
 
 /** A read starts small and grows up to this many times while the backlog fills every read. */
@@ -32,7 +33,7 @@ export interface EntryReaderParts {
   isAcknowledged(position: Position): boolean;
   /** Shared by all subscriptions. */
   memory: ByteBudget;
-  /** New entries, or those of a run that was asked for; at least one new one. */
+  /** New entries, or those of a run that was asked for. */
   received(entries: readonly StoredEntry[], run: RedeliveryRun | undefined): void;
   /** There may be something to read now. */
   wake(): void;
@@ -46,6 +47,8 @@ export interface EntryReaderParts {
 export class EntryReader {
   /** The last entry that was handed out or is known to be acknowledged; new ones are read after it. */
   position: Position;
+  /** Set while the active consumer reads compacted. */
+  compacted: CompactedReads | undefined;
   readonly #parts: EntryReaderParts;
   /** That of {@link position}, from when its entry was there for certain. */
   #ordinal: number;
@@ -97,7 +100,7 @@ export class EntryReader {
   /** Entries that were to be read next and are no longer there. */
   get removedCount(): number {
     const { log } = this.#parts;
-    return Math.max(0, log.ordinal(log.beforeFirst) - this.#ordinal);
+    return this.compacted?.covers(this.position) ? 0 : Math.max(0, log.ordinal(log.beforeFirst) - this.#ordinal);
   }
 
   get canRead(): boolean {
@@ -116,7 +119,8 @@ export class EntryReader {
 
   /** Reads up to `roomCount` new entries, or waits for the next append and then wakes. Only when {@link canRead}. */
   readNew(roomCount: number): void {
-    if (!this.#passAcknowledged()) this.#parts.wake();
+    if (this.compacted?.covers(this.position)) this.#read(this.position, Math.min(roomCount, this.#entriesMax), undefined);
+    else if (!this.#passAcknowledged()) this.#parts.wake();
     else if (comparePositions(this.position, this.#parts.log.lastConfirmed) >= 0) this.#watchAppends(this.position);
     else {
       const { log } = this.#parts;
@@ -182,16 +186,17 @@ export class EntryReader {
     const { log, memory } = this.#parts;
     const confirmed = log.lastConfirmed;
     const movesCount = this.#movesCount;
-    log
-      .read(after, limits)
+    const reading = this.compacted?.read(after, limits, run !== undefined) ?? log.read(after, limits);
+    reading
       .then(
-        (entries) => {
+        (result) => {
+          const { entries, isFromView } = Array.isArray(result) ? { entries: result, isFromView: false } : result;
           this.#reading = 'nothing';
           if (this.#isClosed) return;
           this.#failure = undefined;
           if (movesCount !== this.#movesCount) this.#parts.wake();
-          else if (run === undefined && entries.length === 0) this.#watchAppends(confirmed);
-          else if (run === undefined) this.#receivedNew(entries);
+          else if (run === undefined && entries.length === 0 && !isFromView) this.#watchAppends(confirmed);
+          else if (run === undefined) this.#receivedNew(entries, isFromView);
           else this.#parts.received(entries, run);
           this.#grow(entries.length);
         },
@@ -202,11 +207,12 @@ export class EntryReader {
       });
   }
 
-  #receivedNew(entries: readonly StoredEntry[]): void {
+  #receivedNew(entries: readonly StoredEntry[], isFromView: boolean): void {
     const { log, received, missed } = this.#parts;
-    const missedCount = log.ordinal((entries[0] as StoredEntry).position) - 1 - this.#ordinal;
+    const missedCount = isFromView ? 0 : log.ordinal((entries[0] as StoredEntry).position) - 1 - this.#ordinal;
     if (missedCount > 0) missed(missedCount);
     received(entries, undefined);
+    this.position = this.compacted?.past(this.position) ?? this.position;
     this.#ordinal = log.ordinal(this.position);
   }
 

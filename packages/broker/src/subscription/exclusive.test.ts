@@ -27,9 +27,9 @@ t.test('Exclusive: a negative ack → only that message comes again, in order am
   t.equal(world.topic.stats().subscriptions.s!.activeConsumerName, c.consumer.consumerName);
 });
 
-t.test('Exclusive: the limit per consumer is for Shared → only the one per subscription holds', async (t) => {
-  const world = await TopicWorld.open({ unackedPerConsumerMax: 2, unackedPerSubscriptionMax: 4 });
-  const c = await world.consumer({ type: 'Exclusive' });
-  await world.publish(...names('m', 6));
-  t.equal(c.texts.length, 4);
+t.test('Exclusive: the policies for unacknowledged messages are for Shared → only the window limits it', async (t) => {
+  const world = await TopicWorld.open({ unackedPerConsumerMax: 2, unackedPerSubscriptionMax: 5 });
+  const c = await world.consumer({ type: 'Exclusive', flow: { kind: 'window', size: 8 } });
+  await world.publish(...names('m', 10));
+  t.equal(c.texts.length, 8);
 });

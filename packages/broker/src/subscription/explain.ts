@@ -61,6 +61,9 @@ export type Obstacle =
   | { readonly kind: 'waiting-for-redelivery'; readonly count: number; readonly nextDueInMs: number }
   | { readonly kind: 'delayed'; readonly count: number; readonly untilMs: number }
   | { readonly kind: 'dead-letters'; readonly count: number; readonly detail: string }
+  | { readonly kind: 'undeliverable'; readonly count: number; readonly position: string; readonly detail: string }
+  | { readonly kind: 'skipped-messages'; readonly count: number; readonly position: string; readonly detail: string }
+  | { readonly kind: 'outside-key-ranges'; readonly consumer: string; readonly count: number }
   | { readonly kind: 'memory' }
   | { readonly kind: 'open-transaction' | 'pending-acknowledgement'; readonly transaction: string }
   | { readonly kind: 'rate-limit'; readonly level: RateLevel; readonly waitMs: number }

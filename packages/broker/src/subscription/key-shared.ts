@@ -1,6 +1,7 @@
 import { murmur3, type Position } from '@daybook/proto';
 import { keyRangesConflict, topicErrors } from '../contract/errors.js';
-import type { ReadEntry } from '../contract/topic.js';
+import type { KeyRange, MessageFacts, ReadEntry } from '../contract/topic.js';
+import { isLeadingChunk } from '../payloads/chunks.js';
 import type { Consumer } from './consumer.js';
 import type { Dispatcher } from './dispatcher.js';
 import { KeySlots, type KeyWait } from './key-slots.js';
@@ -27,12 +28,15 @@ export class KeySharedDispatcher implements Dispatcher {
       if ((other.keyRanges === undefined) !== (consumer.keyRanges === undefined)) {
         throw topicErrors.CONSUMER_BUSY('Either all consumers of this subscription must specify key ranges, or none');
       }
+      if (other.allowsOutOfOrder !== consumer.allowsOutOfOrder)
+        throw topicErrors.CONSUMER_BUSY('Either all consumers of this subscription must allow out-of-order delivery, or none');
       if (consumer.keyRanges === undefined) break;
       if (consumer.keyRanges.some((range) => other.keyRanges?.some((taken) => range.first <= taken.last && taken.first <= range.last))) {
         throw topicErrors.CONSUMER_BUSY(`These key ranges overlap those of consumer ${other.consumerName}`, { cause: keyRangesConflict });
       }
     }
     this.#owners.add(consumer);
+    this.ready.keepsOrder = !consumer.allowsOutOfOrder;
     this.ready.reassign();
   }
 
@@ -55,8 +59,8 @@ export class KeySharedDispatcher implements Dispatcher {
     return owner !== undefined && owner.roomCount > 0 ? owner : 'later';
   }
 
-  gave(position: Position, consumer: Consumer): void {
-    this.ready.gave(position, consumer);
+  gave(position: Position, consumer: Consumer, facts?: MessageFacts): void {
+    this.ready.gave(position, consumer, facts?.uuid === undefined ? undefined : { uuid: facts.uuid, isLeading: isLeadingChunk(facts) });
   }
 
   released(position: Position): void {
@@ -66,6 +70,13 @@ export class KeySharedDispatcher implements Dispatcher {
   keyWaits(): readonly KeyWait<Consumer>[] {
     return this.ready.waits();
   }
+}
+
+/** Undefined ranges cover all keys. A batch has the key in its own metadata, as in Pulsar. */
+export function isInKeyRanges(entry: ReadEntry, ranges: readonly KeyRange[] | undefined): boolean {
+  if (ranges === undefined) return true;
+  const slot = slotOf(entry);
+  return ranges.some(({ first, last }) => slot >= first && slot <= last);
 }
 
 /** Where a message's key lies among all keys; one without a key is a key of its own. */

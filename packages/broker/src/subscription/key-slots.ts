@@ -16,6 +16,8 @@ interface Slot<H> {
   /** Who has `heldCount` of them right now. */
   holder: H | undefined;
   heldCount: number;
+  /** The last chunk that the holder has of each incomplete message, by uuid. It keeps the slot until it has the rest. */
+  incomplete: Map<string, Position> | undefined;
   /** Those whose turn is still to come, ascending from `head` on, with some that are not any more. */
   queue: Position[];
   head: number;
@@ -43,6 +45,8 @@ const slotsComparedMax = 64;
  * A message that cannot go out is put aside with its slot, so that those behind it can pass. Pure bookkeeping.
  */
 export class KeySlots<H extends Holder> implements ReadyMessages {
+  /** False: a slot's new owner does not wait for the former one. */
+  keepsOrder = true;
   readonly #ownerOf: (slot: number) => H | undefined;
   readonly #nowMs: () => number;
   readonly #slots = new Map<number, Slot<H>>();
@@ -86,19 +90,21 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
     return this.#isFree(slot) ? this.#owner(slot) : undefined;
   }
 
-  gave(position: Position, holder: H): void {
+  gave(position: Position, holder: H, chunk?: { readonly uuid: string; readonly isLeading: boolean }): void {
     const slot = this.#slotOf(position);
-    invariant(slot.heldCount === 0 || slot.holder === holder, 'a key has one consumer at a time');
+    invariant(slot.heldCount === 0 || slot.holder === holder || !this.keepsOrder, 'a key has one consumer at a time');
     slot.holder = holder;
     slot.heldCount++;
+    if (chunk?.isLeading) slot.incomplete = (slot.incomplete ?? new Map<string, Position>()).set(chunk.uuid, position);
+    else if (chunk !== undefined && slot.incomplete?.delete(chunk.uuid)) this.#offer(slot);
   }
 
   /** Its holder has it no longer, whatever the reason. */
   released(position: Position): void {
     const slot = this.#slotOf(position);
-    if (--slot.heldCount > 0) return;
-    slot.holder = undefined;
-    this.#offer(slot);
+    for (const [uuid, last] of slot.incomplete ?? []) if (comparePositions(last, position) === 0) slot.incomplete?.delete(uuid);
+    if (--slot.heldCount === 0) slot.holder = undefined;
+    if (slot.heldCount === 0 || slot.incomplete?.size === 0) this.#offer(slot);
   }
 
   add(position: Position): void {
@@ -159,7 +165,7 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
     for (const slot of this.#slots.values()) {
       if (slot.queuedCount === 0) continue;
       const owner = this.#owner(slot);
-      const holder = slot.heldCount > 0 && slot.holder !== owner ? slot.holder : owner;
+      const holder = this.#isFree(slot) ? owner : slot.holder;
       if (holder === undefined || (holder === owner && owner.roomCount > 0)) continue;
       const wait = waits.get(holder);
       if (wait === undefined) waits.set(holder, { messagesCount: slot.queuedCount, sinceMs: slot.waitingSinceMs });
@@ -179,6 +185,7 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
         knownCount: 0,
         holder: undefined,
         heldCount: 0,
+        incomplete: undefined,
         queue: [],
         head: 0,
         queuedCount: 0,
@@ -201,6 +208,7 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
   }
 
   #owner(slot: Slot<H>): H | undefined {
+    if (slot.incomplete !== undefined && slot.incomplete.size > 0) return slot.holder;
     if (slot.assignment !== this.#assignment) {
       slot.owner = this.#ownerOf(slot.number);
       slot.assignment = this.#assignment;
@@ -210,7 +218,7 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
 
   /** Its owner may have a message, room or not. */
   #isFree(slot: Slot<H>): boolean {
-    return slot.heldCount === 0 || slot.holder === this.#owner(slot);
+    return slot.heldCount === 0 || !this.keepsOrder || slot.holder === this.#owner(slot);
   }
 
   #offer(slot: Slot<H>): void {

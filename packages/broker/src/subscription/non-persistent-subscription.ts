@@ -14,7 +14,7 @@ import type {
   TopicConsumer,
 } from '../contract/topic.js';
 import { EntryDelivery, randomConsumerName } from './consumer.js';
-import { slotOf } from './key-shared.js';
+import { isInKeyRanges, slotOf } from './key-shared.js';
 import { Permits } from './permits.js';
 import { countAcknowledged, countDelivered, RateWindow, Traffic } from './traffic.js';
 
@@ -90,6 +90,7 @@ export class NonPersistentSubscription {
 
   publish(message: ReadEntry): void {
     const consumer = this.#next(message);
+    if (this.#type === 'Exclusive' && !isInKeyRanges(message, consumer?.keyRanges)) return;
     if (consumer !== undefined && consumer.roomCount > 0) consumer.give(message);
     else this.dropRate.add(this.#parts.clock.monoMs(), 1, message.entry.payload.length);
   }

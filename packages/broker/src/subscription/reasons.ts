@@ -4,7 +4,7 @@ import { levelTexts } from '../policies/message-rate.js';
 import type { Obstacle } from './explain.js';
 
 /** Nothing waits: as it should be. */
-const quiet: readonly Obstacle['kind'][] = ['nothing-to-deliver', 'began-at-end', 'all-delivered', 'pending-acknowledgement'];
+const quiet: readonly Obstacle['kind'][] = ['nothing-to-deliver', 'began-at-end', 'all-delivered', 'pending-acknowledgement', 'skipped-messages'];
 
 /** For people: why messages wait that could be delivered; undefined when none does. */
 export function reasonOf(obstacles: readonly Obstacle[]): string | undefined {
@@ -79,7 +79,6 @@ function wordsOf(obstacle: Obstacle): readonly [text: string, wayOut?: string] {
         `${obstacle.count} messages that exceeded the redelivery limit cannot be moved to the dead-letter topic (${obstacle.detail}); the broker keeps retrying`,
         'check why the dead-letter topic rejects messages',
       ];
-
     case 'open-transaction':
     case 'pending-acknowledgement':
       return transactionWords(obstacle);
@@ -92,6 +91,27 @@ function wordsOf(obstacle: Obstacle): readonly [text: string, wayOut?: string] {
       return [
         `message ${obstacle.position} cannot be read (${obstacle.detail}); the broker retries until it succeeds or the message is skipped`,
         `${obstacle.isOffloaded ? 'make its object in tiered storage readable' : 'start the bookies that store it'}, or skip it: daybook admin subscriptions skip TOPIC SUBSCRIPTION ${obstacle.position}`,
+      ];
+    default:
+      return undeliveredWords(obstacle);
+  }
+}
+
+type Undelivered = Extract<Obstacle, { kind: 'undeliverable' | 'skipped-messages' | 'outside-key-ranges' }>;
+
+function undeliveredWords(obstacle: Undelivered): readonly [text: string, wayOut?: string] {
+  switch (obstacle.kind) {
+    case 'undeliverable':
+      return [
+        `${obstacle.count} messages cannot be delivered and stay in the backlog, such as ${obstacle.position}: ${obstacle.detail}`,
+        `consume them with a Pulsar client, or skip them: daybook admin subscriptions skip TOPIC SUBSCRIPTION ${obstacle.position}`,
+      ];
+    case 'skipped-messages':
+      return [`${obstacle.count} unreadable messages were skipped, the last at ${obstacle.position}: ${obstacle.detail}`];
+    case 'outside-key-ranges':
+      return [
+        `${obstacle.count} entries are outside the key ranges of consumer ${obstacle.consumer} and stay in the backlog`,
+        'acknowledge cumulatively, which also passes them',
       ];
   }
 }

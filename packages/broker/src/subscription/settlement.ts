@@ -4,7 +4,7 @@ import type { MessageIds } from '../contract/topic.js';
 import { acknowledgeRange } from '../dead-letters/dead-letter-topic.js';
 import type { BatchPart } from '../managed-ledger/cursors/batch-acks.js';
 import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
-import { deadLetterCursor } from '../managed-ledger/managed-ledger-api.js';
+import { deadLetterCursor, justBefore } from '../managed-ledger/managed-ledger-api.js';
 import type { Books } from './books.js';
 import { EntryDelivery } from './consumer.js';
 import { indexesExcept } from './split-batches.js';
@@ -12,8 +12,8 @@ import type { SubscriptionParts } from './subscription-parts.js';
 
 export interface SettlementOwner {
   readonly isClosed: boolean;
-  /** Consumers, or the limit on unacknowledged messages, may have room again. */
-  wake(): void;
+  /** The mark may have moved, and consumers may have room again. */
+  settled(): void;
 }
 
 /**
@@ -33,24 +33,26 @@ export class Settlement {
 
   /** Acknowledges an entry or some of its messages, whoever holds them. Returns how many were unacknowledged. */
   settle(id: MessageIds): number {
-    if (id.batchIndexes !== undefined) return this.#settlePart(id, id.batchIndexes);
+    const { batchIndexes: indexes, restFrom } = id;
+    if (indexes !== undefined) return this.#settlePart(id, restFrom === undefined ? indexes : { indexes, restFrom });
     this.#books.forget(id);
-    this.#owner.wake();
     this.#deadLetters?.acknowledge(id);
-    return Number(this.#parts.cursor.acknowledge(id));
+    const count = Number(this.#parts.cursor.acknowledge(id));
+    this.#owner.settled();
+    return count;
   }
 
   /** The same for a message and everything before it. */
   settleUpTo(id: MessageIds): number {
     const { log, cursor } = this.#parts;
     const { backlog, markDelete: after } = cursor;
-    const mark: Position = id.batchIndexes === undefined ? { ledgerId: id.ledgerId, entryId: id.entryId } : log.previous(id);
+    const mark: Position = id.batchIndexes === undefined ? { ledgerId: id.ledgerId, entryId: id.entryId } : justBefore(id);
     this.#books.forgetUpTo(mark);
     cursor.acknowledgeUpTo(mark);
     const count = backlog - cursor.backlog;
     const deadLetters = this.#deadLetters;
     if (deadLetters !== undefined && count > 0) acknowledgeRange(log, deadLetters, { after, upTo: cursor.markDelete });
-    this.#owner.wake();
+    this.#owner.settled();
     return id.batchIndexes === undefined ? count : count + this.#settlePart(id, { firstCount: Math.max(...id.batchIndexes) + 1 });
   }
 
@@ -78,12 +80,12 @@ export class Settlement {
 
   #settlePart(id: MessageIds, part: BatchPart): number {
     const { cursor } = this.#parts;
-    const size = this.#books.batchSize(id) ?? id.batchSize ?? 0;
+    const size = this.#books.batchSize(id) ?? Math.max(id.batchSize ?? 0, id.restFrom === undefined ? 0 : id.restFrom + 1);
     const count = cursor.acknowledgePart(id, part, size);
     this.#deadLetters?.acknowledgePart(id, part, size);
     if (cursor.isAcknowledged(id)) this.#books.forget(id);
     else this.#books.releasePart(id, part, count);
-    this.#owner.wake();
+    this.#owner.settled();
     return count;
   }
 

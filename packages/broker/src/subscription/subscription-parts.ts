@@ -1,7 +1,8 @@
 import type { Position } from '@daybook/proto';
 import type { ByteBudget, Clock, Logger, Random } from '@daybook/runtime';
+import type { CompactedView } from '../compaction/compacted-view.js';
 import type { Letterbox } from '../contract/dead-letters.js';
-import type { SeekTarget } from '../contract/topic.js';
+import type { InitialPosition, SeekTarget } from '../contract/topic.js';
 import type { TransactionId } from '../contract/transactions.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import type { TopicLimits } from '../policies/topic-limits.js';
@@ -14,6 +15,8 @@ export interface DispatchLimits {
   delayedBytesMax: number;
   /** How often an age-based backlog quota reads the oldest message. */
   quotaCheckMs: number;
+  /** The unacknowledged entries that an Exclusive or Failover subscription tracks one by one; 200,000 unless set. */
+  orderedTrackedMax?: number | undefined;
 }
 
 /** The topic, as its subscriptions see it. */
@@ -22,8 +25,10 @@ export interface SubscriptionHost {
   readonly limits: TopicLimits;
   /** Removes the subscription and its cursor; called with no consumer connected. */
   remove(name: string): Promise<void>;
-  /** Finds where a subscription begins; what it returns moves a cursor there, durably when that resolves. */
-  placeOf(to: SeekTarget): Promise<(cursor: Cursor) => Promise<void>>;
+  /** Resolves a seek target. `move` sets a cursor there, and resolves when that is durable. */
+  placeOf(to: SeekTarget): Promise<{ start: InitialPosition; move(cursor: Cursor): Promise<void> }>;
+  /** Undefined until the topic has been compacted. */
+  readonly compactedView?: CompactedView | undefined;
   /** Undefined until a transaction uses the topic. */
   readonly transactions?: OpenTransactions | undefined;
   /** A transient subscription lost its last consumer. */

@@ -1,9 +1,18 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
-import type { ConsumerSession, EndReason, MessageIds, SeekTarget, SkipTarget, SubscribeOptions, SubscriptionType } from '../contract/topic.js';
+import type {
+  ConsumerSession,
+  EndReason,
+  MessageIds,
+  SeekTarget,
+  SkipTarget,
+  SubscribeOptions,
+  SubscriptionType,
+  UndeliverableReport,
+} from '../contract/topic.js';
 import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
-import { storesAllBatchesKey } from '../managed-ledger/managed-ledger-api.js';
+import { justBefore, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } from '../managed-ledger/managed-ledger-api.js';
 import { isHeld } from '../managed-ledger/visibility.js';
 import { Books } from './books.js';
 import { Consumer, type ConsumerOwner, randomConsumerName } from './consumer.js';
@@ -18,11 +27,13 @@ import { Settlement } from './settlement.js';
 import type { SubscriptionParts } from './subscription-parts.js';
 import type { Throttle } from './throttle.js';
 import { countAcknowledged, RateWindow, Traffic } from './traffic.js';
+import { TrimmedAcks } from './trimmed-acks.js';
+import { Undeliverable } from './undeliverable.js';
+import { baselineOf } from './view-position.js';
 
 /**
  * A read position in a topic (cursor), its consumers (dispatcher), and the books between them: every unacknowledged message is either not yet read,
  * held by exactly one consumer, waiting for its redelivery time, or ready to go out again.
- 
  */
 export class Subscription implements ConsumerOwner {
   readonly name: string;
@@ -40,6 +51,9 @@ export class Subscription implements ConsumerOwner {
   readonly #books: Books;
   readonly #deliveries: Deliveries;
   readonly #loop: DispatchLoop;
+  /** Both are created on first use. */
+  #undeliverable: Undeliverable | undefined;
+  #trimmedAcks: TrimmedAcks | undefined;
   #unusedSinceMs: number;
 
   #isClosed = false;
@@ -53,7 +67,7 @@ export class Subscription implements ConsumerOwner {
     this.#deliveries = new Deliveries(parts, this.#books, this.settlement);
 
     this.#unusedSinceMs = parts.clock.monoMs();
-    this.#loop = new DispatchLoop(parts, this.#books, this.#deliveries, this.traffic);
+    this.#loop = new DispatchLoop(parts, this.#books, this.#deliveries, this.settlement, this.traffic);
     this.throttle = this.#loop.throttle;
   }
 
@@ -95,14 +109,24 @@ export class Subscription implements ConsumerOwner {
     return this.#loop.missedCount;
   }
 
+  get undeliverableCount(): number {
+    return this.#undeliverable?.count ?? 0;
+  }
+
   /** How many unacknowledged messages one consumer may hold. */
   get unackedPerConsumerMax(): number {
     const { unackedPerConsumerMax, unackedPerSubscriptionMax } = this.#parts.host.limits;
-    return this.#dispatcher?.isOrdered ? unackedPerSubscriptionMax : Math.min(unackedPerConsumerMax, unackedPerSubscriptionMax);
+    return this.#dispatcher?.isOrdered ? Number.POSITIVE_INFINITY : Math.min(unackedPerConsumerMax, unackedPerSubscriptionMax);
   }
 
   get isBlockedOnUnacked(): boolean {
-    return this.consumers.length > 0 && this.#books.count >= this.#parts.host.limits.unackedPerSubscriptionMax;
+    return this.consumers.length > 0 && this.#books.count >= this.#deliveries.unackedMax;
+  }
+
+  /** True until it has acknowledged the compacted view that it started with. Expiry would cost it keys that never expire. */
+  get isLoadingView(): boolean {
+    const end = baselineOf(this.cursor) ?? (this.activeConsumer?.readsView ? this.#parts.host.compactedView?.upTo : undefined);
+    return end !== undefined && comparePositions(this.cursor.markDelete, end) < 0;
   }
 
   /** For how long it has had no consumers, as far as this broker knows: those of a broker that was lost need time to come back. */
@@ -133,6 +157,7 @@ export class Subscription implements ConsumerOwner {
       this.#loop.delayed.clear();
       this.#loop.readAgainFrom(this.cursor.markDelete);
     }
+    this.#loop.followActiveConsumer();
     if (options.flow.kind === 'window') this.traffic.lastFlowMs = nowMs;
     this.#loop.arm();
     this.wake();
@@ -141,6 +166,11 @@ export class Subscription implements ConsumerOwner {
 
   wake(): void {
     this.#loop.wake();
+  }
+
+  settled(): void {
+    this.#loop.reader.compacted?.advance();
+    this.wake();
   }
 
   permitted(consumer: Consumer): void {
@@ -154,7 +184,7 @@ export class Subscription implements ConsumerOwner {
     const markBefore = this.cursor.markDelete;
     let count = 0;
     // Not delivered here is fine: whoever knows an id of this topic may acknowledge it, and it never comes.
-    for (const id of ids) count += this.settlement.settle(id);
+    for (const id of ids) count += this.#settle(id);
     if (count === 0) return;
     countAcknowledged(count, this.#parts.clock, [consumer.traffic, this.traffic]);
     if (comparePositions(this.cursor.markDelete, markBefore) !== 0) this.lastMarkDeleteAdvancedMs = this.traffic.lastAckedMs;
@@ -163,10 +193,19 @@ export class Subscription implements ConsumerOwner {
   /** Everything up to and including this message. An id that is none here has no effect. */
   acknowledgeUpTo(consumer: Consumer, position: MessageIds): void {
     const { log, clock } = this.#parts;
-    if (this.#isClosed || comparePositions(log.next(log.previous(position)), position) !== 0 || comparePositions(position, log.lastConfirmed) > 0)
-      return;
+    const isStored = comparePositions(log.next(log.previous(position)), position) === 0 && comparePositions(position, log.lastConfirmed) <= 0;
+    if (this.#isClosed || !(isStored || this.#isOnlyInView(position))) return;
     const count = this.#passUpTo(position);
     if (count > 0) countAcknowledged(count, clock, [consumer.traffic, this.traffic]);
+  }
+
+  /** Resolves when every acknowledgement so far survives a failover. */
+  async persistAcknowledgements(): Promise<void> {
+    if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
+    const { properties, isDurable } = this.cursor;
+    if (isDurable && !properties.has(storesAllBatchesKey)) this.cursor.setProperties(new Map(properties).set(storesAllBatchesKey, 1n));
+    await this.#trimmedAcks?.applied();
+    await this.cursor.flush();
   }
 
   /** Applies the acknowledgements of a committed transaction. Durable when it resolves. */
@@ -175,14 +214,25 @@ export class Subscription implements ConsumerOwner {
     if (!properties.has(storesAllBatchesKey) && acks.some(({ message }) => message.batchIndexes !== undefined))
       this.cursor.setProperties(new Map(properties).set(storesAllBatchesKey, 1n));
     let count = 0;
-    for (const { message, isCumulative } of acks) count += isCumulative ? this.#passUpTo(message) : this.settlement.settle(message);
+    for (const { message, isCumulative } of acks) count += isCumulative ? this.#passUpTo(message) : this.#settle(message);
     countAcknowledged(count, this.#parts.clock, [this.traffic]);
+    if (this.#trimmedAcks !== undefined) await this.#trimmedAcks.applied();
     await this.cursor.flush();
   }
 
   /** The transaction that acknowledged these messages has aborted. */
   redeliver(ids: readonly MessageIds[]): void {
-    for (const id of ids) this.#books.restore(id);
+    for (const id of ids) {
+      this.#track(id);
+      this.#books.restore(id);
+    }
+    this.wake();
+  }
+
+  reportUndeliverable(report: UndeliverableReport): void {
+    this.#undeliverable ??= new Undeliverable(this.cursor);
+    this.#undeliverable.add(report);
+    for (const position of report.positions) this.#books.freeSlots(position);
     this.wake();
   }
 
@@ -201,15 +251,16 @@ export class Subscription implements ConsumerOwner {
 
   /** Begins there again, whatever was acknowledged. Nobody holds anything then; the consumers stay. Durable when it resolves. */
   async seek(to: SeekTarget): Promise<void> {
-    const set = await this.#parts.host.placeOf(to);
+    const { start, move } = await this.#parts.host.placeOf(to);
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
     this.#books.forgetUpTo(undefined);
     this.#loop.delayed.clear();
     this.#deliveries.deadLetters?.forget();
-    const isDurable = set(this.cursor);
-    this.#loop.readAgainFrom(this.cursor.markDelete);
+    this.#trimmedAcks?.clear();
+    const isDurable = move(this.cursor);
+    this.#loop.rewind();
     this.#loop.reader.retry(Number.POSITIVE_INFINITY);
-    for (const { session } of [...this.consumers]) session.repositioned?.();
+    for (const { session } of [...this.consumers]) session.repositioned?.(start);
     await isDurable;
   }
 
@@ -230,8 +281,13 @@ export class Subscription implements ConsumerOwner {
   negativeAcknowledge(consumer: Consumer, ids: readonly MessageIds[] | 'all', askedMs: number | undefined): void {
     if (this.#isClosed) return;
     const nowMs = this.#parts.clock.monoMs();
-    if (ids === 'all') this.#books.giveBackAll(consumer, nowMs, askedMs);
-    else for (const id of ids) this.#books.giveBack(id, consumer, nowMs, askedMs);
+    if (ids !== 'all') {
+      for (const id of ids) {
+        this.#track(id);
+        this.#books.giveBack(id, consumer, nowMs, askedMs);
+      }
+    } else if (consumer === this.activeConsumer && consumer.needsRewind) this.#loop.rewind();
+    else this.#books.giveBackAll(consumer, nowMs, askedMs);
     this.#loop.arm();
     this.wake();
   }
@@ -244,11 +300,17 @@ export class Subscription implements ConsumerOwner {
   }
 
   isAtEnd(consumer: Consumer): boolean {
-    return this.#parts.log.terminatedAt !== undefined && this.cursor.backlog <= this.#books.entriesHeldBy(consumer);
+    const { log } = this.#parts;
+    const { position, compacted } = this.#loop.reader;
+    if (log.terminatedAt === undefined) return false;
+    if (!consumer.needsRewind || consumer !== this.activeConsumer)
+      return !this.#loop.isInView && this.cursor.backlog <= this.#books.entriesHeldBy(consumer);
+    return !compacted?.covers(position) && log.countBetween(position, log.lastConfirmed) + this.#books.redelivery.count === 0;
   }
 
   hasPassed(position: Position): boolean {
-    return comparePositions(this.#parts.log.next(this.cursor.markDelete), position) > 0;
+    const { markDelete } = this.cursor;
+    return this.#loop.isInView ? comparePositions(markDelete, position) >= 0 : comparePositions(this.#parts.log.next(markDelete), position) > 0;
   }
 
   closed(consumer: Consumer, isClean: boolean): void {
@@ -275,6 +337,13 @@ export class Subscription implements ConsumerOwner {
 
   /** What blocks it right now; empty when it moves. */
   explain(): Obstacle[] {
+    const { consumerName: consumer = '', filteredCount = 0 } = this.activeConsumer ?? {};
+    const count = Math.min(filteredCount, this.cursor.backlog - this.#books.count);
+    const filtered: Obstacle[] = count > 0 ? [{ kind: 'outside-key-ranges', consumer, count }] : [];
+    return [...this.#dispatchObstacles(), ...filtered, ...(this.#undeliverable?.explain() ?? [])];
+  }
+
+  #dispatchObstacles(): Obstacle[] {
     const dueMs = this.#books.nextRedeliveryMs;
     const {
       host: { transactions },
@@ -285,13 +354,13 @@ export class Subscription implements ConsumerOwner {
     return explain({
       heldBy: isHeldBack ? transactions?.heldBy : undefined,
       reservedBy: transactions?.reserved.get(this.name)?.anyHolder,
-      backlogCount: this.cursor.backlog,
+      backlogCount: Math.max(this.cursor.backlog, this.#loop.isInView ? this.#books.count + 1 : 0),
       earlierCount: this.traffic.messagesOutCount + this.expiredCount === 0 ? this.earlierCount : 0,
       heldCount: this.#books.heldCount,
       readyCount: this.#books.redelivery.readyCount,
       waitingCount: this.#books.waitingCount,
       nextDueInMs: dueMs === undefined ? undefined : Math.max(0, dueMs - this.#parts.clock.monoMs()),
-      unackedMax: this.#parts.host.limits.unackedPerSubscriptionMax,
+      unackedMax: this.#deliveries.unackedMax,
       consumers: this.consumers.map((consumer) => ({
         name: consumer.consumerName,
         permitsAvailable: consumer.permits.available,
@@ -325,6 +394,28 @@ export class Subscription implements ConsumerOwner {
     return newDispatcher(type, this.#parts);
   }
 
+  /** A consumer's acknowledgement. Returns how many messages were unacknowledged. */
+  #settle(id: MessageIds): number {
+    if (!this.#isOnlyInView(id) || this.#books.has(id) || this.cursor.isAcknowledged(id)) return this.settlement.settle(id);
+    this.#trimmedAcks ??= new TrimmedAcks(this.#parts.host, this.settlement);
+    this.#trimmedAcks.add(id);
+    return 0;
+  }
+
+  #isOnlyInView(position: Position): boolean {
+    return this.cursor.properties.has(keepsTrimmedKey) && position.entryId >= 0 && precedesTrimmed(this.#parts.log, justBefore(position));
+  }
+
+  /** Enters a message in the books that was delivered without them, so that it can be redelivered alone. */
+  #track({ ledgerId, entryId }: Position): void {
+    const consumer = this.activeConsumer;
+    const position = { ledgerId, entryId };
+    if (!consumer?.hasUntracked || this.#books.has(position) || this.cursor.isAcknowledged(position)) return;
+    const isDelivered =
+      comparePositions(position, this.#loop.reader.position) <= 0 && this.#parts.log.countBetween(justBefore(position), position) === 1;
+    if (isDelivered) this.#books.holdWithoutSlot(position, consumer);
+  }
+
   /** Returns how many messages of these were unacknowledged. */
   #passUpTo(id: MessageIds): number {
     const count = this.settlement.settleUpTo(id);
@@ -337,6 +428,7 @@ export class Subscription implements ConsumerOwner {
   #shutDown(): void {
     this.#isClosed = true;
     this.#loop.close();
+    this.#trimmedAcks?.clear();
     this.#deliveries.deadLetters?.close();
   }
 }

@@ -2,9 +2,8 @@ import { comparePositions, type EntryId, type Position } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import type { AgeLimits } from '../policies/ageing.js';
-import { EntryDelivery } from '../subscription/consumer.js';
 import { DueTimer } from '../subscription/due-timer.js';
-import { lastPublishedBefore } from './publish-times.js';
+import { lastLedgerStoredBefore, lastStoredBefore, storedAtMs } from './entry-times.js';
 
 /** Between two looks. */
 const pauseMinMs = 1000;
@@ -66,7 +65,7 @@ export class Ageing {
       limits = this.#limits;
       if (limits === undefined || this.#isClosed) break;
       try {
-        nextMs = Math.min(await this.#expire(limits), await this.#retain(limits));
+        nextMs = Math.min(await this.#expire(limits), this.#retain(limits));
       } catch (error) {
         if (!this.#isClosed) logger.warn({ topic: topicName, error }, 'cannot check the age of messages: expiry is postponed');
         nextMs = pauseMinMs;
@@ -88,22 +87,20 @@ export class Ageing {
       .sort(comparePositions);
     if (slowest === undefined) return ttlMs;
     const oldest = await log.readOne(log.next(slowest));
-    const publishTimeMs = oldest && new EntryDelivery(oldest).message?.metadata.publishTimeMs;
-    const leftMs = (publishTimeMs ?? 0) + ttlMs - clock.wallMs();
+    const leftMs = oldest === undefined ? 0 : Math.min(storedAtMs(log, oldest) - clock.wallMs(), pauseMaxMs) + ttlMs;
     if (leftMs > 0) return leftMs;
-    const mark = await lastPublishedBefore(log, clock.wallMs() - ttlMs + 1);
+    const mark = await lastStoredBefore(log, clock.wallMs() - ttlMs + 1);
     if (!this.#isClosed && limits === this.#limits) expire(mark);
     return 0;
   }
 
   /** Returns when to check again. */
-  async #retain(limits: AgeLimits): Promise<number> {
+  #retain(limits: AgeLimits): number {
     const { clock, log } = this.#parts;
     const { ageMs, bytes } = limits.retention;
     let keepAfter: Position | undefined;
     if (ageMs !== 0 && bytes !== 0) {
-      const old =
-        ageMs === Number.POSITIVE_INFINITY ? log.beforeFirst : await lastPublishedBefore(log, clock.wallMs() - ageMs, { isForTrimming: true });
+      const old = lastLedgerStoredBefore(log, clock.wallMs() - ageMs);
       const surplus = lastBeyond(log, bytes);
       keepAfter = comparePositions(old, surplus) > 0 ? old : surplus;
     }
@@ -115,7 +112,7 @@ export class Ageing {
 /** The end of the newest ledger that holds none of the last `bytesMax` bytes. */
 function lastBeyond(log: ManagedLedger, bytesMax: number): Position {
   let bytes = 0;
-  for (const ledger of [...log.internalStats().ledgers].reverse()) {
+  for (const ledger of log.ledgers().reverse()) {
     if (bytes >= bytesMax) return { ledgerId: ledger.ledgerId, entryId: (ledger.entries - 1) as EntryId };
     bytes += ledger.bytes;
   }

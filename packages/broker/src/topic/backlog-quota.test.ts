@@ -1,9 +1,11 @@
 import t from 'tap';
+import { blankStamp } from '../managed-ledger/entry-stamp.js';
 import { names, TopicWorld } from '../subscription/testing/topic-world.js';
 
 const bySize = (limitSize: number, policy: string) => ({ backlog_quota_map: { destination_storage: { limitSize, limitTime: 0, policy } } });
 const byAge = (limitTime: number, policy: string) => ({ backlog_quota_map: { message_age: { limitSize: 0, limitTime, policy } } });
-const padded = (texts: string[]) => texts.map((text) => text.padEnd(100));
+/** 100 bytes each, as stored. */
+const padded = (texts: string[]) => texts.map((text) => text.padEnd(100 - blankStamp.length));
 
 t.test('backlog quota: producer_exception → refused beyond it, message by message; new producers too; as soon as there is room, taken', async (t) => {
   const world = await TopicWorld.open();

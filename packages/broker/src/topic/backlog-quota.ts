@@ -1,5 +1,6 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
+import { blankStamp } from '../managed-ledger/entry-stamp.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import type { BacklogLimits, QuotaAction } from '../policies/backlog-quota.js';
 import { DueTimer } from '../subscription/due-timer.js';
@@ -77,7 +78,7 @@ export class BacklogQuota {
 
   /** So much went to the log. */
   stored(bytes: number): void {
-    this.#roomBytes -= bytes;
+    this.#roomBytes -= bytes + blankStamp.length;
   }
 
   close(): void {
@@ -112,7 +113,7 @@ export class BacklogQuota {
     this.#measure();
     if (this.limits.ageMs !== Number.POSITIVE_INFINITY && this.limits.ageAction !== 'consumer_backlog_eviction') {
       // What cannot be read right now is as old as it was.
-      this.#oldestMs = await oldest.publishTimeMs().catch(() => this.#oldestMs);
+      this.#oldestMs = await oldest.storedAtMs().catch(() => this.#oldestMs);
       if (this.#isClosed) return;
       this.#timer.arm(clock.monoMs() + (this.#isTooOld ? excessPauseMs : this.#parts.agePauseMs));
     }

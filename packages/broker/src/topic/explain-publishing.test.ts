@@ -1,4 +1,5 @@
 import t from 'tap';
+import { blankStamp } from '../managed-ledger/entry-stamp.js';
 import { appendBytesMax, TopicWorld } from '../subscription/testing/topic-world.js';
 
 t.test(
@@ -10,7 +11,7 @@ t.test(
     const p = await world.producer();
     t.match(reasons(), [{ code: 'taking', producersCount: 1 }]);
     for (const bookie of world.bookies.bookies.values()) bookie.stall();
-    p.publish(Buffer.alloc(appendBytesMax));
+    p.publish(Buffer.alloc(appendBytesMax - blankStamp.length));
     t.match(reasons(), [{ code: 'append-memory', pendingAppendsCount: 1, pendingBytes: appendBytesMax, wayOut: /bookies/ }]);
     for (const [name, bookie] of world.bookies.bookies) {
       bookie.resume();

@@ -2,15 +2,17 @@ import { managedLedgerName, type TopicName, topicNameOfManagedLedger } from '@da
 import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
 import type { ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import type { Ownership } from '../ownership/ownership.js';
-import { EntryDelivery } from '../subscription/consumer.js';
+import { publishTimeOf } from './entry-times.js';
 
 const readAtOnceMax = 4;
 
 export interface SubscriptionBacklog {
   readonly name: string;
+  /** In messages. */
   readonly backlog: number;
-  /** Undefined without a backlog, or when its first message could not be read. */
-  readonly oldestPublishTimeMs: number | undefined;
+  readonly entriesCount: number;
+  /** When its first message was stored; undefined without a backlog, or when that message could not be read. */
+  readonly oldestMs: number | undefined;
 }
 
 interface IdleTopic {
@@ -143,14 +145,14 @@ export class IdleBacklogs {
     try {
       const read: SubscriptionBacklog[] = [];
       for (const cursor of await this.#parts.ledgers.backlogs(managedLedgerName(name))) {
-        const oldestPublishTimeMs = await cursor.readOldest().then(
-          (entry) => entry && new EntryDelivery(entry).message?.metadata.publishTimeMs,
+        const oldestMs = await cursor.readOldest().then(
+          (entry) => entry && (entry.stamp?.storedAtMs ?? publishTimeOf(entry)),
           () => {
             this.#unknown.set(name.full, name);
-            return subscriptions.find((before) => before.name === cursor.name)?.oldestPublishTimeMs;
+            return subscriptions.find((before) => before.name === cursor.name)?.oldestMs;
           },
         );
-        read.push({ name: cursor.name, backlog: cursor.backlog, oldestPublishTimeMs });
+        read.push({ name: cursor.name, backlog: await cursor.countMessages(), entriesCount: cursor.backlog, oldestMs });
       }
       subscriptions = read;
     } catch (error) {

@@ -4,7 +4,7 @@ import { type SubscriptionBacklog, totalBacklog } from './idle-backlogs.js';
 import type { PersistentTopic } from './persistent-topic.js';
 import type { ServedTopics } from './topics.js';
 
-/** A scrape waits this long for publish times, then uses the last known ones. */
+/** A scrape waits this long for the ages and message counts of backlogs, then uses the last known ages and estimated counts. */
 const agesMaxMs = 500;
 const readAtOnceMax = 16;
 
@@ -23,7 +23,12 @@ interface Reported {
   readonly idle: readonly SubscriptionBacklog[];
 }
 
-type Selection = () => { readonly reported: readonly Reported[]; readonly omittedCount: number };
+type Selection = () => {
+  readonly reported: readonly Reported[];
+  readonly omittedCount: number;
+  /** The backlogs of the reported topics' durable subscriptions, read once per scrape. */
+  backlogs(): Promise<(readonly [topic: string, subscriptions: readonly SubscriptionBacklog[]])[]>;
+};
 type Kind = 'computedGauge' | 'computedCounter';
 
 /** Metrics by topic and subscription, for the `topicsMax` topics with the largest backlogs. */
@@ -50,9 +55,8 @@ export function addLabelledMetrics(metrics: Metrics, topics: ServedTopics, optio
   ofTopic('storage_bytes', 'Bytes of stored messages.', 'computedGauge', ({ loaded }) => loaded?.storageBytes);
   ofTopic('offloaded_bytes', 'Bytes in tiered storage.', 'computedGauge', ({ loaded }) => loaded?.storage.offload.status.offloadedBytes);
   ofTopic('producers', 'Connected producers.', 'computedGauge', ({ loaded }) => loaded?.publishing.producers.count ?? 0);
-  ofTopic('backlog_messages', 'Messages not acknowledged, over all durable subscriptions.', 'computedGauge', ({ backlog }) => backlog);
   addSubscriptionMetrics(metrics, select);
-  addBacklogAges(metrics, select, options.clock);
+  addBacklogMetrics(metrics, select, options.clock);
   addPulsarMetrics(metrics, select, options);
 }
 
@@ -115,60 +119,84 @@ function addPulsarMetrics(metrics: Metrics, select: Selection, { clock, clusterN
     'back_log',
     'Entries not acknowledged; a batch counts once.',
     ({ cursor }) => cursor.backlog,
-    ({ backlog }) => backlog,
+    ({ entriesCount }) => entriesCount,
   );
 }
 
 function addSubscriptionMetrics(metrics: Metrics, select: Selection): void {
-  const add = (name: string, help: string, ofLoaded: (one: Subscription) => number, ofIdle: (one: SubscriptionBacklog) => number = () => 0): void => {
+  const add = (name: string, help: string, ofLoaded: (one: Subscription) => number): void => {
     metrics[name.endsWith('_total') ? 'computedCounter' : 'computedGauge']({
       ...{ name: `daybook_subscription_${name}`, help, labels: ['topic', 'subscription'] },
       collect: (set) => {
         for (const { topic, loaded, idle } of select().reported) {
           for (const one of loaded?.subscriptions.list() ?? []) set(ofLoaded(one), { topic, subscription: one.name });
-          for (const one of idle) set(ofIdle(one), { topic, subscription: one.name });
+          for (const one of idle) set(0, { topic, subscription: one.name });
         }
       },
     });
   };
   add('messages_out_total', 'Messages delivered since the topic was loaded.', ({ traffic }) => traffic.messagesOutCount);
-  add(
-    'backlog_messages',
-    'Messages not acknowledged.',
-    ({ cursor }) => cursor.backlog,
-    ({ backlog }) => backlog,
-  );
+  add('undeliverable_messages_total', 'Messages that a consumer could not be given, or could not read.', (one) => one.undeliverableCount);
   add('unacknowledged_messages', 'Messages delivered and not yet acknowledged.', ({ unackedCount }) => unackedCount);
   add('consumers', 'Connected consumers.', ({ consumers }) => consumers.length);
 }
 
-function addBacklogAges(metrics: Metrics, select: Selection, clock: Clock): void {
+function addBacklogMetrics(metrics: Metrics, select: Selection, clock: Clock): void {
   metrics.computedGauge({
-    name: 'daybook_subscription_backlog_age_seconds',
-    help: 'Age of the oldest message that a durable subscription has not acknowledged; 0 if there is none.',
-    labels: ['topic', 'subscription'],
+    name: 'daybook_topic_backlog_messages',
+    help: 'Messages not acknowledged, over all durable subscriptions.',
+    labels: ['topic'],
     collect: async (set) => {
-      const { reported } = select();
-      const deadlineMs = clock.monoMs() + agesMaxMs;
-      await forEachOf(reported, readAtOnceMax, async ({ topic, loaded, idle }) => {
-        await loaded?.lookAtAges(deadlineMs - clock.monoMs(), { ofAll: true });
-        for (const { name: subscription, backlog, oldestPublishTimeMs } of loaded === undefined ? idle : durableOf(loaded)) {
-          if (backlog === 0) set(0, { topic, subscription });
-          else if (oldestPublishTimeMs !== undefined) set(Math.max(0, (clock.wallMs() - oldestPublishTimeMs) / 1000), { topic, subscription });
-        }
-      });
+      for (const [topic, subscriptions] of await select().backlogs()) set(totalBacklog(subscriptions), { topic });
     },
   });
+  metrics.computedGauge({
+    name: 'daybook_subscription_backlog_messages',
+    help: 'Messages not acknowledged.',
+    labels: ['topic', 'subscription'],
+    collect: async (set) => {
+      const { reported, backlogs } = select();
+      await backlogs();
+      for (const { topic, loaded, idle } of reported) {
+        for (const { name, cursor } of loaded?.subscriptions.list() ?? []) set(cursor.backlogMessages, { topic, subscription: name });
+        for (const { name, backlog } of idle) set(backlog, { topic, subscription: name });
+      }
+    },
+  });
+  metrics.computedGauge({
+    name: 'daybook_subscription_backlog_age_seconds',
+    help: 'Time since the broker stored the oldest message that a durable subscription has not acknowledged; 0 if there is none.',
+    labels: ['topic', 'subscription'],
+    collect: async (set) => {
+      for (const [topic, subscriptions] of await select().backlogs()) {
+        for (const { name: subscription, backlog, oldestMs } of subscriptions) {
+          if (backlog === 0) set(0, { topic, subscription });
+          else if (oldestMs !== undefined) set(Math.max(0, (clock.wallMs() - oldestMs) / 1000), { topic, subscription });
+        }
+      }
+    },
+  });
+}
+
+async function readBacklogs(reported: readonly Reported[], clock: Clock): ReturnType<ReturnType<Selection>['backlogs']> {
+  const deadlineMs = clock.monoMs() + agesMaxMs;
+  await forEachOf(reported, readAtOnceMax, async ({ loaded }) => loaded?.lookAtAges(deadlineMs - clock.monoMs(), { ofAll: true }));
+  return reported.map(({ topic, loaded, idle }) => [topic, loaded === undefined ? idle : durableOf(loaded)]);
 }
 
 function durableOf({ subscriptions, oldest }: PersistentTopic): SubscriptionBacklog[] {
   return subscriptions
     .list()
     .filter(({ cursor }) => cursor.isDurable)
-    .map(({ name, cursor }) => ({ name, backlog: cursor.backlog, oldestPublishTimeMs: oldest.lastKnownMs(cursor) }));
+    .map(({ name, cursor }) => ({
+      name,
+      backlog: cursor.backlogMessages,
+      entriesCount: cursor.backlog,
+      oldestMs: oldest.lastKnown(cursor)?.storedAtMs,
+    }));
 }
 
-function selection(topics: ServedTopics, { logger, topicsMax }: LabelledMetricsOptions): Selection {
+function selection(topics: ServedTopics, { clock, logger, topicsMax }: LabelledMetricsOptions): Selection {
   let current: ReturnType<Selection> | undefined;
   let hasWarned = false;
   return () => {
@@ -182,7 +210,9 @@ function selection(topics: ServedTopics, { logger, topicsMax }: LabelledMetricsO
       );
     }
     hasWarned = omittedCount > 0;
-    current = { reported: all.slice(0, topicsMax), omittedCount };
+    const reported = all.slice(0, topicsMax);
+    let reading: ReturnType<typeof readBacklogs> | undefined;
+    current = { reported, omittedCount, backlogs: () => (reading ??= readBacklogs(reported, clock)) };
     // The collectors of one scrape start in the same turn, and share the ranking.
     void Promise.resolve().then(() => {
       current = undefined;

@@ -1,52 +1,59 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
-import { EntryDelivery } from '../subscription/consumer.js';
+import { publishTimeOf, storedAtMs } from './entry-times.js';
 
-/** When the first message that a subscription has not acknowledged was published: read once for each place that its mark stands at. */
+export interface MessageTimes {
+  /** By the producer's clock. */
+  readonly publishTimeMs: number | undefined;
+  /** By the broker's clock, which decides ages. */
+  readonly storedAtMs: number;
+}
+
+/** The times of each subscription's oldest unacknowledged message, read once for each mark-delete position. */
 export class OldestMessages {
   readonly #log: ManagedLedger;
   /** Of durable subscriptions. */
   readonly #cursors: () => readonly Cursor[];
-  #known: WeakMap<Cursor, { readonly markDelete: Position; readonly publishTimeMs: number | undefined }> | undefined;
+  #known: WeakMap<Cursor, { readonly markDelete: Position; readonly times: MessageTimes | undefined }> | undefined;
 
   constructor(log: ManagedLedger, cursors: () => readonly Cursor[]) {
     this.#log = log;
     this.#cursors = cursors;
   }
 
-  /** Over all durable subscriptions, which is that of the one furthest behind, as times rise; undefined: everything is acknowledged. */
-  async publishTimeMs(): Promise<number | undefined> {
+  /** Of the durable subscription that is furthest behind; undefined if everything is acknowledged. */
+  async storedAtMs(): Promise<number | undefined> {
     let last: Cursor | undefined;
     for (const cursor of this.#cursors()) {
       if (cursor.backlog > 0 && (last === undefined || comparePositions(cursor.markDelete, last.markDelete) < 0)) last = cursor;
     }
-    return last && this.#read(last);
+    return last && (await this.#read(last))?.storedAtMs;
   }
 
-  /** So that {@link knownMs} knows it of each subscription. */
+  /** Makes the times of every subscription {@link known}. */
   async readAll(): Promise<void> {
     for (const cursor of this.#cursors()) if (cursor.backlog > 0) await this.#read(cursor);
   }
 
-  /** Without reading: undefined when it was not read since the mark moved. */
-  knownMs(cursor: Cursor): number | undefined {
+  /** Undefined if they have not been read since the mark moved. */
+  known(cursor: Cursor): MessageTimes | undefined {
     const known = this.#known?.get(cursor);
-    return known !== undefined && comparePositions(known.markDelete, cursor.markDelete) === 0 ? known.publishTimeMs : undefined;
+    return known !== undefined && comparePositions(known.markDelete, cursor.markDelete) === 0 ? known.times : undefined;
   }
 
-  /** The last time that was read, even if the mark has moved since: a gap in a metric would reset its alerts. */
-  lastKnownMs(cursor: Cursor): number | undefined {
-    return this.#known?.get(cursor)?.publishTimeMs;
+  /** The last times that were read, even if the mark has moved since: a gap in a metric would reset its alerts. */
+  lastKnown(cursor: Cursor): MessageTimes | undefined {
+    return this.#known?.get(cursor)?.times;
   }
 
-  async #read(cursor: Cursor): Promise<number | undefined> {
+  async #read(cursor: Cursor): Promise<MessageTimes | undefined> {
     const { markDelete } = cursor;
-    const known = this.#known?.get(cursor);
-    if (known !== undefined && comparePositions(known.markDelete, markDelete) === 0) return known.publishTimeMs;
+    const known = this.known(cursor);
+    if (known !== undefined) return known;
     const entry = await this.#log.readOne(this.#log.next(markDelete));
-    const publishTimeMs = entry && new EntryDelivery(entry).message?.metadata.publishTimeMs;
+    const times = entry && { publishTimeMs: publishTimeOf(entry), storedAtMs: storedAtMs(this.#log, entry) };
     this.#known ??= new WeakMap();
-    this.#known.set(cursor, { markDelete, publishTimeMs });
-    return publishTimeMs;
+    this.#known.set(cursor, { markDelete, times });
+    return times;
   }
 }

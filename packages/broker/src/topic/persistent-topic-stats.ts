@@ -15,7 +15,7 @@ import type { Subscription } from '../subscription/subscription.js';
 import { subscriptionStats } from '../subscription/subscription-stats.js';
 import type { Inflow } from '../subscription/traffic.js';
 import { createdKey } from './log-properties.js';
-import type { OldestMessages } from './oldest-messages.js';
+import type { MessageTimes, OldestMessages } from './oldest-messages.js';
 import type { Producer } from './producers.js';
 import type { Publishing } from './publishing.js';
 import type { Subscriptions } from './subscriptions.js';
@@ -41,12 +41,12 @@ export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, {
   let backlogBytes = 0;
   let rangesCount = 0;
   let delayedBytes = 0;
-  let oldest: SubscriptionStats | undefined;
-  let oldestName: string | undefined;
+  let oldest: { readonly name: string; readonly times: MessageTimes } | undefined;
   for (const subscription of topic.subscriptions.list()) {
+    const times = topic.oldest.known(subscription.cursor);
     const stats = subscriptionStats(subscription, monoMs, {
       backlogBytes: log.bytesAfter(subscription.cursor.markDelete),
-      earliestMs: topic.oldest.knownMs(subscription.cursor),
+      earliestMs: times?.publishTimeMs,
     });
     // Defined, not assigned: `__proto__` is a legal subscription name.
     Object.defineProperty(subscriptions, subscription.name, { value: stats, enumerable: true, configurable: true, writable: true });
@@ -56,18 +56,14 @@ export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, {
     delayedBytes += stats.delayedMessageIndexSizeInBytes;
     if (!stats.isDurable) continue;
     backlogBytes = Math.max(backlogBytes, stats.backlogSize);
-    const { earliestMsgPublishTimeInBacklog: earliestMs } = stats;
-    if (earliestMs > 0 && (oldest === undefined || earliestMs < oldest.earliestMsgPublishTimeInBacklog)) {
-      oldest = stats;
-      oldestName = subscription.name;
-    }
+    if (stats.msgBacklog > 0 && times !== undefined && times.storedAtMs < (oldest?.times.storedAtMs ?? Number.POSITIVE_INFINITY))
+      oldest = { name: subscription.name, times };
   }
   const toCompact = log.cursors.get(compactionCursor);
   if (toCompact !== undefined) subscriptions[compactionCursor] = compactionBacklog(toCompact, log);
   const out = topic.subscriptions.outTotals();
   const { bytes: quotaBytes, ageMs: quotaAgeMs } = topic.publishing.control?.quota?.limits ?? noQuota;
   const { lastMonoMs: publishedMs } = topic.inflow;
-  const earliestMs = oldest?.earliestMsgPublishTimeInBacklog ?? 0;
   return {
     ...noTopicStats,
     ...inflowStats(topic.inflow, monoMs),
@@ -82,9 +78,9 @@ export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, {
     backlogSize: backlogBytes,
     backlogQuotaLimitSize: finite(quotaBytes),
     backlogQuotaLimitTime: finite(quotaAgeMs / 1000),
-    oldestBacklogMessageAgeSeconds: oldest === undefined ? -1 : Math.max(0, Math.floor((wallMs - earliestMs) / 1000)),
-    oldestBacklogMessageSubscriptionName: oldestName,
-    earliestMsgPublishTimeInBacklogs: earliestMs,
+    oldestBacklogMessageAgeSeconds: oldest === undefined ? -1 : Math.max(0, Math.floor((wallMs - oldest.times.storedAtMs) / 1000)),
+    oldestBacklogMessageSubscriptionName: oldest?.name,
+    earliestMsgPublishTimeInBacklogs: oldest?.times.publishTimeMs ?? 0,
     publishRateLimitedTimes: topic.publishing.control?.rateLimitedCount ?? 0,
     delayedMessageIndexSizeInBytes: delayedBytes,
     publishers: topic.publishing.producers.list().map((producer) => publisherStats(producer, monoMs)),
@@ -101,9 +97,9 @@ export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, {
 }
 
 /** Shown as Pulsar does, as if it was a subscription; nobody waits for it. */
-function compactionBacklog({ backlog, markDelete }: Cursor, log: ManagedLedger): SubscriptionStats {
+function compactionBacklog({ backlog, backlogMessages, markDelete }: Cursor, log: ManagedLedger): SubscriptionStats {
   const backlogSize = backlog === 0 ? 0 : log.bytesAfter(markDelete);
-  return { ...noSubscriptionStats, msgBacklog: backlog, msgBacklogNoDelayed: backlog, backlogSize, isDurable: true, durable: true };
+  return { ...noSubscriptionStats, msgBacklog: backlog, backlogMessages, msgBacklogNoDelayed: backlog, backlogSize, isDurable: true, durable: true };
 }
 
 function compactionStats({ last, failedMs }: Pick<Compaction, 'last' | 'failedMs'>): TopicStats['compaction'] {

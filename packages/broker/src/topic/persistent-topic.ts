@@ -1,5 +1,5 @@
 import type { Position, TopicName } from '@daybook/proto';
-import type { Timer } from '@daybook/runtime';
+import { forEachOf, type Timer } from '@daybook/runtime';
 import { Grants } from '../auth/grants.js';
 import { Compaction } from '../compaction/compaction.js';
 import { topicErrors } from '../contract/errors.js';
@@ -48,7 +48,7 @@ import type { TopicState } from './publishing.js';
 import { Publishing } from './publishing.js';
 import { startOf } from './start-position.js';
 import { StoredMessages } from './stored-messages.js';
-import { subscribeCompacted } from './subscribe-compacted.js';
+import { subscribeForDeletions } from './subscribe-compacted.js';
 import { Subscriptions } from './subscriptions.js';
 import type { TopicHost } from './topic-host.js';
 import { explainOffload, offloadOwner } from './topic-offload.js';
@@ -56,6 +56,7 @@ import { TopicTransactions } from './topic-transactions.js';
 
 /** How long a request waits for a running expiry check, so that it sees no expired messages. */
 const expiryWaitMaxMs = 2000;
+const countedAtOnceMax = 4;
 
 /**
  * A topic over a managed ledger: producers append to it, subscriptions read from it.
@@ -101,9 +102,11 @@ export class PersistentTopic implements Topic {
     this.#ownPolicies = new OwnPolicies(log, shared, () => this.#applyPolicies());
 
     this.oldest = new OldestMessages(log, () => this.subscriptions.durableCursors());
-    this.subscriptions = new Subscriptions(host, name, log, this.inflow);
     // Field by field: an object that is spread from another one has a hidden class of its own, half a kilobyte for each topic.
     const { clock, logger } = host;
+    const tombstonesNeededAfter = (): Position[] => this.subscriptions.tombstonesNeededAfter();
+    this.compaction = new Compaction({ clock, logger, topicName: name, log, ledgers: host.ledgers, tombstonesNeededAfter });
+    this.subscriptions = new Subscriptions(host, name, log, this.inflow, this.compaction);
     const { subscriptions } = this;
     this.#ageing = new Ageing({
       clock,
@@ -114,7 +117,6 @@ export class PersistentTopic implements Topic {
       expire: (mark) => subscriptions.evict(mark),
     });
     this.deadLetters = new DeadLetterTopic({ host, name, log, subscriptions, marked: () => this.#applyPolicies() });
-    this.compaction = new Compaction({ clock, logger, topicName: name, log, ledgers: host.ledgers });
     this.transactions = new TopicTransactions(host, this, log, recovered);
     this.publishing = new Publishing(host, this, log);
     this.#watchHolds();
@@ -243,10 +245,14 @@ export class PersistentTopic implements Topic {
 
   async lookAtAges(waitMaxMs: number, { ofAll }: { ofAll: boolean }): Promise<void> {
     if (waitMaxMs <= 0) return;
-    await this.#waitAtMost(
-      waitMaxMs,
-      this.policiesApplied().then<unknown>(() => (ofAll ? this.oldest.readAll() : this.oldest.publishTimeMs())),
-    );
+    let isWanted = true;
+    const look = async (): Promise<void> => {
+      await this.policiesApplied();
+      const counting = forEachOf(this.subscriptions.list(), countedAtOnceMax, ({ cursor }) => cursor.countBacklog(() => isWanted));
+      await Promise.allSettled([counting, ofAll ? this.oldest.readAll() : this.oldest.storedAtMs()]);
+    };
+    await this.#waitAtMost(waitMaxMs, look());
+    isWanted = false;
   }
 
   /** Resolves once the policies are known and overdue messages have expired, as after downtime. */
@@ -281,12 +287,9 @@ export class PersistentTopic implements Topic {
     await this.policiesApplied();
     const isNew = options.isDurable && !this.subscriptions.names.includes(options.subscription);
     if (isNew && !isSubscriptionCreated(this.effectivePolicies ?? {})) throw topicErrors.SUBSCRIPTION_NOT_FOUND(options.subscription, this.name.full);
-    if (!options.isCompacted) return this.subscriptions.subscribe(options, session);
-    return subscribeCompacted(
-      { host: this.#host, name: this.name, log: this.#log, compaction: this.compaction, subscriptions: this.subscriptions },
-      options,
-      session,
-    );
+    const { isCompacted, needsDeletions, initial: start } = options;
+    if (!isCompacted || !needsDeletions || typeof start !== 'object') return this.subscriptions.subscribe(options, session);
+    return subscribeForDeletions(this, { options, start: start.position, session, clock: this.#host.clock });
   }
 
   async read(position: Position): Promise<ReadEntry | undefined> {
@@ -356,7 +359,7 @@ export class PersistentTopic implements Topic {
 
   explainSubscription(name: string): SubscriptionExplanation {
     const subscription = this.subscriptions.get(name);
-    return { backlog: subscription.cursor.backlog, reasons: this.isLoading ? [beingLoaded] : reasonsOf(subscription.explain()) };
+    return { backlog: subscription.cursor.backlogMessages, reasons: this.isLoading ? [beingLoaded] : reasonsOf(subscription.explain()) };
   }
 
   terminate(caller?: Caller): Promise<Position> {
@@ -375,21 +378,21 @@ export class PersistentTopic implements Topic {
       this.#end('unloaded', this.#unavailable());
     }
     await this.transactions.close(this.#unavailable());
-    await this.compaction.close('unloaded');
+    await this.compaction.close();
     await this.#log.close();
   }
 
   async delete(): Promise<void> {
     this.#end('topic-deleted', this.#unavailable());
     await this.transactions.close(this.#unavailable());
-    await this.compaction.close('topic-deleted');
+    await this.compaction.close();
     await this.#log.delete();
   }
 
   /** Somebody else has it: nothing may be served any more, from this moment on. */
   async abandon(error: Error): Promise<void> {
     this.#end('unloaded', error);
-    await Promise.all([this.#log.close(), this.transactions.close(error), this.compaction.close('unloaded')]);
+    await Promise.all([this.#log.close(), this.transactions.close(error), this.compaction.close()]);
   }
 
   assertOpen(): void {

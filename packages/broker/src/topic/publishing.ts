@@ -7,6 +7,7 @@ import type { TransactionUse } from '../contract/transactions.js';
 import { transactionOf } from '../contract/transactions.js';
 import type { DeadLetterTopic } from '../dead-letters/dead-letter-topic.js';
 import type { ManagedAppendListener, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import { isLeadingChunk } from '../payloads/chunks.js';
 import { ageLimits } from '../policies/ageing.js';
 import { isSubscriptionCreated } from '../policies/auto-creation.js';
 import type { BacklogLimits } from '../policies/backlog-quota.js';
@@ -278,16 +279,16 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   #storeOnce(entry: Uint8Array, facts: MessageFacts): boolean {
     const id = transactionOf(facts);
     if (id === undefined) {
-      this.#store(entry);
+      this.#store(entry, facts);
       return true;
     }
     const participant = this.#topic.transactions.participant as TopicParticipant;
-    return participant.publish(id, fingerprintOf(entry, facts), this.#runs.count, () => this.#store(entry));
+    return participant.publish(id, fingerprintOf(entry, facts), this.#runs.count, () => this.#store(entry, facts));
   }
 
-  #store(entry: Uint8Array): void {
+  #store(entry: Uint8Array, facts: MessageFacts): void {
     try {
-      this.#log.append(entry);
+      this.#log.append(entry, { messagesCount: isLeadingChunk(facts) ? 0 : (facts.messagesInBatch ?? 1), publishTimeMs: facts.publishTimeMs });
     } catch (error) {
       // About this entry alone: whoever published it is told, everybody else goes on.
       if (ledgerErrors.TOO_LARGE.is(error)) throw error;

@@ -1,9 +1,11 @@
-import type { Position } from '@daybook/proto';
-import { comparePositions } from '@daybook/proto';
+import { comparePositions, type Position } from '@daybook/proto';
+import { decodeCompactedEntry } from '../compaction/compacted-entry.js';
+import type { CompactedView } from '../compaction/compacted-view.js';
+import type { Compaction } from '../compaction/compaction.js';
 import type { InitialPosition, MessageIds, SeekTarget } from '../contract/topic.js';
-import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import { beforeAll, type Cursor, justBefore, type ManagedLedger, precedesTrimmed } from '../managed-ledger/managed-ledger-api.js';
 import { EntryDelivery } from '../subscription/consumer.js';
-import { lastPublishedBefore } from './publish-times.js';
+import { beforeFirstPublished } from './entry-times.js';
 
 /** After which position a new subscription begins; what lies outside the log begins at its nearer end. */
 export function startOf(log: ManagedLedger, initial: InitialPosition): Position {
@@ -13,6 +15,15 @@ export function startOf(log: ManagedLedger, initial: InitialPosition): Position 
   if (comparePositions(position, log.lastConfirmed) > 0) return log.lastConfirmed;
   if (comparePositions(position, log.beforeFirst) <= 0) return log.beforeFirst;
   return isInclusive || position.batchIndexes !== undefined ? log.previous(position) : position;
+}
+
+/** The same for a subscription that may read the compacted view, which also has entries of trimmed ledgers. */
+export function startInView(log: ManagedLedger, initial: InitialPosition): Position {
+  if (initial === 'latest') return log.lastConfirmed;
+  const { position, isInclusive } = initial === 'earliest' ? { position: beforeAll as MessageIds, isInclusive: false } : initial;
+  const mark = isInclusive || position.batchIndexes !== undefined ? justBefore(position) : { ledgerId: position.ledgerId, entryId: position.entryId };
+  if (!precedesTrimmed(log, mark)) return startOf(log, initial);
+  return mark.ledgerId < 0 || mark.entryId < -1 ? beforeAll : mark;
 }
 
 /** The cursor after it was set to {@link startOf} this. Where that is within a batch, the messages before it count as acknowledged. */
@@ -32,8 +43,19 @@ export async function withBatchSize(log: ManagedLedger, id: MessageIds): Promise
   return batchSize === undefined ? { ledgerId: id.ledgerId, entryId: id.entryId } : { ...id, batchSize };
 }
 
-export async function resolvedStart(log: ManagedLedger, start: SeekTarget): Promise<InitialPosition> {
+export async function resolvedStart(log: ManagedLedger, start: SeekTarget, compaction?: Pick<Compaction, 'withView'>): Promise<InitialPosition> {
   if (typeof start === 'string') return start;
-  if ('publishTimeMs' in start) return { position: await lastPublishedBefore(log, start.publishTimeMs), isInclusive: false };
-  return { ...start, position: await withBatchSize(log, start.position) };
+  if (!('publishTimeMs' in start)) return { ...start, position: await withBatchSize(log, start.position) };
+  const position = await beforeFirstPublished(log, start.publishTimeMs);
+  const mayBeTrimmed = log.lastTrimmed !== undefined && comparePositions(position, log.beforeFirst) <= 0;
+  const inView = mayBeTrimmed ? await compaction?.withView((view) => firstPublishedIn(view, start.publishTimeMs)) : undefined;
+  return inView !== undefined && precedesTrimmed(log, justBefore(inView))
+    ? { position: inView, isInclusive: true }
+    : { position, isInclusive: false };
+}
+
+async function firstPublishedIn(view: CompactedView, timeMs: number): Promise<Position | undefined> {
+  const log = await view.log();
+  const stored = await log.readOne(log.next(await beforeFirstPublished(log, timeMs)));
+  return stored && decodeCompactedEntry(stored.payload).entry.position;
 }

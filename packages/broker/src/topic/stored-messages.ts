@@ -1,5 +1,4 @@
 import { comparePositions, entryId, type LedgerId, type Position, type TopicName } from '@daybook/proto';
-import { decodeCompactedEntry } from '../compaction/compacted-entry.js';
 import type { Compaction } from '../compaction/compaction.js';
 import type { TopicDeadLetters } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
@@ -21,7 +20,7 @@ import { EntryDelivery } from '../subscription/consumer.js';
 import { indexesExcept } from '../subscription/split-batches.js';
 import { isReplicated, replicatedMark } from '../subscription/subscription-stats.js';
 import type { DeduplicationLog } from './deduplication-log.js';
-import { lastPublishedBefore } from './publish-times.js';
+import { beforeFirstPublished, lastStoredBefore } from './entry-times.js';
 import { resolvedStart, startOf, withBatchSize } from './start-position.js';
 import type { Subscriptions } from './subscriptions.js';
 import type { TopicHost } from './topic-host.js';
@@ -86,14 +85,14 @@ export class StoredMessages implements TopicStorage {
     const topic = this.#topic.name.full;
     const subscription = this.#topic.subscriptions.get(name);
     if (subscription.cursor.backlog === 0) throw topicErrors.NOTHING_TO_EXPIRE(name, topic);
-    const mark = 'publishTimeMs' in upTo ? await lastPublishedBefore(this.#log, upTo.publishTimeMs + 1) : await withBatchSize(this.#log, upTo);
+    const mark = 'publishTimeMs' in upTo ? await lastStoredBefore(this.#log, upTo.publishTimeMs + 1) : await withBatchSize(this.#log, upTo);
     const expiredCount = await subscription.expire(mark);
     this.#host.logger.info({ topic, subscription: name, expiredCount, caller: caller?.address }, 'messages expired on request');
   }
 
   async positionAt(publishTimeMs: number): Promise<Position> {
     const log = this.#log;
-    const before = await lastPublishedBefore(log, publishTimeMs);
+    const before = await beforeFirstPublished(log, publishTimeMs);
     // Behind the last one there is only a place.
     return before.ledgerId === log.lastConfirmed.ledgerId && before.entryId === log.lastConfirmed.entryId
       ? { ledgerId: before.ledgerId, entryId: entryId(before.entryId + 1) }
@@ -101,19 +100,20 @@ export class StoredMessages implements TopicStorage {
   }
 
   startOf(to: SeekTarget): Promise<InitialPosition> {
-    return resolvedStart(this.#log, to);
+    return resolvedStart(this.#log, to, this.#topic.compaction);
   }
 
   async lastMessage({ isCompacted }: { isCompacted: boolean }): ReturnType<TopicStorage['lastMessage']> {
-    const compacted = isCompacted ? await this.#topic.compaction.open(() => {}) : undefined;
-    compacted?.stop();
-    const isInCompacted = compacted !== undefined && (this.#log.entriesCount === 0 || !isAfter(lastReadable(this.#log), compacted.upTo));
-    const log = isInCompacted ? compacted.log : this.#log;
-    const stored = await log.readOne(lastReadable(log));
-    if (stored === undefined) return undefined;
-    const { entry, droppedIndexes } = isInCompacted ? decodeCompactedEntry(stored.payload) : { entry: stored, droppedIndexes: [] };
+    const log = this.#log;
+    const { compaction } = this.#topic;
+    const view = isCompacted ? compaction.view : undefined;
+    const isInView = view !== undefined && (log.entriesCount === 0 || !isAfter(lastReadable(log), view.upTo));
+    const compacted = isInView ? await compaction.withView((current) => current.lastLiveEntry()) : undefined;
+    const entry = isInView ? compacted?.entry : await log.readOne(lastReadable(log));
+    if (entry === undefined) return undefined;
     const size = new EntryDelivery(entry).message?.metadata.messagesInBatch ?? 0;
-    return { ...entry.position, batchIndex: indexesExcept(size, droppedIndexes).at(-1) ?? -1 };
+    const hidden = compacted === undefined ? [] : [...compacted.droppedIndexes, ...compacted.tombstoneIndexes];
+    return { ...entry.position, batchIndex: indexesExcept(size, hidden).at(-1) ?? -1 };
   }
 
   async examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {

@@ -1,5 +1,7 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { ByteBudget, Clock, Logger, Random } from '@daybook/runtime';
+import type { CompactedView } from '../compaction/compacted-view.js';
+import type { Compaction } from '../compaction/compaction.js';
 import type { Letterbox } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
 import type { ConsumerSession, EndReason, InitialPosition, SeekTarget, SubscribeOptions } from '../contract/topic.js';
@@ -10,14 +12,15 @@ import { MessageRate, noRates, type RateLevel, type RateLimit } from '../policie
 import type { Policies } from '../policies/namespace-policies.js';
 import { subscriptionDispatchRate, topicDispatchRate } from '../policies/rates.js';
 import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
-import type { Consumer } from '../subscription/consumer.js';
+import { type Consumer, readsView } from '../subscription/consumer.js';
 import { Subscription } from '../subscription/subscription.js';
 import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../subscription/subscription-parts.js';
 import type { Inflow } from '../subscription/traffic.js';
+import { baselineOf, migrateViewPosition, startingAt, withBaseline } from '../subscription/view-position.js';
 import { ParticipantState } from '../transactions/participant-state.js';
 import { admitConsumer, admitSubscription, SubscribeRate } from './admission.js';
 import type { GroupRate } from './group-rates.js';
-import { begun, resolvedStart, startOf } from './start-position.js';
+import { begun, resolvedStart, startInView, startOf } from './start-position.js';
 import { Tombstones } from './tombstones.js';
 
 /** What the subscriptions of all topics share. */
@@ -33,6 +36,11 @@ export interface SubscriptionsHost {
   groupRate(name: unknown): GroupRate | undefined;
 }
 
+interface CursorStart {
+  readonly mark: Position;
+  readonly properties: Cursor['properties'];
+}
+
 /** The subscriptions of one topic, by name: those with a durable cursor from the start, transient ones while their consumers live. */
 export class Subscriptions implements SubscriptionHost {
   limits: TopicLimits;
@@ -42,6 +50,7 @@ export class Subscriptions implements SubscriptionHost {
   readonly #host: SubscriptionsHost;
   readonly #topic: TopicName;
   readonly #log: ManagedLedger;
+  readonly #compaction: Compaction;
   /** What is published. */
   readonly #inflow: Inflow;
   readonly #byName = new Map<string, Subscription>();
@@ -55,7 +64,8 @@ export class Subscriptions implements SubscriptionHost {
   #goneMessagesOut = 0;
   #goneBytesOut = 0;
 
-  constructor(host: SubscriptionsHost, topic: TopicName, log: ManagedLedger, inflow: Inflow) {
+  constructor(host: SubscriptionsHost, topic: TopicName, log: ManagedLedger, inflow: Inflow, compaction: Compaction) {
+    this.#compaction = compaction;
     this.#inflow = inflow;
     this.#host = host;
     this.#topic = topic;
@@ -68,6 +78,18 @@ export class Subscriptions implements SubscriptionHost {
   get transactions(): OpenTransactions | undefined {
     const { visibility } = this.#log;
     return visibility instanceof ParticipantState ? visibility : undefined;
+  }
+
+  get compactedView(): CompactedView | undefined {
+    return this.#compaction.view;
+  }
+
+  /** For each subscription that reads compacted, the position after which it needs tombstones. */
+  tombstonesNeededAfter(): Position[] {
+    return this.list().flatMap(({ cursor }) => {
+      const baseline = baselineOf(cursor);
+      return baseline === undefined ? [] : comparePositions(baseline, cursor.markDelete) > 0 ? baseline : cursor.markDelete;
+    });
   }
 
   get names(): string[] {
@@ -118,6 +140,10 @@ export class Subscriptions implements SubscriptionHost {
     for (const subscription of this.#byName.values()) {
       const { cursor } = subscription;
       if (!cursor.isDurable || comparePositions(cursor.markDelete, upTo) >= 0) continue;
+      if (subscription.isLoadingView) {
+        cursor.releasedUpTo = upTo;
+        continue;
+      }
       subscription.expire(upTo).catch((error: unknown) => {
         this.#host.logger.info({ topic: this.#topic.full, subscription: cursor.name, error }, 'an eviction is not durable yet');
       });
@@ -163,21 +189,26 @@ export class Subscriptions implements SubscriptionHost {
       } else {
         if (this.#tombstones.has(name)) throw topicErrors.RECENTLY_DELETED(`subscription ${name} of ${this.#topic.full}`);
         admitConsumer(this.#topic, this, options, undefined);
-        if (options.isDurable) await this.#whileBusy(name, () => this.#open(name, options.initial));
-        else this.#add(begun(this.#log.openTransientCursor(name, startOf(this.#log, options.initial)), options.initial), options.initial);
+        const { initial } = options;
+        const { mark, properties } = this.#startOf(initial, readsView(options));
+        if (options.isDurable) await this.#whileBusy(name, () => this.#open(name, initial, { mark, properties }));
+        else {
+          const own = readsView(options) && options.isResuming ? withBaseline(properties, mark) : properties;
+          this.#add(begun(this.#log.openTransientCursor(name, mark, own), initial), initial);
+        }
       }
     }
   }
 
   /** `TOPIC_SUBSCRIPTION_EXISTS`. */
   async create(name: string, start: InitialPosition): Promise<void> {
-    const initial = await resolvedStart(this.#log, start);
+    const initial = await resolvedStart(this.#log, start, this.#compaction);
     while (this.#busy?.has(name)) await this.#busy.get(name);
     this.#assertOpen();
     if (this.#byName.has(name)) throw topicErrors.SUBSCRIPTION_EXISTS();
     admitSubscription(this.#topic, this, name);
     this.#tombstones.lift(name);
-    await this.#whileBusy(name, () => this.#open(name, initial));
+    await this.#whileBusy(name, () => this.#open(name, initial, this.#startOf(initial, true)));
   }
 
   async delete(name: string, force: boolean): Promise<void> {
@@ -211,16 +242,18 @@ export class Subscriptions implements SubscriptionHost {
     });
   }
 
-  async placeOf(to: SeekTarget): Promise<(cursor: Cursor) => Promise<void>> {
-    const start = await resolvedStart(this.#log, to);
-    const mark = startOf(this.#log, start);
-    return async (cursor) => {
+  async placeOf(to: SeekTarget): ReturnType<SubscriptionHost['placeOf']> {
+    const start = await resolvedStart(this.#log, to, this.#compaction);
+    const move = async (cursor: Cursor): Promise<void> => {
+      const { mark, properties } = this.#startOf(start, true, cursor.properties);
+      cursor.setProperties(properties);
       const isDurable = cursor.reset(mark);
       begun(cursor, start);
       skipAborted(this.#log, cursor);
       await isDurable;
       await cursor.flush();
     };
+    return { start, move };
   }
 
   abandoned(name: string): void {
@@ -251,9 +284,15 @@ export class Subscriptions implements SubscriptionHost {
     return subscription.addConsumer(options, session);
   }
 
-  async #open(name: string, initial: InitialPosition): Promise<void> {
+  /** `mayReadView`: false if its first consumer is known not to read compacted. */
+  #startOf(initial: InitialPosition, mayReadView: boolean, properties?: Cursor['properties']): CursorStart {
+    const mark = mayReadView && this.compactedView !== undefined ? startInView(this.#log, initial) : startOf(this.#log, initial);
+    return { mark, properties: startingAt(this.#log, mark, properties) };
+  }
+
+  async #open(name: string, initial: InitialPosition, { mark, properties }: CursorStart): Promise<void> {
     this.#openingCount++;
-    const cursor = await this.#log.openCursor(name, startOf(this.#log, initial)).finally(() => this.#openingCount--);
+    const cursor = await this.#log.openCursor(name, mark, properties).finally(() => this.#openingCount--);
     this.#assertOpen();
     this.#add(begun(cursor, initial), initial);
   }
@@ -275,6 +314,7 @@ export class Subscriptions implements SubscriptionHost {
       cursor,
       host: this,
     };
+    migrateViewPosition(this.#log, cursor);
     skipAborted(this.#log, cursor);
     const subscription = new Subscription(parts);
     subscription.throttle.rates = this.#ratesOf(cursor.name);

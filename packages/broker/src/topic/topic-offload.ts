@@ -5,7 +5,6 @@ import { deduplicationCursor, type ManagedLedger } from '../managed-ledger/manag
 import type { OffloadOwner, OffloadStatus } from '../managed-ledger/offload/offload-api.js';
 import { offloadRules } from '../policies/offload.js';
 import type { PolicyLevels } from '../policies/policy-table.js';
-import { EntryDelivery } from '../subscription/consumer.js';
 import type { DeduplicationLog } from './deduplication-log.js';
 import type { TopicTransactions } from './topic-transactions.js';
 
@@ -18,7 +17,6 @@ interface ReplayingTopic {
 export function offloadOwner(topic: ReplayingTopic, log: ManagedLedger, levels: PolicyLevels): OffloadOwner {
   return {
     rules: offloadRules(levels),
-    publishTimeOf: (entry) => new EntryDelivery(entry).message?.metadata.publishTimeMs,
     async checkpoint(upTo) {
       await topic.transactions.participant?.checkpointPast(upTo);
       const cursor = log.cursors.get(deduplicationCursor);

@@ -17,6 +17,7 @@ import { type ClientSession, holds, type SessionHandler } from './session-socket
 
 /** What takes about 10 ms to write as JSON. */
 const propertiesAtOnceMax = 5000;
+const unreadable = 'it is corrupt, or larger than 64 MiB when decompressed';
 
 export interface ConsumerSocketOptions extends SessionParts, RoutedConsumerOptions {
   /** Messages go out in binary frames. */
@@ -128,9 +129,15 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
       const next = this.#unsent[0] as Unsent;
       const delivery = next.deliveries[next.index] as Delivery;
       const count = Math.min(delivery.messagesCount - next.sentCount, this.#permits);
-      if (count > 0) propertiesCount += this.#write(next, delivery, count);
-      this.#permits -= count;
-      next.sentCount += count;
+      const written = count > 0 ? this.#writer.write(next.topic, delivery, next.sentCount, count) : 0;
+      if (written === undefined) {
+        this.#consumer.undeliverable(next.topic, [delivery.entry.position], unreadable, delivery.messagesCount);
+        next.sentCount = delivery.messagesCount;
+      } else {
+        propertiesCount += written;
+        this.#permits -= count;
+        next.sentCount += count;
+      }
       if (next.sentCount < delivery.messagesCount) break;
       next.sentCount = 0;
       if (++next.index === next.deliveries.length) this.#unsent.shift();
@@ -142,15 +149,6 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   #sendRest(): void {
     this.#send();
     if (this.#unsent.length === 0) this.#consumer.writable();
-  }
-
-  /** Returns the number of properties. */
-  #write({ topic, sentCount }: Unsent, delivery: Delivery, count: number): number {
-    const propertiesCount = this.#writer.write(topic, delivery, sentCount, count);
-    if (propertiesCount !== undefined) return propertiesCount;
-    // It stays unacknowledged: it is neither lost nor does it hold up what follows.
-    this.#options.logger.error({ topic: topic.full, position: delivery.entry.position }, 'a stored message cannot be read and is not delivered');
-    return 0;
   }
 
   #obey(command: Command): void {

@@ -57,6 +57,7 @@ export interface SubscriptionStats {
   messageAckRate: number;
   chunkedMessageRate: number;
   msgBacklog: number;
+  backlogMessages: number;
   backlogSize: number;
   earliestMsgPublishTimeInBacklog: number;
   msgBacklogNoDelayed: number;

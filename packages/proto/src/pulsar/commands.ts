@@ -58,7 +58,11 @@ const schemaTypes = [
 const keyValue = { key: [1, 'string', '!'], value: [2, 'string', '!'] } as const;
 const authData = { authMethodName: [1, 'string'], authData: [2, 'bytes'] } as const;
 const range = { start: [1, 'int', '!'], end: [2, 'int', '!'] } as const;
-const keySharedMeta = { keySharedMode: [1, ['AUTO_SPLIT', 'STICKY'], '!'], hashRanges: [3, range, '*'] } as const;
+const keySharedMeta = {
+  keySharedMode: [1, ['AUTO_SPLIT', 'STICKY'], '!'],
+  hashRanges: [3, range, '*'],
+  allowOutOfOrderDelivery: [4, 'bool'],
+} as const;
 const schema = { name: [1, 'string', '!'], schemaData: [3, 'bytes', '!'], type: [4, schemaTypes], properties: [5, keyValue, '*'] } as const;
 const featureFlags = {
   supportsAuthRefresh: [1, 'bool'],
@@ -110,6 +114,7 @@ export const commandTable = {
       readCompacted: [11, 'bool'],
       schema: [12, schema],
       initialPosition: [13, ['Latest', 'Earliest']],
+      replicateSubscriptionState: [14, 'bool'],
       forceTopicCreation: [15, 'bool'],
       startMessageRollbackDurationSec: [16, 'number'],
       keySharedMeta: [17, keySharedMeta],
@@ -162,6 +167,7 @@ export const commandTable = {
       consumerId: [1, 'long', '!'],
       ackType: [2, ['Individual', 'Cumulative'], '!'],
       messageId: [3, messageId, '*'],
+      validationError: [4, ['UncompressedSizeCorruption', 'DecompressionError', 'ChecksumMismatch', 'BatchDeSerializeError', 'DecryptionError']],
       txnidLeastBits: [6, 'long'],
       txnidMostBits: [7, 'long'],
       requestId: [8, 'long'],

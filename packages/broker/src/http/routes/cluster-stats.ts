@@ -98,7 +98,7 @@ function rowOf(topic: Topic, brokerId: string): Row {
   let consumersCount = 0;
   const all = Object.values(subscriptions);
   for (const subscription of all) {
-    msgBacklog += subscription.msgBacklog;
+    msgBacklog += subscription.backlogMessages;
     consumersCount += subscription.consumers.length;
   }
   const rates = [msgRateIn, msgThroughputIn, msgRateOut, msgThroughputOut].map((rate) => Math.round(rate * 100) / 100);

@@ -10,6 +10,8 @@ import type { Call } from '../call.js';
 import { object, type Routes, tells } from '../route.js';
 import { onTopic, type RouteContext } from './route-context.js';
 
+/** After this time, a backlog of batches is estimated. */
+const countingMaxMs = 500;
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 
 /** Why nothing moves: computed when somebody asks, for a subscription, a topic or a ledger. */
@@ -64,9 +66,10 @@ async function explained(context: RouteContext, call: Call, find: Found): Promis
   const { broker } = context;
   const name = call.topic();
   try {
-    return await onTopic(context, call, name, async (topic) =>
-      jsonAnswer({ topic: topic.name.full, broker: broker.brokerId, ...(await find(topic)) }),
-    );
+    return await onTopic(context, call, name, async (topic) => {
+      await topic.lookAtAges(countingMaxMs, { ofAll: false });
+      return jsonAnswer({ topic: topic.name.full, broker: broker.brokerId, ...(await find(topic)) });
+    });
   } catch (error) {
     const status = statusOf(error) ?? 500;
     if (status !== 503 && status !== 504) throw error;

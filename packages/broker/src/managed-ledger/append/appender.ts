@@ -12,6 +12,7 @@ import {
   type OwnedLog,
   type RollReason,
 } from '../chain/next-ledger.js';
+import { blankStamp, type EntryFacts, LedgerStamp } from '../entry-stamp.js';
 import { managedLedgerErrors } from '../errors.js';
 import type { ManagedAppendListener, ManagedLedgerStats } from '../managed-ledger-api.js';
 import type { LogContext } from '../settings.js';
@@ -23,6 +24,8 @@ interface CurrentLedger {
   readonly writer: LedgerWriter;
   readonly createdMonoMs: number;
   readonly createdWallMs: number;
+  /** Over the entries that were pushed to it. */
+  readonly stamp: LedgerStamp;
   failure: Error | undefined;
   /** The writer's window is full, and will tell when it has room. */
   isWaitingForRoom: boolean;
@@ -85,16 +88,18 @@ export class Appender implements RoomWaiter {
     else if (!this.isFull) this.#context.clock.endOfTurn(() => this.#drain());
   }
 
-  append(payload: Uint8Array): void {
+  append(payload: Uint8Array, facts?: EntryFacts): void {
     if (this.#fencedWith !== undefined) throw this.#fencedWith;
     if (this.#state === 'closing' || this.#state === 'closed') throw managedLedgerErrors.CLOSED(this.#log.name);
     if (payload.length > entryPayloadBytesMax) throw ledgerErrors.TOO_LARGE(payload.length, entryPayloadBytesMax);
-    const slab = this.#context.cache.copy(payload);
-    this.#queue.add(slab, this.#context.cache.lastOffset, payload.length);
-    this.#context.budget.add(payload.length);
-    // Nothing waits before it: the caller's bytes go straight to the ledger.
-    if (this.#state === 'open' && this.#queue.waitingCount === 1 && this.#isWritable()) this.#push(payload);
-    else this.#pump();
+    const { cache, budget, features } = this.#context;
+    const isStamped =
+      facts !== undefined && payload.length + blankStamp.length <= entryPayloadBytesMax && features?.supports('brokerEntryMetadata') !== false;
+    const bytes = payload.length + (isStamped ? blankStamp.length : 0);
+    const slab = cache.copy(payload, isStamped ? blankStamp : undefined);
+    this.#queue.add(slab, cache.lastOffset, bytes, facts);
+    budget.add(bytes);
+    this.#pump();
   }
 
   onAppended(after: Position, task: () => void): { stop(): void } {
@@ -203,7 +208,8 @@ export class Appender implements RoomWaiter {
 
   #listenTo(writer: LedgerWriter): CurrentLedger {
     const { clock } = this.#context;
-    const current = { writer, createdMonoMs: clock.monoMs(), createdWallMs: clock.wallMs(), failure: undefined, isWaitingForRoom: false };
+    const stamp = new LedgerStamp();
+    const current = { writer, createdMonoMs: clock.monoMs(), createdWallMs: clock.wallMs(), stamp, failure: undefined, isWaitingForRoom: false };
     writer.listen({
       confirmed: (last) => this.#confirm(current, last),
       failed: (error, last) => {
@@ -234,7 +240,7 @@ export class Appender implements RoomWaiter {
         this.#pumpWhenRoom(this.#current);
         return;
       }
-      this.#push(this.#queue.nextWaiting());
+      this.#push(this.#queue.nextWaiting(this.#current.stamp, this.#context.clock.wallMs()));
     }
   }
 
@@ -255,8 +261,10 @@ export class Appender implements RoomWaiter {
     const count = last + 1 - first;
     if (count <= 0) return;
     const { ledgerId } = current.writer;
-    const { bytes, failedBefore } = this.#queue.confirm(ledgerId, first, count);
-    chain.grow(count, bytes);
+    const { bytes, messagesCount, failedBefore } = this.#queue.confirm(ledgerId, first, count);
+    // The times include entries that are still in flight, which makes them upper bounds.
+    const { storedAtMs, publishTimeMaxMs, hasChunks } = current.stamp;
+    chain.grow(count, bytes, { storedAtMs, messagesCount: (chain.last.lastStamp?.messagesCount ?? 0) + messagesCount, publishTimeMaxMs, hasChunks });
     this.#addedCount += count;
     this.#context.budget.remove(bytes);
     this.#wakeReaders();

@@ -1,5 +1,6 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
+import type { EntryFacts, LedgerStamp } from '../entry-stamp.js';
 import type { StoredEntry } from '../managed-ledger-api.js';
 import { keepRange, type Slab } from '../read/entry-cache.js';
 
@@ -27,6 +28,8 @@ export class PayloadQueue {
   #slabs: Slab[] = [];
   #offsets: number[] = [];
   #lengths: number[] = [];
+  #messagesCounts: number[] = [];
+  #publishTimesMs: number[] = [];
   /** Index of the oldest one. */
   #head = 0;
   #storedCount = 0;
@@ -64,34 +67,40 @@ export class PayloadQueue {
     return this.#bytes;
   }
 
-  add(slab: Slab, offset: number, length: number): void {
+  add(slab: Slab, offset: number, length: number, facts?: EntryFacts): void {
     slab.pendingCount++;
     this.#slabs.push(slab);
     this.#offsets.push(offset);
     this.#lengths.push(length);
+    this.#messagesCounts.push(facts?.messagesCount ?? 1);
+    this.#publishTimesMs.push(facts?.publishTimeMs ?? 0);
     this.#bytes += length;
     this.#addedTotal++;
   }
 
-  /** The oldest waiting payload, to be pushed next. The view is valid until the payload is confirmed or dropped. */
-  nextWaiting(): Buffer {
+  /** The oldest waiting payload, stamped as the next entry of a ledger. The view is valid until the payload is confirmed or dropped. */
+  nextWaiting(stamp?: LedgerStamp, nowMs = 0): Buffer {
     invariant(this.waitingCount > 0, 'there is an append to push');
     const index = this.#firstPushed + this.#pushedCount;
     const offset = this.#offsets[index] as number;
-    return (this.#slabs[index] as Slab).bytes.subarray(offset, offset + (this.#lengths[index] as number));
+    const payload = (this.#slabs[index] as Slab).bytes.subarray(offset, offset + (this.#lengths[index] as number));
+    stamp?.add(payload, this.#messagesCounts[index] as number, this.#publishTimesMs[index] as number, nowMs);
+    return payload;
   }
 
   markPushed(): void {
     this.#pushedCount++;
   }
 
-  /** The `count` oldest pushed ones are entries from `first` on. Returns their bytes, and how many of them nobody waits for any more. */
-  confirm(ledgerId: LedgerId, first: number, count: number): { bytes: number; failedBefore: number } {
+  /** The `count` oldest pushed ones are entries from `first` on. Returns their bytes and messages, and how many of them nobody waits for any more. */
+  confirm(ledgerId: LedgerId, first: number, count: number): { bytes: number; messagesCount: number; failedBefore: number } {
     invariant(count <= this.#pushedCount, 'only what was pushed is confirmed');
     const from = this.#firstPushed;
     let bytes = 0;
+    let messagesCount = 0;
     for (let index = from; index < from + count; index++) {
       bytes += this.#lengths[index] as number;
+      messagesCount += this.#messagesCounts[index] as number;
       const slab = this.#slabs[index] as Slab;
       slab.pendingCount--;
       if (slab !== this.#lastSlab) {
@@ -108,7 +117,7 @@ export class PayloadQueue {
     this.#storedCount += count;
     this.#bytes -= bytes;
     if ((this.#slabs[this.#head] as Slab).isEvicted) this.prune();
-    return { bytes, failedBefore };
+    return { bytes, messagesCount, failedBefore };
   }
 
   /** The ledger ended: what it did not confirm waits again, except what was answered as failed. Returns the bytes dropped. */
@@ -222,9 +231,7 @@ export class PayloadQueue {
       (this.#slabs[index] as Slab).pendingCount--;
     }
     this.#bytes -= bytes;
-    this.#slabs.splice(from, count);
-    this.#offsets.splice(from, count);
-    this.#lengths.splice(from, count);
+    for (const column of [this.#slabs, this.#offsets, this.#lengths, this.#messagesCounts, this.#publishTimesMs]) column.splice(from, count);
     this.#release();
     return bytes;
   }
@@ -252,6 +259,8 @@ export class PayloadQueue {
     this.#slabs = this.#slabs.slice(this.#head);
     this.#offsets = this.#offsets.slice(this.#head);
     this.#lengths = this.#lengths.slice(this.#head);
+    this.#messagesCounts = this.#messagesCounts.slice(this.#head);
+    this.#publishTimesMs = this.#publishTimesMs.slice(this.#head);
     this.#head = 0;
     if (isEmpty) this.#lastSlab = undefined;
   }

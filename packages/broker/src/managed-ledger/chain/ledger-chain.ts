@@ -1,5 +1,6 @@
 import { type EntryId, type LedgerId, noEntry, type Position } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
+import type { EntryStamp } from '../entry-stamp.js';
 
 /** One ledger of a log. Of the last one, entries and bytes are what is confirmed so far. */
 export interface ChainLedger {
@@ -8,6 +9,8 @@ export interface ChainLedger {
   readonly bytes: number;
   /** When it was closed, milliseconds since the epoch; 0 while it is open. */
   readonly closedAtMs: number;
+  /** Undefined if it is empty, or was written by a release without stamps. Its times are upper bounds. */
+  readonly lastStamp?: EntryStamp | undefined;
 }
 
 interface Link {
@@ -15,10 +18,13 @@ interface Link {
   entries: number;
   bytes: number;
   closedAtMs: number;
+  lastStamp: EntryStamp | undefined;
   /** Entries of all ledgers before this one, from a base that never changes: differences count entries. */
   startCount: number;
   /** The same for bytes. */
   startBytes: number;
+  /** The same for messages. */
+  startMessages: number;
 }
 
 /** The ledgers of a log in order, and how far it goes: pure arithmetic on positions, O(log ledgers). Ids rise; gaps between them mean nothing. */
@@ -59,7 +65,7 @@ export class LedgerChain {
 
   /** Copies, so that a change of the chain does not show through. */
   ledgers(): ChainLedger[] {
-    return this.#links.map(({ ledgerId, entries, bytes, closedAtMs }) => ({ ledgerId, entries, bytes, closedAtMs }));
+    return this.#links.map(({ ledgerId, entries, bytes, closedAtMs, lastStamp }) => ({ ledgerId, entries, bytes, closedAtMs, lastStamp }));
   }
 
   get(ledgerId: LedgerId): ChainLedger | undefined {
@@ -70,16 +76,17 @@ export class LedgerChain {
   append(ledger: ChainLedger): void {
     const last = this.#links.at(-1);
     invariant(last === undefined || last.ledgerId < ledger.ledgerId, 'ledger ids of a log rise');
-    const { ledgerId, entries, bytes, closedAtMs } = ledger;
-    const { startCount, startBytes } = last === undefined ? { startCount: 0, startBytes: 0 } : endOf(last);
-    this.#links.push({ ledgerId, entries, bytes, closedAtMs, startCount, startBytes });
+    const { ledgerId, entries, bytes, closedAtMs, lastStamp } = ledger;
+    const { startCount, startBytes, startMessages } = last === undefined ? { startCount: 0, startBytes: 0, startMessages: 0 } : endOf(last);
+    this.#links.push({ ledgerId, entries, bytes, closedAtMs, lastStamp, startCount, startBytes, startMessages });
     this.#totalBytes += ledger.bytes;
     if (entries > 0) this.#lastConfirmed = { ledgerId, entryId: (entries - 1) as EntryId };
   }
 
   /** More entries of the last ledger are confirmed. */
-  grow(entries: number, bytes: number): void {
+  grow(entries: number, bytes: number, lastStamp?: EntryStamp): void {
     const last = this.#links.at(-1) as Link;
+    last.lastStamp = lastStamp;
     last.entries += entries;
     last.bytes += bytes;
     this.#totalBytes += bytes;
@@ -173,6 +180,11 @@ export class LedgerChain {
     return link.ledgerId === position.ledgerId ? link.startCount + Math.min(position.entryId + 1, link.entries) : link.startCount;
   }
 
+  /** How many messages precede this ledger, counted from the fixed base. */
+  messagesBefore(ledgerId: LedgerId): number {
+    return this.#links[this.#indexFrom(ledgerId)]?.startMessages ?? endOf(this.#links.at(-1) as Link).startMessages;
+  }
+
   /** About how many bytes the entries after `position` have: of a ledger it is in the middle of, a part by count. */
   bytesAfter(position: Position): number {
     const { startBytes: endBytes } = endOf(this.#links.at(-1) as Link);
@@ -211,6 +223,15 @@ export class LedgerChain {
 }
 
 /** Where the next ledger begins. */
-function endOf({ startCount, startBytes, entries, bytes }: Link): { startCount: number; startBytes: number } {
-  return { startCount: startCount + entries, startBytes: startBytes + bytes };
+function endOf(link: Link): Pick<Link, 'startCount' | 'startBytes' | 'startMessages'> {
+  return {
+    startCount: link.startCount + link.entries,
+    startBytes: link.startBytes + link.bytes,
+    startMessages: link.startMessages + messagesIn(link),
+  };
+}
+
+/** Without a stamp, each entry counts as one message. */
+export function messagesIn({ entries, lastStamp }: ChainLedger): number {
+  return lastStamp?.messagesCount ?? entries;
 }

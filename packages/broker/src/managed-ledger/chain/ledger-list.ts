@@ -217,7 +217,7 @@ export async function* logNames({ store, clock, stop }: Pick<LogContext, 'store'
 /* What changes in a record. */
 
 export function chainLedger(info: LedgerInfo): ChainLedger {
-  return { ledgerId: info.ledgerId, entries: info.entries ?? 0, bytes: info.size ?? 0, closedAtMs: info.timestampMs ?? 0 };
+  return { ledgerId: info.ledgerId, entries: info.entries ?? 0, bytes: info.size ?? 0, closedAtMs: info.timestampMs ?? 0, lastStamp: info.lastStamp };
 }
 
 /** Writes down how a ledger ended (one without entries is taken out) and, with `next`, which one follows. */
@@ -225,7 +225,8 @@ export function withEnd(info: ManagedLedgerInfo, end: ChainLedger | undefined, n
   const ledgers: LedgerInfo[] = [];
   for (const ledger of info.ledgers) {
     if (ledger.ledgerId !== end?.ledgerId) ledgers.push(ledger);
-    else if (end.entries > 0) ledgers.push({ ...ledger, entries: end.entries, size: end.bytes, timestampMs: end.closedAtMs });
+    else if (end.entries > 0)
+      ledgers.push({ ...ledger, entries: end.entries, size: end.bytes, timestampMs: end.closedAtMs, lastStamp: end.lastStamp });
   }
   if (next !== undefined) ledgers.push(newLedgerInfo(next));
   return { ...info, ledgers };

@@ -2,8 +2,10 @@ import { bookieGroupsEntry, bookieGroupsOf, type CreateLedgerOptions, type Ledge
 import type { BookieRegistry } from '@daybook/metadata';
 import type { EntryId, LedgerId, LedgerMetadata } from '@daybook/proto';
 import { errorCode, forEachOf, retry } from '@daybook/runtime';
+import { type EntryStamp, stampIn } from '../entry-stamp.js';
 import { managedLedgerErrors } from '../errors.js';
 import type { LedgerPlace, ManagedLedgerOptions } from '../managed-ledger-api.js';
+import type { MessageCounts } from '../read/message-counts.js';
 import { type LogContext, retryDelay } from '../settings.js';
 import type { LedgerChain } from './ledger-chain.js';
 import type { LedgerList } from './ledger-list.js';
@@ -14,6 +16,7 @@ export interface OwnedLog {
   readonly options: ManagedLedgerOptions;
   readonly chain: LedgerChain;
   readonly list: LedgerList;
+  readonly messageCounts: MessageCounts;
   /** Somebody else owns the log. */
   fenced(error: Error): void;
 }
@@ -260,11 +263,20 @@ export async function finishLedger(
 }
 
 /** Fences the ledger's writer and finds its end. */
-export async function recoveredEnd(context: Pick<LogContext, 'ledgers'>, ledgerId: LedgerId): Promise<LedgerEnd> {
+export async function recoveredEnd(
+  context: Pick<LogContext, 'ledgers'>,
+  ledgerId: LedgerId,
+): Promise<LedgerEnd & { lastStamp: EntryStamp | undefined }> {
   const reader = await context.ledgers.openWithRecovery(ledgerId, { password: noPassword });
-  const end = { lastEntryId: reader.lastAddConfirmed, length: reader.length };
+  const end = { lastEntryId: reader.lastAddConfirmed, length: reader.length, lastStamp: await stampAt(reader, reader.lastAddConfirmed) };
   await reader.close();
   return end;
+}
+
+/** An unreadable entry must not keep its log from opening. Its ledger is then treated like one without stamps. */
+export async function stampAt(reader: LedgerReader, entryId: EntryId): Promise<EntryStamp | undefined> {
+  const [entry] = entryId < 0 ? [] : await reader.readUnconfirmed(entryId, entryId, 1).catch(() => []);
+  return entry && stampIn(entry.payload);
 }
 
 /**

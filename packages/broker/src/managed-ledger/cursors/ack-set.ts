@@ -100,8 +100,11 @@ export class AckSet {
     this.#moveMark(this.#mark);
   }
 
-  backlog(lastConfirmed: Position): number {
-    return Math.max(0, this.#order.countBetween(this.#mark, lastConfirmed) - this.#aboveCount);
+  /** In entries. Acknowledgements in ledgers before `firstLedgerId` do not reduce it. */
+  backlog(lastConfirmed: Position, firstLedgerId = 0): number {
+    let count = this.#order.countBetween(this.#mark, lastConfirmed) - this.#aboveCount;
+    if (this.#mark.ledgerId < firstLedgerId) for (const [ledgerId, bits] of this.#bits) if (ledgerId < firstLedgerId) count += bits.count;
+    return Math.max(0, count);
   }
 
   /** The ledgers with single acknowledgements, ascending. */

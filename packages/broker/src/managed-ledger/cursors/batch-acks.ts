@@ -7,8 +7,8 @@ const storedMax = 10_000;
 /** The same for all their bits together. */
 const storedWordsMax = 64 * 1024;
 
-/** Messages of a batch, by their indexes; or the first so many. */
-export type BatchPart = readonly number[] | { readonly firstCount: number };
+/** Messages of a batch: by their indexes, the first so many, or by their indexes and all from `restFrom` on. */
+export type BatchPart = readonly number[] | { readonly firstCount: number } | { readonly indexes: readonly number[]; readonly restFrom: number };
 
 /**
  * Of entries that hold a batch, and of which a part is acknowledged: the messages that are left, a bit each. What is beyond the last bit is acknowledged. Pure.
@@ -23,7 +23,10 @@ export class BatchAcks {
   /** Returns how many of these messages were left before, and whether any is left now. `size`: how many messages the batch has. */
   add(position: Position, part: BatchPart, size: number): { addedCount: number; isDone: boolean } {
     const left = this.#ledgers.get(position.ledgerId)?.get(position.entryId) ?? allOf(Math.min(size, batchMessagesMax));
-    const addedCount = 'firstCount' in part ? clearFirst(left, part.firstCount) : clear(left, part);
+    let addedCount: number;
+    if ('firstCount' in part) addedCount = clearRange(left, 0, part.firstCount);
+    else if ('restFrom' in part) addedCount = clear(left, part.indexes) + clearRange(left, part.restFrom, left.length * 32);
+    else addedCount = clear(left, part);
     const isDone = addedCount > 0 && left.every((word) => word === 0);
     if (isDone) this.forget(position);
     else if (addedCount > 0) this.#set(position, left);
@@ -37,6 +40,16 @@ export class BatchAcks {
     if (left === undefined) return indexes;
     for (let index = 0; index < size; index++) if (((left[index >>> 5] ?? 0) & (1 << (index & 31))) === 0) indexes.push(index);
     return indexes;
+  }
+
+  /** How many messages are left of each batch, for at most `countMax` of them. */
+  *leftCounts(countMax: number): Generator<[Position, number]> {
+    let count = 0;
+    for (const [ledgerId, entries] of this.#ledgers)
+      for (const [entryId, left] of entries) {
+        if (count++ === countMax) return;
+        yield [{ ledgerId, entryId }, left.reduce((sum, word) => sum + popcount(word), 0)];
+      }
   }
 
   forget({ ledgerId, entryId }: Position): void {
@@ -114,11 +127,12 @@ function clear(words: Uint32Array, indexes: readonly number[]): number {
   return count;
 }
 
-function clearFirst(words: Uint32Array, bitsCount: number): number {
+/** Clears the bits from `first` up to but excluding `end`, and returns how many were set. */
+function clearRange(words: Uint32Array, first: number, end: number): number {
+  const below = (bitsCount: number): number => (bitsCount >= 32 ? -1 : bitsCount <= 0 ? 0 : 2 ** bitsCount - 1);
   let count = 0;
-  for (let at = 0; at < words.length && at * 32 < bitsCount; at++) {
-    const rest = bitsCount - at * 32;
-    const cleared = rest >= 32 ? (words[at] as number) : (words[at] as number) & ((1 << rest) - 1);
+  for (let at = Math.floor(first / 32); at < words.length && at * 32 < end; at++) {
+    const cleared = (words[at] as number) & below(end - at * 32) & ~below(first - at * 32);
     words[at] = (words[at] as number) & ~cleared;
     count += popcount(cleared);
   }

@@ -5,21 +5,20 @@ import {
   type LedgerId,
   type ManagedCursorInfo,
   type MessageRange,
+  noEntry,
   type Position,
   protoErrors,
 } from '@daybook/proto';
-import { forEachOf, silentLogger } from '@daybook/runtime';
-import { type ChainLedger, LedgerChain } from '../chain/ledger-chain.js';
-import { chainLedger, LedgerList } from '../chain/ledger-list.js';
+import type { LedgerChain } from '../chain/ledger-chain.js';
 import { newestReadable, noPassword } from '../chain/next-ledger.js';
 import { managedLedgerErrors } from '../errors.js';
-import { type CursorBacklog, isBrokersCursor, type StoredEntry } from '../managed-ledger-api.js';
 import type { LogContext } from '../settings.js';
 import { AckSet } from './ack-set.js';
-import { CursorRecord, cursorsOf } from './cursor-record.js';
+import { CursorOrder, type OrderedLog } from './cursor-order.js';
 import { type AckWord, type CursorStatePart, decodeCursorStatePart } from './cursor-state-format.js';
 
 export interface RecoveredCursor {
+  readonly order: CursorOrder;
   readonly acks: AckSet;
   readonly properties: Map<string, bigint>;
 }
@@ -32,11 +31,10 @@ interface Stored {
   readonly properties: ManagedCursorInfo['properties'];
 }
 
-export interface CursorToRecover {
+export interface CursorToRecover extends OrderedLog {
   log: string;
   name: string;
   info: ManagedCursorInfo;
-  chain: LedgerChain;
   /** Reads the record again. */
   current?(): Promise<ManagedCursorInfo | undefined>;
   /** Only looks: whoever writes to the cursor's ledger goes on. */
@@ -49,7 +47,9 @@ export interface CursorToRecover {
  */
 export async function recoverCursor(context: Pick<LogContext, 'ledgers' | 'logger'>, cursor: CursorToRecover): Promise<RecoveredCursor> {
   const stored = await readState(context, cursor);
-  return { acks: restored(stored, cursor.chain), properties: new Map(stored.properties.map(({ name, value }) => [name, value])) };
+  const properties = new Map(stored.properties.map(({ name, value }) => [name, value]));
+  const order = new CursorOrder(cursor, properties);
+  return { order, acks: restored(stored, cursor.chain, order), properties };
 }
 
 async function readState(context: Pick<LogContext, 'ledgers' | 'logger'>, cursor: CursorToRecover): Promise<Stored> {
@@ -72,19 +72,24 @@ async function readState(context: Pick<LogContext, 'ledgers' | 'logger'>, cursor
 }
 
 /** The state as acknowledgements; a mark in a ledger that is gone counts from what follows. */
-function restored(stored: Stored, chain: LedgerChain): AckSet {
+function restored(stored: Stored, chain: LedgerChain, order: CursorOrder): AckSet {
   const newest = chain.lastConfirmed;
   let mark = stored.markDelete ?? chain.beforeFirst;
   // A mark is never beyond what was confirmed; should it be, nothing that comes later is acknowledged.
   if (comparePositions(mark, newest) > 0) mark = newest;
-  const acks = new AckSet(chain, mark);
-  for (const range of stored.ranges) restoreRange(acks, range, chain);
+  const acks = new AckSet(order, mark);
+  const isKept = (ledgerId: LedgerId): boolean => ledgerId < chain.first.ledgerId && order.keeps({ ledgerId, entryId: noEntry });
+  for (const range of stored.ranges) {
+    const { lower, upper } = range;
+    if (lower.ledgerId === upper.ledgerId && isKept(upper.ledgerId)) acks.restoreRange(upper.ledgerId, lower.entryId + 1, upper.entryId);
+    else restoreRange(acks, range, chain);
+  }
   for (const { ledgerId, wordIndex, word } of stored.words) {
-    const entries = chain.get(ledgerId)?.entries ?? 0;
+    const entries = chain.get(ledgerId)?.entries ?? (isKept(ledgerId) ? Number.POSITIVE_INFINITY : 0);
     const known = entries - wordIndex * 32;
     if (known > 0) acks.restoreWord(ledgerId, wordIndex, known >= 32 ? word : word & ((1 << known) - 1));
   }
-  for (const batch of stored.batches) if (chain.has(batch.position) && !acks.has(batch.position)) acks.batches.restore(batch);
+  for (const batch of stored.batches) if (order.has(batch.position) && !acks.has(batch.position)) acks.batches.restore(batch);
   acks.settle();
   return acks;
 }
@@ -165,71 +170,4 @@ function isForGood(error: unknown): boolean {
     managedLedgerErrors.BAD_CURSOR_STATE.is(error) ||
     protoErrors.MANAGED_LEDGER_MALFORMED.is(error)
   );
-}
-
-const cursorsAtOnceMax = 4;
-
-/**
- * How many messages the cursors of a log have not acknowledged, all together, by what the metadata and the bookies say. Nothing is changed, and nothing taken from
- * whoever may have the log open. Without a cursor it takes two reads.
- */
-export async function backlogOf(context: LogContext, name: string): Promise<number> {
-  return (await backlogsOf(context, name)).reduce((sum, { backlog }) => sum + backlog, 0);
-}
-
-export async function backlogsOf(context: LogContext, name: string): Promise<CursorBacklog[]> {
-  const list = await LedgerList.read(context, name);
-  const cursors = list.exists ? await cursorsOf(context, name) : [];
-  if (cursors.length === 0) return [];
-  const chain = await chainOf(context, list);
-  const backlogs: CursorBacklog[] = [];
-  await forEachOf(cursors, cursorsAtOnceMax, async (cursor) => {
-    if (isBrokersCursor(cursor.name)) return;
-    const record = await CursorRecord.read(context, list, cursor.path);
-    if (record === undefined) return;
-    const { acks } = await recoverCursor(
-      { ledgers: context.ledgers, logger: silentLogger },
-      { log: name, name: cursor.name, info: record.info, chain, isPeek: true },
-    );
-    const backlog = acks.backlog(chain.lastConfirmed);
-    backlogs.push({ name: cursor.name, backlog, readOldest: async () => (backlog === 0 ? undefined : peekEntry(context, chain.next(acks.mark))) });
-  });
-  return backlogs;
-}
-
-async function peekEntry({ ledgers }: LogContext, position: Position): Promise<StoredEntry | undefined> {
-  const reader = await ledgers.openWithoutRecovery(position.ledgerId, { password: noPassword });
-  try {
-    const [found] = await reader.readUnconfirmed(position.entryId, position.entryId, 1);
-    return found && { position, payload: found.payload };
-  } finally {
-    await reader.close();
-  }
-}
-
-/** It has entries, and none that anybody needs. */
-export async function isConsumed(context: LogContext, name: string): Promise<boolean> {
-  const list = await LedgerList.read(context, name);
-  return list.exists && (await chainOf(context, list)).entriesCount > 0 && (await backlogOf(context, name)) === 0;
-}
-
-async function chainOf(context: LogContext, list: LedgerList): Promise<LedgerChain> {
-  const ledgers = (await list.ledgers()).map(chainLedger);
-  const last = ledgers.pop() as ChainLedger;
-  return new LedgerChain([...ledgers, { ...last, entries: await entriesOf(context, last) }]);
-}
-
-/** The list says it of closed ledgers only. */
-async function entriesOf({ ledgers }: LogContext, { ledgerId }: ChainLedger): Promise<number> {
-  try {
-    const reader = await ledgers.openWithoutRecovery(ledgerId, { password: noPassword });
-    try {
-      return (await newestReadable(reader)) + 1;
-    } finally {
-      await reader.close();
-    }
-  } catch (error) {
-    if (!ledgerErrors.NOT_FOUND.is(error)) throw error;
-    return 0;
-  }
 }

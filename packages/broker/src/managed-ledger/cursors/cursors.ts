@@ -8,6 +8,7 @@ import type { Cursor, CursorStats } from '../managed-ledger-api.js';
 import type { LogContext } from '../settings.js';
 import { AckSet } from './ack-set.js';
 import type { BatchPart } from './batch-acks.js';
+import { CursorOrder } from './cursor-order.js';
 import { CursorRecord, cursorsOf, newCursorInfo } from './cursor-record.js';
 import { recoverCursor } from './cursor-recovery.js';
 import { CursorStore, type NamedCursor } from './cursor-store.js';
@@ -45,21 +46,22 @@ export class Cursors {
     await Promise.all(Array.from({ length: Math.min(recoveredAtOnceMax, found.length) }, worker));
   }
 
-  open(name: string, initial: Position): Promise<LogCursor> {
+  open(name: string, initial: Position, properties: ReadonlyMap<string, bigint>): Promise<LogCursor> {
     const known = this.durable.get(name);
     if (known !== undefined) return Promise.resolve(known);
     this.#opening ??= new Map();
     let opening = this.#opening.get(name);
     if (opening === undefined) {
-      opening = this.#create(name, initial).finally(() => this.#opening?.delete(name));
+      opening = this.#create(name, initial, properties).finally(() => this.#opening?.delete(name));
       this.#opening.set(name, opening);
     }
     return opening;
   }
 
-  openTransient(name: string, initial: Position): LogCursor {
-    const { chain } = this.#log;
-    return new LogCursor(chain, { name, acks: new AckSet(chain, existingMark(chain, initial)), properties: new Map() });
+  openTransient(name: string, initial: Position, given: ReadonlyMap<string, bigint>): LogCursor {
+    const properties = new Map(given);
+    const order = new CursorOrder(this.#log, properties);
+    return new LogCursor(this.#log, { name, order, acks: new AckSet(order, order.markAt(initial)), properties });
   }
 
   async delete(name: string): Promise<void> {
@@ -79,8 +81,11 @@ export class Cursors {
     for (const cursor of this.durable.values()) cursor.store?.abandon(error);
   }
 
-  async #create(name: string, initial: Position): Promise<LogCursor> {
-    const info = newCursorInfo(existingMark(this.#log.chain, initial), this.#context.clock.wallMs());
+  async #create(name: string, initial: Position, properties: ReadonlyMap<string, bigint>): Promise<LogCursor> {
+    const info = {
+      ...newCursorInfo(new CursorOrder(this.#log, properties).markAt(initial), this.#context.clock.wallMs()),
+      properties: Array.from(properties, ([key, value]) => ({ name: key, value })),
+    };
     const record = await CursorRecord.create(this.#context, this.#log.list, { path: paths.cursor(this.#log.name, name), info });
     // A new owner of the log has either seen the record when it read the cursors, or is seen now.
     if (!(await this.#log.list.isOwned())) {
@@ -92,9 +97,9 @@ export class Cursors {
   }
 
   async #recoverOne(name: string, record: CursorRecord): Promise<LogCursor> {
-    const { chain, name: log } = this.#log;
-    const state = await recoverCursor(this.#context, { log, name, info: record.info, chain, current: () => record.reread() });
-    const cursor = new LogCursor(chain, { name, ...state }, new CursorStore(this.#context, this.#log, { name, ...state }, record));
+    const { chain, list, name: log } = this.#log;
+    const state = await recoverCursor(this.#context, { log, name, info: record.info, chain, list, current: () => record.reread() });
+    const cursor = new LogCursor(this.#log, { name, ...state }, new CursorStore(this.#context, this.#log, { name, ...state }, record));
     this.#durable ??= new Map();
     this.#durable.set(name, cursor);
     return cursor;
@@ -104,33 +109,38 @@ export class Cursors {
 const rangesShownMax = 10_000;
 const nothing: readonly number[] = [];
 
-/** The mark that means `position` now: between before the first entry that exists and the newest confirmed one. */
-function existingMark(chain: LedgerChain, position: Position): Position {
-  const { beforeFirst, lastConfirmed } = chain;
-  if (comparePositions(position, lastConfirmed) >= 0) return comparePositions(lastConfirmed, beforeFirst) < 0 ? beforeFirst : lastConfirmed;
-  return chain.has(position) ? position : chain.previous(chain.next(position));
-}
-
 /** A position in a log: in memory, and with a store durable. */
 export class LogCursor implements Cursor {
   readonly name: string;
   readonly store: CursorStore | undefined;
   readonly properties: Map<string, bigint>;
+  releasedUpTo: Position | undefined;
+  readonly #log: OwnedLog;
   readonly #chain: LedgerChain;
+  readonly #order: CursorOrder;
   readonly #acks: AckSet;
 
-  constructor(chain: LedgerChain, { name, acks, properties }: NamedCursor, store?: CursorStore) {
+  constructor(log: OwnedLog, { name, order, acks, properties }: NamedCursor, store?: CursorStore) {
     this.name = name;
     this.store = store;
     this.properties = properties;
-    this.#chain = chain;
+    this.#log = log;
+    this.#chain = log.chain;
+    this.#order = order;
     this.#acks = acks;
   }
 
-  /** What is acknowledged of what still exists: trimmed ledgers count as passed. */
+  /** The acknowledgements, with the mark moved over trimmed ledgers unless the cursor keeps those. */
   get #current(): AckSet {
-    if (this.#chain.first.ledgerId > this.#acks.mark.ledgerId) this.#acks.trimmed(this.#chain.beforeFirst);
+    const { mark } = this.#acks;
+    if (this.#chain.first.ledgerId > mark.ledgerId && !this.#order.keeps(mark)) this.#acks.trimmed(this.#chain.beforeFirst);
     return this.#acks;
+  }
+
+  /** Trimming keeps the entries after this position. */
+  get heldAfter(): Position {
+    const { releasedUpTo, markDelete } = this;
+    return releasedUpTo !== undefined && comparePositions(releasedUpTo, markDelete) > 0 ? releasedUpTo : markDelete;
   }
 
   get isDurable(): boolean {
@@ -142,7 +152,15 @@ export class LogCursor implements Cursor {
   }
 
   get backlog(): number {
-    return this.#current.backlog(this.#chain.lastConfirmed);
+    return this.#current.backlog(this.#chain.lastConfirmed, this.#chain.first.ledgerId);
+  }
+
+  get backlogMessages(): number {
+    return this.#log.messageCounts.backlog(this.#current);
+  }
+
+  async countBacklog(isWanted?: () => boolean): Promise<void> {
+    if (this.backlog > 0) await this.#log.messageCounts.load(this.#current, isWanted);
   }
 
   acknowledge(position: Position): boolean {
@@ -163,7 +181,7 @@ export class LogCursor implements Cursor {
   }
 
   acknowledgeUpTo(position: Position): void {
-    if (this.#current.addUpTo(existingMark(this.#chain, position))) this.store?.changed();
+    if (this.#current.addUpTo(this.#order.markAt(position))) this.store?.changed();
   }
 
   isAcknowledged(position: Position): boolean {
@@ -171,7 +189,8 @@ export class LogCursor implements Cursor {
   }
 
   async reset(markDelete: Position): Promise<void> {
-    this.#current.reset(existingMark(this.#chain, markDelete));
+    this.releasedUpTo = undefined;
+    this.#current.reset(this.#order.markAt(markDelete));
     this.store?.changed();
     await this.flush();
   }

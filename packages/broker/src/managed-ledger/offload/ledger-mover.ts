@@ -8,7 +8,6 @@ import type { StoredEntry } from '../managed-ledger-api.js';
 import { abandonedKeptMs, discard, type TierContext } from './discard.js';
 import { EntryObject, writeEntryObject } from './objects/entry-object.js';
 import { objectErrors } from './objects/object-store.js';
-import type { OffloadOwner } from './offload-api.js';
 import { type CompleteRecord, ledgerOf, type OffloadRecords, objectKeyOf } from './offload-records.js';
 
 const readEntriesMax = 2000;
@@ -61,7 +60,7 @@ export class LedgerMover {
   }
 
   /** Uploads a closed ledger, reads it back and records it. */
-  copy(ledger: ChainLedger, owner: OffloadOwner): Promise<void> {
+  copy(ledger: ChainLedger): Promise<void> {
     const { clock, random, tier, logger } = this.#context;
     const { ledgerId, bytes } = ledger;
     return this.#step(ledgerId, (stop) =>
@@ -70,9 +69,9 @@ export class LedgerMover {
         await this.#records.write({ id, state: 'uploading', atMs: clock.wallMs() });
         // The next owner writes the list and then reads the records, so one of us sees the other.
         await this.#checkOwned();
-        const { object, lastPublishTimeMs } = await this.#upload(objectKeyOf(id), ledger, owner, stop);
+        const object = await this.#upload(objectKeyOf(id), ledger, stop);
         await this.#verify(await EntryObject.open(tier.store, object, stop), stop);
-        await this.#records.write({ id, state: 'copied', atMs: clock.wallMs(), object, lastPublishTimeMs });
+        await this.#records.write({ id, state: 'copied', atMs: clock.wallMs(), object });
         logger.info({ log: this.#log.name, ledgerId, bytes, key: object.key }, 'offloaded a ledger');
       }),
     );
@@ -108,30 +107,19 @@ export class LedgerMover {
     }
   }
 
-  async #upload(
-    key: string,
-    ledger: ChainLedger,
-    owner: OffloadOwner,
-    stop: AbortSignal,
-  ): Promise<Pick<CompleteRecord, 'object' | 'lastPublishTimeMs'>> {
+  #upload(key: string, ledger: ChainLedger, stop: AbortSignal): Promise<CompleteRecord['object']> {
     const { ledgerId, entries, bytes, closedAtMs } = ledger;
     const description = { kind: 'ledger', log: this.#log.name, ledgerId, entries, bytes, closedAtMs };
-    let lastPublishTimeMs: number | undefined;
-    const batches = this.#batches(ledger, stop, (last) => {
-      lastPublishTimeMs = owner.publishTimeOf(last);
-    });
-    const object = await writeEntryObject(this.#context.tier.store, key, { description, batches }, stop);
-    return { object, lastPublishTimeMs };
+    return writeEntryObject(this.#context.tier.store, key, { description, batches: this.#batches(ledger, stop) }, stop);
   }
 
-  async *#batches({ ledgerId, entries }: ChainLedger, stop: AbortSignal, onLast: (entry: StoredEntry) => void): AsyncGenerator<StoredEntry[]> {
+  async *#batches({ ledgerId, entries }: ChainLedger, stop: AbortSignal): AsyncGenerator<StoredEntry[]> {
     const { readers, tier } = this.#context;
     for (let next = 0; next < entries; ) {
       if (stop.aborted) throw managedLedgerErrors.CLOSED(this.#log.name);
       const last = (Math.min(entries, next + readEntriesMax) - 1) as EntryId;
       const batch = await readers.read({ ledgerId, entryId: next as EntryId }, last, readBytesMax);
       next += batch.length;
-      if (next === entries) onLast(batch.at(-1) as StoredEntry);
       const bytes = batch.reduce((sum, { payload }) => sum + payload.length, 0);
       yield batch;
       this.uploadedBytes += bytes;

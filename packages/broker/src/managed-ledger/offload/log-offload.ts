@@ -80,7 +80,7 @@ export class LogOffload implements Offload {
 
   statsOf(ledgerId: LedgerId): { offloaded: OffloadedLedger } | undefined {
     const record = this.#recordOf(ledgerId);
-    return record && { offloaded: { key: record.object.key, isOnBookies: record.state !== 'moved', lastPublishTimeMs: record.lastPublishTimeMs } };
+    return record && { offloaded: { key: record.object.key, isOnBookies: record.state !== 'moved' } };
   }
 
   follow(owner: OffloadOwner): void {
@@ -196,7 +196,7 @@ export class LogOffload implements Offload {
     const [ledger] = this.#due();
     if (ledger === undefined) return false;
     this.#hasRun = true;
-    await mover.copy(ledger, this.#owner as OffloadOwner);
+    await mover.copy(ledger);
     return true;
   }
 

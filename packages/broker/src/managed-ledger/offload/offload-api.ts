@@ -13,7 +13,6 @@ export interface OffloadRules {
 /** What offloading needs from a log's topic. A log without one is never offloaded. */
 export interface OffloadOwner {
   readonly rules: OffloadRules;
-  publishTimeOf(entry: { readonly position: Position; readonly payload: Buffer }): number | undefined;
   /** Resolves to true once loading the topic no longer replays entries up to here: producers must not depend on the bucket. */
   checkpoint(upTo: Position): Promise<boolean>;
 }
@@ -44,7 +43,6 @@ export interface OffloadStatus {
 export interface OffloadedLedger {
   readonly key: string;
   readonly isOnBookies: boolean;
-  readonly lastPublishTimeMs: number | undefined;
 }
 
 /** The tiered storage of one log. */

@@ -22,7 +22,6 @@ export interface OffloadRecord {
   readonly atMs: number;
   /** Absent while uploading and once abandoned. */
   readonly object?: WrittenObject;
-  readonly lastPublishTimeMs?: number | undefined;
 }
 
 export type CompleteRecord = OffloadRecord & { readonly object: WrittenObject };

@@ -51,13 +51,15 @@ export class EntryCache {
     return this.#bytes + this.#spares.length * slabBytes;
   }
 
-  /** Copies a payload to `lastOffset` of the slab returned. */
-  copy(payload: Uint8Array): Slab {
+  /** Copies a payload, behind its prefix, to `lastOffset` of the slab returned. */
+  copy(payload: Uint8Array, prefix?: Uint8Array): Slab {
+    const bytes = payload.length + (prefix?.length ?? 0);
     let slab = this.#slabs.at(-1);
-    if (slab === undefined || slab.usedBytes + payload.length > slab.bytes.length) slab = this.#newSlab(payload.length);
+    if (slab === undefined || slab.usedBytes + bytes > slab.bytes.length) slab = this.#newSlab(bytes);
     this.lastOffset = slab.usedBytes;
-    slab.bytes.set(payload, slab.usedBytes);
-    slab.usedBytes += payload.length;
+    if (prefix !== undefined) slab.bytes.set(prefix, slab.usedBytes);
+    slab.usedBytes += bytes;
+    slab.bytes.set(payload, slab.usedBytes - payload.length);
     return slab;
   }
 

@@ -3,6 +3,7 @@ import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { PayloadQueue } from '../append/payload-queue.js';
 import type { LedgerChain } from '../chain/ledger-chain.js';
+import { unstamped } from '../entry-stamp.js';
 import type { StoredEntry } from '../managed-ledger-api.js';
 import type { BacklogPacer } from './backlog-pacer.js';
 import type { ReadAheadCache, ReadLimits } from './read-ahead-cache.js';
@@ -43,7 +44,7 @@ export class LogReads {
       const first = this.#chain.next(after);
       if (!this.#chain.has(first)) return [];
       try {
-        return this.#cached(first, limits) ?? (await this.#pacer.read(limits, (slice) => this.#stored(first, slice)));
+        return (this.#cached(first, limits) ?? (await this.#pacer.read(limits, (slice) => this.#stored(first, slice)))).map(unstamped);
       } catch (error) {
         // Trimmed meanwhile: then what follows is next.
         if (this.#chain.get(first.ledgerId) !== undefined) throw error;
@@ -56,7 +57,7 @@ export class LogReads {
     try {
       const limits = { entriesMax: 1, bytesMax: 1 };
       const [entry] = this.#cached(position, limits) ?? (await this.#tiers.read(position, limits, () => this.#fetch(position, limits)));
-      return entry;
+      return entry && unstamped(entry);
     } catch (error) {
       if (this.#chain.get(position.ledgerId) !== undefined) throw error;
       return undefined;

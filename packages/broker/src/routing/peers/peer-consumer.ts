@@ -1,5 +1,5 @@
 import type { Position } from '@daybook/proto';
-import type { Flow, MessageIds, SeekTarget } from '../../contract/topic.js';
+import type { Flow, MessageIds, SeekTarget, UndeliverableReport } from '../../contract/topic.js';
 import { EntryDelivery } from '../../subscription/consumer.js';
 import { Prefetch } from '../prefetch.js';
 import type { ConsumerListener, PartitionConsumer, Question } from '../topic-owner.js';
@@ -54,6 +54,10 @@ export class PeerConsumer implements PartitionConsumer {
 
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number): void {
     this.#inOrder().send('negativeAcknowledge', { ids: ids.map(toWireId), delayMs });
+  }
+
+  reportUndeliverable(report: UndeliverableReport): void {
+    this.#inOrder().send('undeliverable', report);
   }
 
   async seek(to: SeekTarget): Promise<Position | undefined> {

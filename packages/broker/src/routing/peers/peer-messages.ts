@@ -1,7 +1,7 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { DaybookError, type Retry } from '@daybook/runtime';
 import type { MessageRef, Sender } from '../../contract/dead-letters.js';
-import type { Caller, InitialPosition, MessageIds, SeekTarget, SubscribeOptions } from '../../contract/topic.js';
+import type { Caller, InitialPosition, MessageIds, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../contract/topic.js';
 import type { TransactionRequest } from '../../contract/transactions.js';
 import type { Turn } from '../../front-end/earlier-sessions.js';
 import { Refused } from '../../front-end/error-mapping.js';
@@ -40,6 +40,7 @@ export interface PeerMessages {
   acknowledge(ids: readonly WireId[]): void;
   acknowledgeUpTo(ids: readonly WireId[]): void;
   negativeAcknowledge(body: { ids: readonly WireId[]; delayMs: number | undefined }): void;
+  undeliverable(report: UndeliverableReport): void;
   seek(to: SeekTarget): Position | null;
   query(question: Question): boolean;
   unsubscribe(body: null): void;

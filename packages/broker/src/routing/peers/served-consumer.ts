@@ -29,6 +29,7 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
     acknowledge: (ids) => this.#consumer.acknowledge(ids.map(fromWireId)),
     acknowledgeUpTo: (ids) => this.#consumer.acknowledge(ids.map(fromWireId), { isCumulative: true }),
     negativeAcknowledge: ({ ids, delayMs }) => this.#consumer.negativeAcknowledge(ids.map(fromWireId), delayMs),
+    undeliverable: (report) => this.#consumer.reportUndeliverable(report),
     seek: async (to) => (await this.#consumer.seek(to)) ?? null,
     resizeWindow: async (size) => (await this.#consumer.resizeWindow(size)) ?? null,
     query: (question) => this.#consumer.query(question),

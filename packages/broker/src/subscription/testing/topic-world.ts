@@ -1,6 +1,6 @@
 import { MemoryCluster } from '@daybook/ledger/testing';
-import { MemoryTree } from '@daybook/metadata';
-import { MessageEncoder, managedLedgerName, type OutgoingMessage, type Position, type TopicName } from '@daybook/proto';
+import { type Feature, featureLevels, MemoryTree } from '@daybook/metadata';
+import { decodeMessage, MessageEncoder, managedLedgerName, type OutgoingMessage, type Position, type TopicName } from '@daybook/proto';
 import { ByteBudget, silentLogger, type Timer } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import { brokerConfigSchema } from '../../config.js';
@@ -11,6 +11,7 @@ import type {
   ConsumerSession,
   Delivery,
   EndReason,
+  MessageFacts,
   ProducerSession,
   SubscribeOptions,
   TopicConsumer,
@@ -147,8 +148,9 @@ export class TestProducer implements ProducerSession {
   ended_: EndReason | undefined;
   producer!: TopicProducer;
 
-  publish(entry: string | Buffer): void {
-    this.producer.publish(Buffer.from(entry), { producerName: this.producer.producerName, sequenceId: 0n, publishTimeMs: 0 });
+  publish(entry: string | Buffer, facts?: MessageFacts): void {
+    const { producerName } = this.producer;
+    this.producer.publish(Buffer.from(entry), facts ?? { producerName, sequenceId: 0n, publishTimeMs: 0 });
   }
 
   published(first: Position, count: number): void {
@@ -205,6 +207,8 @@ export class TopicWorld {
   /** Reads fail with it. */
   readError: Error | undefined;
   lost: Error | undefined;
+  /** The cluster has a member of 6913115. */
+  isMixed = false;
   readonly #tree = new MemoryTree();
   #logs: ManagedLedgers;
   #policies: Policies = {};
@@ -240,7 +244,8 @@ export class TopicWorld {
     const settings = { appendBytesMax, appendWaitMaxMs: 5_000 };
     const store = this.#tree.openSession({ clock });
     const random = this.queue.random.fork('logs');
-    return createManagedLedgers({ clock, random, store, registry, ledgers: this.bookies.connect().client, logger: silentLogger, settings });
+    const features = { supports: (feature: Feature): boolean => !this.isMixed || featureLevels[feature] <= 3 };
+    return createManagedLedgers({ clock, random, store, registry, ledgers: this.bookies.connect().client, logger: silentLogger, settings, features });
   }
 
   /** Opens the topic (again). */
@@ -358,9 +363,14 @@ export class TopicWorld {
     );
   }
 
+  /** The same for encoded messages. */
+  publishEntries(...entries: Buffer[]): Promise<Position[]> {
+    return this.#publish(entries);
+  }
+
   async #publish(entries: readonly (string | Buffer)[]): Promise<Position[]> {
     const session = await this.producer();
-    for (const entry of entries) session.publish(entry);
+    for (const entry of entries) session.publish(entry, typeof entry === 'string' ? undefined : decodeMessage(entry).metadata);
     await this.queue.run({ until: () => session.positions.length + session.failedCount === entries.length });
     session.producer.close();
     await this.settle();

@@ -1,9 +1,9 @@
 import { entryId, type Position } from '@daybook/proto';
-import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import type { ManagedLedger } from '../managed-ledger-api.js';
 
 /** Finds the log's current entries by their numbers, counted from 1. Number 0 is the position before the first. */
 export function positionFinder(log: ManagedLedger): (number: number) => Position {
-  const { ledgers } = log.internalStats();
+  const ledgers = log.ledgers();
   return (number) => {
     let rest = number;
     for (const { ledgerId, entries } of rest > 0 ? ledgers : []) {

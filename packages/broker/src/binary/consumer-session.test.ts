@@ -1,0 +1,99 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { encodeMessage, joinBatch } from '@daybook/proto';
+import t from 'tap';
+import { frontEndUnderTest, rest, TestClient } from '../front-end/testing/front-end-under-test.js';
+import { RawClient } from './testing/raw-client.js';
+
+const path = '/admin/v2/persistent/public/default/t';
+const consumer = { topic: 't', subscription: 's', subType: 'Shared', consumerId: 1n, requestId: 1n, initialPosition: 'Earliest' } as const;
+const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [] };
+const batchOf = (size) =>
+  encodeMessage({
+    metadata: { ...metadata, messagesInBatch: size },
+    payload: joinBatch(Array.from({ length: size }, () => ({ metadata: { properties: [] }, payload: Buffer.of(1) }))),
+  });
+
+/** As clients write it: a bit for each unacknowledged message, without trailing words that are 0. */
+function ackSetOf(size, isLeft) {
+  const words = new BigInt64Array(Math.ceil(size / 64));
+  for (let index = 0; index < size; index++) if (isLeft(index)) words[index >> 6] |= 1n << BigInt(index % 64);
+  return [...words].slice(0, words.findLastIndex((word) => word !== 0n) + 1);
+}
+
+async function started(t, ...entries) {
+  const under = await frontEndUnderTest(t, { binary: { port: 0 } });
+  const open = async () => {
+    const client = new RawClient(under.frontEnd.binary.urls.brokerServiceUrl);
+    t.teardown(() => client.socket.destroy());
+    await client.connect();
+    return client;
+  };
+  const sender = await open();
+  await sender.ask('PRODUCER', { topic: 't', producerId: 1n, requestId: 1n });
+  await rest(under.base, 'PUT', `${path}/subscription/s`);
+  const ids = [];
+  for (const entry of entries) ids.push((await sender.ask('SEND', { producerId: 1n, sequenceId: 0n }, entry)).command.messageId);
+  const subscribe = async (more = {}) => {
+    const client = await open();
+    t.equal((await client.ask('SUBSCRIBE', { ...consumer, ...more })).type, 'SUCCESS');
+    return client;
+  };
+  const get = async (suffix) => (await rest(under.base, 'GET', path + suffix)).json;
+  return { ...under, ids, subscribe, get };
+}
+const flow = (client) => client.ask('FLOW', { consumerId: 1n, messagePermits: 1000 });
+const ack = (client, id, more = {}) => client.ask('ACK', { consumerId: 1n, ackType: 'Individual', messageId: [id], requestId: 2n, ...more });
+
+t.test('an ack set without its trailing words or a batch size → acknowledges the rest of the batch, delivered or not', async (t) => {
+  for (const isDelivered of [true, false]) {
+    const { ids, subscribe, get } = await started(t, batchOf(200), batchOf(200));
+    const first = await subscribe({ subType: 'Exclusive' });
+    if (isDelivered) await flow(first).then(() => first.next());
+    await ack(first, { ...ids[0], ackSet: ackSetOf(200, (index) => index >= 190) }, { ackType: 'Cumulative' });
+    await ack(first, { ...ids[1], ackSet: ackSetOf(200, (index) => index !== 100) });
+    await ack(first, { ...ids[1], ackSet: ackSetOf(200, (index) => index === 3 || index === 100) });
+    t.match((await get('/stats')).subscriptions.s, { msgBacklog: 2, backlogMessages: 11 });
+    await first.ask('CLOSE_CONSUMER', { consumerId: 1n, requestId: 3n });
+    const second = await subscribe();
+    t.same([(await flow(second)).command.ackSet, (await second.next()).command.ackSet], [ackSetOf(200, (index) => index >= 190), [8n, 0n, 0n, 0n]]);
+  }
+});
+
+t.test('a receipt for an acknowledgement → comes only once the cursor is stored', async (t) => {
+  const { ids, subscribe, cluster } = await started(t, batchOf(1));
+  const client = await subscribe();
+  cluster.stall();
+  const receipt = ack(client, ids[0]);
+  t.equal(await Promise.race([receipt, sleep(200, 'none')]), 'none');
+  cluster.resume();
+  t.same((await receipt).command.error, undefined);
+  t.equal((await ack(client, ids[0], { ackType: 'Cumulative' })).command.error, 'NotAllowedError', 'none for one without effect');
+});
+
+t.test('a seek on a non-durable subscription → moves all of its consumers', async (t) => {
+  const { ids, subscribe } = await started(t, batchOf(1));
+  const transient = { subscription: 'live', durable: false, initialPosition: 'Latest' };
+  const [seeker, other] = [await subscribe(transient), await subscribe(transient)];
+  t.equal((await seeker.ask('SEEK', { consumerId: 1n, requestId: 2n, messageId: { ledgerId: -1, entryId: -1 } })).type, 'CLOSE_CONSUMER');
+  t.equal((await other.next()).type, 'CLOSE_CONSUMER');
+  await other.ask('SUBSCRIBE', { ...consumer, ...transient });
+  t.equal((await flow(other)).command.messageId.entryId, ids[0].entryId);
+});
+
+t.test('a message that cannot be delivered or read → is in explain and the metrics, and holds up no other', async (t) => {
+  const corrupt = encodeMessage({ metadata: { ...metadata, compression: 'ZLIB', uncompressedBytes: 9 }, payload: Buffer.of(1) });
+  const lastChunk = encodeMessage({ metadata: { ...metadata, uuid: 'u', chunkId: 1, chunksCount: 2 }, payload: Buffer.of(1) });
+  const { ids, base, broker, subscribe, get } = await started(t, corrupt, lastChunk, batchOf(1));
+  const socket = await TestClient.open(base, 'consumer/persistent/public/default/t/s?subscriptionType=Shared&receiverQueueSize=1');
+  t.equal((await socket.take(1))[0].payload, 'AQ==');
+  const position = `${ids[0].ledgerId}:0`;
+  t.match((await get('/subscription/s/explain')).reasons.at(-1), { code: 'undeliverable', count: 2, position, wayOut: /skip/ });
+  const client = await subscribe({ replicateSubscriptionState: true });
+  await ack(client, ids[0], { validationError: 'DecompressionError' });
+  t.match((await get('/subscription/s/explain')).reasons.slice(-2), [
+    { code: 'undeliverable', count: 1, detail: /chunks/ },
+    { code: 'skipped-messages', position, detail: /DecompressionError/ },
+  ]);
+  t.equal(broker.topics.loaded()[0].subscriptions.get('s').undeliverableCount, 3, 'the value of the metric');
+  t.equal((await get('/stats')).subscriptions.s.replicated, true);
+});

@@ -1,0 +1,89 @@
+import { ledgerErrors } from '@daybook/ledger';
+import type { Position } from '@daybook/proto';
+import { forEachOf, silentLogger } from '@daybook/runtime';
+import { type ChainLedger, LedgerChain } from '../chain/ledger-chain.js';
+import { chainLedger, LedgerList } from '../chain/ledger-list.js';
+import { newestReadable, noPassword, stampAt } from '../chain/next-ledger.js';
+import { unstamped } from '../entry-stamp.js';
+import { type CursorBacklog, isBrokersCursor, type StoredEntry } from '../managed-ledger-api.js';
+import { MessageCounts } from '../read/message-counts.js';
+import type { LogContext } from '../settings.js';
+import { CursorRecord, cursorsOf } from './cursor-record.js';
+import { recoverCursor } from './cursor-recovery.js';
+
+/* The backlogs of a log that is not open here, from the metadata and the bookies. Nothing is changed, and no writer is fenced. */
+
+const cursorsAtOnceMax = 4;
+
+/** The unacknowledged entries of all cursors together. Without a cursor it takes two reads. */
+export async function backlogOf(context: LogContext, name: string): Promise<number> {
+  return (await backlogsOf(context, name)).reduce((sum, { backlog }) => sum + backlog, 0);
+}
+
+export async function backlogsOf(context: LogContext, name: string): Promise<CursorBacklog[]> {
+  const list = await LedgerList.read(context, name);
+  const cursors = list.exists ? await cursorsOf(context, name) : [];
+  if (cursors.length === 0) return [];
+  const chain = await chainOf(context, list);
+  const counts = new MessageCounts(chain, (position) => peekEntry(context, position));
+  const backlogs: CursorBacklog[] = [];
+  await forEachOf(cursors, cursorsAtOnceMax, async (cursor) => {
+    if (isBrokersCursor(cursor.name)) return;
+    const record = await CursorRecord.read(context, list, cursor.path);
+    if (record === undefined) return;
+    const { acks } = await recoverCursor(
+      { ledgers: context.ledgers, logger: silentLogger },
+      { log: name, name: cursor.name, info: record.info, chain, list, isPeek: true },
+    );
+    const backlog = acks.backlog(chain.lastConfirmed, chain.first.ledgerId);
+    backlogs.push({
+      name: cursor.name,
+      backlog,
+      async countMessages() {
+        // An offloaded ledger cannot be read here, so its part stays an estimate.
+        await counts.load(acks).catch(() => undefined);
+        return counts.backlog(acks);
+      },
+      readOldest: async () => (backlog === 0 ? undefined : peekEntry(context, chain.next(acks.mark))),
+    });
+  });
+  return backlogs;
+}
+
+/** True if the log has entries, and no cursor needs any of them. */
+export async function isConsumed(context: LogContext, name: string): Promise<boolean> {
+  const list = await LedgerList.read(context, name);
+  return list.exists && (await chainOf(context, list)).entriesCount > 0 && (await backlogOf(context, name)) === 0;
+}
+
+async function peekEntry({ ledgers }: LogContext, position: Position): Promise<StoredEntry | undefined> {
+  const reader = await ledgers.openWithoutRecovery(position.ledgerId, { password: noPassword });
+  try {
+    const [found] = await reader.readUnconfirmed(position.entryId, position.entryId, 1);
+    return found && unstamped({ position, payload: found.payload });
+  } finally {
+    await reader.close();
+  }
+}
+
+async function chainOf(context: LogContext, list: LedgerList): Promise<LedgerChain> {
+  const ledgers = (await list.ledgers()).map(chainLedger);
+  const last = ledgers.pop() as ChainLedger;
+  return new LedgerChain([...ledgers, await withCurrentEnd(context, last)]);
+}
+
+/** The list has the end of closed ledgers only. */
+async function withCurrentEnd({ ledgers }: LogContext, last: ChainLedger): Promise<ChainLedger> {
+  try {
+    const reader = await ledgers.openWithoutRecovery(last.ledgerId, { password: noPassword });
+    try {
+      const lastEntryId = await newestReadable(reader);
+      return { ...last, entries: lastEntryId + 1, lastStamp: await stampAt(reader, lastEntryId) };
+    } finally {
+      await reader.close();
+    }
+  } catch (error) {
+    if (!ledgerErrors.NOT_FOUND.is(error)) throw error;
+    return { ...last, entries: 0 };
+  }
+}

@@ -1,0 +1,88 @@
+import type { LedgerInfo, Position } from '@daybook/proto';
+
+/**
+ * What the broker records with an entry of a topic: when it stored the entry, and totals over its ledger up to and including it.
+ * No value decreases within a ledger, so each can be found by binary search.
+ */
+export type EntryStamp = NonNullable<LedgerInfo['lastStamp']>;
+
+/** What an entry adds to the stamps of its ledger. */
+export interface EntryFacts {
+  /** 0 for a chunk that does not complete its message. */
+  readonly messagesCount: number;
+  readonly publishTimeMs: number;
+}
+
+/*
+ * A stamp precedes the message as Pulsar's BrokerEntryMetadata. Its varints are padded, so that it can be filled in after the
+ * entry has been queued, when its ledger is known. Persisted.
+ *
+ * | offset | size  | field |
+ * | 0      | 2 + 4 | 0x0e02, size of the fields |
+ * | 6      | 1 + 7 | 1, Pulsar's broker_timestamp: storedAtMs |
+ * | 14     | 1 + 5 | 13: messagesCount |
+ * | 20     | 1 + 7 | 14: publishTimeMaxMs |
+ * | 28     | 1 + 1 | 15: hasChunks |
+ */
+export const blankStamp: Uint8Array = Buffer.from('0e0200000018_0880808080808000_688080808000_7080808080808000_7800'.replaceAll('_', ''), 'hex');
+const fixedOffsets = [0, 1, 2, 3, 4, 5, 6, 14, 20, 28];
+const timeMaxMs = 2 ** 49 - 1;
+
+function isStamped(bytes: Uint8Array): boolean {
+  if (bytes.length < blankStamp.length) return false;
+  for (const offset of fixedOffsets) if (bytes[offset] !== blankStamp[offset]) return false;
+  return true;
+}
+
+/** The running stamp of the ledger that is being written. */
+export class LedgerStamp implements EntryStamp {
+  storedAtMs = 0;
+  messagesCount = 0;
+  publishTimeMaxMs = 0;
+  hasChunks = false;
+
+  /** Counts the ledger's next entry, and fills in its stamp if it has room for one. */
+  add(entry: Uint8Array, messagesCount: number, publishTimeMs: number, nowMs: number): void {
+    this.storedAtMs = Math.max(this.storedAtMs, Math.ceil(nowMs));
+    this.messagesCount += messagesCount;
+    this.publishTimeMaxMs = Math.max(this.publishTimeMaxMs, Math.min(Math.ceil(publishTimeMs), timeMaxMs));
+    this.hasChunks ||= messagesCount === 0;
+    if (!isStamped(entry)) return;
+    writePadded(entry, 7, 7, this.storedAtMs);
+    writePadded(entry, 15, 5, this.messagesCount);
+    writePadded(entry, 21, 7, this.publishTimeMaxMs);
+    entry[29] = Number(this.hasChunks);
+  }
+}
+
+/** Separates the stamp of an entry from its payload. An entry without one is returned as it is. */
+export function unstamped(entry: { readonly position: Position; readonly payload: Buffer }): typeof entry & { readonly stamp?: EntryStamp } {
+  const { position, payload } = entry;
+  const stamp = stampIn(payload);
+  return stamp === undefined ? entry : { position, payload: payload.subarray(blankStamp.length), stamp };
+}
+
+export function stampIn(bytes: Uint8Array): EntryStamp | undefined {
+  if (!isStamped(bytes)) return undefined;
+  return {
+    storedAtMs: readPadded(bytes, 7, 7),
+    messagesCount: readPadded(bytes, 15, 5),
+    publishTimeMaxMs: readPadded(bytes, 21, 7),
+    hasChunks: bytes[29] === 1,
+  };
+}
+
+function writePadded(bytes: Uint8Array, offset: number, size: number, value: number): void {
+  let rest = value;
+  for (let index = 0; index < size; index++) {
+    const higher = Math.floor(rest / 128);
+    bytes[offset + index] = (rest - higher * 128) | (index < size - 1 ? 0x80 : 0);
+    rest = higher;
+  }
+}
+
+function readPadded(bytes: Uint8Array, offset: number, size: number): number {
+  let value = 0;
+  for (let index = size - 1; index >= 0; index--) value = value * 128 + ((bytes[offset + index] as number) & 0x7f);
+  return value;
+}

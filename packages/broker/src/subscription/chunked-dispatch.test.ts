@@ -1,0 +1,60 @@
+import { encodeMessage } from '@daybook/proto';
+import t from 'tap';
+import { ChunkJoiner } from '../payloads/chunks.js';
+import { names, TopicWorld } from './testing/topic-world.js';
+
+const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [], partitionKey: 'k' };
+const chunks = (uuid, texts, chunksCount = texts.length) =>
+  texts.map((text, chunkId) => encodeMessage({ metadata: { ...metadata, uuid, chunkId, chunksCount }, payload: Buffer.from(text) }));
+const keyShared = { type: 'Key_Shared', flow: { kind: 'credit' } } as const;
+
+t.test('Key_Shared: a key moves in the middle of a chunked message → its consumer gets the rest first', async (t) => {
+  const world = await TopicWorld.open();
+  await world.publishEntries(...chunks('one', ['a0', 'a1', 'a2']), ...chunks('two', ['b0', 'b1']));
+  const first = await world.consumer({ ...keyShared, consumerName: 'first' });
+  first.consumer.permit(1);
+  await world.settle();
+  const others = [];
+  for (const consumerName of names('c', 20)) others.push(await world.consumer({ ...keyShared, consumerName }));
+  for (const { consumer } of [first, ...others]) consumer.permit(10);
+  await world.settle();
+  t.same([first.texts, others.flatMap(({ texts }) => texts)], [['a0', 'a1', 'a2'], []]);
+  first.ack('a0', 'a1', 'a2');
+  await world.settle();
+  t.same(
+    others.flatMap(({ texts }) => texts),
+    ['b0', 'b1'],
+  );
+});
+
+t.test('Key_Shared with out-of-order delivery → a new consumer does not wait, and all must agree on it', async (t) => {
+  const world = await TopicWorld.open();
+  const options = { type: 'Key_Shared', allowsOutOfOrder: true } as const;
+  const publish = () => world.publishMessages(...names('k', 20).map((key) => ({ key, text: key })));
+  const first = await world.consumer(options);
+  await publish();
+  const second = await world.consumer(options);
+  await publish();
+  t.ok(second.texts.length > 0);
+  t.equal(first.texts.length + second.texts.length, 40);
+  await t.rejects(world.consumer({ type: 'Key_Shared' }), { code: 'TOPIC_CONSUMER_BUSY', message: /out-of-order/ });
+});
+
+t.test('a message with more chunks than a consumer may hold unacknowledged → arrives whole', async (t) => {
+  const world = await TopicWorld.open({ unackedPerConsumerMax: 2 });
+  await world.publishEntries(...chunks('one', names('a', 5)));
+  const session = await world.consumer({ flow: { kind: 'credit' } });
+  session.consumer.permit(5);
+  await world.settle();
+  t.same(session.texts, names('a', 5));
+});
+
+t.test('reassembly: a restarted producer reuses a uuid → its message is whole, and acknowledges the abandoned chunks', async (t) => {
+  for (const abandoned of [chunks('u', ['x', 'x', 'x', 'x'], 9), chunks('u', ['x', 'x'], 3)]) {
+    const world = await TopicWorld.open();
+    const positions = await world.publishEntries(...abandoned, ...chunks('u', ['a', 'b', 'c']));
+    const joiner = new ChunkJoiner(() => t.fail('nothing is lost'));
+    const whole = joiner.join((await world.consumer({ joinsChunks: true })).deliveries);
+    t.same([whole.map(({ message }) => String(message.payload)), joiner.withChunks([positions.at(-1)])], [['abc'], positions]);
+  }
+});
