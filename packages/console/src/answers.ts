@@ -53,6 +53,8 @@ export interface ConsumerStats {
 export interface SubscriptionStats {
   type: string;
   msgBacklog: number;
+  /** Absent if a broker of an older release owns the topic. */
+  backlogMessages?: number;
   backlogSize: number;
   unackedMessages: number;
   msgDelayed: number;

@@ -314,15 +314,20 @@ interface TopicStats {
   readonly offloadedStorageSize: number;
   readonly publishers: readonly { readonly producerName: string; readonly address: string; readonly msgRateIn: number }[];
   readonly subscriptions: Readonly<
-    Record<string, { type: string; msgBacklog: number; unackedMessages: number; consumers: readonly unknown[]; reason?: string }>
+    Record<
+      string,
+      { type: string; msgBacklog: number; backlogMessages?: number; unackedMessages: number; consumers: readonly unknown[]; reason?: string }
+    >
   >;
 }
 
 function subscriptionsText({ subscriptions }: TopicStats): string {
-  const rows = Object.entries(subscriptions).map(([subscription, { type, msgBacklog, unackedMessages, consumers, reason }]) => ({
-    ...{ subscription, type, backlog: msgBacklog, unacknowledged: unackedMessages, consumers: consumers.length },
-    'waits for': reason,
-  }));
+  const rows = Object.entries(subscriptions).map(
+    ([subscription, { type, msgBacklog, backlogMessages = msgBacklog, unackedMessages, consumers, reason }]) => ({
+      ...{ subscription, type, backlog: backlogMessages, unacknowledged: unackedMessages, consumers: consumers.length },
+      'waits for': reason,
+    }),
+  );
   return tableText(rows, 'no subscriptions');
 }
 

@@ -29,7 +29,8 @@ const columns: readonly Column<Partition>[] = [
   {
     name: 'Backlog',
     isNumber: true,
-    cell: ({ subscriptions }) => count(Object.values(subscriptions).reduce((sum, { msgBacklog }) => sum + msgBacklog, 0)),
+    cell: ({ subscriptions }) =>
+      count(Object.values(subscriptions).reduce((sum, { msgBacklog, backlogMessages = msgBacklog }) => sum + backlogMessages, 0)),
   },
   { name: 'Stored', isNumber: true, cell: ({ storageSize }) => bytes(storageSize) },
 ];

@@ -40,7 +40,17 @@ interface SubscriptionProps {
 }
 
 function Subscription({ topic, name, subscription, internal, reasons, isOpen }: SubscriptionProps) {
-  const { type, msgBacklog, unackedMessages, msgDelayed, msgRateOut, consumers, keySharedMode, isDurable } = subscription;
+  const {
+    type,
+    msgBacklog,
+    backlogMessages = msgBacklog,
+    unackedMessages,
+    msgDelayed,
+    msgRateOut,
+    consumers,
+    keySharedMode,
+    isDurable,
+  } = subscription;
   const cursor = internal?.cursors[name];
   const needsHelp = msgBacklog > 0 && reasons.some(({ wayOut }) => wayOut !== undefined);
   return (
@@ -51,14 +61,14 @@ function Subscription({ topic, name, subscription, internal, reasons, isOpen }: 
           <Badge>{type === 'None' ? 'no consumer' : type}</Badge> {keySharedMode === 'STICKY' && <Badge>sticky key ranges</Badge>}{' '}
           {!isDurable && <Badge>non-durable</Badge>}
         </span>
-        <Figure value={count(msgBacklog)} label="backlog" isRaised={needsHelp} />
+        <Figure value={count(backlogMessages)} label="backlog" isRaised={needsHelp} />
         <Figure value={count(unackedMessages)} label="unacknowledged" />
         <Figure value={count(msgDelayed)} label="delayed" />
         <Figure value={`${rate(msgRateOut)} /s`} label="out" />
       </summary>
       <div className="explained">
         <Reasons reasons={reasons} />
-        <SubscriptionActs topic={topic} name={name} backlog={msgBacklog} />
+        <SubscriptionActs topic={topic} name={name} backlog={backlogMessages} />
       </div>
       {internal !== undefined && cursor !== undefined && <Holes internal={internal} cursor={cursor} />}
       {consumers.length > 0 && (
@@ -142,11 +152,7 @@ function SubscriptionActs({ topic, name, backlog }: { topic: string; name: strin
         opener="Skip all"
         title={`Skip the backlog of ${name}?`}
         description={
-          <p>
-            {sentence(
-              `${plural(backlog, 'message or batch', 'messages or batches')} will be marked as acknowledged. Replay can redeliver those that are still stored`,
-            )}
-          </p>
+          <p>{sentence(`${plural(backlog, 'message')} will be marked as acknowledged. Replay can redeliver those that are still stored`)}</p>
         }
         submit="Skip backlog"
         isDangerous

@@ -81,7 +81,7 @@ export function TopicPage({ topic, tab }: { topic: string; tab: string }) {
 }
 
 function TopicNumbers({ topic, stats }: { topic: string; stats: TopicStats }) {
-  const backlog = Object.values(stats.subscriptions).reduce((sum, { msgBacklog }) => sum + msgBacklog, 0);
+  const backlog = Object.values(stats.subscriptions).reduce((sum, { msgBacklog, backlogMessages = msgBacklog }) => sum + backlogMessages, 0);
   const { oldestBacklogMessageAgeSeconds: ageS } = stats;
   const atMs = useTopicStats(topic).dataUpdatedAt;
   const data = useHistory(topic, atMs, [stats.msgRateIn, stats.msgRateOut]);
@@ -94,7 +94,7 @@ function TopicNumbers({ topic, stats }: { topic: string; stats: TopicStats }) {
       <dl className="stats">
         <Stat label="Messages in" value={rate(stats.msgRateIn)} unit="/s" />
         <Stat label="Messages out" value={rate(stats.msgRateOut)} unit="/s" />
-        <Stat label="Backlog" value={count(backlog)} unit="entries" />
+        <Stat label="Backlog" value={count(backlog)} unit="messages" />
         <Stat label="Backlog age" value={ageS < 0 ? 'none' : duration(ageS * 1000)} />
         <Stat label="Stored" value={bytes(stats.storageSize)} />
         <Stat label="Producers" value={count(stats.publishers.length)} />
