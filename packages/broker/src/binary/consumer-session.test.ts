@@ -70,6 +70,16 @@ t.test('a receipt for an acknowledgement → comes only once the cursor is store
   t.equal((await ack(client, ids[0], { ackType: 'Cumulative' })).command.error, 'NotAllowedError', 'none for one without effect');
 });
 
+t.test('a seek whose cursor is slow to store → closes the consumer only together with its response', async (t) => {
+  const { subscribe, cluster } = await started(t, batchOf(1));
+  const client = await subscribe();
+  cluster.stall();
+  const first = client.ask('SEEK', { consumerId: 1n, requestId: 2n, messageId: { ledgerId: -1, entryId: -1 } });
+  t.equal(await Promise.race([first, sleep(200, 'none')]), 'none');
+  cluster.resume();
+  t.same([(await first).type, (await client.next()).type], ['CLOSE_CONSUMER', 'SUCCESS']);
+});
+
 t.test('a seek on a non-durable subscription → moves all of its consumers', async (t) => {
   const { ids, subscribe } = await started(t, batchOf(1));
   const transient = { subscription: 'live', durable: false, initialPosition: 'Latest' };

@@ -40,6 +40,9 @@ export class BinaryConsumer implements ConsumerSession {
   #epoch: bigint | undefined;
   #accumulated: AccumulatedAcks | undefined;
   #isEndTold = false;
+  /** Seeks in progress. A client that reconnects before their response drops what it has received by then. */
+  #seeksCount = 0;
+  #owesClose = false;
   #isClosed = false;
 
   /** `removed` gets a reader's seek position, where the reader starts when its client resubscribes. */
@@ -187,7 +190,13 @@ export class BinaryConsumer implements ConsumerSession {
     const { topic } = this.#ready();
     const to = messageId === undefined ? (publishTimeMs === undefined ? undefined : { publishTimeMs }) : startAt(messageId);
     if (to === undefined) throw new Rejection('MetadataError', 'A seek needs a message id or a publish time');
-    await topic.seek(this.#command.subscription, to, this.#peer.caller);
+    this.#seeksCount++;
+    try {
+      await topic.seek(this.#command.subscription, to, this.#peer.caller);
+    } finally {
+      this.#seeksCount--;
+      this.#sendClose();
+    }
     this.#peer.send('SUCCESS', { requestId });
   }
 
@@ -248,9 +257,15 @@ export class BinaryConsumer implements ConsumerSession {
   }
 
   #dismiss(nextStart: InitialPosition | undefined): void {
-    if (!this.#isClosed && this.#attached !== undefined)
-      this.#peer.send('CLOSE_CONSUMER', { consumerId: this.#command.consumerId, requestId: noRequest });
+    this.#owesClose ||= !this.#isClosed && this.#attached !== undefined;
+    this.#sendClose();
     this.close(nextStart);
+  }
+
+  #sendClose(): void {
+    if (!this.#owesClose || this.#seeksCount > 0) return;
+    this.#owesClose = false;
+    this.#peer.send('CLOSE_CONSUMER', { consumerId: this.#command.consumerId, requestId: noRequest });
   }
 
   #ready(): Attached {
