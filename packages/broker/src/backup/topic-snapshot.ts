@@ -1,7 +1,7 @@
-import { type BatchDeletion, comparePositions, parseTopicName } from '@daybook/proto';
+import { type BatchDeletion, parseTopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { compactionWantedKey } from '../compaction/compaction.js';
-import { type CursorState, origin, type TextPairs, type TopicEnd, type TopicStart } from '../contract/backups.js';
+import { type CursorState, type TextPairs, type TopicEnd, type TopicStart } from '../contract/backups.js';
 import { topicErrors } from '../contract/errors.js';
 import { coordinatorOf, type Transactions } from '../contract/transactions.js';
 import type { LogCursor } from '../managed-ledger/cursors/cursors.js';
@@ -10,7 +10,6 @@ import { lastStable } from '../managed-ledger/visibility.js';
 import { replicatedMark } from '../subscription/subscription-stats.js';
 import { createdKey, epochKey, policiesKey } from '../topic/log-properties.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
-import { owesViewKey } from '../topic/subscribe-compacted.js';
 import { portablePolicies } from './portable-policies.js';
 
 const commitWaitMaxMs = 5000;
@@ -26,21 +25,20 @@ export function startOfTopic({ log, compaction, isLoading }: PersistentTopic): T
     start: log.beforeFirst,
     isCompacted: compaction.last !== undefined,
     ...(isLoading && { isLoading }),
-    cursors: cursors.map((cursor) => stateOf(log, cursor as LogCursor)),
+    cursors: cursors.map((cursor) => stateOf(cursor as LogCursor)),
   };
 }
 
 /** Leaves out dead-letter moves and redrives in progress, which name positions. Their messages stay unacknowledged. */
-function stateOf(log: ManagedLedger, cursor: LogCursor): CursorState {
+function stateOf(cursor: LogCursor): CursorState {
   const { name, markDelete, properties, notes } = cursor;
   const { ranges, batches } = cursor.acknowledgements();
-  const owesView = properties.get(owesViewKey) === 1n && comparePositions(markDelete, log.beforeFirst) <= 0;
   return {
     name,
-    markDelete: owesView ? origin : markDelete,
+    markDelete,
     acknowledged: ranges.map(({ lower, upper }) => [lower, upper]),
     batches: batches.map((batch) => [batch.position, pendingIndexes(batch)]),
-    properties: asText(properties).filter(([key]) => key === owesViewKey || key === replicatedMark),
+    properties: asText(properties).filter(([key]) => key === replicatedMark),
     notes: name === deadLetterCursor ? [] : [...notes],
   };
 }

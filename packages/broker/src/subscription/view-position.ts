@@ -7,7 +7,7 @@ import { beforeAll, type Cursor, keepsTrimmedKey, type ManagedLedger, precedesTr
 const baselineLedgerKey = 'daybook.baselineLedger';
 const baselineEntryKey = 'daybook.baselineEntry';
 /** Makes a broker of 6913115 deliver the view again. That release has no positions in trimmed ledgers. */
-export const owesViewKey = 'daybook.readsCompacted';
+const owesViewKey = 'daybook.readsCompacted';
 const viewKeys = [keepsTrimmedKey, owesViewKey, baselineLedgerKey, baselineEntryKey];
 
 type Properties = ReadonlyMap<string, bigint>;

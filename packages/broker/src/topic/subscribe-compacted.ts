@@ -38,5 +38,3 @@ function hasAllAfter({ beforeFirst, lastTrimmed }: ManagedLedger, message: Messa
   const { batchIndexes: [index = -1] = [], batchSize = 0 } = message;
   return lastTrimmed !== undefined && comparePositions(message, lastTrimmed) === 0 && index === batchSize - 1;
 }
-
-export { owesViewKey } from '../subscription/view-position.js';
