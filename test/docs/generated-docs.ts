@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { policyRows } from '@daybook/broker';
-import { areaOf, type DescribedRoute, describedRoutes, ignoredParameters, ignoredPolicies, rules } from '@daybook/broker/testing';
+import { areaOf, type DescribedRoute, describedRoutes, ignoredFields, ignoredParameters, ignoredPolicies, rules } from '@daybook/broker/testing';
 import { configTable, type DefinedErrors, definedErrors } from '@daybook/runtime';
 import protobuf from 'protobufjs';
 import { adminTypes } from './admin-types.js';
@@ -20,6 +20,7 @@ export async function generatedDocs(): Promise<Map<string, string>> {
     ['docs/errors.md', errorsPage(definedErrors())],
     ['docs/configuration.md', configurationPage()],
     ['docs/policies.md', policiesPage()],
+    ['docs/pulsar-clients.md', withIgnoredFields(readFileSync(join(root, 'docs/pulsar-clients.md'), 'utf8'))],
     ['docs/rest-api.md', restPage()],
     ['packages/proto/src/generated/schema.ts', protobufSchema()],
     ['packages/client/src/generated/admin-calls.ts', adminTypes(describedRoutes())],
@@ -58,6 +59,18 @@ function ignoredTables(): string {
   const parameters = ignoredParameters.map(({ names, paths, reason }) => `| ${code(names)} | ${paths ? code(paths) : 'all'} | ${reason} |\n`);
   const policies = ignoredPolicies().map(([name, reason]) => `| ${name} | ${reason} |\n`);
   return `| Query parameter | Routes | Reason |\n|---|---|---|\n${parameters.join('')}\n| Policy | Reason |\n|---|---|\n${policies.join('')}`;
+}
+
+/** Replaces the table that follows the marker. The rest of the page is written by hand. */
+function withIgnoredFields(page: string): string {
+  const rows = ignoredFields.map(({ message, fields, reason }) => {
+    const names = Object.values(fields).map((name) => `\`${name}\``);
+    return `| ${message} | ${names.join(', ')} | ${cell(reason)} |\n`;
+  });
+  return page.replace(
+    /(<!-- made from binary\/ignored-fields.ts by npm run docs -->\n)(\n(\|.*\n)+)?/,
+    (_all, marker: string) => `${marker}\n| Command or message | Fields | Reason |\n|---|---|---|\n${rows.join('')}`,
+  );
 }
 
 const tableStart = '<!-- made from the routes by npm run docs -->';

@@ -219,6 +219,7 @@ class RunningBroker implements Broker {
       producerInactiveMs: limits.producerInactiveMs,
       memory: limits.memory.delivering,
       makeProducerName: producerNames(config.clusterName, random),
+      isAuthorizing: config.authenticationEnabled && config.authorizationEnabled,
       letterboxAt: parts.letterboxAt ?? ((ownerId) => this.#peersFor(ownerId).letterboxAt(ownerId)),
     });
     this.backups = new ClusterBackups({ broker: this, clock, store, ledgers: this.#managedLedgers, ledgerOptions });

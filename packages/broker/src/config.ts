@@ -133,7 +133,9 @@ export const brokerConfigSchema = z.strictObject({
   managedLedgerCacheSizeMB: count(1_000_000).default(64).describe('Size of the cache for recently written entries, shared by all topics.'),
   maxMessageSize: cappedAt(messagePayloadBytesMax, count(64 * 1024 * 1024))
     .default(messagePayloadBytesMax)
-    .describe('Largest payload of a message in bytes; key, properties and the like may add 64 KiB. Values above 5 MiB count as 5 MiB.'),
+    .describe(
+      'Largest payload of a message in bytes; key and properties may add 64 KiB, and larger ones share this limit with the payload. Values above 5 MiB count as 5 MiB.',
+    ),
   inFlightMaxSizeMB: count(1_000_000)
     .default(256)
     .describe(

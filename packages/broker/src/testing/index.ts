@@ -1,3 +1,4 @@
+export { ignoredFields } from '../binary/ignored-fields.js';
 export { rules } from '../contract/gate.js';
 export { areaOf, type DescribedRoute } from '../http/api-document.js';
 export { ignoredParameters } from '../http/ignored-parameters.js';
