@@ -25,6 +25,7 @@ export const featureLevels = {
   // Unreleased.
   brokerEntryMetadata: 4,
   compactedTombstones: 4,
+  exclusiveKeyRanges: 4,
   sharedTopicPolicies: 4,
 } as const;
 

@@ -39,7 +39,7 @@ async function started(t, ...entries) {
     return client;
   };
   const get = async (suffix) => (await rest(under.base, 'GET', path + suffix)).json;
-  return { ...under, ids, subscribe, get };
+  return { ...under, ids, open, subscribe, get };
 }
 const flow = (client) => client.ask('FLOW', { consumerId: 1n, messagePermits: 1000 });
 const ack = (client, id, more = {}) => client.ask('ACK', { consumerId: 1n, ackType: 'Individual', messageId: [id], requestId: 2n, ...more });
@@ -68,6 +68,19 @@ t.test('a receipt for an acknowledgement → comes only once the cursor is store
   cluster.resume();
   t.same((await receipt).command.error, undefined);
   t.equal((await ack(client, ids[0], { ackType: 'Cumulative' })).command.error, 'NotAllowedError', 'none for one without effect');
+});
+
+t.test('hash ranges → act on readers and Exclusive consumers of both protocols, and are refused on Failover', async (t) => {
+  const keyed = (partitionKey) => encodeMessage({ metadata: { ...metadata, partitionKey }, payload: Buffer.of(1) });
+  const { ids, base, subscribe, open } = await started(t, keyed('a'), keyed('b'), keyed('c'));
+  const keySharedMeta = { keySharedMode: 'STICKY', hashRanges: [{ start: 32_768, end: 65_535 }] };
+  for (const durable of [true, false]) {
+    const client = await subscribe({ subscription: `durable-${durable}`, subType: 'Exclusive', durable, keySharedMeta });
+    t.equal((await flow(client)).command.messageId.entryId, ids[2].entryId);
+  }
+  for (const target of ['reader/persistent/public/default/t?messageId=earliest&', 'consumer/persistent/public/default/t/s?'])
+    t.equal((await (await TestClient.open(base, `${target}keyRanges=32768-65535`)).take(1))[0].key, 'c');
+  t.equal((await (await open()).ask('SUBSCRIBE', { ...consumer, subType: 'Failover', keySharedMeta })).command.error, 'NotAllowedError');
 });
 
 t.test('a seek whose cursor is slow to store → closes the consumer only together with its response', async (t) => {

@@ -66,7 +66,7 @@ export class BinaryConsumer implements ConsumerSession {
     const place = JSON.stringify(['subscription', topic.name.full, subscription]);
     await evictDeadHolders(peer, [place]);
     const consumer = await topic
-      .subscribe(start === undefined ? options : { ...options, initial: start, isResuming: false }, this)
+      .subscribe(start === undefined ? options : { ...options, initial: start, hasSought: true }, this)
       .catch((error: Error) => {
         throw topicErrors.CONSUMER_BUSY.is(error) && error.cause === keyRangesConflict ? new Rejection('ConsumerAssignError', error.message) : error;
       });
@@ -310,8 +310,7 @@ async function subscribeOptions(peer: Peer, topic: Topic, command: Command<'SUBS
     ackTimeoutMs: 0,
     flow: { kind: 'credit' },
     isCompacted: command.readCompacted,
-    // A reconnecting reader names the last message that it has read.
-    isResuming: rollbackS === 0 && typeof initial === 'object',
+    hasSought: rollbackS > 0,
     allowsOutOfOrder: type === 'Key_Shared' && keySharedMeta?.allowOutOfOrderDelivery,
     caller: callerWith(peer, command.metadata),
   };

@@ -130,7 +130,7 @@ t.test('a compaction during a read → ends nobody, and tombstones reach those w
   const rest = ['b=1', 'c=1', 'e=1', 'f=1', 'a=', 'd=2'];
   t.same([await texts(world, connected), connected.ended_], [rest, undefined]);
   t.same(await texts(world, await reader(world)), ['b=1', 'c=1', 'e=1', 'f=1', 'd=2'], 'a new reader gets none');
-  const resumed = await reader(world, { initial: { position: seen.id, isInclusive: false }, isResuming: true });
+  const resumed = await reader(world, { initial: { position: seen.id, isInclusive: false } });
   t.same((await texts(world, resumed)).slice(-2), ['a=', 'd=2']);
   const tombstonesAfterDays = async () => {
     for (let days = 0; days < 2; days++) await compact(world).then(() => world.advance(day));

@@ -1,4 +1,5 @@
 import { comparePositions, type Position } from '@daybook/proto';
+import { managedLedgerErrors } from '../managed-ledger/errors.js';
 import { type ManagedLedger, positionText, type StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import { positionFinder } from '../managed-ledger/read/entry-numbers.js';
 import { type CompactedEntry, decodeCompactedEntry } from './compacted-entry.js';
@@ -57,7 +58,7 @@ export class CompactedView {
   }
 
   log(): Promise<ManagedLedger> {
-    if (this.#isClosed) return Promise.reject(new Error('the compacted view was closed'));
+    if (this.#isClosed) return Promise.reject(managedLedgerErrors.CLOSED('with the compacted view'));
     this.#log ??= this.#open().catch((error: unknown) => {
       this.#log = undefined;
       throw error;

@@ -33,7 +33,7 @@ t.test('compaction: the last message of each key is left, empty ones delete thei
   t.equal(first.ended_, undefined, 'a compaction disconnects nobody');
   const again = await reader(world, { initial: { position: before[4]!, isInclusive: false } });
   await world.advance(10);
-  t.same(again.texts, ['c2', 'a3']);
+  t.same(again.texts, ['', 'c2', 'a3'], 'it may have seen b');
   t.match(world.topic.stats().compaction, { lastCompactionRemovedEventCount: 2 });
   // As after a restart, with the log itself gone.
   await publish(world, ['d', 'd1']);
@@ -117,7 +117,10 @@ t.test(
     await world.advance(10);
     t.same(
       readers.map(({ texts }) => texts),
-      [['c1'], ['', 'c1']],
+      [
+        ['', 'c1'],
+        ['', 'c1'],
+      ],
     );
     await world.complete(world.log.roll());
     const [newest] = await publish(world, ['d', 'd1']);

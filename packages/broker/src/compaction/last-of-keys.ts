@@ -20,7 +20,7 @@ interface KeyedMessage {
 
 /** What is left of an entry. */
 export interface KeptEntry extends CompactedEntry {
-  /** It has a message for new readers. */
+  /** It completes a message for new readers. */
   readonly isLive: boolean;
   readonly publishTimeMs: number;
 }
@@ -75,7 +75,7 @@ export class LastOfKeys {
         if (isLast && isRecent) tombstoneIndexes.push(one.index);
       }
     }
-    const isLive = kept.size > 0;
+    const isLive = kept.size > 0 && !isLeadingChunk(message.metadata);
     for (const index of tombstoneIndexes) kept.add(index);
     if (kept.size === 0) return undefined;
     const droppedIndexes = [...(batch?.keys() ?? [])].filter((index) => !kept.has(index));

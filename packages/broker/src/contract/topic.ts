@@ -308,8 +308,8 @@ export interface SubscribeOptions extends SessionOrigin {
   isCompacted?: boolean | undefined;
   /** A compacted reader that begins behind a message gets everything since, with what deleted keys, or is `outrun` where some of it is gone, or less is left of all. */
   needsDeletions?: boolean | undefined;
-  /** A compacted reader may have read everything before `initial`, so it gets the tombstones after that. */
-  isResuming?: boolean | undefined;
+  /** A compacted reader that starts at a message may be reconnecting, and gets the tombstones after it, unless it has sought there. */
+  hasSought?: boolean | undefined;
   /** The session reassembles chunked messages, so only the last chunk takes a slot or permit. */
   joinsChunks?: boolean | undefined;
 }

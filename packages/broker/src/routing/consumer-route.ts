@@ -37,7 +37,6 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   #consumerName: string | undefined;
   /** For a non-durable subscription this follows the deliveries, so that it continues there after a move. */
   #initial: InitialPosition;
-  #hasDelivered = false;
 
   constructor(topic: TopicName, initial: InitialPosition, parent: RouteParent) {
     this.topic = topic;
@@ -48,7 +47,6 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
 
   attach(owner: TopicOwner, create: boolean): Promise<void> {
     const options = { ...this.#parent.subscribeOptions, initial: this.#initial, consumerName: this.#consumerName };
-    if (this.#hasDelivered) options.isResuming = true;
     if (options.flow.kind === 'window') {
       this.windowSize ||= options.flow.size;
       options.flow = { kind: 'window', size: this.windowSize };
@@ -79,7 +77,6 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     const deliveries = this.#parent.joinsChunks ? this.#chunks.join(entries) : entries;
     const last = deliveries.at(-1);
     if (last === undefined) return;
-    this.#hasDelivered = true;
     if (!this.#isDurable) this.#initial = { position: last.entry.position, isInclusive: false };
     this.#parent.deliver(this, deliveries);
   }

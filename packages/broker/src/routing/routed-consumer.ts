@@ -78,7 +78,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   /** See {@link Routes.open}. */
   open(how: Opening): Promise<string | undefined> {
-    return this.#routes.open(how).catch((error: unknown) => {
+    const { broker, subscribe } = this.#options;
+    // An owner of an older release would ignore the ranges.
+    const refusal = subscribe.type === 'Exclusive' && subscribe.keyRanges !== undefined ? broker.features.refusal('exclusiveKeyRanges') : undefined;
+    return (refusal === undefined ? this.#routes.open(how) : Promise.reject(refusal)).catch((error: unknown) => {
       this.#shares?.close();
       throw error;
     });

@@ -193,7 +193,7 @@ export class Subscriptions implements SubscriptionHost {
         const { mark, properties } = this.#startOf(initial, readsView(options));
         if (options.isDurable) await this.#whileBusy(name, () => this.#open(name, initial, { mark, properties }));
         else {
-          const own = readsView(options) && options.isResuming ? withBaseline(properties, mark) : properties;
+          const own = readsView(options) && typeof initial === 'object' && !options.hasSought ? withBaseline(properties, mark) : properties;
           this.#add(begun(this.#log.openTransientCursor(name, mark, own), initial), initial);
         }
       }

@@ -233,7 +233,7 @@ function consumerParameters(query: Query, source: Source): ConsumerParameters {
 function keyRanges(query: Query, type: SubscriptionType): KeyRange[] | undefined {
   const text = query.get('keyRanges');
   if (text === undefined) return undefined;
-  if (type !== 'Key_Shared') throw new InvalidParameter('keyRanges requires subscriptionType=Key_Shared');
+  if (type !== 'Key_Shared' && type !== 'Exclusive') throw new InvalidParameter('keyRanges requires subscriptionType=Key_Shared or Exclusive');
   const ranges = text.split(',').map((part) => {
     const [, first, last] = /^(\d{1,5})-(\d{1,5})$/.exec(part) ?? [];
     return { first: Number(first), last: Number(last) };
@@ -281,6 +281,7 @@ function readerParameters(query: Query): ConsumerParameters {
     flow: { kind: 'window', size: queueSize(query) },
     initial: startOf(start),
     partitionStarts: new Map(ofPartitions.map(partitionStart)),
+    keyRanges: keyRanges(query, 'Exclusive'),
     isStartTold: bool(query, 'tellStart'),
     isCompacted: bool(query, 'readCompacted'),
     needsDeletions: bool(query, 'deletions'),

@@ -48,7 +48,7 @@ const refusals: [string, number, RegExp][] = [
   [`${c}?subscriptionType=shared`, 400, /Invalid subscriptionType shared/],
   [`${c}?subscriptionType=Key_Shared&keyRanges=5-4`, 400, /keyRanges must look like/],
   [`${c}?subscriptionType=Key_Shared&keyRanges=0-65536`, 400, /keyRanges must look like/],
-  [`${c}?keyRanges=0-5`, 400, /Key_Shared/],
+  [`${c}?subscriptionType=Shared&keyRanges=0-5`, 400, /Key_Shared/],
   [`${c}?subscriptionMode=x`, 400, /Invalid subscriptionMode x/],
   [`${c}?subscriptionInitialPosition=nonsense`, 400, /Invalid subscriptionInitialPosition nonsense/],
   [`${c}?receiverQueueSize=-5`, 400, /receiverQueueSize needs to be >= 0/],
