@@ -180,6 +180,16 @@ def test_refusals(topic):
     refused(pulsar.ProducerBlockedQuotaExceededException, lambda: client.create_producer(topic))
 
 
+def test_refused_message(topic):
+    consumer = subscribe(topic)
+    producer = client.create_producer(topic)
+    properties = {str(index): "" for index in range(32_769)}
+    for payload in (b"a", b"b"):
+        refused(pulsar.ProducerBlockedQuotaExceededException, lambda: producer.send(b"x", properties=properties))
+        producer.send(payload)
+    same(data(take(consumer, 2)), [b"a", b"b"])
+
+
 def test_non_persistent_and_http_lookup(topic):
     other = pulsar.Client(HTTP, logger=pulsar.ConsoleLogger(pulsar.LoggerLevel.Error))
     consumer = other.subscribe(f"non-persistent://public/default/{topic}", "s")

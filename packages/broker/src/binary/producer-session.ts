@@ -159,12 +159,12 @@ export class BinaryProducer implements ProducerSession {
   }
 
   /**
-   * True if the failure is kept for the client's reconnect.
-   * Go's client forgets a producer for good when a send fails with `NotAllowedError`. So its producer is closed instead, and
-   * the reconnect fails once with the only error on which the client fails its pending messages and tries again.
+   * True if the failure is kept for the client's reconnect. After a send fails with `NotAllowedError`, the Go client forgets
+   * its producer, and the C++ client resends the message without end. So their producer is closed instead, and the reconnect
+   * fails once with the only error on which they fail their pending messages and try again.
    */
   #defers({ error, message }: Failure): boolean {
-    if (error !== 'NotAllowedError' || !/^Pulsar.Go/.test(this.#peer.caller.clientVersion ?? '')) return false;
+    if (error !== 'NotAllowedError' || !/^Pulsar.(Go|CPP)/.test(this.#peer.caller.clientVersion ?? '')) return false;
     this.#unreported = {
       error: 'ProducerBlockedQuotaExceededException',
       message: `A message was refused, so the pending ones were not stored: ${message}`,
