@@ -55,14 +55,12 @@ function wireForm(name: TopicName, schema: Schema): WireSchema {
 export async function registerSchema(broker: BrokerApi, topic: Topic, wire: WireSchema | undefined): Promise<Uint8Array> {
   const schema = storedForm(wire);
   if (schema !== undefined) return register(broker, topic, schema);
-  if (wire === undefined || (wire.type ?? 'NONE') !== 'NONE' || isTyped(await broker.schemas.find(topic.name))) return noVersion;
+  if (wire === undefined || (wire.type ?? 'NONE') !== 'NONE') return noVersion;
+  const latest = await broker.schemas.find(topic.name);
+  if (latest !== undefined) return latest.type === 'NONE' || latest.type === 'BYTES' ? schemaVersionBytes(BigInt(latest.version)) : noVersion;
   return register(broker, topic, plainBytes).catch((error: unknown) =>
     schemaErrors.UPDATES_DISABLED.is(error) || schemaErrors.INCOMPATIBLE.is(error) ? noVersion : Promise.reject(error),
   );
-}
-
-function isTyped(schema: Schema | undefined): boolean {
-  return schema !== undefined && schema.type !== plainBytes.type;
 }
 
 async function register({ schemas, directory }: BrokerApi, { name, policies }: Topic, schema: Schema): Promise<Uint8Array> {
@@ -82,7 +80,7 @@ export async function checkConsumerSchema(broker: BrokerApi, topic: Topic, wire:
   // Before the schemas are read: a typed producer registers its schema before it publishes.
   const isEmpty = topic.bytesFrom('earliest') === 0;
   const versions = await broker.schemas.list(topic.name);
-  if (!isTyped(versions.at(-1))) {
+  if ((versions.at(-1) ?? plainBytes).type === 'NONE') {
     if (isEmpty) await register(broker, topic, schema);
     // Earlier releases stored dead letters without their schema.
     else if (strategy !== 'ALWAYS_COMPATIBLE' && !hasDeadLetterName(topic.name))

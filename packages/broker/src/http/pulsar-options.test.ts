@@ -39,7 +39,7 @@ for (const [kind, path, body] of [
 }
 
 t.test('options that would silently do nothing → refused', async (t) => {
-  const { base } = await frontEndUnderTest(t);
+  const { base } = await frontEndUnderTest(t, { config: { maxMessageSize: 1000 } });
   const noReplication = { reason: /name only this cluster, standalone/ };
   await play(t, base, [
     ['PUT', '/admin/v2/clusters/other', '{}', 200],
@@ -59,8 +59,20 @@ t.test('options that would silently do nothing → refused', async (t) => {
     ['POST', `${ns}/retention`, '{"minutes":60}', 400, { reason: /no field minutes: its fields are retentionTimeInMinutes/ }],
     ['POST', `${topics}/t/delayedDelivery`, '{"enabled":true}', 400],
     ['POST', `${settings}/allowAutoTopicCreation/never`, undefined, 412],
+    ['POST', `${settings}/maxMessageSize/2000`, undefined, 412, { reason: /restart/ }],
+    ['POST', `${topics}/t/maxMessageSize`, '9000000', 412, { reason: /5242880 bytes/ }],
+    ['DELETE', `${topics}/t/policies?isGlobal=true`, undefined, 400],
     ['POST', '/admin/v2/brokers/shutdown', undefined, 405, { reason: /SIGTERM/ }],
     ['GET', '/admin/v2/brokers/health?brokerId=gone:1', undefined, 404],
+  ]);
+});
+
+t.test("a new namespace with rates for several clusters → this cluster's applies", async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  const rates = { other: { publishThrottlingRateInMsg: 1 }, standalone: { publishThrottlingRateInMsg: 2 } };
+  await play(t, base, [
+    ['PUT', '/admin/v2/namespaces/public/n', JSON.stringify({ publishMaxMessageRate: rates }), 204],
+    ['GET', '/admin/v2/namespaces/public/n/publishRate', undefined, 200, rates.standalone],
   ]);
 });
 

@@ -65,7 +65,7 @@ export function newPolicies(asked: Policies, options: NewPoliciesOptions): Polic
     else if (key === 'allowed_clusters' && plain(value) === plain([options.clusterName])) policies.allowed_clusters = value;
     else if (key === 'auth_policies') policies.auth_policies = checkedGrants(value);
     else if (key === 'properties') policies.properties = askedProperties(value);
-    else if (settable.has(key)) policies[key] = settable.get(key)?.(value);
+    else if (settable.has(key)) policies[key] = settable.get(key)?.(value, options.clusterName);
     else if (knownPolicies.has(key) && !isUnset(value) && plain(value) !== plain(policies[key])) throw directoryErrors.POLICY_UNSUPPORTED(key);
   }
   return policies;
@@ -76,13 +76,15 @@ const settable = new Map(
   policyTable.flatMap(({ field, kind, namespace, isPerCluster }) => {
     if (kind === undefined || namespace === undefined) return [];
     const check = (value: unknown) => kind.check(value, namespace);
-    return [[field, isPerCluster ? (value: unknown) => mapValues(value, check) : check]];
+    return [[field, isPerCluster ? (value: unknown, cluster: string) => checkedRates(value, cluster, check) : check]];
   }),
 );
 
-function mapValues(value: unknown, change: (one: unknown) => unknown): unknown {
+/** Brokers apply the first rate, so that of this cluster comes first. */
+function checkedRates(value: unknown, clusterName: string, check: (one: unknown) => unknown): unknown {
   if (typeof value !== 'object' || value === null) throw directoryErrors.POLICY_MALFORMED('rates must be a JSON object with one rate per cluster');
-  return Object.fromEntries(Object.entries(value).map(([cluster, one]) => [cluster, change(one)]));
+  const rates = Object.entries(value).sort(([a], [b]) => Number(b === clusterName) - Number(a === clusterName));
+  return Object.fromEntries(rates.map(([cluster, one]) => [cluster, check(one)]));
 }
 
 /** What would change what the broker does, had it been set, and cannot be. */

@@ -61,8 +61,11 @@ export class StoredSettings implements SharedSettings {
   }
 
   async set(name: string, text: string): Promise<void> {
-    const { store } = this.#parts;
+    const { store, config } = this.#parts;
     const parsed = this.#parsed(name, text);
+    // The front ends size their frames when they start.
+    if (name === 'maxMessageSize' && Number(parsed) > config.maxMessageSize)
+      throw directoryErrors.INVALID(`maxMessageSize can be raised above ${config.maxMessageSize} only by a restart`);
     // Older brokers read a boolean only in lower case.
     const value = typeof parsed === 'boolean' ? String(parsed) : text;
     const isThere = await changeRecord(store, paths.brokerSettings, (before) => ({ ...before, [name]: value }));

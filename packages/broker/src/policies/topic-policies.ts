@@ -25,7 +25,7 @@ const globalPrefix = 'global:';
 const mapFields: readonly string[] = ['backlog_quota_map', ownRatesField].flatMap((field) => [field, globalPrefix + field]);
 
 export function globalKey(key: string): string {
-  return key === allPoliciesKey ? key : globalPrefix + key;
+  return globalPrefix + key;
 }
 
 /** Splits stored policies by scope. */

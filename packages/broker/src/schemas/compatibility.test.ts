@@ -91,6 +91,7 @@ t.test('schemas: key-value pairs are equivalent by the types and definitions of 
 t.test('schemas: type JSON takes a JSON Schema, whose versions share their id', async (t) => {
   const json = (id: string): Schema => ({ type: 'JSON', data: `{"type":"object","id":"${id}"}`, properties: {} });
   await checkSchema(json('a'));
+  await checkSchema({ ...json('a'), data: '{"type":"array","items":{"type":"object"}}' });
   await t.rejects(checkSchema({ ...json('a'), type: 'AVRO' }), { code: schemaErrors.INVALID.code });
   t.match(await objectionTo(json('b'), [json('a')], 'FULL'), /different ids/);
   t.equal(await objectionTo(record(a, { type: 'JSON' }), [json('a')], 'FULL'), undefined);

@@ -20,7 +20,7 @@ export const schemaTypes: readonly string[] = [...withAvro, ...plain, 'KEY_VALUE
 export async function checkSchema(schema: Schema): Promise<void> {
   const { type, data } = schema;
   if (plain.has(type)) {
-    if (data !== '') throw schemaErrors.INVALID(`${type} needs no definition: leave it empty`);
+    if (data !== '' && type !== 'NONE' && type !== 'BYTES') throw schemaErrors.INVALID(`${type} needs no definition: leave it empty`);
   } else if (withAvro.has(type)) {
     if (jsonSchemaIn(schema) === undefined) parseAvro(data);
   } else if (type === 'KEY_VALUE') {
@@ -115,7 +115,10 @@ function jsonSchemaIn({ type, data }: Schema): { readonly id?: unknown } | undef
   if (type !== 'JSON') return undefined;
   try {
     const root = objectIn(data, 'a JSON Schema');
-    return ['object', 'number', 'integer', 'any'].includes(root.type as string) ? root : undefined;
+    const { items } = root;
+    // An array's items are a JSON Schema too, and need not be given.
+    const type = root.type === 'array' ? (items === undefined ? 'any' : (items as { type?: unknown } | null)?.type) : root.type;
+    return ['object', 'number', 'integer', 'any'].includes(type as string) ? root : undefined;
   } catch {
     return undefined;
   }

@@ -60,6 +60,8 @@ export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
       }),
     set: (call, policy) => {
       const value = given(call, policy);
+      if (policy.field === 'max_message_size' && Number(value) > context.messageBytesMax)
+        throw new Refused(412, `topic-level maxMessageSize must not exceed the broker's, ${context.messageBytesMax} bytes`);
       const check =
         policy.field === 'retention_policies' ? (after: Policies) => checkQuotaBelowRetention(after, 'retention_policies', 'topic') : undefined;
       return changeTopicPolicy(context, call, { key: policy.field, value, check });
@@ -80,9 +82,10 @@ interface LevelActs {
 
 /** Takes back all that a topic says. */
 function addTopicPoliciesDeletion(routes: Routes, context: RouteContext): void {
-  routes.add('DELETE', `${topicPath}/policies`, 'tenant admin', does('Removes all policies of a topic'), (call) =>
-    changeTopicPolicy(context, call, { key: allPoliciesKey, value: undefined }),
-  );
+  routes.add('DELETE', `${topicPath}/policies`, 'tenant admin', does('Removes all policies of a topic'), (call) => {
+    if (call.flag('isGlobal')) throw new Refused(400, 'This call removes local and global policies: omit isGlobal, or remove each global policy');
+    return changeTopicPolicy(context, call, { key: allPoliciesKey, value: undefined });
+  });
 }
 
 /** One route for all policies: Fastify takes a fifth of a millisecond for each at every start. */

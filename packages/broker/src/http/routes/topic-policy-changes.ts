@@ -37,7 +37,7 @@ export async function changeTopicPolicy(context: RouteContext, call: Call, chang
   const isGlobal = call.flag('isGlobal');
   const key = isGlobal ? globalKey(change.key) : change.key;
   const check = (after: Readonly<Policies>): void => change.check?.(policyScopes(after)[isGlobal ? 'global' : 'local']);
-  const refusal = isGlobal && value !== undefined ? broker.features.refusal('sharedTopicPolicies') : undefined;
+  const refusal = isGlobal ? broker.features.refusal('sharedTopicPolicies') : undefined;
   if (refusal !== undefined) throw refusal;
   if (name.domain === 'persistent' && (await partitionsOf(context, name)) > 0) {
     await broker.partitionedTopics.setPolicy(name, key, value, check);
