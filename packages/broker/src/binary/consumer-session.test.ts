@@ -93,14 +93,19 @@ t.test('a seek whose cursor is slow to store → closes the consumer only togeth
   t.same([(await first).type, (await client.next()).type], ['CLOSE_CONSUMER', 'SUCCESS']);
 });
 
-t.test('a seek on a non-durable subscription → moves all of its consumers', async (t) => {
-  const { ids, subscribe } = await started(t, batchOf(1));
-  const transient = { subscription: 'live', durable: false, initialPosition: 'Latest' };
-  const [seeker, other] = [await subscribe(transient), await subscribe(transient)];
-  t.equal((await seeker.ask('SEEK', { consumerId: 1n, requestId: 2n, messageId: { ledgerId: -1, entryId: -1 } })).type, 'CLOSE_CONSUMER');
-  t.equal((await other.next()).type, 'CLOSE_CONSUMER');
-  await other.ask('SUBSCRIBE', { ...consumer, ...transient });
-  t.equal((await flow(other)).command.messageId.entryId, ids[0].entryId);
+t.test('a seek on a non-durable subscription → moves all consumers, and reconnects those that have prefetched', async (t) => {
+  for (const hasPrefetched of [true, false]) {
+    const { ids, subscribe } = await started(t, batchOf(1), batchOf(1));
+    const transient = { subscription: 'live', durable: false, startMessageId: ids[1] };
+    const [seeker, other] = [await subscribe(transient), await subscribe(transient)];
+    if (hasPrefetched) await flow(other);
+    t.equal((await seeker.ask('SEEK', { consumerId: 1n, requestId: 2n, messageId: { ledgerId: -1, entryId: -1 } })).type, 'CLOSE_CONSUMER');
+    if (hasPrefetched) {
+      t.equal((await other.next()).type, 'CLOSE_CONSUMER');
+      await other.ask('SUBSCRIBE', { ...consumer, ...transient });
+    }
+    t.equal((await flow(other)).command.messageId.entryId, ids[0].entryId);
+  }
 });
 
 t.test('a message that cannot be delivered or read → is in explain and the metrics, and holds up no other', async (t) => {

@@ -239,8 +239,10 @@ export class BinaryConsumer implements ConsumerSession {
    * Only a reconnect makes the client drop its prefetched messages and send new permits. A non-durable subscription ends
    * with its last consumer, so the connection remembers where it starts again.
    */
-  repositioned(start: InitialPosition): void {
-    this.#dismiss(this.#command.durable === false ? start : undefined);
+  repositioned(start: InitialPosition, heldCount: number): void {
+    if (this.#command.durable !== false) this.#dismiss(undefined);
+    // After a reconnect without a seek of its own, Java's client would drop the last message that it had read.
+    else if (this.#isOrdered || heldCount > 0 || this.#seeksCount > 0) this.#dismiss(start);
   }
 
   ended(): void {

@@ -336,8 +336,8 @@ export interface ConsumerSession {
   ended(reason: EndReason | 'outrun'): void;
   /** Failover: whether this consumer is the active one; on joining and on each change. */
   activeChanged?(isActive: boolean): void;
-  /** The subscription was moved by a seek or reset. */
-  repositioned?(start: InitialPosition): void;
+  /** The subscription was moved by a seek or reset. `heldCount`: the unacknowledged messages that this session had. */
+  repositioned?(start: InitialPosition, heldCount: number): void;
   /** The topic is terminated and fully acknowledged. May be called repeatedly. */
   reachedEnd?(): void;
 }

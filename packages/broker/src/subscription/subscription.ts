@@ -253,6 +253,7 @@ export class Subscription implements ConsumerOwner {
   async seek(to: SeekTarget): Promise<void> {
     const { start, move } = await this.#parts.host.placeOf(to);
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
+    const sessions = this.consumers.map(({ session, heldCount }) => ({ session, heldCount }));
     this.#books.forgetUpTo(undefined);
     this.#loop.delayed.clear();
     this.#deliveries.deadLetters?.forget();
@@ -260,7 +261,7 @@ export class Subscription implements ConsumerOwner {
     const isDurable = move(this.cursor);
     this.#loop.rewind();
     this.#loop.reader.retry(Number.POSITIVE_INFINITY);
-    for (const { session } of [...this.consumers]) session.repositioned?.(start);
+    for (const { session, heldCount } of sessions) session.repositioned?.(start, heldCount);
     await isDurable;
   }
 
