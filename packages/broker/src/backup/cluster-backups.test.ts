@@ -1,6 +1,7 @@
 import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
 import { frontEndUnderTest, rest } from '../front-end/testing/front-end-under-test.js';
+import { unstamped } from '../managed-ledger/entry-stamp.js';
 import { decodePage, encodePage, encodePayloads } from './page-format.js';
 
 const name = parseTopicName('a');
@@ -22,7 +23,7 @@ t.test('a load stores each entry once, however its requests are repeated', async
   await t.rejects(backups.beginLoad(name, 'two', []), { code: 'BACKUP_TARGET_NOT_EMPTY' });
   const { created, start } = await backups.start(name);
   const page = await backups.read(name, { created, after: start, upTo: (await backups.end(name)).end, isCompacted: false });
-  t.equal(page.entries.map(({ payload }) => payload).join(''), 'abc');
+  t.equal(page.entries.map((entry) => unstamped(entry).payload).join(''), 'abc');
   const encoded = encodePage(page);
   t.same(decodePage(encoded), page);
   for (let length = 0; length < encoded.length; length++) t.throws(() => decodePage(encoded.subarray(0, length)), { code: 'BACKUP_INVALID' });

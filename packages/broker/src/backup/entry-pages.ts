@@ -3,9 +3,11 @@ import { comparePositions, decodeMessage, encodeMessage, joinBatch, type Positio
 import type { CompactedEntry } from '../compaction/compacted-entry.js';
 import { backupErrors, type EntryPage, type EntryRange } from '../contract/backups.js';
 import { topicErrors } from '../contract/errors.js';
+import { stampOfTime } from '../managed-ledger/entry-stamp.js';
 import type { StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import { isAborted } from '../managed-ledger/visibility.js';
 import { readableBatch } from '../payloads/decompress.js';
+import { storedAtMs } from '../topic/entry-times.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
 import { createdOf } from './topic-snapshot.js';
 
@@ -16,10 +18,22 @@ export async function readPage(topic: PersistentTopic, range: EntryRange): Promi
   if (createdOf(log) !== range.created) throw topicErrors.NOT_FOUND(name.full);
   const found = await (range.isCompacted ? readCompacted(topic, range.after) : readLog(topic, range));
   const entries = found.filter(({ position }) => comparePositions(position, range.upTo) <= 0);
+  const viewMs = range.isCompacted ? await storedByMsOfView(topic) : undefined;
   return {
-    entries: entries.filter(({ position }) => !isAborted(log, position)),
+    entries: entries.filter(({ position }) => !isAborted(log, position)).map((entry) => withTime(entry, viewMs ?? storedAtMs(log, entry))),
     reached: (entries.length === found.length && entries.at(-1)?.position) || range.upTo,
   };
+}
+
+/** The time goes with the entry, so that a restore does not renew its TTL and retention. */
+function withTime({ position, payload }: StoredEntry, timeMs: number): StoredEntry {
+  return { position, payload: Number.isFinite(timeMs) ? Buffer.concat([stampOfTime(timeMs), payload]) : payload };
+}
+
+/** Entries that only the view has are older than the log's first. A later time would keep the restored log from expiring. */
+async function storedByMsOfView({ log, compaction }: PersistentTopic): Promise<number> {
+  const first = await log.readOne(log.next(log.beforeFirst));
+  return Math.min(first === undefined ? Number.POSITIVE_INFINITY : storedAtMs(log, first), compaction.last?.endedMs ?? Number.POSITIVE_INFINITY);
 }
 
 async function readLog({ log, name }: PersistentTopic, { after, upTo }: EntryRange): Promise<StoredEntry[]> {

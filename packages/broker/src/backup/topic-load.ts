@@ -5,6 +5,7 @@ import { propertiesCountFault } from '../contract/message-limits.js';
 import { allAccepted, type EncodedMessage, publishAll } from '../contract/publish-all.js';
 import type { MessageFacts } from '../contract/topic.js';
 import { acknowledgeRange } from '../dead-letters/dead-letter-topic.js';
+import { unstamped } from '../managed-ledger/entry-stamp.js';
 import { deduplicationCursor, type ManagedLedger, storesAllBatchesKey } from '../managed-ledger/managed-ledger-api.js';
 import { entriesOf } from '../managed-ledger/read/entries-of.js';
 import { positionFinder } from '../managed-ledger/read/entry-numbers.js';
@@ -72,17 +73,19 @@ export async function appendAt(topic: PersistentTopic, beforeCount: number, give
 }
 
 /** Removes the transaction id, which is unique only within one cluster: recovery would attribute the entry to a transaction of this one. */
-function loadable(entry: Buffer, isImport: boolean): EncodedMessage {
+function loadable(given: Buffer, isImport: boolean): EncodedMessage {
+  const { payload: entry, stamp } = unstamped({ position: origin, payload: given });
+  const storedAtMs = isImport ? undefined : stamp?.storedAtMs;
   if (entry.length > entryPayloadBytesMax) throw topicErrors.TOO_LARGE(entry.length, entryPayloadBytesMax);
   const tooCostly = isImport ? propertiesCountFault(entry) : undefined;
   if (tooCostly !== undefined) throw tooCostly;
   const { message } = new EntryDelivery({ position: origin, payload: entry });
-  if (message === undefined) return { entry, facts: noFacts };
+  if (message === undefined) return { entry, facts: { ...noFacts, storedAtMs } };
   const { transactionMostBits, transactionLeastBits, ...metadata } = message.metadata;
   // A load addresses entries by their number, so it cannot drop a marker as other producers do.
   if (isImport && metadata.markerType !== undefined) throw backupErrors.INVALID('an entry is a marker, not a message');
   const isTransactional = (transactionMostBits ?? transactionLeastBits) !== undefined;
-  return { entry: isTransactional ? encodeMessage({ ...message, metadata }) : entry, facts: { ...metadata, markerType: undefined } };
+  return { entry: isTransactional ? encodeMessage({ ...message, metadata }) : entry, facts: { ...metadata, markerType: undefined, storedAtMs } };
 }
 
 export async function restoreState({ log }: PersistentTopic, { cursors, sequenceIds, isTerminated }: RestoredState): Promise<void> {

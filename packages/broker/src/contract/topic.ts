@@ -200,6 +200,8 @@ export interface MessageFacts {
   /** Of a batch: the last one's. */
   readonly highestSequenceId?: bigint | undefined;
   readonly publishTimeMs: number;
+  /** Set only by a restore: when a broker first stored the message. */
+  readonly storedAtMs?: number | undefined;
   readonly eventTimeMs?: number | undefined;
   readonly deliverAtMs?: number | undefined;
   readonly partitionKey?: string | undefined;

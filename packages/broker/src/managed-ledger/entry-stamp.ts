@@ -11,6 +11,8 @@ export interface EntryFacts {
   /** 0 for a chunk that does not complete its message. */
   readonly messagesCount: number;
   readonly publishTimeMs: number;
+  /** Of a restored entry: when it was first stored. */
+  readonly storedAtMs?: number | undefined;
 }
 
 /*
@@ -34,6 +36,13 @@ function isStamped(bytes: Uint8Array): boolean {
   return true;
 }
 
+/** A stamp with only the time, as backups have it. A ledger fills in the rest. */
+export function stampOfTime(storedAtMs: number): Uint8Array {
+  const stamp = Buffer.from(blankStamp);
+  writePadded(stamp, 7, 7, Math.max(1, Math.ceil(storedAtMs)));
+  return stamp;
+}
+
 /** The running stamp of the ledger that is being written. */
 export class LedgerStamp implements EntryStamp {
   storedAtMs = 0;
@@ -41,13 +50,15 @@ export class LedgerStamp implements EntryStamp {
   publishTimeMaxMs = 0;
   hasChunks = false;
 
-  /** Counts the ledger's next entry, and fills in its stamp if it has room for one. */
+  /** Counts the ledger's next entry, and fills in its stamp if it has room for one. An earlier time in that stamp stays. */
   add(entry: Uint8Array, messagesCount: number, publishTimeMs: number, nowMs: number): void {
-    this.storedAtMs = Math.max(this.storedAtMs, Math.ceil(nowMs));
+    const hasStamp = isStamped(entry);
+    const earlierMs = hasStamp ? readPadded(entry, 7, 7) : 0;
+    this.storedAtMs = Math.max(this.storedAtMs, Math.min(Math.ceil(nowMs), earlierMs || timeMaxMs));
     this.messagesCount += messagesCount;
     this.publishTimeMaxMs = Math.max(this.publishTimeMaxMs, Math.min(Math.ceil(publishTimeMs), timeMaxMs));
     this.hasChunks ||= messagesCount === 0;
-    if (!isStamped(entry)) return;
+    if (!hasStamp) return;
     writePadded(entry, 7, 7, this.storedAtMs);
     writePadded(entry, 15, 5, this.messagesCount);
     writePadded(entry, 21, 7, this.publishTimeMaxMs);

@@ -151,6 +151,7 @@ export interface ManagedLedger {
   mayWrite(feature: Feature): boolean;
   /** A copy of the chain, oldest first. */
   ledgers(): ChainLedger[];
+  ledger(ledgerId: LedgerId): ChainLedger | undefined;
 
   /** Set once, before the first append. */
   listen(listener: ManagedAppendListener): void;

@@ -100,6 +100,10 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     return this.chain.ledgers();
   }
 
+  ledger(ledgerId: LedgerId): ChainLedger | undefined {
+    return this.chain.get(ledgerId);
+  }
+
   get pendingBytes(): number {
     return this.#queue.bytes;
   }

@@ -18,8 +18,8 @@ function storedByMs({ lastStamp, closedAtMs }: ChainLedger): number {
 /** When the broker stored the entry. Without a stamp, it is as young as the end of its ledger. */
 export function storedAtMs(log: ManagedLedger, { position, stamp }: StoredEntry): number {
   if (stamp !== undefined) return stamp.storedAtMs;
-  const ledger = log.ledgers().find(({ ledgerId }) => ledgerId === position.ledgerId);
-  return ledger === undefined ? 0 : storedByMs(ledger);
+  const ledger = log.ledger(position.ledgerId);
+  return ledger === undefined ? Number.POSITIVE_INFINITY : storedByMs(ledger);
 }
 
 /** The end of the oldest ledgers whose entries were all stored before this time. It takes no reads. */

@@ -288,7 +288,8 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   #store(entry: Uint8Array, facts: MessageFacts): void {
     try {
-      this.#log.append(entry, { messagesCount: isLeadingChunk(facts) ? 0 : (facts.messagesInBatch ?? 1), publishTimeMs: facts.publishTimeMs });
+      const { messagesInBatch = 1, publishTimeMs, storedAtMs } = facts;
+      this.#log.append(entry, { messagesCount: isLeadingChunk(facts) ? 0 : messagesInBatch, publishTimeMs, storedAtMs });
     } catch (error) {
       // About this entry alone: whoever published it is told, everybody else goes on.
       if (ledgerErrors.TOO_LARGE.is(error)) throw error;

@@ -211,7 +211,7 @@ t.test('incremental backups copy only new entries, and pruning keeps what they s
   await t.rejects(backUp(), { code: 'OBJECT_STORE_FAILED' });
   store.fault = () => undefined;
   const { manifest, copiedBytes } = await backUp();
-  t.equal(copiedBytes, Buffer.concat(entries('2', 'new')).length);
+  t.equal(copiedBytes, Buffer.concat(entries('2', 'new')).length + 2 * 30, 'two entries with their stamps');
   store.objects.set('some/prefix/data/0-foreign', Buffer.alloc(1));
   t.equal(await parts.repository.prune(manifest.id, 1), 1);
   t.equal(store.objects.size, segmentsOf(manifest).length + 2);

@@ -34,7 +34,7 @@ export function restoreCommand(): Command {
   return withLocation(transfer('restore', 'Verify a backup and restore it into a running, empty standalone or cluster.', examples))
     .option('--id <id>', 'the backup to restore (default: the newest)')
     .option('--check', 'only verify the backup; needs no broker')
-    .option('--without-ttl', 'leave out message TTL policies, so that the restored backlog does not expire')
+    .option('--without-ttl', 'leave out message TTL policies, so that the backlog of an old backup does not expire')
     .action(async (location, options) => (await actions()).restore(location, options));
 }
 

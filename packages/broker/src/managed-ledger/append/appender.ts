@@ -12,7 +12,7 @@ import {
   type OwnedLog,
   type RollReason,
 } from '../chain/next-ledger.js';
-import { blankStamp, type EntryFacts, LedgerStamp } from '../entry-stamp.js';
+import { blankStamp, type EntryFacts, LedgerStamp, stampOfTime } from '../entry-stamp.js';
 import { managedLedgerErrors } from '../errors.js';
 import type { ManagedAppendListener, ManagedLedgerStats } from '../managed-ledger-api.js';
 import type { LogContext } from '../settings.js';
@@ -96,7 +96,8 @@ export class Appender implements RoomWaiter {
     const isStamped =
       facts !== undefined && payload.length + blankStamp.length <= entryPayloadBytesMax && features?.supports('brokerEntryMetadata') !== false;
     const bytes = payload.length + (isStamped ? blankStamp.length : 0);
-    const slab = cache.copy(payload, isStamped ? blankStamp : undefined);
+    const stamp = facts?.storedAtMs === undefined ? blankStamp : stampOfTime(facts.storedAtMs);
+    const slab = cache.copy(payload, isStamped ? stamp : undefined);
     this.#queue.add(slab, cache.lastOffset, bytes, facts);
     budget.add(bytes);
     this.#pump();

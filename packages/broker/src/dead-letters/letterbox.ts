@@ -1,1 +1,0 @@
-export { LocalDeadLetterPublisher as TopicLetterbox } from './dead-letter-publisher.js';
