@@ -57,9 +57,6 @@ const nested: Record<string, unknown> = {
   Schema: commandTable.PRODUCER[1].schema[1],
 };
 
-/** `replicate_subscription_state` and `allowOutOfOrderDelivery`. They are not harmless, so they must not be listed as ignored. */
-const unimplemented = ['SUBSCRIBE.14', 'KeySharedMeta.4'];
-
 /** Without comments and string literals. */
 function codeOf(file: string): string {
   return readFileSync(join(root, `packages/broker/src/binary/${file}.ts`), 'utf8').replace(/\/\*[\s\S]*?\*\/|\/\/.*|'[^'\n]*'/g, '');
@@ -76,10 +73,7 @@ t.test('every field that a client can send is named in its handler, or listed as
       if (!isRead && !ignoredFields.some((row) => row.message === message && number in row.fields)) unaccounted.push(`${message}.${name ?? number}`);
     }
   }
-  t.same(
-    unaccounted.filter((field) => !unimplemented.includes(field)),
-    [],
-  );
+  t.same(unaccounted, []);
 });
 
 t.test('the lists have every command that the broker handles, and only real fields', async (t) => {

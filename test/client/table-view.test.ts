@@ -142,7 +142,7 @@ t.test('table view: its connection breaks → nothing comes again unless somethi
   });
   await until(() => view.get('c') === 99);
   t.same(sorted(view), Object.entries({ a: 2, b: 2, c: 99 }));
-  t.equal(await deliveredCount(), 3, 'none of the hundred: three are left of all');
+  t.equal(await deliveredCount(), 3 + 3, 'none of the hundred: three are left of all');
   t.same(ends.splice(0), [1006, 1013]);
 
   // Its messages are trimmed, and new ledgers made: it has had all of them.

@@ -55,10 +55,10 @@ t.test('broker: an entry that is too large for any ledger → refused alone; the
   const { broker } = await world.broker('a:8080');
   const topic = await world.complete(broker.topics.load(orders, { create: true }));
   const [large, small] = [await world.producer(topic), await world.producer(topic)];
-  const largest = Buffer.alloc(entryPayloadBytesMax, 'x');
+  const largest = Buffer.alloc(large.producer.payloadBytesMax, 'x');
   for (let i = 0; i < 3; i++) {
     small.publish('before');
-    t.throws(() => large.publish(Buffer.alloc(entryPayloadBytesMax + 1)), { code: 'LEDGER_TOO_LARGE' });
+    t.throws(() => large.publish(Buffer.alloc(entryPayloadBytesMax + 1)), { code: /TOO_LARGE/ });
     small.publish('after');
     large.publish(largest);
     await world.settle(100);

@@ -21,7 +21,7 @@ import { BrokerGate } from './auth/gate.js';
 import { ClusterBackups } from './backup/cluster-backups.js';
 import type { BrokerConfig } from './config.js';
 import type { BinaryAddresses, BookieRackRecord, BrokerApi, Owner, PeerServices, StorageState, ToBrokers } from './contract/broker.js';
-import type { Letterbox } from './contract/dead-letters.js';
+import type { DeadLetterPublisher } from './contract/dead-letters.js';
 import { topicErrors } from './contract/errors.js';
 import type { MessageMemory } from './contract/message-memory.js';
 import { encryptedToBrokers } from './front-end/broker-connections.js';
@@ -87,7 +87,7 @@ export interface BrokerParts {
   /** With it brokers talk to each other encrypted: this one's port for that, and what it shows and trusts. */
   brokerTls?: { readonly port: number; readonly certificates: CertificateFiles } | undefined;
   /** The way to topics of another broker; by default its REST API. */
-  letterboxAt?: (brokerId: string) => Letterbox;
+  letterboxAt?: (brokerId: string) => DeadLetterPublisher;
 }
 
 /** A broker without its front ends: hand it to `startFrontEnd`. */

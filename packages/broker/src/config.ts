@@ -21,7 +21,7 @@ const policySettings = {
     .describe('Unacknowledged messages at which delivery to a Shared or Key_Shared consumer pauses; 0: no limit.'),
   maxUnackedMessagesPerSubscription: limit(1_000_000)
     .default(200_000)
-    .describe('Delivered, unacknowledged messages at which a subscription stops delivering new ones; 0: 1,000,000.'),
+    .describe('Delivered, unacknowledged messages at which a Shared or Key_Shared subscription stops delivering new ones; 0: 1,000,000.'),
   subscriptionTypesEnabled: z
     .array(z.enum(['Exclusive', 'Shared', 'Failover', 'Key_Shared']))
     .min(1)

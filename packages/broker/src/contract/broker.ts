@@ -3,7 +3,7 @@ import type { DiskSpace } from '@daybook/ledger';
 import type { BookieMember, BookieRacks, BookieRegistry, RebalancingRecord, Watch } from '@daybook/metadata';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import type { Backups } from './backups.js';
-import type { Letterbox } from './dead-letters.js';
+import type { DeadLetterPublisher } from './dead-letters.js';
 import type { Features } from './features.js';
 import type { Gate } from './gate.js';
 import type { MessageMemory } from './message-memory.js';
@@ -75,7 +75,7 @@ export interface BrokerApi {
 
 /** What a broker asks of other brokers by itself. */
 export interface PeerServices {
-  letterboxAt(brokerId: string): Letterbox;
+  letterboxAt(brokerId: string): DeadLetterPublisher;
   callTransactions(brokerId: string, request: TransactionRequest): Promise<unknown>;
 }
 
@@ -125,7 +125,7 @@ export interface Topics {
   /** Of all topics of a namespace, or of one of its bundles, those that this broker serves, or would. */
   own(namespaceName: string, bundle?: string): Promise<TopicName[]>;
   /** Stores dead letters and redriven messages in the topics of this broker. */
-  readonly letterbox: Letterbox;
+  readonly letterbox: DeadLetterPublisher;
   /** Loaded here, in no order. */
   served(): readonly Topic[];
   /** Messages that subscriptions have not acknowledged, of topics that this broker would serve and has not loaded; by full name, where there are any. */

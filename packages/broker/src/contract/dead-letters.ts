@@ -29,9 +29,6 @@ export interface DeadLetterPublisher {
   send(target: TopicName, sender: Sender, letters: readonly Letter[]): Promise<void>;
 }
 
-/** The earlier name. */
-export type Letterbox = DeadLetterPublisher;
-
 export interface RedriveRequest {
   /** Moves the backlog of this subscription instead of the pending dead letters. */
   readonly subscription?: string | undefined;

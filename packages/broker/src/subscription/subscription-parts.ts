@@ -1,7 +1,7 @@
 import type { Position } from '@daybook/proto';
 import type { ByteBudget, Clock, Logger, Random } from '@daybook/runtime';
 import type { CompactedView } from '../compaction/compacted-view.js';
-import type { Letterbox } from '../contract/dead-letters.js';
+import type { DeadLetterPublisher } from '../contract/dead-letters.js';
 import type { InitialPosition, SeekTarget } from '../contract/topic.js';
 import type { TransactionId } from '../contract/transactions.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
@@ -49,7 +49,7 @@ export interface SubscriptionParts {
   /** For messages read, shared by all subscriptions. */
   memory: ByteBudget;
   host: SubscriptionHost;
-  letterbox: Letterbox;
+  letterbox: DeadLetterPublisher;
 }
 
 export interface OpenTransactions {

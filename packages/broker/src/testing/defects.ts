@@ -157,7 +157,7 @@ export const transactionDefects: readonly BrokerDefect[] = [
     'begin',
     (original) =>
       function (this: CoordinatorState, body, nowMs) {
-        return original.call(this, body, nowMs + 1e9);
+        return { ...original.call(this, body, nowMs), timeoutMs: 1e9 };
       },
   ),
   instead(

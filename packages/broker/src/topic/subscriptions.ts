@@ -2,7 +2,7 @@ import { comparePositions, type Position, type TopicName } from '@daybook/proto'
 import type { ByteBudget, Clock, Logger, Random } from '@daybook/runtime';
 import type { CompactedView } from '../compaction/compacted-view.js';
 import type { Compaction } from '../compaction/compaction.js';
-import type { Letterbox } from '../contract/dead-letters.js';
+import type { DeadLetterPublisher } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
 import type { ConsumerSession, EndReason, InitialPosition, SeekTarget, SubscribeOptions } from '../contract/topic.js';
 import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
@@ -30,7 +30,7 @@ export interface SubscriptionsHost {
   readonly limits: DispatchLimits;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly memory: ByteBudget;
-  readonly letterbox: Letterbox;
+  readonly letterbox: DeadLetterPublisher;
   readonly brokerPolicies: Readonly<Policies>;
   readonly dispatchRate: MessageRate | undefined;
   groupRate(name: unknown): GroupRate | undefined;

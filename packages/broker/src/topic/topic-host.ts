@@ -1,7 +1,7 @@
 import type { TopicName } from '@daybook/proto';
 import type { ByteBudget, Clock, Logger, Random } from '@daybook/runtime';
 import type { NamedRecords } from '../contract/broker.js';
-import type { Letterbox } from '../contract/dead-letters.js';
+import type { DeadLetterPublisher } from '../contract/dead-letters.js';
 import type { ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import type { MessageRate } from '../policies/message-rate.js';
 import type { Policies } from '../policies/namespace-policies.js';
@@ -24,7 +24,7 @@ export interface TopicHost {
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   /** For messages read for subscriptions. */
   readonly memory: ByteBudget;
-  readonly letterbox: Letterbox;
+  readonly letterbox: DeadLetterPublisher;
   readonly transactions: TransactionHost['transactions'];
   /** Lists the topics with a running redrive, so that their next owner loads them. */
   readonly redrives: Pick<NamedRecords, 'set'>;

@@ -2,7 +2,7 @@ import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import { checkNewTopicName, managedLedgerName, parseTopicName, partitionedTopicOf, type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
 import { type ByteBudget, type Clock, DaybookError, type Logger, type Random } from '@daybook/runtime';
 import type { NamedRecords, Topics } from '../contract/broker.js';
-import type { Letterbox } from '../contract/dead-letters.js';
+import type { DeadLetterPublisher } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
 import type { Schemas } from '../contract/schemas.js';
 import type { Caller, InitialPosition } from '../contract/topic.js';
@@ -68,7 +68,7 @@ export interface ServedTopicsParts {
   /** Clients need permissions. */
   isAuthorizing?: boolean;
   /** For dead letters that go to a topic of another broker. */
-  letterboxAt: (brokerId: string) => Letterbox;
+  letterboxAt: (brokerId: string) => DeadLetterPublisher;
 }
 
 /** Whether a topic that is not there may be made, and who wants it. */
@@ -97,7 +97,7 @@ export class ServedTopics implements Topics {
   readonly #groupRates: GroupRates;
   /** Of topics that are not loaded. */
   readonly idleBacklogs: IdleBacklogs;
-  readonly letterbox: Letterbox;
+  readonly letterbox: DeadLetterPublisher;
   /** Counts the sessions lost: a topic that was being opened in an earlier one is not served. */
   #epoch = 0;
   #isClosed = false;

@@ -43,18 +43,19 @@ t.test('producer → stored, answered in order with id and context; read back by
 });
 
 t.test('producer: what cannot be taken, whatever its size → its own answer, with its context; the socket goes on', async (t) => {
-  const { base } = await frontEndUnderTest(t, { limits: { messageBytesMax: 100_000 } });
+  const { base } = await frontEndUnderTest(t, { limits: { messageBytesMax: 100_000 }, config: { maxMessageSize: 100_000 } });
   const producer = await TestClient.open(base, 'producer/persistent/public/default/t');
   producer.socket.send(Buffer.from('{}'), { binary: true });
   t.match(await producer.take(1), [{ result: 'send-error:3' }]);
-  const tiny = Object.fromEntries(Array.from({ length: 20_000 }, (_, i) => [i.toString(36), 'v']));
+  const tiny = Object.fromEntries(Array.from({ length: 40_000 }, (_, i) => [i.toString(36), '']));
   const cases: [object, string, RegExp][] = [
     [{ payload: base64('x'.repeat(100_001)) }, 'send-error:8', /100000/],
     [{ payload: base64('x'.repeat(500_000)) }, 'send-error:8', /100000/],
     [{ payload: base64('x'.repeat(40_000_000)) }, 'send-error:8', /100000/],
-    [{ payload: '', properties: { large: 'x'.repeat(70_000) } }, 'send-error:8', /65536/],
-    [{ payload: '', properties: { large: 'ü'.repeat(40_000) } }, 'send-error:8', /65536/],
-    [{ payload: '', properties: tiny }, 'send-error:3', /10000 values/],
+    [{ payload: '', properties: { large: 'x'.repeat(70_000) } }, 'ok', /^$/],
+    [{ payload: '', properties: { large: 'x'.repeat(110_000) } }, 'send-error:8', /100000/],
+    [{ payload: '', properties: { large: 'ü'.repeat(55_000) } }, 'send-error:8', /100000/],
+    [{ payload: '', properties: tiny }, 'send-error:3', /values/],
     [{ payload: base64('x'.repeat(100_000)), properties: { large: 'x'.repeat(65_000) } }, 'ok', /^$/],
   ];
   for (const [fields, result, text] of cases) {
@@ -63,8 +64,8 @@ t.test('producer: what cannot be taken, whatever its size → its own answer, wi
     t.match(answer, { result, context: 'this one' });
     t.match(answer?.errorMsg ?? '', text);
   }
-  producer.send({ payload: '', context: 'c'.repeat(70_000) });
-  t.match(await producer.take(1), [{ result: 'send-error:8', errorMsg: /65536/, context: undefined }]);
+  producer.send({ payload: '', context: 'c'.repeat(500_000) });
+  t.match(await producer.take(1), [{ result: 'send-error:8', errorMsg: /100000/, context: undefined }]);
 });
 
 t.test('consumer, push: a window of 2 → two messages, then one for each acknowledgement or negative one', async (t) => {

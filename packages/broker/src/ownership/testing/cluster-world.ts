@@ -6,7 +6,7 @@ import { type LogFields, type Logger, type Metrics, silentLogger } from '@dayboo
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import { type Broker, openBroker } from '../../broker.js';
 import { type BrokerConfig, brokerConfigSchema } from '../../config.js';
-import type { Letterbox } from '../../contract/dead-letters.js';
+import type { DeadLetterPublisher } from '../../contract/dead-letters.js';
 import { topicErrors } from '../../contract/errors.js';
 import type { SubscribeOptions, Topic } from '../../contract/topic.js';
 import type { TransactionRequest } from '../../contract/transactions.js';
@@ -94,8 +94,8 @@ export class ClusterWorld {
   }
 
   /** In place of its REST API, with the same time limit. */
-  #letterboxAt(brokerId: string): Letterbox {
-    const call = async <T>(act: (letterbox: Letterbox) => Promise<T>): Promise<T> => {
+  #letterboxAt(brokerId: string): DeadLetterPublisher {
+    const call = async <T>(act: (letterbox: DeadLetterPublisher) => Promise<T>): Promise<T> => {
       const gone = topicErrors.UNAVAILABLE('the topic', `${brokerId} does not respond`);
       const owner = this.brokers.findLast(({ broker, clock }) => broker.brokerId === brokerId && clock.state === 'running');
       if (owner === undefined) throw gone;

@@ -4,7 +4,7 @@ import { decodeMessage, MessageEncoder, managedLedgerName, type OutgoingMessage,
 import { ByteBudget, silentLogger, type Timer } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import { brokerConfigSchema } from '../../config.js';
-import type { Letterbox } from '../../contract/dead-letters.js';
+import type { DeadLetterPublisher } from '../../contract/dead-letters.js';
 import { topicErrors } from '../../contract/errors.js';
 import type {
   Caller,
@@ -17,7 +17,7 @@ import type {
   TopicConsumer,
   TopicProducer,
 } from '../../contract/topic.js';
-import { TopicLetterbox } from '../../dead-letters/letterbox.js';
+import { LocalDeadLetterPublisher } from '../../dead-letters/dead-letter-publisher.js';
 import type { ManagedLedger, ManagedLedgerOptions, ManagedLedgers } from '../../managed-ledger/managed-ledger-api.js';
 import { createManagedLedgers } from '../../managed-ledger/managed-ledgers.js';
 import type { Policies } from '../../policies/namespace-policies.js';
@@ -214,7 +214,7 @@ export class TopicWorld {
   #policies: Policies = {};
   readonly #policyListeners = new Set<(policies: Policies) => void>();
   readonly #others = new Map<string, PersistentTopic>();
-  readonly letterbox: Letterbox;
+  readonly letterbox: DeadLetterPublisher;
   #names = 0;
 
   private constructor({ unackedPerConsumerMax = 50_000, unackedPerSubscriptionMax = 200_000, ...limits }: WorldLimits, seed: number) {
@@ -228,7 +228,7 @@ export class TopicWorld {
       max_unacked_messages_per_subscription: unackedPerSubscriptionMax,
     };
     this.#logs = this.logsOfBroker();
-    this.letterbox = new TopicLetterbox({ clock: this.clock, load: (name, options) => this.other(name, options) });
+    this.letterbox = new LocalDeadLetterPublisher({ clock: this.clock, load: (name, options) => this.other(name, options) });
   }
 
   static async open(limits: WorldLimits = {}, seed = 1): Promise<TopicWorld> {
