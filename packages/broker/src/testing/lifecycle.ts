@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { paths } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import { parseTopicName } from '@daybook/proto';
 import { below, DaybookError } from '@daybook/runtime';
@@ -6,6 +7,7 @@ import type { SimClock, SimRandom } from '@daybook/runtime/sim';
 import type { Broker } from '../broker.js';
 import type { Topic } from '../contract/topic.js';
 import type { ClusterWorld, TestBroker } from '../ownership/testing/cluster-world.js';
+import { changeRecord } from '../policies/records.js';
 import { testCaller } from '../subscription/testing/topic-world.js';
 import { pick } from './life-clients.js';
 import type { Drained } from './lifecycle-clients.js';
@@ -128,7 +130,11 @@ class Lifecycle {
 
   async #create(name: TopicName): Promise<KeptTopic> {
     const topic = new KeptTopic(name, name.local === 'divided', parseTopicName(`${namespaceName}/failed-${this.#counter++}`));
-    if (topic.isPartitioned) await this.#broker.partitionedTopics.create(name, 1, new Map(), testCaller);
+    if (topic.isPartitioned) {
+      await this.#broker.partitionedTopics.create(name, 1, new Map(), testCaller);
+      // As an earlier release creates it: its policies stay on the partitions until it grows.
+      if (this.#random.chance(0.5)) await changeRecord(this.#brokers[0]!.store, paths.partitionedTopic(name), ({ policies: _, ...rest }) => rest);
+    }
     await this.#checkStored(topic);
     if (this.#random.chance(0.5)) await this.#changeTopic(topic);
     await this.#publish(topic.logs[0]!);
@@ -154,10 +160,16 @@ class Lifecycle {
 
   async #changeTopic(topic: KeptTopic): Promise<void> {
     const drawn = drawPolicies(this.#random);
-    for (const { name } of topic.logs) {
-      await this.#using(name, async (loaded) => {
-        for (const [field, value] of Object.entries(drawn)) await loaded.setPolicy(field, value, testCaller);
-      });
+    const { partitionedTopics } = this.#broker;
+    if ((await partitionedTopics.find(topic.name))?.policies !== undefined) {
+      for (const [field, value] of Object.entries(drawn)) await partitionedTopics.setPolicy(topic.name, field, value);
+      for (const { broker } of this.#brokers) await broker.partitionedTopics.refreshPolicies(topic.name);
+    } else {
+      for (const { name } of topic.logs) {
+        await this.#using(name, async (loaded) => {
+          for (const [field, value] of Object.entries(drawn)) await loaded.setPolicy(field, value, testCaller);
+        });
+      }
     }
     this.#age();
     topic.policies = drawn;
