@@ -1,6 +1,6 @@
 import { deflateSync } from 'node:zlib';
 import { type BatchedMessage, comparePositions, encodeMessage, joinBatch, type Position, type StoredMessage } from '@daybook/proto';
-import { isLeadingChunk } from '../payloads/chunks.js';
+import { chunkedMessageKey, isLeadingChunk } from '../payloads/chunks.js';
 import { readableBatch } from '../payloads/decompress.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import type { CompactedEntry } from './compacted-entry.js';
@@ -121,7 +121,8 @@ class Numbering {
   }
 
   #single({ metadata, payload }: StoredMessage): KeyedMessage {
-    const { partitionKey: key, uuid, chunkId, compression = 'NONE', encryptionKeys, uncompressedBytes, isNullValue } = metadata;
+    const { partitionKey: key, chunkId, compression = 'NONE', encryptionKeys, uncompressedBytes, isNullValue } = metadata;
+    const uuid = metadata.uuid && chunkedMessageKey(metadata.uuid);
     const isEncoded = compression !== 'NONE' || encryptionKeys.length > 0;
     const isLeading = isLeadingChunk(metadata);
     const isTombstone = !isLeading && (isNullValue === true || payload.length === 0 || (isEncoded && uncompressedBytes === 0));

@@ -1,5 +1,6 @@
 import type { Position, StoredMessage } from '@daybook/proto';
-import { comparePositions } from '@daybook/proto';
+import { comparePositions, murmur3 } from '@daybook/proto';
+import { crc32c } from '@daybook/runtime';
 import type { Delivery, MessageFacts, MessageIds } from '../contract/topic.js';
 import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import { plainBytesMax } from './decompress.js';
@@ -7,6 +8,13 @@ import { plainBytesMax } from './decompress.js';
 /** True for every chunk of a message but its last. */
 export function isLeadingChunk({ chunkId, chunksCount = 1 }: Pick<MessageFacts, 'chunkId' | 'chunksCount'>): boolean {
   return chunkId !== undefined && chunkId !== chunksCount - 1;
+}
+
+/** Identifies a chunked message in memory. A producer chooses the uuid, so a long one is replaced by two hashes. */
+export function chunkedMessageKey(uuid: string): string {
+  if (uuid.length <= 200) return uuid;
+  const bytes = Buffer.from(uuid);
+  return `${bytes.length} ${murmur3(bytes)} ${crc32c(bytes)}`;
 }
 
 /** The estimated memory overhead of a buffered chunk. */

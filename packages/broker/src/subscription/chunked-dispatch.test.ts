@@ -49,6 +49,19 @@ t.test('a message with more chunks than a consumer may hold unacknowledged → a
   t.same(session.texts, names('a', 5));
 });
 
+t.test('a client names only the last chunk → the whole message is redelivered, and then acknowledged', async (t) => {
+  const world = await TopicWorld.open();
+  await world.publishEntries(...chunks('one', names('a', 3)), ...chunks('two', names('b', 2)));
+  const session = await world.consumer({ flow: { kind: 'credit' }, negativeAckDelayMs: 0 });
+  session.consumer.permit(100);
+  await world.settle();
+  session.nack('a2');
+  await world.settle();
+  t.same(session.texts.slice(5), names('a', 3));
+  session.ack('a2');
+  t.equal(world.topic.stats().subscriptions.s.msgBacklog, 2);
+});
+
 t.test('reassembly: a restarted producer reuses a uuid → its message is whole, and acknowledges the abandoned chunks', async (t) => {
   for (const abandoned of [chunks('u', ['x', 'x', 'x', 'x'], 9), chunks('u', ['x', 'x'], 3)]) {
     const world = await TopicWorld.open();

@@ -4,6 +4,7 @@ import type { Delivery } from '../contract/topic.js';
 import { idsOf, lettersIn } from '../dead-letters/letter-format.js';
 import { isLeadingChunk } from '../payloads/chunks.js';
 import type { Books } from './books.js';
+import { ChunkGroups } from './chunk-groups.js';
 import { type Consumer, EntryDelivery } from './consumer.js';
 import { DeadLetters } from './dead-letters.js';
 import type { Settlement } from './settlement.js';
@@ -18,6 +19,8 @@ export class Deliveries {
   messagesPerEntry = 1;
   /** Created for the first dead letter. */
   deadLetters: DeadLetters | undefined;
+  /** Created for the first chunk that goes to a client as it is. */
+  chunks: ChunkGroups | undefined;
   readonly #parts: SubscriptionParts;
   readonly #books: Books;
   readonly #settlement: Settlement;
@@ -62,6 +65,10 @@ export class Deliveries {
     if (message !== undefined && this.#divert(position, delivery.redeliveryCount, consumer)) return;
     this.messagesPerEntry += (delivery.messagesCount - this.messagesPerEntry) / 16;
     if (consumer.joinsChunks && message !== undefined && isLeadingChunk(message.metadata)) delivery.messagesCount = 0;
+    if (!consumer.joinsChunks && message?.metadata.chunkId !== undefined) {
+      this.chunks ??= new ChunkGroups();
+      this.chunks.delivered(position, message.metadata);
+    }
     const turn = turnOf(consumer, touched);
     turn.deliveries.push(delivery);
     if (consumer.mayBeUntracked && this.#books.count >= this.#trackedMax) {

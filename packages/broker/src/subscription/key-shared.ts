@@ -1,7 +1,7 @@
 import { murmur3, type Position } from '@daybook/proto';
 import { keyRangesConflict, topicErrors } from '../contract/errors.js';
 import type { KeyRange, MessageFacts, ReadEntry } from '../contract/topic.js';
-import { isLeadingChunk } from '../payloads/chunks.js';
+import { chunkedMessageKey, isLeadingChunk } from '../payloads/chunks.js';
 import type { Consumer } from './consumer.js';
 import type { Dispatcher } from './dispatcher.js';
 import { KeySlots, type KeyWait } from './key-slots.js';
@@ -60,7 +60,11 @@ export class KeySharedDispatcher implements Dispatcher {
   }
 
   gave(position: Position, consumer: Consumer, facts?: MessageFacts): void {
-    this.ready.gave(position, consumer, facts?.uuid === undefined ? undefined : { uuid: facts.uuid, isLeading: isLeadingChunk(facts) });
+    this.ready.gave(
+      position,
+      consumer,
+      facts?.uuid === undefined ? undefined : { uuid: chunkedMessageKey(facts.uuid), isLeading: isLeadingChunk(facts) },
+    );
   }
 
   released(position: Position): void {

@@ -184,7 +184,7 @@ export class Subscription implements ConsumerOwner {
     const markBefore = this.cursor.markDelete;
     let count = 0;
     // Not delivered here is fine: whoever knows an id of this topic may acknowledge it, and it never comes.
-    for (const id of ids) count += this.#settle(id);
+    for (const id of this.#withChunks(ids)) count += this.#settle(id);
     if (count === 0) return;
     countAcknowledged(count, this.#parts.clock, [consumer.traffic, this.traffic]);
     if (comparePositions(this.cursor.markDelete, markBefore) !== 0) this.lastMarkDeleteAdvancedMs = this.traffic.lastAckedMs;
@@ -283,7 +283,7 @@ export class Subscription implements ConsumerOwner {
     if (this.#isClosed) return;
     const nowMs = this.#parts.clock.monoMs();
     if (ids !== 'all') {
-      for (const id of ids) {
+      for (const id of this.#withChunks(ids)) {
         this.#track(id);
         this.#books.giveBack(id, consumer, nowMs, askedMs);
       }
@@ -393,6 +393,10 @@ export class Subscription implements ConsumerOwner {
       );
     }
     return newDispatcher(type, this.#parts);
+  }
+
+  #withChunks(ids: readonly MessageIds[]): readonly MessageIds[] {
+    return this.#deliveries.chunks?.expand(ids) ?? ids;
   }
 
   /** A consumer's acknowledgement. Returns how many messages were unacknowledged. */
