@@ -5,6 +5,7 @@ import { policyRows } from '@daybook/broker';
 import { areaOf, type DescribedRoute, describedRoutes, ignoredFields, ignoredParameters, ignoredPolicies, rules } from '@daybook/broker/testing';
 import { configTable, type DefinedErrors, definedErrors } from '@daybook/runtime';
 import protobuf from 'protobufjs';
+import { withDifferences } from '../differential/deliberate-differences.js';
 import { adminTypes } from './admin-types.js';
 
 export const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
@@ -20,7 +21,7 @@ export async function generatedDocs(): Promise<Map<string, string>> {
     ['docs/errors.md', errorsPage(definedErrors())],
     ['docs/configuration.md', configurationPage()],
     ['docs/policies.md', policiesPage()],
-    ['docs/pulsar-clients.md', withIgnoredFields(readFileSync(join(root, 'docs/pulsar-clients.md'), 'utf8'))],
+    ['docs/pulsar-clients.md', withDifferences(withIgnoredFields(readFileSync(join(root, 'docs/pulsar-clients.md'), 'utf8')))],
     ['docs/rest-api.md', restPage()],
     ['packages/proto/src/generated/schema.ts', protobufSchema()],
     ['packages/client/src/generated/admin-calls.ts', adminTypes(describedRoutes())],

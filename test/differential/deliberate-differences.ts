@@ -1,0 +1,271 @@
+// The one table of deliberate differences from Pulsar. `npm run docs` publishes it in docs/pulsar-clients.md.
+import { type History, type Message, nameOf } from './history.js';
+import type { Publish, Read, Step, Subscribe } from './program.js';
+
+interface Delivery {
+  message: Message;
+  receiver: Subscribe | Read;
+  /** Index of the step by which the receiver's subscription acknowledged or passed the message, if it did. */
+  consumedAt: number | undefined;
+  history: History;
+}
+
+/** A row excuses single deliveries or one call's outcome. Everything else in the step must still be equal. */
+export interface DeliberateDifference {
+  situation: string;
+  pulsar: string;
+  daybook: string;
+  reason: string;
+  onlyFromPulsar?(delivery: Delivery): boolean;
+  onlyFromDaybook?(delivery: Delivery): boolean;
+  higherRedeliveryCount?(delivery: Delivery): boolean;
+  call?(history: History): boolean;
+}
+
+const isCompacted = ({ message, receiver, history }: Delivery): boolean => receiver.readCompacted === true && history.follows(message.at, 'compact');
+const isDue = ({ consumedAt }: Delivery): boolean => consumedAt === undefined;
+const isShared = ({ receiver }: Delivery): boolean => 'type' in receiver && receiver.type !== 'Failover';
+const hasSkew = ({ messages }: History): boolean => messages.some(({ publish }) => publish.skewHours !== undefined);
+
+/** How many more entries Pulsar counts in a backlog or a topic than Daybook. NaN if the step returns no such number. */
+const surplus = ({ difference }: History): number => Number(difference.pulsar.result?.[0]) - Number(difference.daybook.result?.[0]);
+
+/** The batched publish that contains the message at which `op` last placed the subscription. */
+function batchTargeted(history: History, op: 'createSubscription' | 'expire', name: string | undefined): Publish | undefined {
+  const at = history.steps.findLastIndex((step) => step.op === op && step.name === name);
+  const step = history.steps[at];
+  const publish = step !== undefined && 'to' in step ? history.target(step.to, at)?.publish : undefined;
+  return publish?.batch === undefined ? undefined : publish;
+}
+
+export const deliberateDifferences: readonly DeliberateDifference[] = [
+  {
+    situation: 'Seeking by time when producer clocks disagree',
+    pulsar: 'Its binary search can skip messages',
+    daybook: 'Goes to the first message whose publish time is at or after the target',
+    reason: 'A seek must not lose messages.',
+    onlyFromDaybook: (delivery) => hasSkew(delivery.history) && delivery.history.hasSoughtByTime(delivery.receiver.name) && isDue(delivery),
+    call: (history) => hasSkew(history) && history.hasSoughtByTime(nameOf(history.step)) && surplus(history) < 0,
+  },
+  {
+    situation: 'TTL, retention and age quotas when a producer clock is wrong',
+    pulsar: 'Uses the publish time',
+    daybook: 'Uses the time at which the broker stored the message',
+    reason: "One producer's clock must not delete messages.",
+    call: (history) => history.step.op === 'expireOlder' && hasSkew(history) && surplus(history) * (history.step.seconds === 0 ? 1 : -1) > 0,
+  },
+  {
+    situation: 'Expiring all messages (`expireMessages/0`) while a consumer is connected',
+    pulsar: 'Declines if the backlog is small',
+    daybook: 'Expires them',
+    reason: 'The outcome should not depend on an estimate.',
+    call: ({ step, difference }) => step.op === 'expireOlder' && step.seconds === 0 && difference.daybook.result?.[0] === '0',
+  },
+  {
+    situation: 'An admin call creates a subscription at, or expires up to, a message inside a batch',
+    pulsar: 'Acts on whole batches',
+    daybook: 'Acts on exactly that message',
+    reason: 'The id names one message.',
+    onlyFromPulsar: (delivery) =>
+      delivery.message.publish === batchTargeted(delivery.history, 'createSubscription', delivery.receiver.name) && !isDue(delivery),
+    call: (history) =>
+      history.step.op === 'expire' && batchTargeted(history, 'expire', history.step.name) !== undefined && Math.abs(surplus(history)) === 1,
+  },
+  {
+    situation: 'Unloading a topic while a batch is partly acknowledged',
+    pulsar: 'Can redeliver the whole batch',
+    daybook: 'Redelivers only the unacknowledged messages',
+    reason: 'Acknowledgements are durable.',
+    onlyFromPulsar: ({ message, consumedAt, history }) =>
+      message.publish.batch !== undefined && consumedAt !== undefined && history.follows(consumedAt, 'unload', 'trim'),
+  },
+  {
+    situation: 'Seeking back over a partly acknowledged batch',
+    pulsar: 'Can skip its acknowledged messages',
+    daybook: 'Delivers the whole batch',
+    reason: 'A seek replays everything after its target.',
+    onlyFromDaybook: (delivery) => {
+      const { message, receiver, history } = delivery;
+      const at = history.acknowledgedAt(receiver.name, message.label);
+      return message.publish.batch !== undefined && isDue(delivery) && at >= 0 && history.follows(at, 'seek', 'resetCursor');
+    },
+  },
+  {
+    situation: 'Redelivery counts after the last consumer disconnects, or of a partly acknowledged batch',
+    pulsar: 'Start again at 0, or can miss a redelivery',
+    daybook: 'Keep counting',
+    reason: 'A message that keeps failing must reach its dead-letter topic.',
+    higherRedeliveryCount: ({ message: { publish }, receiver: { name }, history }) => {
+      const at = history.steps.findIndex((step) => step.op === 'abort' || ((step.op === 'nack' || step.op === 'redeliver') && step.name === name));
+      const isAcknowledged = (other: Message): boolean => other.publish === publish && history.acknowledgedAt(name, other.label) >= 0;
+      const isPartial = publish.batch !== undefined && history.messages.some(isAcknowledged);
+      return at >= 0 && (isPartial || history.follows(at, 'reopen', 'close', 'disconnect', 'seek', 'resetCursor'));
+    },
+  },
+  {
+    situation: 'Chunked messages on a Shared or Key_Shared subscription',
+    pulsar: 'Can stall',
+    daybook: 'Delivers and redelivers them whole, and keeps a key with the consumer that has part of a message',
+    reason: 'A subscription must make progress.',
+    onlyFromDaybook: (delivery) =>
+      isShared(delivery) && isDue(delivery) && delivery.history.messages.some(({ publish }) => publish.chunks !== undefined),
+  },
+  {
+    situation: 'Compacting chunked messages',
+    pulsar: 'Keeps only the last chunk, so the key is lost',
+    daybook: 'Keeps the whole message',
+    reason: 'Compaction keeps the latest value of every key.',
+    onlyFromDaybook: (delivery) => isCompacted(delivery) && delivery.message.publish.chunks !== undefined && isDue(delivery),
+    call: (history) => {
+      const { step, pulsar, daybook } = history.difference;
+      if (!history.messages.some(({ publish, at }) => publish.chunks !== undefined && history.follows(at, 'compact'))) return false;
+      if (step.op === 'tableView') {
+        const [kept = [], all] = [pulsar, daybook].map(({ result }) => result?.[0]?.match(/\w=\d+/g)?.map((pair) => Number(pair.slice(2))));
+        const isLatest = (label: number): boolean => history.isLatest(history.message(label), history.steps.length);
+        return all !== undefined && kept.every((label) => all.includes(label)) && all.every(isLatest);
+      }
+      return step.op === 'scan' && pulsar.result?.[0] === 'stalled' && (daybook.result ?? daybook.error ?? daybook.hang) === undefined;
+    },
+  },
+  {
+    situation: 'Compacting large compressed batches',
+    pulsar: 'Can fail',
+    daybook: 'Succeeds',
+    reason: 'Compaction works with every codec.',
+    call: ({ step, difference, messages }) =>
+      step.op === 'compact' &&
+      difference.pulsar.result?.[0] === 'failed' &&
+      (difference.daybook.result ?? difference.daybook.error ?? difference.daybook.hang) === undefined &&
+      messages.some(({ publish }) => publish.codec !== undefined && publish.batch !== undefined),
+  },
+  {
+    situation: 'A `readCompacted` consumer reconnects or asks for redelivery',
+    pulsar: 'Can repeat acknowledged messages of the compacted view',
+    daybook: 'Delivers only unacknowledged messages',
+    reason: 'An old value must not follow a newer one.',
+    onlyFromPulsar: (delivery) => isCompacted(delivery) && !isDue(delivery),
+  },
+  {
+    situation: 'A `readCompacted` subscription fails over or asks for redelivery after its ledgers were deleted',
+    pulsar: 'Can skip unacknowledged keys',
+    daybook: 'Delivers them from the compacted view',
+    reason: 'Unacknowledged messages are redelivered.',
+    onlyFromDaybook: (delivery) =>
+      isCompacted(delivery) &&
+      isDue(delivery) &&
+      delivery.history.follows(delivery.message.at, 'trim') &&
+      delivery.history.isInView(delivery.message),
+  },
+  {
+    situation: 'A tombstone is compacted before a `readCompacted` consumer that may hold the key has read it',
+    pulsar: 'Drops the tombstone',
+    daybook: 'Delivers the tombstone',
+    reason: 'A deleted key must disappear for every consumer.',
+    onlyFromDaybook: (delivery) =>
+      isCompacted(delivery) && delivery.message.isTombstone && isDue(delivery) && delivery.history.hasPosition(delivery.receiver),
+  },
+  {
+    situation: 'Backlog of a `readCompacted` subscription',
+    pulsar: 'Includes entries that compaction removed, and keeps their ledgers',
+    daybook: 'Releases them',
+    reason: 'The consumer never receives them, so it cannot acknowledge them one by one.',
+    call: (history) => {
+      const readsView = (step: Step): boolean =>
+        step.op === 'subscribe' && step.readCompacted === true && (history.step.op === 'trim' || step.name === nameOf(history.step));
+      const hasRemovals = history.messages.some((message) => history.follows(message.at, 'compact') && !history.isInView(message));
+      return history.steps.some(readsView) && hasRemovals && surplus(history) > 0;
+    },
+  },
+  {
+    situation: 'Entry counts and `msgBacklog` after a transaction ends',
+    pulsar: 'Include its commit or abort marker',
+    daybook: 'Count only entries with messages',
+    reason: 'Daybook writes no markers into topics.',
+    call: (history) => {
+      const endedCount = history.steps.filter(({ op }) => op === 'commit' || op === 'abort').length;
+      return surplus(history) > 0 && surplus(history) <= endedCount * (history.difference.program.partitions ?? 1);
+    },
+  },
+  {
+    situation: 'A transaction with acknowledgements on an Exclusive or Failover subscription is aborted',
+    pulsar: 'Redelivers every unacknowledged message',
+    daybook: "Redelivers the transaction's messages",
+    reason: 'The consumer still holds the others.',
+    onlyFromPulsar: (delivery) => {
+      const { step, steps } = delivery.history;
+      const isOwn = (ack: Step): boolean => ack.op === 'ack' && step.op === 'abort' && ack.transaction === step.transaction;
+      const at = delivery.history.acknowledgedAt(delivery.receiver.name, delivery.message.label);
+      const acks = steps.filter((ack) => isOwn(ack) && nameOf(ack) === delivery.receiver.name);
+      return !isShared(delivery) && isDue(delivery) && acks.length > 0 && !acks.includes(steps[at] as Step);
+    },
+  },
+  {
+    situation: 'A cumulative acknowledgement covers messages that another open transaction has acknowledged',
+    pulsar: 'Accepts it',
+    daybook: 'Reports a transaction conflict',
+    reason: 'Two transactions must not consume the same message.',
+    call: ({ step, steps, difference }) =>
+      step.op === 'ack' &&
+      step.how === 'cumulative' &&
+      difference.daybook.error?.[0] === 'TransactionConflictException' &&
+      steps.some((other) => other.op === 'ack' && other.name === step.name && ![undefined, step.transaction].includes(other.transaction)),
+  },
+  // Generated programs do not reach the remaining situations.
+  {
+    situation: 'Receipt for an acknowledgement',
+    pulsar: 'Is sent before the acknowledgement is stored',
+    daybook: 'Is sent once it is stored',
+    reason: 'A receipt must survive a failover.',
+  },
+  {
+    situation: 'Cumulative acknowledgement with a receipt on a Shared subscription',
+    pulsar: 'Is ignored',
+    daybook: 'Is refused',
+    reason: 'A request either acts or fails.',
+  },
+  {
+    situation: 'Backlog of batched messages',
+    pulsar: '`msgBacklog` counts entries',
+    daybook: 'The same, and `backlogMessages` counts messages',
+    reason: 'Operators need exact counts, and tools rely on the old field.',
+  },
+  {
+    situation: 'Number of message properties',
+    pulsar: 'Limited only by the message size',
+    daybook: 'At most 32,768',
+    reason: 'The cost of one message is bounded.',
+  },
+  {
+    situation: 'Enabling `schemaValidationEnforced`',
+    pulsar: 'Affects producers that connect later',
+    daybook: 'Also refuses messages of connected producers',
+    reason: 'A policy applies to every client.',
+  },
+  {
+    situation: 'A typed consumer on an empty topic with untyped clients; a Go bytes client on a typed topic; a typed schema after `NONE`',
+    pulsar: 'Refuses',
+    daybook: 'Accepts',
+    reason: 'Programs written for earlier Daybook releases rely on it.',
+  },
+  {
+    situation: 'A consumer with the registered schema under `ALWAYS_INCOMPATIBLE`, or with a backward compatible one under `FULL_TRANSITIVE`',
+    pulsar: 'Refuses',
+    daybook: 'Accepts',
+    reason: 'The consumer can read every message.',
+  },
+  {
+    situation: 'A key-value schema changes its primitive key type',
+    pulsar: 'Accepts',
+    daybook: 'Refuses',
+    reason: 'Old keys would become unreadable.',
+  },
+];
+
+/** Replaces the table that follows the marker in docs/pulsar-clients.md. */
+export function withDifferences(page: string): string {
+  const rows = deliberateDifferences.map(({ situation, pulsar, daybook, reason }) => `| ${situation} | ${pulsar} | ${daybook} | ${reason} |\n`);
+  return page.replace(
+    /(<!-- made from deliberate-differences.ts by npm run docs -->\n)(\n(\|.*\n)+)?/,
+    (_all, marker: string) => `${marker}\n| Situation | Pulsar 4.0.8 | Daybook | Reason |\n|---|---|---|---|\n${rows.join('')}`,
+  );
+}
