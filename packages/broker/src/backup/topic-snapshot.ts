@@ -1,7 +1,7 @@
 import { type BatchDeletion, parseTopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { compactionWantedKey } from '../compaction/compaction.js';
-import { type CursorState, type TextPairs, type TopicEnd, type TopicStart } from '../contract/backups.js';
+import type { CursorState, TextPairs, TopicEnd, TopicStart } from '../contract/backups.js';
 import { topicErrors } from '../contract/errors.js';
 import { coordinatorOf, type Transactions } from '../contract/transactions.js';
 import type { LogCursor } from '../managed-ledger/cursors/cursors.js';
