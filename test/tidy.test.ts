@@ -185,6 +185,18 @@ t.test(`tests: a file of more than ${linesWithoutTestMax} lines is reached by a 
   );
 });
 
+t.test('tests: no pattern has an empty array, which matches every array; use t.same or { length: 0 }', async (t) => {
+  const weak = sources
+    .filter(({ path }) => isForTests(path) && path !== 'test/tidy.test.ts')
+    .flatMap(({ path, text }) =>
+      // The formatter ends a statement with a semicolon at the end of a line.
+      [...text.matchAll(/\bt\.(?:match|has|hasStrict)\((?:(?!;\n)[\s\S])*/g)]
+        .filter(([call]) => /\w: \[\]|, \[\]\)$/.test(call))
+        .map(([call]) => `${path}: ${call.slice(0, 80)}`),
+    );
+  t.same(weak, []);
+});
+
 t.test('repository: no registry hosts, no paths of one machine, nothing left of a merge', async (t) => {
   const registry = /registry\.[a-z]+\.[a-z]+|verdaccio|artifactory/;
   const merge = /^(<{7}|>{7}) /;

@@ -144,7 +144,7 @@ t.test('a token by callback → a new one for each connection; refusals say why,
     const before = asked;
     const producer = client.producer('t');
     t.ok(await producer.send('x'));
-    t.match(await client.admin.get('clusters'), []);
+    t.same(await client.admin.get('clusters'), ['standalone']);
     t.equal(asked, before + 2);
     const consumer = client.consumer('t', 's', { start: 'earliest' });
     t.equal((await consumer.receive())?.text, 'x');

@@ -22,7 +22,7 @@ t.test('daybook autorecovery: against a ZooKeeper server', { skip: process.env.D
       all = await Promise.all(bases.map(statusOf));
     }
     t.equal(all.filter(({ isAuditor }) => isAuditor).length, 1);
-    t.match(all[0], { auditor: /^(one|other)$/, isEnabled: true, underReplicatedLedgers: 0, workingOn: 0, troubled: [] });
+    t.match(all[0], { auditor: /^(one|other)$/, isEnabled: true, underReplicatedLedgers: 0, workingOn: 0, troubled: { length: 0 } });
     for (const path of ['healthz', 'readyz', 'heartbeat']) t.equal((await fetch(`${bases[0]}/${path}`)).status, 200, path);
     t.equal((await fetch(`${bases[0]}/nothing`)).status, 404);
     t.equal((await fetch(`${bases[0]}/status`, { method: 'POST' })).status, 405);

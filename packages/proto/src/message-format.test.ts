@@ -26,7 +26,7 @@ t.test('message format: text as people and other programs write it -> the fields
     quorumSize: 2,
     segment: [
       { ensembleMember: ['a:1', 'b:2'], firstEntryId: 0 },
-      { ensembleMember: [], firstEntryId: 7 },
+      { ensembleMember: { length: 0 }, firstEntryId: 7 },
     ],
     password: Buffer.from('AA\n"ü'),
   });

@@ -145,7 +145,7 @@ t.test('bookie admin: scrub asked for -> it runs, and its report is there', asyn
   t.equal((await ask('PUT', '/api/v1/bookie/scrub')).status, 200);
   let report: { isRunning: boolean; last?: object } = { isRunning: true };
   while (report.last === undefined) report = (await ask('GET', '/api/v1/bookie/scrub')).value;
-  t.match(report.last, { badEntriesCount: 0, failedLogs: [], logsCount: Number });
+  t.match(report.last, { badEntriesCount: 0, failedLogs: { length: 0 }, logsCount: Number });
 });
 
 const bad: readonly (readonly [method: string, path: string, body: string | undefined, status: number, says: RegExp])[] = [

@@ -123,7 +123,7 @@ t.test('read session: meant for other disks → UNAVAILABLE without a look at th
   world.read(1, 0, 1, { expected: { ...identity, incarnation: 'i2' } });
   await settled();
   t.equal(world.asked.length, 0);
-  t.match(world.sent, [{ number: 0, isLast: true, code: 'UNAVAILABLE', entries: [] }]);
+  t.match(world.sent, [{ number: 0, isLast: true, code: 'UNAVAILABLE', entries: { length: 0 } }]);
 });
 
 t.test('read session: stream gone → all room is given back, that of reads under way when they are done', async (t) => {

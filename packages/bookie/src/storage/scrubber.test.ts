@@ -51,7 +51,7 @@ t.test('scrubber: any flipped bit of any log or index → found in one pass: the
   const sim = await filled();
   const random = new SimRandom('bits');
   const clean = await scrub(sim);
-  t.match(clean, { badEntriesCount: 0, rebuiltIndexes: [], failedLogs: [], harmlessCount: 0 });
+  t.match(clean, { badEntriesCount: 0, rebuiltIndexes: { length: 0 }, failedLogs: { length: 0 }, harmlessCount: 0 });
   t.ok(clean.logsCount >= 3);
   const logs = sim.bookie?.status().scrub.last?.logsCount as number;
   for (let logId = 1; logId <= logs; logId++) {

@@ -115,7 +115,7 @@ t.test('daybook shell: on a bookie that runs, then stopped', { skip: isSkipped, 
     t.match([await json('listledgers', ...folder)].flat(), [{ ledgerId: id, isKnown: true }]);
     t.match([await json('listledgers', ...live)].flat(), [{ ledgerId: id }]);
     const records = [await json('readjournal', ...folder)].flat();
-    t.match(records.at(-1), { summary: { damages: [] } });
+    t.match(records.at(-1), { summary: { damages: { length: 0 } } });
     t.match([await json('readlogmetadata', ...folder)].flat()[0], { ledgers: [{ ledgerId: id, entriesCount: 3 }] });
     t.match([await json('readlog', '1', '-l', String(id), ...folder)].flat().at(-1), { summary: { recordsCount: 3, badRecordsCount: 0 } });
     t.match([await json('activeledgers', '1', ...folder)].flat(), [{ ledgerId: id, isActive: true }]);
@@ -169,7 +169,7 @@ t.test('daybook shell: on a bookie that runs, then stopped', { skip: isSkipped, 
     ];
     for (const [words, expected] of cases) t.match(await json(...words), expected, words.join(' '));
     t.match([await json('listledgers', ...folder)].flat(), [{ ledgerId: id, isKnown: true, entriesCount: 3 }]);
-    t.match([await json('readjournal', ...folder)].flat().at(-1), { summary: { recordsCount: Number, damages: [] } });
+    t.match([await json('readjournal', ...folder)].flat().at(-1), { summary: { recordsCount: Number, damages: { length: 0 } } });
     t.equal((await shell('bookiesanity', ...folder)).output, 'it would start\n');
   });
 

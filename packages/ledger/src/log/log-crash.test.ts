@@ -93,7 +93,7 @@ async function check(t: Test, world: LogWorld, all: readonly Writes[], what: str
     what,
   );
   const value = world.tree.tree.get(head)?.value as Buffer;
-  t.match(decodeHead(value, 'head'), { allocated: undefined, inProgress: [] }, what);
+  t.match(decodeHead(value, 'head'), { allocated: undefined, inProgress: { length: 0 } }, what);
   // A ledger that was created but not yet named by the head is the one thing that may be left.
   const left = [...ledgersOf(world)].filter((id) => !segments.some(({ ledgerId }) => ledgerId === id));
   t.ok(left.length <= all.length, `${what}: ledgers ${left} are left`);
