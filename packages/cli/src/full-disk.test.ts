@@ -53,9 +53,9 @@ t.test('daybook standalone: its disk is filled to the brim, then everything cons
       }
     };
     const filling = Promise.all(Array.from({ length: 20 }, fill));
-    await until(async () => !(await isReady()), 'publishing is refused');
+    // Garbage from the previous round can fill the disk for a moment, until it is collected.
+    await until(async () => stored > 100 && !(await isReady()), 'more than 100 messages have filled the disk');
     isFull = true;
-    t.ok(stored > 100, `round ${round}: ${stored} messages`);
     if (round === 2) {
       await standalone.end('SIGKILL');
       standalone = start(new URL(url).port);
@@ -70,6 +70,7 @@ t.test('daybook standalone: its disk is filled to the brim, then everything cons
       }
     })();
     await until(() => received >= stored, 'all is read');
+    t.ok(received > 100, `round ${round}: ${received} messages`);
     await until(isReady, 'messages are stored again');
     await filling;
     await producer.send('at last');
