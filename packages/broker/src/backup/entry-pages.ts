@@ -44,24 +44,18 @@ async function readLog({ log, name }: PersistentTopic, { after, upTo }: EntryRan
 }
 
 /** Searches by original position, so the pages of one copy may come from successive compactions. */
-async function readCompacted({ compaction }: PersistentTopic, start: Position): Promise<StoredEntry[]> {
-  for (let after = start; ; ) {
-    const page = await compaction.withView((view) => view.read(after, pageLimits));
-    const entries = page?.entries.flatMap((entry) => liveMessagesOf(entry) ?? []) ?? [];
-    if (page === undefined || page.isLast || entries.length > 0) return entries;
-    after = page.entries.at(-1)?.entry.position ?? after;
-  }
+async function readCompacted({ compaction }: PersistentTopic, after: Position): Promise<StoredEntry[]> {
+  return (await compaction.withView((view) => view.read(after, pageLimits)))?.entries.map(withoutDropped) ?? [];
 }
 
-/** Removes superseded messages and tombstones. Without their tombstones, superseded messages would revive deleted keys. */
-function liveMessagesOf({ entry, droppedIndexes, tombstoneIndexes }: CompactedEntry): StoredEntry | undefined {
-  const dropped = new Set([...droppedIndexes, ...tombstoneIndexes]);
-  if (dropped.size === 0) return entry;
+/** Removes superseded messages from a batch. They would revive keys whose tombstones compaction has already dropped. */
+function withoutDropped({ entry, droppedIndexes }: CompactedEntry): StoredEntry {
+  if (droppedIndexes.length === 0) return entry;
+  const dropped = new Set(droppedIndexes);
   const message = decodeMessage(entry.payload);
   const kept = (readableBatch(message) ?? [])
     .map(({ metadata, payload }, index) => ({ metadata: { sequenceId: message.metadata.sequenceId + BigInt(index), ...metadata }, payload }))
     .filter((_, index) => !dropped.has(index));
-  if (kept.length === 0) return undefined;
   const plain = joinBatch(kept);
   // The broker has no encoder for the other codecs.
   const compression = (message.metadata.compression ?? 'NONE') === 'NONE' ? 'NONE' : 'ZLIB';

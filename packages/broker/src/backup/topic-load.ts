@@ -6,11 +6,12 @@ import { allAccepted, type EncodedMessage, publishAll } from '../contract/publis
 import type { MessageFacts } from '../contract/topic.js';
 import { acknowledgeRange } from '../dead-letters/dead-letter-topic.js';
 import { unstamped } from '../managed-ledger/entry-stamp.js';
-import { deduplicationCursor, type ManagedLedger, storesAllBatchesKey } from '../managed-ledger/managed-ledger-api.js';
+import { deduplicationCursor, keepsTrimmedKey, type ManagedLedger, storesAllBatchesKey } from '../managed-ledger/managed-ledger-api.js';
 import { entriesOf } from '../managed-ledger/read/entries-of.js';
 import { positionFinder } from '../managed-ledger/read/entry-numbers.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { indexesExcept } from '../subscription/split-batches.js';
+import { withBaseline } from '../subscription/view-position.js';
 import { loadedKey, loadingKey } from '../topic/log-properties.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
 
@@ -109,7 +110,8 @@ async function restoreCursor(log: ManagedLedger, state: CursorState<number>): Pr
   }
   const properties = asNumbers(state.properties);
   if (state.batches.length > 0) properties.set(storesAllBatchesKey, 1n);
-  cursor.setProperties(properties);
+  // A subscription that has read compacted needs the tombstones after its position.
+  cursor.setProperties(properties.has(keepsTrimmedKey) ? withBaseline(properties, cursor.markDelete) : properties);
   await cursor.setNotes(new Map(state.notes));
 }
 

@@ -1,13 +1,14 @@
-import { type BatchDeletion, parseTopicName } from '@daybook/proto';
+import { type BatchDeletion, comparePositions, parseTopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { compactionWantedKey } from '../compaction/compaction.js';
 import type { CursorState, TextPairs, TopicEnd, TopicStart } from '../contract/backups.js';
 import { topicErrors } from '../contract/errors.js';
 import { coordinatorOf, type Transactions } from '../contract/transactions.js';
 import type { LogCursor } from '../managed-ledger/cursors/cursors.js';
-import { deadLetterCursor, deduplicationCursor, isBrokersCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
+import { deadLetterCursor, deduplicationCursor, isBrokersCursor, keepsTrimmedKey, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { lastStable } from '../managed-ledger/visibility.js';
 import { replicatedMark } from '../subscription/subscription-stats.js';
+import { baselineOf } from '../subscription/view-position.js';
 import { createdKey, epochKey, policiesKey } from '../topic/log-properties.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
 import { portablePolicies } from './portable-policies.js';
@@ -25,20 +26,23 @@ export function startOfTopic({ log, compaction, isLoading }: PersistentTopic): T
     start: log.beforeFirst,
     isCompacted: compaction.last !== undefined,
     ...(isLoading && { isLoading }),
-    cursors: cursors.map((cursor) => stateOf(cursor as LogCursor)),
+    cursors: cursors.map((cursor) => stateOf(log, cursor as LogCursor)),
   };
 }
 
 /** Leaves out dead-letter moves and redrives in progress, which name positions. Their messages stay unacknowledged. */
-function stateOf(cursor: LogCursor): CursorState {
+function stateOf(log: ManagedLedger, cursor: LogCursor): CursorState {
   const { name, markDelete, properties, notes } = cursor;
   const { ranges, batches } = cursor.acknowledgements();
   return {
     name,
     markDelete,
     acknowledged: ranges.map(({ lower, upper }) => [lower, upper]),
-    batches: batches.map((batch) => [batch.position, pendingIndexes(batch)]),
-    properties: asText(properties).filter(([key]) => key === replicatedMark),
+    // A backup renumbers the messages in a batch of the view, so the rest of such a batch is delivered again.
+    batches: batches
+      .filter(({ position }) => comparePositions(position, log.beforeFirst) > 0)
+      .map((batch) => [batch.position, pendingIndexes(batch)]),
+    properties: asText(properties).filter(([key]) => key === replicatedMark || (key === keepsTrimmedKey && baselineOf(cursor) !== undefined)),
     notes: name === deadLetterCursor ? [] : [...notes],
   };
 }

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
+import { inflateSync } from 'node:zlib';
 import { tokenOf, withTokens } from '@daybook/broker/front-end/testing';
 import { MemoryObjectStore } from '@daybook/broker/testing';
-import { decodeMessage } from '@daybook/proto';
+import { batchIn, decodeMessage } from '@daybook/proto';
 import t from 'tap';
 import { BrokerCalls } from './broker-calls.js';
 import { Repository, segmentsOf } from './repository.js';
@@ -110,6 +111,41 @@ t.test('a compacted topic keeps the keys of trimmed ledgers, and deleted keys st
   await restore();
   t.same(await to.read(3, 'table', true), ['1', '3', '5']);
   t.same(await to.backlog(1, 'table', 's'), ['5']);
+});
+
+t.test('a restored compacted subscription misses no key of a batch, and no tombstone', async (t) => {
+  const { from, to, backUp, restore } = await setUp(t);
+  const compact = async () => {
+    await from.admin.put(`${topics}/table/compaction`);
+    await until(async () => (await from.admin.get(`${topics}/table/compaction`)).status === 'SUCCESS');
+    await from.moveAndTrim('table');
+  };
+  const read = async (site, lastKey) => {
+    const seen = [];
+    const deliver = (deliveries) => {
+      for (const { entry, message, acknowledgedIndexes } of deliveries)
+        for (const [index, { metadata, payload }] of batchIn({ ...message, payload: inflateSync(message.payload) }).entries())
+          if (!acknowledgedIndexes.includes(index)) seen.push({ text: `${metadata.partitionKey}=${payload}`, position: entry.position });
+    };
+    const options = { subscription: 's', type: 'Exclusive', isDurable: true, initial: 'earliest', isCompacted: true, ackTimeoutMs: 0 };
+    const session = { deliver, isWritable: true, ended: () => {} };
+    const consumer = await (await site.load('table')).subscribe({ ...options, flow: { kind: 'window', size: 100 } }, session);
+    await until(async () => seen.at(-1)?.text.startsWith(lastKey));
+    return { seen, consumer };
+  };
+  await from.publish('table', [batch('gone=1'), batch('a=1', 'b=1', 'c=1'), batch('a=2')]);
+  await compact();
+  const { seen, consumer } = await read(from, 'a=2');
+  consumer.acknowledge([seen[0].position]);
+  consumer.close();
+  await from.publish('table', [batch('gone=', 'z=1')]);
+  await compact();
+  await backUp();
+  await restore();
+  t.same(
+    (await read(to, 'z')).seen.map(({ text }) => text),
+    ['b=1', 'c=1', 'a=2', 'gone=', 'z=1'],
+  );
 });
 
 t.test('restored dead letters can be redriven', async (t) => {
