@@ -59,6 +59,16 @@ t.test('an ack set without its trailing words or a batch size → acknowledges t
   }
 });
 
+t.test('a cumulative acknowledgement of the entry -1 → passes all earlier ledgers', async (t) => {
+  const { base, open, subscribe, get } = await started(t, batchOf(1));
+  await rest(base, 'PUT', `${path}/unload`);
+  const sender = await open();
+  await sender.ask('PRODUCER', { topic: 't', producerId: 1n, requestId: 1n });
+  const { messageId } = (await sender.ask('SEND', { producerId: 1n, sequenceId: 0n }, batchOf(3))).command;
+  await ack(await subscribe({ subType: 'Exclusive' }), { ...messageId, entryId: -1 }, { ackType: 'Cumulative' });
+  t.match((await get('/stats')).subscriptions.s, { msgBacklog: 1, backlogMessages: 3 });
+});
+
 t.test('a receipt for an acknowledgement → comes only once the cursor is stored', async (t) => {
   const { ids, subscribe, cluster } = await started(t, batchOf(1));
   const client = await subscribe();

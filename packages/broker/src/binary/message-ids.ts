@@ -44,8 +44,13 @@ export function entryPositionOf({ ledgerId, entryId }: WireMessageId): Position 
 
 /** The messages that an id in an ACK acknowledges; for a cumulative one, the last of them. */
 export function acknowledgedBy(id: WireMessageId, isCumulative: boolean): MessageIds | undefined {
-  const position = entryPositionOf(id);
   const { ackSet, batchSize } = id;
+  // Inside a ledger's first batch, Java acknowledges "the entry before": no message of the batch, and all earlier ledgers.
+  if (isCumulative && id.entryId === -1) {
+    const first = entryPositionOf({ ...id, entryId: 0 });
+    return first && { ...first, batchIndexes: [-1] };
+  }
+  const position = entryPositionOf(id);
   if (position === undefined || ackSet === undefined || firstSet(ackSet) < 0) return position;
   // All messages after the last set bit are acknowledged, however many the batch has.
   const restFrom = Math.min(batchMessagesMax, lastSet(ackSet) + 1);

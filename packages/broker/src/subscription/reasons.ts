@@ -111,7 +111,7 @@ function undeliveredWords(obstacle: Undelivered): readonly [text: string, wayOut
     case 'outside-key-ranges':
       return [
         `${obstacle.count} entries are outside the key ranges of consumer ${obstacle.consumer} and stay in the backlog`,
-        'acknowledge cumulatively, which also passes them',
+        'read them with a consumer for the other ranges; a cumulative acknowledgement drops them from this subscription',
       ];
   }
 }

@@ -194,7 +194,7 @@ export class Subscription implements ConsumerOwner {
   acknowledgeUpTo(consumer: Consumer, position: MessageIds): void {
     const { log, clock } = this.#parts;
     const isStored = comparePositions(log.next(log.previous(position)), position) === 0 && comparePositions(position, log.lastConfirmed) <= 0;
-    if (this.#isClosed || !(isStored || this.#isOnlyInView(position))) return;
+    if (this.#isClosed || !(isStored || this.isOnlyInView(position))) return;
     const count = this.#passUpTo(position);
     if (count > 0) countAcknowledged(count, clock, [consumer.traffic, this.traffic]);
   }
@@ -314,6 +314,11 @@ export class Subscription implements ConsumerOwner {
     return this.#loop.isInView ? comparePositions(markDelete, position) >= 0 : comparePositions(this.#parts.log.next(markDelete), position) > 0;
   }
 
+  /** True for a trimmed position that this subscription may have read from the compacted view. */
+  isOnlyInView(position: Position): boolean {
+    return this.cursor.properties.has(keepsTrimmedKey) && position.entryId >= 0 && precedesTrimmed(this.#parts.log, justBefore(position));
+  }
+
   closed(consumer: Consumer, isClean: boolean): void {
     this.#dispatcher?.remove(consumer);
     if (this.#isClosed) return;
@@ -341,7 +346,10 @@ export class Subscription implements ConsumerOwner {
     const { consumerName: consumer = '', filteredCount = 0 } = this.activeConsumer ?? {};
     const count = Math.min(filteredCount, this.cursor.backlog - this.#books.count);
     const filtered: Obstacle[] = count > 0 ? [{ kind: 'outside-key-ranges', consumer, count }] : [];
-    return [...this.#dispatchObstacles(), ...filtered, ...(this.#undeliverable?.explain() ?? [])];
+    const undelivered = this.#undeliverable?.explain() ?? [];
+    // Such messages count as held, but no consumer can acknowledge them.
+    const areAllStuck = undelivered.some((one) => one.kind === 'undeliverable' && one.count >= this.#books.heldCount);
+    return [...this.#dispatchObstacles().filter(({ kind }) => kind !== 'all-delivered' || !areAllStuck), ...filtered, ...undelivered];
   }
 
   #dispatchObstacles(): Obstacle[] {
@@ -401,14 +409,10 @@ export class Subscription implements ConsumerOwner {
 
   /** A consumer's acknowledgement. Returns how many messages were unacknowledged. */
   #settle(id: MessageIds): number {
-    if (!this.#isOnlyInView(id) || this.#books.has(id) || this.cursor.isAcknowledged(id)) return this.settlement.settle(id);
+    if (!this.isOnlyInView(id) || this.#books.has(id) || this.cursor.isAcknowledged(id)) return this.settlement.settle(id);
     this.#trimmedAcks ??= new TrimmedAcks(this.#parts.host, this.settlement);
     this.#trimmedAcks.add(id);
     return 0;
-  }
-
-  #isOnlyInView(position: Position): boolean {
-    return this.cursor.properties.has(keepsTrimmedKey) && position.entryId >= 0 && precedesTrimmed(this.#parts.log, justBefore(position));
   }
 
   /** Enters a message in the books that was delivered without them, so that it can be redelivered alone. */

@@ -1,4 +1,4 @@
-import { encodeSharedBatch, inTransaction, parseTopicName } from '@daybook/proto';
+import { encodeSharedBatch, inTransaction, MessageEncoder, parseTopicName } from '@daybook/proto';
 import t from 'tap';
 import { coordinatorOf, transactionIdParts } from '../contract/transactions.js';
 import { ClusterWorld } from '../ownership/testing/cluster-world.js';
@@ -63,4 +63,20 @@ t.test('a topic that transactions have used can be drained while the disks are f
   const consumer = await world.consumer(await failOver());
   await world.settle(120_000);
   t.strictSame([consumer.deliveries.length, consumer.ended_], [1, undefined]);
+});
+
+t.test('a transaction acknowledges a message that exists only in the compacted view', async (t) => {
+  const { world, broker, call, producer, id } = await setUp();
+  const topic = await world.complete(broker.topics.load(name, { create: false }));
+  const keyed = (key) => Buffer.from(new MessageEncoder('p').encode({ sequenceId: 0, publishTimeMs: 0, key, payload: Buffer.from(key) }));
+  await world.publish(producer, keyed('a'), keyed('b'));
+  topic.compact();
+  await world.settle(1000);
+  for (const step of [() => topic.skip('s', 'all'), () => topic.log.roll(), () => topic.log.trim(), () => topic.seek('s', 'earliest')])
+    await world.complete(step());
+  await call(name, 'acknowledge', { id, subscription: 's', ids: [producer.positions[1]] });
+  await call(coordinator, 'end', { id, outcome: 'committed' });
+  const consumer = await world.consumer(topic, { type: 'Exclusive', isCompacted: true });
+  await world.settle(100);
+  t.same([topic.log.entriesCount, consumer.texts], [0, ['a']]);
 });

@@ -170,8 +170,8 @@ export class TopicParticipant {
     const { message, subscription } = ack;
     const log = this.#log;
     if (isAnyAcknowledged(cursor, message)) return 'it is already acknowledged';
-    if (log.countBetween(log.previous(message), message) !== 1 || isHeld(log, message) || isAborted(log, message))
-      return `${this.#topic.name.full} has no such message`;
+    const exists = log.countBetween(log.previous(message), message) === 1 || this.#topic.subscriptions.get(subscription).isOnlyInView(message);
+    if (!exists || isHeld(log, message) || isAborted(log, message)) return `${this.#topic.name.full} has no such message`;
     const holder = this.state.reserved.get(subscription)?.conflictWith(ack);
     return holder && `transaction ${holder} has a pending acknowledgement that conflicts with it`;
   }
