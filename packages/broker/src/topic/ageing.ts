@@ -43,6 +43,11 @@ export class Ageing {
     this.#start();
   }
 
+  /** Checks now instead of at the next interval. */
+  refresh(): void {
+    this.#start();
+  }
+
   /** The check in progress, if there is one. It never rejects. */
   get running(): Promise<void> | undefined {
     return this.#running;

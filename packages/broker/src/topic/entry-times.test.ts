@@ -95,6 +95,17 @@ t.test('a TTL → expires each message of an open ledger at its own time; the ba
   t.equal(stats.earliestMsgPublishTimeInBacklogs, publishedMs, 'this field is a publish time in Pulsar');
 });
 
+t.test('a trim on request → applies a size retention at once', async (t) => {
+  const world = await TopicWorld.open();
+  world.setPolicies({ retention_policies: { retentionTimeInMinutes: -1, retentionSizeInMB: 1 } });
+  for (const text of 'abc') {
+    await world.publish(text.repeat(1024 * 1024));
+    await world.complete(world.log.roll());
+  }
+  await world.complete(world.topic.storage.trim());
+  t.equal(world.log.entriesCount, 1);
+});
+
 t.test('backlogs → are exact in messages with batches, chunks and holes, across rollovers and crashes, also when unloaded', async (t) => {
   for (let seed = 1; seed <= 10; seed++) {
     const world = await TopicWorld.open({}, seed);

@@ -261,6 +261,12 @@ export class PersistentTopic implements Topic {
     if (this.#ageing.running !== undefined) await this.#waitAtMost(expiryWaitMaxMs, this.#ageing.running);
   }
 
+  /** Brings expiry and the retention boundary up to date. */
+  checkAges(): Promise<void> {
+    this.#ageing.refresh();
+    return this.policiesApplied();
+  }
+
   async #waitAtMost(waitMaxMs: number, work: Promise<unknown>): Promise<void> {
     const stop = new AbortController();
     await Promise.race([work.catch(() => {}), this.#host.clock.sleep(waitMaxMs, stop.signal)]);

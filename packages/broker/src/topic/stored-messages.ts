@@ -34,6 +34,7 @@ interface StoredTopic {
   readonly publishing: { readonly deduplication: DeduplicationLog };
   readonly deadLetters: TopicDeadLetters;
   policiesApplied(): Promise<void>;
+  checkAges(): Promise<void>;
   read(position: Position): Promise<ReadEntry | undefined>;
 }
 
@@ -163,7 +164,7 @@ export class StoredMessages implements TopicStorage {
   }
 
   async trim(): Promise<void> {
-    await this.#topic.policiesApplied();
+    await this.#topic.checkAges();
     await this.#log.trim();
   }
 
