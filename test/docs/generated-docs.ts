@@ -42,10 +42,11 @@ returns a topic's effective value. Changes apply immediately, including to conne
 unlimited. Policies without effect are validated and stored.
 
 A policy of a partitioned topic applies to all its partitions, including those added later. A policy set on one
-partition overrides it there, until the same policy is set or removed on the topic.
+partition overrides it there, until the same policy is set or removed on the topic. While partitions differ, GET on the
+topic returns the value of each, under "partitions".
 
 With \`?isGlobal=true\`, a request addresses the topic's global policy. That applies where the topic has no local one,
-and only in this cluster.
+and only in this cluster. The CLI sets and shows only local policies.
 
 | Namespace policy | Topic policy | Value | Default | Has effect |
 |---|---|---|---|---|

@@ -176,6 +176,11 @@ t.test('compaction over REST and WebSocket, also of batches → readers with rea
   producer.send(message('c', 'c1'));
   const texts = (await compacted.take(3)).map(({ payload }) => Buffer.from(String(payload), 'base64').toString());
   t.same(texts, ['a2', 'b3', 'c1']);
+  const durable = await TestClient.open(base, `consumer/${topic}/s?subscriptionInitialPosition=Earliest&readCompacted=true`);
+  t.same(
+    (await durable.take(3)).map(({ key }) => key),
+    ['a', 'b', 'c'],
+  );
   t.equal((await rest(base, 'DELETE', `/admin/v2/${topic}?force=true`)).status, 204);
   t.equal((await compacted.end()).code, 4404);
 });

@@ -24,6 +24,7 @@ for (const [kind, path, body] of [
       ['GET', `${ttl}?applied=true`, undefined, 200, /^5$/],
       ['POST', ttl, '60', 204],
       ['POST', `${ttl}?isGlobal=true`, '7', 204],
+      ['POST', `${ttl}?isGlobal=yes`, '9', 400],
       ['GET', `${ttl}?applied=true`, undefined, 200, /^60$/],
       ['GET', `${ttl}?isGlobal=true`, undefined, 200, /^7$/],
       ['DELETE', `${ttl}?isGlobal=true`, undefined, 204],

@@ -74,7 +74,7 @@ export class LocalOwner implements TopicOwner {
 function endingOf(reason: EndReason | 'outrun', topic: TopicName, subscription: string): Ending {
   switch (reason) {
     case 'outrun':
-      return { kind: 'outrun', reason: `Topic ${topic.full} was compacted during the read: restart from the beginning` };
+      return { kind: 'outrun', reason: `Topic ${topic.full} no longer has all messages after this reader's position: restart from the beginning` };
     case 'topic-deleted':
       return topicDeleted(topic);
     case 'subscription-deleted':

@@ -212,9 +212,14 @@ function consumerParameters(query: Query, source: Source): ConsumerParameters {
   const negativeAckDelayMaxMs = int(query, 'negativeAckRedeliveryDelayMax', negativeAckDelayMs);
   if (negativeAckDelayMaxMs < negativeAckDelayMs)
     throw new InvalidParameter('negativeAckRedeliveryDelayMax must not be below negativeAckRedeliveryDelay');
+  const isCompacted = bool(query, 'readCompacted');
+  if (isCompacted && type !== 'Exclusive' && type !== 'Failover')
+    throw new InvalidParameter('readCompacted requires subscriptionType=Exclusive or Failover');
+  if (isCompacted && query.has('maxRedeliverCount')) throw new InvalidParameter('readCompacted cannot be combined with maxRedeliverCount');
   return {
     isBinary: bool(query, 'binary'),
     isTopicNamed: bool(query, 'topicNames'),
+    isCompacted,
     type,
     isDurable,
     initial: position === 'Earliest' ? 'earliest' : 'latest',

@@ -48,6 +48,7 @@ const refusals: [string, number, RegExp][] = [
   [`${c}?subscriptionType=shared`, 400, /Invalid subscriptionType shared/],
   [`${c}?subscriptionType=Key_Shared&keyRanges=5-4`, 400, /keyRanges must look like/],
   [`${c}?subscriptionType=Key_Shared&keyRanges=0-65536`, 400, /keyRanges must look like/],
+  [`${c}?subscriptionType=Shared&readCompacted=true`, 400, /readCompacted requires/],
   [`${c}?subscriptionType=Shared&keyRanges=0-5`, 400, /Key_Shared/],
   [`${c}?subscriptionMode=x`, 400, /Invalid subscriptionMode x/],
   [`${c}?subscriptionInitialPosition=nonsense`, 400, /Invalid subscriptionInitialPosition nonsense/],

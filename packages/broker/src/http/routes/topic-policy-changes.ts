@@ -1,5 +1,6 @@
 import { type TopicName, topicUrlPath } from '@daybook/proto';
 import type { Topic } from '../../contract/topic.js';
+import { Refused } from '../../front-end/error-mapping.js';
 import type { Policies } from '../../policies/namespace-policies.js';
 import { globalKey, policyScopes, resolvedPolicies, withPolicy } from '../../policies/topic-policies.js';
 import { type Answer, noContent } from '../answer.js';
@@ -35,6 +36,8 @@ export async function changeTopicPolicy(context: RouteContext, call: Call, chang
   const name = call.topic();
   const { value } = change;
   const isGlobal = call.flag('isGlobal');
+  // Read as false, a misspelt value would overwrite the local policy.
+  if (!/^(true|false)$/i.test(call.query.isGlobal ?? 'false')) throw new Refused(400, 'isGlobal must be true or false');
   const key = isGlobal ? globalKey(change.key) : change.key;
   const check = (after: Readonly<Policies>): void => change.check?.(policyScopes(after)[isGlobal ? 'global' : 'local']);
   const refusal = isGlobal ? broker.features.refusal('sharedTopicPolicies') : undefined;
