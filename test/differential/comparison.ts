@@ -46,7 +46,9 @@ export class Comparison {
       if (difference === undefined) return believed ? { outcome: 'intermittent', recording, difference: believed } : { outcome: 'same', recording };
       const rows = explain(difference);
       if (rows !== undefined) return { outcome: 'deliberate', recording, difference, rows };
-      if (!recording.isConfirmed && repeats > 1) recording = await this.#record(program, timings[1], observations, recording);
+      // Pulsar can stall twice in the same way, so even a confirmed recording is checked before a program fails.
+      const isDoubted = !recording.isConfirmed || (seen === 1 && this.#pulsar !== undefined);
+      if (isDoubted && repeats > 1) recording = await this.#record(program, timings[1], observations, recording);
       const compared = (all: Observation[]): Observation[] => all.slice(0, difference.program.steps.length);
       if (difference.pulsar.hang === undefined && isDeepStrictEqual(compared(expected), compared(recording.observations))) {
         believed = difference;

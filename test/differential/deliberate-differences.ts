@@ -24,6 +24,9 @@ export interface DeliberateDifference {
 
 const isCompacted = ({ message, receiver, history }: Delivery): boolean => receiver.readCompacted === true && history.follows(message.at, 'compact');
 const isDue = ({ consumedAt }: Delivery): boolean => consumedAt === undefined;
+/** Without batch index acknowledgements, the client tells the broker nothing until a whole batch is acknowledged. */
+const mayBeDue = (delivery: Delivery): boolean =>
+  isDue(delivery) || (delivery.message.publish.batch !== undefined && delivery.receiver.op === 'subscribe' && !delivery.receiver.batchIndexAcks);
 const isShared = ({ receiver }: Delivery): boolean => 'type' in receiver && receiver.type !== 'Failover';
 const hasSkew = ({ messages }: History): boolean => messages.some(({ publish }) => publish.skewHours !== undefined);
 
@@ -36,6 +39,13 @@ function batchTargeted(history: History, op: 'createSubscription' | 'expire', na
   const step = history.steps[at];
   const publish = step !== undefined && 'to' in step ? history.target(step.to, at)?.publish : undefined;
   return publish?.batch === undefined ? undefined : publish;
+}
+
+/** Undefined unless the step aborts a transaction in which the receiver acknowledged something. */
+function wasInAbortedTransaction({ message, receiver: { name }, history }: Delivery): boolean | undefined {
+  const { step, steps } = history;
+  const acks = steps.filter((ack) => ack.op === 'ack' && ack.name === name && step.op === 'abort' && ack.transaction === step.transaction);
+  return acks.length === 0 ? undefined : acks.includes(steps[history.acknowledgedAt(name, message.label)] as Step);
 }
 
 export const deliberateDifferences: readonly DeliberateDifference[] = [
@@ -66,18 +76,25 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
     pulsar: 'Acts on whole batches',
     daybook: 'Acts on exactly that message',
     reason: 'The id names one message.',
-    onlyFromPulsar: (delivery) =>
-      delivery.message.publish === batchTargeted(delivery.history, 'createSubscription', delivery.receiver.name) && !isDue(delivery),
+    onlyFromPulsar: (delivery) => {
+      const { message, receiver, history } = delivery;
+      return (
+        !isDue(delivery) && (['createSubscription', 'expire'] as const).some((op) => batchTargeted(history, op, receiver.name) === message.publish)
+      );
+    },
     call: (history) =>
       history.step.op === 'expire' && batchTargeted(history, 'expire', history.step.name) !== undefined && Math.abs(surplus(history)) === 1,
   },
   {
-    situation: 'Unloading a topic while a batch is partly acknowledged',
-    pulsar: 'Can redeliver the whole batch',
+    situation: 'Unloading a topic, or acknowledging cumulatively, while a batch is partly acknowledged',
+    pulsar: 'Can forget the earlier acknowledgements and redeliver those messages',
     daybook: 'Redelivers only the unacknowledged messages',
     reason: 'Acknowledgements are durable.',
-    onlyFromPulsar: ({ message, consumedAt, history }) =>
-      message.publish.batch !== undefined && consumedAt !== undefined && history.follows(consumedAt, 'unload', 'trim'),
+    onlyFromPulsar: ({ message, receiver, consumedAt, history }) => {
+      const forgets = (step: Step): boolean =>
+        step.op === 'unload' || step.op === 'trim' || (step.op === 'ack' && step.how === 'cumulative' && step.name === receiver.name);
+      return message.publish.batch !== undefined && consumedAt !== undefined && history.steps.slice(consumedAt + 1).some(forgets);
+    },
   },
   {
     situation: 'Seeking back over a partly acknowledged batch',
@@ -157,12 +174,35 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
       delivery.history.isInView(delivery.message),
   },
   {
+    situation: 'A `readCompacted` reader starts at `latest` inclusively after all ledgers were deleted',
+    pulsar: 'Delivers nothing',
+    daybook: 'Delivers the last message of the compacted view',
+    reason: 'That is the last message of the topic.',
+    onlyFromDaybook: ({ message, receiver, history }) =>
+      receiver.op !== 'subscribe' &&
+      receiver.readCompacted === true &&
+      receiver.inclusive === true &&
+      history.follows(message.at, 'trim') &&
+      history.messages.findLast((other) => other.partition === message.partition && history.isInView(other)) === message,
+  },
+  {
+    situation: 'Compacting again when no new message is readable, such as behind an open transaction',
+    pulsar: 'Shows the removed messages after the last live key again',
+    daybook: 'Keeps the view unchanged',
+    reason: 'Compaction does not undo itself.',
+    onlyFromPulsar: (delivery) => {
+      const { message, history } = delivery;
+      const holdsBack = ({ publish, at }: Message): boolean => publish.transaction !== undefined && at > message.at && history.follows(at, 'compact');
+      return isCompacted(delivery) && !history.isInView(message) && history.messages.some(holdsBack);
+    },
+  },
+  {
     situation: 'A tombstone is compacted before a `readCompacted` consumer that may hold the key has read it',
     pulsar: 'Drops the tombstone',
     daybook: 'Delivers the tombstone',
     reason: 'A deleted key must disappear for every consumer.',
     onlyFromDaybook: (delivery) =>
-      isCompacted(delivery) && delivery.message.isTombstone && isDue(delivery) && delivery.history.hasPosition(delivery.receiver),
+      isCompacted(delivery) && delivery.message.isTombstone && mayBeDue(delivery) && delivery.history.hasPosition(delivery.receiver),
   },
   {
     situation: 'Backlog of a `readCompacted` subscription',
@@ -177,10 +217,16 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
     },
   },
   {
-    situation: 'Entry counts and `msgBacklog` after a transaction ends',
+    situation: 'Entry counts, `msgBacklog` and the last message after a transaction ends',
     pulsar: 'Include its commit or abort marker',
-    daybook: 'Count only entries with messages',
+    daybook: 'Include only messages',
     reason: 'Daybook writes no markers into topics.',
+    // A reader that starts at `latest` inclusively goes to the last message.
+    onlyFromDaybook: ({ message, receiver, history }) =>
+      receiver.op !== 'subscribe' &&
+      receiver.inclusive === true &&
+      history.follows(message.at, 'commit', 'abort') &&
+      history.messages.findLast(({ partition }) => partition === message.partition) === message,
     call: (history) => {
       const endedCount = history.steps.filter(({ op }) => op === 'commit' || op === 'abort').length;
       return surplus(history) > 0 && surplus(history) <= endedCount * (history.difference.program.partitions ?? 1);
@@ -189,15 +235,10 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
   {
     situation: 'A transaction with acknowledgements on an Exclusive or Failover subscription is aborted',
     pulsar: 'Redelivers every unacknowledged message',
-    daybook: "Redelivers the transaction's messages",
+    daybook: "Redelivers the transaction's messages, even if compaction has removed them",
     reason: 'The consumer still holds the others.',
-    onlyFromPulsar: (delivery) => {
-      const { step, steps } = delivery.history;
-      const isOwn = (ack: Step): boolean => ack.op === 'ack' && step.op === 'abort' && ack.transaction === step.transaction;
-      const at = delivery.history.acknowledgedAt(delivery.receiver.name, delivery.message.label);
-      const acks = steps.filter((ack) => isOwn(ack) && nameOf(ack) === delivery.receiver.name);
-      return !isShared(delivery) && isDue(delivery) && acks.length > 0 && !acks.includes(steps[at] as Step);
-    },
+    onlyFromPulsar: (delivery) => !isShared(delivery) && isDue(delivery) && wasInAbortedTransaction(delivery) === false,
+    onlyFromDaybook: (delivery) => isCompacted(delivery) && wasInAbortedTransaction(delivery) === true,
   },
   {
     situation: 'A cumulative acknowledgement covers messages that another open transaction has acknowledged',
