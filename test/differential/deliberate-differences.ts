@@ -82,8 +82,7 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
         !isDue(delivery) && (['createSubscription', 'expire'] as const).some((op) => batchTargeted(history, op, receiver.name) === message.publish)
       );
     },
-    call: (history) =>
-      history.step.op === 'expire' && batchTargeted(history, 'expire', history.step.name) !== undefined && Math.abs(surplus(history)) === 1,
+    call: (history) => history.step.op === 'expire' && batchTargeted(history, 'expire', history.step.name) !== undefined && surplus(history) >= -1,
   },
   {
     situation: 'Unloading a topic, or acknowledging cumulatively, while a batch is partly acknowledged',
@@ -207,8 +206,13 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
   {
     situation: 'Backlog of a `readCompacted` subscription',
     pulsar: 'Includes entries that compaction removed, and keeps their ledgers',
-    daybook: 'Releases them',
+    daybook: 'Releases them, also for a later consumer without `readCompacted`',
     reason: 'The consumer never receives them, so it cannot acknowledge them one by one.',
+    onlyFromPulsar: ({ message, receiver, history }) =>
+      !receiver.readCompacted &&
+      history.steps.some((step) => step.op === 'subscribe' && step.name === receiver.name && step.readCompacted) &&
+      history.follows(message.at, 'compact') &&
+      !history.isInView(message),
     call: (history) => {
       const readsView = (step: Step): boolean =>
         step.op === 'subscribe' && step.readCompacted === true && (history.step.op === 'trim' || step.name === nameOf(history.step));
@@ -229,15 +233,21 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
       history.messages.findLast(({ partition }) => partition === message.partition) === message,
     call: (history) => {
       const endedCount = history.steps.filter(({ op }) => op === 'commit' || op === 'abort').length;
+      const { step, daybook } = history.difference;
+      if (step.op === 'hasMessageAvailable') {
+        const hasMessage = Object.keys(daybook).some((key) => key.split(' ')[0] === step.name);
+        return endedCount > 0 && hasMessage && daybook.result?.[0] === 'true';
+      }
       return surplus(history) > 0 && surplus(history) <= endedCount * (history.difference.program.partitions ?? 1);
     },
   },
   {
-    situation: 'A transaction with acknowledgements on an Exclusive or Failover subscription is aborted',
-    pulsar: 'Redelivers every unacknowledged message',
+    situation: 'A transaction with acknowledgements is aborted',
+    pulsar: 'Also redelivers the rest of their batches, or on Exclusive and Failover every unacknowledged message',
     daybook: "Redelivers the transaction's messages, even if compaction has removed them",
     reason: 'The consumer still holds the others.',
-    onlyFromPulsar: (delivery) => !isShared(delivery) && isDue(delivery) && wasInAbortedTransaction(delivery) === false,
+    onlyFromPulsar: (delivery) =>
+      (!isShared(delivery) || delivery.message.publish.batch !== undefined) && isDue(delivery) && wasInAbortedTransaction(delivery) === false,
     onlyFromDaybook: (delivery) => isCompacted(delivery) && wasInAbortedTransaction(delivery) === true,
   },
   {

@@ -148,7 +148,8 @@ class Receiver {
     } else if (step.how.equals("list")) {
       for (var consumer : consumers) {
         var ids = selected.stream().filter(one -> one.consumer == consumer).map(one -> one.message.getMessageId()).toList();
-        if (!ids.isEmpty()) acks.add(consumer.acknowledgeAsync(ids));
+        // If the list completes no batch, the client sends nothing and waits for a receipt forever.
+        if (!ids.isEmpty()) acks.add(consumer.acknowledgeAsync(ids).copy().completeOnTimeout(null, 2, TimeUnit.SECONDS));
       }
     } else {
       for (var one : selected) acks.add(one.consumer.acknowledgeAsync(one.message.getMessageId(), transaction));
