@@ -71,11 +71,19 @@ t.test('daybook standalone: a client sends messages that cannot be taken among o
     producer.send(new Uint8Array(30_000_000), { key: 'far too large' }),
     producer.send(new Uint8Array(5_300_000)),
     producer.send('', { properties: { large: 'x'.repeat(70_000) } }),
+    producer.send('', { properties: { large: 'x'.repeat(5_300_000) } }),
     producer.send('last'),
   ]);
   t.match(
     results.map((result) => (result.status === 'fulfilled' ? 'ok' : result.reason)),
-    ['ok', { code: 'SEND_FAILED', message: /5242880/ }, { code: 'SEND_FAILED', message: /5242880/ }, { code: 'SEND_FAILED', message: /65536/ }, 'ok'],
+    [
+      'ok',
+      { code: 'SEND_FAILED', message: /5242880/ },
+      { code: 'SEND_FAILED', message: /5242880/ },
+      'ok',
+      { code: 'SEND_FAILED', message: /5242880/ },
+      'ok',
+    ],
   );
   await producer.close();
   await standalone.end();

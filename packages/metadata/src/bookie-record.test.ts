@@ -15,7 +15,7 @@ t.test('bookie record: with and without addresses -> read back', async (tt) => {
 });
 
 t.test("bookie record: bytes -> BookKeeper's format, with an endpoint for each protocol", async (tt) => {
-  const bytes = encodeBookieRecord({ bookieId: id, address: 'h:1', httpAddress: 'h:2', incarnation: 'i', isWritable: true, featureLevel: 3 });
+  const bytes = encodeBookieRecord({ bookieId: id, address: 'h:1', httpAddress: 'h:2', incarnation: 'i', isWritable: true, featureLevel: 4 });
   const expected = [
     ['32', '17', '0a0a', hex('httpserver'), '1002', '1a01', hex('h'), '2204', hex('http')],
     ['32', '23', '0a0e', hex('daybook-bookie'), '1001', '1a01', hex('h'), '220c', hex('daybook-grpc')],
