@@ -168,7 +168,7 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
     reason: 'Unacknowledged messages are redelivered.',
     onlyFromDaybook: (delivery) =>
       isCompacted(delivery) &&
-      isDue(delivery) &&
+      mayBeDue(delivery) &&
       delivery.history.follows(delivery.message.at, 'trim') &&
       delivery.history.isInView(delivery.message),
   },

@@ -54,7 +54,8 @@ export class Ageing {
   }
 
   #start(): void {
-    if (!this.#isClosed) this.#running ??= this.#run();
+    // Without limits, the run would end before it is recorded here, and so appear to be in progress forever.
+    if (!this.#isClosed && this.#limits !== undefined) this.#running ??= this.#run();
   }
 
   close(): void {
