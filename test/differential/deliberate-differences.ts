@@ -1,5 +1,5 @@
 // The one table of deliberate differences from Pulsar. `npm run docs` publishes it in docs/pulsar-clients.md.
-import { type History, type Message, nameOf } from './history.js';
+import { type History, labelOf, type Message, nameOf } from './history.js';
 import type { Publish, Read, Step, Subscribe } from './program.js';
 
 interface Delivery {
@@ -125,6 +125,33 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
     reason: 'A subscription must make progress.',
     onlyFromDaybook: (delivery) =>
       isShared(delivery) && isDue(delivery) && delivery.history.messages.some(({ publish }) => publish.chunks !== undefined),
+  },
+  {
+    situation: 'Expiring up to a chunked message when all later messages are acknowledged',
+    pulsar: 'Can leave a chunk in the backlog',
+    daybook: 'Empties the backlog',
+    reason: 'No message is left to deliver.',
+    call: (history) => {
+      const { step, steps, messages, difference } = history;
+      if (step.op !== 'expire' || difference.daybook.result?.[0] !== '0') return false;
+      const target = history.target(step.to, steps.length - 1);
+      return (
+        target?.publish.chunks !== undefined && messages.every(({ label }) => label <= target.label || history.acknowledgedAt(step.name, label) >= 0)
+      );
+    },
+  },
+  {
+    situation: 'Acknowledging on a Key_Shared subscription after its consumer was replaced',
+    pulsar: 'Can deliver an unacknowledged message to the new consumer twice',
+    daybook: 'Delivers it once',
+    reason: 'The consumer still holds it.',
+    onlyFromPulsar: ({ message: { label }, receiver, history: { steps, difference } }) => {
+      const at = steps.findLastIndex((step) => nameOf(step) === receiver.name && step.op !== 'ack');
+      const wasHandedOver = Object.entries(difference.agreed[at] ?? {}).some(
+        ([key, deliveries]) => key.startsWith(`${receiver.name} key `) && deliveries?.some((delivery) => labelOf(delivery) === label),
+      );
+      return steps[at]?.op === 'handOver' && wasHandedOver;
+    },
   },
   {
     situation: 'Compacting chunked messages',
