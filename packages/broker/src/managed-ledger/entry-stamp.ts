@@ -27,13 +27,14 @@ export interface EntryFacts {
  * | 28     | 1 + 1 | 15: hasChunks |
  */
 export const blankStamp: Uint8Array = Buffer.from('0e0200000018_0880808080808000_688080808000_7080808080808000_7800'.replaceAll('_', ''), 'hex');
-const fixedOffsets = [0, 1, 2, 3, 4, 5, 6, 14, 20, 28];
 const timeMaxMs = 2 ** 49 - 1;
+/** What the first four bytes of a varint hold. */
+const lowBitsRange = 2 ** 28;
 
 function isStamped(bytes: Uint8Array): boolean {
   if (bytes.length < blankStamp.length) return false;
-  for (const offset of fixedOffsets) if (bytes[offset] !== blankStamp[offset]) return false;
-  return true;
+  for (let offset = 0; offset <= 6; offset++) if (bytes[offset] !== blankStamp[offset]) return false;
+  return bytes[14] === blankStamp[14] && bytes[20] === blankStamp[20] && bytes[28] === blankStamp[28];
 }
 
 /** A stamp with only the time, as backups have it. A ledger fills in the rest. */
@@ -83,13 +84,13 @@ export function stampIn(bytes: Uint8Array): EntryStamp | undefined {
   };
 }
 
+/** `size` is 5 to 7. The value is split once, so that the rest is integer arithmetic. */
 function writePadded(bytes: Uint8Array, offset: number, size: number, value: number): void {
-  let rest = value;
-  for (let index = 0; index < size; index++) {
-    const higher = Math.floor(rest / 128);
-    bytes[offset + index] = (rest - higher * 128) | (index < size - 1 ? 0x80 : 0);
-    rest = higher;
-  }
+  const high = Math.floor(value / lowBitsRange);
+  const low = value - high * lowBitsRange;
+  for (let index = 0; index < 4; index++) bytes[offset + index] = (low >> (7 * index)) | 0x80;
+  for (let index = 4; index < size - 1; index++) bytes[offset + index] = (high >> (7 * (index - 4))) | 0x80;
+  bytes[offset + size - 1] = (high >> (7 * (size - 5))) & 0x7f;
 }
 
 function readPadded(bytes: Uint8Array, offset: number, size: number): number {

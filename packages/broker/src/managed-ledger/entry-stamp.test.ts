@@ -1,0 +1,19 @@
+import t from 'tap';
+import { blankStamp, LedgerStamp, stampIn } from './entry-stamp.js';
+
+t.test('a stamp reads back unchanged on both sides of every varint boundary', async (t) => {
+  for (let bits = 7; bits <= 49; bits += 7) {
+    for (const value of [2 ** (bits - 7), 2 ** bits - 1]) {
+      const entry = Buffer.from(blankStamp);
+      const messagesCount = Math.min(value, 2 ** 35 - 1);
+      new LedgerStamp().add(entry, messagesCount, value, value);
+      t.same(stampIn(entry), { storedAtMs: value, messagesCount, publishTimeMaxMs: value, hasChunks: false });
+    }
+  }
+});
+
+t.test('a stamp keeps its stored format', async (t) => {
+  const entry = Buffer.from(blankStamp);
+  new LedgerStamp().add(entry, 300, 2 ** 28, 2 ** 42 + 1);
+  t.equal(entry.toString('hex'), ['0e0200000018', '0881808080808001', '68ac82808000', '7080808080818000', '7800'].join(''));
+});
