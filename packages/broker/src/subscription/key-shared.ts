@@ -5,7 +5,7 @@ import { chunkedMessageKey, isLeadingChunk } from '../payloads/chunks.js';
 import type { Consumer } from './consumer.js';
 import type { Dispatcher } from './dispatcher.js';
 import { KeySlots, type KeyWait } from './key-slots.js';
-import { SlotOwners, slotsCount } from './slot-owners.js';
+import { coversSlot, SlotOwners, slotsCount } from './slot-owners.js';
 
 /** Any number of consumers; the messages of a key go to one of them, in order. Keys are spread by themselves, or as consumers say which slots they take. */
 export class KeySharedDispatcher implements Dispatcher {
@@ -78,9 +78,7 @@ export class KeySharedDispatcher implements Dispatcher {
 
 /** Undefined ranges cover all keys. A batch has the key in its own metadata, as in Pulsar. */
 export function isInKeyRanges(entry: ReadEntry, ranges: readonly KeyRange[] | undefined): boolean {
-  if (ranges === undefined) return true;
-  const slot = slotOf(entry);
-  return ranges.some(({ first, last }) => slot >= first && slot <= last);
+  return ranges === undefined || coversSlot(ranges, slotOf(entry));
 }
 
 /** Where a message's key lies among all keys; one without a key is a key of its own. */

@@ -16,6 +16,7 @@ import type {
 import { EntryDelivery, randomConsumerName } from './consumer.js';
 import { isInKeyRanges, slotOf } from './key-shared.js';
 import { Permits } from './permits.js';
+import { coversSlot } from './slot-owners.js';
 import { countAcknowledged, countDelivered, RateWindow, Traffic } from './traffic.js';
 
 /** Messages of a non-persistent topic have no place: all have the same id. */
@@ -131,7 +132,7 @@ export class NonPersistentSubscription {
   #ownerOf(slot: number): NonPersistentConsumer | undefined {
     const lotOf = ({ consumerName }: NonPersistentConsumer) => mixed(Math.imul(slot, 0x9e37_79b1) ^ murmur3(Buffer.from(consumerName)));
     const named = this.#consumers.filter(({ keyRanges }) => keyRanges !== undefined);
-    if (named.length > 0) return named.find(({ keyRanges }) => keyRanges?.some(({ first, last }) => slot >= first && slot <= last));
+    if (named.length > 0) return named.find(({ keyRanges }) => coversSlot(keyRanges, slot));
     return this.#consumers.reduce<NonPersistentConsumer | undefined>(
       (best, one) => (best === undefined || lotOf(one) > lotOf(best) ? one : best),
       undefined,

@@ -54,8 +54,7 @@ export class SlotOwners<M extends Member> {
   }
 
   #search(slot: number): number {
-    if (this.#members[0]?.keyRanges !== undefined)
-      return this.#members.findIndex(({ keyRanges }) => keyRanges?.some(({ first, last }) => slot >= first && slot <= last));
+    if (this.#members[0]?.keyRanges !== undefined) return this.#members.findIndex(({ keyRanges }) => coversSlot(keyRanges, slot));
     const seeds = this.#seeds;
     const hash = Math.imul(slot, 0x9e37_79b1);
     let winner = -1;
@@ -68,4 +67,8 @@ export class SlotOwners<M extends Member> {
     }
     return winner;
   }
+}
+
+export function coversSlot(ranges: readonly KeyRange[] | undefined, slot: number): boolean {
+  return ranges?.some(({ first, last }) => slot >= first && slot <= last) === true;
 }
