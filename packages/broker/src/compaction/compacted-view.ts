@@ -52,11 +52,6 @@ export class CompactedView {
     return this.record.tombstonesAfter ?? this.record.upTo;
   }
 
-  /** A read that fails after this has turned true should be repeated on the view's successor. */
-  get isClosed(): boolean {
-    return this.#isClosed;
-  }
-
   log(): Promise<ManagedLedger> {
     if (this.#isClosed) return Promise.reject(managedLedgerErrors.CLOSED('with the compacted view'));
     this.#log ??= this.#open().catch((error: unknown) => {
