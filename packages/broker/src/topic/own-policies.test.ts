@@ -49,7 +49,7 @@ t.test('a policy of a partitioned topic → one write, no partition loaded; it s
   await call('POST', 't/partitions', 4);
   t.strictSame(await ofPartitions(4, 'retention'), [forever, forever, forever, forever]);
   t.strictSame(await call('GET', 't-partition-3/subscriptions'), ['s']);
-  t.match(((await call('GET', 't/policies/explain')) as object[])[0], { name: 'retention', from: 'topic', value: forever });
+  t.hasStrict(((await call('GET', 't/policies/explain')) as object[])[0], { name: 'retention', from: 'topic', value: forever });
 });
 
 t.test('a change → applies to the loaded partitions of both brokers before the response', async (t) => {
