@@ -3,7 +3,7 @@ import type { MessageFacts, MessageIds } from '../contract/topic.js';
 import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import { chunkedMessageKey, isLeadingChunk } from '../payloads/chunks.js';
 
-/** Beyond so many chunks, the oldest messages are forgotten. Their other chunks then come again after a reconnect. */
+/** Above this many chunks, the subscription evicts the oldest groups. It redelivers their earlier chunks after a reconnect. */
 const chunksMax = 100_000;
 
 /**

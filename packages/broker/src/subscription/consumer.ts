@@ -94,7 +94,7 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   /** An Exclusive consumer with key ranges. */
   readonly filtersKeys: boolean;
   readonly allowsOutOfOrder: boolean;
-  /** Nothing of it depends on single deliveries: no window, timeout or dead letters. */
+  /** The consumer has no window, ack timeout or dead-letter policy, so its deliveries need no tracking. */
   readonly mayBeUntracked: boolean;
   readonly joinsChunks: boolean;
   readonly caller: Caller;
@@ -105,7 +105,7 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   heldCount = 0;
   /** Given back by it and not yet due. */
   waitingCount = 0;
-  /** It has received entries that are not in the books. */
+  /** The consumer has received entries that the subscription does not track. */
   hasUntracked = false;
   /** Entries outside its key ranges that were passed over. */
   filteredCount = 0;
@@ -140,7 +140,7 @@ export class Consumer implements TopicConsumer, ResizableWindow {
     this.permits = new Permits(options.flow);
   }
 
-  /** What it leaves unacknowledged cannot be redelivered from the books. */
+  /** Redelivery to this consumer needs a rewind, because the subscription does not track all of its unacknowledged entries. */
   get needsRewind(): boolean {
     return this.readsView || this.hasUntracked || this.filteredCount > 0;
   }

@@ -54,7 +54,7 @@ export class Ageing {
   }
 
   #start(): void {
-    // Without limits, the run would end before it is recorded here, and so appear to be in progress forever.
+    // Without limits, #run would finish synchronously and leave #running set forever.
     if (!this.#isClosed && this.#limits !== undefined) this.#running ??= this.#run();
   }
 
