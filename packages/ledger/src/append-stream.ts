@@ -10,6 +10,7 @@ import {
   isSameIdentity,
 } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
+import { flushAtEndOfTurn } from '@daybook/runtime/internal';
 import { PatienceTimer } from './patience-timer.js';
 
 /** One opened stream of messages to a bookie. */
@@ -91,7 +92,7 @@ export class AppendStream {
     this.#pending.push({ batch, done, atMs: clock.monoMs(), isAnswered: false });
     if (!this.#isFlushDue) {
       this.#isFlushDue = true;
-      clock.endOfTurn(this.#flush);
+      flushAtEndOfTurn(clock, this.#flush);
     }
     this.#patience.start();
   }

@@ -1,6 +1,7 @@
 import type { BookieRegistry, LedgerRecords, VersionedLedger } from '@daybook/metadata';
 import { type BookieId, createDigest, type EntryId, type LedgerId, type LedgerMetadata, masterKey } from '@daybook/proto';
 import { type Clock, invariant, type Logger } from '@daybook/runtime';
+import { flushAtEndOfTurn } from '@daybook/runtime/internal';
 import { AppendQueue } from './append-queue.js';
 import { AppendWaiters } from './append-waiters.js';
 import type { BookiePool } from './bookie-pool.js';
@@ -185,7 +186,7 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
     this.#lengthPushed += payload.length;
     if (!this.#isFlushDue) {
       this.#isFlushDue = true;
-      this.#d.clock.endOfTurn(() => this.#flushTurn());
+      flushAtEndOfTurn(this.#d.clock, () => this.#flushTurn());
     }
     return entryId;
   }

@@ -13,6 +13,7 @@ import {
   masterKeyBytes,
 } from '@daybook/proto';
 import type { ByteBudget, Clock } from '@daybook/runtime';
+import { flushAtEndOfTurn } from '@daybook/runtime/internal';
 
 type Add = bookkeeper.Add;
 
@@ -66,7 +67,7 @@ export class Adds {
     let batch = this.#open.get(ledgerId);
     if (batch === undefined || !fits(batch, add)) {
       if (batch !== undefined) this.#append(batch);
-      if (this.#open.size === 0) this.#parts.clock.endOfTurn(() => this.flush());
+      if (this.#open.size === 0) flushAtEndOfTurn(this.#parts.clock, () => this.flush());
       batch = { ledgerId: ledgerId as LedgerId, masterKey, isRecovery, receipts: [], bodies: [], lastEntryId: -1, bytes: 0 };
       this.#open.set(ledgerId, batch);
     }

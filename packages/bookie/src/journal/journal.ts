@@ -1,4 +1,5 @@
 import { type Clock, type Disk, diskErrors, invariant, type Timer } from '@daybook/runtime';
+import { flushAtEndOfTurn } from '@daybook/runtime/internal';
 import type { JournalDirectory } from './journal-directory.js';
 import { JournalFile, type JournalFileOptions } from './journal-file.js';
 import { commitAlignmentBytes, encodeRecord, fileHeaderBytes, type RecordType, recordBytesFor } from './journal-format.js';
@@ -177,7 +178,7 @@ export class Journal {
     };
     const { clock, groupWaitMs } = this.#options;
     if (groupWaitMs > 0) this.#timer = clock.after(groupWaitMs, start);
-    else clock.endOfTurn(start);
+    else flushAtEndOfTurn(clock, start);
   }
 
   #start(): void {

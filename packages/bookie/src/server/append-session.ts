@@ -10,6 +10,7 @@ import {
   isSameIdentity,
 } from '@daybook/proto';
 import { type ByteBudget, type Clock, DaybookError } from '@daybook/runtime';
+import { flushAtEndOfTurn } from '@daybook/runtime/internal';
 
 /** The stream as the session needs it. */
 export interface AppendChannel {
@@ -125,7 +126,7 @@ export class AppendSession {
     else this.#ranges.push({ first: sequence, last: sequence, code });
     if (!this.#isSendScheduled) {
       this.#isSendScheduled = true;
-      this.#options.clock.endOfTurn(() => this.#send());
+      flushAtEndOfTurn(this.#options.clock, () => this.#send());
     }
     if (this.#isPaused) this.#resumeIfPossible();
   }

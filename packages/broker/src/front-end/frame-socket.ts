@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
-import { onInput, takeTurn } from '@daybook/runtime/internal';
+import { flushAtEndOfTurn, onInput, takeTurn } from '@daybook/runtime/internal';
 import { smallMessageBytes } from '../contract/message-memory.js';
 import type { ConnectionMemory } from './connection-memory.js';
 import { hangUp } from './hang-up.js';
@@ -121,7 +121,7 @@ export class FrameSocket {
 
   /** The caller bounds deliveries with {@link isWritable}. Responses are bounded here, by not reading further requests. */
   send(frame: Buffer, kind: 'response' | 'delivery'): void {
-    if (this.#output.push(frame) === 1) this.#clock.endOfTurn(() => this.#flush());
+    if (this.#output.push(frame) === 1) flushAtEndOfTurn(this.#clock, () => this.#flush());
     this.#turnBytes += frame.length;
     this.#waitingBytes += frame.length;
     if (kind === 'delivery') return;

@@ -1,4 +1,5 @@
 import type { Clock } from '@daybook/runtime';
+import { flushAtEndOfTurn } from '@daybook/runtime/internal';
 import type { MemoryAccount } from '../contract/fair-budget.js';
 
 /** The part of a TCP socket that frames are written to. */
@@ -145,7 +146,7 @@ export class Outbox {
     }
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#clock.endOfTurn(() => {
+    flushAtEndOfTurn(this.#clock, () => {
       this.#isScheduled = false;
       this.#flush();
     });

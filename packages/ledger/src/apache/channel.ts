@@ -3,6 +3,7 @@ import { connect as connectTls } from 'node:tls';
 import type { RegisteredBookie } from '@daybook/metadata';
 import { type BookieCode, bookkeeper, protoErrors } from '@daybook/proto';
 import type { Clock, DaybookError } from '@daybook/runtime';
+import { flushAtEndOfTurn } from '@daybook/runtime/internal';
 import type { CertificateFiles } from '@daybook/runtime/real';
 import { bookieAccessErrors } from '../bookie-access-errors.js';
 import { PatienceTimer } from '../patience-timer.js';
@@ -68,7 +69,7 @@ export class Channel {
     }
     const id = this.#nextId++;
     this.#pending.set(id, { call, done, deadlineMs: clock.monoMs() + (call.waitMs ?? timeoutMs) });
-    if (this.#unsent.push(frameOf(id, call)) === 1) clock.endOfTurn(() => this.#flush());
+    if (this.#unsent.push(frameOf(id, call)) === 1) flushAtEndOfTurn(clock, () => this.#flush());
     this.#timer.start();
   }
 
