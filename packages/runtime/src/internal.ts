@@ -13,7 +13,7 @@ export { backoffMs } from './retry.js';
 export { bytesText } from './text/bytes-text.js';
 export { compressionOf } from './text/compression.js';
 export { similarNames } from './text/spelling.js';
-export { atOnce, eachInSteps, inOneSlice, inSlices, mapInSteps, takeTurn } from './time-slices.js';
+export { atOnce, eachInSteps, inOneSlice, inSlices, mapInSteps, noteTraffic, takeTurn } from './time-slices.js';
 export { flushAtEndOfTurn } from './turn-flush.js';
 export { WakeUp } from './wake-up.js';
 export { within } from './within.js';

@@ -1,12 +1,17 @@
 import t from 'tap';
-import { inOneSlice, inSlices } from './time-slices.js';
+import { inOneSlice, inSlices, noteTraffic } from './time-slices.js';
 
 /** Each step takes one millisecond, and the test ends the turns of the event loop. */
 function loop() {
   let nowMs = 0;
   const tasks = [];
   const steps = [];
-  const clock = { monoMs: () => nowMs, endOfTurn: (task) => tasks.push(task) };
+  const pauses = [];
+  const sleep = (ms) => {
+    pauses.push(ms);
+    return Promise.resolve();
+  };
+  const clock = { monoMs: () => nowMs, endOfTurn: (task) => tasks.push(task), sleep };
   function* work(name, count) {
     for (let index = 1; ; index++) {
       nowMs++;
@@ -25,7 +30,7 @@ function loop() {
     }
     return busyMs > 0 ? all.join('.') : all.filter(Boolean);
   };
-  return { clock, work, turns };
+  return { clock, work, turns, pauses, advance: (ms) => (nowMs += ms) };
 }
 
 t.test('owners take turns, and the jobs of one owner run in order', async (t) => {
@@ -54,4 +59,40 @@ t.test('while turns are busy, a burst waits for up to eight of them, and a few j
   const { clock, work, turns } = loop();
   for (const name of 'abcdefgh') void inOneSlice(clock, 'one', () => work(name, 1).next());
   t.equal(turns(5), 'ab.........cd.ef.gh.');
+});
+
+function addBurst({ clock, work }) {
+  for (const name of 'abcdefghij') void inOneSlice(clock, 'one', () => work(name, 1).next());
+}
+
+t.test("a burst has shorter slices for a second after another owner's traffic", async (t) => {
+  const slicesAfter = (ageMs) => {
+    const scene = loop();
+    noteTraffic(scene.clock, 'two');
+    scene.advance(ageMs);
+    addBurst(scene);
+    return scene.turns().join(' ');
+  };
+  t.equal(slicesAfter(0), 'ab c d e f gh ij');
+  t.equal(slicesAfter(1000), 'ab cd ef gh ij');
+});
+
+t.test("an owner's own traffic does not slow its burst", async (t) => {
+  const scene = loop();
+  addBurst(scene);
+  noteTraffic(scene.clock, 'one');
+  t.equal(scene.turns().join(' '), 'ab cd ef gh ij');
+});
+
+t.test('busy turns of a burst are followed by pauses for a bystander, but the burst does not starve', async (t) => {
+  const scene = loop();
+  noteTraffic(scene.clock, 'two');
+  addBurst(scene);
+  const slices = [];
+  for (const busyMs of [5, 40, 3, 3]) {
+    slices.push(...scene.turns(busyMs).split('.').filter(Boolean));
+    await Promise.resolve();
+  }
+  t.same(scene.pauses, [12, 30, 6, 6], 'the first turn includes the step that ended the slice');
+  t.same(slices, ['ab', 'cd']);
 });

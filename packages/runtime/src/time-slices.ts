@@ -6,6 +6,10 @@ const sliceMs = 2;
 const burstJobsMin = 5;
 /** A burst gets a slice after so many busy turns at the latest. */
 const skippedTurnsMax = 8;
+/** An owner that has no waiting jobs is a bystander for so long after its latest traffic. */
+const bystanderMs = 1000;
+/** With a bystander, a burst has shorter slices, and each of its busy turns is followed by a pause as long as so many of them. */
+const sharing = { sliceMs: 0.5, pausedTurns: 2, pauseMsMax: 30 };
 
 /** Runs one step, and returns whether the job has ended. */
 type Job = () => boolean;
@@ -42,6 +46,11 @@ export function takeTurn(clock: Clock, owner: string, estimatedMs: number): Prom
   return inOneSlice(clock, owner, () => schedulerOf(clock).charge(estimatedMs));
 }
 
+/** Reports traffic of `owner` that needs quick responses. The bursts of other owners then leave part of the event loop idle. */
+export function noteTraffic(clock: Clock, owner: string): void {
+  schedulerOf(clock).noteTraffic(owner);
+}
+
 /** Visits every item as part of a sliced job, `stepCount` items in each step. */
 export function* eachInSteps<T>(items: Iterable<T>, stepCount: number, visit: (item: T) => void): Generator<void, void> {
   let count = 0;
@@ -76,6 +85,8 @@ class Scheduler {
   #usedMs = 0;
   #isRunning = false;
   #isTurnOpen = false;
+  #sliceMs = sliceMs;
+  #bystanderAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -91,11 +102,15 @@ class Scheduler {
     this.#usedMs += ms;
   }
 
+  noteTraffic(owner: string): void {
+    if (!this.#queues.has(owner)) this.#bystanderAtMs = this.#clock.monoMs();
+  }
+
   #run(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
     for (const [owner, jobs] of this.#queues) {
-      if (this.#usedMs >= sliceMs) break;
+      if (this.#usedMs >= this.#sliceMs) break;
       const [job] = jobs as unknown as [Job];
       const startMs = this.#clock.monoMs();
       if (job() && jobs.delete(job)) this.#jobsCount--;
@@ -113,11 +128,23 @@ class Scheduler {
   #resumeAfterTurn(skippedCount: number): void {
     const startMs = this.#clock.monoMs();
     this.#clock.endOfTurn(() => {
-      const isBusy = this.#clock.monoMs() - startMs > sliceMs;
-      if (isBusy && this.#jobsCount >= burstJobsMin && skippedCount < skippedTurnsMax) return this.#resumeAfterTurn(skippedCount + 1);
-      this.#isTurnOpen = false;
-      this.#usedMs = 0;
-      this.#run();
+      const nowMs = this.#clock.monoMs();
+      const turnMs = nowMs - startMs;
+      const isBurst = this.#jobsCount >= burstJobsMin;
+      const isSharing = isBurst && nowMs - this.#bystanderAtMs < bystanderMs;
+      if (!isBurst || turnMs <= sliceMs) return this.#startSlice(isSharing ? sharing.sliceMs : sliceMs);
+      // The loop is busy without the burst, which must not starve.
+      if (skippedCount >= skippedTurnsMax) return this.#startSlice(sliceMs);
+      if (!isSharing) return this.#resumeAfterTurn(skippedCount + 1);
+      const pause = this.#clock.sleep(Math.min(sharing.pausedTurns * turnMs, sharing.pauseMsMax));
+      void pause.then(() => this.#resumeAfterTurn(skippedCount + 1 + sharing.pausedTurns));
     });
+  }
+
+  #startSlice(ms: number): void {
+    this.#sliceMs = ms;
+    this.#isTurnOpen = false;
+    this.#usedMs = 0;
+    this.#run();
   }
 }

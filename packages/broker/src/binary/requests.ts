@@ -17,7 +17,8 @@ import { coordinatorWork } from './transactions.js';
 /** Beyond so many requests in progress, the connection is not read. */
 const runningMax = 5000;
 /** One read can bring a thousand requests. After this many, the connection waits for its turn. */
-const requestsPerTurn = 16;
+const requestsPerTurn = 4;
+const requestsCpuMs = 0.5;
 /** Producers, consumers and topic watchers of one connection together. */
 const sessionsMax = 50_000;
 /** The names and metadata of all producers of one connection together. They stay in memory for the statistics. */
@@ -125,7 +126,7 @@ export class Requests {
   #yield(): void {
     const { parts, socket, identity } = this.#peer;
     socket.hold('turn');
-    void takeTurn(parts.clock, `role ${identity.role}`, 1).then(() => socket.release('turn'));
+    void takeTurn(parts.clock, `role ${identity.role}`, requestsCpuMs).then(() => socket.release('turn'));
   }
 
   async #run(frame: PulsarFrame, work: () => Promise<void> | void): Promise<void> {

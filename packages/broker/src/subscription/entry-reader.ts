@@ -11,7 +11,7 @@ import type { RedeliveryRun } from './ready-messages.js';
 /** A read starts small and grows up to this many times while the backlog fills every read. */
 const entriesGrowthMax = 10;
 /** An estimate of how fast entries are read and written to sockets. */
-const bytesPerMs = 512 * 1024;
+const bytesPerMs = 256 * 1024;
 const retryDelayMinMs = 100;
 const retryDelayMaxMs = 5000;
 

@@ -1,6 +1,6 @@
 import type { Position, TopicName } from '@daybook/proto';
 import { forEachOf, type Timer } from '@daybook/runtime';
-import { within } from '@daybook/runtime/internal';
+import { takeTurn, within } from '@daybook/runtime/internal';
 import { Grants } from '../auth/grants.js';
 import { Compaction } from '../compaction/compaction.js';
 import { topicErrors } from '../contract/errors.js';
@@ -62,6 +62,8 @@ import { Subscriptions } from './subscriptions.js';
 import type { TopicHost } from './topic-host.js';
 import { explainOffload, offloadOwner } from './topic-offload.js';
 import { TopicTransactions } from './topic-transactions.js';
+
+const subscribingCpuMs = 0.5;
 
 /** How long a request waits for a running expiry check, so that it sees no expired messages. */
 const expiryWaitMaxMs = 2000;
@@ -352,6 +354,7 @@ export class PersistentTopic implements Topic {
   }
 
   async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer> {
+    await takeTurn(this.#host.clock, this.name.tenant, subscribingCpuMs);
     await this.policiesApplied();
     const isNew = options.isDurable && !this.subscriptions.names.includes(options.subscription);
     if (isNew && !isSubscriptionCreated(this.effectivePolicies ?? {})) throw topicErrors.SUBSCRIPTION_NOT_FOUND(options.subscription, this.name.full);

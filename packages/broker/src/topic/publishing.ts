@@ -2,7 +2,7 @@ import { ledgerErrors } from '@daybook/ledger';
 import type { EntryId, LedgerId, Position, TopicName } from '@daybook/proto';
 import { entryId, noEntry } from '@daybook/proto';
 import { bytesBeforePayload } from '@daybook/proto/internal';
-import { within } from '@daybook/runtime/internal';
+import { noteTraffic, within } from '@daybook/runtime/internal';
 import { topicErrors } from '../contract/errors.js';
 import type { MarkerListener } from '../contract/replication.js';
 import type { Caller, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../contract/topic.js';
@@ -373,6 +373,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   /** The oldest `count` publishes under way are stored from `first` on; those in between and behind them were stored before. */
   #answer(count: number, first?: Position): void {
+    noteTraffic(this.#host.clock, this.#topic.name.tenant);
     const monoMs = this.#host.clock.monoMs();
     this.#topic.inflow.settle(monoMs);
     if (this.#topic.state === 'closed') return;

@@ -88,7 +88,8 @@ type ServedEntry = { at: 'served'; topic: ServedTopic; bundle: string | undefine
 type Entry = OpeningEntry | ServedEntry | { at: 'ending'; ended: Promise<void>; bundle: string | undefined };
 
 /** For each tenant, so that one that opens many topics at once delays neither the event loop nor the others' loads. */
-const openingSlots = { slotsMax: 32, holdMaxMs: 1000 };
+const openingSlots = { slotsMax: 16, holdMaxMs: 1000 };
+const openingCpuMs = 1;
 
 /** The topics this broker serves. */
 export class ServedTopics implements Topics {
@@ -466,7 +467,10 @@ export class ServedTopics implements Topics {
 
   #inSlot<T>(name: TopicName, work: () => Promise<T>): Promise<T> {
     const refuse = (): Promise<T> => Promise.reject(topicErrors.UNAVAILABLE(name.full, 'this broker is shutting down'));
-    return this.#opening.run(name.tenant, () => (this.#isClosed ? refuse() : work()));
+    return this.#opening.run(name.tenant, async () => {
+      await takeTurn(this.#parts.clock, name.tenant, openingCpuMs);
+      return await (this.#isClosed ? refuse() : work());
+    });
   }
 
   /** Returns whether the topic is new. It runs before the claim, so that a request for a missing topic leaves nothing behind. */
