@@ -6,7 +6,7 @@ import type { LogCopy } from './log-copy.js';
 import { ProducerHold } from './producer-hold.js';
 import { isLockedOut, type Redirect } from './redirect.js';
 import type { Sides } from './sides.js';
-import { consumedIn, cutOverAtOnceMax, inspectLog, statsOf, unloadLog } from './source-log.js';
+import { consumedIn, cutOverAtOnceMax, inspectLog, statsOf, subscriptionsIn, unloadLog } from './source-log.js';
 
 export interface HandOverParts {
   readonly sides: Sides;
@@ -79,14 +79,26 @@ export class HandOver {
     for (const one of this.#released) if (one.namespace === namespace) this.#released.delete(one);
   }
 
-  /** Pulsar redirects consumers that have no backlog. The target must have the subscriptions' positions. False if none is connected. */
-  async redirectConsumers({ topic }: LogCopy): Promise<boolean> {
-    const { calls } = this.#parts.sides.source;
-    const names = consumedIn(await statsOf(calls, topic));
-    await forEachOf(names, cutOverAtOnceMax, (name) =>
-      calls.json('POST', `${topicPath(topic)}/subscription/${encodeURIComponent(name)}/skip_all`).catch(ignoring(404)),
+  /**
+   * Pulsar redirects consumers that have no backlog, so this clears the backlogs that the target holds too. The consumers of a
+   * subscription that is newer than the copy drain theirs on the source. False if no consumer is connected.
+   */
+  async redirectConsumers(copy: LogCopy): Promise<boolean> {
+    const { source, target } = this.#parts.sides;
+    const path = topicPath(copy.topic);
+    const hasEnded = await copy.hasSourceEnded();
+    const stats = await statsOf(source.calls, copy.topic);
+    const names = consumedIn(stats);
+    if (names.length === 0 || !hasEnded) return names.length > 0;
+    const copied = new Set(await target.calls.json<string[]>('GET', `${path}/subscriptions`));
+    const uncopied = subscriptionsIn(stats).flatMap(({ name }) => (copied.has(name) ? [] : name));
+    for (const name of uncopied) this.#parts.warn(`subscription ${name} of ${copy.topic} is not on Daybook, so its backlog stays on Pulsar`);
+    await forEachOf(
+      names.filter((name) => !uncopied.includes(name)),
+      cutOverAtOnceMax,
+      (name) => source.calls.json('POST', `${path}/subscription/${encodeURIComponent(name)}/skip_all`).catch(ignoring(404)),
     );
-    return names.length > 0;
+    return true;
   }
 
   /** Unloads topics that are open on the target, once their clients have left. Pulsar then redirects every later client. */

@@ -3,6 +3,7 @@ import { compactionWantedKey, encodePage, stampOfTime } from '@daybook/broker/in
 import { ClientError, topicPath } from '@daybook/client';
 import { type Position, parseTopicName, partitionedTopicOf } from '@daybook/proto';
 import { ignoring } from '../backup/broker-calls.js';
+import { positionText } from '../backup/topic-source.js';
 import { cliErrors } from '../errors.js';
 import { copySchemas } from './schemas.js';
 import { keepingSettings } from './settings.js';
@@ -61,6 +62,8 @@ export class LogCopy {
   /** The end of the compacted view on the target. */
   #viewEnd: Position | undefined;
   #isViewVerified = false;
+  /** It was open on the target while the source could still take messages. */
+  #mayHaveLateMessages = false;
 
   constructor(parts: CopyParts, topic: string, status: LoadStatus | undefined, isMarked: boolean) {
     const isOurs = status?.id === parts.sides.id;
@@ -146,6 +149,15 @@ export class LogCopy {
     const log = await inspectLog(sides.source.calls, this.topic);
     this.log = log;
     await verifyRange(sides, { topic: this.topic, log, after: this.#verified, upTo: log.last, isCompacted: false }, tally, this.#noteVerified);
+    this.#mayHaveLateMessages = true;
+  }
+
+  /** Whether the source of an open topic has ended. Throws if it has taken messages since {@link verifyOpen}. */
+  async hasSourceEnded(): Promise<boolean> {
+    if (!this.#mayHaveLateMessages) return true;
+    const { last, isTerminated } = await inspectLog(this.#parts.sides.source.calls, this.topic);
+    if (isAfter(last, this.#verified)) throw cliErrors.COPY_DIFFERS(this.topic, `entry ${positionText(last)} is on Pulsar, but not on Daybook`);
+    return isTerminated;
   }
 
   async #start(): Promise<void> {
