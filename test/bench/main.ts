@@ -50,7 +50,7 @@ const sections: Record<string, Section> = {
   drain: { measure: drain, systems: [...pair, 'nats'], flags: ['turns', 'rate', 'backlog-mb'] },
   startup: { measure: startup, systems: [...pair, 'baseline', 'nats'], flags: ['turns', 'scale'] },
   growth: { measure: growth, systems: ['daybook'], flags: ['rows', 'scale'] },
-  neighbours: { measure: neighbours, systems: pair, flags: ['rows', 'seconds', 'java-warm-up'] },
+  neighbours: { measure: neighbours, systems: pair, flags: ['rows', 'turns', 'seconds', 'java-warm-up'] },
   replication: { measure: replication, systems: pair, flags: ['turns', 'scale'] },
   scalable: { measure: scalable, systems: ['daybook', 'cluster'], flags: ['turns', 'seconds', 'scale'] },
 };

@@ -6,21 +6,25 @@ import { fileURLToPath } from 'node:url';
 import { pause, temporaryFolder, until } from '../../chaos/processes.js';
 import { driverOf, steadyLatencies } from '../load.js';
 import { passwordLine, workloads } from '../noisy-tenant.js';
-import { figure, progress, quantile, type Report, type Run } from '../section.js';
+import { figure, median, progress, quantile, type Report, type Run, turnsText } from '../section.js';
 import type { Server } from '../servers.js';
 
 const rate = 1000;
 const prepareMsMax = 240_000;
 
-type Counts = { accepted: number; refused: number }[];
+const daybookColumns = ['Daybook p99, ms', 'Worst turn', 'Longest pause, ms', 'Peak MiB', 'Served', 'Refused'];
+const pulsarColumns = ['Pulsar p99, ms', 'Peak MiB', 'Served', 'Refused'];
 
-/** The longest since the previous call. Only Daybook has this metric. */
-async function longestPauseMs({ httpUrl }: Server): Promise<number | undefined> {
+type Counts = { accepted: number; refused: number }[];
+type Figures = Record<'p99Ms' | 'pauseMs' | 'peakMiB' | 'served' | 'refused', number>;
+
+/** The longest since the previous call. NaN on Pulsar, which lacks this metric. */
+async function longestPauseMs({ httpUrl }: Server): Promise<number> {
   const found = /^nodejs_eventloop_lag_max_seconds (\S+)/m.exec(await (await fetch(`${httpUrl}/metrics`)).text());
-  return found === null ? undefined : Number(found[1]) * 1000;
+  return Number(found?.[1]) * 1000;
 }
 
-async function measure(run: Run, server: Server, names: string[], topic: string): Promise<string[]> {
+async function measure(run: Run, server: Server, names: string[], topic: string): Promise<Figures> {
   const { httpUrl, serviceUrl } = server;
   const program = [process.execPath, fileURLToPath(new URL('../noisy-program.js', import.meta.url)), JSON.stringify({ httpUrl, serviceUrl, names })];
   const noisy = spawn('nice', ['-n', '19', ...program], { detached: true, stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
@@ -41,16 +45,31 @@ async function measure(run: Run, server: Server, names: string[], topic: string)
       counts = (await reported())[0] as Counts;
     });
     const pauseMs = await longestPauseMs(server);
-    const outcomes = (['accepted', 'refused'] as const).map((outcome) => figure(counts.reduce((sum, each) => sum + each[outcome], 0)));
-    const p99 = figure(quantile(Float64Array.from(latencies).sort(), 0.99));
-    return [p99, ...(pauseMs === undefined ? [] : [figure(pauseMs)]), figure(server.peakMiB()), ...outcomes];
+    const total = (outcome: 'accepted' | 'refused'): number => counts.reduce((sum, each) => sum + each[outcome], 0);
+    const p99Ms = quantile(Float64Array.from(latencies).sort(), 0.99);
+    return { p99Ms, pauseMs, peakMiB: server.peakMiB(), served: total('accepted'), refused: total('refused') };
   } finally {
     noisy.kill('SIGKILL');
     await exited;
   }
 }
 
-/** Each row has new servers, so that one workload's damage and memory do not show in the next. */
+/** Each turn has a new server, so that one workload's damage and memory do not show in the next. */
+async function turnOn(run: Run, system: 'daybook' | 'pulsar', settings: string[], names: string[]): Promise<Figures> {
+  await run.servers();
+  const [server] = (await run.serversWith(settings, system)) as [Server];
+  // Pulsar reports that it is healthy before it has created this namespace.
+  await until('the default namespace', 60_000, async () => (await fetch(`${server.httpUrl}/admin/v2/namespaces/public/default`)).ok);
+  if (system === 'pulsar') await steadyLatencies(driverOf(server, 'warm-up'), rate, () => pause(run.javaWarmUpSeconds * 1000));
+  return await measure(run, server, names, 'quiet');
+}
+
+function daybookCells(turns: readonly Figures[]): string[] {
+  const middle = (field: keyof Figures): string => figure(median(turns.map((turn) => turn[field])));
+  const highest = (field: keyof Figures): string => figure(Math.max(...turns.map((turn) => turn[field])));
+  return [middle('p99Ms'), highest('p99Ms'), highest('pauseMs'), highest('peakMiB'), middle('served'), middle('refused')];
+}
+
 export async function neighbours(run: Run): Promise<Report> {
   const folder = temporaryFolder();
   const passwords = join(folder.path, 'passwords');
@@ -58,28 +77,24 @@ export async function neighbours(run: Run): Promise<Report> {
   const settings = ['authenticationEnabled=true', 'authorizationEnabled=false', 'anonymousUserRole=guest', `basicAuthConf=${passwords}`];
   const all = Object.keys(workloads);
   const rows: [string, string[]][] = [['Nothing', []], ...all.map((name): [string, string[]] => [name, [name]]), ['All together', all]];
-  const table: string[][] = [];
-  let header: string[] = [];
+  const [hasDaybook, hasPulsar] = [run.systems.includes('daybook'), run.systems.includes('pulsar')];
+  const table = [['The other tenant runs', ...(hasDaybook ? daybookColumns : []), ...(hasPulsar ? pulsarColumns : [])]];
   for (const [title, names] of rows.filter(([title]) => run.rows.test(title))) {
     const row = [title];
-    header = ['The other tenant runs'];
-    for (const system of ['daybook', 'pulsar'] as const) {
-      await run.servers();
-      for (const server of await run.serversWith(settings, system)) {
-        const columns = [`${server.name} p99, ms`, ...(system === 'daybook' ? ['Longest pause, ms'] : []), 'Peak MiB', 'Served', 'Refused'];
-        // Pulsar reports that it is healthy before it has created this namespace.
-        await until('the default namespace', 60_000, async () => (await fetch(`${server.httpUrl}/admin/v2/namespaces/public/default`)).ok);
-        if (system === 'pulsar') await steadyLatencies(driverOf(server, 'warm-up'), rate, () => pause(run.javaWarmUpSeconds * 1000));
-        header.push(...columns);
-        const cells = await measure(run, server, names, 'quiet').catch((error: unknown) =>
-          system === 'daybook' ? Promise.reject(error) : ['failed'],
-        );
-        row.push(...columns.map((_, index) => cells[index] ?? ''));
-      }
+    if (hasDaybook) {
+      const turns: Figures[] = [];
+      while (turns.length < run.turns) turns.push(await turnOn(run, 'daybook', settings, names));
+      row.push(...daybookCells(turns));
+    }
+    if (hasPulsar) {
+      const turn = await turnOn(run, 'pulsar', settings, names).catch(() => undefined);
+      row.push(
+        ...(turn === undefined ? ['failed', '', '', ''] : [turn.p99Ms, turn.peakMiB, turn.served, turn.refused].map((value) => figure(value))),
+      );
     }
     table.push(progress(row));
   }
   await run.servers();
   folder.remove();
-  return { caption: `One turn of ${run.seconds} s at ${figure(rate)}/s`, table: [header, ...table] };
+  return { caption: `${turnsText(run)} of ${run.seconds} s at ${figure(rate)}/s`, table };
 }
