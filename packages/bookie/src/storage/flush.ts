@@ -1,4 +1,4 @@
-import { directBlockBytes } from '@daybook/runtime/internal';
+import { alignedBuffer, directBlockBytes } from '@daybook/runtime/internal';
 import { gentleStepBytes, type OpenLog } from './entry-log.js';
 import { encodeLogRecord, logHeaderBytes, logRecordHeaderBytes } from './entry-log-format.js';
 import type { EntryLogs } from './entry-logs.js';
@@ -21,10 +21,11 @@ const bufferBytesMax = 1 << 20;
 /** The buffer of the last flush, because new memory costs a page fault for each block. */
 let spareBuffer: WeakRef<Buffer> | undefined;
 
-function takeBuffer(bytes: number): Buffer {
+function takeBuffer(bytes: number, isDirect: boolean): Buffer {
   const spare = spareBuffer?.deref();
   spareBuffer = undefined;
-  return spare?.length === bytes ? spare : Buffer.allocUnsafeSlow(bytes);
+  if (spare?.length === bytes) return spare;
+  return (isDirect && bytes > bufferBytesMax ? alignedBuffer(bytes) : undefined) ?? Buffer.allocUnsafeSlow(bytes);
 }
 
 /**
@@ -33,7 +34,8 @@ function takeBuffer(bytes: number): Buffer {
  * then written once more. `isWanted` says whether a ledger still exists.
  */
 export async function flushHalf(half: WriteCacheHalf, logs: EntryLogs, limits: FlushLimits, isWanted: (ledgerId: number) => boolean): Promise<void> {
-  const buffer = takeBuffer(Math.min(limits.direct?.stepBytes ?? bufferBytesMax, half.bytes + half.entriesCount * logRecordHeaderBytes));
+  const bytes = Math.min(limits.direct?.stepBytes ?? bufferBytesMax, half.bytes + half.entriesCount * logRecordHeaderBytes);
+  const buffer = takeBuffer(bytes, bytes === limits.direct?.stepBytes);
   const writer = new LogWriter(logs, limits, buffer);
   const entries = new EntryColumns();
   try {

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import t from 'tap';
 import { SimRandom } from '../sim/random.js';
+import { alignedBuffer } from './direct-io.js';
 import { RealDisk } from './disk.js';
 
 function descriptorsOf(path: string): string[] {
@@ -40,6 +41,16 @@ t.test('direct and cached transfers at any offset and of any length → the same
   await Promise.all([writer.close(), reader.close()]);
   t.ok(readFileSync(path).equals(model));
   if (process.platform === 'linux') t.strictSame(descriptorsOf(path), []);
+});
+
+t.test('direct writes from aligned memory, whole or in part, at any offset → the same bytes', async (t) => {
+  const path = `${t.testdir()}/file`;
+  const source = alignedBuffer(5 * 1024 * 1024 + 100).fill(new SimRandom(1).bytes(251));
+  const parts = [source, source, source.subarray(4096, 20_000), source.subarray(7, 20_000)];
+  const file = await new RealDisk().open(path, { mode: 'create' });
+  for (const part of parts) await file.writeAt(await file.bytes(), part, { isDirect: true });
+  await file.close();
+  t.ok(readFileSync(path).equals(Buffer.concat(parts)));
 });
 
 t.test('a direct write after the file was renamed and replaced → goes to the open file', async (t) => {

@@ -11,12 +11,29 @@ const buffersMax = 4;
 const freeBuffers: Buffer[] = [];
 let buffersCount = 0;
 
-/** WebAssembly memory is the only kind that JavaScript gets aligned to pages. Undefined while all buffers are in use. */
+const alignedMemories = new WeakSet<ArrayBufferLike>();
+
+/**
+ * Memory that a direct write needs no copy of. WebAssembly memory is the only kind that JavaScript gets aligned to pages.
+ * Undefined if the process cannot reserve the address space for it.
+ */
+export function alignedBuffer(bytes: number): Buffer | undefined {
+  const pages = Math.ceil(bytes / 65_536);
+  try {
+    const { buffer } = new WebAssembly.Memory({ initial: pages, maximum: pages });
+    alignedMemories.add(buffer);
+    return Buffer.from(buffer, 0, bytes);
+  } catch (error) {
+    if (error instanceof RangeError) return undefined;
+    throw error;
+  }
+}
+
+/** Undefined while all buffers are in use. */
 function takeBuffer(): Buffer | undefined {
   if (freeBuffers.length > 0 || buffersCount === buffersMax) return freeBuffers.pop();
   buffersCount++;
-  const pages = bufferBytes / 65_536;
-  return Buffer.from(new WebAssembly.Memory({ initial: pages, maximum: pages }).buffer);
+  return alignedBuffer(bufferBytes);
 }
 
 const roundDown = (bytes: number): number => bytes - (bytes % directBlockBytes);
@@ -52,8 +69,9 @@ export class DirectFile {
   write(position: number, source: Uint8Array): Promise<number> {
     return this.#transfer(async (handle, buffer) => {
       const length = Math.min(bufferBytes, roundDown(source.length));
-      buffer.set(source.subarray(0, length));
-      return (await promisify(write)(handle, buffer, 0, length, position)).bytesWritten;
+      const isAligned = alignedMemories.has(source.buffer) && source.byteOffset % directBlockBytes === 0;
+      if (!isAligned) buffer.set(source.subarray(0, length));
+      return (await promisify(write)(handle, isAligned ? source : buffer, 0, length, position)).bytesWritten;
     });
   }
 
