@@ -60,7 +60,7 @@ const bookie = await openBookie({
 const records = createLedgerRecords(store);
 const host = '127.0.0.1';
 const [port, httpPort] = [await freePort(), await freePort()];
-await startBookieServer({ service: bookie.service, identity: bookie.identity, clock, logger, host, port, copiesBatches: true });
+await startBookieServer({ service: bookie.service, identity: bookie.identity, clock, logger, host, port });
 await startBookieHttp({
   host,
   port: httpPort,

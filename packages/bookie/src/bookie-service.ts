@@ -51,6 +51,7 @@ export interface StoredBookieParts {
 /** The bookie's service over its own journal and storage. */
 export class StoredBookie implements BookieService {
   readonly bookieId: BookieId;
+  readonly copiesBatches = true;
   readonly #parts: StoredBookieParts;
 
   constructor(parts: StoredBookieParts) {

@@ -84,7 +84,6 @@ async function start(config: Config, lifecycle: Lifecycle): Promise<() => Promis
   const admin = bookieAdmin({ parts, bookie, store, config: shown, journalDirectories, ledgerDirectories, isReady });
   lifecycle.onClose('administration', () => admin.close());
   servers.grpc = await startBookieServer({
-    copiesBatches: true,
     ...parts,
     service: bookie.service,
     identity: bookie.identity,

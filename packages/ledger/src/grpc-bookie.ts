@@ -158,6 +158,7 @@ export function connectGrpcBookie(bookie: RegisteredBookie, options: GrpcBookieO
 }
 
 class GrpcBookie implements BookieService {
+  readonly copiesBatches = true;
   readonly bookieId: BookieId;
   readonly #clock: Clock;
   readonly #expected: BookieIdentity;

@@ -4,6 +4,7 @@ import { type Clock, invariant, type Logger } from '@daybook/runtime';
 import { flushAtEndOfTurn } from '@daybook/runtime/internal';
 import { AppendQueue } from './append-queue.js';
 import { AppendWaiters } from './append-waiters.js';
+import { releaseBlob } from './blob-memory.js';
 import type { BookiePool } from './bookie-pool.js';
 import { closeLedger, type LedgerEnd } from './close-ledger.js';
 import { EnsembleMender, type Mendable } from './ensemble-mender.js';
@@ -252,8 +253,15 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
     const effects: WriterEffect<TurnBatch>[] = [];
     step(this.state, event, effects);
     for (const effect of effects) this.#perform(effect);
+    if (event.kind === 'answered') this.#releaseIfUnused(event.batch);
     if (this.#drainTasks.length > 0) this.#drain();
     if (this.#stateTasks.length > 0) this.#runStateTasks();
+  }
+
+  /** A batch that the state machine has dropped is never sent again. */
+  #releaseIfUnused({ borrowersCount, number, blobs }: TurnBatch): void {
+    if (borrowersCount !== 0 || this.state.batches.get(number) !== undefined) return;
+    for (const blob of blobs) if (blob !== undefined) releaseBlob(blob.bytes);
   }
 
   #appendNow(payload: Uint8Array): Promise<EntryId> {

@@ -37,12 +37,16 @@ export class MemberConnections {
 
   send({ index, admission, batch }: SendEffect): void {
     const connection = this.#byIndex[index];
+    const blob = blobFor(batch, index);
+    batch.borrowersCount = (batch.borrowersCount ?? 0) + 1;
     const answered = (code: BookieCode) => {
+      // After a failure, the bytes may still wait in a socket.
+      if (code === 'OK' && connection?.service.copiesBatches && !blob.isDeferredSync) (batch.borrowersCount as number)--;
       if (connection !== undefined) this.#bookies.report(connection.bookieId, code, true);
       this.#writer.apply({ kind: 'answered', index, admission, batch, code, nowMs: this.#clock.monoMs() });
     };
     if (connection === undefined) this.#clock.endOfTurn(() => answered('UNAVAILABLE'));
-    else connection.service.append(blobFor(batch, index), answered);
+    else connection.service.append(blob, answered);
   }
 
   #connectionTo(member: MemberIdentity): PooledBookie | undefined {

@@ -1,6 +1,7 @@
 import { type AppendBatch, AppendBatchBuilder, type Digest, type EntryId, entryPayloadBytesMax, type LedgerId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { PendingBatch } from './batch-queue.js';
+import { allocateBlob } from './blob-memory.js';
 import { storesEntry } from './distribution.js';
 import { ledgerErrors } from './errors.js';
 import type { QuorumSizes } from './quorum.js';
@@ -8,6 +9,8 @@ import type { QuorumSizes } from './quorum.js';
 /** A batch with its bytes: one blob for all members (E = Qw), or one per index with only its entries (E > Qw). */
 export interface TurnBatch extends PendingBatch {
   readonly blobs: readonly (AppendBatch | undefined)[];
+  /** Sends after which a bookie service may still read the blobs. */
+  borrowersCount?: number;
 }
 
 /** The blob for one index; the state machine sends a batch only to indexes that have one. */
@@ -40,7 +43,8 @@ export class TurnBatcher {
     const { sizes, ledgerId, masterKey, digest, isRecovery, isDeferredSync = false } = options;
     this.#sizes = sizes;
     const count = sizes.ensembleSize === sizes.writeQuorumSize ? 1 : sizes.ensembleSize;
-    this.#builders = Array.from({ length: count }, () => new AppendBatchBuilder({ ledgerId, masterKey, digest, isRecovery, isDeferredSync }));
+    const builderOptions = { ledgerId, masterKey, digest, isRecovery, isDeferredSync, allocate: allocateBlob };
+    this.#builders = Array.from({ length: count }, () => new AppendBatchBuilder(builderOptions));
   }
 
   /** Bytes collected and not yet taken. */
@@ -95,6 +99,7 @@ export class TurnBatcher {
       bytes,
       lengthUpTo: this.#length,
       builtAtMs: this.#builtAtMs,
+      borrowersCount: 0,
       blobs: this.#builders.map((builder) => (builder.count === 0 ? undefined : builder.finish())),
     });
   }

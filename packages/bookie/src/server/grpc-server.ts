@@ -62,8 +62,6 @@ export interface BookieServerOptions {
   admission?: Admission;
   /** Unanswered bytes of one append stream at which it is not read any more. */
   appendStreamBytesMax?: number;
-  /** True for a `Bookie`'s service, which keeps no view of a batch once it is durable. The server then reuses the memory. */
-  copiesBatches?: boolean;
 }
 
 export interface BookieServer extends AsyncDisposable {

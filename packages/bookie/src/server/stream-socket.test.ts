@@ -32,10 +32,10 @@ async function until(isSo: () => boolean): Promise<void> {
   for (const signal = AbortSignal.timeout(30_000); !isSo(); ) await nextTurn(undefined, { signal });
 }
 
-async function world(t: Test, options: Partial<BookieServerOptions> = {}) {
+async function world(t: Test, { copiesBatches = true, ...options }: Partial<BookieServerOptions & BookieService> = {}) {
   const received: { batch: AppendBatch; done: (code: BookieCode) => void }[] = [];
-  const service = { append: (batch, done) => void received.push({ batch, done }) } as BookieService;
-  const parts = { service, identity, clock: new RealClock(), logger: silentLogger, copiesBatches: true };
+  const service = { copiesBatches, append: (batch, done) => void received.push({ batch, done }) } as BookieService;
+  const parts = { service, identity, clock: new RealClock(), logger: silentLogger };
   const server = await startBookieServer({ ...parts, host: '127.0.0.1', port: 0, ...options });
   t.teardown(() => server.close());
   const open = (...sent: Buffer[]) => {

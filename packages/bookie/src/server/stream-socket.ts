@@ -24,8 +24,6 @@ export interface StreamSocketOptions {
   readonly admission: Admission;
   readonly appendStreamBytesMax: number;
   readonly clusterSecret?: string | undefined;
-  /** The service keeps no view of a batch after it has responded, unless the batch has deferred sync. */
-  readonly copiesBatches?: boolean;
   readonly onBug: (error: unknown) => void;
 }
 
@@ -76,7 +74,7 @@ class StreamConnection {
 
   #allocate(size: number): Buffer | undefined {
     if (size > (this.#session === undefined ? proofBytesMax : bookieMessageBytesMax) || this.#socket.destroyed) return undefined;
-    if (!(this.#session instanceof AppendSession && this.#shared.copiesBatches)) return Buffer.allocUnsafe(size);
+    if (!(this.#session instanceof AppendSession && this.#shared.service.copiesBatches)) return Buffer.allocUnsafe(size);
     const { block, frame } = this.#shared.memory.allocate(size);
     this.#block = block;
     return frame;
@@ -152,8 +150,8 @@ class StreamConnection {
     if (block === undefined) return void service.append(batch, done);
     block.usesCount++;
     service.append(batch, (code) => {
-      // A batch with deferred sync still waits for the journal, so its block is left to the garbage collector.
-      if (!batch.isDeferredSync) memory.release(block);
+      // The service may still hold any other batch, so its block is left to the garbage collector.
+      if (code === 'OK' && !batch.isDeferredSync) memory.release(block);
       done(code);
     });
   }

@@ -22,6 +22,8 @@ export interface AppendBatchBuilderOptions extends BatchHead {
   readonly digest: Digest;
   /** Soft limit of a batch's bytes; a single larger entry still makes a batch. Default {@link batchBytesDefault}. */
   readonly batchBytesLimit?: number;
+  /** Returns at least so many bytes, with any content. Default `Buffer.allocUnsafe`. */
+  readonly allocate?: (bytes: number) => Buffer;
 }
 
 /**
@@ -29,12 +31,13 @@ export interface AppendBatchBuilderOptions extends BatchHead {
  * broker, so nothing is allocated per entry. Entries are written from `#entriesStart` on, with room for the table in front; `finish` puts header and table
  * right before them, wherever that is, so nothing moves. Room for both grows by doubling and starts from what the last batch needed.
  *
- * One builder per writer, used again after each `finish`; an empty one holds no memory. The blob handed out is never touched again.
+ * One builder per writer, used again after each `finish`; an empty one holds no memory. It never touches a blob that it has handed out.
  */
 export class AppendBatchBuilder {
   readonly #head: BatchHead;
   readonly #digest: Digest;
   readonly #bytesLimit: number;
+  readonly #allocate: (bytes: number) => Buffer;
   #buffer: Buffer | undefined;
   #entriesStart = 0;
   #end = 0;
@@ -54,6 +57,7 @@ export class AppendBatchBuilder {
     this.#head = { ledgerId, masterKey, isRecovery, isDeferredSync };
     this.#digest = options.digest;
     this.#bytesLimit = options.batchBytesLimit ?? batchBytesDefault;
+    this.#allocate = options.allocate ?? Buffer.allocUnsafe;
   }
 
   get count(): number {
@@ -123,7 +127,7 @@ export class AppendBatchBuilder {
     const room = this.#end + entryBytes <= buffer.length ? buffer.length - this.#entriesStart : Math.max(2 * used, used + entryBytes);
     const tableEntries = hasTableRoom ? (this.#entriesStart - batchHeaderBytes) / batchTableEntryBytes : Math.min(2 * this.#count, entriesCountMax);
     const entriesStart = batchHeaderBytes + tableEntries * batchTableEntryBytes;
-    const grown = Buffer.allocUnsafe(entriesStart + room);
+    const grown = this.#allocate(entriesStart + room);
     buffer.copy(grown, entriesStart, this.#entriesStart, this.#end);
     this.#buffer = grown;
     this.#entriesStart = entriesStart;
@@ -135,7 +139,7 @@ export class AppendBatchBuilder {
     this.#starts = new Uint32Array(this.#tableEntriesHint);
     this.#entriesStart = batchHeaderBytes + this.#tableEntriesHint * batchTableEntryBytes;
     this.#end = this.#entriesStart;
-    this.#buffer = Buffer.allocUnsafe(this.#entriesStart + Math.max(this.#entriesBytesHint, entryBytes));
+    this.#buffer = this.#allocate(this.#entriesStart + Math.max(this.#entriesBytesHint, entryBytes));
     return this.#buffer;
   }
 

@@ -9,6 +9,8 @@ import type { AppendBatch } from './append-batch.js';
  */
 export interface BookieService {
   readonly bookieId: BookieId;
+  /** It keeps no view of a batch that it has answered with `OK`, unless the batch has deferred sync, so callers may reuse the memory. */
+  readonly copiesBatches?: boolean;
   /**
    * Stores a batch of entries of one ledger: all of them or none (an Apache bookie may keep part of a failed batch).
    * `done` is called exactly once, never before `append` returned. With `OK`
