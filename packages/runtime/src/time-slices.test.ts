@@ -1,5 +1,5 @@
 import t from 'tap';
-import { inOneSlice, inSlices, noteTraffic } from './time-slices.js';
+import { inOneSlice, inSlices, noteTraffic, takeTurn } from './time-slices.js';
 
 /** Each step takes one millisecond, and the test ends the turns of the event loop. */
 function loop() {
@@ -66,19 +66,22 @@ function addBurst({ clock, work }) {
 }
 
 t.test("a burst has shorter slices for a second after another owner's traffic", async (t) => {
-  const slicesAfter = (ageMs) => {
+  const slicesAfter = async (ageMs) => {
     const scene = loop();
     noteTraffic(scene.clock, 'two');
     scene.advance(ageMs);
     addBurst(scene);
-    return scene.turns().join(' ');
+    const slices = [];
+    for (let round = 0; round < 10; round++) slices.push(...(await scene.turns()));
+    return slices.join(' ');
   };
-  t.equal(slicesAfter(0), 'ab c d e f gh ij');
-  t.equal(slicesAfter(1000), 'ab cd ef gh ij');
+  t.equal(await slicesAfter(0), 'ab c d e f gh ij');
+  t.equal(await slicesAfter(1000), 'ab cd ef gh ij');
 });
 
 t.test("an owner's own traffic does not slow its burst", async (t) => {
   const scene = loop();
+  noteTraffic(scene.clock, 'one');
   addBurst(scene);
   noteTraffic(scene.clock, 'one');
   t.equal(scene.turns().join(' '), 'ab cd ef gh ij');
@@ -95,4 +98,14 @@ t.test('busy turns of a burst are followed by pauses for a bystander, but the bu
   }
   t.same(scene.pauses, [12, 30, 6, 6], 'the first turn includes the step that ended the slice');
   t.same(slices, ['ab', 'cd']);
+});
+
+t.test('with a bystander, admitted work gets its estimated time, however short the turns are', async (t) => {
+  const { clock, turns, pauses } = loop();
+  noteTraffic(clock, 'two');
+  let admitted = 0;
+  for (let index = 0; index < 40; index++) void takeTurn(clock, 'one', 4).then(() => admitted++);
+  for (let round = 0; round < 3; round++) await turns();
+  t.equal(admitted, 3);
+  t.strictSame(pauses, [8, 8, 8]);
 });

@@ -8,7 +8,7 @@ const burstJobsMin = 5;
 const skippedTurnsMax = 8;
 /** An owner that has no waiting jobs is a bystander for so long after its latest traffic. */
 const bystanderMs = 1000;
-/** With a bystander, a burst has shorter slices, and each of its busy turns is followed by a pause as long as so many of them. */
+/** With a bystander, a burst has shorter slices, and each slice or busy turn is followed by a pause as long as so many of them. */
 const sharing = { sliceMs: 0.5, pausedTurns: 2, pauseMsMax: 30 };
 
 /** Runs one step, and returns whether the job has ended. */
@@ -86,6 +86,7 @@ class Scheduler {
   #isRunning = false;
   #isTurnOpen = false;
   #sliceMs = sliceMs;
+  #bystander = '';
   #bystanderAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock) {
@@ -103,7 +104,9 @@ class Scheduler {
   }
 
   noteTraffic(owner: string): void {
-    if (!this.#queues.has(owner)) this.#bystanderAtMs = this.#clock.monoMs();
+    if (this.#queues.has(owner)) return;
+    this.#bystander = owner;
+    this.#bystanderAtMs = this.#clock.monoMs();
   }
 
   #run(): void {
@@ -131,12 +134,14 @@ class Scheduler {
       const nowMs = this.#clock.monoMs();
       const turnMs = nowMs - startMs;
       const isBurst = this.#jobsCount >= burstJobsMin;
-      const isSharing = isBurst && nowMs - this.#bystanderAtMs < bystanderMs;
-      if (!isBurst || turnMs <= sliceMs) return this.#startSlice(isSharing ? sharing.sliceMs : sliceMs);
+      const isSharing = isBurst && nowMs - this.#bystanderAtMs < bystanderMs && !this.#queues.has(this.#bystander);
+      // Admitted work has yet to run, so a short turn says nothing about it. It gets its estimated time before more is admitted.
+      const owedMs = isSharing && skippedCount === 0 ? this.#usedMs : 0;
+      if (owedMs === 0 && (!isBurst || turnMs <= sliceMs)) return this.#startSlice(isSharing ? sharing.sliceMs : sliceMs);
       // The loop is busy without the burst, which must not starve.
       if (skippedCount >= skippedTurnsMax) return this.#startSlice(sliceMs);
       if (!isSharing) return this.#resumeAfterTurn(skippedCount + 1);
-      const pause = this.#clock.sleep(Math.min(sharing.pausedTurns * turnMs, sharing.pauseMsMax));
+      const pause = this.#clock.sleep(Math.min(sharing.pausedTurns * Math.max(turnMs, owedMs), sharing.pauseMsMax));
       void pause.then(() => this.#resumeAfterTurn(skippedCount + 1 + sharing.pausedTurns));
     });
   }

@@ -23,6 +23,9 @@ const outgoingBytesMax = 2 * 1024 * 1024;
 const sizeBytes = 4;
 const noBytes = Buffer.alloc(0);
 const bytesPerMs = 512 * 1024;
+/** How long one connection's frames are handled before the event loop moves on. */
+const turnMsMax = 1;
+const framesPerCheck = 16;
 
 /** The buffers of frames within these sizes are reused. Allocating each would make V8 mark its whole heap every 100 MB. */
 const reusedBytes = { min: 32 * 1024, max: 1024 * 1024 };
@@ -51,6 +54,9 @@ export class FrameSocket {
   #partial: { readonly bytes: Buffer; filled: number } | undefined;
   readonly #holds = new Set<unknown>();
   #unpacedBytes = 0;
+  #framesCount = 0;
+  /** When this connection's time was first checked in the current turn of the event loop. */
+  #turnStartMs: number | undefined;
   #isReading = false;
   #output: Buffer[] = [];
   #turnBytes = 0;
@@ -67,7 +73,11 @@ export class FrameSocket {
     this.#handler = handler;
     socket.setNoDelay(true).setTimeout(0);
     socket.on('error', () => socket.destroy());
-    socket.on('end', () => socket.destroySoon());
+    socket.on('end', () => {
+      // The last frames of the peer must not be lost to the time limit.
+      this.release('time limit');
+      socket.destroySoon();
+    });
     onInput(socket, (bytes) => {
       this.#isInputShared = this.#offset === this.#input.length;
       this.#input = this.#isInputShared ? bytes : Buffer.concat([this.#input.subarray(this.#offset), bytes]);
@@ -191,6 +201,7 @@ export class FrameSocket {
       this.#handler.frame(partial.bytes);
       this.#endPartial();
       if (this.#isReused(partial.filled) && spares.push(partial.bytes.buffer) > sparesMax) spares.shift();
+      this.#checkTurn();
       return true;
     }
     const start = this.#offset;
@@ -204,8 +215,26 @@ export class FrameSocket {
     else {
       this.#offset += size;
       this.#handler.frame(this.#input.subarray(start, start + size));
+      if (++this.#framesCount % framesPerCheck === 0) this.#checkTurn();
     }
     return true;
+  }
+
+  /**
+   * Ends the turn of a connection that keeps the event loop busy. Its first messages then go to the disk while the next are
+   * decoded, instead of a producer's whole window passing from stage to stage. Other connections also wait less.
+   */
+  #checkTurn(): void {
+    const nowMs = this.#clock.monoMs();
+    if (this.#turnStartMs === undefined) {
+      this.#turnStartMs = nowMs;
+      this.#clock.endOfTurn(() => {
+        this.#turnStartMs = undefined;
+      });
+    } else if (nowMs - this.#turnStartMs >= turnMsMax && !this.#socket.readableEnded) {
+      this.hold('time limit');
+      this.#clock.endOfTurn(() => this.release('time limit'));
+    }
   }
 
   /** Node.js reads up to 2 MiB from each socket in one turn, so the large frames of many connections are spread over turns. */
@@ -226,10 +255,15 @@ export class FrameSocket {
       this.#partial = { bytes: this.#isReused(size) ? reusableBuffer(size) : Buffer.allocUnsafe(size), filled: 0 };
       this.release('memory');
     };
-    if (size <= smallMessageBytes || this.#memory.receiving.tryAcquire(size)) begin();
+    const { receiving } = this.#memory;
+    if (size > reusedBytes.max) {
+      // New memory is slow to touch, so uploads that begin together take turns from their first byte.
+      this.hold('memory');
+      receiving.acquireThen(size, () => void takeTurn(this.#clock, receiving.tenant, size / reusedBytes.max).then(begin));
+    } else if (size <= smallMessageBytes || receiving.tryAcquire(size)) begin();
     else {
       this.hold('memory');
-      this.#memory.receiving.acquireThen(size, begin);
+      receiving.acquireThen(size, begin);
     }
   }
 
