@@ -4,7 +4,7 @@ export { jsonShapeFault } from './json-shape.js';
 export { LazyMap } from './lazy-map.js';
 export { OneAtATime } from './one-at-a-time.js';
 export { RateLimit } from './rate-limit.js';
-export { alignedBuffer, directBlockBytes } from './real/direct-io.js';
+export { alignedBufferBytes, alignedMemory, directBlockBytes } from './real/aligned-memory.js';
 export { freePort } from './real/free-port.js';
 export { onInput } from './real/socket-input.js';
 export { callWithinCpu } from './real/worker-deadline.js';

@@ -128,10 +128,11 @@ export class OpenLog {
   /** `isGentle`: syncs in small steps, which takes longer but hardly delays a journal on the same disk. */
   async write(records: Buffer, isGentle: boolean = this.isCompacted, hints?: TransferHints): Promise<void> {
     this.#requireWritable();
+    // The last step is left to the commit, which syncs the log and the index together.
+    if (this.#unsyncedBytes >= Math.min(this.#syncStepBytes, isGentle ? gentleStepBytes / 2 : Number.POSITIVE_INFINITY)) await this.#sync(this.#log);
     await this.#log.writeAt(this.#writtenTo, records, hints);
     this.#writtenTo += records.length;
     this.#unsyncedBytes += records.length;
-    if (this.#unsyncedBytes >= Math.min(this.#syncStepBytes, isGentle ? gentleStepBytes / 2 : Number.POSITIVE_INFINITY)) await this.#sync(this.#log);
   }
 
   /**

@@ -1,4 +1,4 @@
-import { alignedBuffer, directBlockBytes } from '@daybook/runtime/internal';
+import { alignedBufferBytes, alignedMemory, directBlockBytes } from '@daybook/runtime/internal';
 import { gentleStepBytes, type OpenLog } from './entry-log.js';
 import { encodeLogRecord, logHeaderBytes, logRecordHeaderBytes } from './entry-log-format.js';
 import type { EntryLogs } from './entry-logs.js';
@@ -12,21 +12,11 @@ export interface FlushLimits {
   openIndexBytesMax: number;
   /** Asked for each buffer: whether there is time to write in small steps. */
   isGentle?(): boolean;
-  /** Enables direct I/O for an unthrottled flush of at least `stepBytes`. The flush adds the logs that it writes that way to `logIds`. */
+  /** Enables direct I/O for an unthrottled flush of at least an eighth of `stepBytes`. The flush adds the logs that it writes that way to `logIds`. */
   direct?: { stepBytes: number; logIds: Set<number> } | undefined;
 }
 
 const bufferBytesMax = 1 << 20;
-
-/** The buffer of the last flush, because new memory costs a page fault for each block. */
-let spareBuffer: WeakRef<Buffer> | undefined;
-
-function takeBuffer(bytes: number, isDirect: boolean): Buffer {
-  const spare = spareBuffer?.deref();
-  spareBuffer = undefined;
-  if (spare?.length === bytes) return spare;
-  return (isDirect && bytes > bufferBytesMax ? alignedBuffer(bytes) : undefined) ?? Buffer.allocUnsafeSlow(bytes);
-}
 
 /**
  * Writes a half of the write cache to the entry log, sorted by (ledger, entry), and makes it durable and findable: two syncs, however many ledgers
@@ -34,9 +24,12 @@ function takeBuffer(bytes: number, isDirect: boolean): Buffer {
  * then written once more. `isWanted` says whether a ledger still exists.
  */
 export async function flushHalf(half: WriteCacheHalf, logs: EntryLogs, limits: FlushLimits, isWanted: (ledgerId: number) => boolean): Promise<void> {
-  const bytes = Math.min(limits.direct?.stepBytes ?? bufferBytesMax, half.bytes + half.entriesCount * logRecordHeaderBytes);
-  const buffer = takeBuffer(bytes, bytes === limits.direct?.stepBytes);
-  const writer = new LogWriter(logs, limits, buffer);
+  const bytes = half.bytes + half.entriesCount * logRecordHeaderBytes;
+  const { direct } = limits;
+  const isDirect = direct !== undefined && bytes >= direct.stepBytes / 8;
+  const bufferBytes = isDirect ? direct.stepBytes : Math.min(bufferBytesMax, bytes);
+  const aligned = bufferBytes === alignedBufferBytes ? alignedMemory.take() : undefined;
+  const writer = new LogWriter(logs, limits, aligned ?? Buffer.allocUnsafeSlow(bufferBytes));
   const entries = new EntryColumns();
   try {
     for (const ledgerId of half.ledgerIds()) {
@@ -53,10 +46,11 @@ export async function flushHalf(half: WriteCacheHalf, logs: EntryLogs, limits: F
       }
     }
     await writer.commit();
-    spareBuffer = new WeakRef(buffer);
   } catch (error) {
     await logs.rollBack();
     throw error;
+  } finally {
+    if (aligned !== undefined) alignedMemory.give(aligned);
   }
 }
 
@@ -83,6 +77,8 @@ class LogWriter {
   #buffer: Buffer;
   #isGentle = false;
   readonly #mayBeDirect: boolean;
+  /** The records to write lie between these offsets of the buffer. */
+  #start = 0;
   #used = 0;
   #runs = new RunBuilder();
 
@@ -99,7 +95,7 @@ class LogWriter {
     const log = this.#log;
     if (log === undefined || this.#used + bytes > this.#buffer.length || this.#isFull(log, bytes)) return false;
     if (this.#isGentle && this.#used >= gentleStepBytes) return false;
-    const position = log.writtenTo + this.#used;
+    const position = this.#end;
     this.#used = encodeLogRecord(this.#buffer, this.#used, entry);
     this.#runs.add(ledgerId, entryId, position, position + bytes);
     return true;
@@ -107,15 +103,17 @@ class LogWriter {
 
   /** Writes out the buffer, and goes on with another log when this one is full. */
   async makeRoom(bytes: number): Promise<void> {
-    const end = (this.#log?.writtenTo ?? 0) + this.#used;
-    await this.#writeBuffer(this.#isDirect ? Math.min(this.#used, end % directBlockBytes) : 0);
+    await this.#writeBuffer(this.#isDirect ? Math.min(this.#used - this.#start, this.#end % directBlockBytes) : 0);
     this.#isGentle = this.#limits.isGentle?.() === true;
-    if (this.#used + bytes > this.#buffer.length) this.#buffer = Buffer.concat([this.#buffer.subarray(0, this.#used)], this.#used + bytes);
     this.#log ??= await this.#logs.open();
-    if (!this.#isFull(this.#log, bytes)) return;
-    await this.commit();
-    await this.#logs.seal();
-    this.#log = await this.#logs.open();
+    if (this.#isFull(this.#log, bytes)) {
+      await this.commit();
+      await this.#logs.seal();
+      this.#log = await this.#logs.open();
+    }
+    // A direct write needs no copy if the blocks of the buffer line up with those of the file.
+    if (this.#isDirect && this.#used === 0) this.#start = this.#used = this.#log.writtenTo % directBlockBytes;
+    if (this.#used + bytes > this.#buffer.length) this.#buffer = Buffer.concat([this.#buffer.subarray(0, this.#used)], this.#used + bytes);
   }
 
   async commit(): Promise<void> {
@@ -126,9 +124,14 @@ class LogWriter {
   }
 
   #isFull(log: OpenLog, bytes: number): boolean {
-    const end = log.writtenTo + this.#used;
+    const end = this.#end;
     if (end === logHeaderBytes) return false;
     return end + bytes > this.#limits.logBytesMax || log.index.bytes + this.#runs.bytes > this.#limits.openIndexBytesMax;
+  }
+
+  /** The position of the next record in the log. */
+  get #end(): number {
+    return (this.#log?.writtenTo ?? 0) + this.#used - this.#start;
   }
 
   get #isDirect(): boolean {
@@ -138,10 +141,11 @@ class LogWriter {
   /** The last `keptBytes` stay for the next write. */
   async #writeBuffer(keptBytes = 0): Promise<void> {
     const [log, end, isDirect] = [this.#log as OpenLog, this.#used - keptBytes, this.#isDirect];
-    if (end === 0) return;
+    if (end === this.#start) return;
     if (isDirect) this.#limits.direct?.logIds.add(log.logId);
-    await log.write(this.#buffer.subarray(0, end), this.#isGentle, { isDirect });
+    await log.write(this.#buffer.subarray(this.#start, end), this.#isGentle, { isDirect });
     this.#buffer.copyWithin(0, end, this.#used);
+    this.#start = 0;
     this.#used = keptBytes;
   }
 }

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import t from 'tap';
 import { SimRandom } from '../sim/random.js';
-import { alignedBuffer } from './direct-io.js';
+import { AlignedMemory, alignedMemory } from './aligned-memory.js';
 import { RealDisk } from './disk.js';
 
 function descriptorsOf(path: string): string[] {
@@ -30,7 +30,7 @@ t.test('direct and cached transfers at any offset and of any length → the same
     await writer.writeAt(at, source, { isDirect: upTo(3) > 0 });
     model = Buffer.concat([model.subarray(0, at), source, model.subarray(at + source.length)]);
     // More reads at once than there are aligned buffers.
-    const reads = Array.from({ length: 6 }, async (_, index) => {
+    const reads = Array.from({ length: 10 }, async (_, index) => {
       const [from, target] = [nearBlock(model.length + 5000), Buffer.alloc(nearBlock(lengthMax))];
       const count = await reader.readAt(from, target, { isDirect: index > 0 });
       if (!target.subarray(0, count).equals(model.subarray(from, from + target.length))) wrong.push(`${round}: ${target.length} at ${from}`);
@@ -45,12 +45,25 @@ t.test('direct and cached transfers at any offset and of any length → the same
 
 t.test('direct writes from aligned memory, whole or in part, at any offset → the same bytes', async (t) => {
   const path = `${t.testdir()}/file`;
-  const source = alignedBuffer(5 * 1024 * 1024 + 100).fill(new SimRandom(1).bytes(251));
-  const parts = [source, source, source.subarray(4096, 20_000), source.subarray(7, 20_000)];
+  const source = alignedMemory.take().fill(new SimRandom(1).bytes(251));
+  t.teardown(() => alignedMemory.give(source));
+  const parts = [source, source.subarray(4096, 20_000), source.subarray(20_000), source, source.subarray(7, 20_000)];
   const file = await new RealDisk().open(path, { mode: 'create' });
   for (const part of parts) await file.writeAt(await file.bytes(), part, { isDirect: true });
   await file.close();
   t.ok(readFileSync(path).equals(Buffer.concat(parts)));
+});
+
+t.test('aligned memory that the system refuses → is replaced once, and never lent again', async (t) => {
+  const memory = new AlignedMemory(true);
+  const refused = [memory.take(), memory.take()];
+  for (const buffer of refused) {
+    t.equal(memory.blame(buffer), true);
+    memory.give(buffer);
+  }
+  const certain = memory.take();
+  t.not(certain.buffer, refused[0].buffer);
+  t.equal(memory.blame(certain), false, 'the file system is at fault now');
 });
 
 t.test('a direct write after the file was renamed and replaced → goes to the open file', async (t) => {

@@ -1,40 +1,6 @@
 import { close, constants, open, read, write } from 'node:fs';
 import { promisify } from 'node:util';
-
-declare const WebAssembly: { Memory: new (limits: { initial: number; maximum: number }) => { buffer: ArrayBuffer } };
-
-/** Direct transfers begin and end at multiples of this, in memory and in the file. */
-export const directBlockBytes = 4096;
-
-const bufferBytes = 4 * 1024 * 1024;
-const buffersMax = 4;
-const freeBuffers: Buffer[] = [];
-let buffersCount = 0;
-
-const alignedMemories = new WeakSet<ArrayBufferLike>();
-
-/**
- * Memory that a direct write needs no copy of. WebAssembly memory is the only kind that JavaScript gets aligned to pages.
- * Undefined if the process cannot reserve the address space for it.
- */
-export function alignedBuffer(bytes: number): Buffer | undefined {
-  const pages = Math.ceil(bytes / 65_536);
-  try {
-    const { buffer } = new WebAssembly.Memory({ initial: pages, maximum: pages });
-    alignedMemories.add(buffer);
-    return Buffer.from(buffer, 0, bytes);
-  } catch (error) {
-    if (error instanceof RangeError) return undefined;
-    throw error;
-  }
-}
-
-/** Undefined while all buffers are in use. */
-function takeBuffer(): Buffer | undefined {
-  if (freeBuffers.length > 0 || buffersCount === buffersMax) return freeBuffers.pop();
-  buffersCount++;
-  return alignedBuffer(bufferBytes);
-}
+import { alignedBufferBytes, alignedMemory, directBlockBytes } from './aligned-memory.js';
 
 const roundDown = (bytes: number): number => bytes - (bytes % directBlockBytes);
 
@@ -57,7 +23,7 @@ export class DirectFile {
   read(position: number, target: Uint8Array): Promise<number> {
     return this.#transfer(async (handle, buffer) => {
       const skipped = position % directBlockBytes;
-      const length = Math.min(bufferBytes, roundDown(skipped + target.length + directBlockBytes - 1));
+      const length = Math.min(alignedBufferBytes, roundDown(skipped + target.length + directBlockBytes - 1));
       const { bytesRead } = await promisify(read)(handle, buffer, 0, length, position - skipped);
       const wanted = buffer.subarray(skipped, Math.min(bytesRead, skipped + target.length));
       target.set(wanted);
@@ -68,8 +34,8 @@ export class DirectFile {
   /** Writes only whole blocks. `position` is at the start of one. */
   write(position: number, source: Uint8Array): Promise<number> {
     return this.#transfer(async (handle, buffer) => {
-      const length = Math.min(bufferBytes, roundDown(source.length));
-      const isAligned = alignedMemories.has(source.buffer) && source.byteOffset % directBlockBytes === 0;
+      const length = Math.min(alignedBufferBytes, roundDown(source.length));
+      const isAligned = alignedMemory.isAligned(source);
       if (!isAligned) buffer.set(source.subarray(0, length));
       return (await promisify(write)(handle, isAligned ? source : buffer, 0, length, position)).bytesWritten;
     });
@@ -82,17 +48,17 @@ export class DirectFile {
 
   async #transfer(move: (handle: number, buffer: Buffer) => Promise<number>): Promise<number> {
     const handle = await this.#handle;
-    const buffer = handle === undefined || this.#isRefused ? undefined : takeBuffer();
+    const buffer = handle === undefined || this.#isRefused ? undefined : alignedMemory.take();
     if (handle === undefined || buffer === undefined) return 0;
     try {
       return await move(handle, buffer);
     } catch (error) {
-      // The file system needs another alignment.
+      // The memory is not aligned, or the file system needs another alignment.
       if ((error as NodeJS.ErrnoException).code !== 'EINVAL') throw error;
-      this.#isRefused = true;
+      this.#isRefused ||= !alignedMemory.blame(buffer);
       return 0;
     } finally {
-      freeBuffers.push(buffer);
+      alignedMemory.give(buffer);
     }
   }
 }

@@ -1,12 +1,18 @@
 import { close, constants, fdatasync, fstat, ftruncate, open, read, write } from 'node:fs';
+import { ByteBudget } from '../byte-budget.js';
 import type { DiskFile, OpenOptions, TransferHints } from '../disk.js';
 import { diskErrors } from '../disk-errors.js';
 import { invariant } from '../invariant.js';
-import { DirectFile, directBlockBytes } from './direct-io.js';
+import { directBlockBytes } from './aligned-memory.js';
+import { DirectFile } from './direct-io.js';
 import { diskFailure } from './disk-failure.js';
 
 /** macOS has the flag but keeps the data in the drive's cache, Windows has no such flag: there a write is followed by a sync. */
 const syncFlagWorks = process.platform === 'linux' || process.platform === 'freebsd';
+
+const largeReadBytes = 128 * 1024;
+/** Large reads get half of Node's thread pool, so that a journal write never queues behind the backlogs of many consumers. */
+const largeReadThreads = new ByteBudget(Math.max(1, Math.floor((Number(process.env.UV_THREADPOOL_SIZE) || 4) / 2)));
 
 const modeFlags = {
   read: constants.O_RDONLY,
@@ -53,7 +59,8 @@ class RealDiskFile implements DiskFile {
   }
 
   readAt(position: number, target: Uint8Array, hints?: TransferHints): Promise<number> {
-    return this.#call((done, fail) => {
+    let hasThread = false;
+    const reading = this.#call<number>((done, fail) => {
       let filled = 0;
       const next = () => {
         read(this.#handle, target, filled, target.length - filled, position + filled, (error, count) => {
@@ -68,9 +75,12 @@ class RealDiskFile implements DiskFile {
         if (filled === target.length) done(filled);
         else next();
       };
-      if (hints?.isDirect) this.#directFile().read(position, target).then(rest, fail);
-      else rest(0);
+      const begin = () => (hints?.isDirect ? void this.#directFile().read(position, target).then(rest, fail) : rest(0));
+      hasThread = target.length >= largeReadBytes;
+      if (hasThread) largeReadThreads.acquireThen(1, begin);
+      else begin();
     });
+    return hasThread ? reading.finally(() => largeReadThreads.release(1)) : reading;
   }
 
   writeAt(position: number, source: Uint8Array, hints?: TransferHints): Promise<void> {
