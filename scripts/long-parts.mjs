@@ -11,6 +11,7 @@ const sampledCrashTests = [
   'bookie-directories-crash',
   'bookie-full-disk',
   'garbage-crash',
+  'journal-bypass',
   'storage/ledger-map',
   'storage/scrubber',
 ];

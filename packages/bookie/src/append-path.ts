@@ -4,6 +4,7 @@ import { DeferredSyncs } from './deferred-syncs.js';
 import type { JournalOutcome } from './journal/journal.js';
 import { encodeLacRecord, recordTypes } from './journal/journal-format.js';
 import type { Journals } from './journal/journals.js';
+import type { JournalBypass } from './journal-bypass.js';
 import type { Lacs } from './lacs.js';
 import type { Limbo } from './limbo/limbo.js';
 import type { ReadOnlyMode } from './read-only-mode.js';
@@ -13,6 +14,7 @@ import { UndurableEntries } from './undurable-entries.js';
 export interface AppendPathOptions {
   storage: LedgerStorage;
   journals: Journals;
+  bypass: JournalBypass;
   lacs: Lacs;
   batchBytesMax: number;
   journalQueueBytesMax: number;
@@ -29,9 +31,9 @@ interface Held {
 }
 
 /**
- * Batches on their way in: checked, put into the write cache, then journaled. A batch that finds the write cache or the journal's queue full is held, with
+ * Batches on their way in: checked, put into the write cache, then made durable. A batch that finds the write cache or the journal's queue full is held, with
  * all that come after it, until there is room; what is held is bounded, and beyond that refused. Fences are checked in the same turn in which the batch
- * is handed to the journal, so an append is journaled before a fence or refused.
+ * is accepted, so an append is durable before a fence or refused.
  */
 export class AppendPath {
   readonly #options: AppendPathOptions;
@@ -97,7 +99,7 @@ export class AppendPath {
 
   /** False when there is no room now; otherwise the batch was taken or refused. */
   #tryAppend(batch: AppendBatch, done: (code: BookieCode) => void): boolean {
-    const { storage, journals } = this.#options;
+    const { storage, journals, bypass } = this.#options;
     const { ledgerId, bytes } = batch;
     if (this.#isComparing) return false;
     const code = this.#check(batch);
@@ -118,14 +120,13 @@ export class AppendPath {
       this.#needsRoom = true;
       return false;
     }
-    if (journals.queuedBytes + bytes.length > this.#options.journalQueueBytesMax) return false;
+    if (journals.queuedBytes + bypass.bytes + bytes.length > this.#options.journalQueueBytesMax) return false;
     if (!storage.states.has(ledgerId)) storage.states.create(ledgerId, batch.masterKey());
     if (batch.isRecovery) storage.states.noteRecovery(ledgerId);
     storage.add(ledgerId, bytes);
-    const record = { type: recordTypes.appendBatch, body: bytes, isPriority: batch.isRecovery };
     const ids = this.undurable.handed(batch);
     if (batch.isDeferredSync) this.#deferred.handed(ledgerId);
-    journals.append(ledgerId, record, (outcome) => {
+    bypass.append(batch, (outcome) => {
       this.undurable.settled(ledgerId, ids, outcome === 'durable');
       if (batch.isDeferredSync) this.#deferred.settled(ledgerId, outcome === 'durable');
       else done(codeOf(outcome));

@@ -36,6 +36,7 @@ export class BookieMetrics {
   readonly #journalBytes: Histogram;
   readonly #flushSeconds: Histogram;
   readonly #flushedBytes: Counter;
+  readonly #bypassedBytes: Counter;
   readonly #metrics: Metrics;
 
   constructor(metrics: Metrics) {
@@ -56,6 +57,7 @@ export class BookieMetrics {
       .with({});
     this.#flushSeconds = seconds('flush_seconds', 'Duration of a write cache flush, including its checkpoint');
     this.#flushedBytes = counter('flushed_bytes_total', 'Bytes of the write cache written to entry logs');
+    this.#bypassedBytes = counter('journal_bypassed_bytes_total', 'Bytes acknowledged after a checkpoint instead of a journal write');
   }
 
   /** Sets up what is computed at each scrape. */
@@ -136,6 +138,10 @@ export class BookieMetrics {
   noteCommit(commit: { bytes: number; durationMs: number }): void {
     this.#journalSeconds.observe(commit.durationMs / 1000);
     this.#journalBytes.observe(commit.bytes);
+  }
+
+  noteBypassed(bytes: number): void {
+    this.#bypassedBytes.add(bytes);
   }
 
   noteFlush(flush: { bytes: number; durationMs: number }): void {

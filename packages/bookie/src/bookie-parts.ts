@@ -4,6 +4,7 @@ import type { BookieOptions } from './bookie-api.js';
 import type { Fences } from './fences.js';
 import type { JournalOptions } from './journal/journal.js';
 import type { Journals } from './journal/journals.js';
+import type { BypassLimits, JournalBypass } from './journal-bypass.js';
 import type { Limbo } from './limbo/limbo.js';
 import type { LimboExit } from './limbo/limbo-exit.js';
 import type { BookieLimits } from './limits.js';
@@ -28,6 +29,7 @@ export interface PartsContext {
 export interface Parts {
   storage: LedgerStorage;
   journals: Journals;
+  bypass: JournalBypass;
   flushLoop: FlushLoop;
   disks: DiskMonitor;
   scrubber: Scrubber;
@@ -77,6 +79,14 @@ export async function createReadOnlyMode({ options, ledgers }: PartsContext, lim
     isLimbo: limbo.extent === 'everything',
     onChange,
   });
+}
+
+/** A journal on a disk of its own takes no bandwidth from the entry logs, and acknowledges sooner than they could. */
+export async function bypassLimitsFor({ options, limits, ledgers }: PartsContext): Promise<BypassLimits | undefined> {
+  const { disk, config } = options;
+  if (limits.journalBypass === undefined || ledgers.all.length > 1) return undefined;
+  const devices = await Promise.all([...ledgers.all, ...config.journalDirectories].map((path) => disk.deviceOf?.(path)));
+  return new Set(devices).size === 1 ? limits.journalBypass : undefined;
 }
 
 export function journalOptions(

@@ -5,7 +5,7 @@ import { diskErrors, type Logger } from '@daybook/runtime';
 import { AppendPath } from './append-path.js';
 import type { Bookie, BookieOptions, BookieStatus } from './bookie-api.js';
 import { BookieMetrics } from './bookie-metrics.js';
-import { createMonitor, createReadOnlyMode, journalOptions, openStorage, type Parts, type PartsContext } from './bookie-parts.js';
+import { bypassLimitsFor, createMonitor, createReadOnlyMode, journalOptions, openStorage, type Parts, type PartsContext } from './bookie-parts.js';
 import { type BookieState, StoredBookie } from './bookie-service.js';
 import type { Identity } from './cookie.js';
 import { bookieErrors } from './errors.js';
@@ -14,6 +14,7 @@ import { GarbageMetrics } from './garbage-metrics.js';
 import { makeGarbageCollector } from './garbage-parts.js';
 import { JournalDirectory } from './journal/journal-directory.js';
 import { Journals } from './journal/journals.js';
+import { type BypassLimits, JournalBypass } from './journal-bypass.js';
 import { Lacs } from './lacs.js';
 import { createLimbo, makeLimboExit } from './limbo/limbo-parts.js';
 import { type BookieLimits, bookieLimits, checkLimits } from './limits.js';
@@ -109,11 +110,13 @@ class RunningBookie implements Bookie {
     });
     const limbo = await createLimbo(this.#context);
     const readOnly = await createReadOnlyMode(this.#context, limbo, () => this.#readOnlyChanged());
+    const bypassLimits = await bypassLimitsFor(this.#context);
     const storage = await this.#openStorage(disks);
     try {
       const directories = config.journalDirectories.map((path) => new JournalDirectory(disk, path, this.#limits.journalSparesMax));
       const { journals, isPublished } = await this.#recover(storage, directories, disks);
-      this.#parts = this.#makeParts({ storage, journals, disks, readOnly, limbo });
+      const bypass = this.#makeBypass(bypassLimits, { storage, journals, disks });
+      this.#parts = this.#makeParts({ storage, journals, bypass, disks, readOnly, limbo });
       readOnly.setMetadataOlder(this.#rollbackWatch?.rollback?.isAccepted === false);
       if (!isPublished) this.#parts.flushLoop.noteUnpublished();
       // Before anybody is told that this bookie is there: it may have to come up read-only, or be writable again.
@@ -323,10 +326,27 @@ class RunningBookie implements Bookie {
     this.#presence.tell(!isReadOnly);
   }
 
-  #makeParts({ storage, journals, disks, readOnly, limbo }: Pick<Parts, 'storage' | 'journals' | 'disks' | 'readOnly' | 'limbo'>): Parts {
+  #makeBypass(limits: BypassLimits | undefined, { storage, journals, disks }: Pick<Parts, 'storage' | 'journals' | 'disks'>): JournalBypass {
+    return new JournalBypass({
+      clock: this.#options.clock,
+      journals,
+      limits,
+      itemsCount: () => storage.entryLogs.count + storage.states.count,
+      canFlush: () => !disks.isAnyFull && this.#parts?.flushLoop.isFailing === false,
+      onFlushNeeded: () => this.#parts?.flushLoop.startIfNeeded(),
+      onBypassed: (bytes) => {
+        this.#metrics?.noteBypassed(bytes);
+        this.#parts?.appends.resume();
+      },
+    });
+  }
+
+  #makeParts(base: Pick<Parts, 'storage' | 'journals' | 'bypass' | 'disks' | 'readOnly' | 'limbo'>): Parts {
+    const { storage, journals, bypass, disks, readOnly, limbo } = base;
     const flushLoop = new FlushLoop({
       clock: this.#options.clock,
       storage,
+      bypass,
       intervalMs: this.#limits.flushIntervalMs,
       marks: () => journals.marks(),
       onCheckpoint: async (marks) => {
@@ -350,6 +370,7 @@ class RunningBookie implements Bookie {
       storage,
       lacs: this.#lacs,
       journals,
+      bypass,
       readOnly,
       limbo,
       batchBytesMax: this.#limits.batchBytesMax,
@@ -358,7 +379,7 @@ class RunningBookie implements Bookie {
       onChange,
       onRoomNeeded: () => flushLoop.startIfNeeded(),
     });
-    const fences = new Fences({ states: storage.states, journals, onChange });
+    const fences = new Fences({ states: storage.states, journals, bypass, onChange });
     const scrubber = new Scrubber({
       disk: this.#options.disk,
       clock: this.#options.clock,
@@ -371,7 +392,7 @@ class RunningBookie implements Bookie {
       logger: this.#logger,
     });
     const garbageCollector = this.#makeGarbageCollector(storage, flushLoop);
-    const parts = { storage, journals, flushLoop, appends, fences, disks, readOnly, limbo, scrubber, garbageCollector };
+    const parts = { ...base, flushLoop, appends, fences, scrubber, garbageCollector };
     const limboExit = makeLimboExit(this.#context, parts, {
       identity: this.identity,
       metadataAge: this.#metadataAge,
@@ -450,6 +471,7 @@ class RunningBookie implements Bookie {
     this.#state = 'failed';
     this.#logger.error({ error }, 'the bookie failed and must be restarted: its last writes may not be on disk');
     this.#opened.ledgers.stop();
+    this.#parts?.bypass.journalAll();
     this.#parts?.journals.stop();
     this.#parts?.flushLoop.stop();
     this.#parts?.garbageCollector.stop();
@@ -468,6 +490,7 @@ class RunningBookie implements Bookie {
     if (this.#state === 'running') this.#state = 'closing';
     if (parts !== undefined) {
       parts.appends.refuseHeld('UNAVAILABLE');
+      parts.bypass.journalAll();
       await parts.garbageCollector.close();
       await parts.limboExit?.close();
       await this.#rollbackWatch?.close();

@@ -40,6 +40,12 @@ export const bookieConfigSchema = z
       .boolean()
       .default(true)
       .describe('Sync the journal before an entry is acknowledged. False loses acknowledged entries when the power fails.'),
+    journalBypassEnabled: z
+      .boolean()
+      .default(true)
+      .describe(
+        'Under heavy load, sync large appends to the entry log instead of writing them twice. Applies to a bookie with one ledger directory on the file system of its journal.',
+      ),
     journalMaxSizeMB: z.int().min(16).max(4095).default(128).describe('Size of a journal file.'),
     journalMaxAgeMs: z
       .int()

@@ -1,6 +1,7 @@
 import { type BookieCode, type LedgerId, masterKeyBytes } from '@daybook/proto';
 import { encodeFence, recordTypes } from './journal/journal-format.js';
 import type { Journals } from './journal/journals.js';
+import type { JournalBypass } from './journal-bypass.js';
 import type { LedgerStates } from './storage/ledger-state.js';
 
 /**
@@ -11,14 +12,16 @@ import type { LedgerStates } from './storage/ledger-state.js';
 export class Fences {
   readonly #states: LedgerStates;
   readonly #journals: Journals;
+  readonly #bypass: JournalBypass;
   readonly #onChange: () => void;
   readonly #pending = new Map<LedgerId, Promise<BookieCode>>();
   /** Fenced in memory only. */
   readonly #unwritten = new Set<LedgerId>();
 
-  constructor(parts: { states: LedgerStates; journals: Journals; onChange: () => void }) {
+  constructor(parts: { states: LedgerStates; journals: Journals; bypass: JournalBypass; onChange: () => void }) {
     this.#states = parts.states;
     this.#journals = parts.journals;
+    this.#bypass = parts.bypass;
     this.#onChange = parts.onChange;
   }
 
@@ -33,6 +36,7 @@ export class Fences {
     if (!isKnown) this.#states.create(ledgerId, masterKey);
     this.#states.setFenced(ledgerId);
     this.#onChange();
+    this.#bypass.journalLedger(ledgerId);
     const durable = new Promise<BookieCode>((resolve) => {
       const record = { type: recordTypes.fence, body: encodeFence(ledgerId, masterKey), isPriority: true };
       this.#journals.append(ledgerId, record, (outcome) => {

@@ -2,6 +2,7 @@ import { batchBytesMax } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import type { BookieConfig } from './config.js';
 import { bodyBytesMax } from './journal/journal.js';
+import type { BypassLimits } from './journal-bypass.js';
 
 /** Every bound of a bookie in bytes, derived from its configuration. */
 export interface BookieLimits {
@@ -15,6 +16,7 @@ export interface BookieLimits {
   journalQueueBytesMax: number;
   /** Used-up journal files kept to be written over. */
   journalSparesMax: number;
+  journalBypass?: BypassLimits | undefined;
   writeCacheBytesMax: number;
   /**
    * Appends that find no room wait, up to this; beyond it they are answered TOO_MANY_REQUESTS. Callers already keep these
@@ -51,6 +53,12 @@ export interface BookieLimits {
 }
 
 const mib = 1024 * 1024;
+const bypassLimits: BypassLimits = {
+  batchBytesMin: 32 * 1024,
+  groupBytesMin: mib,
+  groupBytesPerItem: 512,
+  bytesPerSecondMin: 24 * mib,
+};
 
 export function bookieLimits(config: BookieConfig): BookieLimits {
   return {
@@ -61,6 +69,7 @@ export function bookieLimits(config: BookieConfig): BookieLimits {
     journalQueueBytesMax: 16 * mib,
     journalSparesMax: config.journalMaxBackups,
     journalFileAgeMsMax: config.journalMaxAgeMs,
+    journalBypass: config.journalBypassEnabled && config.journalSyncData ? bypassLimits : undefined,
     writeCacheBytesMax: config.writeCacheMaxSizeMB * mib,
     heldAppendsBytesMax: 128 * mib,
     readCacheBytesMax: config.readCacheMaxSizeMB * mib,

@@ -19,6 +19,8 @@ export interface Disk {
   fileBytes(path: string): Promise<number | undefined>;
   syncDirectory(directory: string): Promise<void>;
   usage(directory: string): Promise<DiskUsage>;
+  /** Equal for directories of one file system. A disk without this method has only one. */
+  deviceOf?(directory: string): Promise<number>;
   /**
    * Takes the exclusive lock of a folder (made when missing) that ends with the process, kill -9 included. Rejects with `DISK_LOCKED` when
    * it is held already, by this process too. Holds between processes of one machine, not between machines that share a folder.

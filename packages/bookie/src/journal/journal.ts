@@ -66,6 +66,8 @@ export class Journal {
   /** Where the last durable commit begins; offset 0 while the file has none. */
   #lastCommit: JournalMark = { fileId: 0, offset: 0 };
   #queue: Queued[] = [];
+  /** The newest record, until it is answered. */
+  #newest: Queued | undefined;
   #queuedBytes = 0;
   #buffer: Buffer | undefined;
   #timer: Timer | undefined;
@@ -129,9 +131,21 @@ export class Journal {
     }
     const { type, body, isPriority } = record;
     invariant(body.length <= bodyBytesMax(this.#options.fileBytesMax), 'a journal record fits a journal file');
-    this.#queue.push({ type, body, isPriority, done });
+    this.#newest = { type, body, isPriority, done };
+    this.#queue.push(this.#newest);
     this.#queuedBytes += body.length;
     this.#schedule();
+  }
+
+  /** Runs `task` once the records that are queued now have been answered; at once if there are none. */
+  afterQueued(task: () => void): void {
+    const newest = this.#newest;
+    if (newest === undefined) return void task();
+    const { done } = newest;
+    newest.done = (outcome) => {
+      done(outcome);
+      task();
+    };
   }
 
   /** Goes on in a new file, so that the next checkpoint can give this one back. Does nothing while records are on their way. */
@@ -338,6 +352,9 @@ export class Journal {
 
   #answer(records: readonly Queued[], outcome: JournalOutcome): void {
     for (const { body } of records) this.#queuedBytes -= body.length;
-    for (const { done } of records) done(outcome);
+    for (const record of records) {
+      if (record === this.#newest) this.#newest = undefined;
+      record.done(outcome);
+    }
   }
 }

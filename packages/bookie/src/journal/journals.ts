@@ -51,6 +51,12 @@ export class Journals {
     journal.append(record, done);
   }
 
+  /** See {@link Journal.afterQueued}. */
+  afterQueued(task: () => void): void {
+    let left = this.#journals.length;
+    for (const journal of this.#journals) journal.afterQueued(() => --left === 0 && task());
+  }
+
   /** All taken in the same turn: see {@link Journal.mark}. */
   marks(): JournalMarks {
     return this.#journals.map((journal) => journal.mark());

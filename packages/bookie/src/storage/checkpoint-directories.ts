@@ -22,6 +22,15 @@ export class CheckpointDirectories {
     return this.#ledgers;
   }
 
+  get all(): readonly string[] {
+    return [...this.#ledgers.all, ...this.#journals];
+  }
+
+  /** With several ledger directories, a torn copy would keep a bookie from starting without one of them. */
+  get toleratesTornCopy(): boolean {
+    return this.#ledgers.all.length === 1 && this.#journals.length > 0;
+  }
+
   /** Calls `task` for each that can be read; resolves to the others. */
   async read(task: (path: string) => Promise<void>): Promise<UnreadCopies> {
     const unread: UnreadCopies = { inLedgers: [], inJournals: [] };

@@ -1,4 +1,4 @@
-import { type Disk, invariant } from '@daybook/runtime';
+import { type Disk, type DiskFile, diskErrors, invariant } from '@daybook/runtime';
 import { bookieErrors } from '../errors.js';
 import { covers } from '../journal/journal-mark.js';
 import { type CheckpointDirectories, isNewestKnown } from './checkpoint-directories.js';
@@ -11,6 +11,11 @@ import { readWholeFile, replaceFile } from './replace-file.js';
  */
 const unseenNumbers = 1 << 20;
 
+export interface PublishOptions {
+  /** Appends wait for this checkpoint: its copies are overwritten where that is safe, which is cheaper than replacing them. */
+  readonly mayOverwrite?: boolean;
+}
+
 /**
  * The published checkpoint: the one pointer that says what of the ledger directories counts, and from where on the journals are needed. Only ever moves
  * forward. It is in every directory that had room, journal directories included, so that a start never takes an older one for it: see
@@ -21,6 +26,10 @@ export class Checkpoints {
   readonly #directories: CheckpointDirectories;
   #latest: Checkpoint | undefined;
   #lastNumber: number;
+  /** The size of `#latest`, if this process has written it to every directory and nothing since. */
+  #intactBytes: number | undefined;
+  /** The copies that are open for overwriting, by directory. */
+  readonly #files = new Map<string, DiskFile>();
 
   private constructor(disk: Disk, directories: CheckpointDirectories, latest: Checkpoint | undefined) {
     this.#disk = disk;
@@ -73,11 +82,51 @@ export class Checkpoints {
    * Publishes, in every directory. Everything it names must be durable. When it resolves, journal files before the marks are no longer needed, nor is anything
    * that only the checkpoint before names. Rejects with `DISK_FULL` when too few have room.
    */
-  async publish(checkpoint: Checkpoint): Promise<void> {
+  async publish(checkpoint: Checkpoint, { mayOverwrite = false }: PublishOptions = {}): Promise<void> {
     const before = this.#latest;
     invariant(before === undefined || covers(checkpoint.marks, before.marks), 'no mark ever moves back');
     const bytes = encodeCheckpoint(checkpoint);
-    await this.#directories.write((directory) => replaceFile(this.#disk, directory, checkpointFileName, bytes));
+    const fits = mayOverwrite && this.#intactBytes === bytes.length;
+    this.#intactBytes = undefined;
+    if ((fits && (await this.#overwrite(bytes))) || (await this.#replace(bytes))) this.#intactBytes = bytes.length;
     this.#latest = checkpoint;
+  }
+
+  async close(): Promise<void> {
+    const files = [...this.#files.values()];
+    this.#files.clear();
+    for (const file of files) await file.close();
+  }
+
+  /** True if every directory took it. */
+  async #replace(bytes: Buffer): Promise<boolean> {
+    await this.close();
+    let count = 0;
+    await this.#directories.write(async (directory) => {
+      await replaceFile(this.#disk, directory, checkpointFileName, bytes);
+      count++;
+    });
+    return count === this.#directories.all.length;
+  }
+
+  /**
+   * A crash can tear the copy that is being written. The copies are written one after another, so the others then hold this
+   * checkpoint or the previous one, and {@link load} takes one of them. False if the copies have to be replaced.
+   */
+  async #overwrite(bytes: Buffer): Promise<boolean> {
+    const { all, toleratesTornCopy, ledgers } = this.#directories;
+    if (!toleratesTornCopy) return false;
+    try {
+      for (const directory of all) {
+        if (ledgers.isStopped) return false;
+        const file = this.#files.get(directory) ?? (await this.#disk.open(`${directory}/${checkpointFileName}`, { syncEachWrite: true }));
+        this.#files.set(directory, file);
+        await file.writeAt(0, bytes);
+      }
+      return true;
+    } catch (error) {
+      if (diskErrors.FULL.is(error)) return false;
+      throw error;
+    }
   }
 }

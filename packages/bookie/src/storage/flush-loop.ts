@@ -1,10 +1,12 @@
 import { type Clock, diskErrors, type Logger, type Timer } from '@daybook/runtime';
 import type { JournalMarks } from '../journal/journal-mark.js';
+import type { JournalBypass } from '../journal-bypass.js';
 import type { LedgerStorage } from './ledger-storage.js';
 
 export interface FlushLoopOptions {
   clock: Clock;
   storage: LedgerStorage;
+  bypass: Pick<JournalBypass, 'needsFlush' | 'beginFlush' | 'journalAll'>;
   /** How old something in the write cache gets before it is flushed; nothing happens while nothing is new. */
   intervalMs: number;
   marks(): JournalMarks;
@@ -26,7 +28,7 @@ const retryDelayMs = 1000;
 /** Entries that took this long to arrive leave time for a gentle flush. */
 const gentleAfterMs = 1000;
 
-/** Decides when the write cache is flushed: when it fills up, when something in it gets old, and at the end. One flush at a time. */
+/** Decides when the write cache is flushed: when it fills up, when appends wait for it, when something in it gets old, and at the end. One flush at a time. */
 export class FlushLoop {
   readonly #options: FlushLoopOptions;
   #timer: Timer | undefined;
@@ -37,6 +39,8 @@ export class FlushLoop {
   /** The flush that failed got through at last: what came meanwhile has waited long enough. */
   #isCatchingUp = false;
   #isClosed = false;
+  /** How much of a cache half was flushed since the last `onCheckpoint`. The small flushes of a bypass share one call. */
+  #uncheckedShare = 0;
 
   constructor(options: FlushLoopOptions) {
     this.#options = options;
@@ -63,11 +67,11 @@ export class FlushLoop {
     this.#schedule(retryDelayMs);
   }
 
-  /** Starts a flush when the cache is rather full or somebody waits for room. */
+  /** Starts a flush when the cache is rather full, or appends wait for room or for a checkpoint. */
   startIfNeeded(): void {
     if (this.#running !== undefined || this.#isFailing) return;
-    const { storage, isRoomNeeded } = this.#options;
-    if (storage.fullness >= fullnessToFlush || (storage.isDirty && isRoomNeeded())) this.#start(false);
+    const { storage, isRoomNeeded, bypass } = this.#options;
+    if (storage.fullness >= fullnessToFlush || bypass.needsFlush || (storage.isDirty && isRoomNeeded())) this.#start(false);
   }
 
   /** Flushes now what there is, after the flush under way. */
@@ -105,30 +109,36 @@ export class FlushLoop {
       this.#running = undefined;
       // What came meanwhile may have filled the other half; a flush tried again leaves that one behind.
       if (this.#isDirty || this.#options.storage.isDirty) this.noteChange();
+      else this.startIfNeeded();
       if (this.#isDirty && this.#isCatchingUp) this.#schedule(0);
       this.#isCatchingUp = false;
     });
   }
 
   async #run(mayIdle: boolean): Promise<void> {
-    const { storage, clock, logger, onFlush } = this.#options;
+    const { storage, clock, logger, onFlush, bypass } = this.#options;
     const startMs = clock.monoMs();
     const { writeCacheBytes, writeCacheEntries } = storage.stats();
     this.#timer?.cancel();
     this.#isDirty = false;
     try {
+      // A retry writes the older half, which lacks the pending batches.
+      if (storage.hasUnfinishedFlush) bypass.journalAll();
+      const acknowledge = bypass.beginFlush();
+      const hasTime = acknowledge === undefined && startMs - this.#dirtySinceMs >= gentleAfterMs && !this.#options.isRoomNeeded();
+      this.#uncheckedShare += acknowledge === undefined || mayIdle ? 1 : storage.fullness;
       // The marks come first (rule "synced before it is relied on"): everything before them is in the half that is flushed now, or was flushed before.
-      const flushing = storage.flush(this.#options.marks(), {
-        mayIdle,
-        isGentle: startMs - this.#dirtySinceMs >= gentleAfterMs && !this.#options.isRoomNeeded(),
-      });
+      const flushing = storage.flush(this.#options.marks(), { mayIdle, isGentle: () => hasTime && !bypass.needsFlush });
       this.#options.onRoom();
       const marks = await flushing;
       this.#options.onRoom();
-      await storage.publish(marks);
+      await storage.publish(marks, { mayOverwrite: acknowledge !== undefined });
+      acknowledge?.();
       this.#isCatchingUp = this.#isFailing;
       this.#isFailing = false;
       onFlush?.({ durationMs: clock.monoMs() - startMs, entries: writeCacheEntries, bytes: writeCacheBytes });
+      if (this.#uncheckedShare < fullnessToFlush) return this.noteChange();
+      this.#uncheckedShare = 0;
       await this.#options.onCheckpoint(marks);
     } catch (error) {
       if (!diskErrors.FULL.is(error)) {
@@ -139,6 +149,7 @@ export class FlushLoop {
       const isFirst = !this.#isFailing;
       if (isFirst) logger.error({ error }, 'the disk is full: entries wait in memory and in the journal until there is room');
       this.#isFailing = true;
+      bypass.journalAll();
       this.#isDirty = true;
       await this.#options.onFull(error);
       this.#schedule(isFirst ? 0 : retryDelayMs);

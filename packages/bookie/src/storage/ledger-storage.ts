@@ -2,7 +2,7 @@ import { type Clock, diskErrors } from '@daybook/runtime';
 import { bookieErrors } from '../errors.js';
 import type { JournalMarks } from '../journal/journal-mark.js';
 import { MetadataAge } from '../metadata-age.js';
-import { Checkpoints } from './checkpoint.js';
+import { Checkpoints, type PublishOptions } from './checkpoint.js';
 import { CheckpointDirectories } from './checkpoint-directories.js';
 import type { Checkpoint } from './checkpoint-format.js';
 import type { EntryLogs } from './entry-logs.js';
@@ -231,18 +231,23 @@ export class LedgerStorage implements ScrubbedStorage {
     return !this.#writeCache.isActiveEmpty;
   }
 
+  /** A flush is running, or has failed and left its half of the write cache for the next one. */
+  get hasUnfinishedFlush(): boolean {
+    return this.#flushMarks !== undefined;
+  }
+
   /**
    * Writes what is in the write cache to the entry log and returns the marks to publish: `marks`, taken before the call, or those of an earlier flush that
    * failed and is tried again now. Not to be called while it runs. Rejects with `DISK_FULL` when it may be tried again later; after anything else the
    * bookie must stop.
    */
-  async flush(marks: JournalMarks, options: { mayIdle: boolean; isGentle?: boolean }): Promise<JournalMarks> {
+  async flush(marks: JournalMarks, options: { mayIdle: boolean; isGentle?(): boolean }): Promise<JournalMarks> {
     // In the turn in which the marks were taken.
     const half = this.#writeCache.beginFlush();
     this.#flushMarks ??= marks;
     await this.#turns.run(async () => {
       await this.entryLogs.sealAbandoned();
-      if (!half.isEmpty) await this.#writeSomewhere(half, () => options.isGentle === true && this.fullness < gentleFullnessMax);
+      if (!half.isEmpty) await this.#writeSomewhere(half, () => options.isGentle?.() === true && this.fullness < gentleFullnessMax);
     });
     this.#writeCache.endFlush(options.mayIdle);
     const covered = this.#flushMarks;
@@ -266,8 +271,8 @@ export class LedgerStorage implements ScrubbedStorage {
   }
 
   /** Publishes how far the journals are no longer needed: marks that {@link flush} returned. */
-  publish(marks: JournalMarks): Promise<void> {
-    return this.#turns.run(() => this.#publish(marks));
+  publish(marks: JournalMarks, options?: PublishOptions): Promise<void> {
+    return this.#turns.run(() => this.#publish(marks, options));
   }
 
   /**
@@ -282,7 +287,7 @@ export class LedgerStorage implements ScrubbedStorage {
     });
   }
 
-  async #publish(marks: JournalMarks): Promise<void> {
+  async #publish(marks: JournalMarks, options?: PublishOptions): Promise<void> {
     const number = this.#checkpoints.takeNumber();
     // Before the states are saved: what is kept because of it is in them then.
     const metadata = this.#metadataAge.mark;
@@ -293,7 +298,7 @@ export class LedgerStorage implements ScrubbedStorage {
     const logs = this.entryLogs.extents();
     const sealed = this.entryLogs.sealed();
     try {
-      await this.#checkpoints.publish({ number, marks, lastCommits, statesNumber, nextLogId: this.entryLogs.nextLogId, logs, metadata });
+      await this.#checkpoints.publish({ number, marks, lastCommits, statesNumber, nextLogId: this.entryLogs.nextLogId, logs, metadata }, options);
     } catch (error) {
       this.entryLogs.retired.giveBack(retired);
       throw error;
@@ -364,8 +369,9 @@ export class LedgerStorage implements ScrubbedStorage {
     };
   }
 
-  close(): Promise<void> {
-    return this.entryLogs.close();
+  async close(): Promise<void> {
+    await this.#checkpoints.close();
+    await this.entryLogs.close();
   }
 }
 

@@ -2,7 +2,7 @@ import { below, DaybookError } from '@daybook/runtime';
 import { type EventQueue, SimRandom } from '@daybook/runtime/sim';
 import { bookieErrors } from '../errors.js';
 import { BookieModel } from './bookie-model.js';
-import { SimBookie } from './sim-bookie.js';
+import { SimBookie, smallBypass } from './sim-bookie.js';
 import { SimLedgers } from './sim-ledgers.js';
 
 const limits = { journalFileBytesMax: 16 * 1024, logBytesMax: 12 * 1024, diskCheckIntervalMs: 2000 };
@@ -26,7 +26,8 @@ export async function runBookieLife(seed: number, { runsCount = 4, stepsCount = 
   const random = new SimRandom(`life ${seed}`);
   const ledgers = new SimLedgers();
   const config = { bookieId: 'bookie-1', ...directoriesOf(random) };
-  const sim = new SimBookie({ seed, limits, config, metadata: ({ clock }) => ledgers.metadata(clock) });
+  const journalBypass = seed % 3 === 0 ? undefined : smallBypass;
+  const sim = new SimBookie({ seed, limits: { ...limits, journalBypass }, config, metadata: ({ clock }) => ledgers.metadata(clock) });
   onMade?.(sim.queue);
   const life = new Life(sim, { random, ledgers, ledgerDirectories: config.ledgerDirectories });
   await sim.start();

@@ -4,6 +4,7 @@ import { EventQueue, SimClock, SimDisk, SimRandom } from '@daybook/runtime/sim';
 import { openBookie } from '../bookie.js';
 import type { Bookie, BookieMetadata } from '../bookie-api.js';
 import { type BookieConfig, type BookieConfigInput, bookieConfigSchema } from '../config.js';
+import type { BypassLimits } from '../journal-bypass.js';
 import type { BookieLimits } from '../limits.js';
 import type { BadEntry } from '../storage/bad-entries.js';
 import { type BatchOptions, makeBatch } from './batches.js';
@@ -34,6 +35,8 @@ export const smallLimits: Partial<BookieLimits> = {
   compactionKeepFreeBytes: 4096,
   diskReserveBytes: 8192,
 };
+
+export const smallBypass: BypassLimits = { batchBytesMin: 300, groupBytesMin: 1500, groupBytesPerItem: 1, bytesPerSecondMin: 0 };
 
 export interface SimBookieOptions {
   seed?: number | string;

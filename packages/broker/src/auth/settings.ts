@@ -30,7 +30,9 @@ export const authSettings = {
     .default(false)
     .describe('Restrict `/metrics` to superusers, `metricsRole` and `metricsToken`. Needs `authenticationEnabled`.'),
   metricsRole: z.string().min(1).optional().describe('Role that may read `/metrics` with `authenticateMetricsEndpoint`.'),
-  metricsToken: staticToken().describe('Static token of at least 24 characters, or `file:PATH`, that may only read `/metrics`.'),
+  metricsToken: staticToken().describe(
+    'Static token of at least 24 characters, or `file:PATH`, that may only read `/metrics`. Needs `authenticateMetricsEndpoint`.',
+  ),
   maxFailedAuthenticationsPerIpPerMinute: z
     .int()
     .min(0)

@@ -64,6 +64,10 @@ export class RealDisk implements Disk {
     return { totalBytes: found.blocks * found.bsize, freeBytes: found.bavail * found.bsize };
   }
 
+  async deviceOf(directory: string): Promise<number> {
+    return (await call(directory, (settle: Settle<{ dev: number }>) => stat(directory, settle))).dev;
+  }
+
   async lock(path: string): Promise<DiskLock> {
     await this.makeDirectory(path);
     return lockFolder(path);

@@ -1,0 +1,173 @@
+import type { AppendBatch } from '@daybook/proto';
+import type { Clock, Timer } from '@daybook/runtime';
+import type { JournalOutcome } from './journal/journal.js';
+import { recordTypes } from './journal/journal-format.js';
+import type { Journals } from './journal/journals.js';
+
+export interface BypassLimits {
+  /** A smaller batch is journaled at once, unless it follows a pending batch of its ledger. */
+  readonly batchBytesMin: number;
+  /** Writing less than this a second time is cheaper than a checkpoint. */
+  readonly groupBytesMin: number;
+  /** A checkpoint lists every entry log and may rewrite the state of every ledger, so each of them raises `groupBytesMin`. */
+  readonly groupBytesPerItem: number;
+  /** Large batches that arrive more slowly are journaled: the disk has time for both writes. */
+  readonly bytesPerSecondMin: number;
+}
+
+export interface JournalBypassOptions {
+  readonly clock: Clock;
+  readonly journals: Pick<Journals, 'append' | 'afterQueued'>;
+  /** Undefined journals everything. */
+  readonly limits: BypassLimits | undefined;
+  /** The number of entry logs and ledgers. */
+  itemsCount(): number;
+  /** False while a flush may find no space. */
+  canFlush(): boolean;
+  /** {@link JournalBypass.needsFlush} has become true. */
+  onFlushNeeded(): void;
+  onBypassed(bytes: number): void;
+}
+
+interface Pending {
+  readonly batch: AppendBatch;
+  readonly done: (outcome: JournalOutcome) => void;
+}
+
+const rateWindowMs = 500;
+/** How long writers that were just acknowledged get to fill the next group. */
+const refillMs = 10;
+
+/**
+ * Makes cached batches durable by the cheaper of two routes. Usually that is the journal. Under a sustained load of large batches,
+ * a group of them is acknowledged once it is flushed and checkpointed instead, so that it is written only once.
+ *
+ * A pending batch can move to the journal at any time. That is how fences, shutdown and every failure are handled.
+ */
+export class JournalBypass {
+  readonly #options: JournalBypassOptions;
+  /** The group that the running flush covers. */
+  #flushing: Pending[] = [];
+  /** Arrived after `#flushing`, and has no route yet. */
+  #waiting: Pending[] = [];
+  #waitingBytes = 0;
+  /** Fixed when `#waiting` gets its first batch, so that a group that needs a flush keeps needing it. */
+  #groupBytesMin = Number.POSITIVE_INFINITY;
+  #bytes = 0;
+  /** The ledgers of both lists. */
+  #ledgerIds = new Set<number>();
+  #refill: Timer | undefined;
+  #window = { startMs: 0, bytes: 0 };
+  #loadedUntilMs = 0;
+
+  constructor(options: JournalBypassOptions) {
+    this.#options = options;
+  }
+
+  /** Pending bytes that the journal does not have. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get needsFlush(): boolean {
+    return this.#flushing.length === 0 && this.#waitingBytes >= this.#groupBytesMin;
+  }
+
+  /** The batch is in the write cache. `done` is called later, and in the order of the calls for one ledger. */
+  append(batch: AppendBatch, done: Pending['done']): void {
+    const { limits, itemsCount } = this.#options;
+    const mayBypass = limits !== undefined && !batch.isRecovery && !batch.isDeferredSync;
+    if (mayBypass && (this.#countLoad(batch.bytes.length, limits) || this.#ledgerIds.has(batch.ledgerId))) {
+      const isNewGroup = this.#waiting.push({ batch, done }) === 1;
+      if (isNewGroup) this.#groupBytesMin = limits.groupBytesMin + limits.groupBytesPerItem * itemsCount();
+      this.#waitingBytes += batch.bytes.length;
+      this.#bytes += batch.bytes.length;
+      this.#ledgerIds.add(batch.ledgerId);
+      this.#route(isNewGroup);
+    } else {
+      this.journalLedger(batch.ledgerId);
+      this.#journal({ batch, done });
+    }
+  }
+
+  /** Call it before journaling a record that must follow the ledger's appends. */
+  journalLedger(ledgerId: number): void {
+    if (this.#ledgerIds.has(ledgerId)) this.journalAll();
+  }
+
+  journalAll(): void {
+    const pending = [...this.#flushing, ...this.#waiting];
+    this.#flushing = [];
+    this.#takeWaiting();
+    this.#bytes = 0;
+    this.#ledgerIds.clear();
+    for (const one of pending) this.#journal(one);
+  }
+
+  /**
+   * Call it in the turn in which a flush takes the active half of the write cache, and its result once that half is checkpointed.
+   * If the flush fails, call {@link journalAll} instead. Undefined if no batch depends on this flush.
+   */
+  beginFlush(): (() => void) | undefined {
+    if (!this.needsFlush) return undefined;
+    const group = this.#takeWaiting();
+    this.#flushing = group;
+    let stepsLeft = 2;
+    const stepDone = (): void => {
+      if (--stepsLeft === 0 && this.#flushing === group) this.#acknowledge(group);
+    };
+    // Earlier batches of the same ledgers may still be in the journal's queue, and are acknowledged first.
+    this.#options.journals.afterQueued(stepDone);
+    return stepDone;
+  }
+
+  #acknowledge(group: readonly Pending[]): void {
+    const bytes = this.#bytes - this.#waitingBytes;
+    this.#flushing = [];
+    this.#bytes = this.#waitingBytes;
+    this.#ledgerIds = new Set(this.#waiting.map(({ batch }) => batch.ledgerId));
+    this.#refill = this.#options.clock.after(refillMs, () => {
+      this.#refill = undefined;
+      if (!this.needsFlush) this.journalAll();
+    });
+    for (const { done } of group) done('durable');
+    this.#options.onBypassed(bytes);
+    this.#route(false);
+  }
+
+  /** A new group collects for as long as it would wait for the journal anyway. */
+  #route(isNewGroup: boolean): void {
+    const { canFlush, onFlushNeeded, journals } = this.#options;
+    if (!canFlush()) this.journalAll();
+    else if (this.needsFlush) onFlushNeeded();
+    else if (isNewGroup && this.#flushing.length === 0 && this.#refill === undefined) {
+      const group = this.#waiting;
+      journals.afterQueued(() => {
+        if (this.#waiting === group && !this.needsFlush) this.journalAll();
+      });
+    }
+  }
+
+  #takeWaiting(): Pending[] {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    this.#waitingBytes = 0;
+    this.#refill?.cancel();
+    this.#refill = undefined;
+    return waiting;
+  }
+
+  /** True if a batch of this size is large, and part of a sustained load. */
+  #countLoad(bytes: number, limits: BypassLimits): boolean {
+    if (bytes < limits.batchBytesMin) return false;
+    const nowMs = this.#options.clock.monoMs();
+    if (nowMs - this.#window.startMs > rateWindowMs) this.#window = { startMs: nowMs, bytes: 0 };
+    this.#window.bytes += bytes;
+    if (this.#window.bytes >= (limits.bytesPerSecondMin * rateWindowMs) / 1000) this.#loadedUntilMs = nowMs + rateWindowMs;
+    return nowMs < this.#loadedUntilMs;
+  }
+
+  #journal({ batch, done }: Pending): void {
+    this.#options.journals.append(batch.ledgerId, { type: recordTypes.appendBatch, body: batch.bytes, isPriority: batch.isRecovery }, done);
+  }
+}
