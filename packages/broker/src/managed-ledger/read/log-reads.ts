@@ -79,7 +79,11 @@ export class LogReads {
     const { ledgerId, entryId } = first;
     const stored = { ledgerId: this.#chain.storageId(ledgerId), entryId };
     const fetch = (wanted: ReadLimits): Promise<StoredEntry[]> => this.#fetch(first, stored, wanted);
-    const entries = await this.#tiers.read(first, limits, () => (readsAhead ? this.#readAhead.read(stored, limits, fetch) : fetch(limits)));
+    const prefetch = async (next: EntryId, wanted: ReadLimits): Promise<StoredEntry[]> => {
+      const isNeeded = this.#chain.has({ ledgerId, entryId: next }) && next < (this.#tail.firstOf(ledgerId) ?? Number.POSITIVE_INFINITY);
+      return isNeeded ? this.#fetch({ ledgerId, entryId: next }, { ...stored, entryId: next }, wanted) : [];
+    };
+    const entries = await this.#tiers.read(first, limits, () => (readsAhead ? this.#readAhead.read(stored, limits, fetch, prefetch) : fetch(limits)));
     return stored.ledgerId === ledgerId ? entries : entries.map(({ position, payload }) => ({ position: { ...position, ledgerId }, payload }));
   }
 

@@ -45,3 +45,31 @@ t.test('read-ahead: many readers → bounded memory, which is freed when they st
   cache.sweep();
   t.equal(cache.bytes, 0);
 });
+
+t.test('read-ahead: a reader drains large entries → the next fetch is ahead of it, unless that fails or the reader is paced', async (t) => {
+  const large = Buffer.alloc(100_000);
+  const drain = async (bytesMax, isPrefetchFailing = false) => {
+    const cache = new ReadAheadCache({ monoMs: () => 0 });
+    const entriesFrom = async (first, limits) =>
+      range(first, Math.min(100 - first, limits.entriesMax, Math.floor(limits.bytesMax / large.length))).map((entryId) => ({
+        position: { ledgerId: 1, entryId },
+        payload: large,
+      }));
+    const prefetch = isPrefetchFailing ? () => Promise.reject(new Error('unreadable')) : entriesFrom;
+    const seen = [];
+    let waitsCount = 0;
+    const fetch = (limits) => {
+      waitsCount++;
+      return entriesFrom(seen.length, limits);
+    };
+    while (seen.length < 100) {
+      const entries = await cache.read({ ledgerId: 1, entryId: seen.length }, { entriesMax: 10, bytesMax }, fetch, prefetch);
+      seen.push(...entries.map(({ position }) => position.entryId));
+    }
+    t.strictSame(seen, range(0, 100));
+    return waitsCount;
+  };
+  t.equal(await drain(1e6), 2);
+  t.equal(await drain(1e6, true), 10);
+  t.equal(await drain(400_000), 25);
+});

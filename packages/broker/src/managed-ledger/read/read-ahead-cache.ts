@@ -1,4 +1,4 @@
-import type { Position } from '@daybook/proto';
+import type { EntryId, Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { StoredEntry } from '../managed-ledger-api.js';
 
@@ -6,6 +6,9 @@ export interface ReadLimits {
   entriesMax: number;
   bytesMax: number;
 }
+
+/** Reads entries from `first` on. Returns none if the bookies need not be asked for that one. */
+type Prefetch = (first: EntryId, limits: ReadLimits) => Promise<StoredEntry[]>;
 
 const totalBytesMax = 32 * 1024 * 1024;
 const runBytesMax = 512 * 1024;
@@ -15,6 +18,9 @@ const overheadBytes = 256;
 const idleMaxMs = 5000;
 /** Each fetch of a sequential reader is this many times as large as its last. */
 const growth = 8;
+/** A sequential reader that has fetched this much at once is draining a backlog. */
+const drainBytesMin = 256 * 1024;
+const prefetchBytes = 2 * 1024 * 1024;
 
 /** The entries of one fetch. They share buffers, so all count until the last is taken. */
 interface Run {
@@ -24,11 +30,14 @@ interface Run {
   usedMs: number;
   readonly fetchedCount: number;
   readonly entryBytes: number;
+  /** The entries after these, or none if they could not be read. `bytes` includes the limit of their fetch. */
+  following: Promise<StoredEntry[]> | undefined;
 }
 
 /**
  * Turns small sequential reads into large fetches from the bookies, for all logs of a broker. A consumer that spreads its
- * window over many partitions asks each for a few entries at a time.
+ * window over many partitions asks each for a few entries at a time. For a reader that drains a backlog, the next fetch
+ * runs while the last one is delivered.
  */
 export class ReadAheadCache {
   readonly #clock: Pick<Clock, 'monoMs'>;
@@ -45,7 +54,12 @@ export class ReadAheadCache {
   }
 
   /** `fetch` reads at least one entry, from `first` on. */
-  async read(first: Position, limits: ReadLimits, fetch: (limits: ReadLimits) => Promise<StoredEntry[]>): Promise<StoredEntry[]> {
+  async read(
+    first: Position,
+    limits: ReadLimits,
+    fetch: (limits: ReadLimits) => Promise<StoredEntry[]>,
+    prefetch?: Prefetch,
+  ): Promise<StoredEntry[]> {
     const key = `${first.ledgerId}:${first.entryId}`;
     const run = this.#runs.get(key);
     if (run !== undefined && run.entries.length > 0) return this.#take(this.#remove(key) as Run, limits);
@@ -56,11 +70,23 @@ export class ReadAheadCache {
       this.#remove(key);
       return fetch(limits);
     };
-    const entries = await (entriesMax > limits.entriesMax ? fetch({ entriesMax, bytesMax }).catch(fetchLess) : fetch(limits));
+    let entries = run?.following === undefined ? [] : await run.following;
+    if (entries.length === 0) entries = await (entriesMax > limits.entriesMax ? fetch({ entriesMax, bytesMax }).catch(fetchLess) : fetch(limits));
     // Until now the empty run has counted among those that share the memory.
     if (this.#runs.get(key) === run) this.#remove(key);
     const bytes = entries.reduce((sum, { payload }) => sum + payload.length + overheadBytes, 0);
-    return this.#take({ entries, next: 0, bytes, usedMs: 0, fetchedCount: entries.length, entryBytes: bytes / entries.length }, limits);
+    const fetched = { entries, next: 0, bytes, usedMs: 0, fetchedCount: entries.length, entryBytes: bytes / entries.length, following: undefined };
+    // A reader with a lower limit is being paced, or is short of memory.
+    if (run !== undefined && prefetch !== undefined && limits.bytesMax >= runBytesMax) this.#prefetch(fetched, prefetch);
+    return this.#take(fetched, limits);
+  }
+
+  #prefetch(run: Run, prefetch: Prefetch): void {
+    if (run.bytes < drainBytesMin || run.entryBytes > runBytesMax || this.#bytes > totalBytesMax / 2) return;
+    const first = ((run.entries.at(-1) as StoredEntry).position.entryId + 1) as EntryId;
+    const entriesMax = Math.min(runEntriesMax, Math.floor(prefetchBytes / run.entryBytes));
+    run.following = prefetch(first, { entriesMax, bytesMax: prefetchBytes }).catch(() => []);
+    run.bytes += prefetchBytes;
   }
 
   /** Drops the runs of readers that have stopped. */
@@ -78,7 +104,7 @@ export class ReadAheadCache {
       taken.push(entry);
     }
     // An empty run remains, to show that the next read is sequential.
-    if (run.next === run.entries.length) Object.assign(run, { entries: [], bytes: overheadBytes });
+    if (run.next === run.entries.length) Object.assign(run, { entries: [], bytes: run.following === undefined ? overheadBytes : prefetchBytes });
     const { ledgerId, entryId } = (taken.at(-1) as StoredEntry).position;
     this.#keep(`${ledgerId}:${entryId + 1}`, run);
     return taken;
