@@ -1,6 +1,6 @@
 import { invariant } from '@daybook/runtime';
 import type { Digest } from '../digest.js';
-import { encodeEntry, entryHeaderBytes } from '../entry.js';
+import { encodeEntry, entryEntryId, entryHeaderBytes } from '../entry.js';
 import type { EntryId } from '../ids.js';
 import {
   type AppendBatch,
@@ -12,6 +12,7 @@ import {
   entryBytesInBatch,
   viewAppendBatch,
   writeBatchHead,
+  writeTableEntry,
 } from './append-batch.js';
 
 const firstTableEntries = 16;
@@ -110,9 +111,7 @@ export class AppendBatchBuilder {
     for (let index = 0, at = start + batchHeaderBytes; index < this.#count; index++, at += batchTableEntryBytes) {
       const entryStart = starts[index] as number;
       const next = index + 1 < this.#count ? (starts[index + 1] as number) : entriesBytes;
-      // The id as the entry's own header has it.
-      buffer.copyWithin(at, this.#entriesStart + entryStart + 8, this.#entriesStart + entryStart + 16);
-      writeLine(buffer, at + 8, entriesOffset + entryStart, next - entryStart);
+      writeTableEntry(buffer, at, entryEntryId(buffer, this.#entriesStart + entryStart), entriesOffset + entryStart, next - entryStart);
     }
   }
 
@@ -148,9 +147,4 @@ export class AppendBatchBuilder {
     grown.set(this.#starts);
     this.#starts = grown;
   }
-}
-
-function writeLine(buffer: Buffer, at: number, offset: number, length: number): void {
-  buffer.writeUInt32BE(offset, at);
-  buffer.writeUInt32BE(length, at + 4);
 }

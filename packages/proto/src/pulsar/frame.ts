@@ -20,13 +20,15 @@ const headBytes = 8;
 /** Enough for tens of thousands of ids in one ACK. Decoding multiplies this size. */
 const commandBytesMax = 2 * 1024 * 1024;
 const types = new Map<number, CommandType>(Object.entries(commandTable).map(([type, [id]]) => [id, type as CommandType]));
-const codecs: (FieldCodec | undefined)[] = [];
+const codecs = new Map<CommandType, { readonly id: number; readonly codec: FieldCodec }>();
 const scratch = new WireWriter();
 
-function codecOf(type: CommandType): FieldCodec {
+function codecOf(type: CommandType): { readonly id: number; readonly codec: FieldCodec } {
+  const known = codecs.get(type);
+  if (known !== undefined) return known;
   const [id, fields] = commandTable[type];
-  codecs[id] ??= new FieldCodec(fields);
-  return codecs[id];
+  codecs.set(type, { id, codec: new FieldCodec(fields) });
+  return codecOf(type);
 }
 
 /** `frame` includes its size. Bytes in the result are views of it. Throws `PROTO_COMMAND_MALFORMED`. */
@@ -49,18 +51,18 @@ export function decodePulsarFrame(frame: Buffer): PulsarFrame {
     }
     const type = types.get(id);
     if (type === undefined || body === undefined || bodyId !== id) throw new Malformed(`type ${id} is unknown or has no body`);
-    return { type, command: codecOf(type).read(body), payload: frame.subarray(end) } as PulsarFrame;
+    return { type, command: codecOf(type).codec.read(body), payload: frame.subarray(end) } as PulsarFrame;
   });
 }
 
 /** The payload, which may be given in parts, is copied. */
 export function encodePulsarFrame<T extends CommandType>(type: T, command: Command<T>, payload: Uint8Array | readonly Uint8Array[] = []): Buffer {
-  const [id] = commandTable[type];
+  const { id, codec } = codecOf(type);
   scratch.end = headBytes;
   scratch.varint(8);
   scratch.varint(id);
   scratch.varint(id * 8 + 2);
-  codecOf(type).write(command, scratch);
+  codec.write(command, scratch);
   const { bytes, end } = scratch;
   const parts = payload instanceof Uint8Array ? [payload] : payload;
   const frame = Buffer.allocUnsafe(parts.reduce((sum, { length }) => sum + length, end));

@@ -37,7 +37,9 @@ export class WireReader {
   next(): boolean {
     if (this.#position >= this.#end) return false;
     this.#fieldStart = this.#position;
-    const tag = this.#uint32('a field tag');
+    this.#varint();
+    if (this.#high !== 0) throw new Malformed('a field tag is beyond 2^32');
+    const tag = this.#low;
     this.field = tag >>> 3;
     this.#wireType = tag & 7;
     if (this.field === 0) throw new Malformed('field number 0');
@@ -169,7 +171,9 @@ export class WireReader {
   /** Checks the wire type and returns where the value ends; the position is at its begin. */
   #lengthDelimited(): number {
     if (this.#wireType !== wireType.bytes) throw new Malformed(`field ${this.field} has wire type ${this.#wireType}, not 2`);
-    const length = this.#uint32(`the length of field ${this.field}`);
+    this.#varint();
+    if (this.#high !== 0) throw new Malformed(`the length of field ${this.field} is beyond 2^32`);
+    const length = this.#low;
     if (length > this.#end - this.#position) throw new Malformed(`field ${this.field} is truncated`);
     return this.#position + length;
   }
@@ -177,12 +181,6 @@ export class WireReader {
   #varintField(): void {
     if (this.#wireType !== wireType.varint) throw new Malformed(`field ${this.field} has wire type ${this.#wireType}, not 0`);
     this.#varint();
-  }
-
-  #uint32(what: string): number {
-    this.#varint();
-    if (this.#high !== 0) throw new Malformed(`${what} is beyond 2^32`);
-    return this.#low;
   }
 
   #varint(): void {

@@ -37,6 +37,8 @@ const nodeMajorMax = 26;
 export function keepHeapHeadroom(headroomBytes: number = headroomBytesDefault, setFlags: (flags: string) => void = setFlagsFromString): void {
   const adjust = (): void => setFlags(`--heap-growing-percent=${growingPercent(getHeapStatistics().used_heap_size, headroomBytes)}`);
   for (const flag of bufferAccountingFlags()) setFlags(flag);
+  // A collection during a lull finds no messages alive. Dropping their hidden classes would deoptimize the whole publish path.
+  setFlags('--retain-maps-for-n-gc=100');
   adjust();
   // Right after it has been marked, what is used is what is live.
   const observer = new PerformanceObserver((list) => {
