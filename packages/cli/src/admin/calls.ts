@@ -382,6 +382,8 @@ function membersText(members: readonly BookieMember[]): string {
 function usageText(answer: unknown): string {
   const rows = Object.entries(answer as Record<string, { used: number; limit: number }>).map(([quota, { used, limit }]) => {
     const text = quota.endsWith('Bytes') ? bytesText : String;
+    // The average can be far below a rate that is delaying clients now, or above one that was just set.
+    if (quota.includes('Rate')) return { quota, used: `${text(used)}/s (1 min average)`, limit: limit === 0 ? 'none' : `${text(limit)}/s` };
     return { quota, used: text(used), limit: limit === 0 ? 'none' : text(limit), reached: limit > 0 && used >= limit ? 'yes' : 'no' };
   });
   return tableText(rows, 'no quotas');
