@@ -75,6 +75,19 @@ t.test('bypass: a small batch of another ledger → does not wait for the checkp
   t.equal(await queue.complete(Promise.race([large(0), small(0, 2)].map((batch) => appended(service, batch).then(() => batch.ledger)))), 2);
 });
 
+t.test('bypass: flushes follow each other without a gap → a requested flush, which garbage collection needs, still ends', async (t) => {
+  const sim = await started();
+  let id = 0;
+  const write = async () => {
+    while (id < 200) await appended(sim.service, large(id++));
+  };
+  void write();
+  await sim.queue.runFor(0.1);
+  void write();
+  await sim.flush();
+  t.ok(id < 10, `after ${id} appends`);
+});
+
 t.test('bypass: the flush finds no space → the journal makes the batch durable', async (t) => {
   const sim = await started();
   sim.faults.set('/data/ledgers', 'full');

@@ -74,10 +74,10 @@ export class FlushLoop {
     if (storage.fullness >= fullnessToFlush || bypass.needsFlush || (storage.isDirty && isRoomNeeded())) this.#start(false);
   }
 
-  /** Flushes now what there is, after the flush under way. */
+  /** Waits for a flush that begins after this call. Under load, one follows another without a gap. */
   async flush(): Promise<void> {
-    while (this.#running !== undefined) await this.#running;
-    if (this.#isDirty) this.#start(true);
+    if (this.#running !== undefined) await this.#running;
+    if (this.#running === undefined && this.#isDirty) this.#start(true);
     await this.#running;
   }
 
