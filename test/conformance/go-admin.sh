@@ -6,6 +6,11 @@ repository=$(cd "$(dirname "$0")/../.." && pwd)
 module=github.com/apache/pulsar-client-go
 version=v0.20.0
 port=8080
+# Tests of behavior that differs on purpose. They run only when named.
+declare -A differences=(
+  [TestPeekMessagesWithProperties]='Pulsar creates a missing subscription on a peek, and Daybook responds with 404'
+  [TestUpdateDynamicConfigurationWithCustomURL]='it sets a boolean setting to a JSON object, which Daybook refuses with 412'
+)
 
 scratch=$(mktemp -d)
 broker=
@@ -31,8 +36,8 @@ failed=0
 # They read files beside them.
 cd "$tests"
 for name in ${@:-$("$scratch/admin.test" -test.list .)}; do
-  if [[ $name == TestPeekMessagesWithProperties && $# -eq 0 ]]; then
-    echo "skips  $name: Pulsar creates a missing subscription on a peek, and Daybook responds with 404"
+  if [[ -v differences[$name] && $# -eq 0 ]]; then
+    echo "skips  $name: ${differences[$name]}"
   elif "$scratch/admin.test" -test.run "^$name\$" -test.timeout 60s > "$scratch/out" 2>&1; then
     echo "ok     $name"
     passed=$((passed + 1))
