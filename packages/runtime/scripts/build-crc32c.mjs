@@ -1,9 +1,10 @@
 // Assembles the WebAssembly module behind src/crc32c.ts and writes it to src/crc32c-module.ts (`--print`: to standard output).
-// No compiler is needed: the module is three functions, put together here instruction by instruction.
+// No compiler is needed: the module is four functions, put together here instruction by instruction.
 //
 //   crc(state: i32, at: i32, length: i32) -> i32     the CRC register over memory[at, at + length), "slicing by 16"
 //   fold(shift: i32, at: i32, length: i32)           for each 8 bytes from `at`: memory[at + shift] ^= memory[at + tap], for all taps
 //   foldVectors                                      the same for each 16 bytes; only in the variant for processors with SIMD
+//   move(shift: i32, at: i32, length: i32)           for each 8 bytes from `at`: memory[at + shift] = memory[at], and memory[at] = 0
 //
 // Memory: 16 tables of 256 32-bit words from 0 (filled in by src/crc32c.ts), data from 64 KiB on.
 // biome-ignore lint/style/noRestrictedImports: a build script, not part of the package.
@@ -25,6 +26,7 @@ const op = {
   load8u: 0x2d,
   store64: 0x37,
   constant: 0x41,
+  constant64: 0x42,
   eq: 0x46,
   add: 0x6a,
   and: 0x71,
@@ -101,7 +103,7 @@ const functionBody = [...[1, 5, i32], ...code];
 /** The lower terms of the sparse polynomial in src/crc32c.ts. */
 const exponents = [0, 14, 39, 54, 144];
 const [shift, target] = [state, word0];
-const scalar = { scale: 2, bytes: 8, load: [op.load64], store: [op.store64], xor: [op.xor64] };
+const scalar = { scale: 1, bytes: 8, load: [op.load64], store: [op.store64], xor: [op.xor64] };
 const vector = { scale: 16, bytes: 16, load: [0xfd, 0x00], store: [0xfd, 0x0b], xor: [0xfd, 0x51] };
 
 /** x stands for `scale` bytes. */
@@ -121,6 +123,16 @@ function foldBody({ scale, bytes, load: loadOp, store, xor }) {
   ];
 }
 
+const moveBody = [
+  ...[1, 1, i32],
+  ...[...get(at), ...get(length), op.add, ...set(stop)],
+  ...eachUntilStop(8, [
+    ...[...get(at), ...get(shift), op.add, ...get(at), op.load64, 0, 0, op.store64, 0, 0],
+    ...[...get(at), op.constant64, 0, op.store64, 0, 0],
+  ]),
+  op.end,
+];
+
 function moduleOf(functions) {
   const names = Object.keys(functions);
   return Buffer.from([
@@ -133,7 +145,7 @@ function moduleOf(functions) {
   ]).toString('base64');
 }
 
-const functions = { crc: functionBody, fold: foldBody(scalar) };
+const functions = { crc: functionBody, fold: foldBody(scalar), move: moveBody };
 const source = `// Made by scripts/build-crc32c.mjs: do not edit.
 export const crc32cModule =
   '${moduleOf(functions)}';

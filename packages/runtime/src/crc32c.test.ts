@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import t from 'tap';
 import { crc32, tableCrc32 } from './crc32.js';
-import { crc32c, crc32cParts } from './crc32c.js';
+import { crc32c, crc32cFrom, crc32cParts } from './crc32c.js';
 
 function bitwise(bytes: Uint8Array, polynomial: number, seed = 0): number {
   let crc = ~seed;
@@ -50,6 +50,7 @@ t.test('crc32c: every length around the limits of its ways, unaligned views → 
   for (const length of lengths) {
     const view = all.subarray(3, 3 + length);
     if (crc32c(view) !== bitwise(view, 0x82f63b78)) t.fail(`length ${length}`);
+    for (const start of [0, 6, 16, 17]) if (crc32cFrom(view, start) !== crc32c(view.subarray(start))) t.fail(`length ${length} from ${start}`);
   }
 });
 

@@ -12,9 +12,9 @@ const chunkBytes = 65_536;
 /** Below this, going to WebAssembly costs more than it saves. */
 const smallBytes = 16;
 
-/** x^209 + x^144 + x^54 + x^39 + x^14 + 1 is a multiple of the CRC's polynomial. So are its 16th and 128th powers, in which x stands for 2 and 16 bytes. */
+/** x^209 + x^144 + x^54 + x^39 + x^14 + 1 is a multiple of the CRC's polynomial. So are its 8th and 128th powers, in which x stands for 1 and 16 bytes. */
 const degree = 209;
-const foldedBytesMin = 1024;
+const foldedBytesMin = 512;
 const vectorFoldedBytesMin = 8 * 1024;
 /** Between the tables and the zeros that precede the data. */
 const restStart = 32_768;
@@ -24,10 +24,11 @@ type Fold = (shift: number, at: number, length: number) => void;
 const bytesOf = (base64: string): Uint8Array => Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
 const vectorBytes = bytesOf(crc32cVectorModule);
 const moduleBytes = WebAssembly.validate(vectorBytes) ? vectorBytes : bytesOf(crc32cModule);
-const { memory, crc, fold, foldVectors } = new WebAssembly.Instance(new WebAssembly.Module(moduleBytes)).exports as {
+const { memory, crc, fold, foldVectors, move } = new WebAssembly.Instance(new WebAssembly.Module(moduleBytes)).exports as {
   memory: { buffer: ArrayBuffer };
   crc: (state: number, at: number, length: number) => number;
   fold: Fold;
+  move: Fold;
   foldVectors?: Fold;
 };
 const tables = new Uint32Array(memory.buffer, 0, 16 * 256);
@@ -56,26 +57,34 @@ export function crc32c(bytes: Uint8Array, seed = 0): number {
   return ~state >>> 0;
 }
 
+/** `crc32c(bytes.subarray(start))`. A short header is skipped without the cost of a view. */
+export function crc32cFrom(bytes: Uint8Array, start: number): number {
+  if (start > smallBytes || bytes.length < start + 4 || bytes.length > chunkBytes) return crc32c(bytes.subarray(start));
+  data.set(bytes);
+  // Zeros leave a zero register unchanged, and inverting the next four bytes equals starting with the usual register.
+  for (let at = 0; at < start + 4; at++) data[at] = at < start ? 0 : ~(data[at] as number);
+  return ~crcOfData(0, bytes.length) >>> 0;
+}
+
 /** Long data is first divided by the sparse polynomial, which takes only XORs. The remainder has the same CRC. */
 function crcOfData(state: number, length: number): number {
   if (length < foldedBytesMin) return crc(state, dataStart, length);
   firstWord[0] = (firstWord[0] as number) ^ state;
-  if (foldVectors === undefined || length < vectorFoldedBytesMin) return crc(0, restStart, divide(fold, 2, length));
+  if (foldVectors === undefined || length < vectorFoldedBytesMin) return crc(0, restStart, divide(fold, 1, length));
   const restBytes = divide(foldVectors, 16, length);
   all.copyWithin(dataStart, restStart, restStart + restBytes);
-  return crc(0, restStart, divide(fold, 2, restBytes));
+  return crc(0, restStart, divide(fold, 1, restBytes));
 }
 
 /** Leaves the remainder at `restStart` and returns its length. In the divisor, x stands for `scale` bytes. */
 function divide(foldWords: Fold, scale: number, length: number): number {
   const foldBytes = scale * degree;
-  const stepMask = scale === 2 ? 31 : 63;
+  const stepMask = scale === 1 ? 31 : 63;
   const end = dataStart + length;
   const quotientBytes = (length - foldBytes) & ~stepMask;
   const quotientEnd = dataStart + quotientBytes;
   foldWords(foldBytes, dataStart - foldBytes, quotientBytes);
-  all.copyWithin(restStart, quotientEnd, end);
-  all.fill(0, quotientEnd, end);
+  move(restStart - quotientEnd, quotientEnd, (end - quotientEnd + 7) & ~7);
   foldWords(restStart - (quotientEnd - foldBytes), quotientEnd - foldBytes, (foldBytes + stepMask) & ~stepMask);
   return end - quotientEnd;
 }
