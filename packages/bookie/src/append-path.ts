@@ -1,4 +1,5 @@
 import { type AppendBatch, type BookieCode, explicitLacOf, type ForceRequest, type WriteLacRequest } from '@daybook/proto';
+import { masterKeyOffset } from '@daybook/proto/internal';
 import { DaybookError } from '@daybook/runtime';
 import { DeferredSyncs } from './deferred-syncs.js';
 import type { JournalOutcome } from './journal/journal.js';
@@ -201,7 +202,7 @@ export class AppendPath {
     if (batch.bytes.length > this.#options.batchBytesMax) return 'BAD_REQUEST';
     // What was sent before these was only promised to be written, and is gone: a bookie that died in between must not go on as if it were there.
     if (batch.isDeferredSync && storage.lastEntryIdSeen(batch.ledgerId) < batch.previousEntryId()) return 'IO_ERROR';
-    if (states.has(batch.ledgerId) && !states.keyMatches(batch.ledgerId, batch.masterKey())) return 'UNAUTHORIZED';
+    if (states.has(batch.ledgerId) && !states.keyMatches(batch.ledgerId, batch.bytes, masterKeyOffset)) return 'UNAUTHORIZED';
     // Also of a ledger that was deleted here while it was fenced: it must not come back open.
     if (!batch.isRecovery && states.isFenced(batch.ledgerId)) return 'FENCED';
     // Its fence may be forgotten: a writer that was shut out elsewhere must not go on here.

@@ -36,7 +36,9 @@ export class BatchQueue<B extends PendingBatch> {
 
   push(batch: B): void {
     invariant(batch.number === this.nextNumber, `batch ${batch.number} out of order, expected ${this.nextNumber}`);
-    this.#items.push(batch);
+    // Pushing to an empty array would reserve 17 slots.
+    if (this.#items.length === 0) this.#items = [batch];
+    else this.#items.push(batch);
   }
 
   get(number: number): B | undefined {
@@ -49,7 +51,7 @@ export class BatchQueue<B extends PendingBatch> {
     this.#firstNumber++;
     // Moves the rest down once in a while: constant time per batch, and no growing array; an empty queue keeps nothing.
     if (this.#head === this.#items.length) {
-      this.#items.length = 0;
+      this.#items = [];
       this.#head = 0;
     } else if (this.#head > 64 && this.#head * 2 > this.#items.length) {
       this.#items = this.#items.slice(this.#head);

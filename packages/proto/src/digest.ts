@@ -22,6 +22,8 @@ export interface Digest {
   readonly bytes: number;
   /** Puts the digest of `headerBytes` at `headerOffset` and the payload into its place. */
   write(target: Uint8Array, headerOffset: number, headerBytes: number, payloadOffset: number, payloadBytes: number): void;
+  /** The same as `write`, for a caller that has the payload as an array of its own. */
+  writeOf?(target: Uint8Array, headerOffset: number, headerBytes: number, payload: Uint8Array): void;
   verify(source: Uint8Array, headerOffset: number, headerBytes: number, payloadOffset: number, payloadBytes: number): boolean;
 }
 
@@ -48,6 +50,10 @@ const crc32cDigest: Digest = {
   bytes: 4,
   write(target, headerOffset, headerBytes, payloadOffset, payloadBytes) {
     writeUint32(target, headerOffset + headerBytes, crc32cOf(target, headerOffset, headerBytes, payloadOffset, payloadBytes));
+  },
+  writeOf(target, headerOffset, headerBytes, payload) {
+    const place = headerOffset + headerBytes;
+    writeUint32(target, place, crc32c(payload, headerCrc32c(target, headerOffset, place)));
   },
   verify(source, headerOffset, headerBytes, payloadOffset, payloadBytes) {
     return readUint32(source, headerOffset + headerBytes) === crc32cOf(source, headerOffset, headerBytes, payloadOffset, payloadBytes);

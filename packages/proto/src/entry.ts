@@ -65,7 +65,8 @@ export function encodeEntry(
   writeInt64(target, offset + 24, length);
   const payloadOffset = offset + entryHeaderBytes + digest.bytes;
   target.set(payload, payloadOffset);
-  digest.write(target, offset, entryHeaderBytes, payloadOffset, payload.length);
+  if (digest.writeOf === undefined) digest.write(target, offset, entryHeaderBytes, payloadOffset, payload.length);
+  else digest.writeOf(target, offset, entryHeaderBytes, payload);
   return payloadOffset + payload.length;
 }
 

@@ -1,13 +1,15 @@
 // Shared with Daybook's other packages. Not public API: any release may change it.
 
+export { masterKeyOffset } from './bookie/append-batch.js';
 export { appendFrameParts, FrameAssembler, readPartFrameParts, streamFrame, streamOpening, streamPrefaces } from './bookie/stream-socket.js';
 export { wholeMurmur3 } from './key-hash.js';
 export { type IndexedBatch, indexBatch } from './message/batch.js';
 export { bytesBeforePayload, exceedsPropertiesCount } from './message/metadata-size.js';
-export { messageChecksum } from './message/payload.js';
+export { decodeMetadata, hasBrokerEntry, messageChecksum } from './message/payload.js';
 export { replicatedEntry, sourcePositionKey } from './message/replicated-entry.js';
 export { scanMessageId } from './message-id-scan.js';
 export { definesMessage } from './protobuf-descriptors.js';
 export { type ClusterPosition, decodeMarker, encodeMarker, type SubscriptionMarker } from './pulsar/markers.js';
+export { ReceiptEncoder } from './pulsar/receipts.js';
 export { scalableNameOf, segmentText } from './scalable-names.js';
 export { writeVarint } from './wire/varint.js';

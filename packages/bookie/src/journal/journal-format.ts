@@ -1,5 +1,6 @@
 import { explicitLacBytesMax, explicitLacOf, masterKeyBytes } from '@daybook/proto';
 import { crc32c } from '@daybook/runtime';
+import { BufferViews } from '@daybook/runtime/internal';
 import { bookieErrors } from '../errors.js';
 import { readId, writeId } from '../storage/batch-bytes.js';
 
@@ -56,6 +57,7 @@ export interface FileHeader {
 
 export const endsInZerosAt = 32;
 
+const views = new BufferViews();
 const suffix = '.journal';
 
 export function journalFileName(fileId: number): string {
@@ -131,8 +133,9 @@ export function encodeRecord(
   target.writeUInt32BE(place.commitOffset + at, at + 24);
   target.writeUInt32BE(place.commitOffset, at + 28);
   target.set(record.body, at + recordHeaderBytes);
-  target.writeUInt32BE(crc32c(target.subarray(at + 4, bodyEnd)), at);
-  target.fill(0, bodyEnd, end);
+  target.writeUInt32BE(crc32c(views.of(target, at + 4, bodyEnd)), at);
+  if (record.isLast) target.fill(0, bodyEnd, end);
+  else for (let padding = bodyEnd; padding < end; padding++) target[padding] = 0;
   return end;
 }
 

@@ -1,5 +1,6 @@
 import { entryHeaderBytes } from '@daybook/proto';
 import { crc32c } from '@daybook/runtime';
+import { BufferViews } from '@daybook/runtime/internal';
 import { bookieErrors } from '../errors.js';
 import { readId, writeId } from './batch-bytes.js';
 
@@ -28,6 +29,9 @@ export const logHeaderBytes = 64;
 export const logRecordHeaderBytes = 8;
 const formatVersion = 1; // persisted
 const magic = 0x44424c47; // 'DBLG', persisted
+
+const sources = new BufferViews();
+const sizeField = Buffer.alloc(4);
 
 export function logFileName(logId: number): string {
   return `${logId.toString(16).padStart(16, '0')}.log`;
@@ -61,8 +65,10 @@ export function encodeLogRecord(target: Buffer, at: number, entry: { source: Buf
   const bytes = entry.end - entry.start;
   const end = at + logRecordHeaderBytes + bytes;
   target.writeUInt32BE(bytes, at + 4);
-  entry.source.copy(target, at + logRecordHeaderBytes, entry.start, entry.end);
-  target.writeUInt32BE(crc32c(target.subarray(at + 4, end)), at);
+  sizeField.writeUInt32BE(bytes);
+  const view = sources.of(entry.source, entry.start, entry.end);
+  target.set(view, at + logRecordHeaderBytes);
+  target.writeUInt32BE(crc32c(view, crc32c(sizeField)), at);
   return end;
 }
 
@@ -76,5 +82,5 @@ export function isLogRecord(bytes: Buffer, { start, end }: { start: number; end:
   if (end > bytes.length || end - start < logRecordHeaderBytes + entryHeaderBytes) return false;
   if (bytes.readUInt32BE(start + 4) !== end - start - logRecordHeaderBytes) return false;
   if (readId(bytes, start + 8) !== ledgerId || readId(bytes, start + 16) !== entryId) return false;
-  return crc32c(bytes.subarray(start + 4, end)) === bytes.readUInt32BE(start);
+  return crc32c(sources.of(bytes, start + 4, end)) === bytes.readUInt32BE(start);
 }

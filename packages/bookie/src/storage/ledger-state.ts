@@ -61,9 +61,9 @@ export class LedgerStates implements LedgerStateSource {
     this.#changes++;
   }
 
-  keyMatches(ledgerId: number, masterKey: Uint8Array): boolean {
+  keyMatches(ledgerId: number, source: Uint8Array, keyOffset = 0): boolean {
     const start = this.#slot(ledgerId) * masterKeyBytes;
-    for (let i = 0; i < masterKeyBytes; i++) if (this.#keys[start + i] !== masterKey[i]) return false;
+    for (let i = 0; i < masterKeyBytes; i++) if (this.#keys[start + i] !== source[keyOffset + i]) return false;
     return true;
   }
 

@@ -1,6 +1,7 @@
 import type { Watch } from '@daybook/metadata';
 import type { Command, Position, TopicName } from '@daybook/proto';
 import { decodeMessage, encodeMessage, verifyMessageChecksum } from '@daybook/proto';
+import { decodeMetadata, hasBrokerEntry, ReceiptEncoder } from '@daybook/proto/internal';
 import { passes } from '../auth/passes.js';
 import type { MigrationTarget } from '../contract/cluster-migration.js';
 import { topicErrors } from '../contract/errors.js';
@@ -41,6 +42,8 @@ const replicatorFieldsMax = 8;
 
 /** A cluster's replicators share a connection, which gets one warning. */
 const warnedPeers = new WeakSet<Peer>();
+
+const receipts = new ReceiptEncoder();
 
 type GrantedOptions = Pick<ProducerOptions, 'initialSubscription' | 'publishesDeadLetters' | 'replicatesFrom'>;
 
@@ -131,7 +134,7 @@ export class BinaryProducer implements ProducerSession {
     let failure: Failure | undefined;
     let answered = command;
     try {
-      const { entry, facts } = messageOf(command, given, this.#peer.hasReplicator);
+      const { entry, facts } = messageOf(command, given, producer.producerName, this.#peer.hasReplicator);
       producer.publish(entry, facts);
       if (this.#isNamedReplicator && this.#peer.expectsSourcePositions) answered = withReplicatorIds(command, facts);
     } catch (error) {
@@ -256,24 +259,31 @@ export class BinaryProducer implements ProducerSession {
     let doneCount = 0;
     let storedCount = 0;
     for (const { command, failure } of this.#pending) {
-      const { sequenceId, highestSequenceId = 0n } = command;
-      if (failure !== undefined)
+      if (failure !== undefined) {
+        const { sequenceId, highestSequenceId = 0n } = command;
+        this.#sendReceipts();
         this.#peer.send('SEND_ERROR', { producerId, sequenceId: highestSequenceId > 0n ? highestSequenceId : sequenceId, ...failure });
-      else if (first === undefined || storedCount === count) break;
+      } else if (first === undefined || storedCount === count) break;
       else {
         // Duplicates all have the id -1:-1.
-        const messageId = { ledgerId: first.ledgerId, entryId: first.ledgerId < 0 ? -1 : first.entryId + storedCount };
-        this.#peer.send('SEND_RECEIPT', { producerId, sequenceId, highestSequenceId, messageId });
+        receipts.add(command, first.ledgerId, first.ledgerId < 0 ? -1 : first.entryId + storedCount);
         storedCount++;
       }
       doneCount++;
     }
-    this.#pending.splice(0, doneCount);
+    this.#sendReceipts();
+    if (doneCount === 1) this.#pending.shift();
+    else this.#pending.splice(0, doneCount);
     const isDrained = this.#pending.length === 0 && this.#whenDrained !== undefined;
     if ((wasAtLimit && doneCount > 0) || isDrained) this.#peer.parts.clock.endOfTurn(() => this.#peer.socket.release(this.#pending));
     if (!isDrained) return;
     this.close();
     this.#whenDrained?.();
+  }
+
+  #sendReceipts(): void {
+    const frames = receipts.take();
+    if (frames !== undefined) this.#peer.socket.send(frames, 'response');
   }
 
   async #create(
@@ -354,16 +364,17 @@ function placeOf(topic: TopicName, producerName: string | undefined): string {
 }
 
 /** Decodes the message of a SEND once. */
-function messageOf(command: Command<'SEND'>, entry: Buffer, isFromReplicator: boolean): EncodedMessage {
+function messageOf(command: Command<'SEND'>, entry: Buffer, producerName: string, isFromReplicator: boolean): EncodedMessage {
   verifyMessageChecksum(entry);
   const tooCostly = propertiesCountFault(entry, isFromReplicator ? replicatorFieldsMax : 0);
   if (tooCostly !== undefined) throw tooCostly;
-  const { metadata, payload, brokerEntry } = decodeMessage(entry);
-  if ((brokerEntry ?? command.messageId) !== undefined) throw new Rejection('NotAllowedError', 'Broker metadata and shadow topics are not supported');
+  const metadata = decodeMetadata(entry, producerName);
+  if (hasBrokerEntry(entry) || command.messageId !== undefined)
+    throw new Rejection('NotAllowedError', 'Broker metadata and shadow topics are not supported');
   const { txnidMostBits: transactionMostBits, txnidLeastBits: transactionLeastBits = 0n } = command;
   if (transactionMostBits === undefined || transactionOf(metadata) === transactionIdIn(command)) return { entry, facts: metadata };
   if (transactionOf(metadata) !== undefined) throw new Rejection('NotAllowedError', 'The command and the message name different transactions');
   // Go's client names the transaction only in the command. Recovery needs it in the stored entry.
   const facts = { ...metadata, transactionMostBits, transactionLeastBits };
-  return { entry: encodeMessage({ metadata: facts, payload }), facts };
+  return { entry: encodeMessage({ metadata: facts, payload: decodeMessage(entry).payload }), facts };
 }

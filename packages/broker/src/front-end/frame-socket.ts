@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
-import { flushAtEndOfTurn, onInput, takeTurn } from '@daybook/runtime/internal';
+import { BufferViews, flushAtEndOfTurn, onInput, takeTurn } from '@daybook/runtime/internal';
 import { smallMessageBytes } from '../contract/message-memory.js';
 import type { ConnectionMemory } from './connection-memory.js';
 import { hangUp } from './hang-up.js';
@@ -22,6 +22,7 @@ export interface FrameHandler {
 const outgoingBytesMax = 2 * 1024 * 1024;
 const sizeBytes = 4;
 const noBytes = Buffer.alloc(0);
+const views = new BufferViews();
 const bytesPerMs = 512 * 1024;
 /** How long one connection's frames are handled before the event loop moves on. */
 const turnMsMax = 1;
@@ -214,7 +215,7 @@ export class FrameSocket {
     else if (this.#isInputShared && !this.#handler.copiesFrames) this.#keepInput();
     else {
       this.#offset += size;
-      this.#handler.frame(this.#input.subarray(start, start + size));
+      this.#handler.frame(views.of(this.#input, start, start + size));
       if (++this.#framesCount % framesPerCheck === 0) this.#checkTurn();
     }
     return true;

@@ -15,9 +15,7 @@ import {
   writeTableEntry,
 } from './append-batch.js';
 
-const firstTableEntries = 16;
-const firstEntriesBytes = 1024;
-const noStarts = new Uint32Array(0);
+const noStarts: number[] = [];
 
 export interface AppendBatchBuilderOptions extends BatchHead {
   readonly digest: Digest;
@@ -49,9 +47,9 @@ export class AppendBatchBuilder {
   #previousEntryId = -1;
   /** Where each entry begins in the buffer, relative to the first one; like the buffer, only while there are entries. */
   #starts = noStarts;
-  /** Room to make for the next batch, learnt from the last one. */
-  #tableEntriesHint = firstTableEntries;
-  #entriesBytesHint = firstEntriesBytes;
+  /** Room to make for the next batch, half as much again as the last one needed. A single entry predicts exactly one. */
+  #tableEntriesHint = 1;
+  #entriesBytesHint = 0;
 
   constructor(options: AppendBatchBuilderOptions) {
     const { ledgerId, masterKey, isRecovery, isDeferredSync = false } = options;
@@ -96,9 +94,9 @@ export class AppendBatchBuilder {
     writeBatchHead(buffer, start, this.#head, this.#count, distance);
     this.#previousEntryId = this.#lastEntryId;
     this.#writeTable(buffer, start, entriesOffset);
-    const bytes = buffer.subarray(start, this.#end);
-    this.#tableEntriesHint = Math.max(firstTableEntries, this.#count);
-    this.#entriesBytesHint = Math.max(firstEntriesBytes, Math.min(this.#end - this.#entriesStart, this.#bytesLimit));
+    const bytes = this.#end - start === buffer.length ? buffer : buffer.subarray(start, this.#end);
+    this.#tableEntriesHint = this.#count + (this.#count >> 1);
+    this.#entriesBytesHint = Math.min(Math.ceil(((this.#end - this.#entriesStart) * this.#tableEntriesHint) / this.#count), this.#bytesLimit);
     this.#buffer = undefined;
     this.#starts = noStarts;
     this.#count = 0;
@@ -119,7 +117,6 @@ export class AppendBatchBuilder {
   #makeRoom(entryBytes: number): Buffer {
     const buffer = this.#buffer;
     if (buffer === undefined) return this.#begin(entryBytes);
-    if (this.#count >= this.#starts.length) this.#growStarts();
     const hasTableRoom = batchHeaderBytes + (this.#count + 1) * batchTableEntryBytes <= this.#entriesStart;
     if (hasTableRoom && this.#end + entryBytes <= buffer.length) return buffer;
     const used = this.#end - this.#entriesStart;
@@ -135,16 +132,10 @@ export class AppendBatchBuilder {
   }
 
   #begin(entryBytes: number): Buffer {
-    this.#starts = new Uint32Array(this.#tableEntriesHint);
+    this.#starts = [0];
     this.#entriesStart = batchHeaderBytes + this.#tableEntriesHint * batchTableEntryBytes;
     this.#end = this.#entriesStart;
     this.#buffer = this.#allocate(this.#entriesStart + Math.max(this.#entriesBytesHint, entryBytes));
     return this.#buffer;
-  }
-
-  #growStarts(): void {
-    const grown = new Uint32Array(Math.min(this.#starts.length * 2, entriesCountMax));
-    grown.set(this.#starts);
-    this.#starts = grown;
   }
 }

@@ -55,7 +55,7 @@ export const batchBytesMax = batchHeaderBytes + batchTableEntryBytes + entryOver
 const formatVersion = 1;
 const recoveryFlag = 1; // persisted
 const deferredSyncFlag = 2; // persisted
-const masterKeyOffset = 16;
+export const masterKeyOffset = 16;
 const distanceOffset = 36;
 
 /** What {@link writeBatchHead} puts in front of the table. */

@@ -58,10 +58,10 @@ export interface MessageMetadata {
 }
 
 /** Reads a MessageMetadata of message.proto. */
-export function readMessageMetadata(bytes: Uint8Array, from: number, to: number): MessageMetadata {
+export function readMessageMetadata(bytes: Uint8Array, from: number, to: number, expectedProducer = ''): MessageMetadata {
   const reader = new WireReader(bytes, from, to);
   const metadata: MessageMetadata = {
-    producerName: '',
+    producerName: expectedProducer,
     sequenceId: 0n,
     publishTimeMs: 0,
     properties: [],
@@ -82,7 +82,7 @@ export function readMessageMetadata(bytes: Uint8Array, from: number, to: number)
 function readCommonField(metadata: MessageMetadata, reader: WireReader): void {
   switch (reader.field) {
     case 1:
-      metadata.producerName = reader.string();
+      metadata.producerName = reader.string(metadata.producerName);
       break;
     case 2:
       metadata.sequenceId = reader.uint64();

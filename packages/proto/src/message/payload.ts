@@ -1,4 +1,5 @@
 import { crc32c } from '@daybook/runtime';
+import { crc32cFrom } from '@daybook/runtime/internal';
 import { decoding, Malformed, protoErrors } from '../errors.js';
 import { MessageFormat } from '../message-format.js';
 import { readUint32, writeUint32 } from '../wire/int64.js';
@@ -36,11 +37,8 @@ export const checksumMagic = 0x0e01;
 export function decodeMessage(entryPayload: Buffer): StoredMessage {
   return decoding(protoErrors.MESSAGE_MALFORMED, () => {
     const brokerEntryEnd = endOfBrokerEntry(entryPayload);
-    const sizeOffset = hasChecksum(entryPayload, brokerEntryEnd) ? brokerEntryEnd + 6 : brokerEntryEnd;
-    const metadataStart = sizeOffset + 4;
-    if (metadataStart > entryPayload.length) throw new Malformed('it is truncated');
-    const metadataEnd = metadataStart + readUint32(entryPayload, sizeOffset);
-    if (metadataEnd > entryPayload.length) throw new Malformed('it is truncated');
+    const metadataStart = startOfMetadata(entryPayload, brokerEntryEnd);
+    const metadataEnd = endOfMetadata(entryPayload, metadataStart);
     return {
       brokerEntry: brokerEntryEnd === 0 ? undefined : readBrokerEntry(entryPayload, brokerEntryEnd),
       metadata: readMessageMetadata(entryPayload, metadataStart, metadataEnd),
@@ -49,11 +47,29 @@ export function decodeMessage(entryPayload: Buffer): StoredMessage {
   });
 }
 
+/** The metadata of {@link decodeMessage} alone. */
+export function decodeMetadata(entryPayload: Uint8Array, expectedProducer?: string): MessageMetadata {
+  return decoding(protoErrors.MESSAGE_MALFORMED, () => {
+    const start = startOfMetadata(entryPayload, endOfBrokerEntry(entryPayload));
+    return readMessageMetadata(entryPayload, start, endOfMetadata(entryPayload, start), expectedProducer);
+  });
+}
+
+function startOfMetadata(bytes: Uint8Array, brokerEntryEnd: number): number {
+  return brokerEntryEnd + (hasChecksum(bytes, brokerEntryEnd) ? 10 : 4);
+}
+
+function endOfMetadata(bytes: Uint8Array, start: number): number {
+  const end = start > bytes.length ? start : start + readUint32(bytes, start - 4);
+  if (end > bytes.length) throw new Malformed('it is truncated');
+  return end;
+}
+
 /** For messages that come in from outside. Without a checksum there is nothing to check. Throws `PROTO_MESSAGE_CHECKSUM_MISMATCH`, `PROTO_MESSAGE_MALFORMED`. */
 export function verifyMessageChecksum(entryPayload: Buffer): void {
   const offset = decoding(protoErrors.MESSAGE_MALFORMED, () => endOfBrokerEntry(entryPayload));
   if (!hasChecksum(entryPayload, offset)) return;
-  if (readUint32(entryPayload, offset + 2) !== crc32c(entryPayload.subarray(offset + 6))) throw protoErrors.MESSAGE_CHECKSUM_MISMATCH();
+  if (readUint32(entryPayload, offset + 2) !== crc32cFrom(entryPayload, offset + 6)) throw protoErrors.MESSAGE_CHECKSUM_MISMATCH();
 }
 
 /** The checksum that a message without broker entry metadata carries, or else one of its bytes. */
@@ -74,8 +90,12 @@ function hasChecksum(bytes: Uint8Array, offset: number): boolean {
   return hasMagic(bytes, offset, checksumMagic);
 }
 
+export function hasBrokerEntry(bytes: Uint8Array): boolean {
+  return hasMagic(bytes, 0, brokerEntryMagic);
+}
+
 function endOfBrokerEntry(bytes: Uint8Array): number {
-  if (!hasMagic(bytes, 0, brokerEntryMagic)) return 0;
+  if (!hasBrokerEntry(bytes)) return 0;
   const end = 6 + readUint32(bytes, 2);
   if (end > bytes.length) throw new Malformed('its broker entry metadata is truncated');
   return end;
@@ -125,7 +145,7 @@ export function finishMessage(target: Buffer, start: number, metadataBytes: numb
   target[start] = checksumMagic >> 8;
   target[start + 1] = checksumMagic & 0xff;
   writeUint32(target, start + 6, metadataBytes);
-  writeUint32(target, start + 2, crc32c(target.subarray(start + 6)));
+  writeUint32(target, start + 2, crc32cFrom(target, start + 6));
 }
 
 function encodeBrokerEntry(metadata: BrokerEntryMetadata): Buffer {

@@ -19,6 +19,8 @@ export type PulsarFrame = { [T in CommandType]: { readonly type: T; readonly com
 const headBytes = 8;
 /** Enough for tens of thousands of ids in one ACK. Decoding multiplies this size. */
 const commandBytesMax = 2 * 1024 * 1024;
+/** The length of such a command's body is one byte. */
+const plainSendBytesMax = 128;
 const types = new Map<number, CommandType>(Object.entries(commandTable).map(([type, [id]]) => [id, type as CommandType]));
 const codecs = new Map<CommandType, { readonly id: number; readonly codec: FieldCodec }>();
 const scratch = new WireWriter();
@@ -37,6 +39,8 @@ export function decodePulsarFrame(frame: Buffer): PulsarFrame {
     if (frame.length < headBytes) throw new Malformed('it is truncated');
     const end = headBytes + readUint32(frame, 4);
     if (end > frame.length) throw new Malformed('it is truncated');
+    const send = end <= plainSendBytesMax ? plainSendIn(frame, end) : undefined;
+    if (send !== undefined) return { type: 'SEND', command: send, payload: frame.subarray(end) };
     if (end > commandBytesMax) throw new Malformed(`it is larger than ${commandBytesMax} bytes`);
     const reader = new WireReader(frame, headBytes, end);
     let id = 0;
@@ -53,6 +57,30 @@ export function decodePulsarFrame(frame: Buffer): PulsarFrame {
     if (type === undefined || body === undefined || bodyId !== id) throw new Malformed(`type ${id} is unknown or has no body`);
     return { type, command: codecOf(type).codec.read(body), payload: frame.subarray(end) } as PulsarFrame;
   });
+}
+
+/** The fast path for a SEND as clients write it, outside transactions and chunks. Undefined for any other command. */
+function plainSendIn(frame: Buffer, end: number): Command<'SEND'> | undefined {
+  const start = headBytes + 4;
+  // Field 1 has the value 6, and field 6 fills the rest.
+  if (end < start || readUint32(frame, headBytes) !== 0x08_06_32_00 + end - start) return undefined;
+  const reader = new WireReader(frame, start, end);
+  const producerId = nextField(reader) === 1 ? reader.int64() : undefined;
+  if (producerId === undefined || nextField(reader) !== 2) return undefined;
+  const send: { producerId: bigint; sequenceId: bigint; numMessages?: number; highestSequenceId?: bigint } = {
+    producerId,
+    sequenceId: reader.int64(),
+  };
+  while (reader.next()) {
+    if (reader.field === 3) send.numMessages = reader.int32();
+    else if (reader.field === 6) send.highestSequenceId = reader.int64();
+    else return undefined;
+  }
+  return send;
+}
+
+function nextField(reader: WireReader): number {
+  return reader.next() ? reader.field : 0;
 }
 
 /** The payload, which may be given in parts, is copied. */

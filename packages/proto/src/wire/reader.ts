@@ -24,6 +24,7 @@ export class WireReader {
   #position: number;
   #wireType = 0;
   #fieldStart = 0;
+  /** The halves of the last varint, as signed integers: V8 would box larger numbers. */
   #low = 0;
   #high = 0;
 
@@ -49,14 +50,14 @@ export class WireReader {
   /** An unsigned 64-bit number below 2^53. */
   uint(): number {
     this.#varintField();
-    if (this.#high > 0x1f_ffff) throw new Malformed(`field ${this.field} is beyond 2^53`);
-    return this.#high * 0x1_0000_0000 + this.#low;
+    if (this.#high >>> 0 > 0x1f_ffff) throw new Malformed(`field ${this.field} is beyond 2^53`);
+    return this.#high * 0x1_0000_0000 + (this.#low >>> 0);
   }
 
   /** As {@link uint}, but what is beyond 2^53 is read as 2^53-1. For times: they are only compared and shown. */
   uintSaturated(): number {
     this.#varintField();
-    return this.#high > 0x1f_ffff ? Number.MAX_SAFE_INTEGER : this.#high * 0x1_0000_0000 + this.#low;
+    return this.#high >>> 0 > 0x1f_ffff ? Number.MAX_SAFE_INTEGER : this.#high * 0x1_0000_0000 + (this.#low >>> 0);
   }
 
   /** A signed 64-bit number, clamped to ±(2^53-1). For event times, which may lie before 1970. */
@@ -66,9 +67,7 @@ export class WireReader {
 
   /** A signed 64-bit number whose size is below 2^53. */
   int(): number {
-    this.#varintField();
-    const isNegative = this.#high >= 0x8000_0000;
-    const value = isNegative ? -((~this.#high >>> 0) * 0x1_0000_0000 + (~this.#low >>> 0) + 1) : this.#high * 0x1_0000_0000 + this.#low;
+    const value = this.intRounded();
     if (!Number.isSafeInteger(value)) throw new Malformed(`field ${this.field} is beyond 2^53`);
     return value;
   }
@@ -76,13 +75,13 @@ export class WireReader {
   /** A signed 32-bit number; as in every protobuf implementation the upper half is ignored. */
   int32(): number {
     this.#varintField();
-    return this.#low | 0;
+    return this.#low;
   }
 
   /** A signed 64-bit number, rounded when its size is beyond 2^53. */
   intRounded(): number {
     this.#varintField();
-    return (this.#high | 0) * 0x1_0000_0000 + this.#low;
+    return this.#high * 0x1_0000_0000 + (this.#low >>> 0);
   }
 
   double(): number {
@@ -93,12 +92,13 @@ export class WireReader {
 
   uint64(): bigint {
     this.#varintField();
-    if (this.#high === 0) return BigInt(this.#low);
-    return (BigInt(this.#high) << 32n) | BigInt(this.#low);
+    if (this.#high === 0) return BigInt(this.#low >>> 0);
+    return (BigInt(this.#high >>> 0) << 32n) | BigInt(this.#low >>> 0);
   }
 
   int64(): bigint {
-    return BigInt.asIntN(64, this.uint64());
+    const value = this.uint64();
+    return this.#high < 0 ? BigInt.asIntN(64, value) : value;
   }
 
   bool(): boolean {
@@ -114,12 +114,12 @@ export class WireReader {
     return view;
   }
 
-  /** Invalid UTF-8 becomes U+FFFD. */
-  string(): string {
+  /** Invalid UTF-8 becomes U+FFFD. Recognizing the `expected` text is cheaper than decoding it. */
+  string(expected?: string): string {
     const end = this.#lengthDelimited();
     const start = this.#position;
     this.#position = end;
-    return textOf(this.#bytes, start, end);
+    return expected !== undefined && isAsciiOf(expected, this.#bytes, start, end) ? expected : textOf(this.#bytes, start, end);
   }
 
   /** A reader of an embedded message. */
@@ -173,7 +173,7 @@ export class WireReader {
     if (this.#wireType !== wireType.bytes) throw new Malformed(`field ${this.field} has wire type ${this.#wireType}, not 2`);
     this.#varint();
     if (this.#high !== 0) throw new Malformed(`the length of field ${this.field} is beyond 2^32`);
-    const length = this.#low;
+    const length = this.#low >>> 0;
     if (length > this.#end - this.#position) throw new Malformed(`field ${this.field} is truncated`);
     return this.#position + length;
   }
@@ -184,6 +184,14 @@ export class WireReader {
   }
 
   #varint(): void {
+    const first = this.#position < this.#end ? (this.#bytes[this.#position] as number) : 0x80;
+    if (first >= 0x80) return void this.#longVarint();
+    this.#low = first;
+    this.#high = 0;
+    this.#position++;
+  }
+
+  #longVarint(): void {
     const bytes = this.#bytes;
     let position = this.#position;
     let low = 0;
@@ -200,10 +208,16 @@ export class WireReader {
       } else high |= bits << (shift - 32);
       if (byte < 0x80) break;
     }
-    this.#low = low >>> 0;
-    this.#high = high >>> 0;
+    this.#low = low;
+    this.#high = high;
     this.#position = position;
   }
+}
+
+function isAsciiOf(text: string, bytes: Uint8Array, start: number, end: number): boolean {
+  if (text.length !== end - start) return false;
+  for (let at = start; at < end; at++) if ((bytes[at] as number) >= 0x80 || bytes[at] !== text.charCodeAt(at - start)) return false;
+  return true;
 }
 
 /** Short ASCII text, the usual case, is faster without a decoder. */

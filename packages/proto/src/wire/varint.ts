@@ -28,7 +28,7 @@ export function varintBytes(value: number): number {
 /** As {@link writeVarint}, for any number of 64 bits: negative ones take ten bytes. */
 export function writeVarint64(target: Uint8Array, offset: number, value: number | bigint): number {
   // Sequence ids are big integers, and nearly always small ones: arithmetic with those takes twice as long.
-  const number = Number(value);
+  const number = typeof value === 'number' ? value : Number(value);
   if (number >= 0 && number <= Number.MAX_SAFE_INTEGER) return writeVarint(target, offset, number);
   let rest = BigInt.asUintN(64, BigInt(value));
   let end = offset;

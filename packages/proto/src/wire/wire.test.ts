@@ -139,3 +139,13 @@ t.test('int64: any safe integer -> as Buffer writes it; beyond -> not a safe int
     t.notOk(Number.isSafeInteger(readInt64(bytes, 0)), String(value));
   }
 });
+
+t.test('an expected text is returned only if the bytes spell it', async (t) => {
+  const read = (bytes, expected) => {
+    const reader = new WireReader(Uint8Array.of(10, bytes.length, ...bytes));
+    reader.next();
+    return reader.string(expected);
+  };
+  for (const expected of ['', 'a', 'ab', 'ac', 'abc']) t.equal(read([97, 98], expected), 'ab');
+  t.equal(read([0xc3, 0xa9], '\u00c3\u00a9'), '\u00e9');
+});

@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks';
 import type { Clock, Timer } from '../clock.js';
 
 /** Node's timers take a signed 32-bit delay and fire at once beyond it. */

@@ -1,5 +1,6 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
+import { BufferViews } from '@daybook/runtime/internal';
 import type { EntryFacts, LedgerStamp } from '../entry-stamp.js';
 import type { StoredEntry } from '../managed-ledger-api.js';
 import { keepRange, type Slab } from '../read/entry-cache.js';
@@ -13,6 +14,9 @@ interface Run {
 }
 
 const compactAt = 1024;
+const columns = { offset: 0, length: 1, messagesCount: 2, publishTimeMs: 3, addedAtMonoMs: 4 } as const;
+const columnsCount = 5;
+const views = new BufferViews();
 
 /** In place of one that nobody needs any more, until the list of them is made shorter: a thousand large messages would stay in memory. */
 const noSlab: Slab = { bytes: Buffer.alloc(0), usedBytes: 0, pendingCount: 0, isEvicted: true, lastUsedMs: 0, owners: new Set() };
@@ -27,12 +31,8 @@ const noSlab: Slab = { bytes: Buffer.alloc(0), usedBytes: 0, pendingCount: 0, is
  */
 export class PayloadQueue {
   #slabs: Slab[] = [];
-  #offsets: number[] = [];
-  #lengths: number[] = [];
-  #messagesCounts: number[] = [];
-  #publishTimesMs: number[] = [];
-  /** On the monotonic clock. */
-  #addedAtMs: number[] = [];
+  /** One row per payload. A single array costs fewer cache misses than one per column when many logs take turns. */
+  #rows: number[] = [];
   /** Index of the oldest one. */
   #head = 0;
   #storedCount = 0;
@@ -70,11 +70,7 @@ export class PayloadQueue {
   add(slab: Slab, offset: number, length: number, facts?: EntryFacts, nowMs = 0): void {
     slab.pendingCount++;
     this.#slabs.push(slab);
-    this.#offsets.push(offset);
-    this.#lengths.push(length);
-    this.#messagesCounts.push(facts?.messagesCount ?? 1);
-    this.#publishTimesMs.push(facts?.publishTimeMs ?? 0);
-    this.#addedAtMs.push(nowMs);
+    this.#rows.push(offset, length, facts?.messagesCount ?? 1, facts?.publishTimeMs ?? 0, nowMs);
     this.#bytes += length;
   }
 
@@ -82,9 +78,9 @@ export class PayloadQueue {
   nextWaiting(stamp?: LedgerStamp, nowMs = 0): Buffer {
     invariant(this.waitingCount > 0, 'there is an append to push');
     const index = this.#firstPushed + this.#pushedCount;
-    const offset = this.#offsets[index] as number;
-    const payload = (this.#slabs[index] as Slab).bytes.subarray(offset, offset + (this.#lengths[index] as number));
-    stamp?.add(payload, this.#messagesCounts[index] as number, this.#publishTimesMs[index] as number, nowMs);
+    const offset = this.#cell(index, columns.offset);
+    const payload = views.of((this.#slabs[index] as Slab).bytes, offset, offset + this.#cell(index, columns.length));
+    stamp?.add(payload, this.#cell(index, columns.messagesCount), this.#cell(index, columns.publishTimeMs), nowMs);
     return payload;
   }
 
@@ -95,7 +91,8 @@ export class PayloadQueue {
   /** Records the `count` oldest pushed payloads as written at `nowMs`. */
   measure(count: number, counts: StorageCounts, nowMs: number): void {
     const from = this.#firstPushed;
-    for (let index = from; index < from + count; index++) counts.addWrite(this.#lengths[index] as number, nowMs - (this.#addedAtMs[index] as number));
+    for (let index = from; index < from + count; index++)
+      counts.addWrite(this.#cell(index, columns.length), nowMs - this.#cell(index, columns.addedAtMonoMs));
   }
 
   /** The `count` oldest pushed ones are entries from `first` on. Returns their bytes and messages, and how many of them nobody waits for any more. */
@@ -105,8 +102,8 @@ export class PayloadQueue {
     let bytes = 0;
     let messagesCount = 0;
     for (let index = from; index < from + count; index++) {
-      bytes += this.#lengths[index] as number;
-      messagesCount += this.#messagesCounts[index] as number;
+      bytes += this.#cell(index, columns.length);
+      messagesCount += this.#cell(index, columns.messagesCount);
       const slab = this.#slabs[index] as Slab;
       slab.pendingCount--;
       if (slab !== this.#lastSlab) {
@@ -149,7 +146,7 @@ export class PayloadQueue {
   failOlder(nowMs: number, waitMaxMs: number): { count: number; bytes: number } {
     const unstoredCount = this.#pushedCount + this.waitingCount;
     let old = this.#failedCount;
-    while (old < unstoredCount && (this.#addedAtMs[this.#firstPushed + old] as number) <= nowMs - waitMaxMs) old++;
+    while (old < unstoredCount && this.#cell(this.#firstPushed + old, columns.addedAtMonoMs) <= nowMs - waitMaxMs) old++;
     if (old === this.#failedCount) return { count: 0, bytes: 0 };
     const before = this.#failedCount;
     this.#failedCount = Math.min(old, this.#pushedCount);
@@ -191,29 +188,32 @@ export class PayloadQueue {
     this.#dropStored(count);
   }
 
+  #cell(index: number, column: number): number {
+    return this.#rows[index * columnsCount + column] as number;
+  }
+
   get #firstPushed(): number {
     return this.#head + this.#storedCount;
   }
 
   #take(index: number, from: { ledgerId: LedgerId; entryId: number; count: number }, bytesMax: number): StoredEntry[] {
-    const lengths = this.#lengths;
     let end = index + 1;
-    for (let bytes = lengths[index] as number; end < index + from.count; end++) {
-      bytes += lengths[end] as number;
+    for (let bytes = this.#cell(index, columns.length); end < index + from.count; end++) {
+      bytes += this.#cell(end, columns.length);
       if (bytes > bytesMax) break;
     }
     const out: StoredEntry[] = [];
     for (let at = index; at < end; ) {
       // Adjacent payloads share one copy.
       const slab = this.#slabs[at] as Slab;
-      const start = this.#offsets[at] as number;
+      const start = this.#cell(at, columns.offset);
       let stop = start;
       let next = at;
-      while (next < end && this.#slabs[next] === slab && this.#offsets[next] === stop) stop += lengths[next++] as number;
+      while (next < end && this.#slabs[next] === slab && this.#cell(next, columns.offset) === stop) stop += this.#cell(next++, columns.length);
       const kept = keepRange(slab, start, stop);
-      for (let offset = 0; at < next; offset += lengths[at++] as number) {
+      for (let offset = 0; at < next; offset += this.#cell(at++, columns.length)) {
         const position = { ledgerId: from.ledgerId, entryId: (from.entryId + at - index) as EntryId };
-        out.push({ position, payload: kept.subarray(offset, offset + (lengths[at] as number)) });
+        out.push({ position, payload: kept.subarray(offset, offset + this.#cell(at, columns.length)) });
       }
     }
     return out;
@@ -224,12 +224,12 @@ export class PayloadQueue {
     if (count === 0) return 0;
     let bytes = 0;
     for (let index = from; index < from + count; index++) {
-      bytes += this.#lengths[index] as number;
+      bytes += this.#cell(index, columns.length);
       (this.#slabs[index] as Slab).pendingCount--;
     }
     this.#bytes -= bytes;
-    for (const column of [this.#slabs, this.#offsets, this.#lengths, this.#messagesCounts, this.#publishTimesMs, this.#addedAtMs])
-      column.splice(from, count);
+    this.#slabs.splice(from, count);
+    this.#rows.splice(from * columnsCount, count * columnsCount);
     this.#release();
     return bytes;
   }
@@ -255,11 +255,7 @@ export class PayloadQueue {
     const isEmpty = this.#head === this.#slabs.length;
     if (!isEmpty && (this.#head < compactAt || this.#head * 2 < this.#slabs.length)) return;
     this.#slabs = this.#slabs.slice(this.#head);
-    this.#offsets = this.#offsets.slice(this.#head);
-    this.#lengths = this.#lengths.slice(this.#head);
-    this.#messagesCounts = this.#messagesCounts.slice(this.#head);
-    this.#publishTimesMs = this.#publishTimesMs.slice(this.#head);
-    this.#addedAtMs = this.#addedAtMs.slice(this.#head);
+    this.#rows = this.#rows.slice(this.#head * columnsCount);
     this.#head = 0;
     if (isEmpty) this.#lastSlab = undefined;
   }
