@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WebSocket } from 'ws';
 import { type Server, startDaybook, startPulsar } from '../bench/servers.js';
+import { until } from '../chaos/processes.js';
 
 const topic = 'persistent/public/default/metered';
 const payload = Buffer.alloc(3000).toString('base64');
@@ -16,7 +17,8 @@ const incomparable = /write_latency_(le|overflow|sum)|^pulsar_(broker_|topics_co
 /** Publishes steadily to a topic with one consuming and one idle subscription. Returns the series of the topic and the broker. */
 async function seriesUnderTraffic({ httpUrl }: Server): Promise<Map<string, number>> {
   const signal = AbortSignal.timeout(trafficMs + 60_000);
-  await fetch(`${httpUrl}/admin/v2/${topic}/subscription/idle`, { method: 'PUT', signal });
+  const request = { method: 'PUT', headers: { 'content-type': 'application/json' }, signal };
+  await until('the idle subscription is created', 30_000, async () => (await fetch(`${httpUrl}/admin/v2/${topic}/subscription/idle`, request)).ok);
   const open = (path: string): Promise<WebSocket> =>
     new Promise((resolve, reject) => {
       const socket = new WebSocket(`${httpUrl.replace('http', 'ws')}/ws/v2/${path}`, { handshakeTimeout: 30_000 });
