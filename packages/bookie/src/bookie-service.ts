@@ -78,7 +78,7 @@ export class StoredBookie implements BookieService {
     });
   }
 
-  async read(request: ReadRequest): Promise<ReadReply> {
+  async read(request: ReadRequest, allocate?: (bytes: number) => Buffer): Promise<ReadReply> {
     const { ledgerId, entryIds, fenceWithKey } = request;
     const refusal = this.#refusal();
     if (refusal !== undefined) return { code: refusal, entries: [] };
@@ -87,7 +87,7 @@ export class StoredBookie implements BookieService {
       const code = await this.#parts.fences.fence(ledgerId, fenceWithKey);
       if (code !== 'OK') return { code, entries: [] };
     }
-    return this.#readEntries(ledgerId, entryIds, request.bytesMax);
+    return this.#readEntries(ledgerId, entryIds, request.bytesMax, allocate);
   }
 
   async fence({ ledgerId, masterKey }: FenceRequest): Promise<LacReply> {
@@ -180,11 +180,11 @@ export class StoredBookie implements BookieService {
     return reply;
   }
 
-  async #readEntries(ledgerId: LedgerId, entryIds: readonly EntryId[], bytesMax: number): Promise<ReadReply> {
+  async #readEntries(ledgerId: LedgerId, entryIds: readonly EntryId[], bytesMax: number, allocate?: (bytes: number) => Buffer): Promise<ReadReply> {
     const { storage, metrics, clock, readReplyBytesMax } = this.#parts;
     const startMs = metrics === undefined ? 0 : clock.monoMs();
     if (!storage.states.has(ledgerId)) return { code: this.#absent('NO_LEDGER', ledgerId), entries: [] };
-    const result = await storage.read(ledgerId, entryIds, Math.min(bytesMax, readReplyBytesMax));
+    const result = await storage.read(ledgerId, entryIds, Math.min(bytesMax, readReplyBytesMax), allocate);
     const reply: ReadReply =
       result.is === 'entries'
         ? { code: 'OK', entries: result.entries }

@@ -1,5 +1,6 @@
 // Shared with Daybook's other packages. Not public API: any release may change it.
 export { partitionPoint, partitionPointAsync } from './binary-search.js';
+export { BufferPool } from './buffer-pool.js';
 export { BufferViews } from './buffer-views.js';
 export { crc32cFrom } from './crc32c.js';
 export { jsonShapeFault } from './json-shape.js';

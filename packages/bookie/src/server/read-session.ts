@@ -8,6 +8,7 @@ import {
   type ReadReply,
 } from '@daybook/proto';
 import type { BudgetWaiter, ByteBudget } from '@daybook/runtime';
+import type { BufferPool } from '@daybook/runtime/internal';
 import { readBytesOf } from './admission.js';
 
 /** The stream as the session needs it. */
@@ -26,12 +27,16 @@ export interface ReadSessionOptions {
   channel: ReadChannel;
   /** Room that the replies of this stream may take before it has to wait: a client that does not read its replies must not take that of others. */
   bytesMax?: number;
+  /** Memory for replies, if the channel keeps no view of a part once it or a later one is `sent`. */
+  pool?: BufferPool;
   /** A broken invariant: nobody can go on. */
   onBug: (error: unknown) => void;
 }
 
 interface Asked extends NumberedRead {
   readonly bytes: number;
+  /** Taken from the pool. */
+  readonly buffers: Buffer[];
   /** For room for its reply. */
   waiter: BudgetWaiter | undefined;
 }
@@ -64,7 +69,7 @@ export class ReadSession {
 
   receive({ number, read }: NumberedRead): void {
     if (this.#isEnded) return;
-    this.#queue.push({ number, read, bytes: readBytesOf(read.request, this.#options.budget), waiter: undefined });
+    this.#queue.push({ number, read, bytes: readBytesOf(read.request, this.#options.budget), buffers: [], waiter: undefined });
     this.#beginSome();
     if (this.#isPaused || this.#queue.length < queuedCountMax) return;
     this.#isPaused = true;
@@ -104,10 +109,17 @@ export class ReadSession {
   }
 
   #read(asked: Asked): void {
-    const { service, identity, onBug } = this.#options;
+    const { service, identity, onBug, pool } = this.#options;
     const { expected, request } = asked.read;
+    const allocate = (bytes: number): Buffer => {
+      const buffer = pool?.take(bytes) ?? Buffer.allocUnsafeSlow(bytes);
+      asked.buffers.push(buffer);
+      return buffer;
+    };
     // A request meant for other disks is answered without a look at these (rule "a request names the disks it means").
-    const reply = isSameIdentity(expected, identity) ? service.read(request) : Promise.resolve<ReadReply>({ code: 'UNAVAILABLE', entries: [] });
+    const reply = isSameIdentity(expected, identity)
+      ? service.read(request, allocate)
+      : Promise.resolve<ReadReply>({ code: 'UNAVAILABLE', entries: [] });
     reply.then((known) => this.#reply(asked, known)).catch(onBug);
   }
 
@@ -127,6 +139,7 @@ export class ReadSession {
   #sent(asked: Asked): void {
     if (this.#isEnded) return;
     this.#sending.delete(asked);
+    for (const buffer of asked.buffers) this.#options.pool?.give(buffer);
     this.#bytes -= asked.bytes;
     this.#options.budget.release(asked.bytes);
     this.#beginSome();

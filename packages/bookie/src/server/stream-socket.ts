@@ -10,7 +10,7 @@ import {
 } from '@daybook/proto';
 import { FrameAssembler, readPartFrameParts, streamFrame, streamPrefaces } from '@daybook/proto/internal';
 import { type Clock, DaybookError, type Timer } from '@daybook/runtime';
-import { onInput } from '@daybook/runtime/internal';
+import { BufferPool, onInput } from '@daybook/runtime/internal';
 import { stallTimeoutMs } from '../bookkeeper/connection.js';
 import type { Admission } from './admission.js';
 import { AppendSession } from './append-session.js';
@@ -29,6 +29,7 @@ export interface StreamSocketOptions {
 
 interface Shared extends StreamSocketOptions {
   readonly memory: FrameMemory;
+  readonly replies: BufferPool;
   readonly input: Buffer;
 }
 
@@ -37,7 +38,7 @@ const proofBytesMax = 256;
 
 /** Returns the handler for connections that begin with the preface of a stream. */
 export function streamSocketServer(options: StreamSocketOptions): (socket: Socket) => void {
-  const shared = { ...options, memory: new FrameMemory(), input: Buffer.allocUnsafeSlow(256 * 1024) };
+  const shared = { ...options, memory: new FrameMemory(), replies: new BufferPool(2 * 1024 * 1024), input: Buffer.allocUnsafeSlow(256 * 1024) };
   return (socket) => new StreamConnection(socket, shared).start();
 }
 
@@ -124,11 +125,12 @@ class StreamConnection {
 
   #readSession(): ReadSession {
     const socket = this.#socket;
-    const { service, identity, admission, onBug } = this.#shared;
+    const { service, identity, admission, onBug, replies } = this.#shared;
     return new ReadSession({
       service,
       identity,
       budget: admission.reads,
+      pool: replies,
       onBug,
       channel: {
         send: (part, sent) => {

@@ -47,8 +47,8 @@ export class EntryReader {
    * The entries with these ids (ascending) or a first part of them. `none` only when it is certain that the first is not here; anything doubtful is an
    * `error`. The buffers are the caller's.
    */
-  async read(ledgerId: number, entryIds: readonly number[], bytesMax: number): Promise<ReadResult> {
-    const out: Output = { entries: [], bytes: 0, bytesMax };
+  async read(ledgerId: number, entryIds: readonly number[], bytesMax: number, allocate?: (bytes: number) => Buffer): Promise<ReadResult> {
+    const out: Output = { entries: [], bytes: 0, bytesMax, allocate };
     let next = 0;
     while (next < entryIds.length && !out.isFull) {
       const entryId = entryIds[next] as number;
@@ -147,7 +147,9 @@ export class EntryReader {
     const ahead = this.#aheadEnd(run, first, wanted, out.bytes);
     const positions = run.positions.subarray(run.at + first, run.at + ahead + 1);
     const start = positions[0] as number;
-    const bytes = Buffer.allocUnsafeSlow((positions[ahead - first] as number) - start);
+    // The read cache keeps what is read ahead, so that cannot lie in the caller's memory.
+    const allocate = ahead > wanted || out.allocate === undefined ? Buffer.allocUnsafeSlow : out.allocate;
+    const bytes = allocate((positions[ahead - first] as number) - start);
     const isDirect = bytes.length >= directReadBytesMin && files.writtenDirectly.has(logId);
     const read = await files.read(files.logPath(logId), start, bytes, { isDirect });
     const isShared = ahead > wanted && read === bytes.length;
@@ -205,6 +207,7 @@ interface Output {
   entries: Buffer[];
   bytes: number;
   bytesMax: number;
+  allocate?: ((bytes: number) => Buffer) | undefined;
   isFull?: boolean;
 }
 

@@ -154,8 +154,8 @@ export class LedgerStorage implements ScrubbedStorage {
     return this.#writeCache.fullness;
   }
 
-  read(ledgerId: number, entryIds: readonly number[], bytesMax: number): Promise<ReadResult> {
-    return this.#reader.read(ledgerId, entryIds, bytesMax);
+  read(ledgerId: number, entryIds: readonly number[], bytesMax: number, allocate?: (bytes: number) => Buffer): Promise<ReadResult> {
+    return this.#reader.read(ledgerId, entryIds, bytesMax, allocate);
   }
 
   /** The highest entry id of a ledger, or -1. Rejects when an index cannot be read, also instead of saying -1 while some log cannot be used. */

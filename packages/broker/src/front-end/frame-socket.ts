@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
-import { BufferViews, flushAtEndOfTurn, onInput, takeTurn } from '@daybook/runtime/internal';
+import { BufferPool, BufferViews, flushAtEndOfTurn, onInput, takeTurn } from '@daybook/runtime/internal';
 import { smallMessageBytes } from '../contract/message-memory.js';
 import type { ConnectionMemory } from './connection-memory.js';
 import { hangUp } from './hang-up.js';
@@ -28,17 +28,8 @@ const bytesPerMs = 512 * 1024;
 const turnMsMax = 1;
 const framesPerCheck = 16;
 
-/** The buffers of frames within these sizes are reused. Allocating each would make V8 mark its whole heap every 100 MB. */
-const reusedBytes = { min: 32 * 1024, max: 1024 * 1024 };
-const sparesMax = 8;
-const spares: ArrayBufferLike[] = [];
-
-/** At most twice as large as the frame. */
-function reusableBuffer(size: number): Buffer {
-  const capacity = 2 ** Math.ceil(Math.log2(size));
-  const index = spares.findLastIndex(({ byteLength }) => byteLength === capacity);
-  return Buffer.from(index < 0 ? Buffer.allocUnsafeSlow(capacity).buffer : (spares.splice(index, 1)[0] as ArrayBufferLike), 0, size);
-}
+const reusedBytesMax = 1024 * 1024;
+const pool = new BufferPool(reusedBytesMax);
 
 /** Size-prefixed frames over a socket: one write per turn, and back-pressure in both directions. */
 export class FrameSocket {
@@ -201,7 +192,7 @@ export class FrameSocket {
       }
       this.#handler.frame(partial.bytes);
       this.#endPartial();
-      if (this.#isReused(partial.filled) && spares.push(partial.bytes.buffer) > sparesMax) spares.shift();
+      if (this.#handler.copiesFrames) pool.give(partial.bytes);
       this.#checkTurn();
       return true;
     }
@@ -247,20 +238,16 @@ export class FrameSocket {
     void takeTurn(this.#clock, this.#memory.receiving.tenant, 1).then(() => this.release('pace'));
   }
 
-  #isReused(size: number): boolean {
-    return this.#handler.copiesFrames === true && size >= reusedBytes.min && size <= reusedBytes.max;
-  }
-
   #beginPartial(size: number): void {
     const begin = (): void => {
-      this.#partial = { bytes: this.#isReused(size) ? reusableBuffer(size) : Buffer.allocUnsafe(size), filled: 0 };
+      this.#partial = { bytes: this.#handler.copiesFrames ? pool.take(size) : Buffer.allocUnsafe(size), filled: 0 };
       this.release('memory');
     };
     const { receiving } = this.#memory;
-    if (size > reusedBytes.max) {
+    if (size > reusedBytesMax) {
       // New memory is slow to touch, so uploads that begin together take turns from their first byte.
       this.hold('memory');
-      receiving.acquireThen(size, () => void takeTurn(this.#clock, receiving.tenant, size / reusedBytes.max).then(begin));
+      receiving.acquireThen(size, () => void takeTurn(this.#clock, receiving.tenant, size / reusedBytesMax).then(begin));
     } else if (size <= smallMessageBytes || receiving.tryAcquire(size)) begin();
     else {
       this.hold('memory');

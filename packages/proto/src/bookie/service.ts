@@ -21,8 +21,11 @@ export interface BookieService {
    * `previousEntryId` the bookie does not hold is answered `IO_ERROR`: the bookie lost what it had only promised to write.
    */
   append(batch: AppendBatch, done: (code: BookieCode) => void): void;
-  /** Reads the entries of one ledger with the given ids (ascending), or a first part of them. */
-  read(request: ReadRequest): Promise<ReadReply>;
+  /**
+   * Reads the entries of one ledger with the given ids (ascending), or a first part of them. They may lie in memory from
+   * `allocate`, of which the bookie keeps no view once it has replied.
+   */
+  read(request: ReadRequest, allocate?: (bytes: number) => Buffer): Promise<ReadReply>;
   /** Fences a ledger (creates it when the bookie never heard of it): durable when it resolves with `OK`. Then as {@link readLac}. */
   fence(request: FenceRequest): Promise<LacReply>;
   /** The newest entry this bookie holds of a ledger: its header carries the last-add-confirmed its writer knew. */
