@@ -1,5 +1,6 @@
 import type { EntryId, LedgerId, ReadPart, ReadReply, ReadRequest } from '@daybook/proto';
 import { ByteBudget } from '@daybook/runtime';
+import { BufferPool } from '@daybook/runtime/internal';
 import t from 'tap';
 import { ReadSession } from './read-session.js';
 
@@ -9,7 +10,7 @@ const settled = () => new Promise((resolve) => setImmediate(resolve));
 class World {
   readonly sent: ReadPart[] = [];
   readonly unsent: (() => void)[] = [];
-  readonly asked: { request: ReadRequest; answer: (reply: ReadReply) => void; fail: (error: Error) => void }[] = [];
+  readonly asked: { request: ReadRequest; allocate; answer: (reply: ReadReply) => void; fail: (error: Error) => void }[] = [];
   readonly bugs: unknown[] = [];
   readonly budget: ByteBudget;
   readonly session: ReadSession;
@@ -19,7 +20,8 @@ class World {
   constructor({ budgetBytes = 1_000_000, bytesMax = 100_000 } = {}) {
     this.budget = new ByteBudget(budgetBytes);
     this.session = new ReadSession({
-      service: { read: (request) => new Promise((answer, fail) => this.asked.push({ request, answer, fail })) },
+      service: { read: (request, allocate) => new Promise((answer, fail) => this.asked.push({ request, allocate, answer, fail })) },
+      pool: new BufferPool(1 << 20),
       identity,
       budget: this.budget,
       bytesMax,
@@ -106,6 +108,21 @@ t.test('read session: client does not take its replies → no more than the boun
     if (!world.isPaused) break;
   }
   t.notOk(world.isPaused, 'read again when half of them have begun');
+});
+
+t.test('read session: the memory of a reply → reused only after its last part is sent', async (t) => {
+  const world = new World();
+  world.read(1, 0, 2);
+  world.read(2, 0, 1);
+  const [first, second] = world.asked;
+  const memory = first.allocate(120_000);
+  await world.answer(0, [memory.subarray(0, 60_000), memory.subarray(60_000)]);
+  world.unsent.shift()();
+  t.notOk(second.allocate(120_000).buffer === memory.buffer);
+  world.handOver();
+  t.notOk(second.allocate(40_000).buffer === memory.buffer, 'a much smaller reply would waste it');
+  t.ok(second.allocate(100_000).buffer === memory.buffer);
+  t.notOk(second.allocate(100_000).buffer === memory.buffer);
 });
 
 t.test('read session: no room because of other connections → waits for it', async (t) => {

@@ -17,10 +17,14 @@ for (const [entriesPerRequest, readsAhead] of [
       await sim.flush();
       for (let first = 0; first < 60; first += entriesPerRequest) {
         const ids = Array.from({ length: entriesPerRequest }, (_, index) => first + index);
+        const lent = [];
+        const allocate = (bytes) => lent[lent.push(Buffer.alloc(bytes)) - 1];
+        const { entries } = await sim.queue.complete(sim.service.read({ ledgerId: 1, entryIds: ids, bytesMax: 1 << 20 }, allocate));
         t.same(
-          (await sim.read(1, ids)).entries,
+          entries,
           ids.map((id) => entryOf(1, id, 100)),
         );
+        t.equal(lent.length > 0, !readsAhead, "the cache never holds the caller's memory");
       }
       const text = await metrics.text();
       t.match(text, readsAhead ? /^daybook_bookie_read_cache_hits [1-9]/m : /^daybook_bookie_read_cache_hits 0$/m);
