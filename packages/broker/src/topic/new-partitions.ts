@@ -28,11 +28,11 @@ export interface NewPartitions {
 /** By partition index; undefined for a partition without a log. */
 type Logs = readonly (LogDescription | undefined)[];
 
-const readAtOnceMax = 16;
+const logsAtOnceMax = 16;
 
 export async function describePartitions(ledgers: ManagedLedgers, name: TopicName, count: number): Promise<Logs> {
   const logs: (LogDescription | undefined)[] = Array.from({ length: count });
-  await forEachOf(logs.keys(), readAtOnceMax, async (index) => {
+  await forEachOf(logs.keys(), logsAtOnceMax, async (index) => {
     logs[index] = await ledgers.describe(managedLedgerName(partitionOf(name, index)));
   });
   return logs;
@@ -55,23 +55,27 @@ export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPart
   const properties = new Map([[policiesKey, JSON.stringify(copies)]]);
   if (existing.some((log) => log?.properties.has(compactionKey) || log?.properties.has(compactionWantedKey))) properties.set(compactionWantedKey, '');
   const subscriptions = topicWideSubscriptions(existing);
-  const prepare = async (): Promise<void> => {
-    for (let index = from; index < to; index++) {
-      const log = await ledgers.open(managedLedgerName(partitionOf(name, index)), options);
-      try {
-        await log.setProperties((all) => {
-          for (const [key, value] of properties) all.set(key, value);
-        });
-        for (const [subscription, notes] of subscriptions) {
-          const cursor = await log.openCursor(subscription, log.beforeFirst);
-          if (notes.size > 0) await cursor.setNotes(notes);
-        }
-        if (existing.every((one) => one?.isTerminated)) await log.terminate();
-      } finally {
-        await log.close();
+  const isTerminated = existing.every((log) => log?.isTerminated);
+  const inherits = subscriptions.size > 0 || isTerminated || properties.has(compactionWantedKey) || Object.keys(copies).length > 0;
+  const prepareOne = async (logName: string): Promise<void> => {
+    // An interrupted attempt may have left a log with outdated policies.
+    if (!inherits && !(await ledgers.exists(logName))) return;
+    const log = await ledgers.open(logName, options);
+    try {
+      await log.setProperties((all) => {
+        for (const [key, value] of properties) all.set(key, value);
+      });
+      for (const [subscription, notes] of subscriptions) {
+        const cursor = await log.openCursor(subscription, log.beforeFirst);
+        if (notes.size > 0) await cursor.setNotes(notes);
       }
+      if (isTerminated) await log.terminate();
+    } finally {
+      await log.close();
     }
   };
+  const logNames = Array.from({ length: to - from }, (_, index) => managedLedgerName(partitionOf(name, from + index)));
+  const prepare = (): Promise<void> => forEachOf(logNames, logsAtOnceMax, prepareOne);
   await (account?.addSubscriptions(() => subscriptions.size * (to - from), prepare) ?? prepare());
 }
 
