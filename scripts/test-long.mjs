@@ -71,15 +71,18 @@ const names = Object.keys(parts).filter((name) => positionals.length === 0 || po
 
 mkdirSync(directory, { recursive: true });
 const stateFile = join(directory, `${hash}.json`);
-const results = existsSync(stateFile) ? JSON.parse(readFileSync(stateFile, 'utf8')) : {};
+const readResults = () => (existsSync(stateFile) ? JSON.parse(readFileSync(stateFile, 'utf8')) : {});
+let results = readResults();
 for (const name of values.list ? [] : names) {
   if (results[name]?.outcome === 'passed' && !values.restart) {
     console.log(`${name}: passed earlier on this source`);
     continue;
   }
-  results[name] = await runPart(name, parts[name]);
-  writeFileSync(`${stateFile}.new`, JSON.stringify(results));
-  renameSync(`${stateFile}.new`, stateFile);
+  const result = await runPart(name, parts[name]);
+  // Another run may have finished other parts meanwhile.
+  results = { ...results, ...readResults(), [name]: result };
+  writeFileSync(`${stateFile}.${process.pid}`, JSON.stringify(results));
+  renameSync(`${stateFile}.${process.pid}`, stateFile);
 }
 
 const printRow = (name, outcome, seconds, summary) =>
