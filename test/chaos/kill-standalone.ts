@@ -45,8 +45,9 @@ export async function killStandalone({ rounds, log }: KillRounds): Promise<KillR
       const publisher = new Publisher([`${sockets}/producer/${topic}`], next);
       const acknowledger = new Acknowledger([`${sockets}/consumer/${topic}/acked`]);
       await pause(300 + Math.random() * 2_000);
+      // A stalled disk stores nothing and also delays the exit, so the kill counts from the last receipt.
+      const killedAtMs = publisher.published.at(-1)?.atMs ?? 0;
       await standalone.kill9();
-      const killedAtMs = performance.now();
       publisher.stop();
       acknowledger.stop();
       next = publisher.next;

@@ -115,7 +115,11 @@ export class RealCluster extends ChaosCluster {
       this.#restarted.set(member.address, startPrinted(await command));
       this.#log(`${name} is started again`);
     }
-    await this.untilHealthy();
+    await this.untilHealthy().catch((error: unknown) => {
+      for (const [name, { isRunning, output }] of [['The cluster', this.#cluster] as const, ...this.#restarted])
+        this.#log(`${name} ${isRunning ? 'is running' : 'has exited'}. Last output:\n${output.slice(-4000)}`);
+      throw error;
+    });
   }
 
   /** A killed bookie stays registered for a while, so {@link restartDead} can resolve while its successor is still starting. */

@@ -22,5 +22,6 @@ for _ in $(seq 100); do
 done
 
 cd "$scratch"
+# The timeout only ends a hang: a valid request may load thousands of transaction coordinators.
 "$scratch/python/bin/schemathesis" run "http://127.0.0.1:$port/admin/v2/openapi.json" --url "http://127.0.0.1:$port" --phases coverage,fuzzing \
-  --exclude-path /admin/v2/brokers/shutdown --max-examples "${1:-100}" --checks not_a_server_error,response_schema_conformance,content_type_conformance,status_code_conformance
+  --request-timeout 120 --exclude-path /admin/v2/brokers/shutdown --max-examples "${1:-100}" --checks not_a_server_error,response_schema_conformance,content_type_conformance,status_code_conformance

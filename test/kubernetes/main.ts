@@ -39,6 +39,8 @@ async function play(number: number): Promise<void> {
     counts.failed++;
     console.log(`FAILED ${name}`, error);
     await explain();
+    // The next row must not inherit the damage.
+    if (number !== wanted.at(-1)) await world.discard();
   }
 }
 

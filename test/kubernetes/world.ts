@@ -111,6 +111,13 @@ export class World {
   /** An empty cluster: nothing installed, no volumes. */
   async clear(): Promise<void> {
     await this.finish();
+    await this.discard();
+  }
+
+  /** As {@link clear}, without checking the messages. */
+  async discard(): Promise<void> {
+    this.#load?.stop();
+    this.#load = undefined;
     await this.uninstall();
     await this.cluster.kubectl('delete', 'persistentvolumeclaims,secrets', '--all');
     this.#token = undefined;

@@ -24,6 +24,8 @@ try {
   programs.push(clients, new ChildProgram(java, [...bankWords, serviceUrl]));
   await until('the clients are connected', 120_000, () => programs.every(({ output }) => output.includes('STARTED')));
   const ordering = transfers.order(seconds * 1000);
+  // It is awaited below. After an earlier failure, its rejection would hide that and skip the cleanup.
+  ordering.catch(() => undefined);
   const endMs = performance.now() + seconds * 1000;
   for (let turn = 0; performance.now() < endMs && clients.isRunning; turn++) {
     const [role, index] = killOrder[turn % killOrder.length] ?? killOrder[0];
@@ -40,6 +42,6 @@ try {
     console.log(program.output);
     await program.kill9();
   }
-  await transfers?.close();
+  await transfers?.close().catch(console.error);
   await cluster.end();
 }

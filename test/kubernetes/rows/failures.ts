@@ -41,7 +41,7 @@ export async function forgottenMetadata(world: World): Promise<string> {
   await cluster.deleteClaims(['daybook-zookeeper-0']);
   await cluster.install(world.values);
   const refusal = await world.until('bookies refuse, and advise keeping their disks', 120_000, async () => {
-    return lines(await cluster.log(bookie(0))).findLast((line) => line.includes('Keep these disks'));
+    return lines(await cluster.log(bookie(0))).findLast((line) => line.includes('Keep all volumes'));
   });
   await world.clear();
   return `it said: ${refusal.slice(-300)}`;
