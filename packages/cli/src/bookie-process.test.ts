@@ -1,5 +1,8 @@
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
+import { pipeline } from 'node:stream';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
-import { withoutZooKeeper } from '@daybook/runtime/testing';
+import { until, withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
 import { Daybook, runDaybook, temporaryFolder } from './testing/run-daybook.js';
 
@@ -22,6 +25,28 @@ t.test('daybook bookie: against a ZooKeeper server', { skip: withoutZooKeeper },
       t.equal((await bookie.end()).code, 0);
     }
     t.equal(ids[0], ids[1]);
+  });
+
+  await t.test('bookie: its autorecovery cannot reach ZooKeeper -> it keeps serving, and autorecovery starts later', async (t) => {
+    let admittedCount = 1;
+    const gate = createServer((client) => {
+      if (admittedCount-- > 0) pipeline(client, connect(zookeeper.port, '127.0.0.1'), client, () => {});
+      else client.destroy();
+    }).listen(0, '127.0.0.1');
+    t.teardown(() => gate.close());
+    await once(gate, 'listening');
+    const bookie = new Daybook([...wordsFor(temporaryFolder(t)), '--metadata', `zk://127.0.0.1:${gate.address().port}/gated`], {
+      DAYBOOK_AUTO_RECOVERY_DAEMON_ENABLED: 'true',
+      DAYBOOK_METADATA_START_TIMEOUT_MS: '0',
+      DAYBOOK_METADATA_SESSION_TIMEOUT_MS: '5000',
+    });
+    t.teardown(() => bookie.end('SIGKILL'));
+    await bookie.printed(readyPattern);
+    await until(() => /retrying|fatal error/.test(bookie.errors), 'the attempt has failed');
+    t.notMatch(bookie.errors, /fatal error/);
+    admittedCount = Number.POSITIVE_INFINITY;
+    await until(() => bookie.errors.includes("is now the cluster's auditor"), 'autorecovery runs');
+    t.equal((await bookie.end()).code, 0);
   });
 
   await t.test('bookie: its folder is in use -> exit code 1, one line that says so', async (t) => {

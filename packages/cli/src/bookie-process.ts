@@ -147,7 +147,7 @@ function startRepair(config: Config, { parts, room, bookie }: { parts: NodeParts
     return { store };
   };
   const stop = new AbortController();
-  const running = serveAcrossRollbacks(parts.logger, start, once(stop.signal, 'abort')).catch(exitAtOnce(parts.logger));
+  const running = serveAcrossRollbacks(parts, start, once(stop.signal, 'abort')).catch(exitAtOnce(parts.logger));
   lifecycle.onClose('autorecovery', () => {
     stop.abort();
     return running;

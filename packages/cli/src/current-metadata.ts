@@ -1,4 +1,4 @@
-import { clusterErrors, type MetadataStore, paths } from '@daybook/metadata';
+import { clusterErrors, type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
 import { callRoll, RollbackGuard, readRollback } from '@daybook/metadata/internal';
 import { DaybookError, Lifecycle } from '@daybook/runtime';
 import { type ConnectOptions, connectLedgers, type SessionParts } from './connect-ledgers.js';
@@ -69,9 +69,12 @@ export interface Service {
   onEnd?(): Promise<void>;
 }
 
-/** Runs a service until `ended` resolves. After a rollback it starts afresh, because all that it has cached is wrong. */
+/**
+ * Runs a service until `ended` resolves. After a rollback it starts afresh, because all that it has cached is wrong.
+ * An unreachable metadata store fails only the start-up of a process, not a restart or a service that a running process adds.
+ */
 export async function serveAcrossRollbacks(
-  logger: SessionParts['logger'],
+  { clock, logger }: Pick<SessionParts, 'clock' | 'logger'>,
   start: (lifecycle: Lifecycle) => Promise<Service>,
   ended?: Promise<unknown>,
 ): Promise<void> {
@@ -87,8 +90,12 @@ export async function serveAcrossRollbacks(
       if (halt === undefined) return await service.onEnd?.();
       logger.error({}, halt.message);
     } catch (error) {
-      if (!(error instanceof Error && clusterErrors.METADATA_OLDER.is(error.cause))) throw error;
-      halt = error.cause;
+      if (error instanceof Error && clusterErrors.METADATA_OLDER.is(error.cause)) halt = error.cause;
+      else if (end !== undefined && metadataErrors.UNAVAILABLE.is(error)) {
+        halt = error;
+        logger.warn({ error }, 'the metadata store is not responding; retrying');
+        await clock.sleep(pollMs);
+      } else throw error;
     } finally {
       await lifecycle.close().catch((error: unknown) => {
         if (halt === undefined) throw error;

@@ -51,6 +51,10 @@ export class Daybook {
     return this.#output;
   }
 
+  get errors(): string {
+    return this.#errors;
+  }
+
   /** Resolves to what a group of `pattern` matched in the output; rejects when the process ends before. */
   async printed(pattern: RegExp): Promise<string> {
     let isEnded = false;
