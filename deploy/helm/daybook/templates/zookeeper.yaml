@@ -19,7 +19,6 @@ data:
     admin.enableServer=false
     4lw.commands.whitelist=ruok,srvr,mntr
     {{- if $isEnsemble }}
-    # After a restart, a server's own name may still resolve to its previous address.
     quorumListenOnAllIPs=true
     {{- range $i := until (int .Values.zookeeper.replicas) }}
     server.{{ add $i 1 }}={{ $name }}-{{ $i }}.{{ $name }}.{{ $.Release.Namespace }}.svc:2888:3888
@@ -58,6 +57,9 @@ spec:
             - -c
             - |
               trap 'exit 1' TERM
+              # A server resolves its own name once. DNS may still return its previous address, which would keep it out of
+              # the quorum. The fully qualified name comes from /etc/hosts instead.
+              name=$(hostname -f) && sed "s/\.{{ $name }}.{{ .Release.Namespace }}.svc:/.${name#*.}:/" /conf/zoo.cfg >/tmp/zoo.cfg || exit 1
               ordinal=${HOSTNAME##*-}
               echo $((ordinal + 1)) >/data/myid
               if [ -e /data/version-2/currentEpoch ] || [ "$ordinal" -le {{ div .Values.zookeeper.replicas 2 }} ]; then exit 0; fi
@@ -73,6 +75,8 @@ spec:
           securityContext: {{- include "daybook.containerSecurity" . | nindent 12 }}
           volumeMounts:
             - { name: data, mountPath: /data }
+            - { name: configuration, mountPath: /conf }
+            - { name: scratch, mountPath: /tmp }
       {{- end }}
       containers:
         - name: zookeeper
@@ -102,7 +106,7 @@ spec:
           securityContext: {{- include "daybook.containerSecurity" . | nindent 12 }}
           volumeMounts:
             - { name: data, mountPath: /data }
-            - { name: configuration, mountPath: /conf/zoo.cfg, subPath: zoo.cfg }
+            - { name: {{ ternary "scratch" "configuration" $isEnsemble }}, mountPath: /conf/zoo.cfg, subPath: zoo.cfg }
             - { name: scratch, mountPath: /tmp }
             - { name: scratch, mountPath: /logs }
             - { name: scratch, mountPath: /datalog }
