@@ -39,8 +39,6 @@ async function play(number: number): Promise<void> {
     counts.failed++;
     console.log(`FAILED ${name}`, error);
     await explain();
-    // The next row must not inherit the damage.
-    if (number !== wanted.at(-1)) await world.discard();
   }
 }
 
@@ -57,7 +55,15 @@ async function explain(): Promise<void> {
 }
 
 process.once('SIGTERM', () => process.exit(1));
-for (const number of wanted) await play(number);
+for (const [index, number] of wanted.entries()) {
+  const failedBefore = counts.failed;
+  await play(number);
+  if (counts.failed === failedBefore) continue;
+  if (values['keep-logs'] || index === wanted.length - 1) break;
+  // The next row must not inherit the damage.
+  await world.finish().catch((error: unknown) => console.log('After the failure:', error));
+  await world.discard();
+}
 try {
   await world.finish();
   counts.passed++;

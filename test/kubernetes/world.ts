@@ -76,7 +76,12 @@ export class World {
     await this.#publishing();
     this.load.writer.errors.splice(0);
     await this.whole();
-    deepEqual(await this.load.losses(), []);
+    deepEqual(await this.#losses(this.load), []);
+  }
+
+  /** For two minutes after an outage, connection tracking still refuses the source ports that were refused during it. */
+  #losses(load: Load): Promise<string[]> {
+    return this.until('all topics can be read', 180_000, () => load.losses());
   }
 
   async #publishing(): Promise<void> {
@@ -103,8 +108,9 @@ export class World {
   async finish(): Promise<void> {
     const load = this.#load;
     this.#load = undefined;
-    load?.stop();
-    const losses = (await load?.losses()) ?? [];
+    if (load === undefined) return;
+    load.stop();
+    const losses = await this.#losses(load);
     if (losses.length > 0) throw new Error(`what was acknowledged is not there any more: ${losses.slice(0, 10).join('; ')}`);
   }
 

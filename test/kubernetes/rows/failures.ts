@@ -69,8 +69,10 @@ export async function unansweredQuestion(world: World): Promise<string> {
 export async function foreignMetadata(world: World): Promise<string> {
   const { cluster, load } = world;
   const { instanceId } = JSON.parse(await world.daybook('shell', 'whatisinstanceid', '--json')) as { instanceId: string };
-  const client = ['java', '-cp', 'lib/*:/usr/share/java/*', 'org.apache.zookeeper.ZooKeeperMain'];
-  const setId = (id: string): Promise<string> => cluster.exec('daybook-zookeeper-0', [...client, 'set', '/daybook/ledgers/INSTANCEID', id]);
+  const credentials = (await cluster.exec(bookie(0), ['printenv', 'DAYBOOK_METADATA_CREDENTIALS'])).trim();
+  const client = ['sh', '-c', `printf '%s\\n' "$@" | java -cp 'lib/*:/usr/share/java/*' org.apache.zookeeper.ZooKeeperMain`, 'sh'];
+  const setId = (id: string): Promise<string> =>
+    cluster.exec('daybook-zookeeper-0', [...client, `addauth digest ${credentials}`, `set /daybook/ledgers/INSTANCEID ${id}`, 'quit']);
   await setId('another');
   await cluster.deletePod('daybook-zookeeper-0');
   for (const role of ['bookie', 'broker', 'autorecovery'] as const) {
