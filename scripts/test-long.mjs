@@ -54,6 +54,8 @@ async function runPart(name, command) {
   for (const limit of limits) clearTimeout(limit);
   closeSync(output);
   const text = readFileSync(log, 'utf8');
+  // A later pass must not erase the evidence of a flaky part.
+  if (exit !== 0) writeFileSync(log.replace(/log$/, 'failed.log'), text);
   const skip = /^SKIPPED .*/m.exec(text)?.[0];
   const passing = skip === undefined ? 'passed' : 'skipped';
   const summary = (exit === 0 ? skip : undefined) ?? text.trimEnd().split('\n').at(-1);
@@ -72,16 +74,16 @@ const names = Object.keys(parts).filter((name) => positionals.length === 0 || po
 mkdirSync(directory, { recursive: true });
 const stateFile = join(directory, `${hash}.json`);
 const readResults = () => (existsSync(stateFile) ? JSON.parse(readFileSync(stateFile, 'utf8')) : {});
-let results = readResults();
+const results = readResults();
 for (const name of values.list ? [] : names) {
+  // Another run may have finished parts meanwhile.
+  results[name] = readResults()[name];
   if (results[name]?.outcome === 'passed' && !values.restart) {
     console.log(`${name}: passed earlier on this source`);
     continue;
   }
-  const result = await runPart(name, parts[name]);
-  // Another run may have finished other parts meanwhile.
-  results = { ...results, ...readResults(), [name]: result };
-  writeFileSync(`${stateFile}.${process.pid}`, JSON.stringify(results));
+  results[name] = await runPart(name, parts[name]);
+  writeFileSync(`${stateFile}.${process.pid}`, JSON.stringify({ ...readResults(), [name]: results[name] }));
   renameSync(`${stateFile}.${process.pid}`, stateFile);
 }
 
