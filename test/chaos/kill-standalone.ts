@@ -44,6 +44,7 @@ export async function killStandalone({ rounds, log }: KillRounds): Promise<KillR
     for (let round = 1; round <= rounds; round++) {
       const publisher = new Publisher([`${sockets}/producer/${topic}`], next);
       const acknowledger = new Acknowledger([`${sockets}/consumer/${topic}/acked`]);
+      await until('the first receipt arrives', 30_000, () => publisher.published.length > 0);
       await pause(300 + Math.random() * 2_000);
       // A stalled disk stores nothing and also delays the exit, so the kill counts from the last receipt.
       const killedAtMs = publisher.published.at(-1)?.atMs ?? 0;

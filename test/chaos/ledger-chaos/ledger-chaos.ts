@@ -209,7 +209,9 @@ class Run {
       const { isDone, output } = await this.#cluster.shell('decommissionbookie', bookieId);
       if (isDone) break;
       this.#log(`attempt ${attempt} to decommission ${bookieId} failed: ${output.trim().split('\n').at(-1)}`);
-      if (performance.now() - beganMs > replaceBoundMs) throw new Error(`not decommissioned within ${replaceBoundMs} ms: ${output}`);
+      // Faults can keep autorecovery or the only spare bookie down, so the limit counts from their end.
+      if (this.#elapsedMs() > this.#options.seconds * 1_000 + replaceBoundMs)
+        throw new Error(`not decommissioned within ${replaceBoundMs} ms after the last fault: ${output}`);
       await pause(1_000);
     }
     this.#log(`${bookieId} is decommissioned after ${Math.round(performance.now() - beganMs)} ms`);
