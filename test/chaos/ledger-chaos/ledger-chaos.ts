@@ -35,7 +35,7 @@ export interface LedgerChaosResult {
 }
 
 const wholeBoundMs = 120_000;
-/** While other things go wrong. */
+/** Counts from the last fault, because faults can keep autorecovery or the only spare bookie down. */
 const replaceBoundMs = 300_000;
 
 /**
@@ -109,7 +109,7 @@ class Run {
     await this.#nemesis.stop();
     this.#log('no more faults');
     const calmMs = performance.now();
-    await this.#decommission;
+    await until('the wiped bookie is replaced', replaceBoundMs, () => this.#decommission === undefined);
     await this.#check(calmMs);
     return this.result;
   }
@@ -209,7 +209,6 @@ class Run {
       const { isDone, output } = await this.#cluster.shell('decommissionbookie', bookieId);
       if (isDone) break;
       this.#log(`attempt ${attempt} to decommission ${bookieId} failed: ${output.trim().split('\n').at(-1)}`);
-      // Faults can keep autorecovery or the only spare bookie down, so the limit counts from their end.
       if (this.#elapsedMs() > this.#options.seconds * 1_000 + replaceBoundMs)
         throw new Error(`not decommissioned within ${replaceBoundMs} ms after the last fault: ${output}`);
       await pause(1_000);
