@@ -72,7 +72,6 @@ export class RealCluster extends ChaosCluster {
   readonly #dead: { readonly name: string; readonly member: ClusterMember; readonly command: Promise<string> }[] = [];
   /** How to start a member again, by the pid it had at first. */
   readonly #commands = new Map<number, string>();
-  readonly #ready = new Set<ChildProgram>();
   #members: ClusterMember[] = [];
 
   constructor(log: (line: string) => void, flags: readonly string[] = []) {
@@ -111,27 +110,25 @@ export class RealCluster extends ChaosCluster {
   }
 
   async restartDead(): Promise<void> {
+    const bookies: ChildProgram[] = [];
     for (const { name, member, command } of this.#dead.splice(0)) {
-      this.#restarted.set(member.address, startPrinted(await command));
+      const program = startPrinted(await command);
+      this.#restarted.set(member.address, program);
+      if (member.role === 'bookie') bookies.push(program);
       this.#log(`${name} is started again`);
+    }
+    // A killed bookie stays registered for a while, so the cluster looks healthy while its successor is still starting.
+    for (const bookie of bookies) {
+      await until('a restarted bookie is ready', 120_000, () => {
+        if (!bookie.isRunning) throw new Error(`a restarted bookie has exited: ${bookie.output}`);
+        return bookie.output.includes(' is ready: ');
+      });
     }
     await this.untilHealthy().catch((error: unknown) => {
       for (const [name, { isRunning, output }] of [['The cluster', this.#cluster] as const, ...this.#restarted])
         this.#log(`${name} ${isRunning ? 'is running' : 'has exited'}. Last output:\n${output.slice(-4000)}`);
       throw error;
     });
-  }
-
-  /** A killed bookie stays registered for a while, so {@link restartDead} can resolve while its successor is still starting. */
-  async untilBookiesReady(timeoutMs: number): Promise<void> {
-    const restarted = this.#members.flatMap(({ role, address }) => (role === 'bookie' ? (this.#restarted.get(address) ?? []) : []));
-    for (const program of restarted.filter((one) => !this.#ready.has(one))) {
-      await until('a restarted bookie is ready', timeoutMs, () => {
-        if (!program.isRunning) throw new Error(`a restarted bookie has exited: ${program.output}`);
-        return program.output.includes(' is ready');
-      });
-      this.#ready.add(program);
-    }
   }
 
   async end(): Promise<void> {

@@ -12,6 +12,8 @@ const rates = { high: 1000, low: 50 };
 const policy = {
   ...{ maxSegments: 8, splitMsgRateInThreshold: 120, mergeMsgRateInThreshold: 80 },
   ...{ splitCooldownSeconds: 2, mergeCooldownSeconds: 2, mergeWindowSeconds: 2 },
+  // The burst after each kill can cause a split and a merge, and deduplication keeps their ancestors from being pruned.
+  maxDagDepth: 1000,
 };
 const limitMs = 180_000;
 
@@ -100,7 +102,6 @@ export async function soak(cluster: RealCluster, run: { seconds: number; folder:
       cluster.kill(role, index);
       await pause(2000);
       await cluster.restartDead();
-      await cluster.untilBookiesReady(limitMs);
     }
   };
   try {
