@@ -1,6 +1,6 @@
 import type { Watch } from '@daybook/metadata';
 import type { Command, Position, TopicName } from '@daybook/proto';
-import { decodeMessage, encodeMessage, verifyMessageChecksum } from '@daybook/proto';
+import { decodeMessage, encodeMessage, parseTopicName, verifyMessageChecksum } from '@daybook/proto';
 import { decodeMetadata, hasBrokerEntry, ReceiptEncoder } from '@daybook/proto/internal';
 import { passes } from '../auth/passes.js';
 import type { MigrationTarget } from '../contract/cluster-migration.js';
@@ -21,6 +21,7 @@ import type { Peer } from './peer.js';
 import { auditRefusal, authorized, callerWith, evictDeadHolders, holdPlace, noRequest, sendMigrated, watchPermission } from './peer.js';
 import { withReplicatorIds } from './replicator-sends.js';
 import { registerSchema } from './schemas.js';
+import { SealedSends, untilReplaced } from './sealed-sends.js';
 import { attachedTopic, followsLayout } from './segments.js';
 import type { Failure } from './server-errors.js';
 import { failureOf, Rejection } from './server-errors.js';
@@ -71,7 +72,7 @@ export class BinaryProducer implements ProducerSession {
   #isNamedReplicator = false;
   #followsLayout = false;
   /** Set once a producer that follows a layout has been refused by a sealed segment. */
-  #sealed: Failure | undefined;
+  #sealed: { readonly failure: Failure; readonly sends: SealedSends } | undefined;
   #unreported: Failure | undefined;
   #success: Command<'PRODUCER_SUCCESS'> | undefined;
   /** Set while closing: sends are dropped, and this runs after the last response. */
@@ -156,12 +157,12 @@ export class BinaryProducer implements ProducerSession {
   /** A CLOSE_PRODUCER would make the client drop its whole connection, and resend what other segments have stored. */
   #isSealedBy(error: unknown): boolean {
     if (!this.#followsLayout || !topicErrors.TERMINATED.is(error)) return false;
-    this.#sealed = failureOf(error, this.#peer.parts.logger);
+    this.#sealed ??= { failure: failureOf(error, this.#peer.parts.logger), sends: new SealedSends(this.#peer, parseTopicName(this.#topic)) };
     return true;
   }
 
   #refuseAsSealed(command: Command<'SEND'>): void {
-    this.#pending.push({ command, failure: this.#sealed });
+    this.#pending.push({ command, failure: this.#sealed?.failure });
     this.#respond(undefined, 0);
     if (this.#pending.length >= pendingMax) this.#peer.socket.hold(this.#pending);
   }
@@ -211,6 +212,7 @@ export class BinaryProducer implements ProducerSession {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#waiting?.abort();
+    this.#sealed?.sends.release();
     this.#producer?.close();
     allOf(this.#watches).stop();
     this.#removed(this.#unreported);
@@ -262,7 +264,9 @@ export class BinaryProducer implements ProducerSession {
       if (failure !== undefined) {
         const { sequenceId, highestSequenceId = 0n } = command;
         this.#sendReceipts();
-        this.#peer.send('SEND_ERROR', { producerId, sequenceId: highestSequenceId > 0n ? highestSequenceId : sequenceId, ...failure });
+        const response = { producerId, sequenceId: highestSequenceId > 0n ? highestSequenceId : sequenceId, ...failure };
+        if (this.#sealed === undefined) this.#peer.send('SEND_ERROR', response);
+        else this.#sealed.sends.refuse(response);
       } else if (first === undefined || storedCount === count) break;
       else {
         // Duplicates all have the id -1:-1.
@@ -283,7 +287,9 @@ export class BinaryProducer implements ProducerSession {
 
   #sendReceipts(): void {
     const frames = receipts.take();
-    if (frames !== undefined) this.#peer.socket.send(frames, 'response');
+    if (frames === undefined) return;
+    this.#sealed?.sends.flush();
+    this.#peer.socket.send(frames, 'response');
   }
 
   async #create(
@@ -318,7 +324,8 @@ export class BinaryProducer implements ProducerSession {
       failsOverQuota: true,
       caller: callerWith(this.#peer, command.metadata),
     };
-    return topic.addProducer(options, this).catch((error: Error) => {
+    return topic.addProducer(options, this).catch(async (error: Error) => {
+      if (this.#followsLayout && topicErrors.TERMINATED.is(error)) await untilReplaced(this.#peer, topic.name, () => this.#isClosed);
       if (!topicErrors.PRODUCER_OVER_QUOTA.is(error)) throw error;
       // On the other error, a replicator of Pulsar would fail its pending sends and could resend them out of order.
       const isHeld = granted.replicatesFrom !== undefined || topic.explain().publishing.some(({ policy }) => policy === 'producer_request_hold');

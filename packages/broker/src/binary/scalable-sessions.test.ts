@@ -84,8 +84,9 @@ t.test('sealing: the layout waits until the producer has handled its receipts, a
   const split = call('POST', `${route}/split/0`);
   t.equal((await producer.client.next()).type, 'PING');
   t.same(session.client.frames, []);
-  t.match(await producer.ask('SEND', { sequenceId: 1n }, entry()), { error: 'TopicTerminatedError', sequenceId: 1n });
+  const refused = producer.ask('SEND', { sequenceId: 1n }, entry());
   producer.client.send('PONG', {});
+  t.match(await refused, { error: 'TopicTerminatedError', sequenceId: 1n });
   t.match((await session.next()).dag, { epoch: 1, segments: [{ state: 'SEALED', childIds: [1, 2] }, { state: 'ACTIVE' }, { state: 'ACTIVE' }] });
   await split;
   t.match(await late.ask('PRODUCER', { topic: root }), { error: 'TopicTerminatedError' });
@@ -96,6 +97,26 @@ t.test('sealing: the layout waits until the producer has handled its receipts, a
   const child = await connect(owner);
   await child.ask('SUBSCRIBE', { topic: lower, initialPosition: 'Latest' });
   t.match(await child.ask('FLOW', { messagePermits: 1 }), { messageId: { entryId: 0, partition: -1 } }, 'a late attach at latest misses nothing');
+});
+
+t.test('sealing: producers learn of it only once the new layout is stored', async (t) => {
+  const { owner, other, connect, call } = await shop(t);
+  const [producer, late] = [await connect(owner), await connect(owner)];
+  // The controller would repair the layout.
+  for (const { broker } of [owner, other]) t.capture(broker.scalableTopics.autoScaler, 'evaluate');
+  await producer.ask('PRODUCER', { topic: root });
+  // The layout still lists the segment as active, as when a broker dies during a split.
+  await owner.broker.scalableTopics.call(parseTopicName(root), 'seal', {});
+  t.equal((await producer.client.next()).type, 'PING');
+  for (const sequenceId of [0n, 1n]) producer.client.send('SEND', { producerId: 1n, sequenceId }, entry());
+  late.client.send('PRODUCER', { requestId: 1n, producerId: 1n, topic: root });
+  for (const { ask } of [producer, late]) t.match(await ask('PRODUCER', { topic: 'acme/shop/orders', producerId: 2n }), { producerReady: true });
+  await call('POST', `${route}/split/0`);
+  for (const sequenceId of [0n, 1n]) {
+    await until(() => producer.client.frames.some(({ command }) => command.sequenceId === sequenceId));
+    t.match(producer.client.frames.filter(({ type }) => type === 'SEND_ERROR')[sequenceId].command, { error: 'TopicTerminatedError', sequenceId });
+  }
+  t.match(await late.next(), { error: 'TopicTerminatedError' });
 });
 
 t.test('stream consumers on two brokers: children follow the drained parent, and a name outlasts its connection', async (t) => {
