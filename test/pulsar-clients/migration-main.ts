@@ -149,8 +149,9 @@ try {
     await third.kill9();
     await call(pulsar, 'PUT', `${topics}/jobs/unload`);
     await until('a drained subscription is deleted', limitMs, async () => {
-      const { cursors = {} } = await call<{ cursors?: object }>(pulsar, 'GET', `${topics}/late-partition-1/internal-info`);
-      return !('new' in cursors);
+      // Pulsar can respond with 500 while it deletes the cursor.
+      const info = await call<{ cursors?: object }>(pulsar, 'GET', `${topics}/late-partition-1/internal-info`).catch(() => undefined);
+      return info !== undefined && !('new' in (info.cursors ?? {}));
     });
   }
 

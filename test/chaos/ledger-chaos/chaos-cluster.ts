@@ -11,6 +11,7 @@ export const sessionTimeoutMs = 4_000;
 const writerProgram = fileURLToPath(new URL('./writer-program.js', import.meta.url));
 const readerProgram = fileURLToPath(new URL('./reader-program.js', import.meta.url));
 
+const startMsMax = 60_000;
 const unreachable = /metadata store cannot be reached/;
 
 /** A process that is started again, as something new, whenever it was ended. */
@@ -59,7 +60,7 @@ export class ChaosNode {
         this.crashes.push(`${this.name} ended by itself (${child.exitCode}): ${child.output.slice(-800)}`);
     });
     if (text === undefined) return true;
-    await until(`${this.name} is ready`, 60_000, () => !child.isRunning || child.output.includes(text));
+    await until(`${this.name} is ready`, startMsMax, () => !child.isRunning || child.output.includes(text));
     this.#isExpectedToEnd = false;
     this.httpUrl = /http:\/\/[\d.]+:\d+/.exec(child.output)?.[0] ?? '';
     return child.isRunning;
@@ -70,7 +71,9 @@ export class ChaosNode {
     const child = this.#make(++this.#lives);
     this.#child = child;
     this.#isExpectedToEnd = true;
-    await until(`${this.name} refuses to start`, 30_000, () => !child.isRunning);
+    await until(`${this.name} exits`, startMsMax, () => !child.isRunning).catch((cause: unknown) => {
+      throw new Error(`${this.name} has not refused to start: ${child.output}`, { cause });
+    });
     return child.output;
   }
 
