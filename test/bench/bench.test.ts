@@ -49,6 +49,7 @@ t.test("the README's table comes from both java tables, and marks the losses", a
 });
 
 t.test('an option that cannot act is refused', async (t) => {
+  t.throws(() => bench('java --warmup 0'), { status: 2, stderr: /^Unknown option '--warmup'/ });
   t.throws(() => bench('java --scale 2'), /--scale has no effect/);
   t.throws(() => bench('java --systems nats'), /"nats" is not one of daybook,pulsar,kafka/);
   t.throws(() => bench('java --rows holes'), /--rows matches no workload of java/);

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
+import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { root } from '../docs/generated-docs.js';
 import { watchMachine } from './machine.js';
 import { markdownOf, plotFile, summaryOf, withSection } from './page.js';
@@ -78,7 +78,7 @@ const starters: Record<ServerSystem, (settings: readonly string[]) => Promise<Se
 const javaSeconds = 3;
 const usage = `npm run bench -- [SECTION...] [FLAGS]
 
-Runs the sections (default: all) and updates their tables in docs/benchmarks.md. java also updates README.md.
+Runs the sections (default: all) and replaces their tables in docs/benchmarks.md. java also updates README.md.
 Needs Linux, a JDK and Maven; Go for NATS unless NATS_SERVER is set. PULSAR_HOME avoids downloading Pulsar.
 
 Sections: ${Object.keys(sections).join(', ')}
@@ -87,7 +87,7 @@ Sections: ${Object.keys(sections).join(', ')}
                        (java has ${javaSystems})
   --topology LIST      some of ${topologies}, in java
   --rows PATTERN       only matching workloads of java, shapes, clients, growth and neighbours
-  --print              leave the pages unchanged
+  --print              leave the pages unchanged; without it, a partial run replaces a whole table
   --turns 3            per system
   --seconds 8          length of a throughput turn; in java, the default is ${javaSeconds}
   --warm-up 10         seconds of each workload of java before its turns; may be 0
@@ -101,7 +101,7 @@ Sections: ${Object.keys(sections).join(', ')}
   --daybook KEY=VALUE  a server setting (repeatable)
   --pulsar KEY=VALUE   the same for Pulsar`;
 
-const { values, positionals, tokens } = parseArgs({
+const syntax = {
   tokens: true,
   allowPositionals: true,
   options: {
@@ -123,7 +123,17 @@ const { values, positionals, tokens } = parseArgs({
     daybook: { type: 'string', multiple: true, default: [] },
     pulsar: { type: 'string', multiple: true, default: [] },
   },
-});
+} satisfies ParseArgsConfig;
+
+function readArguments(): ReturnType<typeof parseArgs<typeof syntax>> {
+  try {
+    return parseArgs(syntax);
+  } catch (error) {
+    return refuse((error as Error).message);
+  }
+}
+
+const { values, positionals, tokens } = readArguments();
 
 function refuse(reason: string): never {
   console.error(`${reason}\n\n${usage}`);

@@ -44,7 +44,7 @@ export const bookieConfigSchema = z
       .boolean()
       .default(true)
       .describe(
-        'Under heavy load, sync large appends to the entry log instead of writing them twice. Applies to a bookie with one ledger directory on the file system of its journal.',
+        'Under heavy load, sync large appends to the entry log instead of writing them twice. Requires `journalSyncData` and one ledger directory on the file system of the journal. `daybook_bookie_journal_bypassed_bytes_total` shows the effect.',
       ),
     journalMaxSizeMB: z.int().min(16).max(4095).default(128).describe('Size of a journal file.'),
     journalMaxAgeMs: z
@@ -59,7 +59,7 @@ export const bookieConfigSchema = z
       .min(0)
       .max(1000)
       .default(0)
-      .describe('Time an idle journal waits to group entries into one write. Higher values save CPU at low rates and add latency.'),
+      .describe('Time an idle journal waits to group entries into one write. Higher values save CPU at low rates and raise the median latency.'),
     writeCacheMaxSizeMB: size(
       64,
       16,
