@@ -60,6 +60,21 @@ t.test('outages, expired sessions and advanced ids raise no alarm', async (t) =>
   t.equal(await wasAcceptedBetween(other, 3, 2 ** 32), false);
 });
 
+t.test('after a reconnect with an unchanged id counter, a bookie decides whether the metadata is current', async (t) => {
+  for (const isOlder of [false, true]) {
+    const { queue, clock, session, other, guard } = await setUp();
+    const advance = () => other.put(paths.rollback.progress(bookieId('b1')), noBytes, 'any');
+    await advance();
+    await other.put(paths.availableBookie(bookieId('b1')), noBytes, 'any');
+    session.suspend();
+    session.resume();
+    clock.after(400, () => void (isOlder ? declareRollback(other, 'a test') : advance()));
+    const outcome = await queue.complete(new LedgerIds(guard).next().catch(({ code }) => code));
+    t.equal(outcome, isOlder ? 'METADATA_UNAVAILABLE' : 3);
+    t.equal(await new LedgerIds(other).nextMin(), isOlder ? 3 : 4);
+  }
+});
+
 t.test('a roll call waits for a registered bookie, but not for ever', async (t) => {
   const { queue, clock, other } = await setUp();
   const durationMs = async () => {

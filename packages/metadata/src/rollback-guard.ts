@@ -3,7 +3,7 @@ import { clusterErrors, metadataErrors } from './errors.js';
 import { blockOfLedgerId, LedgerIds, ledgerIdOfDraw, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
 import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch } from './metadata-store.js';
 import { paths } from './paths.js';
-import { declareRollback, readRollback } from './rollback.js';
+import { callRoll, declareRollback, readRollback } from './rollback.js';
 import { SessionListeners } from './session-listeners.js';
 
 /** How stale the remembered id counter may be. */
@@ -11,7 +11,7 @@ const pollMs = 2_000;
 
 /**
  * The store of a broker or of autorecovery, which must never act on older metadata. It remembers the ledger id counter,
- * and after a reconnect withholds every result until it has checked the counter and the rollback marker.
+ * and after a reconnect withholds every result until it has checked the counter and the rollback marker, and asked the bookies.
  *
  * After a rollback the session is `lost` and the store unavailable, for good: all that the process has cached comes from
  * a history that no longer exists.
@@ -156,6 +156,12 @@ export class RollbackGuard implements MetadataStore {
     // The process was cut off for a whole reconciliation, and its caches are as wrong as if it had seen the marker.
     if (this.#checkedDoubts > 0 && (await wasAcceptedBetween(this.#store, floor, next)) && doubts !== this.#checkedDoubts)
       return this.#stop('it was reconciled while this process was disconnected', { isDeclared: true });
+    // The counter says nothing about what this process missed while it was disconnected, or about changed records.
+    if (this.#checkedDoubts > 0 && doubts > this.#checkedDoubts) {
+      await callRoll(this.#store, this.#clock);
+      rollback = await readRollback(this.#store);
+      if (rollback !== undefined) return this.#stop(rollback.why, { isDeclared: true });
+    }
     this.#nextLedgerId = Math.max(this.#nextLedgerId, next);
     this.#checkedDoubts = Math.max(this.#checkedDoubts, doubts);
   }
