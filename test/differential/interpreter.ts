@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
+import { until } from '@daybook/runtime/testing';
 import { root } from '../docs/generated-docs.js';
 import { mavenClassPath } from '../pulsar-clients/toolchains.js';
 import type { Observation, Program } from './program.js';
@@ -40,7 +41,11 @@ export interface RunOptions {
 type Response = { id: number; observations: Observation[] } | { id: number; error: string };
 
 export async function brokerAt(httpUrl: string): Promise<Broker> {
-  const response = await fetch(`${httpUrl}/lookup/v2/topic/persistent/public/default/any`, { signal: AbortSignal.timeout(30_000) });
+  const lookUp = (): ReturnType<typeof fetch> =>
+    fetch(`${httpUrl}/lookup/v2/topic/persistent/public/default/any`, { signal: AbortSignal.timeout(30_000) });
+  // Pulsar is healthy before it has created the default namespace.
+  await until(async () => (await lookUp()).status !== 404, `${httpUrl} has the namespace public/default`);
+  const response = await lookUp();
   if (!response.ok) throw new Error(`the lookup at ${httpUrl} failed with status ${response.status}`);
   return { httpUrl, serviceUrl: ((await response.json()) as { brokerUrl: string }).brokerUrl };
 }
