@@ -17,7 +17,7 @@ const policy = {
 };
 const limitMs = 180_000;
 
-/** Publishes `KEY:N` as the Java program does, and checks the messages of both. */
+/** Publishes `KEY:N` as the Java program does, and checks the messages of both. Only its own are deduplicated across segments. */
 class WebSocketTraffic {
   sentCount = 0;
   perSecond = rates.high / 5;
@@ -46,7 +46,8 @@ class WebSocketTraffic {
 
   async #consume(): Promise<void> {
     const next = new Map<string, number>();
-    for await (const message of this.client.consumer(topic, 'web', { type: 'Key_Shared' })) {
+    // Java's batches mix keys, and Key_Shared orders a batch only by its first key.
+    for await (const message of this.client.consumer(topic, 'web', { type: 'Failover' })) {
       const { text, id } = message;
       const [key = '', number] = text.split(':');
       const firstId = this.ids.get(text);
@@ -54,7 +55,7 @@ class WebSocketTraffic {
         if (Number(number) !== (next.get(key) ?? 0)) this.problems.push(`${text} is out of order`);
         next.set(key, Number(number) + 1);
         this.ids.set(text, String(id));
-      } else if (firstId !== String(id)) this.problems.push(`${text} is stored twice`);
+      } else if (firstId !== String(id) && key.startsWith('web')) this.problems.push(`${text} is stored twice`);
       message.ack();
     }
   }

@@ -92,6 +92,8 @@ public class Scalable {
     final String name;
     final boolean isOrdered;
     int redelivered, storedTwice, outOfOrder;
+    /** If a broker dies before a receipt and the segment is then sealed, this client stores the message again in a child. */
+    boolean mayStoreTwice;
 
     Tally(String name, boolean isOrdered) { this.name = name; this.isOrdered = isOrdered; }
 
@@ -141,7 +143,7 @@ public class Scalable {
     void finish(int total, boolean mayRedeliver) throws Exception {
       until(this, () -> count() >= total);
       for (Step close : closers) close.run();
-      if (count() != total || storedTwice + outOfOrder + (mayRedeliver ? 0 : redelivered) > 0) throw new AssertionError(this + " of " + total);
+      if (count() != total || (mayStoreTwice ? 0 : storedTwice) + outOfOrder + (mayRedeliver ? 0 : redelivered) > 0) throw new AssertionError(this + " of " + total);
     }
 
     public synchronized String toString() {
@@ -298,6 +300,7 @@ public class Scalable {
     int sent = traffic.stop();
     System.out.println("SENT " + sent);
     for (Tally tally : tallies) {
+      tally.mayStoreTwice = true;
       tally.finish(sent + Integer.parseInt(Files.readString(folder.resolve("others"))), true);
       System.out.println("ok " + tally);
     }
