@@ -71,6 +71,7 @@ export async function runRollbackWorld(options: WorldOptions): Promise<World> {
     tree.goAway();
     if (random.chance(0.4)) stopEverything(world);
     await world.runUntil(() => false, random.between(100, 3_000));
+    if (random.chance(0.3)) delayBookies(world);
     history.note('nemesis', 'the metadata is rolled back');
     isRolledBack = true;
     tree.rollBack(snapshot, (task) => world.queue.schedule(world.sessionTimeoutMs, task, 'restored sessions expire'));
@@ -93,6 +94,17 @@ export async function runRollbackWorld(options: WorldOptions): Promise<World> {
 function stopEverything(world: World): void {
   for (const bookie of world.bookies) bookie.kill();
   for (const client of world.clients) client.kill();
+}
+
+/** Running bookies reach the metadata only after their restored registrations have expired, so none answers a roll call. */
+function delayBookies({ bookies, clients, queue, random, sessionTimeoutMs }: World): void {
+  // A broker that kept running would notice the lower id counter.
+  for (const client of clients) client.kill();
+  for (const { session, clock } of bookies) {
+    session?.inner.suspend();
+    const resume = () => void (clock.state === 'running' && session?.inner.resume());
+    queue.schedule(random.between(sessionTimeoutMs, 3 * sessionTimeoutMs), resume, 'a late bookie reconnects');
+  }
 }
 
 /** As the broker and autorecovery processes: waits for current metadata, and starts afresh after a rollback. */

@@ -75,6 +75,42 @@ t.test('after a reconnect with an unchanged id counter, a bookie decides whether
   }
 });
 
+t.test('while all bookies are away, no ledger is written; one that returns has to respond first', async (t) => {
+  for (const [isOlder, isStarting] of [
+    [false, false],
+    [false, true],
+    [true, false],
+    [true, true],
+  ]) {
+    const { queue, clock, tree, session, other, guard: running } = await setUp();
+    const advance = () => other.put(paths.rollback.progress(bookieId('b1')), noBytes, 'any');
+    await advance();
+    await other.put(paths.readOnlyBookies, noBytes, 'any');
+    await other.put(paths.ledger(1), noBytes, 'any');
+    session.expire();
+    const guard = isStarting ? new RollbackGuard(tree.openSession({ clock }), clock) : running;
+    await queue.complete(guard.put('/admin/x', noBytes, 'absent'));
+    for (const write of [() => new LedgerIds(guard).next(), () => guard.put(paths.ledger(1), noBytes, 0), () => guard.delete(paths.ledger(1), 0)])
+      await t.rejects(queue.complete(write()), { code: 'METADATA_UNAVAILABLE', message: /no bookie/ });
+    await other.put(paths.availableBookie(bookieId('b1')), noBytes, 'any');
+    clock.after(400, () => void (isOlder ? declareRollback(other, 'a test') : advance()));
+    t.equal(await queue.complete(new LedgerIds(guard).next().catch(({ code }) => code)), isOlder ? 'METADATA_UNAVAILABLE' : 3);
+    t.equal(await new LedgerIds(other).nextMin(), isOlder ? 3 : 4);
+  }
+});
+
+t.test('a bookie that only registers during a roll call confirms nothing; one without a progress key need not', async (t) => {
+  const { queue, clock, other } = await setUp();
+  for (const name of ['restored', 'late']) await other.put(paths.rollback.progress(name), noBytes, 'any');
+  await other.put(paths.availableBookie('restored'), noBytes, 'any');
+  clock.after(100, () => void other.put(paths.availableBookie('late'), noBytes, 'any'));
+  clock.after(other.sessionTimeoutMs, () => void other.delete(paths.availableBookie('restored'), 'any'));
+  t.equal(await queue.complete(callRoll(other, clock)), false);
+  await other.delete(paths.availableBookie('late'), 'any');
+  await other.put(paths.availableBookie('apache'), noBytes, 'any');
+  t.equal(await queue.complete(callRoll(other, clock)), true);
+});
+
 t.test('a roll call waits for a registered bookie, but not for ever', async (t) => {
   const { queue, clock, other } = await setUp();
   const durationMs = async () => {

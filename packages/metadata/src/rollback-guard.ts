@@ -2,7 +2,7 @@ import { type Clock, DaybookError, type Timer } from '@daybook/runtime';
 import { clusterErrors, metadataErrors } from './errors.js';
 import { blockOfLedgerId, LedgerIds, ledgerIdOfDraw, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
 import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch } from './metadata-store.js';
-import { paths } from './paths.js';
+import { ledgerIdOfPath, paths } from './paths.js';
 import { callRoll, declareRollback, readRollback } from './rollback.js';
 import { SessionListeners } from './session-listeners.js';
 
@@ -12,6 +12,7 @@ const pollMs = 2_000;
 /**
  * The store of a broker or of autorecovery, which must never act on older metadata. It remembers the ledger id counter,
  * and after a reconnect withholds every result until it has checked the counter and the rollback marker, and asked the bookies.
+ * Until a bookie has responded, no ledger is created, changed or deleted.
  *
  * After a rollback the session is `lost` and the store unavailable, for good: all that the process has cached comes from
  * a history that no longer exists.
@@ -29,6 +30,9 @@ export class RollbackGuard implements MetadataStore {
   /** Counts the events after which the store may be another one. */
   #doubts = 1;
   #checkedDoubts = 0;
+  /** The value of `#doubts` for which a bookie has confirmed the metadata. */
+  #confirmedDoubts = 0;
+  #rollCall: { readonly doubts: number; readonly done: Promise<void> } | undefined;
   #checking: Promise<void> | undefined;
   #timer: Timer | undefined;
 
@@ -74,7 +78,7 @@ export class RollbackGuard implements MetadataStore {
   }
 
   delete(path: string, expected: number | 'any'): Promise<void> {
-    return this.#guarded(() => this.#store.delete(path, expected, { beforeAttempt: this.#beforeAttempt }));
+    return this.#write(path, (beforeAttempt) => this.#store.delete(path, expected, { beforeAttempt }));
   }
 
   async confirmQuorum(): Promise<void> {
@@ -82,9 +86,9 @@ export class RollbackGuard implements MetadataStore {
   }
 
   put(path: string, value: Uint8Array, expected: Expected, options?: PutOptions): Promise<PutResult> {
-    return this.#guarded(async () => {
+    return this.#write(path, async (beforeAttempt) => {
       const floor = this.#nextLedgerId;
-      const result = await this.#store.put(path, value, expected, { ...options, beforeAttempt: this.#beforeAttempt });
+      const result = await this.#store.put(path, value, expected, { ...options, beforeAttempt });
       const id = options?.sequential === true ? ledgerIdOfDraw(result.path) : undefined;
       if (id === undefined) return result;
       if (id < floor && blockOfLedgerId(id) === blockOfLedgerId(floor)) await this.#stop(whyIdsAreOlder(id, floor));
@@ -98,10 +102,45 @@ export class RollbackGuard implements MetadataStore {
   }
 
   /** A version from the lost history can match by chance, so no write goes out on a connection that has not been checked. */
-  readonly #beforeAttempt = (): Promise<void> | undefined => {
-    if (this.#halt !== undefined) throw this.#halt;
-    return this.#isInDoubt ? this.#settleDoubts() : undefined;
-  };
+  #write<T>(path: string, write: (beforeAttempt: () => Promise<void> | undefined) => Promise<T>): Promise<T> {
+    const needsBookie = (): boolean => this.#confirmedDoubts !== this.#doubts && isOfLedger(path);
+    const beforeAttempt = (): Promise<void> | undefined => {
+      if (this.#halt !== undefined) throw this.#halt;
+      if (this.#isInDoubt) return this.#settleDoubts();
+      return needsBookie() ? this.#requireBookie() : undefined;
+    };
+    return this.#guarded(async () => {
+      while (needsBookie()) await beforeAttempt();
+      return write(beforeAttempt);
+    });
+  }
+
+  async #requireBookie(): Promise<void> {
+    const doubts = this.#doubts;
+    await this.#askBookies();
+    if (doubts === this.#doubts && doubts !== this.#confirmedDoubts)
+      throw (
+        this.#halt ??
+        metadataErrors.UNAVAILABLE('no bookie has reached it to confirm that it is current. Start the bookies, or restore their connection')
+      );
+  }
+
+  /** Concurrent callers share a roll call, unless it began on an earlier connection. */
+  #askBookies(): Promise<void> {
+    const doubts = this.#doubts;
+    const ask = async (): Promise<void> => {
+      try {
+        const isConfirmed = await callRoll(this.#store, this.#clock);
+        const rollback = await readRollback(this.#store);
+        if (rollback !== undefined) await this.#stop(rollback.why, { isDeclared: true });
+        else if (isConfirmed && doubts === this.#doubts) this.#confirmedDoubts = doubts;
+      } finally {
+        if (this.#rollCall?.doubts === doubts) this.#rollCall = undefined;
+      }
+    };
+    if (this.#rollCall?.doubts !== doubts) this.#rollCall = { doubts, done: ask() };
+    return this.#rollCall.done;
+  }
 
   async #guarded<T>(operation: () => Promise<T>): Promise<T> {
     if (this.#isInDoubt && this.session === 'connected') await this.#settleDoubts();
@@ -157,11 +196,7 @@ export class RollbackGuard implements MetadataStore {
     if (this.#checkedDoubts > 0 && (await wasAcceptedBetween(this.#store, floor, next)) && doubts !== this.#checkedDoubts)
       return this.#stop('it was reconciled while this process was disconnected', { isDeclared: true });
     // The counter says nothing about what this process missed while it was disconnected, or about changed records.
-    if (this.#checkedDoubts > 0 && doubts > this.#checkedDoubts) {
-      await callRoll(this.#store, this.#clock);
-      rollback = await readRollback(this.#store);
-      if (rollback !== undefined) return this.#stop(rollback.why, { isDeclared: true });
-    }
+    if (this.#checkedDoubts > 0 && doubts > this.#checkedDoubts) await this.#askBookies();
     this.#nextLedgerId = Math.max(this.#nextLedgerId, next);
     this.#checkedDoubts = Math.max(this.#checkedDoubts, doubts);
   }
@@ -182,4 +217,9 @@ export class RollbackGuard implements MetadataStore {
     }
     this.#onHalted(halt);
   }
+}
+
+/** A ledger's record, or a counter of ledger ids. */
+function isOfLedger(path: string): boolean {
+  return ledgerIdOfPath(path) !== undefined || path.startsWith(paths.ledgerIds) || path.startsWith(paths.longLedgerIds);
 }
