@@ -1,5 +1,5 @@
 import type { AppendBatch } from '@daybook/proto';
-import type { Clock, Timer } from '@daybook/runtime';
+import type { Clock } from '@daybook/runtime';
 import type { JournalOutcome } from './journal/journal.js';
 import { recordTypes } from './journal/journal-format.js';
 import type { Journals } from './journal/journals.js';
@@ -35,8 +35,6 @@ interface Pending {
 }
 
 const rateWindowMs = 500;
-/** How long writers that were just acknowledged get to fill the next group. */
-const refillMs = 10;
 
 /**
  * Makes cached batches durable by the cheaper of two routes. Usually that is the journal. Under a sustained load of large batches,
@@ -56,7 +54,6 @@ export class JournalBypass {
   #bytes = 0;
   /** The ledgers of both lists. */
   #ledgerIds = new Set<number>();
-  #refill: Timer | undefined;
   #window = { startMs: 0, bytes: 0 };
   #loadedUntilMs = 0;
 
@@ -126,13 +123,9 @@ export class JournalBypass {
     this.#flushing = [];
     this.#bytes = this.#waitingBytes;
     this.#ledgerIds = new Set(this.#waiting.map(({ batch }) => batch.ledgerId));
-    this.#refill = this.#options.clock.after(refillMs, () => {
-      this.#refill = undefined;
-      if (!this.needsFlush) this.journalAll();
-    });
     for (const { done } of group) done('durable');
     this.#options.onBypassed(bytes);
-    this.#route(false);
+    if (this.#waiting.length > 0) this.#route(true);
   }
 
   /** A new group collects for as long as it would wait for the journal anyway. */
@@ -140,7 +133,7 @@ export class JournalBypass {
     const { canFlush, onFlushNeeded, journals } = this.#options;
     if (!canFlush()) this.journalAll();
     else if (this.needsFlush) onFlushNeeded();
-    else if (isNewGroup && this.#flushing.length === 0 && this.#refill === undefined) {
+    else if (isNewGroup && this.#flushing.length === 0) {
       const group = this.#waiting;
       journals.afterQueued(() => {
         if (this.#waiting === group && !this.needsFlush) this.journalAll();
@@ -152,8 +145,6 @@ export class JournalBypass {
     const waiting = this.#waiting;
     this.#waiting = [];
     this.#waitingBytes = 0;
-    this.#refill?.cancel();
-    this.#refill = undefined;
     return waiting;
   }
 
