@@ -12,4 +12,5 @@ export { definesMessage } from './protobuf-descriptors.js';
 export { type ClusterPosition, decodeMarker, encodeMarker, type SubscriptionMarker } from './pulsar/markers.js';
 export { ReceiptEncoder } from './pulsar/receipts.js';
 export { scalableNameOf, segmentText } from './scalable-names.js';
+export { readInt64, readUint32, writeUint32 } from './wire/int64.js';
 export { writeVarint } from './wire/varint.js';

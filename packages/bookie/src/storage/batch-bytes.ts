@@ -1,3 +1,4 @@
+import { readInt64, readUint32 } from '@daybook/proto/internal';
 import { partitionPoint } from '@daybook/runtime/internal';
 
 /**
@@ -8,20 +9,20 @@ const tableOffset = 40;
 const rowBytes = 16;
 
 export function countIn(bytes: Buffer, at: number): number {
-  return bytes.readUInt32BE(at + 4);
+  return readUint32(bytes, at + 4);
 }
 
 export function entryIdIn(bytes: Buffer, at: number, index: number): number {
-  return readId(bytes, at + tableOffset + index * rowBytes);
+  return readInt64(bytes, at + tableOffset + index * rowBytes);
 }
 
 /** Where the entry starts in `bytes`. */
 export function entryStartIn(bytes: Buffer, at: number, index: number): number {
-  return at + bytes.readUInt32BE(at + tableOffset + index * rowBytes + 8);
+  return at + readUint32(bytes, at + tableOffset + index * rowBytes + 8);
 }
 
 export function entryBytesIn(bytes: Buffer, at: number, index: number): number {
-  return bytes.readUInt32BE(at + tableOffset + index * rowBytes + 12);
+  return readUint32(bytes, at + tableOffset + index * rowBytes + 12);
 }
 
 /** The row of `entryId`, or -1. */

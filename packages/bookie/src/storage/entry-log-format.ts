@@ -1,4 +1,5 @@
 import { entryHeaderBytes } from '@daybook/proto';
+import { writeUint32 } from '@daybook/proto/internal';
 import { crc32c } from '@daybook/runtime';
 import { BufferViews } from '@daybook/runtime/internal';
 import { bookieErrors } from '../errors.js';
@@ -64,11 +65,11 @@ export function decodeLogHeader(bytes: Buffer, path: string): number | undefined
 export function encodeLogRecord(target: Buffer, at: number, entry: { source: Buffer; start: number; end: number }): number {
   const bytes = entry.end - entry.start;
   const end = at + logRecordHeaderBytes + bytes;
-  target.writeUInt32BE(bytes, at + 4);
-  sizeField.writeUInt32BE(bytes);
+  writeUint32(target, at + 4, bytes);
+  writeUint32(sizeField, 0, bytes);
   const view = sources.of(entry.source, entry.start, entry.end);
   target.set(view, at + logRecordHeaderBytes);
-  target.writeUInt32BE(crc32c(view, crc32c(sizeField)), at);
+  writeUint32(target, at, crc32c(view, crc32c(sizeField)));
   return end;
 }
 

@@ -5,7 +5,7 @@ import { WireReader } from '../wire/reader.js';
 import { varintBytes, writeVarint } from '../wire/varint.js';
 import type { BookieIdentity } from './identity.js';
 import type { BookieCode } from './service.js';
-import { decodeFrame, legalIdentity, type WireCodec, wireCodec } from './wire-codec.js';
+import { bookieCodeNumbers, decodeFrame, legalIdentity, type WireCodec, wireCodec } from './wire-codec.js';
 
 /**
  * The append stream (messages AppendRequest and AppendReply of bookie.proto). The client says hello and sends batches, numbered from 0 on each stream without a
@@ -83,7 +83,7 @@ interface StoredReply {
   acknowledgements: readonly AppendAcknowledgement[];
 }
 
-export const appendReply = wireCodec<StoredReply, AppendReply>(
+const anyReply = wireCodec<StoredReply, AppendReply>(
   'AppendReply',
   ({ hello: said, acknowledgements }) => {
     if (said !== undefined) return { kind: 'hello', version: said.version, identity: legalIdentity(said.identity), code: said.code };
@@ -97,3 +97,35 @@ export const appendReply = wireCodec<StoredReply, AppendReply>(
     return { acknowledgements: message.ranges };
   },
 );
+
+const acknowledgementTag = 0x12;
+const [firstTag, lastTag, codeTag] = [0x08, 0x10, 0x18];
+
+/** Nearly every reply is one range of stored batches, which has a fast path. */
+export const appendReply: WireCodec<AppendReply> = {
+  encode: (message) => {
+    const range = message.kind === 'acknowledgements' && message.ranges.length === 1 ? message.ranges[0] : undefined;
+    return range?.code === 'OK' ? encodeStoredRange(range) : anyReply.encode(message);
+  },
+  decode: (bytes) => decodeFrame('AppendReply', () => storedRangeIn(bytes)) ?? anyReply.decode(bytes),
+};
+
+function encodeStoredRange({ first, last }: AppendAcknowledgement): Buffer {
+  const out = Buffer.allocUnsafe(6 + varintBytes(first) + varintBytes(last));
+  let end = 0;
+  for (const value of [acknowledgementTag, out.length - 2, firstTag, first, lastTag, last, codeTag, bookieCodeNumbers.OK])
+    end = writeVarint(out, end, value);
+  return out;
+}
+
+/** Undefined for any reply that {@link encodeStoredRange} would not write. */
+function storedRangeIn(bytes: Buffer): AppendReply | undefined {
+  const rangeBytes = bytes.length - 2;
+  if (bytes[0] !== acknowledgementTag || bytes[1] !== rangeBytes || rangeBytes >= 0x80) return undefined;
+  const reader = new WireReader(bytes, 2);
+  const first = reader.next() && reader.field === 1 ? reader.uint() : undefined;
+  const last = first !== undefined && reader.next() && reader.field === 2 ? reader.uint() : undefined;
+  if (first === undefined || last === undefined || last < first) return undefined;
+  const isStored = reader.next() && reader.field === 3 && reader.int32() === bookieCodeNumbers.OK && !reader.next();
+  return isStored ? { kind: 'acknowledgements', ranges: [{ first, last, code: 'OK' }] } : undefined;
+}

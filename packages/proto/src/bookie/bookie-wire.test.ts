@@ -350,3 +350,20 @@ t.test('identity: same id with other disks -> another bookie', async (t) => {
   t.ok(isSameIdentity(identity, { ...identity }));
   t.notOk(isSameIdentity(identity, { ...identity, incarnation: 'new' }));
 });
+
+t.test('bookie wire: any acknowledgements -> the bytes of protobufjs, and the same after a round trip', async (t) => {
+  const type = typeNamed('AppendReply');
+  const code = fc.constantFrom('OK', 'OK', 'FENCED');
+  const range = fc.tuple(fc.maxSafeNat(), fc.nat(300), code).map(([last, count, code]) => ({ first: Math.max(0, last - count), last, code }));
+  fc.assert(
+    fc.property(fc.array(range, { minLength: 1, maxLength: 2 }), (ranges) => {
+      const bytes = d.append.responseSerialize({ kind: 'acknowledgements', ranges });
+      t.same(bytes, type.encode(type.fromObject({ acknowledgements: ranges })).finish());
+      t.same(d.append.responseDeserialize(bytes).ranges, ranges);
+    }),
+  );
+  const read = (hex) => d.append.responseDeserialize(Buffer.from(hex, 'hex'));
+  t.equal(read('120908011002180018f803').ranges[0].code, 'FENCED', 'the last of two codes counts');
+  t.throws(() => read('1206080210011800'), { code: 'PROTO_FRAME_MALFORMED' }, 'it ends before it begins');
+  t.throws(() => read('120408011002'), { code: 'PROTO_FRAME_MALFORMED' }, 'no code');
+});
