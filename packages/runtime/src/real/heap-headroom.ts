@@ -39,6 +39,8 @@ export function keepHeapHeadroom(headroomBytes: number = headroomBytesDefault, s
   for (const flag of bufferAccountingFlags()) setFlags(flag);
   // A collection during a lull finds no messages alive. Dropping their hidden classes would deoptimize the whole publish path.
   setFlags('--retain-maps-for-n-gc=100');
+  // After one stall, V8 would take messages for long-lived and keep allocating them in the old generation.
+  setFlags('--no-allocation-site-pretenuring');
   adjust();
   // Right after it has been marked, what is used is what is live.
   const observer = new PerformanceObserver((list) => {

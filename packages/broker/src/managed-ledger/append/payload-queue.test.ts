@@ -124,3 +124,22 @@ t.test('payload queue: large ones pass through, and there is always another → 
   await t.resolves(until(isFreed, 'the confirmed payloads are freed', 20_000));
   t.equal(queue.waitingCount, 1);
 });
+
+t.test('payload queue: the cache turns over many times while sizes change and appends fail → it serves the newest entries intact', async (t) => {
+  const cache = new EntryCache({ clock, bytesMax: 256 * 1024, ageMaxMs: 1000 });
+  const queue = new PayloadQueue();
+  const written = [];
+  for (const length of [300, 50, 4000, 300]) {
+    for (let round = 0; round < 20; round++) {
+      const texts = Array.from({ length: 211 }, (_, index) => String(written.length + index).padEnd(length + (index % 7)));
+      filled(cache, queue, [...texts, 'never stored']);
+      for (const _ of texts) queue.markPushed();
+      queue.confirm(1, written.length, texts.length);
+      written.push(...texts);
+      t.equal(queue.failAll().count, 1);
+      const first = queue.firstOf(1);
+      const read = queue.read(1, first, { entriesMax: written.length, bytesMax: 1 << 20 });
+      t.ok(read.map(({ payload }) => payload).join() === written.slice(first).join(), `from entry ${first}`);
+    }
+  }
+});

@@ -13,13 +13,14 @@ interface Run {
   count: number;
 }
 
-const compactAt = 1024;
+const compactAt = 128;
+const usedShareMin = 0.25;
 const columns = { offset: 0, length: 1, messagesCount: 2, publishTimeMs: 3, addedAtMonoMs: 4 } as const;
 const columnsCount = 5;
 const views = new BufferViews();
 
 /** In place of one that nobody needs any more, until the list of them is made shorter: a thousand large messages would stay in memory. */
-const noSlab: Slab = { bytes: Buffer.alloc(0), usedBytes: 0, pendingCount: 0, isEvicted: true, lastUsedMs: 0, owners: new Set() };
+const noSlab: Slab = { bytes: Buffer.alloc(0), usedBytes: 0, pendingCount: 0, isEvicted: true, lastUsedMs: 0, owners: [] };
 
 /**
  * A log's newest payloads, in order, from the append until nobody needs them in memory any more. No object per append: what happens to them moves a border.
@@ -35,6 +36,8 @@ export class PayloadQueue {
   #rows: number[] = [];
   /** Index of the oldest one. */
   #head = 0;
+  /** Index after the newest one. The arrays may be longer. */
+  #end = 0;
   #storedCount = 0;
   /** Their positions. */
   #runs: Run[] = [];
@@ -60,7 +63,7 @@ export class PayloadQueue {
   }
 
   get waitingCount(): number {
-    return this.#slabs.length - this.#head - this.#storedCount - this.#pushedCount;
+    return this.#end - this.#head - this.#storedCount - this.#pushedCount;
   }
 
   get bytes(): number {
@@ -69,8 +72,14 @@ export class PayloadQueue {
 
   add(slab: Slab, offset: number, length: number, facts?: EntryFacts, nowMs = 0): void {
     slab.pendingCount++;
-    this.#slabs.push(slab);
-    this.#rows.push(offset, length, facts?.messagesCount ?? 1, facts?.publishTimeMs ?? 0, nowMs);
+    const rows = this.#rows;
+    const row = this.#end * columnsCount;
+    this.#slabs[this.#end++] = slab;
+    rows[row + columns.offset] = offset;
+    rows[row + columns.length] = length;
+    rows[row + columns.messagesCount] = facts?.messagesCount ?? 1;
+    rows[row + columns.publishTimeMs] = facts?.publishTimeMs ?? 0;
+    rows[row + columns.addedAtMonoMs] = nowMs;
     this.#bytes += length;
   }
 
@@ -108,7 +117,7 @@ export class PayloadQueue {
       slab.pendingCount--;
       if (slab !== this.#lastSlab) {
         this.#lastSlab = slab;
-        if (!slab.isEvicted) slab.owners.add(this);
+        if (!slab.isEvicted) slab.owners.push(this);
       }
     }
     const run = this.#runs.at(-1);
@@ -228,6 +237,7 @@ export class PayloadQueue {
       (this.#slabs[index] as Slab).pendingCount--;
     }
     this.#bytes -= bytes;
+    this.#end -= count;
     this.#slabs.splice(from, count);
     this.#rows.splice(from * columnsCount, count * columnsCount);
     this.#release();
@@ -250,13 +260,23 @@ export class PayloadQueue {
     this.#release();
   }
 
-  /** Gives room back. Fresh arrays: a burst must not leave its capacity behind in a log that goes idle. */
+  /** Moves the payloads to the front. A steady load keeps its arrays, because only a full collection would free them. After a burst they shrink. */
   #release(): void {
-    const isEmpty = this.#head === this.#slabs.length;
-    if (!isEmpty && (this.#head < compactAt || this.#head * 2 < this.#slabs.length)) return;
-    this.#slabs = this.#slabs.slice(this.#head);
-    this.#rows = this.#rows.slice(this.#head * columnsCount);
+    const head = this.#head;
+    const count = this.#end - head;
+    if (count > 0 && (head < compactAt || head < count)) return;
+    const [slabs, rows] = [this.#slabs, this.#rows];
+    if (count < slabs.length * usedShareMin) {
+      this.#slabs = slabs.slice(head, this.#end);
+      this.#rows = rows.slice(head * columnsCount, this.#end * columnsCount);
+    } else {
+      // `copyWithin` is many times slower on plain arrays.
+      for (let at = 0; at < count; at++) slabs[at] = slabs[head + at] as Slab;
+      for (let at = 0; at < count * columnsCount; at++) rows[at] = rows[head * columnsCount + at] as number;
+      slabs.fill(noSlab, head, this.#end);
+    }
     this.#head = 0;
-    if (isEmpty) this.#lastSlab = undefined;
+    this.#end = count;
+    if (count === 0) this.#lastSlab = undefined;
   }
 }

@@ -15,7 +15,7 @@ export interface Slab {
   isEvicted: boolean;
   lastUsedMs: number;
   /** Logs that have entries in it, to be told when it is dropped. */
-  readonly owners: Set<{ prune(): void }>;
+  readonly owners: { prune(): void }[];
 }
 
 /** A range of a slab that the caller may keep. */
@@ -103,7 +103,7 @@ export class EntryCache {
       pendingCount: 0,
       isEvicted: false,
       lastUsedMs: nowMs,
-      owners: new Set(),
+      owners: [],
     };
     this.#slabs.push(slab);
     this.#bytes += bytes.length;
@@ -124,7 +124,7 @@ export class EntryCache {
     slab.isEvicted = true;
     this.#bytes -= slab.bytes.length;
     for (const owner of slab.owners) owner.prune();
-    slab.owners.clear();
+    slab.owners.length = 0;
     if (slab.pendingCount > 0 || slab.bytes.length > reusedBytesMax) return;
     this.#spares.push(slab.bytes);
     this.#spareBytes += slab.bytes.length;
