@@ -1,6 +1,7 @@
 import { type Clock, diskErrors, type Logger, type Timer } from '@daybook/runtime';
 import type { JournalMarks } from '../journal/journal-mark.js';
 import type { JournalBypass } from '../journal-bypass.js';
+import type { FlushPace } from './flush.js';
 import type { LedgerStorage } from './ledger-storage.js';
 
 export interface FlushLoopOptions {
@@ -27,6 +28,8 @@ const fullnessToFlush = 0.75;
 const retryDelayMs = 1000;
 /** Entries that took this long to arrive leave time for a gentle flush. */
 const gentleAfterMs = 1000;
+/** A gentle flush speeds up when the other half of the write cache is this full. */
+const gentleFullnessMax = 0.25;
 
 /** Decides when the write cache is flushed: when it fills up, when appends wait for it, when something in it gets old, and at the end. One flush at a time. */
 export class FlushLoop {
@@ -69,9 +72,7 @@ export class FlushLoop {
 
   /** Starts a flush when the cache is rather full, or appends wait for room or for a checkpoint. */
   startIfNeeded(): void {
-    if (this.#running !== undefined || this.#isFailing) return;
-    const { storage, isRoomNeeded, bypass } = this.#options;
-    if (storage.fullness >= fullnessToFlush || bypass.needsFlush || (storage.isDirty && isRoomNeeded())) this.#start(false);
+    if (this.#running === undefined && !this.#isFailing && this.#isNeeded) this.#start(false);
   }
 
   /** Waits for a flush that begins after this call. Under load, one follows another without a gap. */
@@ -92,6 +93,11 @@ export class FlushLoop {
   stop(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
+  }
+
+  get #isNeeded(): boolean {
+    const { storage, isRoomNeeded, bypass } = this.#options;
+    return storage.fullness >= fullnessToFlush || bypass.needsFlush || (storage.isDirty && isRoomNeeded());
   }
 
   #schedule(delayMs: number): void {
@@ -125,10 +131,14 @@ export class FlushLoop {
       // A retry writes the older half, which lacks the pending batches.
       if (storage.hasUnfinishedFlush) bypass.journalAll();
       const acknowledge = bypass.beginFlush();
-      const hasTime = acknowledge === undefined && startMs - this.#dirtySinceMs >= gentleAfterMs && !this.#options.isRoomNeeded();
+      const hasTime = startMs - this.#dirtySinceMs >= gentleAfterMs && !this.#options.isRoomNeeded();
+      const pace = (): FlushPace => {
+        if (acknowledge !== undefined || this.#isNeeded) return 'urgent';
+        return hasTime && storage.fullness < gentleFullnessMax ? 'gentle' : 'shared';
+      };
       this.#uncheckedShare += acknowledge === undefined || mayIdle ? 1 : storage.fullness;
       // The marks come first (rule "synced before it is relied on"): everything before them is in the half that is flushed now, or was flushed before.
-      const flushing = storage.flush(this.#options.marks(), { mayIdle, isGentle: () => hasTime && !bypass.needsFlush });
+      const flushing = storage.flush(this.#options.marks(), { mayIdle, pace });
       this.#options.onRoom();
       const marks = await flushing;
       this.#options.onRoom();

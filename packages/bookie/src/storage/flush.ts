@@ -5,18 +5,25 @@ import type { EntryLogs } from './entry-logs.js';
 import { RunBuilder } from './run-builder.js';
 import type { WriteCacheHalf } from './write-cache.js';
 
+/**
+ * A journal commit on the same disk waits for one write of a flush, so writes are as small as the flush can afford.
+ * `gentle`: there is plenty of time. `shared`: the write cache fills quickly. `urgent`: appends wait for this flush, or soon will.
+ */
+export type FlushPace = 'gentle' | 'shared' | 'urgent';
+
 export interface FlushLimits {
   /** A log is sealed before it gets larger than this. */
   logBytesMax: number;
   /** ... or before its index in memory does. */
   openIndexBytesMax: number;
-  /** Asked for each buffer: whether there is time to write in small steps. */
-  isGentle?(): boolean;
+  /** Asked before each write. */
+  pace(): FlushPace;
   /** Enables direct I/O for an unthrottled flush of at least an eighth of `stepBytes`. The flush adds the logs that it writes that way to `logIds`. */
   direct?: { stepBytes: number; logIds: Set<number> } | undefined;
 }
 
 const bufferBytesMax = 1 << 20;
+const sharedWritesPerStep = 4;
 
 /**
  * Writes a half of the write cache to the entry log, sorted by (ledger, entry), and makes it durable and findable: two syncs, however many ledgers
@@ -75,11 +82,13 @@ class LogWriter {
   readonly #limits: FlushLimits;
   #log: OpenLog | undefined;
   #buffer: Buffer;
-  #isGentle = false;
+  #pace: FlushPace = 'urgent';
   readonly #mayBeDirect: boolean;
   /** The records to write lie between these offsets of the buffer. */
   #start = 0;
   #used = 0;
+  /** The buffer is written once `#used` reaches this. */
+  #writeAt = 0;
   #runs = new RunBuilder();
 
   constructor(logs: EntryLogs, limits: FlushLimits, buffer: Buffer) {
@@ -94,7 +103,7 @@ class LogWriter {
     const bytes = entry.end - entry.start + logRecordHeaderBytes;
     const log = this.#log;
     if (log === undefined || this.#used + bytes > this.#buffer.length || this.#isFull(log, bytes)) return false;
-    if (this.#isGentle && this.#used >= gentleStepBytes) return false;
+    if (this.#used >= this.#writeAt) return false;
     const position = this.#end;
     this.#used = encodeLogRecord(this.#buffer, this.#used, entry);
     this.#runs.add(ledgerId, entryId, position, position + bytes);
@@ -104,7 +113,7 @@ class LogWriter {
   /** Writes out the buffer, and goes on with another log when this one is full. */
   async makeRoom(bytes: number): Promise<void> {
     await this.#writeBuffer(this.#isDirect ? Math.min(this.#used - this.#start, this.#end % directBlockBytes) : 0);
-    this.#isGentle = this.#limits.isGentle?.() === true;
+    this.#pace = this.#limits.pace();
     this.#log ??= await this.#logs.open();
     if (this.#isFull(this.#log, bytes)) {
       await this.commit();
@@ -114,6 +123,7 @@ class LogWriter {
     // A direct write needs no copy if the blocks of the buffer line up with those of the file.
     if (this.#isDirect && this.#used === 0) this.#start = this.#used = this.#log.writtenTo % directBlockBytes;
     if (this.#used + bytes > this.#buffer.length) this.#buffer = Buffer.concat([this.#buffer.subarray(0, this.#used)], this.#used + bytes);
+    this.#writeAt = this.#used + this.#writeBytes;
   }
 
   async commit(): Promise<void> {
@@ -135,7 +145,12 @@ class LogWriter {
   }
 
   get #isDirect(): boolean {
-    return this.#mayBeDirect && !this.#isGentle;
+    return this.#mayBeDirect && this.#pace !== 'gentle';
+  }
+
+  get #writeBytes(): number {
+    if (this.#pace === 'gentle') return gentleStepBytes;
+    return this.#isDirect && this.#pace === 'shared' ? Math.ceil(this.#buffer.length / sharedWritesPerStep) : this.#buffer.length;
   }
 
   /** The last `keptBytes` stay for the next write. */
@@ -143,7 +158,7 @@ class LogWriter {
     const [log, end, isDirect] = [this.#log as OpenLog, this.#used - keptBytes, this.#isDirect];
     if (end === this.#start) return;
     if (isDirect) this.#limits.direct?.logIds.add(log.logId);
-    await log.write(this.#buffer.subarray(this.#start, end), this.#isGentle, { isDirect });
+    await log.write(this.#buffer.subarray(this.#start, end), this.#pace === 'gentle', { isDirect });
     this.#buffer.copyWithin(0, end, this.#used);
     this.#start = 0;
     this.#used = keptBytes;

@@ -8,7 +8,7 @@ import type { Checkpoint } from './checkpoint-format.js';
 import type { EntryLogs } from './entry-logs.js';
 import { EntryReader, type FoundBadEntry, type ReadResult } from './entry-reader.js';
 import type { ExplicitLacs } from './explicit-lacs.js';
-import { flushHalf } from './flush.js';
+import { type FlushPace, flushHalf } from './flush.js';
 import type { RebuiltIndex } from './index-rebuild.js';
 import { LedgerCache } from './ledger-cache.js';
 import type { LedgerMap } from './ledger-map.js';
@@ -45,9 +45,6 @@ export interface LedgerStorageOptions extends OpenLogsOptions {
   /** A log found no room to grow, and its entries went to another directory. */
   onNoRoom?(directory: string): void;
 }
-
-/** A gentle flush speeds up when the other half of the write cache is this full. */
-const gentleFullnessMax = 0.25;
 
 export interface EntryRun {
   first: number;
@@ -241,13 +238,13 @@ export class LedgerStorage implements ScrubbedStorage {
    * failed and is tried again now. Not to be called while it runs. Rejects with `DISK_FULL` when it may be tried again later; after anything else the
    * bookie must stop.
    */
-  async flush(marks: JournalMarks, options: { mayIdle: boolean; isGentle?(): boolean }): Promise<JournalMarks> {
+  async flush(marks: JournalMarks, options: { mayIdle: boolean; pace?(): FlushPace }): Promise<JournalMarks> {
     // In the turn in which the marks were taken.
     const half = this.#writeCache.beginFlush();
     this.#flushMarks ??= marks;
     await this.#turns.run(async () => {
       await this.entryLogs.sealAbandoned();
-      if (!half.isEmpty) await this.#writeSomewhere(half, () => options.isGentle?.() === true && this.fullness < gentleFullnessMax);
+      if (!half.isEmpty) await this.#writeSomewhere(half, options.pace ?? (() => 'urgent'));
     });
     this.#writeCache.endFlush(options.mayIdle);
     const covered = this.#flushMarks;
@@ -256,12 +253,12 @@ export class LedgerStorage implements ScrubbedStorage {
   }
 
   /** When a directory fails or is full, all of the half goes to another one: nothing behind the last good sync is trusted. */
-  async #writeSomewhere(half: WriteCacheHalf, isGentle: () => boolean): Promise<void> {
+  async #writeSomewhere(half: WriteCacheHalf, pace: () => FlushPace): Promise<void> {
     for (;;) {
       try {
         await this.entryLogs.requireRoom(() => half.wantedBytes());
         const direct = this.#options.usesDirectIo ? { stepBytes: this.#options.logSyncStepBytes, logIds: this.files.writtenDirectly } : undefined;
-        return await flushHalf(half, this.entryLogs, { ...this.#options, isGentle, direct }, (ledgerId) => this.states.has(ledgerId));
+        return await flushHalf(half, this.entryLogs, { ...this.#options, pace, direct }, (ledgerId) => this.states.has(ledgerId));
       } catch (error) {
         const left = this.entryLogs.leaveDirectory(error);
         if (left === undefined) throw error;
