@@ -99,3 +99,16 @@ function disturb(store: MemoryStore, what: number): void {
   else if (what === 2) store.expire();
   else store.setFaults({ lostReplies: what === 3 ? 300 : 0, lostRequests: what === 3 ? 200 : 0 });
 }
+
+t.test('leader election: closed at any point of its campaign while its session lives on -> another one leads', async (tt) => {
+  for (let ticks = 0; ticks < 30; ticks++) {
+    const { queue, candidate } = setup();
+    const a = candidate('a');
+    for (let tick = 0; tick < ticks; tick++) await Promise.resolve();
+    await queue.complete(a.election.close());
+    await queue.runFor(0);
+    const b = candidate('b');
+    await queue.runFor(0);
+    tt.equal(b.election.state.at, 'leading', `closed after ${ticks} microtasks`);
+  }
+});

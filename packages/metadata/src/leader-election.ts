@@ -32,6 +32,8 @@ export class LeaderElection {
   #state: ElectionState = { at: 'unsure' };
   #running = false;
   #again = false;
+  /** A campaign in flight at `close` may still win the key. */
+  #releasesAfterCampaign = false;
   /** Counts lost sessions: what was begun in an earlier one is void. */
   #epoch = 0;
   #timer: Timer | undefined;
@@ -54,7 +56,11 @@ export class LeaderElection {
     for (const watch of this.#watches) watch.stop();
     this.#timer?.cancel();
     this.#become({ at: 'closed' });
-    if (!wasLeading) return;
+    if (wasLeading) await this.#releaseKey();
+    else this.#releasesAfterCampaign = true;
+  }
+
+  async #releaseKey(): Promise<void> {
     const { store, path } = this.#options;
     try {
       const found = await store.get(path.leader);
@@ -98,6 +104,7 @@ export class LeaderElection {
       if (next === undefined || epoch !== this.#epoch) this.#again = true;
       else if (this.#options.store.session === 'connected') this.#become(next);
     }
+    if (this.#releasesAfterCampaign) await this.#releaseKey();
   }
 
   /** Undefined: things moved, look again. */
