@@ -1,4 +1,4 @@
-import { createBookieRegistry, createCookieRecords, MemoryTree } from '@daybook/metadata';
+import { createBookieRegistry, createCookieRecords, MemoryTree, paths } from '@daybook/metadata';
 import { Metrics, silentLogger } from '@daybook/runtime';
 import { SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
@@ -184,6 +184,7 @@ t.test('bookie: with a metadata store → stamped, registered, seen by others; g
   const { bookieId, incarnation } = bookie.identity;
   t.strictSame(registry.list(), [{ bookieId, incarnation, address: '127.0.0.1:3181', httpAddress: '127.0.0.1:8000', isWritable: true }]);
   t.ok(await createCookieRecords(others).read(bookieId));
+  t.match(String((await others.get(paths.availableBookie(bookieId))).value), 'daybook.rollCall');
   await sim.close();
   await sim.queue.runFor(20_000);
   t.strictSame(registry.list(), []);

@@ -201,7 +201,8 @@ class RunningBookie implements Bookie {
     const { bookieId, incarnation, isBack } = this.identity;
     // What it kept from before it left belongs to others now.
     if ((await this.#presence.stay(bookieId)) || isBack) this.#parts?.garbageCollector.collectFormer();
-    await this.#presence.register({ bookieId, incarnation, isWritable: !this.isReadOnly, ...at });
+    const rollCall = this.#rollbackWatch?.hasProgressKey && { supportsRollCall: true };
+    await this.#presence.register({ bookieId, incarnation, isWritable: !this.isReadOnly, ...rollCall, ...at });
     // It may have changed meanwhile.
     this.#presence.tell(!this.isReadOnly);
   }

@@ -19,6 +19,8 @@ export interface RegisteredBookie {
   isApache?: boolean;
   /** Absent if it is the level of this build. */
   featureLevel?: number;
+  /** It responds to roll calls. Set when registering, and read with {@link advertisesRollCall}. */
+  supportsRollCall?: boolean;
 }
 
 /** BookKeeper's name for a bookie's HTTP service. */
@@ -32,6 +34,7 @@ const tlsExtension = 'tls';
 const incarnationProperty = 'daybook.incarnation';
 const ipProperty = 'daybook.ip';
 const featureLevelProperty = 'daybook.featureLevel';
+const rollCallProperty = 'daybook.rollCall';
 
 /** What a bookie writes at its ephemeral key: BookKeeper's BookieServiceInfo, with our endpoint and the incarnation as a property. */
 export function encodeBookieRecord(bookie: RegisteredBookie): Buffer {
@@ -44,6 +47,7 @@ export function encodeBookieRecord(bookie: RegisteredBookie): Buffer {
     [featureLevelProperty, String(bookie.featureLevel ?? ownFeatureLevel)],
   ]);
   if (bookie.ip !== undefined) properties.set(ipProperty, bookie.ip);
+  if (bookie.supportsRollCall) properties.set(rollCallProperty, 'true');
   return encodeBookieServiceInfo({ endpoints, properties });
 }
 
@@ -62,6 +66,11 @@ export function decodeBookieRecord(bookieId: BookieId, bytes: Uint8Array, isWrit
   // Levels 1 and 2 need the same from a bookie.
   const featureLevel = Number(properties.get(featureLevelProperty)) || unadvertisedLevelMax;
   return { bookieId, ...at, incarnation, isWritable, ...(isEncrypted && { isEncrypted }), ...(featureLevel !== ownFeatureLevel && { featureLevel }) };
+}
+
+/** Throws `PROTO_SERVICE_INFO_MALFORMED`. */
+export function advertisesRollCall(record: Uint8Array): boolean {
+  return decodeBookieServiceInfo(record).properties.has(rollCallProperty);
 }
 
 function endpointOf(kind: { id: string; protocol: string }, address: string, extensions: readonly string[] = []): BookieEndpoint {

@@ -2,10 +2,10 @@
 
 export type { Features } from './feature-levels.js';
 export { advanceLedgerIds, blockStartOf, counterPathOf, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
+export { callRoll } from './roll-call.js';
 export {
   acceptRollback,
   type BookieReport,
-  callRoll,
   declareRollback,
   hasOwnReport,
   publishReport,

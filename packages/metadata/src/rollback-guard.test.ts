@@ -1,13 +1,16 @@
 import { bookieId, ledgerId } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
+import { encodeBookieRecord, inProcessBookie } from './bookie-record.js';
 import { advanceLedgerIds, LedgerIds, wasAcceptedBetween } from './ledger-ids.js';
 import { MemoryTree } from './memory-store.js';
 import { paths } from './paths.js';
-import { callRoll, declareRollback, publishReport, readReport, readRollback, resolveRollback } from './rollback.js';
+import { callRoll } from './roll-call.js';
+import { declareRollback, publishReport, readReport, readRollback, resolveRollback } from './rollback.js';
 import { RollbackGuard } from './rollback-guard.js';
 
 const noBytes = Buffer.alloc(0);
+const registration = encodeBookieRecord({ ...inProcessBookie('b1', 'i1'), supportsRollCall: true });
 
 async function setUp() {
   const queue = new EventQueue({ seed: 1 });
@@ -65,7 +68,7 @@ t.test('after a reconnect with an unchanged id counter, a bookie decides whether
     const { queue, clock, session, other, guard } = await setUp();
     const advance = () => other.put(paths.rollback.progress(bookieId('b1')), noBytes, 'any');
     await advance();
-    await other.put(paths.availableBookie(bookieId('b1')), noBytes, 'any');
+    await other.put(paths.availableBookie(bookieId('b1')), registration, 'any');
     session.suspend();
     session.resume();
     clock.after(400, () => void (isOlder ? declareRollback(other, 'a test') : advance()));
@@ -75,7 +78,7 @@ t.test('after a reconnect with an unchanged id counter, a bookie decides whether
   }
 });
 
-t.test('while all bookies are away, no ledger is written; one that returns has to respond first', async (t) => {
+t.test('while all bookies are away, no ledger, log or offload record is written; one that returns has to respond first', async (t) => {
   for (const [isOlder, isStarting] of [
     [false, false],
     [false, true],
@@ -90,26 +93,45 @@ t.test('while all bookies are away, no ledger is written; one that returns has t
     session.expire();
     const guard = isStarting ? new RollbackGuard(tree.openSession({ clock }), clock) : running;
     await queue.complete(guard.put('/admin/x', noBytes, 'absent'));
-    for (const write of [() => new LedgerIds(guard).next(), () => guard.put(paths.ledger(1), noBytes, 0), () => guard.delete(paths.ledger(1), 0)])
+    const puts = [paths.ledger(1), paths.managedLedger('log'), paths.offloadRecord('log', '1-a')].map(
+      (path) => () => guard.put(path, noBytes, 'any'),
+    );
+    for (const write of [() => new LedgerIds(guard).next(), ...puts, () => guard.delete(paths.ledger(1), 0)])
       await t.rejects(queue.complete(write()), { code: 'METADATA_UNAVAILABLE', message: /no bookie/ });
-    await other.put(paths.availableBookie(bookieId('b1')), noBytes, 'any');
+    await other.put(paths.availableBookie(bookieId('b1')), registration, 'any');
     clock.after(400, () => void (isOlder ? declareRollback(other, 'a test') : advance()));
     t.equal(await queue.complete(new LedgerIds(guard).next().catch(({ code }) => code)), isOlder ? 'METADATA_UNAVAILABLE' : 3);
     t.equal(await new LedgerIds(other).nextMin(), isOlder ? 3 : 4);
   }
 });
 
-t.test('a bookie that only registers during a roll call confirms nothing; one without a progress key need not', async (t) => {
+t.test('a bookie that only registers during a roll call confirms nothing; an Apache bookie need not respond', async (t) => {
   const { queue, clock, other } = await setUp();
   for (const name of ['restored', 'late']) await other.put(paths.rollback.progress(name), noBytes, 'any');
-  await other.put(paths.availableBookie('restored'), noBytes, 'any');
-  clock.after(100, () => void other.put(paths.availableBookie('late'), noBytes, 'any'));
+  await other.put(paths.availableBookie('restored'), registration, 'any');
+  clock.after(100, () => void other.put(paths.availableBookie('late'), registration, 'any'));
   clock.after(other.sessionTimeoutMs, () => void other.delete(paths.availableBookie('restored'), 'any'));
   t.equal(await queue.complete(callRoll(other, clock)), false);
   await other.delete(paths.availableBookie('late'), 'any');
   await other.put(paths.availableBookie('apache'), noBytes, 'any');
   t.equal(await queue.complete(callRoll(other, clock)), true);
 });
+
+for (const [bookie, record, hasProgress, isConfirmed] of [
+  ['joined after the copy', registration, false, false],
+  ['has a restored registration that outlasts the roll call', registration, true, false],
+  ['has an unreadable registration', Buffer.from([0xff]), true, false],
+  ['was downgraded', encodeBookieRecord(inProcessBookie('b1', 'i1')), true, true],
+]) {
+  t.test(`the only bookie ${bookie} and does not respond → the roll call ${isConfirmed ? 'passes' : 'fails'}`, async (t) => {
+    for (const path of [paths.availableBookie('b1'), paths.readOnlyBookie('b1')]) {
+      const { queue, clock, other } = await setUp();
+      if (hasProgress) await other.put(paths.rollback.progress('b1'), noBytes, 'any');
+      await other.put(path, record, 'any');
+      t.equal(await queue.complete(callRoll(other, clock)), isConfirmed);
+    }
+  });
+}
 
 t.test('a roll call waits for a registered bookie, but not for ever', async (t) => {
   const { queue, clock, other } = await setUp();
@@ -121,7 +143,7 @@ t.test('a roll call waits for a registered bookie, but not for ever', async (t) 
   const bookie = bookieId('b1');
   await other.put(paths.rollback.progress(bookie), noBytes, 'any');
   t.equal(await durationMs(), 0);
-  await other.put(paths.availableBookie(bookie), noBytes, 'any');
+  await other.put(paths.availableBookie(bookie), registration, 'any');
   t.ok((await durationMs()) >= other.sessionTimeoutMs);
   other.watch(paths.rollback.rollCall, () => void other.put(paths.rollback.progress(bookie), noBytes, 'any'));
   t.ok((await durationMs()) < 100);

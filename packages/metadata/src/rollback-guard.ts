@@ -3,16 +3,19 @@ import { clusterErrors, metadataErrors } from './errors.js';
 import { blockOfLedgerId, LedgerIds, ledgerIdOfDraw, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
 import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch } from './metadata-store.js';
 import { ledgerIdOfPath, paths } from './paths.js';
-import { callRoll, declareRollback, readRollback } from './rollback.js';
+import { callRoll } from './roll-call.js';
+import { declareRollback, readRollback } from './rollback.js';
 import { SessionListeners } from './session-listeners.js';
 
 /** How stale the remembered id counter may be. */
 const pollMs = 2_000;
+/** Trimming a ledger list or abandoning an upload deletes objects, which may have become the only copy since the metadata was saved. */
+const guardedPrefixes = [paths.ledgerIds, paths.longLedgerIds, paths.managedLedgers, paths.offloadedLogs];
 
 /**
  * The store of a broker or of autorecovery, which must never act on older metadata. It remembers the ledger id counter,
  * and after a reconnect withholds every result until it has checked the counter and the rollback marker, and asked the bookies.
- * Until a bookie has responded, no ledger is created, changed or deleted.
+ * Until a bookie has responded, nothing that locates messages is written.
  *
  * After a rollback the session is `lost` and the store unavailable, for good: all that the process has cached comes from
  * a history that no longer exists.
@@ -103,7 +106,7 @@ export class RollbackGuard implements MetadataStore {
 
   /** A version from the lost history can match by chance, so no write goes out on a connection that has not been checked. */
   #write<T>(path: string, write: (beforeAttempt: () => Promise<void> | undefined) => Promise<T>): Promise<T> {
-    const needsBookie = (): boolean => this.#confirmedDoubts !== this.#doubts && isOfLedger(path);
+    const needsBookie = (): boolean => this.#confirmedDoubts !== this.#doubts && locatesMessages(path);
     const beforeAttempt = (): Promise<void> | undefined => {
       if (this.#halt !== undefined) throw this.#halt;
       if (this.#isInDoubt) return this.#settleDoubts();
@@ -219,7 +222,6 @@ export class RollbackGuard implements MetadataStore {
   }
 }
 
-/** A ledger's record, or a counter of ledger ids. */
-function isOfLedger(path: string): boolean {
-  return ledgerIdOfPath(path) !== undefined || path.startsWith(paths.ledgerIds) || path.startsWith(paths.longLedgerIds);
+function locatesMessages(path: string): boolean {
+  return ledgerIdOfPath(path) !== undefined || guardedPrefixes.some((prefix) => path.startsWith(prefix));
 }

@@ -1,5 +1,4 @@
 import type { BookieId, LedgerId } from '@daybook/proto';
-import type { Clock } from '@daybook/runtime';
 import { deleteKey } from './delete-key.js';
 import { metadataErrors } from './errors.js';
 import { blockStartOf, LedgerIds } from './ledger-ids.js';
@@ -35,8 +34,6 @@ export interface BookieReport {
 }
 
 const reportPartLengthMax = 256 * 1024;
-const rollCallPollMs = 25;
-const noBytes = Buffer.alloc(0);
 
 export async function readRollback(store: MetadataStore): Promise<Rollback | undefined> {
   const found = await store.get(paths.rollback.marker);
@@ -125,39 +122,6 @@ export async function readReport(store: MetadataStore, bookieId: BookieId): Prom
     ledgers.push(...part);
   }
   return { ledgerIdMax: head.ledgerIdMax, ledgers };
-}
-
-/**
- * A process without a disk cannot tell whether the metadata is current, so it asks the bookies. True once one has advanced its
- * progress key, or if they are of a kind that cannot. False after a rollback, or if they are away. Registrations in a restored
- * copy expire with their sessions, which bounds the wait.
- */
-export async function callRoll(store: MetadataStore, clock: Clock): Promise<boolean> {
-  const deadlineMs = clock.monoMs() + store.sessionTimeoutMs * 1.5;
-  let before = new Map<string, number | undefined>();
-  let alwaysRegistered: string[] | undefined;
-  for (let pauseMs = rollCallPollMs; ; pauseMs = Math.min(2 * pauseMs, 500)) {
-    const now = await progressOfRegistered(store);
-    const names = [...now.keys()];
-    if (names.length === 0) return (await store.children(paths.rollback.allProgress)).length === 0;
-    if (names.every((name) => now.get(name) === undefined)) return true;
-    // Registering proves nothing: a bookie that reconnects does so before it compares the metadata with its disk.
-    if (names.some((name) => before.has(name) && before.get(name) !== now.get(name))) return true;
-    if ((await readRollback(store)) !== undefined) return false;
-    alwaysRegistered = (alwaysRegistered ?? names).filter((name) => now.has(name));
-    // A bookie that stayed connected without responding has been downgraded to a release without roll calls.
-    if (clock.monoMs() >= deadlineMs) return alwaysRegistered.length > 0;
-    if (names.some((name) => !before.has(name))) await store.put(paths.rollback.rollCall, noBytes, 'any');
-    before = now;
-    await clock.sleep(pauseMs);
-  }
-}
-
-/** The version of each registered bookie's progress key, if it has one. */
-async function progressOfRegistered(store: MetadataStore): Promise<Map<string, number | undefined>> {
-  const writable = (await store.children(paths.availableBookies)).filter((name) => `${paths.availableBookies}/${name}` !== paths.readOnlyBookies);
-  const names = [...writable, ...(await store.children(paths.readOnlyBookies))];
-  return new Map(await Promise.all(names.map(async (name) => [name, (await store.get(`${paths.rollback.allProgress}/${name}`))?.version] as const)));
 }
 
 function encode(value: unknown): Buffer {

@@ -75,6 +75,11 @@ export class RollbackWatch {
     return this.#rollback;
   }
 
+  /** An embedded store has a position, which serves the same purpose without writes. */
+  get hasProgressKey(): boolean {
+    return this.#options.store.position === undefined;
+  }
+
   /** At startup. `why` is other evidence of a rollback. */
   async open(why: string | undefined): Promise<Rollback | undefined> {
     const { progress, copies } = await this.#options.file.read();
@@ -202,8 +207,7 @@ export class RollbackWatch {
     const firstNewId = Math.max(known?.nextLedgerId ?? nextLedgerId, nextLedgerId - catchUpIdsMax, blockStartOf(nextLedgerId));
     let firstPendingId = firstNewId;
     for (const [ledgerId, { isNew }] of this.#wanted) if (isNew) firstPendingId = Math.min(firstPendingId, ledgerId);
-    // An embedded store has a position, which serves the same purpose without writes.
-    if (store.position === undefined)
+    if (this.hasProgressKey)
       ({ version } = await store.put(paths.rollback.progress(bookieId), Buffer.from(String(firstPendingId)), version < 0 ? 'absent' : version));
     for (let id = firstNewId; id < nextLedgerId; id++) this.#want(id, true);
     const progress = { version, nextLedgerId };
