@@ -42,3 +42,11 @@ t.test('another ledger layout is refused', async (tt) => {
   await store.put(paths.layout, Buffer.from('2\norg.apache.bookkeeper.meta.FlatLedgerManagerFactory:1'), 'absent');
   await tt.rejects(checkLedgerLayout(store), { code: 'CLUSTER_UNKNOWN_LAYOUT' });
 });
+
+t.test('a deletion keeps the check that precedes each of its attempts', async (tt) => {
+  const theirs = await cluster();
+  const store = await combine(empty(), theirs);
+  theirs.delete = async (_path, _expected, options) => options?.beforeAttempt();
+  const refusal = new Error('the metadata is older');
+  await tt.rejects(store.delete(paths.ledger(1), 0, { beforeAttempt: () => Promise.reject(refusal) }), refusal);
+});

@@ -30,7 +30,7 @@ function combined(own: MetadataStore, ledgerStore: MetadataStore, ledgerOwnerId:
     ledgerOwnerId,
     get: (path) => storeOf(path).get(path),
     put: (path, ...rest) => storeOf(path).put(path, ...rest),
-    delete: (path, expected) => storeOf(path).delete(path, expected),
+    delete: (path, ...rest) => storeOf(path).delete(path, ...rest),
     children: (path) => storeOf(path).children(path),
     watch: (path, listener) => storeOf(path).watch(path, listener),
     confirmQuorum: async () => void (await Promise.all([own.confirmQuorum?.(), ledgerStore.confirmQuorum?.()])),
