@@ -112,3 +112,16 @@ t.test('leader election: closed at any point of its campaign while its session l
     tt.equal(b.election.state.at, 'leading', `closed after ${ticks} microtasks`);
   }
 });
+
+t.test('leader election: the key vanishes at any point of a campaign -> the candidate leads', async (tt) => {
+  for (let ticks = 0; ticks < 30; ticks++) {
+    const { queue, clock, tree, candidate } = setup();
+    const leader = tree.openSession({ clock });
+    await leader.put(path.leader, Buffer.from('a'), 'absent', { ephemeral: true });
+    const b = candidate('b');
+    for (let tick = 0; tick < ticks; tick++) await Promise.resolve();
+    await leader.delete(path.leader, 'any');
+    await queue.runFor(0);
+    tt.equal(b.election.state.at, 'leading', `deleted after ${ticks} microtasks`);
+  }
+});

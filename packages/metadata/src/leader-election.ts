@@ -85,6 +85,8 @@ export class LeaderElection {
     this.#run().then(
       () => {
         this.#running = false;
+        // A change may have arrived between the end of the loop and this callback.
+        if (this.#again) this.#campaign();
       },
       (error) => {
         this.#running = false;
