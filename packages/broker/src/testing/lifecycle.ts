@@ -5,7 +5,6 @@ import { parseTopicName } from '@daybook/proto';
 import { below, DaybookError } from '@daybook/runtime';
 import type { SimClock, SimRandom } from '@daybook/runtime/sim';
 import type { Broker } from '../broker.js';
-import { topicErrors } from '../contract/errors.js';
 import type { Topic } from '../contract/topic.js';
 import type { ClusterWorld, TestBroker } from '../ownership/testing/cluster-world.js';
 import { changeRecord } from '../policies/records.js';
@@ -146,10 +145,7 @@ class Lifecycle {
   async #recreate(topic: KeptTopic): Promise<void> {
     await this.#checkStored(topic);
     const remove = (name: TopicName) => this.#atOwner(name, ({ topics }) => topics.delete(name, { force: true }));
-    // As in the REST route, a partition may be gone already.
-    const removePartition = (name: TopicName): Promise<void> =>
-      remove(name).catch((error: unknown) => (topicErrors.NOT_FOUND.is(error) ? undefined : Promise.reject(error)));
-    if (topic.isPartitioned) await this.#broker.partitionedTopics.delete(topic.name, { force: false }, removePartition, testCaller);
+    if (topic.isPartitioned) await this.#broker.partitionedTopics.delete(topic.name, { force: false }, remove, testCaller);
     else await this.#using(topic.name, () => remove(topic.name));
     this.#topics[this.#topics.indexOf(topic)] = await this.#create(topic.name);
   }

@@ -262,7 +262,9 @@ export class StoredPartitions implements PartitionedTopics {
     for (const partition of await this.#logsOf(name)) {
       if (name.domain === 'persistent' && !(await ledgers.exists(managedLedgerName(partition)))) continue;
       if (version === undefined || (await store.get(path))?.version !== version) return;
-      await deletePartition(partition);
+      await deletePartition(partition).catch((error: unknown) => {
+        if (!topicErrors.NOT_FOUND.is(error)) throw error;
+      });
     }
     await this.#parts.forget(name);
     if (version !== undefined) {
