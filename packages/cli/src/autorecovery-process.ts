@@ -27,7 +27,9 @@ export async function runAutoRecovery(options: AutoRecoveryCommandOptions): Prom
   const config = loadSettings(autoRecoveryProcessConfigSchema, options, { metadata, host, httpPort: askedPort, name: askedName });
   beginServing();
   const parts = nodeParts(config);
-  await serveAcrossRollbacks(parts, (lifecycle) => start(config, withNewMetrics(parts), lifecycle));
+  await serveAcrossRollbacks(parts, (lifecycle) => start(config, withNewMetrics(parts), lifecycle), {
+    startTimeoutMs: config.metadataStartTimeoutMs,
+  });
 }
 
 async function start(

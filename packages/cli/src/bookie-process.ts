@@ -6,15 +6,15 @@ import type { ConnectBookie } from '@daybook/ledger';
 import { RepairRequests } from '@daybook/ledger/repair';
 import { Departures, type MetadataStore } from '@daybook/metadata';
 import { ledgerId } from '@daybook/proto';
-import { type DeepReadonly, Lifecycle } from '@daybook/runtime';
+import type { DeepReadonly, Lifecycle } from '@daybook/runtime';
 import type { z } from 'zod';
 import { leaveIfUnwanted } from './bookie-leaving.js';
 import { kubernetesPlace } from './bookie-place.js';
 import { bookieProcessConfigSchema } from './bookie-process-config.js';
 import { openRepairMetadata, type Service, serveAcrossRollbacks } from './current-metadata.js';
 import { advertised, chosenPort, withPort } from './free-port.js';
-import { announceReady, beginServing, closeWhenSilent, untilAskedToEnd } from './life.js';
-import { exitAtOnce, type NodeParts, nodeParts } from './node-parts.js';
+import { announceReady, beginServing, closeWhenSilent } from './life.js';
+import { exitAtOnce, type NodeParts, nodeParts, withNewMetrics } from './node-parts.js';
 import { podIpBehind } from './pod-network.js';
 import { loadSettings, type SettingOptions, settingsOf, withoutSecrets } from './settings.js';
 import { bookieAdmin } from './shell/bookie-admin.js';
@@ -37,22 +37,16 @@ export async function runBookie(options: BookieOptions): Promise<void> {
   const { metadata, data: dataDirectory, host, port, httpPort, bookieId, advertisedAddress } = options;
   const config = loadSettings(bookieProcessConfigSchema, options, { metadata, dataDirectory, host, port, httpPort, bookieId, advertisedAddress });
   beginServing();
-  const lifecycle = new Lifecycle();
-  try {
-    const leave = await start(config, lifecycle);
-    await untilAskedToEnd();
-    await leave();
-  } finally {
-    await lifecycle.close();
-  }
+  const parts = nodeParts(config);
+  await serveAcrossRollbacks(parts, (lifecycle) => start(config, withNewMetrics(parts), lifecycle), {
+    startTimeoutMs: config.metadataStartTimeoutMs,
+  });
 }
 
 type Config = DeepReadonly<z.output<typeof bookieProcessConfigSchema>>;
 
-/** Resolves to what is to be done, while it still serves, when the process is told to end. */
-async function start(config: Config, lifecycle: Lifecycle): Promise<() => Promise<void>> {
+async function start(config: Config, parts: NodeParts, lifecycle: Lifecycle): Promise<Service> {
   const { host } = config;
-  const parts = nodeParts(config);
   const { clock, random, logger, metrics, httpCertificates } = parts;
   const onFatal = exitAtOnce(logger);
   const port = await chosenPort(host, config.port);
@@ -111,7 +105,7 @@ async function start(config: Config, lifecycle: Lifecycle): Promise<() => Promis
   const scheme = httpCertificates === undefined ? 'http' : 'https';
   announceReady(`Daybook bookie ${bookie.identity.bookieId} is ready: gRPC on ${address}, ${scheme}://${httpAddress}/metrics`, { address });
   lifecycle.onClose('patience with the metadata', () => closeWhenSilent(store, parts));
-  return leaving(parts, store, bookie);
+  return { onEnd: leaving(parts, store, bookie) };
 }
 
 /** Asks once at the start as well: rights that are missing are better known then than when copies are at stake. */
@@ -147,7 +141,7 @@ function startRepair(config: Config, { parts, room, bookie }: { parts: NodeParts
     return { store };
   };
   const stop = new AbortController();
-  const running = serveAcrossRollbacks(parts, start, once(stop.signal, 'abort')).catch(exitAtOnce(parts.logger));
+  const running = serveAcrossRollbacks(parts, start, { ended: once(stop.signal, 'abort') }).catch(exitAtOnce(parts.logger));
   lifecycle.onClose('autorecovery', () => {
     stop.abort();
     return running;

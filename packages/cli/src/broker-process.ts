@@ -32,7 +32,9 @@ export async function runBroker(options: BrokerOptions): Promise<void> {
   const config = loadSettings(brokerProcessConfigSchema, options, { metadata, host, port: askedPort, advertisedAddress, allowAnonymous });
   beginServing();
   const parts = nodeParts(config);
-  await serveAcrossRollbacks(parts, (lifecycle) => start(config, withNewMetrics(parts), lifecycle));
+  await serveAcrossRollbacks(parts, (lifecycle) => start(config, withNewMetrics(parts), lifecycle), {
+    startTimeoutMs: config.metadataStartTimeoutMs,
+  });
 }
 
 async function start(config: DeepReadonly<z.output<typeof brokerProcessConfigSchema>>, parts: NodeParts, lifecycle: Lifecycle): Promise<Service> {

@@ -64,34 +64,39 @@ async function reconcileAndLog(options: ConnectOptions): Promise<void> {
 
 /** One period of service, from connecting to the metadata until a rollback or the end of the process. */
 export interface Service {
-  readonly store: RollbackGuard;
+  /** Absent for a bookie, which keeps running during a rollback. */
+  readonly store?: RollbackGuard;
   /** Called when the process is asked to end, before the service is closed. */
   onEnd?(): Promise<void>;
 }
 
 /**
  * Runs a service until `ended` resolves. After a rollback it starts afresh, because all that it has cached is wrong.
- * An unreachable metadata store fails only the start-up of a process, not a restart or a service that a running process adds.
+ * A start that loses the metadata store is repeated: the first start of a process for `startTimeoutMs`, any other without a limit.
  */
 export async function serveAcrossRollbacks(
   { clock, logger }: Pick<SessionParts, 'clock' | 'logger'>,
   start: (lifecycle: Lifecycle) => Promise<Service>,
-  ended?: Promise<unknown>,
+  { ended, startTimeoutMs = 0 }: { ended?: Promise<unknown>; startTimeoutMs?: number },
 ): Promise<void> {
+  const deadlineMs = clock.monoMs() + startTimeoutMs;
   // Until the first start has succeeded, a signal ends the process at once.
   for (let end = ended; ; ) {
     const lifecycle = new Lifecycle();
     let halt: Error | undefined;
+    let service: Service | undefined;
     try {
-      const service = await Promise.race([start(lifecycle), ...(end === undefined ? [] : [end.then(() => undefined)])]);
+      service = await Promise.race([start(lifecycle), ...(end === undefined ? [] : [end.then(() => undefined)])]);
       if (service === undefined) return;
       end ??= untilAskedToEnd();
-      halt = await Promise.race([end.then(() => undefined), service.store.halted]);
+      halt = await Promise.race([end.then(() => undefined), ...(service.store === undefined ? [] : [service.store.halted])]);
       if (halt === undefined) return await service.onEnd?.();
       logger.error({}, halt.message);
     } catch (error) {
+      // A failure while shutting down must not start the service again.
+      if (service !== undefined) throw error;
       if (error instanceof Error && clusterErrors.METADATA_OLDER.is(error.cause)) halt = error.cause;
-      else if (end !== undefined && metadataErrors.UNAVAILABLE.is(error)) {
+      else if (metadataErrors.UNAVAILABLE.is(error) && (end !== undefined || clock.monoMs() < deadlineMs)) {
         halt = error;
         logger.warn({ error }, 'the metadata store is not responding; retrying');
         await clock.sleep(pollMs);

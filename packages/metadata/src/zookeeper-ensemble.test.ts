@@ -1,8 +1,7 @@
 import { RealClock } from '@daybook/runtime/real';
-import { freePort, withoutZooKeeper } from '@daybook/runtime/testing';
+import { freePort, TcpProxy, withoutZooKeeper } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
 import { createLedgerRecords } from './ledger-records.js';
-import { TcpProxy } from './testing/tcp-proxy.js';
 import { ZooKeeperServer } from './zookeeper-server.js';
 import { openZooKeeperStore, type ZooKeeperOptions, type ZooKeeperStore } from './zookeeper-store.js';
 

@@ -2,14 +2,13 @@ import { cpSync, rmSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { RealClock } from '@daybook/runtime/real';
-import { until, withoutZooKeeper } from '@daybook/runtime/testing';
+import { TcpProxy, until, withoutZooKeeper } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
 import { testMetadataStore } from './conformance.js';
 import type { MetadataStore, SessionState } from './metadata-store.js';
 import { paths } from './paths.js';
 import { declareRollback } from './rollback.js';
 import { RollbackGuard } from './rollback-guard.js';
-import { TcpProxy } from './testing/tcp-proxy.js';
 import { ZooKeeperServer } from './zookeeper-server.js';
 import { openZooKeeperStore, type ZooKeeperStore } from './zookeeper-store.js';
 

@@ -1,4 +1,3 @@
-// biome-ignore lint/style/noRestrictedImports: it stands between two real sockets.
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
 /** Stands between a client and a server on 127.0.0.1, to cut them off, to swallow answers or to let nothing through. For tests. */
@@ -8,6 +7,7 @@ export class TcpProxy {
   readonly #sockets = new Set<Socket>();
   #mode: 'open' | 'swallow-answers' | 'silent' | 'refuse' = 'open';
   #onDropped: () => void = () => undefined;
+  #trigger: { text: string; resolve(): void } | undefined;
   port = 0;
 
   private constructor(targetPort: number) {
@@ -51,6 +51,13 @@ export class TcpProxy {
     this.cut();
   }
 
+  /** Refuses from the first request that contains `text`, and resolves then. */
+  refuseAt(text: string): Promise<void> {
+    return new Promise((resolve) => {
+      this.#trigger = { text, resolve };
+    });
+  }
+
   /** Ends all connections; new ones are welcome. */
   cut(): void {
     for (const socket of this.#sockets) socket.destroy();
@@ -79,7 +86,11 @@ export class TcpProxy {
       socket.on('error', () => undefined);
     }
     client.on('data', (chunk) => {
-      if (this.#mode === 'silent') this.#onDropped();
+      if (this.#trigger !== undefined && chunk.includes(this.#trigger.text)) {
+        this.#trigger.resolve();
+        this.#trigger = undefined;
+        this.refuse();
+      } else if (this.#mode === 'silent') this.#onDropped();
       else upstream.write(chunk);
     });
     upstream.on('data', (chunk) => {
