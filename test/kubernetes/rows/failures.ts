@@ -102,7 +102,11 @@ export async function lostNode(world: World): Promise<string> {
   if (performance.now() - beganMs < 30_000) throw new Error(`data was copied after ${seconds(beganMs)}, before the delay was over`);
   const copiedAfter = seconds(beganMs);
   await cluster.kubectl('delete', 'quota', 'no-pods');
-  await world.until('the bookie is back', 240_000, () => world.isRolledOut());
+  await world.until('the bookie is back', 240_000, async () => {
+    // Each refused pod doubles the controller's backoff. A change to the StatefulSet ends it; deleting the quota does not.
+    await cluster.kubectl('annotate', '--overwrite', 'statefulset', 'daybook-bookie', `retry=${performance.now()}`);
+    return world.isRolledOut();
+  });
   await world.whole();
   return `copying began after ${copiedAfter}, with a delay of 30 s`;
 }
