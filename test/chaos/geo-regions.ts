@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
-import { DaybookProcess, isHealthy, temporaryFolder, until } from './processes.js';
+import { DaybookProcess, temporaryFolder } from './processes.js';
 import { TcpProxy } from './tcp-proxy.js';
 
 export const namespace = 'geo/shop';
@@ -41,7 +41,7 @@ export class Region {
   async start(): Promise<void> {
     const settings = [`clusterName=${this.name}`, `brokerServicePort=${this.#port + 1}`].flatMap((setting) => ['--set', setting]);
     this.#process = new DaybookProcess(['standalone', '--port', String(this.#port), '--data', this.#folder.path, ...settings]);
-    await until(`${this.name} is healthy`, 60_000, () => isHealthy(`http://127.0.0.1:${this.#port}`));
+    await this.#process.untilHealthy(`http://127.0.0.1:${this.#port}`, 60_000);
   }
 
   /** Registers the other regions, and replicates the namespace to them. */

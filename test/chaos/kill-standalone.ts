@@ -1,6 +1,6 @@
 import { freePort } from '@daybook/runtime/testing';
 import { Acknowledger, findLosses, type Published, Publisher, readAll } from './clients.js';
-import { DaybookProcess, isHealthy, pause, temporaryFolder, until } from './processes.js';
+import { DaybookProcess, pause, temporaryFolder, until } from './processes.js';
 
 export interface KillRounds {
   rounds: number;
@@ -29,7 +29,7 @@ export async function killStandalone({ rounds, log }: KillRounds): Promise<KillR
   const ackedAtMs = new Map<number, number>();
   const start = async (): Promise<DaybookProcess> => {
     const standalone = new DaybookProcess(['standalone', '--port', String(port), '--data', folder.path]);
-    result.readyMs.push(await until(`healthy again (output: ${standalone.output.slice(-500)})`, 30_000, () => isHealthy(base)));
+    result.readyMs.push(await standalone.untilHealthy(base, 30_000));
     return standalone;
   };
   let standalone = await start();

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
-import { DaybookProcess, isHealthy, pause, temporaryFolder, until } from './processes.js';
+import { DaybookProcess, pause, temporaryFolder } from './processes.js';
 import { RealCluster } from './real-cluster.js';
 
 const program = fileURLToPath(new URL('../../../packages/cli/bin/daybook.js', import.meta.url));
@@ -21,7 +21,7 @@ export async function withStandalone(use: (url: string, client: Client) => Promi
   const server = new DaybookProcess(['standalone', '--port', String(port), '--data', folder.path, '--set', 'brokerServicePort=0']);
   const client = new Client(url);
   try {
-    await until('the standalone is ready', 60_000, () => isHealthy(url));
+    await server.untilHealthy(url, 60_000);
     await use(url, client);
   } finally {
     await client.close({ timeoutMs: 100 });

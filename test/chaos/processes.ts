@@ -56,6 +56,19 @@ export class ChildProgram {
   ended(): Promise<void> {
     return this.#ended;
   }
+  /** Resolves to the milliseconds it took. A failure includes the last response and the output, and is immediate if the process exits. */
+  async untilHealthy(base: string, timeoutMs: number): Promise<number> {
+    let problem: string | undefined;
+    try {
+      return await until(`${base} is healthy`, timeoutMs, async () => {
+        if (!this.isRunning) throw new Error(`the process exited with ${this.exitCode ?? this.#child.signalCode}`);
+        problem = await healthProblem(base);
+        return problem === undefined;
+      });
+    } catch (cause) {
+      throw new Error(`${cause}; last health check: ${problem}; output: ${this.#output.slice(-3_000)}`, { cause });
+    }
+  }
   /** SIGSTOP: its connections stay open, nothing is answered. */
   pause(): void {
     this.#child.kill('SIGSTOP');
@@ -92,10 +105,15 @@ export function until(what: string, timeoutMs: number, probe: () => Promise<bool
 }
 
 export async function isHealthy(base: string): Promise<boolean> {
+  return (await healthProblem(base)) === undefined;
+}
+
+async function healthProblem(base: string): Promise<string | undefined> {
   try {
-    return (await fetch(`${base}/admin/v2/brokers/health`, { signal: AbortSignal.timeout(2_000) })).ok;
-  } catch {
-    return false;
+    const response = await fetch(`${base}/admin/v2/brokers/health`, { signal: AbortSignal.timeout(2_000) });
+    return response.ok ? undefined : `${response.status} ${await response.text()}`;
+  } catch (error) {
+    return String((error as Error).cause ?? error);
   }
 }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { ObjectStoreOptions } from '@daybook/broker/objects';
 import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';
-import { DaybookProcess, isHealthy, temporaryFolder, until } from '../chaos/processes.js';
+import { DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
 
 export const waitMs = 60_000;
 
@@ -52,12 +52,8 @@ export class TieredBroker {
   /** With kill -9. */
   async restart(): Promise<void> {
     await this.process?.kill9();
-    const started = new DaybookProcess(this.#words);
-    this.process = started;
-    await until('the broker is healthy', waitMs, () => {
-      assert.ok(started.isRunning, started.output);
-      return isHealthy(this.url);
-    });
+    this.process = new DaybookProcess(this.#words);
+    await this.process.untilHealthy(this.url, waitMs);
   }
 
   /** `path` starts with the name of a topic in public/default. */
