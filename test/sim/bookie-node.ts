@@ -249,7 +249,7 @@ class ObservedBookie implements BookieService {
   async read(request: ReadRequest): Promise<ReadReply> {
     const { ledgerId, entryIds } = request;
     const first = entryIds[0] as number;
-    const heldBefore = this.#world.claims.holds(this.#name, ledgerId, first) ? first : undefined;
+    const heldBefore = this.#world.claims.mustNotDeny(this.#name, ledgerId, first) ? first : undefined;
     const reply = await this.#inner.read(request);
     if (request.fenceWithKey !== undefined) this.#fenced(ledgerId, reply.code);
     this.#answered(ledgerId, reply.code, heldBefore);

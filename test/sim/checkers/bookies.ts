@@ -66,6 +66,11 @@ export class Bookies implements Checker {
     return this.holds(bookie, ledgerId, entryId) || (this.#lost.get(bookie)?.get(ledgerId)?.has(entryId) ?? false);
   }
 
+  /** A bookie in limbo must not deny an entry of its lost disks either, unless recovery may have closed the ledger before it. */
+  mustNotDeny(bookie: string, ledgerId: number, entryId: number): boolean {
+    return this.holds(bookie, ledgerId, entryId) || (this.held(bookie, ledgerId, entryId) && entryId <= this.#ledgers.get(ledgerId).acknowledged);
+  }
+
   wiped(bookie: string): void {
     this.#lost.set(bookie, this.#claims.get(bookie) ?? new Map());
     this.#claims.delete(bookie);
