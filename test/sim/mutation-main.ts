@@ -6,9 +6,6 @@ import { mutations } from './mutations.js';
 import { runSeed, watchRejections } from './run-seed.js';
 import { findDefect, type TinyDefect, tinyDefects } from './tiny/tiny-worlds.js';
 
-/** Most are found within two seconds. */
-const secondsKept = 5;
-
 interface Search {
   name: string;
   /** The text of what was found, and after how many seeds; undefined when nothing was, in time. */
@@ -66,13 +63,11 @@ async function main(): Promise<void> {
   const searches = [...mutations.map(inSeeds), ...brokerDefects.map(inBrokers), ...tinyDefects.map(inTinyWorld)].filter(({ name }) =>
     name.includes(values.only),
   );
-  const endMs = Date.now() + Number(values.seconds) * 1000;
   let [passed, failed] = [0, 0];
-  for (const [place, search] of searches.entries()) {
+  for (const search of searches) {
     const startMs = Date.now();
-    // A hard one may take all the time there is, but for some of the others.
-    const ownEndMs = endMs - secondsKept * 1000 * (searches.length - place - 1);
-    const found = await search.find({ seedsMax: Number(values.seeds), isTimeOver: () => Date.now() > ownEndMs });
+    const endMs = startMs + Number(values.seconds) * 1000;
+    const found = await search.find({ seedsMax: Number(values.seeds), isTimeOver: () => Date.now() > endMs });
     if (found === undefined) failed++;
     else passed++;
     const took = `${((Date.now() - startMs) / 1000).toFixed(0)} s`;
