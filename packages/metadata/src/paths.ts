@@ -163,6 +163,8 @@ export const paths = {
   brokerElection: { leader: '/loadbalance/leader', term: '/loadbalance/leader-term' },
   /** Ephemeral: whoever has it serves the topics of the bundle (`0x40000000_0x80000000`). */
   bundleOwner: (namespaceName: string, bundle: string) => `/namespace/${namespacePart(namespaceName)}/${namePart(bundle)}`,
+  /** Children, ephemeral: held while a dead broker's key of that name is replaced. */
+  takeoverLocks: '/daybook/takeover-locks',
   /** Children: bundles that somebody owns. */
   bundleOwners: (namespaceName: string) => `/namespace/${namespacePart(namespaceName)}`,
 

@@ -1,7 +1,8 @@
 import { type MetadataStore, metadataErrors, paths, type Watch, watchOwnKey } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
 import type { BinaryAddresses } from '../contract/broker.js';
-import { changeRecord, encodeRecord, readRecord } from '../policies/records.js';
+import { changeRecord, readRecord } from '../policies/records.js';
+import { claimEphemeral } from './claim-ephemeral.js';
 
 /** One that lives all the same puts its key again at once, and is believed for so long. */
 const believedMs = 30_000;
@@ -31,7 +32,7 @@ export class LiveBrokers {
   async register(record: Record<string, unknown>, removed: () => void = () => undefined): Promise<void> {
     const path = paths.broker(this.#brokerId);
     this.#own?.stop();
-    await claimEphemeral(this.#store, path, { ...record, binary: this.#binary }, () => true);
+    await claimEphemeral(this.#store, path, { ...record, binary: this.#binary });
     // One that took its place has the same address: it is what clients reach now.
     this.#own = watchOwnKey(this.#store, path, (isTaken) => (isTaken ? undefined : removed()));
   }
@@ -132,34 +133,5 @@ export class LiveBrokers {
     }
     for (const brokerId of this.#tlsPorts.keys()) if (!this.#known.has(brokerId)) this.#tlsPorts.delete(brokerId);
     for (const awaited of asked) if (!this.#known.has(awaited.brokerId) && this.#awaited.delete(awaited)) awaited.listener();
-  }
-}
-
-/**
- * Puts an ephemeral key. Held by this session already (a reply got lost): fine. Held by another one: `mayReplace` decides whether that is a previous life of the
- * same holder, which has not timed out yet; otherwise its record is returned. Undefined: the key is ours.
- */
-export async function claimEphemeral(
-  store: MetadataStore,
-  path: string,
-  record: Record<string, unknown>,
-  mayReplace: (holder: Buffer) => boolean | Promise<boolean>,
-): Promise<Buffer | undefined> {
-  for (;;) {
-    try {
-      await store.put(path, encodeRecord(record), 'absent', { ephemeral: true });
-      return undefined;
-    } catch (error) {
-      if (!metadataErrors.EXISTS.is(error)) throw error;
-    }
-    const found = await store.get(path);
-    if (found?.ownEphemeral) return undefined;
-    if (found === undefined) continue;
-    if (!(await mayReplace(found.value))) return found.value;
-    try {
-      await store.delete(path, found.version);
-    } catch (error) {
-      if (!metadataErrors.NOT_FOUND.is(error) && !metadataErrors.BAD_VERSION.is(error)) throw error;
-    }
   }
 }

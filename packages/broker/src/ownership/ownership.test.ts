@@ -269,3 +269,22 @@ t.test('ownership: the key of a bundle is removed → put again; another broker 
   await world.queue.runFor(10);
   t.equal(await a.store.get(path), undefined, 'given up by itself: nobody puts it again');
 });
+
+t.test("ownership: two brokers take over a dead broker's bundle, one of them slowly → only one gets it", async (t) => {
+  for (let startMs = 0; startMs < 100; startMs += 5) {
+    const world = new World();
+    const [dead, slow, fast] = ['dead:1', 'slow:1', 'fast:1'].map((brokerId) => world.broker(brokerId));
+    await dead.ownership.claim(name);
+    dead.ownership.forgetAll();
+    world.live.shift();
+    for (const method of ['get', 'delete']) {
+      const original = slow.store[method].bind(slow.store);
+      slow.store[method] = (...request) => world.clock.sleep(10).then(() => original(...request));
+    }
+    const claims = [slow.ownership.claim(name), world.clock.sleep(startMs).then(() => fast.ownership.claim(name))];
+    const refusals = (await world.queue.complete(Promise.allSettled(claims))).flatMap(({ reason }) => reason?.message ?? []);
+    t.equal(refusals.length, 1, `the second starts after ${startMs} ms`);
+    t.match(refusals[0], /being taken over|slow:1|fast:1/);
+    t.same(await fast.store.children('/daybook/takeover-locks'), []);
+  }
+});

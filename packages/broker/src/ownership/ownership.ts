@@ -5,7 +5,7 @@ import type { Owner } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
 import { type Bundles, bundleOf, bundlesOf, evenBundles } from '../policies/bundles.js';
 import type { Policies } from '../policies/namespace-policies.js';
-import { claimEphemeral } from './live-brokers.js';
+import { claimEphemeral } from './claim-ephemeral.js';
 import { chooseBroker, heartbeatBroker } from './lookup.js';
 
 export interface OwnershipParts {
@@ -219,6 +219,7 @@ export class Ownership {
     let other: Buffer | undefined;
     try {
       other = await this.#putKey(path);
+      if (other !== undefined && (await this.#isAbandoned(other))) throw topicErrors.UNAVAILABLE(name.full, 'its bundle is being taken over');
     } catch (error) {
       this.#settle(path, epoch, undefined);
       if (errorCode(error) !== metadataErrors.UNAVAILABLE.code) throw error;
@@ -232,12 +233,14 @@ export class Ownership {
 
   /** The record of another broker when that has the key. */
   #putKey(path: string): Promise<Buffer | undefined> {
-    const { store, brokerId, liveBrokers } = this.#parts;
+    const { store, brokerId } = this.#parts;
     const record = { nativeUrl: null, httpUrl: `http://${brokerId}`, disabled: false, advertisedListeners: {} };
-    return claimEphemeral(store, path, record, async (value) => {
-      const holder = holderOf(value);
-      return holder === brokerId || (holder !== undefined && !(await liveBrokers()).includes(holder));
-    });
+    return claimEphemeral(store, path, record, (value) => this.#isAbandoned(value));
+  }
+
+  async #isAbandoned(record: Buffer): Promise<boolean> {
+    const holder = holderOf(record);
+    return holder === this.#parts.brokerId || (holder !== undefined && !(await this.#parts.liveBrokers()).includes(holder));
   }
 
   /** Somebody has removed the key of a bundle that we serve: it is put again, unless another broker was faster. */

@@ -3,7 +3,7 @@ import type { Clock, Logger } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
 import { topicErrors } from '../contract/errors.js';
 import type { Demand } from '../contract/quotas.js';
-import { claimEphemeral } from '../ownership/live-brokers.js';
+import { claimEphemeral } from '../ownership/claim-ephemeral.js';
 import { encodeRecord, readRecord } from '../policies/records.js';
 
 export interface CountLimitsParts {

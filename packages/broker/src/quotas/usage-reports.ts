@@ -1,6 +1,6 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import type { QuotaValues } from '../contract/quotas.js';
-import { claimEphemeral } from '../ownership/live-brokers.js';
+import { claimEphemeral } from '../ownership/claim-ephemeral.js';
 import { encodeRecord, readRecord } from '../policies/records.js';
 
 /** The part of a tenant's usage that only one broker knows of. */
@@ -74,7 +74,7 @@ export class UsageReports {
     const found = await store.get(path);
     const record = { tenants: [...this.own] };
     const value = encodeRecord(record);
-    if (found?.ownEphemeral !== true) await claimEphemeral(store, path, record, () => true);
+    if (found?.ownEphemeral !== true) await claimEphemeral(store, path, record);
     else if (!found.value.equals(value)) await store.put(path, value, found.version);
   }
 }

@@ -1,0 +1,58 @@
+import { deleteOwnKey, type MetadataStore, metadataErrors, paths, type Versioned } from '@daybook/metadata';
+import { encodeRecord } from '../policies/records.js';
+
+const noBytes = Buffer.alloc(0);
+
+/**
+ * Creates an ephemeral key. Resolves to undefined if this session holds it, and otherwise to its holder's record.
+ *
+ * Another session's key is replaced if `isAbandoned` says so, unless another broker is already replacing it. Omit
+ * `isAbandoned` for a key named after this broker, which only its previous process can hold.
+ */
+export async function claimEphemeral(
+  store: MetadataStore,
+  path: string,
+  record: Record<string, unknown>,
+  isAbandoned?: (holder: Buffer) => Promise<boolean>,
+): Promise<Buffer | undefined> {
+  const value = encodeRecord(record);
+  const replace = async (): Promise<Buffer | undefined> => {
+    for (;;) {
+      const other = await createOrRead(store, path, value);
+      if (other === undefined || (await isAbandoned?.(other.value)) === false) return other?.value;
+      await deleteVersion(store, path, other.version);
+    }
+  };
+  if (isAbandoned === undefined) return replace();
+  const holder = (await createOrRead(store, path, value))?.value;
+  if (holder === undefined || !(await isAbandoned(holder))) return holder;
+  // A recreated key starts at version 0 again, so without a lock a slower broker would delete the winner's key.
+  const lock = paths.record(paths.takeoverLocks, path);
+  try {
+    return (await createOrRead(store, lock, noBytes)) === undefined ? await replace() : holder;
+  } finally {
+    await deleteOwnKey(store, lock, noBytes);
+  }
+}
+
+/** Undefined if this session holds the key, also after a lost response. */
+async function createOrRead(store: MetadataStore, path: string, value: Uint8Array): Promise<Versioned | undefined> {
+  for (;;) {
+    try {
+      await store.put(path, value, 'absent', { ephemeral: true });
+      return undefined;
+    } catch (error) {
+      if (!metadataErrors.EXISTS.is(error)) throw error;
+    }
+    const found = await store.get(path);
+    if (found !== undefined) return found.ownEphemeral ? undefined : found;
+  }
+}
+
+async function deleteVersion(store: MetadataStore, path: string, version: number): Promise<void> {
+  try {
+    await store.delete(path, version);
+  } catch (error) {
+    if (!metadataErrors.NOT_FOUND.is(error) && !metadataErrors.BAD_VERSION.is(error)) throw error;
+  }
+}
