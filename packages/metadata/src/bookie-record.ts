@@ -19,7 +19,7 @@ export interface RegisteredBookie {
   isApache?: boolean;
   /** Absent if it is the level of this build. */
   featureLevel?: number;
-  /** It responds to roll calls. Set when registering, and read with {@link advertisesRollCall}. */
+  /** The bookie responds to roll calls. Decoding omits this field: use {@link advertisesRollCall}. */
   supportsRollCall?: boolean;
 }
 

@@ -1,11 +1,11 @@
 import { metadataErrors } from './errors.js';
 import type { MetadataStore } from './metadata-store.js';
 
-/** Deletes a key whatever it holds; one that is gone already is fine. */
-export async function deleteKey(store: MetadataStore, path: string): Promise<void> {
+/** Deletes a key, unless it is missing or no longer has the expected version. */
+export async function deleteKey(store: MetadataStore, path: string, expected: number | 'any' = 'any'): Promise<void> {
   try {
-    await store.delete(path, 'any');
+    await store.delete(path, expected);
   } catch (error) {
-    if (!metadataErrors.NOT_FOUND.is(error)) throw error;
+    if (!metadataErrors.NOT_FOUND.is(error) && !metadataErrors.BAD_VERSION.is(error)) throw error;
   }
 }

@@ -1,3 +1,4 @@
+import { deleteKey } from './delete-key.js';
 import { metadataErrors } from './errors.js';
 import type { MetadataStore, Watch } from './metadata-store.js';
 
@@ -6,12 +7,8 @@ import type { MetadataStore, Watch } from './metadata-store.js';
  * `METADATA_UNAVAILABLE`: then nobody knows.
  */
 export async function deleteOwnKey(store: MetadataStore, path: string, value: Buffer): Promise<void> {
-  try {
-    const found = await store.get(path);
-    if (found?.ownEphemeral && found.value.equals(value)) await store.delete(path, found.version);
-  } catch (error) {
-    if (!metadataErrors.NOT_FOUND.is(error) && !metadataErrors.BAD_VERSION.is(error)) throw error;
-  }
+  const found = await store.get(path);
+  if (found?.ownEphemeral && found.value.equals(value)) await deleteKey(store, path, found.version);
 }
 
 /**

@@ -15,7 +15,7 @@ const guardedPrefixes = [paths.ledgerIds, paths.longLedgerIds, paths.managedLedg
 /**
  * The store of a broker or of autorecovery, which must never act on older metadata. It remembers the ledger id counter,
  * and after a reconnect withholds every result until it has checked the counter and the rollback marker, and asked the bookies.
- * Until a bookie has responded, nothing that locates messages is written.
+ * Until a bookie has responded, the guard refuses writes to ledger, managed-ledger, cursor and offload records.
  *
  * After a rollback the session is `lost` and the store unavailable, for good: all that the process has cached comes from
  * a history that no longer exists.

@@ -1,4 +1,4 @@
-import { deleteOwnKey, type MetadataStore, metadataErrors, paths, type Versioned } from '@daybook/metadata';
+import { deleteKey, deleteOwnKey, type MetadataStore, metadataErrors, paths, type Versioned } from '@daybook/metadata';
 import { encodeRecord } from '../policies/records.js';
 
 const noBytes = Buffer.alloc(0);
@@ -20,7 +20,7 @@ export async function claimEphemeral(
     for (;;) {
       const other = await createOrRead(store, path, value);
       if (other === undefined || (await isAbandoned?.(other.value)) === false) return other?.value;
-      await deleteVersion(store, path, other.version);
+      await deleteKey(store, path, other.version);
     }
   };
   if (isAbandoned === undefined) return replace();
@@ -46,13 +46,5 @@ async function createOrRead(store: MetadataStore, path: string, value: Uint8Arra
     }
     const found = await store.get(path);
     if (found !== undefined) return found.ownEphemeral ? undefined : found;
-  }
-}
-
-async function deleteVersion(store: MetadataStore, path: string, version: number): Promise<void> {
-  try {
-    await store.delete(path, version);
-  } catch (error) {
-    if (!metadataErrors.NOT_FOUND.is(error) && !metadataErrors.BAD_VERSION.is(error)) throw error;
   }
 }

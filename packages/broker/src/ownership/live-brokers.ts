@@ -1,4 +1,4 @@
-import { type MetadataStore, metadataErrors, paths, type Watch, watchOwnKey } from '@daybook/metadata';
+import { deleteKey, type MetadataStore, paths, type Watch, watchOwnKey } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
 import type { BinaryAddresses } from '../contract/broker.js';
 import { changeRecord, readRecord } from '../policies/records.js';
@@ -65,11 +65,7 @@ export class LiveBrokers {
     if (known === undefined) return true;
     if (known.record.isEnding === true) return false;
     this.#struckOffMs.set(brokerId, nowMs);
-    try {
-      await this.#store.delete(path, known.version);
-    } catch (error) {
-      if (!metadataErrors.NOT_FOUND.is(error) && !metadataErrors.BAD_VERSION.is(error)) throw error;
-    }
+    await deleteKey(this.#store, path, known.version);
     return true;
   }
 

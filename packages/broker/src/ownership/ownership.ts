@@ -1,4 +1,4 @@
-import { type MetadataStore, metadataErrors, paths, type Watch, watchOwnKey } from '@daybook/metadata';
+import { deleteKey, type MetadataStore, metadataErrors, paths, type Watch, watchOwnKey } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import { errorCode, type Logger } from '@daybook/runtime';
 import type { Owner } from '../contract/broker.js';
@@ -264,11 +264,7 @@ export class Ownership {
     const { store, logger } = this.#parts;
     const found = await store.get(path);
     if (!found?.ownEphemeral) return;
-    try {
-      await store.delete(path, found.version);
-    } catch (error) {
-      if (!metadataErrors.NOT_FOUND.is(error) && !metadataErrors.BAD_VERSION.is(error)) throw error;
-    }
+    await deleteKey(store, path, found.version);
     logger.info({ bundle: path }, 'released a bundle');
   }
 

@@ -1,4 +1,4 @@
-import { deleteKey, type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
+import { deleteKey, type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import type { Features } from '@daybook/metadata/internal';
 import {
   checkNewTopicName,
@@ -267,11 +267,7 @@ export class StoredPartitions implements PartitionedTopics {
       });
     }
     await this.#parts.forget(name);
-    if (version !== undefined) {
-      await store.delete(path, version).catch((error: unknown) => {
-        if (!metadataErrors.NOT_FOUND.is(error) && !metadataErrors.BAD_VERSION.is(error)) throw error;
-      });
-    }
+    if (version !== undefined) await deleteKey(store, path, version);
     await deleteKey(store, paths.deletedLog(managedLedgerName(name)));
   }
 
