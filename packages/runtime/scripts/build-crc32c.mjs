@@ -2,16 +2,17 @@
 // No compiler is needed: the module is four functions, put together here instruction by instruction.
 //
 //   crc(state: i32, at: i32, length: i32) -> i32     the CRC register over memory[at, at + length), "slicing by 16"
-//   fold(shift: i32, at: i32, length: i32)           for each 8 bytes from `at`: memory[at + shift] ^= memory[at + tap], for all taps
-//   foldVectors                                      the same for each 16 bytes; only in the variant for processors with SIMD
-//   move(shift: i32, at: i32, length: i32)           for each 8 bytes from `at`: memory[at + shift] = memory[at], and memory[at] = 0
+//   foldBits(unused: i32, at: i32, length: i32)      divides `length` bytes from `at` by the polynomial, and adds the remainder to the next 32
+//   fold(shift: i32, at: i32, length: i32)           for each byte from `at`: memory[at + shift] ^= memory[at + tap], for all taps
+//   move(shift: i32, at: i32, length: i32)           for each byte from `at`: memory[at + shift] = memory[at], and memory[at] = 0
 //
+// The module has two variants, because `fold` and `move` are faster on processors with SIMD.
 // Memory: 16 tables of 256 32-bit words from 0 (filled in by src/crc32c.ts), data from 64 KiB on.
 // biome-ignore lint/style/noRestrictedImports: a build script, not part of the package.
 import { writeFileSync } from 'node:fs';
 import { argv, stdout } from 'node:process';
 
-const i32 = 0x7f;
+const [i32, i64, v128] = [0x7f, 0x7e, 0x7b];
 const voidBlock = 0x40;
 const op = {
   block: 0x02,
@@ -21,6 +22,7 @@ const op = {
   brIf: 0x0d,
   localGet: 0x20,
   localSet: 0x21,
+  localTee: 0x22,
   load: 0x28,
   load64: 0x29,
   load8u: 0x2d,
@@ -34,6 +36,8 @@ const op = {
   shl: 0x74,
   shrU: 0x76,
   xor64: 0x85,
+  shl64: 0x86,
+  shrU64: 0x88,
 };
 
 function unsigned(value) {
@@ -100,38 +104,75 @@ const code = [
 ];
 const functionBody = [...[1, 5, i32], ...code];
 
-/** The lower terms of the sparse polynomial in src/crc32c.ts. */
+/** The sparse polynomial in src/crc32c.ts: its degree and its lower terms. */
+const degree = 209;
 const exponents = [0, 14, 39, 54, 144];
 const [shift, target] = [state, word0];
-const scalar = { scale: 1, bytes: 8, load: [op.load64], store: [op.store64], xor: [op.xor64] };
-const vector = { scale: 16, bytes: 16, load: [0xfd, 0x00], store: [0xfd, 0x0b], xor: [0xfd, 0x51] };
+const scalar = { bytes: 8, load: [op.load64], store: [op.store64], xor: [op.xor64], zero: [op.constant64, 0] };
+const vector = { bytes: 16, load: [0xfd, 0x00], store: [0xfd, 0x0b], xor: [0xfd, 0x51], zero: [0xfd, 0x0c, ...Array(16).fill(0)] };
+const loadWord = (kind, local, offset) => [...get(local), ...kind.load, 0, ...unsigned(offset)];
+const setStop = [...get(at), ...get(length), op.add, ...set(stop)];
 
-/** x stands for `scale` bytes. */
-function foldBody({ scale, bytes, load: loadOp, store, xor }) {
-  const loadWord = (local, offset) => [...get(local), ...loadOp, 0, ...unsigned(offset)];
+/** x stands for one byte, and a step covers 32. `tap` pushes the word of one term. */
+function foldLoop(kind, tap) {
   const foldWord = (offset) => [
     ...get(target),
-    ...loadWord(target, offset),
-    ...exponents.flatMap((exponent) => [...loadWord(at, offset + exponent * scale), ...xor]),
-    ...[...store, 0, offset],
+    ...loadWord(kind, target, offset),
+    ...exponents.flatMap((exponent, index) => [...tap(offset, exponent, index), ...kind.xor]),
+    ...[...kind.store, 0, offset],
+  ];
+  const words = Array.from({ length: 32 / kind.bytes }, (_, word) => foldWord(word * kind.bytes)).flat();
+  return [...setStop, ...eachUntilStop(32, [...get(at), ...get(shift), op.add, ...set(target), ...words]), op.end];
+}
+
+const scalarFoldBody = [...[1, 2, i32], ...foldLoop(scalar, (offset, exponent) => loadWord(scalar, at, offset + exponent))];
+
+/**
+ * A load that spans two recent stores stalls the processor, so each tap is shuffled together from
+ * two aligned vectors. The earlier one stays in a local.
+ */
+function vectorFoldBody() {
+  const skew = -degree & 15;
+  const add = (local, value) => [...get(local), ...constant(value), op.add, ...set(local)];
+  const tap = (offset, exponent, index) => [
+    ...get(word1 + index),
+    ...[...loadWord(vector, at, offset + ((exponent + skew) & ~15) + 16), op.localTee, word1 + index],
+    ...[0xfd, 0x0d, ...Array.from({ length: 16 }, (_, lane) => lane + ((exponent + skew) & 15))],
   ];
   return [
-    ...[1, 2, i32],
-    ...[...get(at), ...get(length), op.add, ...set(stop)],
-    ...eachUntilStop(4 * bytes, [...get(at), ...get(shift), op.add, ...set(target), ...[0, 1, 2, 3].flatMap((word) => foldWord(word * bytes))]),
+    ...[2, 2, i32, exponents.length, v128],
+    ...[...add(at, -skew), ...add(shift, skew)],
+    ...exponents.flatMap((exponent, index) => [...loadWord(vector, at, (exponent + skew) & ~15), ...set(word1 + index)]),
+    ...foldLoop(vector, tap),
+  ];
+}
+
+/** x stands for one bit. What a word adds to the next four stays in locals. */
+function foldBitsBody() {
+  const carries = [1, 2, 3, 4].map((ahead) => word0 + ahead);
+  const shifted = (shiftOp, bits) => [...get(word0), op.constant64, bits, shiftOp, op.xor64];
+  const addedTo = (ahead) =>
+    exponents.flatMap((exponent) => {
+      const bits = degree - exponent - 64 * ahead;
+      if (Math.abs(bits) >= 64) return [];
+      return bits >= 0 ? shifted(op.shl64, bits) : shifted(op.shrU64, -bits);
+    });
+  return [
+    ...[2, 1, i32, 5, i64],
+    ...setStop,
+    ...eachUntilStop(8, [
+      ...[...loadWord(scalar, at, 0), ...get(carries[0]), op.xor64, ...set(word0)],
+      ...carries.flatMap((carry, index) => [...(index < 3 ? get(carry + 1) : scalar.zero), ...addedTo(index + 1), ...set(carry)]),
+    ]),
+    ...carries.flatMap((carry, index) => [...get(at), ...loadWord(scalar, at, 8 * index), ...get(carry), op.xor64, op.store64, 0, 8 * index]),
     op.end,
   ];
 }
 
-const moveBody = [
-  ...[1, 1, i32],
-  ...[...get(at), ...get(length), op.add, ...set(stop)],
-  ...eachUntilStop(8, [
-    ...[...get(at), ...get(shift), op.add, ...get(at), op.load64, 0, 0, op.store64, 0, 0],
-    ...[...get(at), op.constant64, 0, op.store64, 0, 0],
-  ]),
-  op.end,
-];
+function moveBody(kind) {
+  const copy = [...get(at), ...get(shift), op.add, ...loadWord(kind, at, 0), ...kind.store, 0, 0];
+  return [...[1, 1, i32], ...setStop, ...eachUntilStop(kind.bytes, [...copy, ...get(at), ...kind.zero, ...kind.store, 0, 0]), op.end];
+}
 
 function moduleOf(functions) {
   const names = Object.keys(functions);
@@ -145,12 +186,12 @@ function moduleOf(functions) {
   ]).toString('base64');
 }
 
-const functions = { crc: functionBody, fold: foldBody(scalar), move: moveBody };
+const functions = { crc: functionBody, foldBits: foldBitsBody(), fold: scalarFoldBody, move: moveBody(scalar) };
 const source = `// Made by scripts/build-crc32c.mjs: do not edit.
 export const crc32cModule =
   '${moduleOf(functions)}';
 export const crc32cVectorModule =
-  '${moduleOf({ ...functions, foldVectors: foldBody(vector) })}';
+  '${moduleOf({ ...functions, fold: vectorFoldBody(), move: moveBody(vector) })}';
 `;
 if (argv.includes('--print')) stdout.write(source);
 else writeFileSync(new URL('../src/crc32c-module.ts', import.meta.url), source);

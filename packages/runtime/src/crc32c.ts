@@ -12,10 +12,10 @@ const chunkBytes = 65_536;
 /** Below this, going to WebAssembly costs more than it saves. */
 const smallBytes = 16;
 
-/** x^209 + x^144 + x^54 + x^39 + x^14 + 1 is a multiple of the CRC's polynomial. So are its 8th and 128th powers, in which x stands for 1 and 16 bytes. */
+/** x^209 + x^144 + x^54 + x^39 + x^14 + 1 is a multiple of the CRC's polynomial. So is its 8th power, in which x stands for a byte. */
 const degree = 209;
-const foldedBytesMin = 512;
-const vectorFoldedBytesMin = 8 * 1024;
+const bitFoldedBytesMin = 128;
+const byteFoldedBytesMin = 448;
 /** Between the tables and the zeros that precede the data. */
 const restStart = 32_768;
 
@@ -24,16 +24,15 @@ type Fold = (shift: number, at: number, length: number) => void;
 const bytesOf = (base64: string): Uint8Array => Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
 const vectorBytes = bytesOf(crc32cVectorModule);
 const moduleBytes = WebAssembly.validate(vectorBytes) ? vectorBytes : bytesOf(crc32cModule);
-const { memory, crc, fold, foldVectors, move } = new WebAssembly.Instance(new WebAssembly.Module(moduleBytes)).exports as {
+const { memory, crc, foldBits, fold, move } = new WebAssembly.Instance(new WebAssembly.Module(moduleBytes)).exports as {
   memory: { buffer: ArrayBuffer };
   crc: (state: number, at: number, length: number) => number;
+  foldBits: Fold;
   fold: Fold;
   move: Fold;
-  foldVectors?: Fold;
 };
 const tables = new Uint32Array(memory.buffer, 0, 16 * 256);
 const data = new Uint8Array(memory.buffer, dataStart, chunkBytes);
-const all = new Uint8Array(memory.buffer);
 const firstWord = new Int32Array(memory.buffer, dataStart, 1);
 fillTables();
 
@@ -68,24 +67,26 @@ export function crc32cFrom(bytes: Uint8Array, start: number): number {
 
 /** Long data is first divided by the sparse polynomial, which takes only XORs. The remainder has the same CRC. */
 function crcOfData(state: number, length: number): number {
-  if (length < foldedBytesMin) return crc(state, dataStart, length);
+  if (length < bitFoldedBytesMin) return crc(state, dataStart, length);
   firstWord[0] = (firstWord[0] as number) ^ state;
-  if (foldVectors === undefined || length < vectorFoldedBytesMin) return crc(0, restStart, divide(fold, 1, length));
-  const restBytes = divide(foldVectors, 16, length);
-  all.copyWithin(dataStart, restStart, restStart + restBytes);
-  return crc(0, restStart, divide(fold, 1, restBytes));
+  return length < byteFoldedBytesMin ? crcOfShort(dataStart, length) : crcOfShort(restStart, divide(length));
 }
 
-/** Leaves the remainder at `restStart` and returns its length. In the divisor, x stands for `scale` bytes. */
-function divide(foldWords: Fold, scale: number, length: number): number {
-  const foldBytes = scale * degree;
-  const stepMask = scale === 1 ? 31 : 63;
+/** Leaves only the last 32 to 39 bytes to the tables, which are seldom in the processor's cache. */
+function crcOfShort(start: number, length: number): number {
+  const quotientBytes = (length - 32) & ~7;
+  foldBits(0, start, quotientBytes);
+  return crc(0, start + quotientBytes, length - quotientBytes);
+}
+
+/** Leaves the remainder at `restStart` and returns its length. */
+function divide(length: number): number {
   const end = dataStart + length;
-  const quotientBytes = (length - foldBytes) & ~stepMask;
+  const quotientBytes = (length - degree) & ~31;
   const quotientEnd = dataStart + quotientBytes;
-  foldWords(foldBytes, dataStart - foldBytes, quotientBytes);
-  move(restStart - quotientEnd, quotientEnd, (end - quotientEnd + 7) & ~7);
-  foldWords(restStart - (quotientEnd - foldBytes), quotientEnd - foldBytes, (foldBytes + stepMask) & ~stepMask);
+  fold(degree, dataStart - degree, quotientBytes);
+  move(restStart - quotientEnd, quotientEnd, (end - quotientEnd + 15) & ~15);
+  fold(restStart - (quotientEnd - degree), quotientEnd - degree, (degree + 31) & ~31);
   return end - quotientEnd;
 }
 
