@@ -1,7 +1,7 @@
 import { type AppendBatch, AppendBatchBuilder, type Digest, type EntryId, entryPayloadBytesMax, type LedgerId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { PendingBatch } from './batch-queue.js';
-import { allocateBlob } from './blob-memory.js';
+import { allocateBlob, releaseBlob } from './blob-memory.js';
 import { storesEntry } from './distribution.js';
 import { ledgerErrors } from './errors.js';
 import type { QuorumSizes } from './quorum.js';
@@ -43,7 +43,7 @@ export class TurnBatcher {
     const { sizes, ledgerId, masterKey, digest, isRecovery, isDeferredSync = false } = options;
     this.#sizes = sizes;
     const count = sizes.ensembleSize === sizes.writeQuorumSize ? 1 : sizes.ensembleSize;
-    const builderOptions = { ledgerId, masterKey, digest, isRecovery, isDeferredSync, allocate: allocateBlob };
+    const builderOptions = { ledgerId, masterKey, digest, isRecovery, isDeferredSync, allocate: allocateBlob, release: releaseBlob };
     this.#builders = Array.from({ length: count }, () => new AppendBatchBuilder(builderOptions));
   }
 

@@ -23,6 +23,8 @@ export interface AppendBatchBuilderOptions extends BatchHead {
   readonly batchBytesLimit?: number;
   /** Returns at least so many bytes, with any content. Default `Buffer.allocUnsafe`. */
   readonly allocate?: (bytes: number) => Buffer;
+  /** Takes back a result of `allocate` that a batch has outgrown. */
+  readonly release?: (buffer: Buffer) => void;
 }
 
 /**
@@ -37,6 +39,7 @@ export class AppendBatchBuilder {
   readonly #digest: Digest;
   readonly #bytesLimit: number;
   readonly #allocate: (bytes: number) => Buffer;
+  readonly #release: ((buffer: Buffer) => void) | undefined;
   #buffer: Buffer | undefined;
   #entriesStart = 0;
   #end = 0;
@@ -57,6 +60,7 @@ export class AppendBatchBuilder {
     this.#digest = options.digest;
     this.#bytesLimit = options.batchBytesLimit ?? batchBytesDefault;
     this.#allocate = options.allocate ?? Buffer.allocUnsafe;
+    this.#release = options.release;
   }
 
   get count(): number {
@@ -125,6 +129,7 @@ export class AppendBatchBuilder {
     const entriesStart = batchHeaderBytes + tableEntries * batchTableEntryBytes;
     const grown = this.#allocate(entriesStart + room);
     buffer.copy(grown, entriesStart, this.#entriesStart, this.#end);
+    this.#release?.(buffer);
     this.#buffer = grown;
     this.#entriesStart = entriesStart;
     this.#end = entriesStart + used;

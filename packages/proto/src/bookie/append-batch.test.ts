@@ -244,3 +244,14 @@ t.test('append batch: deferred sync -> each batch names the entry that was sent 
     );
   }
 });
+
+t.test('append batch: outgrows its buffers -> releases all but the last, and does not read them again', async (t) => {
+  const lent = new Set();
+  const allocate = (bytes) => [...lent.add(Buffer.alloc(bytes))].at(-1);
+  const release = (buffer) => t.ok(lent.delete(buffer.fill(0xff)));
+  const builder = new AppendBatchBuilder({ ledgerId: ledger, masterKey: key, isRecovery: false, digest, allocate, release });
+  const plain = newBuilder();
+  for (let id = 0; id < 50; id++) for (const one of [builder, plain]) one.add(id, id - 1, 100 * (id + 1), Buffer.alloc(100, id));
+  t.ok(builder.finish().bytes.equals(plain.finish().bytes));
+  t.equal(lent.size, 1);
+});
