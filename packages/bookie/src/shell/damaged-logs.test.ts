@@ -73,7 +73,8 @@ const damages: Record<string, { damage: string; isKnown: boolean; kept: (count: 
     kept: (count) => count > 110 && count < 120,
     make: async (sim) => {
       const logs = (await sim.queue.complete(sim.disk.list('/data/ledgers'))).filter((name) => name.endsWith('.log'));
-      await cut(sim, logs.length, (sim.disk.peek(path(logs.length)) as Buffer).length - 100);
+      // An open log may end in padding.
+      await cut(sim, logs.length, (sim.disk.peek(path(logs.length)) as Buffer).findLastIndex((byte) => byte !== 0) - 100);
     },
   },
   'log and index damaged': {

@@ -163,7 +163,7 @@ export class Compactor {
       copied = await copyLive({
         source,
         position: () => target.writtenTo,
-        write: (records) => this.#writing(target.write(records)),
+        write: (buffer) => this.#writing(target.write({ buffer, start: 0, end: buffer.length, mode: 'gentle' })),
         cache: storage.ledgerCache,
         files: storage.files,
         hasLedger: (ledgerId) => storage.states.has(ledgerId),

@@ -1,4 +1,5 @@
-import { type Disk, type DiskFile, diskErrors, type TransferHints } from '@daybook/runtime';
+import { type Disk, type DiskFile, diskErrors, invariant } from '@daybook/runtime';
+import { directBlockBytes } from '@daybook/runtime/internal';
 import { bookieErrors } from '../errors.js';
 import { decodeLogHeader, encodeLogHeader, logFileName, logHeaderBytes } from './entry-log-format.js';
 import {
@@ -30,6 +31,18 @@ interface Places {
   isWritable(): boolean;
 }
 
+/** Encoded records, in `buffer[start, end)`. */
+export interface LogWrite {
+  readonly buffer: Buffer;
+  readonly start: number;
+  readonly end: number;
+  /**
+   * `gentle` syncs in small steps, which takes longer but hardly delays a journal on the same disk.
+   * `direct` bypasses the page cache, and may overwrite the rest of the buffer. It needs `start` to be the offset of `writtenTo` in its block.
+   */
+  readonly mode: 'cached' | 'gentle' | 'direct';
+}
+
 /**
  * The entry log being written, with its index. A flush writes records behind the committed end (`write`), then commits them with their runs: both files
  * are synced. Uncommitted bytes do not exist for anybody; a flush that fails in between starts again at the committed end.
@@ -48,6 +61,8 @@ export class OpenLog {
   #writtenTo: number;
   #isTorn = false;
   #unsyncedBytes = 0;
+  /** After a direct write: the part of the last block that lies before `#writtenTo`. */
+  #lastBlock: Buffer | undefined;
 
   private constructor(place: Places, files: { log: DiskFile; index: DiskFile }, bytes: { log: number; index: number }) {
     this.logId = place.logId;
@@ -125,24 +140,47 @@ export class OpenLog {
     return this.#isTorn;
   }
 
-  /** `isGentle`: syncs in small steps, which takes longer but hardly delays a journal on the same disk. */
-  async write(records: Buffer, isGentle: boolean = this.isCompacted, hints?: TransferHints): Promise<void> {
+  async write(records: LogWrite): Promise<void> {
     this.#requireWritable();
+    const { buffer, start, end, mode } = records;
     // The last step is left to the commit, which syncs the log and the index together.
-    if (this.#unsyncedBytes >= Math.min(this.#syncStepBytes, isGentle ? gentleStepBytes / 2 : Number.POSITIVE_INFINITY)) await this.#sync(this.#log);
-    await this.#log.writeAt(this.#writtenTo, records, hints);
-    this.#writtenTo += records.length;
-    this.#unsyncedBytes += records.length;
+    if (this.#unsyncedBytes >= Math.min(this.#syncStepBytes, mode === 'gentle' ? gentleStepBytes / 2 : Number.POSITIVE_INFINITY))
+      await this.#sync(this.#log);
+    if (mode === 'direct') await this.#writeBlocks(records);
+    else {
+      this.#lastBlock = undefined;
+      await this.#log.writeAt(this.#writtenTo, buffer.subarray(start, end));
+    }
+    this.#writtenTo += end - start;
+    this.#unsyncedBytes += end - start;
   }
 
   /**
-   * Makes what was written since the last commit durable, then findable. `accept` is asked in the very turn in which it would become findable; when it
-   * says no, nothing was written.
+   * Extends the records to whole blocks, so that they take one system call instead of three. The first block repeats the bytes
+   * that the file already has, as the page cache would, and the last one ends in zeros.
    */
-  async commit(runs: readonly Run[], accept: () => boolean = () => true): Promise<boolean> {
+  async #writeBlocks({ buffer, start, end }: LogWrite): Promise<void> {
+    invariant(start === this.#writtenTo % directBlockBytes, 'the blocks of the buffer line up with those of the log');
+    const from = this.#lastBlock === undefined ? start : 0;
+    this.#lastBlock?.copy(buffer);
+    const lastBlockBytes = end % directBlockBytes;
+    const to = Math.min(buffer.length, end + ((directBlockBytes - lastBlockBytes) % directBlockBytes));
+    await this.#log.writeAt(this.#writtenTo - (start - from), buffer.fill(0, end, to).subarray(from, to), { isDirect: true });
+    this.#lastBlock = end - lastBlockBytes >= from ? Buffer.from(buffer.subarray(end - lastBlockBytes, end)) : undefined;
+  }
+
+  /**
+   * Makes the writes since the last commit durable, then findable. `last` is one more, which runs beside that of the index.
+   * `accept` is asked in the turn in which the records would become findable, and rolls them back by returning false.
+   */
+  async commit(runs: readonly Run[], accept: () => boolean = () => true, last?: LogWrite): Promise<boolean> {
     this.#requireWritable();
-    const frame = encodeFrame({ logId: this.logId, logBytesBefore: this.#logBytes, logBytesAfter: this.#writtenTo }, runs);
-    await this.#indexFile.writeAt(this.#indexBytes, frame);
+    const logBytesAfter = this.#writtenTo + (last === undefined ? 0 : last.end - last.start);
+    const frame = encodeFrame({ logId: this.logId, logBytesBefore: this.#logBytes, logBytesAfter }, runs);
+    // Both must have ended before a rollback, and a full disk must not hide a failed one.
+    const results = await Promise.allSettled([last && this.write(last), this.#indexFile.writeAt(this.#indexBytes, frame)]);
+    const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as unknown] : []));
+    if (errors.length > 0) throw errors.find((error) => !diskErrors.FULL.is(error)) ?? errors[0];
     await this.#sync(...(this.#unsyncedBytes > 0 ? [this.#log] : []), this.#indexFile);
     if (!accept()) {
       this.rollBack();
@@ -157,6 +195,7 @@ export class OpenLog {
   /** Forgets what was written since the last commit. */
   rollBack(): void {
     this.#writtenTo = this.#logBytes;
+    this.#lastBlock = undefined;
   }
 
   /** As {@link rollBack}, and gives the space back. */
@@ -170,6 +209,8 @@ export class OpenLog {
   /** Appends the table that makes the index searchable on disk, and says how long the index is with it. The log must not be written any more. */
   async seal(): Promise<{ ledgers: LedgerRow[]; indexBytes: number }> {
     this.#requireWritable();
+    // Removes the zeros behind a direct write. They do no harm if a crash brings them back.
+    await this.#log.truncate(this.#logBytes);
     const table = buildIndexTable(this.index, this.logId, { offset: this.#indexBytes, logBytes: this.#logBytes });
     await this.#indexFile.writeAt(this.#indexBytes, table.bytes);
     // Nothing was committed to it: its header was left to the first commit.

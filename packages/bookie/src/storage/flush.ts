@@ -1,5 +1,5 @@
 import { alignedBufferBytes, alignedMemory, directBlockBytes } from '@daybook/runtime/internal';
-import { gentleStepBytes, type OpenLog } from './entry-log.js';
+import { gentleStepBytes, type LogWrite, type OpenLog } from './entry-log.js';
 import { encodeLogRecord, logHeaderBytes, logRecordHeaderBytes } from './entry-log-format.js';
 import type { EntryLogs } from './entry-logs.js';
 import { RunBuilder } from './run-builder.js';
@@ -18,11 +18,15 @@ export interface FlushLimits {
   openIndexBytesMax: number;
   /** Asked before each write. */
   pace(): FlushPace;
-  /** Enables direct I/O for an unthrottled flush of at least an eighth of `stepBytes`. The flush adds the logs that it writes that way to `logIds`. */
+  /** Enables direct I/O for a large, unthrottled flush. The flush adds the logs that it writes that way to `logIds`. */
   direct?: { stepBytes: number; logIds: Set<number> } | undefined;
 }
 
 const bufferBytesMax = 1 << 20;
+/** A smaller flush goes through the page cache. */
+const directStepsMin: Record<FlushPace, number> = { gentle: 1 / 8, shared: 1 / 8, urgent: 1 / 32 };
+/** Each write waits for a turn of the event loop, so an urgent flush makes few. */
+const stepsPerUrgentWrite = 2;
 const sharedWritesPerStep = 4;
 
 /**
@@ -33,10 +37,10 @@ const sharedWritesPerStep = 4;
 export async function flushHalf(half: WriteCacheHalf, logs: EntryLogs, limits: FlushLimits, isWanted: (ledgerId: number) => boolean): Promise<void> {
   const bytes = half.bytes + half.entriesCount * logRecordHeaderBytes;
   const { direct } = limits;
-  const isDirect = direct !== undefined && bytes >= direct.stepBytes / 8;
-  const bufferBytes = isDirect ? direct.stepBytes : Math.min(bufferBytesMax, bytes);
+  const isDirect = direct !== undefined && bytes >= direct.stepBytes * directStepsMin[limits.pace()];
+  const bufferBytes = isDirect ? stepsPerUrgentWrite * direct.stepBytes : Math.min(bufferBytesMax, bytes);
   const aligned = bufferBytes === alignedBufferBytes ? alignedMemory.take() : undefined;
-  const writer = new LogWriter(logs, limits, aligned ?? Buffer.allocUnsafeSlow(bufferBytes));
+  const writer = new LogWriter(logs, isDirect ? limits : { ...limits, direct: undefined }, aligned ?? Buffer.allocUnsafeSlow(bufferBytes));
   const entries = new EntryColumns();
   try {
     for (const ledgerId of half.ledgerIds()) {
@@ -83,7 +87,6 @@ class LogWriter {
   #log: OpenLog | undefined;
   #buffer: Buffer;
   #pace: FlushPace = 'urgent';
-  readonly #mayBeDirect: boolean;
   /** The records to write lie between these offsets of the buffer. */
   #start = 0;
   #used = 0;
@@ -95,7 +98,6 @@ class LogWriter {
     this.#logs = logs;
     this.#limits = limits;
     this.#buffer = buffer;
-    this.#mayBeDirect = buffer.length === limits.direct?.stepBytes;
   }
 
   /** False when there is no room: {@link makeRoom} first. */
@@ -112,7 +114,8 @@ class LogWriter {
 
   /** Writes out the buffer, and goes on with another log when this one is full. */
   async makeRoom(bytes: number): Promise<void> {
-    await this.#writeBuffer(this.#isDirect ? Math.min(this.#used - this.#start, this.#end % directBlockBytes) : 0);
+    const records = this.#takeRecords();
+    if (records !== undefined) await this.#log?.write(records);
     this.#pace = this.#limits.pace();
     this.#log ??= await this.#logs.open();
     if (this.#isFull(this.#log, bytes)) {
@@ -121,15 +124,14 @@ class LogWriter {
       this.#log = await this.#logs.open();
     }
     // A direct write needs no copy if the blocks of the buffer line up with those of the file.
-    if (this.#isDirect && this.#used === 0) this.#start = this.#used = this.#log.writtenTo % directBlockBytes;
-    if (this.#used + bytes > this.#buffer.length) this.#buffer = Buffer.concat([this.#buffer.subarray(0, this.#used)], this.#used + bytes);
+    if (this.#mode === 'direct') this.#start = this.#used = this.#log.writtenTo % directBlockBytes;
+    if (this.#used + bytes > this.#buffer.length) this.#buffer = Buffer.allocUnsafeSlow(this.#used + bytes);
     this.#writeAt = this.#used + this.#writeBytes;
   }
 
   async commit(): Promise<void> {
-    await this.#writeBuffer();
     const runs = this.#runs.finish();
-    if (this.#log !== undefined && runs.length > 0) await this.#log.commit(runs);
+    if (this.#log !== undefined && runs.length > 0) await this.#log.commit(runs, undefined, this.#takeRecords());
     this.#runs = new RunBuilder();
   }
 
@@ -144,23 +146,23 @@ class LogWriter {
     return (this.#log?.writtenTo ?? 0) + this.#used - this.#start;
   }
 
-  get #isDirect(): boolean {
-    return this.#mayBeDirect && this.#pace !== 'gentle';
+  get #mode(): LogWrite['mode'] {
+    if (this.#pace === 'gentle') return 'gentle';
+    return this.#limits.direct === undefined ? 'cached' : 'direct';
   }
 
   get #writeBytes(): number {
+    const { direct } = this.#limits;
     if (this.#pace === 'gentle') return gentleStepBytes;
-    return this.#isDirect && this.#pace === 'shared' ? Math.ceil(this.#buffer.length / sharedWritesPerStep) : this.#buffer.length;
+    return direct !== undefined && this.#pace === 'shared' ? Math.ceil(direct.stepBytes / sharedWritesPerStep) : this.#buffer.length;
   }
 
-  /** The last `keptBytes` stay for the next write. */
-  async #writeBuffer(keptBytes = 0): Promise<void> {
-    const [log, end, isDirect] = [this.#log as OpenLog, this.#used - keptBytes, this.#isDirect];
-    if (end === this.#start) return;
-    if (isDirect) this.#limits.direct?.logIds.add(log.logId);
-    await log.write(this.#buffer.subarray(this.#start, end), this.#pace === 'gentle', { isDirect });
-    this.#buffer.copyWithin(0, end, this.#used);
-    this.#start = 0;
-    this.#used = keptBytes;
+  /** Empties the buffer. Its records must be written before more are added. */
+  #takeRecords(): LogWrite | undefined {
+    const records = { buffer: this.#buffer, start: this.#start, end: this.#used, mode: this.#mode };
+    this.#start = this.#used = 0;
+    if (records.start === records.end) return undefined;
+    if (records.mode === 'direct') this.#limits.direct?.logIds.add((this.#log as OpenLog).logId);
+    return records;
   }
 }

@@ -56,7 +56,9 @@ t.test('scrubber: any flipped bit of any log or index → found in one pass: the
   const logs = sim.bookie?.status().scrub.last?.logsCount as number;
   for (let logId = 1; logId <= logs; logId++) {
     for (const path of [logPath(logId), indexPath(logId)]) {
-      const size = (sim.disk.peek(path) as Buffer).length;
+      const bytes = sim.disk.peek(path) as Buffer;
+      // The open log may end in padding.
+      const size = path === logPath(logs) ? bytes.findLastIndex((byte) => byte !== 0) + 1 : bytes.length;
       for (let position = below(random, 5); position < size; position += 1 + below(random, 110)) {
         const bit = below(random, 8);
         if (!sim.disk.flipBit(path, position, bit)) break; // rebuilt, it is shorter

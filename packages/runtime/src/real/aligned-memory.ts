@@ -2,7 +2,7 @@ declare const WebAssembly: { Memory: new (limits: { initial: number; maximum: nu
 
 /** Direct transfers begin and end at multiples of this, in memory and in the file. */
 export const directBlockBytes = 4096;
-export const alignedBufferBytes: number = 4 * 1024 * 1024;
+export const alignedBufferBytes: number = 8 * 1024 * 1024;
 
 const buffersCount = 7;
 const arenaBytes = buffersCount * alignedBufferBytes;

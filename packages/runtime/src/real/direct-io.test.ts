@@ -25,7 +25,7 @@ t.test('direct and cached transfers at any offset and of any length → the same
   let model = Buffer.alloc(0);
   const wrong: string[] = [];
   for (let round = 0; round < 60; round++) {
-    const lengthMax = round % 20 === 19 ? 9 * 1024 * 1024 : 40_000;
+    const lengthMax = round % 20 === 19 ? 17 * 1024 * 1024 : 40_000;
     const [at, source] = [round % 2 === 0 ? model.length : nearBlock(model.length), Buffer.alloc(nearBlock(lengthMax), random.bytes(251))];
     await writer.writeAt(at, source, { isDirect: upTo(3) > 0 });
     model = Buffer.concat([model.subarray(0, at), source, model.subarray(at + source.length)]);

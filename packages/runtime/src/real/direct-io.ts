@@ -2,6 +2,8 @@ import { close, constants, open, read, write } from 'node:fs';
 import { promisify } from 'node:util';
 import { alignedBufferBytes, alignedMemory, directBlockBytes } from './aligned-memory.js';
 
+const readAt = promisify(read);
+const writeAt = promisify(write);
 const roundDown = (bytes: number): number => bytes - (bytes % directBlockBytes);
 
 /**
@@ -24,7 +26,7 @@ export class DirectFile {
     return this.#transfer(async (handle, buffer) => {
       const skipped = position % directBlockBytes;
       const length = Math.min(alignedBufferBytes, roundDown(skipped + target.length + directBlockBytes - 1));
-      const { bytesRead } = await promisify(read)(handle, buffer, 0, length, position - skipped);
+      const { bytesRead } = await readAt(handle, buffer, 0, length, position - skipped);
       const wanted = buffer.subarray(skipped, Math.min(bytesRead, skipped + target.length));
       target.set(wanted);
       return wanted.length;
@@ -37,7 +39,7 @@ export class DirectFile {
       const length = Math.min(alignedBufferBytes, roundDown(source.length));
       const isAligned = alignedMemory.isAligned(source);
       if (!isAligned) buffer.set(source.subarray(0, length));
-      return (await promisify(write)(handle, isAligned ? source : buffer, 0, length, position)).bytesWritten;
+      return (await writeAt(handle, isAligned ? source : buffer, 0, length, position)).bytesWritten;
     });
   }
 
