@@ -27,7 +27,7 @@ export const smallBookieLimits = {
   journalCommitBytesMax: 64 * 1024,
   journalQueueBytesMax: 128 * 1024,
   journalSparesMax: 1,
-  journalBypass: { batchBytesMin: 256, groupBytesMin: 1024, groupBytesPerItem: 1, bytesPerSecondMin: 4096 },
+  journalBypass: { batchBytesMin: 256, groupBytesMin: 1024, followingGroupBytesMin: 512, groupBytesPerItem: 1, bytesPerSecondMin: 4096 },
   writeCacheBytesMax: 192 * 1024,
   heldAppendsBytesMax: 128 * 1024,
   readCacheBytesMax: 16 * 1024,

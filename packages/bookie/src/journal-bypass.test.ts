@@ -52,6 +52,17 @@ t.test('bypass: a group that stays too small after a bypassed one → is journal
   t.equal(await isJournaled(sim, { ...large(1), bytes: 500 }), true);
 });
 
+t.test('bypass: medium groups → follow a large one past the journal, but do not prolong that', async (t) => {
+  const sim = await started();
+  const medium = (first) => ({ ...large(first), bytes: 1000 });
+  t.equal(await isJournaled(sim, medium(0)), true);
+  await sim.append(large(1));
+  await sim.queue.runFor(300);
+  t.equal(await isJournaled(sim, medium(2)), false);
+  await sim.queue.runFor(300);
+  t.equal(await isJournaled(sim, medium(3)), true);
+});
+
 t.test('bypass: batches on both routes and a fence → one ledger is answered in order', async (t) => {
   for (let seed = 1; seed <= 40; seed++) {
     // Every other journal is slower than a checkpoint.

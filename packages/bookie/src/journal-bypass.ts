@@ -9,6 +9,11 @@ export interface BypassLimits {
   readonly batchBytesMin: number;
   /** Writing less than this a second time is cheaper than a checkpoint. */
   readonly groupBytesMin: number;
+  /**
+   * Replaces `groupBytesMin` for a moment after a group has reached that. Alternating between the routes is slow, because each flush
+   * also writes what was journaled before it.
+   */
+  readonly followingGroupBytesMin?: number;
   /** A checkpoint lists every entry log and may rewrite the state of every ledger, so each of them raises `groupBytesMin`. */
   readonly groupBytesPerItem: number;
   /** Large batches that arrive more slowly are journaled: the disk has time for both writes. */
@@ -56,6 +61,7 @@ export class JournalBypass {
   #ledgerIds = new Set<number>();
   #window = { startMs: 0, bytes: 0 };
   #loadedUntilMs = 0;
+  #followingUntilMs = 0;
 
   constructor(options: JournalBypassOptions) {
     this.#options = options;
@@ -72,11 +78,11 @@ export class JournalBypass {
 
   /** The batch is in the write cache. `done` is called later, and in the order of the calls for one ledger. */
   append(batch: AppendBatch, done: Pending['done']): void {
-    const { limits, itemsCount } = this.#options;
+    const { limits } = this.#options;
     const mayBypass = limits !== undefined && !batch.isRecovery && !batch.isDeferredSync;
     if (mayBypass && (this.#countLoad(batch.bytes.length, limits) || this.#ledgerIds.has(batch.ledgerId))) {
       const isNewGroup = this.#waiting.push({ batch, done }) === 1;
-      if (isNewGroup) this.#groupBytesMin = limits.groupBytesMin + limits.groupBytesPerItem * itemsCount();
+      if (isNewGroup) this.#groupBytesMin = this.#newGroupBytesMin(limits);
       this.#waitingBytes += batch.bytes.length;
       this.#bytes += batch.bytes.length;
       this.#ledgerIds.add(batch.ledgerId);
@@ -107,6 +113,8 @@ export class JournalBypass {
    */
   beginFlush(): (() => void) | undefined {
     if (!this.needsFlush) return undefined;
+    const { clock, limits } = this.#options;
+    if (limits !== undefined && this.#waitingBytes >= limits.groupBytesMin) this.#followingUntilMs = clock.monoMs() + rateWindowMs;
     const group = this.#takeWaiting();
     this.#flushing = group;
     let stepsLeft = 2;
@@ -139,6 +147,11 @@ export class JournalBypass {
         if (this.#waiting === group && !this.needsFlush) this.journalAll();
       });
     }
+  }
+
+  #newGroupBytesMin({ groupBytesMin, followingGroupBytesMin = groupBytesMin, groupBytesPerItem }: BypassLimits): number {
+    const { clock, itemsCount } = this.#options;
+    return (clock.monoMs() < this.#followingUntilMs ? followingGroupBytesMin : groupBytesMin) + groupBytesPerItem * itemsCount();
   }
 
   #takeWaiting(): Pending[] {

@@ -56,6 +56,7 @@ const mib = 1024 * 1024;
 const bypassLimits: BypassLimits = {
   batchBytesMin: 32 * 1024,
   groupBytesMin: mib,
+  followingGroupBytesMin: mib / 8,
   groupBytesPerItem: 512,
   bytesPerSecondMin: 24 * mib,
 };

@@ -36,7 +36,13 @@ export const smallLimits: Partial<BookieLimits> = {
   diskReserveBytes: 8192,
 };
 
-export const smallBypass: BypassLimits = { batchBytesMin: 300, groupBytesMin: 1500, groupBytesPerItem: 1, bytesPerSecondMin: 0 };
+export const smallBypass: BypassLimits = {
+  batchBytesMin: 300,
+  groupBytesMin: 1500,
+  followingGroupBytesMin: 800,
+  groupBytesPerItem: 1,
+  bytesPerSecondMin: 0,
+};
 
 export interface SimBookieOptions {
   seed?: number | string;
