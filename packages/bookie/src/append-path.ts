@@ -128,7 +128,7 @@ export class AppendPath {
     const ids = this.undurable.handed(batch);
     if (batch.isDeferredSync) this.#deferred.handed(ledgerId);
     bypass.append(batch, (outcome) => {
-      this.undurable.settled(ledgerId, ids, outcome === 'durable');
+      this.undurable.settled(batch, ids, outcome === 'durable');
       if (batch.isDeferredSync) this.#deferred.settled(ledgerId, outcome === 'durable');
       else done(codeOf(outcome));
     });

@@ -16,19 +16,32 @@ t.test('undurable entries: on their way → not told; durable → told', async (
     { first: 15, last: 99 },
   ]);
   t.strictSame(entries.without(ledgerId(6), all), all, 'another ledger');
-  entries.settled(ledger, ids, true);
+  entries.settled(batch(10, 5), ids, true);
   t.strictSame(entries.without(ledger, all), all);
 });
 
 t.test('undurable entries: refused → not told until the same come again and get through', async (t) => {
   const entries = new UndurableEntries();
   const refused = entries.handed(batch(90, 10));
-  entries.settled(ledger, refused, false);
+  entries.settled(batch(90, 10), refused, false);
   const others = entries.handed(batch(0, 10));
-  entries.settled(ledger, others, true);
+  entries.settled(batch(0, 10), others, true);
   t.strictSame(entries.without(ledger, all), [{ first: 0, last: 89 }]);
-  entries.settled(ledger, entries.handed(batch(90, 10)), true);
+  entries.settled(batch(90, 10), entries.handed(batch(90, 10)), true);
   t.strictSame(entries.without(ledger, all), all);
+});
+
+t.test('undurable entries: a durable batch with gaps → covers its own entries, not refused ones in the gaps', async (t) => {
+  const entries = new UndurableEntries();
+  const settle = (one, isDurable) => entries.settled(one, entries.handed(one), isDurable);
+  const even = makeBatch({ ledger: 5, first: 0, count: 10, step: 2 });
+  settle(even, false);
+  settle(batch(5, 1), false);
+  settle(even, true);
+  t.strictSame(entries.without(ledger, all), [
+    { first: 0, last: 4 },
+    { first: 6, last: 99 },
+  ]);
 });
 
 t.test('undurable entries: more than a run, at its edges → cut out of each', async (t) => {
@@ -77,6 +90,7 @@ t.test('undurable entries: any order of batches and answers → the same as a pl
       const entries = new UndurableEntries();
       const model = new Model();
       const open: number[] = [];
+      const batches = new Map();
       let next = 0;
       for (const one of steps) {
         if (one.kind === 'next' || one.kind === 'again') {
@@ -84,12 +98,13 @@ t.test('undurable entries: any order of batches and answers → the same as a pl
           const token = entries.handed(batch(first, one.count));
           model.handed(token, first, one.count);
           open.push(token);
+          batches.set(token, batch(first, one.count));
           next = Math.max(next, first + one.count);
         } else {
           const [token] = open.splice(one.kind === 'answer' ? one.which : 0, 1);
           if (token === undefined) continue;
           const isDurable = one.kind === 'answer first' || one.isDurable;
-          entries.settled(ledger, token, isDurable);
+          entries.settled(batches.get(token), token, isDurable);
           model.settled(token, isDurable);
         }
       }

@@ -41,12 +41,13 @@ export class UndurableEntries {
   }
 
   /** The journal has answered. What it refused stays here until the same entries come again and get through. */
-  settled(ledgerId: LedgerId, token: number, isDurable: boolean): void {
+  settled(batch: AppendBatch, token: number, isDurable: boolean): void {
+    const { ledgerId } = batch;
     const batches = this.#byLedger.get(ledgerId);
     if (batches === undefined) return;
-    if (!isDurable) batches.isPlain = false;
+    if (!isDurable) this.#keepRefused(batch, batches, token);
     else if (batches.isPlain && batches.ranges[batches.start] === token) this.#dropFirst(ledgerId, batches);
-    else this.#drop(ledgerId, batches, token);
+    else this.#drop(batch, batches, token);
   }
 
   #dropFirst(ledgerId: LedgerId, batches: Batches): void {
@@ -59,15 +60,27 @@ export class UndurableEntries {
     }
   }
 
-  /** The batch, and every other one all of whose entries are durable with it. */
-  #drop(ledgerId: LedgerId, batches: Batches, token: number): void {
+  /** Replaces the batch's range with its runs, so that the same entries cover them when they come again. */
+  #keepRefused(batch: AppendBatch, batches: Batches, token: number): void {
+    batches.isPlain = false;
+    const runs = runsOf(batch).map((run) => ({ token, ...run }));
+    if (runs.length > 1)
+      setRanges(
+        batches,
+        [...rangesOf(batches)].flatMap((one) => (one.token === token ? runs : [one])),
+      );
+  }
+
+  /** Drops the batch, and every range within one of its runs. The entries in its gaps have not become durable. */
+  #drop(batch: AppendBatch, batches: Batches, token: number): void {
     const all = [...rangesOf(batches)];
-    const durable = all.find((one) => one.token === token);
-    if (durable === undefined) return;
-    const left = all.filter((one) => one.first < durable.first || one.last > durable.last);
-    if (left.length === 0) this.#byLedger.delete(ledgerId);
-    batches.ranges = left.flatMap(({ token: other, first, last }) => [other, first, last]);
-    batches.start = 0;
+    if (!all.some((one) => one.token === token)) return;
+    const runs = runsOf(batch);
+    const isCovered = ({ first, last }: Ids): boolean =>
+      first >= batch.entryIdAt(0) && last <= batch.entryIdAt(batch.count - 1) && runs.some((run) => run.first <= first && last <= run.last);
+    const left = all.filter((one) => one.token !== token && !isCovered(one));
+    if (left.length === 0) this.#byLedger.delete(batch.ledgerId);
+    setRanges(batches, left);
   }
 
   /** `runs` (ascending and apart) without these entries. */
@@ -82,6 +95,23 @@ export class UndurableEntries {
     }
     return left;
   }
+}
+
+/** The consecutive ids of a batch. One of a striped ledger has several runs. */
+function runsOf(batch: AppendBatch): Ids[] {
+  const runs: { first: number; last: number }[] = [];
+  for (let index = 0; index < batch.count; index++) {
+    const id = batch.entryIdAt(index);
+    const run = runs.at(-1);
+    if (run?.last === id - 1) run.last = id;
+    else runs.push({ first: id, last: id });
+  }
+  return runs;
+}
+
+function setRanges(batches: Batches, ranges: readonly (Ids & { token: number })[]): void {
+  batches.ranges = ranges.flatMap(({ token, first, last }) => [token, first, last]);
+  batches.start = 0;
 }
 
 function* rangesOf({ ranges, start }: Batches): Generator<Ids & { token: number }> {
