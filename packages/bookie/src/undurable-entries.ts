@@ -85,19 +85,24 @@ export class UndurableEntries {
 
   /** `runs` (ascending and apart) without these entries. */
   without(ledgerId: LedgerId, runs: readonly Ids[]): Ids[] {
-    let left = [...runs];
     const batches = this.#byLedger.get(ledgerId);
-    for (const ids of batches === undefined ? [] : rangesOf(batches)) {
-      left = left.flatMap(({ first, last }) => [
-        ...(first < ids.first ? [{ first, last: Math.min(last, ids.first - 1) }] : []),
-        ...(last > ids.last ? [{ first: Math.max(first, ids.last + 1), last }] : []),
-      ]);
+    const ranges = batches === undefined ? [] : [...rangesOf(batches)].sort((a, b) => a.first - b.first);
+    const left: Ids[] = [];
+    let index = 0;
+    let nextId = Number.NEGATIVE_INFINITY;
+    for (const { first, last } of runs) {
+      nextId = Math.max(nextId, first);
+      for (let range = ranges[index]; range !== undefined && range.first <= last; range = ranges[++index]) {
+        if (nextId < range.first) left.push({ first: nextId, last: range.first - 1 });
+        nextId = Math.max(nextId, range.last + 1);
+      }
+      if (nextId <= last) left.push({ first: nextId, last });
     }
     return left;
   }
 }
 
-/** The consecutive ids of a batch. One of a striped ledger has several runs. */
+/** The consecutive ids of a batch. A striped ledger's batch has several runs. */
 function runsOf(batch: AppendBatch): Ids[] {
   const runs: { first: number; last: number }[] = [];
   for (let index = 0; index < batch.count; index++) {
