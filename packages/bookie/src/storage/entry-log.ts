@@ -170,14 +170,14 @@ export class OpenLog {
   }
 
   /**
-   * Makes the writes since the last commit durable, then findable. `last` is one more, which runs beside that of the index.
+   * Makes the writes since the last commit durable, then findable. `last` is written concurrently with the index.
    * `accept` is asked in the turn in which the records would become findable, and rolls them back by returning false.
    */
   async commit(runs: readonly Run[], accept: () => boolean = () => true, last?: LogWrite): Promise<boolean> {
     this.#requireWritable();
     const logBytesAfter = this.#writtenTo + (last === undefined ? 0 : last.end - last.start);
     const frame = encodeFrame({ logId: this.logId, logBytesBefore: this.#logBytes, logBytesAfter }, runs);
-    // Both must have ended before a rollback, and a full disk must not hide a failed one.
+    // Both writes must end before a rollback, and DISK_FULL must not mask an I/O error.
     const results = await Promise.allSettled([last && this.write(last), this.#indexFile.writeAt(this.#indexBytes, frame)]);
     const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as unknown] : []));
     if (errors.length > 0) throw errors.find((error) => !diskErrors.FULL.is(error)) ?? errors[0];
