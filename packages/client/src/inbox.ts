@@ -16,14 +16,16 @@ interface Taker {
 
 /** Messages that arrived and were not taken yet, and calls that wait for one. */
 export class Inbox {
-  #messages: ReceivedMessage[] = [];
+  /** The slots before `#head` are empty. `shift` would move all messages of a large array each time. */
+  #messages: (ReceivedMessage | undefined)[] = [];
+  #head = 0;
   readonly #takers: Taker[] = [];
   #isPaused = false;
   /** Closed: nothing more comes. An error: why. */
   #end: ClientError | 'closed' | undefined;
 
   get count(): number {
-    return this.#messages.length;
+    return this.#messages.length - this.#head;
   }
 
   get takersCount(): number {
@@ -72,14 +74,24 @@ export class Inbox {
   }
 
   #remove(claim: Claim): ReceivedMessage | undefined {
-    const place = this.#messages.findIndex(claim);
-    if (place < 0) return undefined;
-    return place === 0 ? this.#messages.shift() : this.#messages.splice(place, 1)[0];
+    const messages = this.#messages;
+    let index = this.#head;
+    while (index < messages.length && !claim(messages[index] as ReceivedMessage)) index++;
+    const message = messages[index];
+    if (message === undefined) return undefined;
+    for (; index > this.#head; index--) messages[index] = messages[index - 1];
+    messages[this.#head++] = undefined;
+    if (this.#head >= this.count) {
+      messages.splice(0, this.#head);
+      this.#head = 0;
+    }
+    return message;
   }
 
   /** Forgets what was not taken: it comes again. */
   clear(): void {
     this.#messages = [];
+    this.#head = 0;
   }
 
   /** Calls that wait now fail; later ones wait again. */

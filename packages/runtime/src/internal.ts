@@ -6,6 +6,7 @@ export { crc32cFrom } from './crc32c.js';
 export { jsonShapeFault } from './json-shape.js';
 export { LazyMap } from './lazy-map.js';
 export { OneAtATime } from './one-at-a-time.js';
+export { Queue } from './queue.js';
 export { RateLimit } from './rate-limit.js';
 export { alignedBufferBytes, alignedMemory, directBlockBytes } from './real/aligned-memory.js';
 export { freePort } from './real/free-port.js';

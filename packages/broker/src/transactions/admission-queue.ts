@@ -1,3 +1,4 @@
+import { Queue } from '@daybook/runtime/internal';
 import type { ProducerSession } from '../contract/topic.js';
 
 /** The producer is paused when so much waits. */
@@ -19,7 +20,7 @@ export interface QueuedProducer {
 /** A producer's publishes that wait for their transaction's coordinator, and all later ones. Keeps entries and responses in order. */
 export class AdmissionQueue {
   readonly #producer: QueuedProducer;
-  readonly #waiting: Waiting[] = [];
+  readonly #waiting = new Queue<Waiting>();
   readonly #whenDrained: (() => void)[] = [];
   #bytes = 0;
 
@@ -54,7 +55,7 @@ export class AdmissionQueue {
   /** Passes on what it can. A refusal waits until all earlier publishes have their responses. */
   advance(): void {
     const producer = this.#producer;
-    for (let first = this.#waiting[0]; first !== undefined && first.state !== 'asking' && !producer.isClosed; first = this.#waiting[0]) {
+    for (let first = this.#waiting.first; first !== undefined && first.state !== 'asking' && !producer.isClosed; first = this.#waiting.first) {
       try {
         if (first.state === 'admitted') producer.append(first.entry);
       } catch (error) {

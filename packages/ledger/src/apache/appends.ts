@@ -1,5 +1,6 @@
 import { type AppendBatch, type BookieCode, bookkeeper, type LedgerId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
+import { Queue } from '@daybook/runtime/internal';
 import type { Channel, Reply } from './channel.js';
 
 interface Append {
@@ -20,7 +21,7 @@ const inFlightEntriesMax = 2_000;
 export class Appends {
   readonly #clock: Clock;
   readonly #channel: Channel;
-  readonly #unsent: Append[] = [];
+  readonly #unsent = new Queue<Append>();
   readonly #byLedger = new Map<LedgerId, Append[]>();
   #inFlightCount = 0;
   #bytes = 0;
@@ -64,7 +65,7 @@ export class Appends {
     // EBADREQ stands for any unexpected exception in the bookie, which is a reason to replace it.
     if (append.code === 'OK' || code === 'FENCED') append.code = code === 'BAD_REQUEST' ? 'IO_ERROR' : code;
     // Batches behind a broken connection fail with it, instead of each waiting for its own timeout.
-    if (response === undefined) for (const unsent of this.#unsent.splice(0)) this.#complete(Object.assign(unsent, { code, pendingCount: 0 }));
+    if (response === undefined) for (const unsent of this.#unsent.takeAll()) this.#complete(Object.assign(unsent, { code, pendingCount: 0 }));
     if (--append.pendingCount === 0) this.#complete(append);
     this.#sendMore();
   }

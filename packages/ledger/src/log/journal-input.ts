@@ -1,4 +1,5 @@
 import type { EntryId } from '@daybook/proto';
+import { Queue } from '@daybook/runtime/internal';
 import type { LedgerReader } from '../ledger-api.js';
 import { journalErrors } from './errors.js';
 import { decodeOperations, type JournalOperation } from './journal-entry-format.js';
@@ -27,7 +28,7 @@ export class LedgerJournalInput implements JournalInput {
   readonly #what: string;
   #nextEntryId = 0;
   #nextTxId: number;
-  #operations: JournalOperation[] = [];
+  #operations = new Queue<JournalOperation>();
 
   constructor(reader: LedgerReader, segment: JournalSegment, lastTxId: number) {
     this.#reader = reader;
@@ -70,7 +71,7 @@ export class LedgerJournalInput implements JournalInput {
     const last = this.#reader.lastAddConfirmed;
     if (this.#nextEntryId > last) throw journalErrors.CORRUPT(this.#what, `its ledger ends before transaction ${this.#nextTxId}`);
     const entries = await this.#reader.readBatch(this.#nextEntryId as EntryId, last, readBytes);
-    this.#operations = entries.flatMap(({ entryId, payload }) => decodeOperations(payload, `entry ${entryId} of ${this.#what}`));
+    this.#operations = new Queue(entries.flatMap(({ entryId, payload }) => decodeOperations(payload, `entry ${entryId} of ${this.#what}`)));
     this.#nextEntryId += entries.length;
   }
 }

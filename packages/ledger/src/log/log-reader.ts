@@ -1,5 +1,6 @@
 import type { Watch } from '@daybook/metadata';
 import { Backoff, type Clock, type Logger, type Random } from '@daybook/runtime';
+import { Queue } from '@daybook/runtime/internal';
 import { ledgerErrors } from '../errors.js';
 import type { LedgerClient } from '../ledger-api.js';
 import { logErrors } from './errors.js';
@@ -51,7 +52,7 @@ export class TailingLogReader implements LogReader {
   #position: LogPosition;
   #segment: SegmentReader | undefined;
   /** Decoded and not given out: of one batch of entries. */
-  #records: LogRecord[] = [];
+  #records = new Queue<LogRecord>();
   #isEnded = false;
   #isClosed = false;
   #isHeadChanged = true;
@@ -75,7 +76,7 @@ export class TailingLogReader implements LogReader {
   }
 
   get position(): LogPosition {
-    return this.#records[0]?.position ?? this.#position;
+    return this.#records.first?.position ?? this.#position;
   }
 
   read(options: ReadOptions = {}): Promise<LogRecord[]> {
@@ -105,7 +106,7 @@ export class TailingLogReader implements LogReader {
     this.#wake.abort();
     await this.#last;
     await this.#leaveSegment();
-    this.#records = [];
+    this.#records = new Queue();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -147,12 +148,14 @@ export class TailingLogReader implements LogReader {
   }
 
   #take(recordsMax: number, bytesMax: number): LogRecord[] {
-    let count = 0;
-    for (let bytes = 0; count < this.#records.length && count < Math.max(1, recordsMax); count++) {
-      bytes += this.#records[count]?.payload.length ?? 0;
-      if (count > 0 && bytes > bytesMax) break;
+    const taken: LogRecord[] = [];
+    let bytes = 0;
+    while (this.#records.first !== undefined && taken.length < Math.max(1, recordsMax)) {
+      bytes += this.#records.first.payload.length;
+      if (taken.length > 0 && bytes > bytesMax) break;
+      taken.push(this.#records.shift() as LogRecord);
     }
-    return this.#records.splice(0, count);
+    return taken;
   }
 
   /** One move forward. Whatever fails leaves the position as it was. */

@@ -1,5 +1,6 @@
 import type { EntryId } from '@daybook/proto';
 import { type Clock, invariant, type Timer } from '@daybook/runtime';
+import { Queue } from '@daybook/runtime/internal';
 import type { LedgerWriter } from '../ledger-api.js';
 import { EntryBuilder, entryBytesMax, recordHeaderBytes } from './record-format.js';
 import type { CompletedSegment, InProgressSegment } from './segment-format.js';
@@ -36,7 +37,7 @@ export class SegmentWriter {
   readonly #o: SegmentWriterOptions;
   readonly #builder = new EntryBuilder();
   readonly #transmit = () => this.transmit();
-  #queue: WriteOperation[] = [];
+  readonly #queue = new Queue<WriteOperation>();
   #queuedBytes = 0;
   #pending: PendingEntry[] = [];
   #isTransmitDue = false;
@@ -146,9 +147,8 @@ export class SegmentWriter {
   takeUnacknowledged(error: Error): WriteOperation[] {
     this.#fail(error);
     const partly = this.#pending.flatMap(({ parts }) => parts.map(({ operation }) => operation));
-    const all = new Set([...partly, ...this.#queue]);
+    const all = new Set([...partly, ...this.#queue.takeAll()]);
     this.#pending = [];
-    this.#queue = [];
     this.#queuedBytes = 0;
     // Whoever comes next recovers the ledger anyway; this only ends our part in it.
     this.#o.ledger.close().catch(() => undefined);
@@ -163,7 +163,7 @@ export class SegmentWriter {
     const limit = Math.min(entryBytesMax, this.#o.outputBufferBytes);
     const parts: PendingEntry['parts'] = [];
     const entryId = this.#o.ledger.lastAddPushed + 1;
-    for (let operation = this.#queue[0]; operation !== undefined; operation = this.#queue[0]) {
+    for (let operation = this.#queue.first; operation !== undefined; operation = this.#queue.first) {
       const before = operation.positions.length;
       this.#fill(operation, entryId, limit);
       const count = operation.positions.length - before;

@@ -1,4 +1,5 @@
 import { type Clock, invariant } from '@daybook/runtime';
+import { Queue } from '@daybook/runtime/internal';
 
 const slabBytes = 64 * 1024;
 /** Slabs up to this size are multiples of `slabBytes`, and their buffers are reused. */
@@ -36,7 +37,7 @@ export class EntryCache {
   readonly #clock: Clock;
   readonly #bytesMax: number;
   readonly #ageMaxMs: number;
-  #slabs: Slab[] = [];
+  readonly #slabs = new Queue<Slab>();
   #bytes = 0;
   /** Buffers of evicted slabs, kept until the next sweep. With the slabs, they stay within the limit. */
   #spares: Buffer[] = [];
@@ -59,7 +60,7 @@ export class EntryCache {
   /** Copies a payload, behind its prefix, to `lastOffset` of the slab returned. */
   copy(payload: Uint8Array, prefix?: Uint8Array): Slab {
     const bytes = payload.length + (prefix?.length ?? 0);
-    let slab = this.#slabs.at(-1);
+    let slab = this.#slabs.last;
     if (slab === undefined || slab.usedBytes + bytes > slab.bytes.length) slab = this.#newSlab(bytes);
     this.lastOffset = slab.usedBytes;
     if (prefix !== undefined) slab.bytes.set(prefix, slab.usedBytes);
@@ -73,17 +74,19 @@ export class EntryCache {
     this.#dropSpares(0);
     const nowMs = this.#clock.monoMs();
     this.#noteGrowth(nowMs);
-    while (this.#slabs.length > 0 && (this.#slabs[0] as Slab).lastUsedMs < nowMs - this.#ageMaxMs) this.#evictOldest();
+    while (this.#slabs.first !== undefined && this.#slabs.first.lastUsedMs < nowMs - this.#ageMaxMs) this.#evictOldest();
     if (this.#slabs.length === 0) this.#dropSpares(0);
   }
 
   #dropSpares(keptBytes: number): void {
-    while (this.#spares.length > 0 && this.#spareBytes > keptBytes) this.#spareBytes -= (this.#spares.shift() as Buffer).length;
+    let count = 0;
+    while (count < this.#spares.length && this.#spareBytes > keptBytes) this.#spareBytes -= (this.#spares[count++] as Buffer).length;
+    this.#spares.splice(0, count);
   }
 
   /** Updates the newest slab's `lastUsedMs` if the slab has grown, so that {@link copy} need not read the clock. */
   #noteGrowth(nowMs: number): void {
-    const newest = this.#slabs.at(-1);
+    const newest = this.#slabs.last;
     if (newest === undefined || newest.usedBytes === this.#notedBytes) return;
     newest.lastUsedMs = nowMs;
     this.#notedBytes = newest.usedBytes;

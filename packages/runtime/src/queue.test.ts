@@ -1,0 +1,21 @@
+import assert from 'node:assert/strict';
+import fc from 'fast-check';
+import t from 'tap';
+import { Queue } from './queue.js';
+
+t.test('queue: any bursts of operations → the same as an array', async () => {
+  const burst = fc.tuple(fc.constantFrom('push', 'push', 'shift', 'shift', 'takeAll'), fc.nat(200));
+  fc.assert(
+    fc.property(fc.array(burst), (bursts) => {
+      const [queue, model] = [new Queue([0]), [0]];
+      let next = 1;
+      for (const [operation, count] of bursts) {
+        for (let i = 0; i < count; i++, next++) {
+          if (operation === 'push') for (const target of [queue, model]) target.push(next);
+          else assert.deepEqual(queue[operation](), operation === 'shift' ? model.shift() : model.splice(0));
+        }
+        assert.deepEqual([queue.length, queue.first, queue.last, queue.toArray()], [model.length, model[0], model.at(-1), model]);
+      }
+    }),
+  );
+});
