@@ -14,6 +14,7 @@ export { onInput } from './real/socket-input.js';
 export { callWithinCpu } from './real/worker-deadline.js';
 export { serveTasks, WorkerPool } from './real/worker-pool.js';
 export { backoffMs } from './retry.js';
+export { mergeRuns, type Run, subtractRuns } from './runs.js';
 export { bytesText } from './text/bytes-text.js';
 export { compressionOf } from './text/compression.js';
 export { similarNames } from './text/spelling.js';

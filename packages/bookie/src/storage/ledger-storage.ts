@@ -1,4 +1,5 @@
 import { type Clock, diskErrors } from '@daybook/runtime';
+import { mergeRuns } from '@daybook/runtime/internal';
 import { bookieErrors } from '../errors.js';
 import type { JournalMarks } from '../journal/journal-mark.js';
 import { MetadataAge } from '../metadata-age.js';
@@ -184,7 +185,7 @@ export class LedgerStorage implements ScrubbedStorage {
       try {
         const runs = await this.#listOnce(ledgerId);
         if (this.entryLogs.changesCount !== changesCount) continue;
-        if (!this.entryLogs.hasDamaged) return joined(runs);
+        if (!this.entryLogs.hasDamaged) return mergeRuns(runs);
         throw bookieErrors.LOG_DAMAGED('an entry log', `entries of ledger ${ledgerId} may be in it`);
       } catch (error) {
         if (this.entryLogs.changesCount === changesCount) throw error;
@@ -380,14 +381,4 @@ interface Loaded {
   ledgerCache: LedgerCache;
   map: LedgerMap;
   logs: EntryLogs;
-}
-
-function joined(runs: EntryRun[]): EntryRun[] {
-  const out: EntryRun[] = [];
-  for (const run of runs.sort((a, b) => a.first - b.first)) {
-    const before = out.at(-1);
-    if (before !== undefined && run.first <= before.last + 1) before.last = Math.max(before.last, run.last);
-    else out.push({ ...run });
-  }
-  return out;
 }

@@ -1,6 +1,6 @@
 import type { EntryId } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
-import { partitionPoint } from '@daybook/runtime/internal';
+import { mergeRuns, partitionPoint, subtractRuns } from '@daybook/runtime/internal';
 import { storesEntry } from '../distribution.js';
 import type { QuorumSizes } from '../quorum.js';
 
@@ -12,16 +12,7 @@ export interface EntryRun {
 
 /** `whole` without `held` (ascending, apart): ascending runs. */
 export function runsWithout(whole: EntryRun, held: readonly EntryRun[]): EntryRun[] {
-  const gaps: EntryRun[] = [];
-  let next = whole.first;
-  for (const run of held) {
-    if (run.last < next) continue;
-    if (run.first > whole.last) break;
-    if (run.first > next) gaps.push({ first: next, last: run.first - 1 });
-    next = run.last + 1;
-  }
-  if (next <= whole.last) gaps.push({ first: next, last: whole.last });
-  return gaps;
+  return subtractRuns([whole], held);
 }
 
 /** How many of the entries first..last the member at `index` stores. */
@@ -81,12 +72,5 @@ export function runsHave(runs: readonly EntryRun[], entry: number): boolean {
 
 /** Single entries as ascending runs, joined with others. */
 export function runsWith(runs: readonly EntryRun[], entries: readonly number[]): EntryRun[] {
-  const all = [...runs, ...entries.map((entry) => ({ first: entry, last: entry }))].sort((a, b) => a.first - b.first);
-  const out: EntryRun[] = [];
-  for (const run of all) {
-    const last = out.at(-1);
-    if (last !== undefined && run.first <= last.last + 1) out[out.length - 1] = { first: last.first, last: Math.max(last.last, run.last) };
-    else out.push(run);
-  }
-  return out;
+  return mergeRuns([...runs, ...entries.map((entry) => ({ first: entry, last: entry }))]);
 }
