@@ -125,10 +125,10 @@ export class AppendPath {
     if (!storage.states.has(ledgerId)) storage.states.create(ledgerId, batch.masterKey());
     if (batch.isRecovery) storage.states.noteRecovery(ledgerId);
     storage.add(ledgerId, bytes);
-    const ids = this.undurable.handed(batch);
+    const span = this.undurable.handed(batch);
     if (batch.isDeferredSync) this.#deferred.handed(ledgerId);
     bypass.append(batch, (outcome) => {
-      this.undurable.settled(batch, ids, outcome === 'durable');
+      this.undurable.settled(batch, span, outcome === 'durable');
       if (batch.isDeferredSync) this.#deferred.settled(ledgerId, outcome === 'durable');
       else done(codeOf(outcome));
     });

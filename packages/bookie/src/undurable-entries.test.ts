@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { ledgerId } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
@@ -60,60 +61,38 @@ t.test('undurable entries: more than a run, at its edges → cut out of each', a
   );
 });
 
-/** What is held back, batch by batch: the plain way to say it. */
-class Model {
-  #batches: { token: number; first: number; last: number }[] = [];
+t.test('undurable entries: a refused batch is written again in parts → each part is listed', async (t) => {
+  const entries = new UndurableEntries();
+  const settle = (one, isDurable) => entries.settled(one, entries.handed(one), isDurable);
+  settle(batch(90, 10), false);
+  settle(batch(90, 4), true);
+  t.strictSame(entries.without(ledger, all), [{ first: 0, last: 93 }]);
+  settle(batch(94, 6), true);
+  t.strictSame(entries.without(ledger, all), all);
+});
 
-  handed(token: number, first: number, count: number): void {
-    this.#batches.push({ token, first, last: first + count - 1 });
-  }
-
-  settled(token: number, isDurable: boolean): void {
-    const ids = this.#batches.find((one) => one.token === token);
-    if (ids !== undefined && isDurable) this.#batches = this.#batches.filter((one) => one !== ids && (one.first < ids.first || one.last > ids.last));
-  }
-
-  has(id: number): boolean {
-    return this.#batches.some(({ first, last }) => first <= id && id <= last);
-  }
-}
-
-t.test('undurable entries: any order of batches and answers → the same as a plain list of them says', async () => {
-  const step = fc.oneof(
-    { weight: 4, arbitrary: fc.record({ kind: fc.constant('next' as const), count: fc.integer({ min: 1, max: 4 }) }) },
-    fc.record({ kind: fc.constant('again' as const), first: fc.integer({ min: 0, max: 60 }), count: fc.integer({ min: 1, max: 9 }) }),
-    { weight: 4, arbitrary: fc.record({ kind: fc.constant('answer' as const), which: fc.nat(3), isDurable: fc.boolean() }) },
-    { weight: 3, arbitrary: fc.record({ kind: fc.constant('answer first' as const) }) },
-  );
+t.test('undurable entries: any order of striped batches and outcomes → the same as a set of ids', async () => {
+  const idsOf = (runs) => runs.flatMap(({ first, last }) => Array.from({ length: last - first + 1 }, (_, i) => first + i));
+  const listed = [3, 20, 40, 60].map((first) => ({ first, last: first + 14 }));
+  const append = fc.record({ first: fc.nat(60), count: fc.integer({ min: 1, max: 9 }), step: fc.integer({ min: 1, max: 3 }) });
+  const settle = fc.record({ which: fc.nat(3), isDurable: fc.boolean() });
   fc.assert(
-    fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
+    fc.property(fc.array(fc.oneof(append, settle, settle), { maxLength: 100, size: 'max' }), (steps) => {
       const entries = new UndurableEntries();
-      const model = new Model();
-      const open: number[] = [];
-      const batches = new Map();
-      let next = 0;
-      for (const one of steps) {
-        if (one.kind === 'next' || one.kind === 'again') {
-          const first = one.kind === 'next' ? next : one.first;
-          const token = entries.handed(batch(first, one.count));
-          model.handed(token, first, one.count);
-          open.push(token);
-          batches.set(token, batch(first, one.count));
-          next = Math.max(next, first + one.count);
-        } else {
-          const [token] = open.splice(one.kind === 'answer' ? one.which : 0, 1);
-          if (token === undefined) continue;
-          const isDurable = one.kind === 'answer first' || one.isDurable;
-          entries.settled(batches.get(token), token, isDurable);
-          model.settled(token, isDurable);
+      const inFlight = [];
+      const refused = new Set();
+      for (const step of steps) {
+        if ('first' in step) {
+          const one = makeBatch({ ledger: 5, ...step });
+          inFlight.push({ one, span: entries.handed(one), ids: Array.from({ length: step.count }, (_, i) => step.first + i * step.step) });
+        } else if (inFlight.length > 0) {
+          const [{ one, span, ids }] = inFlight.splice(step.which % inFlight.length, 1);
+          entries.settled(one, span, step.isDurable);
+          for (const id of ids) refused[step.isDurable ? 'delete' : 'add'](id);
         }
+        const isDurable = (id) => !refused.has(id) && !inFlight.some(({ ids }) => ids[0] <= id && id <= ids.at(-1));
+        assert.deepEqual(idsOf(entries.without(ledger, listed)), idsOf(listed).filter(isDurable));
       }
-      const told = entries.without(ledger, [{ first: 0, last: next + 20 }]);
-      for (let id = 0; id <= next + 20; id++) {
-        if (told.some(({ first, last }) => first <= id && id <= last) === model.has(id)) return false;
-      }
-      return true;
     }),
-    { numRuns: 300 },
   );
 });

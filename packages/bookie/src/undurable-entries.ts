@@ -1,126 +1,61 @@
 import type { AppendBatch, LedgerId } from '@daybook/proto';
+import { mergeRuns, partitionPoint, Queue, type Run, subtractRuns } from '@daybook/runtime/internal';
 
-interface Ids {
-  readonly first: number;
-  readonly last: number;
+/** The ids of a batch in flight, including the gaps of a striped one. */
+interface Span extends Run {
+  isSettled: boolean;
 }
-
-/** Of one ledger: token, first and last id of each batch, in the order they were handed over, from `start` on. Numbers only, as there is one for each batch. */
-interface Batches {
-  ranges: number[];
-  start: number;
-  /** Ids ascend from batch to batch and none was refused: then the journal answers the first one next, and nothing else tells of its entries. */
-  isPlain: boolean;
-}
-
-const perBatch = 3;
-/** So much room in front is left before the rest is moved up. */
-const slackMax = 64 * perBatch;
 
 /**
- * Entries that can be read (they are in the write cache) but may be gone after a crash: on their way to the journal, or refused by it because the disk is full.
- * Whoever counts copies must not be told of them. By batch, from its first id to its last, so that a little more is held back rather than less.
+ * Entries that are readable from the write cache but may not survive a crash, and so must not count as replicas: those in flight to
+ * the journal, and those that it refused because the disk is full.
  */
 export class UndurableEntries {
-  readonly #byLedger = new Map<LedgerId, Batches>();
-  #lastToken = 0;
+  readonly #inFlight = new Map<LedgerId, Queue<Span>>();
+  /** Ascending. An entry stays until it is appended again and becomes durable. */
+  readonly #refused = new Map<LedgerId, Run[]>();
 
-  /** Handed to the journal. Pass what it returns to {@link settled}. */
-  handed(batch: AppendBatch): number {
-    const token = ++this.#lastToken;
-    const first = batch.entryIdAt(0);
-    const last = batch.entryIdAt(batch.count - 1);
-    const batches = this.#byLedger.get(batch.ledgerId);
-    if (batches === undefined) {
-      this.#byLedger.set(batch.ledgerId, { ranges: [token, first, last], start: 0, isPlain: true });
-      return token;
-    }
-    if (first <= (batches.ranges.at(-1) as number)) batches.isPlain = false;
-    batches.ranges.push(token, first, last);
-    return token;
+  /** Call when a batch goes to the journal, and pass the result to {@link settled}. */
+  handed(batch: AppendBatch): Span {
+    const span = { first: batch.entryIdAt(0), last: batch.entryIdAt(batch.count - 1), isSettled: false };
+    const spans = this.#inFlight.get(batch.ledgerId);
+    if (spans === undefined) this.#inFlight.set(batch.ledgerId, new Queue([span]));
+    else spans.push(span);
+    return span;
   }
 
-  /** The journal has answered. What it refused stays here until the same entries come again and get through. */
-  settled(batch: AppendBatch, token: number, isDurable: boolean): void {
+  settled(batch: AppendBatch, span: Span, isDurable: boolean): void {
     const { ledgerId } = batch;
-    const batches = this.#byLedger.get(ledgerId);
-    if (batches === undefined) return;
-    if (!isDurable) this.#keepRefused(batch, batches, token);
-    else if (batches.isPlain && batches.ranges[batches.start] === token) this.#dropFirst(ledgerId, batches);
-    else this.#drop(batch, batches, token);
+    span.isSettled = true;
+    const spans = this.#inFlight.get(ledgerId);
+    while (spans?.first?.isSettled) spans.shift();
+    if (spans?.length === 0) this.#inFlight.delete(ledgerId);
+    if (!isDurable || this.#refused.has(ledgerId)) this.#updateRefused(batch, span, isDurable);
   }
 
-  #dropFirst(ledgerId: LedgerId, batches: Batches): void {
-    batches.start += perBatch;
-    if (batches.start === batches.ranges.length) {
-      this.#byLedger.delete(ledgerId);
-    } else if (batches.start >= slackMax) {
-      batches.ranges.splice(0, batches.start);
-      batches.start = 0;
-    }
+  /** Appends normally ascend, so only the end of the list changes. */
+  #updateRefused(batch: AppendBatch, span: Run, isDurable: boolean): void {
+    const { ledgerId } = batch;
+    const refused = this.#refused.get(ledgerId) ?? [];
+    const [start, end] = neighbourhood(refused, span);
+    if (isDurable && start === end) return;
+    const later = refused.splice(end);
+    const near = refused.splice(start);
+    const own = Array.from({ length: batch.count }, (_, index) => ({ first: batch.entryIdAt(index), last: batch.entryIdAt(index) }));
+    for (const run of (isDurable ? subtractRuns(near, own) : mergeRuns(near.concat(own))).concat(later)) refused.push(run);
+    if (refused.length === 0) this.#refused.delete(ledgerId);
+    else this.#refused.set(ledgerId, refused);
   }
 
-  /** Replaces the batch's range with its runs, so that the same entries cover them when they come again. */
-  #keepRefused(batch: AppendBatch, batches: Batches, token: number): void {
-    batches.isPlain = false;
-    const runs = runsOf(batch).map((run) => ({ token, ...run }));
-    if (runs.length > 1)
-      setRanges(
-        batches,
-        [...rangesOf(batches)].flatMap((one) => (one.token === token ? runs : [one])),
-      );
-  }
-
-  /** Drops the batch, and every range within one of its runs. The entries in its gaps have not become durable. */
-  #drop(batch: AppendBatch, batches: Batches, token: number): void {
-    const all = [...rangesOf(batches)];
-    if (!all.some((one) => one.token === token)) return;
-    const runs = runsOf(batch);
-    const isCovered = ({ first, last }: Ids): boolean =>
-      first >= batch.entryIdAt(0) && last <= batch.entryIdAt(batch.count - 1) && runs.some((run) => run.first <= first && last <= run.last);
-    const left = all.filter((one) => one.token !== token && !isCovered(one));
-    if (left.length === 0) this.#byLedger.delete(batch.ledgerId);
-    setRanges(batches, left);
-  }
-
-  /** `runs` (ascending and apart) without these entries. */
-  without(ledgerId: LedgerId, runs: readonly Ids[]): Ids[] {
-    const batches = this.#byLedger.get(ledgerId);
-    const ranges = batches === undefined ? [] : [...rangesOf(batches)].sort((a, b) => a.first - b.first);
-    const left: Ids[] = [];
-    let index = 0;
-    let nextId = Number.NEGATIVE_INFINITY;
-    for (const { first, last } of runs) {
-      nextId = Math.max(nextId, first);
-      for (let range = ranges[index]; range !== undefined && range.first <= last; range = ranges[++index]) {
-        if (nextId < range.first) left.push({ first: nextId, last: range.first - 1 });
-        nextId = Math.max(nextId, range.last + 1);
-      }
-      if (nextId <= last) left.push({ first: nextId, last });
-    }
-    return left;
+  /** The durable part of `runs`, which must be ascending and free of overlaps. */
+  without(ledgerId: LedgerId, runs: readonly Run[]): Run[] {
+    const inFlight = mergeRuns((this.#inFlight.get(ledgerId)?.toArray() ?? []).filter(({ isSettled }) => !isSettled));
+    return subtractRuns(subtractRuns(runs, inFlight), this.#refused.get(ledgerId) ?? []);
   }
 }
 
-/** The consecutive ids of a batch. A striped ledger's batch has several runs. */
-function runsOf(batch: AppendBatch): Ids[] {
-  const runs: { first: number; last: number }[] = [];
-  for (let index = 0; index < batch.count; index++) {
-    const id = batch.entryIdAt(index);
-    const run = runs.at(-1);
-    if (run?.last === id - 1) run.last = id;
-    else runs.push({ first: id, last: id });
-  }
-  return runs;
-}
-
-function setRanges(batches: Batches, ranges: readonly (Ids & { token: number })[]): void {
-  batches.ranges = ranges.flatMap(({ token, first, last }) => [token, first, last]);
-  batches.start = 0;
-}
-
-function* rangesOf({ ranges, start }: Batches): Generator<Ids & { token: number }> {
-  for (let at = start; at < ranges.length; at += perBatch) {
-    yield { token: ranges[at] as number, first: ranges[at + 1] as number, last: ranges[at + 2] as number };
-  }
+/** The slice of ascending `runs` that overlaps or touches `span`. */
+function neighbourhood(runs: readonly Run[], span: Run): [start: number, end: number] {
+  const start = partitionPoint(0, runs.length, (index) => (runs[index] as Run).last < span.first - 1);
+  return [start, partitionPoint(start, runs.length, (index) => (runs[index] as Run).first <= span.last + 1)];
 }
