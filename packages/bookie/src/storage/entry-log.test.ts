@@ -47,6 +47,22 @@ for (const [name, fill] of [
   });
 }
 
+for (const method of ['seal', 'trim']) {
+  t.test(`entry log: ${method} after the file was shortened externally → it stays short, so that the damage is detected`, async (t) => {
+    const { queue, disk, place } = make();
+    const work = async () => {
+      await disk.makeDirectory('/data');
+      const log = await OpenLog.create(place);
+      await log.commit([], () => true, records);
+      const file = await disk.open(`/data/${logFileName(7)}`, { mode: 'write' });
+      await file.truncate(log.logBytes - 100);
+      await log[method]();
+      return log.logBytes - (await file.bytes());
+    };
+    t.equal(await queue.complete(work()), 100);
+  });
+}
+
 t.test('entry log on a real disk: direct and cached writes, rollbacks, and a reader at its end → the committed bytes', async (t) => {
   const random = new SimRandom(process.env.TEST_SEED ?? 1);
   const pick = (values) => values[Math.floor(random.fraction() * values.length)];

@@ -202,15 +202,15 @@ export class OpenLog {
   async trim(): Promise<void> {
     this.rollBack();
     if (this.#isTorn || !this.#isWritable()) return;
-    await this.#log.truncate(this.#logBytes);
-    await this.#indexFile.truncate(this.#indexBytes);
+    await shorten(this.#log, this.#logBytes);
+    await shorten(this.#indexFile, this.#indexBytes);
   }
 
   /** Appends the table that makes the index searchable on disk, and says how long the index is with it. The log must not be written any more. */
   async seal(): Promise<{ ledgers: LedgerRow[]; indexBytes: number }> {
     this.#requireWritable();
     // Removes the zeros behind a direct write. They do no harm if a crash brings them back.
-    await this.#log.truncate(this.#logBytes);
+    await shorten(this.#log, this.#logBytes);
     const table = buildIndexTable(this.index, this.logId, { offset: this.#indexBytes, logBytes: this.#logBytes });
     await this.#indexFile.writeAt(this.#indexBytes, table.bytes);
     // Nothing was committed to it: its header was left to the first commit.
@@ -247,6 +247,11 @@ export class OpenLog {
     }
     if (logBytes !== this.#logBytes) throw bookieErrors.LOG_DAMAGED(path, `it covers ${logBytes} bytes of the log, not ${this.#logBytes}`);
   }
+}
+
+/** `truncate` alone would pad a file that has lost its end, and so hide the damage from the length check at startup. */
+async function shorten(file: DiskFile, bytes: number): Promise<void> {
+  if ((await file.bytes()) > bytes) await file.truncate(bytes);
 }
 
 async function openChecked(
