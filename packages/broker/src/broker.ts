@@ -323,9 +323,10 @@ class RunningBroker implements Broker {
   }
 
   #newOwnership(): Ownership {
-    const { store, brokerId, logger, config } = this.#parts;
+    const { store, clock, brokerId, logger, config } = this.#parts;
     return new Ownership({
       store,
+      clock,
       brokerId,
       logger,
       bundlesCountDefault: config.defaultNumberOfNamespaceBundles,

@@ -33,7 +33,7 @@ class World {
     const store = this.tree.openSession({ clock: this.clock });
     this.live.push(brokerId);
     const taken = (bundle: string) => this.taken.push(`${bundle} of ${brokerId}`);
-    const ownership = ownershipOf(brokerId, store, { liveBrokers: async () => this.live, taken });
+    const ownership = ownershipOf(brokerId, store, { clock: this.clock, liveBrokers: async () => this.live, taken });
     return { store, ownership };
   }
 }
@@ -288,3 +288,30 @@ t.test("ownership: two brokers take over a dead broker's bundle, one of them slo
     t.same(await fast.store.children('/daybook/takeover-locks'), []);
   }
 });
+
+for (const method of ['put', 'get']) {
+  t.test(`ownership: the connection is cut at a ${method} under the takeover lock → another broker takes over once it is back`, async (t) => {
+    const world = new World();
+    const [dead, cut, other] = ['dead:1', 'cut:1', 'other:1'].map((brokerId) => world.broker(brokerId));
+    await dead.ownership.claim(name);
+    dead.ownership.forgetAll();
+    world.live.shift();
+    const locks = () => other.store.children('/daybook/takeover-locks');
+    const original = cut.store[method].bind(cut.store);
+    cut.store[method] = async (...request) => {
+      const result = await original(...request);
+      if ((await locks()).length === 0) return result;
+      cut.store[method] = original;
+      cut.store.suspend();
+      return original(...request);
+    };
+    await t.rejects(world.queue.complete(cut.ownership.claim(name)), { code: 'TOPIC_UNAVAILABLE' });
+    await world.queue.runFor(1200);
+    cut.store.resume();
+    await t.rejects(other.ownership.claim(name), /being taken over/);
+    await t.rejects(cut.ownership.claim(name), /being taken over/, 'a pending release would delete the lock under it');
+    await world.queue.runFor(1000);
+    t.same(await locks(), []);
+    await t.resolves(world.queue.complete(other.ownership.claim(name)));
+  });
+}

@@ -1,6 +1,6 @@
 import { deleteKey, type MetadataStore, metadataErrors, paths, type Watch, watchOwnKey } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
-import { errorCode, type Logger } from '@daybook/runtime';
+import { type Clock, errorCode, type Logger } from '@daybook/runtime';
 import type { Owner } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
 import { type Bundles, bundleOf, bundlesOf, evenBundles } from '../policies/bundles.js';
@@ -10,6 +10,7 @@ import { chooseBroker, heartbeatBroker } from './lookup.js';
 
 export interface OwnershipParts {
   store: MetadataStore;
+  clock: Clock;
   brokerId: string;
   logger: Logger;
   /** What a namespace without a record (or bundles in it) has. */
@@ -233,9 +234,9 @@ export class Ownership {
 
   /** The record of another broker when that has the key. */
   #putKey(path: string): Promise<Buffer | undefined> {
-    const { store, brokerId } = this.#parts;
+    const { store, clock, brokerId } = this.#parts;
     const record = { nativeUrl: null, httpUrl: `http://${brokerId}`, disabled: false, advertisedListeners: {} };
-    return claimEphemeral(store, path, record, (value) => this.#isAbandoned(value));
+    return claimEphemeral(store, path, record, { clock, isAbandoned: (value) => this.#isAbandoned(value) });
   }
 
   async #isAbandoned(record: Buffer): Promise<boolean> {

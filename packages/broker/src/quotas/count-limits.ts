@@ -152,7 +152,7 @@ export class CountLimits {
       return holder === brokerId || !(await liveBrokers()).includes(holder);
     };
     while (!stop.aborted) {
-      if ((await claimEphemeral(store, path, { brokerId }, isAbandoned)) === undefined) return;
+      if ((await claimEphemeral(store, path, { brokerId }, { clock, isAbandoned })) === undefined) return;
       if (clock.monoMs() > deadlineMs) throw topicErrors.UNAVAILABLE(`The limit ${key}`, 'another broker is checking it');
       const changed = new AbortController();
       const watch = store.watch(path, () => changed.abort());
