@@ -127,7 +127,7 @@ export class DeletedLedgers {
       // The metadata that knows it was found and put back.
       this.#options.storage.states.release(ledgerId);
     }
-    missing.push(...local.subarray(next));
+    for (const ledgerId of local.subarray(next)) missing.push(ledgerId);
     // The store may have been replaced by another one meanwhile.
     await this.#checkCluster();
     return missing;

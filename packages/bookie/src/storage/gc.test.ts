@@ -3,6 +3,7 @@ import t, { type Test } from 'tap';
 import { entryOf, testKey } from '../testing/batches.js';
 import { SimBookie } from '../testing/sim-bookie.js';
 import { metadataOf, SimLedgers, unavailable } from '../testing/sim-ledgers.js';
+import { LedgerStates } from './ledger-state.js';
 
 interface Made {
   sim: SimBookie;
@@ -310,4 +311,15 @@ t.test('garbage collection: reads of metadata are limited in rate', async (t) =>
   t.equal(times.length, 30);
   t.ok((times.at(-1) as number) - (times[0] as number) >= 2800, `${times.length} reads in ${(times.at(-1) as number) - (times[0] as number)} ms`);
   await sim.close();
+});
+
+t.test('garbage collection: more unlisted ledgers than a call can have arguments → the run completes', async (t) => {
+  const { sim, ledgers } = await made(1);
+  const { restore } = t.capture(LedgerStates.prototype, 'ledgerIds', () => {
+    restore();
+    return Float64Array.from({ length: 150_000 }, (_, id) => id);
+  });
+  ledgers.delete(1);
+  await sim.collect();
+  t.equal((await sim.read(1, [0])).code, 'NO_LEDGER');
 });

@@ -105,9 +105,9 @@ export class Ownership {
       if (others === undefined) byBundle.set(bundle, [name]);
       else others.push(name);
     }
-    const own: TopicName[] = [];
-    for (const inBundle of byBundle.values()) if (await this.isOwn(inBundle[0] as TopicName)) own.push(...inBundle);
-    return own;
+    const own: TopicName[][] = [];
+    for (const inBundle of byBundle.values()) if (await this.isOwn(inBundle[0] as TopicName)) own.push(inBundle);
+    return own.flat();
   }
 
   /**

@@ -43,7 +43,7 @@ export function tableText(rows: readonly object[], none: string): string {
   if (first === undefined) return none;
   const names = Object.keys(first);
   const cells = [names, ...rows.map((row) => names.map((name) => cellText((row as Record<string, unknown>)[name])))];
-  const widths = names.map((_name, column) => Math.max(...cells.map((row) => (row[column] as string).length)));
+  const widths = names.map((_name, column) => cells.reduce((width, row) => Math.max(width, (row[column] as string).length), 0));
   return cells
     .map((row) =>
       row
