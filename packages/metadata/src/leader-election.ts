@@ -1,6 +1,7 @@
 import { type Clock, isWorthRetrying, type Timer } from '@daybook/runtime';
 import { metadataErrors } from './errors.js';
 import type { MetadataStore, Watch } from './metadata-store.js';
+import { deleteOwnKey } from './own-key.js';
 
 /**
  * - `following`: somebody else leads (`leader` is what they wrote), or nobody yet.
@@ -63,11 +64,10 @@ export class LeaderElection {
   async #releaseKey(): Promise<void> {
     const { store, path } = this.#options;
     try {
-      const found = await store.get(path.leader);
-      if (found?.ownEphemeral && found.value.equals(this.#options.candidate)) await store.delete(path.leader, found.version);
+      await deleteOwnKey(store, path.leader, Buffer.from(this.#options.candidate));
     } catch (error) {
       // The end of the session does it.
-      if (!metadataErrors.UNAVAILABLE.is(error) && !metadataErrors.CLOSED.is(error) && !metadataErrors.NOT_FOUND.is(error)) throw error;
+      if (!metadataErrors.UNAVAILABLE.is(error) && !metadataErrors.CLOSED.is(error)) throw error;
     }
   }
 
