@@ -41,6 +41,7 @@ function combined(own: MetadataStore, ledgerStore: MetadataStore, ledgerOwnerId:
       return own.sessionTimeoutMs;
     },
     onSession: (listener) => own.onSession(listener),
+    onLedgerSession: (listener) => ledgerStore.onSession(listener),
     close: async () => void (await Promise.all([own.close(), ledgerStore.close()])),
   };
 }

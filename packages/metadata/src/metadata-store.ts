@@ -49,6 +49,8 @@ export interface MetadataStore {
   readonly ledgerOwnerId?: string;
   /** Called on each change of {@link session}. After `lost` a new session begins by itself (`connected` again), without the old ephemeral values. */
   onSession(listener: (state: SessionState) => void): Watch;
+  /** Set if `/ledgers` is in another store. Reports the changes of that store's session. */
+  onLedgerSession?(listener: (state: SessionState) => void): Watch;
   /** Ends the session: its ephemeral values are removed. */
   close(): Promise<void>;
 }

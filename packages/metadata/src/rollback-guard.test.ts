@@ -1,8 +1,9 @@
 import { bookieId, ledgerId } from '@daybook/proto';
-import { EventQueue, SimClock } from '@daybook/runtime/sim';
+import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
 import { encodeBookieRecord, inProcessBookie } from './bookie-record.js';
 import { advanceLedgerIds, LedgerIds, wasAcceptedBetween } from './ledger-ids.js';
+import { withLedgerStore } from './ledger-store.js';
 import { MemoryTree } from './memory-store.js';
 import { paths } from './paths.js';
 import { callRoll } from './roll-call.js';
@@ -156,4 +157,23 @@ t.test('a report larger than one value is read whole, and ends with its session'
   t.equal(JSON.stringify(await readReport(other, bookieId('b1'))), JSON.stringify(report));
   session.expire();
   t.equal(await readReport(other, bookieId('b1')), undefined);
+});
+
+t.test('only a separate ledger store reconnects → a bookie decides whether it is current; its outage leaves the other usable', async (t) => {
+  for (const isOlder of [false, true]) {
+    const { queue, clock, tree, other } = await setUp();
+    const [own, ledgers] = [new MemoryTree(), tree].map((one) => one.openSession({ clock }));
+    await other.put(paths.instanceId, Buffer.from('cluster'), 'any');
+    const guard = new RollbackGuard(await withLedgerStore(own, ledgers, new SimRandom(1)), clock);
+    await queue.complete(guard.put(paths.ledger(1), noBytes, 'absent'));
+    const advance = () => other.put(paths.rollback.progress(bookieId('b1')), noBytes, 'any');
+    await advance();
+    await other.put(paths.availableBookie(bookieId('b1')), registration, 'any');
+    ledgers.suspend();
+    await t.resolves(queue.complete(guard.put('/admin/x', noBytes, 'absent')));
+    ledgers.resume();
+    clock.after(400, () => void (isOlder ? declareRollback(other, 'a test') : advance()));
+    t.equal(await queue.complete(guard.delete(paths.ledger(1), 0).catch(({ code }) => code)), isOlder ? 'METADATA_UNAVAILABLE' : undefined);
+    t.equal((await other.get(paths.ledger(1))) !== undefined, isOlder);
+  }
 });
