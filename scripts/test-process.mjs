@@ -43,8 +43,9 @@ for (const file of files) {
   await import(pathToFileURL(file).href);
   if (file === files.at(-1)) break;
   if (!t.idle) await once(t, 'idle');
-  // Lets tap write the file's last lines.
+  // Lets tap write the file's last lines, which it holds back while the pipe is full.
   await setImmediate();
+  while (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
   // The root test has ended. The runner starts another process for the remaining files.
   if (hasUncaughtError || t.results) break;
 }

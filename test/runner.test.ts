@@ -44,6 +44,16 @@ t.test('files that share a process → each gets its own failures and skips', as
   t.strictSame(notStarted, []);
 });
 
+t.test('a file whose output is still buffered when it ends → its results are not counted for the next', async (t) => {
+  const { results } = await run(t, {
+    verbose: `process.stdout.cork();
+      t.test('a', async (t) => t.pass('x'.repeat(200_000)));
+      t.test('b', async (t) => { t.fail(); setTimeout(() => process.stdout.uncork(), 200); });`,
+    last: passing,
+  });
+  t.strictSame(results, { verbose: '1/1', last: '1/0' });
+});
+
 for (const [how, source] of Object.entries({
   'is killed': "t.test('a', async () => process.kill(process.pid, 'SIGKILL'));",
   'exits with 0 during a test': "t.test('a', async () => process.exit(0));",
