@@ -77,7 +77,7 @@ t.test('undurable entries: any order of striped batches and outcomes → the sam
   const append = fc.record({ first: fc.nat(60), count: fc.integer({ min: 1, max: 9 }), step: fc.integer({ min: 1, max: 3 }) });
   const settle = fc.record({ which: fc.nat(3), isDurable: fc.boolean() });
   fc.assert(
-    fc.property(fc.array(fc.oneof(append, settle, settle), { maxLength: 100, size: 'max' }), (steps) => {
+    fc.property(fc.array(fc.oneof(append, settle, settle), { maxLength: 300, size: 'max' }), (steps) => {
       const entries = new UndurableEntries();
       const inFlight = [];
       const refused = new Set();
@@ -94,5 +94,6 @@ t.test('undurable entries: any order of striped batches and outcomes → the sam
         assert.deepEqual(idsOf(entries.without(ledger, listed)), idsOf(listed).filter(isDurable));
       }
     }),
+    { numRuns: 300 },
   );
 });
