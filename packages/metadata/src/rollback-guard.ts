@@ -52,7 +52,7 @@ export class RollbackGuard implements MetadataStore {
       if (this.#halt === undefined || state === 'closed') this.#listeners.change(state);
       if (state === 'closed') this.#timer?.cancel();
     });
-    // The check needs the ledger store, so a doubt during its outage would block the broker's own store too.
+    // The guard checks only after the reconnect. A check that waits for the ledger store would block the broker's own store too.
     store.onLedgerSession?.((state) => {
       if (state === 'connected') this.#doubts++;
     });
