@@ -69,6 +69,11 @@ export class ZooKeeperClient {
     return this.#client.getSessionId();
   }
 
+  /** The server's latest transaction at the time of its last response. */
+  get lastSeenZxid(): bigint {
+    return this.#client.connectionManager.zxid.readBigInt64BE();
+  }
+
   /** What the servers granted; until then what was asked for. */
   get sessionTimeoutMs(): number {
     return this.#client.getSessionTimeout();
@@ -131,6 +136,7 @@ export class ZooKeeperClient {
       value: data === undefined || data === null ? Buffer.alloc(0) : Buffer.from(data),
       version: stat.version,
       writeId: stat.mzxid.toString('hex'),
+      createdZxid: stat.czxid.readBigInt64BE(),
       owner: stat.ephemeralOwner,
       // ZooKeeper tells changes of the list of children, twice those it made less those that are there. Sequential names carry the number made.
       childrenMade: (stat.cversion + stat.numChildren) / 2,
@@ -370,6 +376,7 @@ export interface NodeData {
   childrenMade: number;
   /** The zxid of the last write. */
   writeId: string;
+  createdZxid: bigint;
 }
 
 /** An answer of ZooKeeper other than success, by its name in the protocol (`NO_NODE`), or the loss of the connection before the answer. */
@@ -461,6 +468,7 @@ type Done<T> = (error: unknown, result: T) => void;
 interface LibraryStat {
   version: number;
   cversion: number;
+  czxid: Buffer;
   mzxid: Buffer;
   numChildren: number;
   ephemeralOwner: Buffer;
@@ -480,6 +488,7 @@ interface LibraryManager {
   socket?: Socket;
   state: number;
   xid: number;
+  zxid: Buffer;
   connectTimeout: number;
   packetQueue: { queue: unknown[] };
   watcherManager: Record<'dataWatchers' | 'childWatchers' | 'existenceWatchers', object>;

@@ -313,6 +313,7 @@ async function testFaults(server: ZooKeeperServer): Promise<void> {
   });
 
   await testLostAnswers(server);
+  await testDelayedDeletes(server);
 
   await t.test('ZooKeeper store: nobody listens -> opening rejects with METADATA_UNAVAILABLE', async (tt) => {
     const proxy = await TcpProxy.start(server.port);
@@ -334,6 +335,51 @@ async function testFaults(server: ZooKeeperServer): Promise<void> {
     const opening = openZooKeeperStore({ url: `zk://127.0.0.1:${port}/x`, clock, metadataSessionTimeoutMs: 300 });
     await tt.rejects(opening, { code: 'METADATA_UNAVAILABLE', message: /response is malformed/ });
     await new Promise((resolve) => impostor.close(resolve));
+  });
+}
+
+async function testDelayedDeletes(server: ZooKeeperServer): Promise<void> {
+  const lock = (store, holder) => store.put('/lock', bytes(holder), 'absent', { ephemeral: true });
+  const lockWhenFree = (store) => until(async () => (await store.get('/lock')) === undefined).then(() => lock(store, 'second'));
+
+  for (const expected of [0, 'any'] as const) {
+    await t.test(`ZooKeeper store: delete ${expected}, response lost, key recreated -> the new key stays`, async (tt) => {
+      await withProxy(server, tt, async ({ store, proxy, other }) => {
+        await lock(store, 'first');
+        proxy.swallowAnswers();
+        const deleting = tt.rejects(store.delete('/lock', expected), { code: 'METADATA_UNAVAILABLE' });
+        await lockWhenFree(other);
+        proxy.refuse();
+        proxy.open();
+        await deleting;
+        tt.same((await other.get('/lock'))?.value, bytes('second'));
+      });
+    });
+
+    await t.test(`ZooKeeper store: delete ${expected}, request lost -> repeated`, async (tt) => {
+      await withProxy(server, tt, async ({ store, proxy, other }) => {
+        await lock(other, 'first');
+        await store.get('/lock');
+        proxy.silence();
+        const deleting = store.delete('/lock', expected);
+        await proxy.dropped();
+        proxy.refuse();
+        proxy.open();
+        await deleting;
+        tt.equal(await other.get('/lock'), undefined);
+      });
+    });
+  }
+
+  await t.test("ZooKeeper store: a delete waits for a new session -> the next holder's lock stays", async (tt) => {
+    await withProxy(server, tt, async ({ store, proxy, other }) => {
+      await lock(store, 'first');
+      proxy.refuse();
+      await lockWhenFree(other);
+      proxy.open();
+      await tt.rejects(store.delete('/lock', 0), { code: 'METADATA_BAD_VERSION' });
+      tt.same((await other.get('/lock'))?.value, bytes('second'));
+    });
   });
 }
 
@@ -365,7 +411,7 @@ async function testLostAnswers(server: ZooKeeperServer): Promise<void> {
     await t.test(`ZooKeeper store: answer lost, ${what} -> ${expected}`, async (tt) => {
       await withProxy(server, tt, async ({ store, proxy, other }) => {
         await other.put('/old', bytes('0'), 'absent');
-        const before = await state(other);
+        const before = await state(store);
         proxy.swallowAnswers();
         const writing = write(store).then(
           () => 'done',

@@ -66,6 +66,8 @@ export class ZooKeeperStore implements MetadataStore {
   /** The client for which `#replaceIfShunned` is running. */
   #probed: ZooKeeperClient | undefined;
   #pendingBytes = 0;
+  /** Outlasts the session. No caller has seen a key that was created after this transaction. */
+  #lastSeenZxid = 0n;
   #clusterId: string | undefined;
   /** Why the last connection failed the cluster id check. */
   #refusal: Error | undefined;
@@ -120,7 +122,11 @@ export class ZooKeeperStore implements MetadataStore {
 
   async delete(path: string, expected: number | 'any', options?: WriteOptions): Promise<void> {
     checkWritablePath(path);
-    await this.#perform(path, 0, (client, isAfterLoss) => deleteNode({ client, path: this.#full(path), isAfterLoss }, expected), options);
+    const lastSeenZxid = this.#lastSeenZxid;
+    const connectedClient = this.session === 'connected' ? this.#client : undefined;
+    const attempt = (client: ZooKeeperClient, isAfterLoss: boolean): Promise<void> =>
+      deleteNode({ client, path: this.#full(path), isAfterLoss, isDelayed: client !== connectedClient, lastSeenZxid }, expected);
+    await this.#perform(path, 0, attempt, options);
   }
 
   async children(path: string): Promise<string[]> {
@@ -334,7 +340,9 @@ export class ZooKeeperStore implements MetadataStore {
           client = await this.#connected(deadlineMs);
         }
         try {
-          return await this.#before(deadlineMs, attempt(client, isAfterLoss));
+          const result = await this.#before(deadlineMs, attempt(client, isAfterLoss));
+          this.#lastSeenZxid = client.lastSeenZxid;
+          return result;
         } catch (error) {
           if (!(error instanceof ZooKeeperFailure)) throw error;
           if (!error.isLoss) throw translate(path, error);

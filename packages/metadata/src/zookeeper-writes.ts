@@ -15,6 +15,7 @@ import { type NodeData, type NodeKind, type ZooKeeperClient, ZooKeeperFailure } 
  * | version v | v+1, other bytes; or an older version (made again) | BAD_VERSION |
  * | version v | v+1, same bytes; gone; more than v+1 | cannot be told |
  * | any version | | write again |
+ * | delete | a key newer than the caller's last response | cannot be told, and the key stays |
  * | delete v | version v, or another one | try again (it says BAD_VERSION by itself) |
  * | delete v | gone | cannot be told who did it |
  * | delete any | gone | done |
@@ -95,8 +96,20 @@ export async function replaceAny(write: Write): Promise<Written> {
   throw new ZooKeeperFailure(tooManyRounds);
 }
 
-export async function deleteNode(write: Pick<Write, 'client' | 'path' | 'isAfterLoss'>, expected: number | 'any'): Promise<void> {
+interface Deletion extends Omit<Write, 'value'> {
+  /** The request had to wait for a connection. */
+  isDelayed: boolean;
+  /** As of the call, before any attempt. */
+  lastSeenZxid: bigint;
+}
+
+export async function deleteNode(write: Deletion, expected: number | 'any'): Promise<void> {
   try {
+    // A recreated key starts at version 0 again, so the version alone would let a late attempt delete the next holder's lock.
+    if (write.isAfterLoss || (write.isDelayed && expected !== 'any')) {
+      const { createdZxid } = await write.client.getData(write.path);
+      if (createdZxid > write.lastSeenZxid) throw new ZooKeeperFailure(write.isAfterLoss ? unknownOutcome : 'BAD_VERSION');
+    }
     await write.client.remove(write.path, expected === 'any' ? -1 : expected);
   } catch (failure) {
     if (!write.isAfterLoss || !isFailure(failure, 'NO_NODE')) throw failure;
