@@ -3,7 +3,7 @@ import { encodeBookieRecord, type RegisteredBookie } from './bookie-record.js';
 import { outlastEarlierSession } from './earlier-session.js';
 import { clusterErrors, metadataErrors } from './errors.js';
 import type { MetadataStore, Watch } from './metadata-store.js';
-import { watchOwnKey } from './own-key.js';
+import { deleteOwnKey, watchOwnKey } from './own-key.js';
 import { paths } from './paths.js';
 
 export interface RegistrationOptions {
@@ -91,7 +91,7 @@ class StoredRegistration implements BookieRegistration {
     await this.#last.catch(() => undefined);
     this.#isRegistered = false;
     try {
-      for (const path of this.#paths()) await this.#removeOwn(path);
+      for (const path of this.#paths()) await deleteOwnKey(this.#store, path);
     } catch (error) {
       if (!metadataErrors.UNAVAILABLE.is(error) && !metadataErrors.CLOSED.is(error)) throw error;
     }
@@ -132,7 +132,7 @@ class StoredRegistration implements BookieRegistration {
     await this.#put(wanted);
     this.#key?.stop();
     this.#key = watchOwnKey(this.#store, wanted, () => this.#registerAgain('registered again after the registration was deleted'));
-    await this.#removeOwn(other);
+    await deleteOwnKey(this.#store, other);
     this.#isRegistered = true;
   }
 
@@ -153,18 +153,8 @@ class StoredRegistration implements BookieRegistration {
       }
       const found = await this.#store.get(path);
       if (found?.ownEphemeral && found.value.equals(value)) return;
-      if (found?.ownEphemeral) await this.#removeOwn(path);
+      if (found?.ownEphemeral) await deleteOwnKey(this.#store, path);
       else await this.#waitForOthers(path);
-    }
-  }
-
-  async #removeOwn(path: string): Promise<void> {
-    const found = await this.#store.get(path);
-    if (!found?.ownEphemeral) return;
-    try {
-      await this.#store.delete(path, found.version);
-    } catch (error) {
-      if (!metadataErrors.NOT_FOUND.is(error)) throw error;
     }
   }
 

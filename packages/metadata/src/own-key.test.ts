@@ -18,6 +18,11 @@ t.test('deleteOwnKey: its own → gone; that of another session, another value, 
   t.equal(await left(), 'me');
   await queue.complete(deleteOwnKey(other, '/lock', value));
   t.equal(await left(), undefined);
+  await queue.complete(other.put('/lock', value, 'absent', { ephemeral: true }));
+  await queue.complete(deleteOwnKey(mine, '/lock'));
+  t.equal(await left(), 'me');
+  await queue.complete(deleteOwnKey(other, '/lock'));
+  t.equal(await left(), undefined);
 });
 
 t.test('watchOwnKey: removed or taken while the session lives → told; changed, lost with the session, or stopped → not', async (t) => {

@@ -3,12 +3,12 @@ import { metadataErrors } from './errors.js';
 import type { MetadataStore, Watch } from './metadata-store.js';
 
 /**
- * Removes an ephemeral key of this session that has this value; one that is gone, is another by now or was never ours is fine. Rejects with
- * `METADATA_UNAVAILABLE`: then nobody knows.
+ * Deletes an ephemeral key if this session holds it and, when `value` is given, it has that value. After
+ * `METADATA_UNAVAILABLE` the outcome is unknown.
  */
-export async function deleteOwnKey(store: MetadataStore, path: string, value: Buffer): Promise<void> {
+export async function deleteOwnKey(store: MetadataStore, path: string, value?: Buffer): Promise<void> {
   const found = await store.get(path);
-  if (found?.ownEphemeral && found.value.equals(value)) await deleteKey(store, path, found.version);
+  if (found?.ownEphemeral && (value === undefined || found.value.equals(value))) await deleteKey(store, path, found.version);
 }
 
 /**

@@ -1,4 +1,4 @@
-import { deleteKey, type MetadataStore, paths, type Watch, watchOwnKey } from '@daybook/metadata';
+import { deleteKey, deleteOwnKey, type MetadataStore, paths, type Watch, watchOwnKey } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
 import type { BinaryAddresses } from '../contract/broker.js';
 import { changeRecord, readRecord } from '../policies/records.js';
@@ -77,8 +77,7 @@ export class LiveBrokers {
   /** Frees this broker's bundles for the others, until the next {@link register}. */
   async deregister(): Promise<void> {
     this.#own?.stop();
-    const path = paths.broker(this.#brokerId);
-    if ((await this.#store.get(path))?.ownEphemeral) await this.#store.delete(path, 'any');
+    await deleteOwnKey(this.#store, paths.broker(this.#brokerId));
   }
 
   /** The other brokers as last seen. The first call starts following them. */
