@@ -1,4 +1,5 @@
 import type { EntryId } from '@daybook/proto';
+import { Queue } from '@daybook/runtime/internal';
 
 interface Waiter {
   readonly entryId: EntryId;
@@ -8,8 +9,7 @@ interface Waiter {
 
 /** Promises of single appends, answered from the front as lastConfirmed moves on. */
 export class AppendWaiters {
-  #waiters: Waiter[] = [];
-  #head = 0;
+  readonly #waiters = new Queue<Waiter>();
 
   add(entryId: EntryId): Promise<EntryId> {
     return new Promise((resolve, reject) => {
@@ -18,22 +18,13 @@ export class AppendWaiters {
   }
 
   confirmed(upTo: EntryId): void {
-    let waiter = this.#waiters[this.#head];
-    while (waiter !== undefined && waiter.entryId <= upTo) {
+    for (let waiter = this.#waiters.first; waiter !== undefined && waiter.entryId <= upTo; waiter = this.#waiters.first) {
+      this.#waiters.shift();
       waiter.resolve(waiter.entryId);
-      this.#head++;
-      waiter = this.#waiters[this.#head];
-    }
-    if (this.#head > 256 && this.#head * 2 > this.#waiters.length) {
-      this.#waiters = this.#waiters.slice(this.#head);
-      this.#head = 0;
     }
   }
 
   failed(error: Error): void {
-    const rest = this.#waiters.slice(this.#head);
-    this.#waiters = [];
-    this.#head = 0;
-    for (const waiter of rest) waiter.reject(error);
+    for (const waiter of this.#waiters.takeAll()) waiter.reject(error);
   }
 }

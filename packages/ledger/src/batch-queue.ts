@@ -1,4 +1,5 @@
 import { invariant } from '@daybook/runtime';
+import { Queue } from '@daybook/runtime/internal';
 
 /** What the writer's state machine knows of a batch of consecutive entries; the bytes are the business of who sends it. */
 export interface PendingBatch {
@@ -16,8 +17,7 @@ export interface PendingBatch {
 
 /** Batches in order, addressed by their number; taken off at the front only. */
 export class BatchQueue<B extends PendingBatch> {
-  #items: (B | undefined)[] = [];
-  #head = 0;
+  readonly #batches = new Queue<B>();
   #firstNumber = 0;
 
   /** Number of the oldest batch, or the next one to come when it is empty. */
@@ -31,37 +31,24 @@ export class BatchQueue<B extends PendingBatch> {
   }
 
   get count(): number {
-    return this.#items.length - this.#head;
+    return this.#batches.length;
   }
 
   push(batch: B): void {
     invariant(batch.number === this.nextNumber, `batch ${batch.number} out of order, expected ${this.nextNumber}`);
-    // Pushing to an empty array would reserve 17 slots.
-    if (this.#items.length === 0) this.#items = [batch];
-    else this.#items.push(batch);
+    this.#batches.push(batch);
   }
 
   get(number: number): B | undefined {
-    return number < this.#firstNumber ? undefined : this.#items[this.#head + number - this.#firstNumber];
+    return this.#batches.get(number - this.#firstNumber);
   }
 
   dropFirst(): void {
-    this.#items[this.#head] = undefined;
-    this.#head++;
+    this.#batches.shift();
     this.#firstNumber++;
-    // Moves the rest down once in a while: constant time per batch, and no growing array; an empty queue keeps nothing.
-    if (this.#head === this.#items.length) {
-      this.#items = [];
-      this.#head = 0;
-    } else if (this.#head > 64 && this.#head * 2 > this.#items.length) {
-      this.#items = this.#items.slice(this.#head);
-      this.#head = 0;
-    }
   }
 
   clear(): void {
-    this.#firstNumber = this.nextNumber;
-    this.#items = [];
-    this.#head = 0;
+    this.#firstNumber += this.#batches.takeAll().length;
   }
 }

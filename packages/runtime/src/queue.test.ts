@@ -15,6 +15,7 @@ t.test('queue: any bursts of operations → the same as an array', async () => {
           else assert.deepEqual(queue[operation](), operation === 'shift' ? model.shift() : model.splice(0));
         }
         assert.deepEqual([queue.length, queue.first, queue.last, queue.toArray()], [model.length, model[0], model.at(-1), model]);
+        for (const index of [-1, 0, count, model.length]) assert.equal(queue.get(index), model[index]);
       }
     }),
   );

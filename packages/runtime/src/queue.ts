@@ -22,15 +22,22 @@ export class Queue<T> {
     return this.#items.at(-1);
   }
 
+  /** Counts from the front. Undefined outside the queue. */
+  get(index: number): T | undefined {
+    return index < 0 ? undefined : this.#items[this.#head + index];
+  }
+
   push(item: T): void {
-    this.#items.push(item);
+    // Pushing to an empty array would reserve 17 slots.
+    if (this.#items.length === 0) this.#items = [item];
+    else this.#items.push(item);
   }
 
   shift(): T | undefined {
     if (this.length === 0) return undefined;
     const item = this.first;
     this.#items[this.#head++] = undefined;
-    if (this.#head >= compactionSlotsMin && this.#head >= this.length) {
+    if (this.length === 0 || (this.#head >= compactionSlotsMin && this.#head >= this.length)) {
       this.#items = this.toArray();
       this.#head = 0;
     }
