@@ -417,7 +417,10 @@ class RunningBookie implements Bookie {
         flushLoop.noteChange();
         return flushLoop.flush();
       },
-      onDeleted: (ledgerId) => this.#lacs.forget(ledgerId),
+      onDeleted: (ledgerId) => {
+        this.#lacs.forget(ledgerId);
+        this.#parts?.appends.undurable.forget(ledgerId);
+      },
       onFatal: (error) => this.#fail(error),
     });
   }

@@ -32,6 +32,14 @@ t.test('undurable entries: refused → not told until the same come again and ge
   t.strictSame(entries.without(ledger, all), all);
 });
 
+t.test('undurable entries: the ledger is deleted → refused entries are forgotten, those in flight are not', async (t) => {
+  const entries = new UndurableEntries();
+  entries.settled(batch(80, 10), entries.handed(batch(80, 10)), false);
+  entries.handed(batch(90, 10));
+  entries.forget(ledger);
+  t.strictSame(entries.without(ledger, all), [{ first: 0, last: 89 }]);
+});
+
 t.test('undurable entries: a durable batch with gaps → covers its own entries, not refused ones in the gaps', async (t) => {
   const entries = new UndurableEntries();
   const settle = (one, isDurable) => entries.settled(one, entries.handed(one), isDurable);

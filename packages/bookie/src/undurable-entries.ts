@@ -12,7 +12,7 @@ interface Span extends Run {
  */
 export class UndurableEntries {
   readonly #inFlight = new Map<LedgerId, Queue<Span>>();
-  /** Ascending. An entry stays until it is appended again and becomes durable. */
+  /** Ascending. An entry stays until it is appended again and becomes durable, or its ledger is deleted. */
   readonly #refused = new Map<LedgerId, Run[]>();
 
   /** Call when a batch goes to the journal, and pass the result to {@link settled}. */
@@ -31,6 +31,11 @@ export class UndurableEntries {
     while (spans?.first?.isSettled) spans.shift();
     if (spans?.length === 0) this.#inFlight.delete(ledgerId);
     if (!isDurable || this.#refused.has(ledgerId)) this.#updateRefused(batch, span, isDurable);
+  }
+
+  /** Call once the ledger's entries have left the storage. */
+  forget(ledgerId: LedgerId): void {
+    this.#refused.delete(ledgerId);
   }
 
   /** Appends normally ascend, so only the end of the list changes. */
