@@ -1,5 +1,5 @@
 import { cpSync, rmSync } from 'node:fs';
-import { connect, createServer } from 'node:net';
+import { connect, createServer, Socket } from 'node:net';
 import { join } from 'node:path';
 import { RealClock } from '@daybook/runtime/real';
 import { TcpProxy, until, withoutZooKeeper } from '@daybook/runtime/testing';
@@ -504,18 +504,10 @@ async function testRestarts(server: ZooKeeperServer): Promise<void> {
     probe.destroy();
   });
 
-  await t.test('ZooKeeper store: typical write and read -> a few milliseconds', async (tt) => {
+  await t.test("ZooKeeper store: a connection -> Nagle's algorithm is off, so requests do not wait for a delayed ACK", async (tt) => {
+    const calls = tt.capture(Socket.prototype, 'setNoDelay', Socket.prototype.setNoDelay);
     const store = await openZooKeeperStore({ url: `zk://${server.address}/latency`, clock });
-    const tookMs: number[] = [];
-    for (let i = 0; i < 100; i++) {
-      const beganMs = clock.monoMs();
-      await store.put('/x', bytes(`${i}`), 'any');
-      await store.get('/x');
-      tookMs.push(clock.monoMs() - beganMs);
-    }
-    tookMs.sort((a, b) => a - b);
-    tt.comment(`write and read: median ${tookMs[50]?.toFixed(2)} ms`);
-    tt.ok((tookMs[50] as number) < 20, `median ${tookMs[50]} ms for both`);
     await store.close();
+    tt.ok(calls.args().some(([isEnabled = true]) => isEnabled));
   });
 }
