@@ -36,14 +36,15 @@ t.test('metadata in a ZooKeeper with TLS: who trusts it is served; whoever canno
   await startZooKeeper(t, authority, port, 'ssl.clientAuth=want');
   const trusting = { metadataTlsTrustCertsFilePath: authority.file('ca.pem') };
   const showing = (by: Authority) => ({ metadataTlsCertificateFilePath: by.file('own.pem'), metadataTlsKeyFilePath: by.file('own.key') });
-  const open = async (settings: object, host = 'localhost') => {
+  const open = async (settings: object, host = 'localhost', metadataSessionTimeoutMs = 3_000) => {
     const { clock, metadataCertificates: certificates } = nodeParts({ logFormat: 'text', logLevel: 'error', ...settings });
     t.teardown(() => certificates?.close());
-    return await openZooKeeperStore({ url: `zk://${host}:${port}/tree`, clock, certificates, metadataSessionTimeoutMs: 3_000 });
+    return await openZooKeeperStore({ url: `zk://${host}:${port}/tree`, clock, certificates, metadataSessionTimeoutMs });
   };
   const value = Buffer.alloc(valueBytesMax, 'x');
   for (const settings of [trusting, { ...trusting, ...showing(authority) }]) {
-    const store = await open(settings);
+    // A cold JVM can take seconds for its first handshake.
+    const store = await open(settings, 'localhost', 30_000);
     await store.put('/a', value, 'any');
     t.ok(value.equals((await store.get('/a'))?.value ?? Buffer.alloc(0)));
     await store.close();

@@ -22,7 +22,7 @@ export async function look(t: Test, browser: Browser, options: Parameters<Browse
   const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, ...options });
   t.teardown(() => context.close());
   const page = await context.newPage();
-  page.setDefaultTimeout(15_000);
+  page.setDefaultTimeout(60_000);
   const complaints: string[] = [];
   page.on('console', (message) => message.type() === 'error' && complaints.push(message.text()));
   page.on('pageerror', (error) => complaints.push(String(error)));
