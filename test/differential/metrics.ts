@@ -27,6 +27,7 @@ async function seriesUnderTraffic({ httpUrl }: Server): Promise<Map<string, numb
   const consumer = await open(`consumer/${topic}/busy?subscriptionType=Shared`);
   consumer.on('message', (data) => consumer.send(JSON.stringify({ messageId: (JSON.parse(String(data)) as { messageId: string }).messageId })));
   const producer = await open(`producer/${topic}`);
+  // Timestamps count from here, because one broker may have accepted the connections later than the other.
   const startMs = Date.now();
   for (let dueMs = 0; dueMs < trafficMs; dueMs += intervalMs) {
     producer.send(JSON.stringify({ payload }));
@@ -36,9 +37,9 @@ async function seriesUnderTraffic({ httpUrl }: Server): Promise<Map<string, numb
   const page = await (await fetch(`${httpUrl}/metrics/`, { signal })).text();
   for (const socket of [producer, consumer]) socket.close();
   const series = new Map<string, number>();
-  for (const [, name, labels = '', value] of page.matchAll(/^(pulsar_\w+)\{(.*)\} (\S+)/gm))
+  for (const [, name = '', labels = '', value] of page.matchAll(/^(pulsar_\w+)\{(.*)\} (\S+)/gm))
     if (/^cluster="standalone"($|, broker=|,namespace="public\/default"($|,topic="[^"]+\/metered"))/.test(labels))
-      series.set(`${name}{${labels.replace(/, broker=.*/, '')}}`, Number(value));
+      series.set(`${name}{${labels.replace(/, broker=.*/, '')}}`, Number(value) - (name.endsWith('_timestamp') && Number(value) > 0 ? startMs : 0));
   return series;
 }
 
