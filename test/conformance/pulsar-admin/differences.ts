@@ -33,7 +33,7 @@ export function withoutChance(text: string, ledger: string): string {
     .replaceAll(folder, '{folder}/')
     .replace(/\b(127\.0\.0\.1|localhost):\d+/g, '{address}')
     .replace(/\b\d{4}-\d\d-\d\dT[\d:.]+Z/g, '{time}')
-    .replace(/\b1[6-9]\d{11}\b/g, '{time}')
+    .replace(/(?<!\d\.)\b1[6-9]\d{11}\b/g, '{time}')
     .replace(new RegExp(`(?<![\\w:.])${ledger}:(?=-?\\d)`, 'g'), '{ledger}:')
     .replace(new RegExp(`(/ledger/|"ledgerId"\\s*:\\s*)${ledger}\\b`, 'g'), '$1{ledger}');
 }

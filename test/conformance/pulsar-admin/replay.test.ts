@@ -28,3 +28,7 @@ t.test('the HTTP calls that pulsar-admin makes → answered as a real Pulsar did
     }
   }
 });
+
+t.test('masking → replaces a timestamp, but not a fraction with the same digits', async (t) => {
+  t.equal(withoutChance('[1798464672463,256.1798464672463]', '7'), '[{time},256.1798464672463]');
+});
