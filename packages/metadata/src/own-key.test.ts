@@ -25,6 +25,14 @@ t.test('deleteOwnKey: its own → gone; that of another session, another value, 
   t.equal(await left(), undefined);
 });
 
+t.test('deleteOwnKey: the key is updated between the read and the delete → deleted', async (t) => {
+  const queue = new EventQueue({ seed: 1 });
+  const store = new MemoryTree().openSession({ clock: new SimClock(queue, { name: 'a' }) });
+  await queue.complete(store.put('/key', Buffer.from('old'), 'absent', { ephemeral: true }));
+  await queue.complete(Promise.all([deleteOwnKey(store, '/key'), store.put('/key', Buffer.from('new'), 0)]));
+  t.equal(await queue.complete(store.get('/key')), undefined);
+});
+
 t.test('watchOwnKey: removed or taken while the session lives → told; changed, lost with the session, or stopped → not', async (t) => {
   const queue = new EventQueue({ seed: 1 });
   const tree = new MemoryTree();

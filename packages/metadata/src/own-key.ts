@@ -1,4 +1,3 @@
-import { deleteKey } from './delete-key.js';
 import { metadataErrors } from './errors.js';
 import type { MetadataStore, Watch } from './metadata-store.js';
 
@@ -8,7 +7,13 @@ import type { MetadataStore, Watch } from './metadata-store.js';
  */
 export async function deleteOwnKey(store: MetadataStore, path: string, value?: Buffer): Promise<void> {
   const found = await store.get(path);
-  if (found?.ownEphemeral && (value === undefined || found.value.equals(value))) await deleteKey(store, path, found.version);
+  if (!found?.ownEphemeral || (value !== undefined && !found.value.equals(value))) return;
+  try {
+    await store.delete(path, found.version);
+  } catch (error) {
+    if (metadataErrors.BAD_VERSION.is(error)) return deleteOwnKey(store, path, value);
+    if (!metadataErrors.NOT_FOUND.is(error)) throw error;
+  }
 }
 
 /**
