@@ -66,7 +66,7 @@ export class ZooKeeperStore implements MetadataStore {
   /** The client for which `#replaceIfShunned` is running. */
   #probed: ZooKeeperClient | undefined;
   #pendingBytes = 0;
-  /** Outlasts the session. No caller has seen a key that was created after this transaction. */
+  /** The store keeps this zxid across sessions. No caller has read a key that was created after it. */
   #lastSeenZxid = 0n;
   #clusterId: string | undefined;
   /** Why the last connection failed the cluster id check. */

@@ -99,7 +99,7 @@ export async function replaceAny(write: Write): Promise<Written> {
 interface Deletion extends Omit<Write, 'value'> {
   /** The request had to wait for a connection. */
   isDelayed: boolean;
-  /** As of the call, before any attempt. */
+  /** The last zxid that the store had seen when `delete` was called. */
   lastSeenZxid: bigint;
 }
 
