@@ -255,11 +255,13 @@ export class LedgerStorage implements ScrubbedStorage {
 
   /** When a directory fails or is full, all of the half goes to another one: nothing behind the last good sync is trusted. */
   async #writeSomewhere(half: WriteCacheHalf, pace: () => FlushPace): Promise<void> {
+    // Spreading the options would give each flush a new hidden class, which deoptimizes its loop over the entries.
+    const { logBytesMax, openIndexBytesMax, logSyncStepBytes, usesDirectIo } = this.#options;
+    const direct = usesDirectIo ? { stepBytes: logSyncStepBytes, logIds: this.files.writtenDirectly } : undefined;
     for (;;) {
       try {
         await this.entryLogs.requireRoom(() => half.wantedBytes());
-        const direct = this.#options.usesDirectIo ? { stepBytes: this.#options.logSyncStepBytes, logIds: this.files.writtenDirectly } : undefined;
-        return await flushHalf(half, this.entryLogs, { ...this.#options, pace, direct }, (ledgerId) => this.states.has(ledgerId));
+        return await flushHalf(half, this.entryLogs, { logBytesMax, openIndexBytesMax, pace, direct }, (ledgerId) => this.states.has(ledgerId));
       } catch (error) {
         const left = this.entryLogs.leaveDirectory(error);
         if (left === undefined) throw error;
