@@ -103,6 +103,31 @@ t.test('a seek whose cursor is slow to store → closes the consumer only togeth
   t.same([(await first).type, (await client.next()).type], ['CLOSE_CONSUMER', 'SUCCESS']);
 });
 
+t.test('a consumer that still seeks on one topic → resubscribes to its others afterwards, and delays no other consumer', async (t) => {
+  const { subscribe, cluster } = await started(t, batchOf(1));
+  const messageId = { ledgerId: -1, entryId: -1 };
+  const client = await subscribe({ consumerName: 'a' });
+  await client.ask('SUBSCRIBE', { ...consumer, topic: 'slow', consumerName: 'a', consumerId: 2n });
+  await client.ask('SEEK', { consumerId: 1n, requestId: 2n, messageId });
+  await client.next();
+  cluster.stall();
+  client.send('SEEK', { consumerId: 2n, requestId: 3n, messageId });
+  client.send('SUBSCRIBE', { ...consumer, consumerName: 'a', requestId: 4n });
+  client.send('FLOW', { consumerId: 1n, messagePermits: 1 });
+  const other = await client.ask('SUBSCRIBE', { ...consumer, consumerName: 'b', consumerId: 3n, requestId: 5n });
+  cluster.resume();
+  t.equal(other.command.requestId, 5n);
+  t.equal((await client.next()).type, 'CLOSE_CONSUMER');
+  for (const requestId of [3n, 4n]) t.has(await client.next(), { type: 'SUCCESS', command: { requestId } });
+  t.equal((await client.next()).type, 'MESSAGE');
+});
+
+t.test('a seek that is refused → does not hold up the next subscription of its consumer', async (t) => {
+  const client = await (await started(t)).subscribe();
+  t.equal((await client.ask('SEEK', { consumerId: 1n, requestId: 2n })).type, 'ERROR');
+  t.equal((await client.ask('SUBSCRIBE', { ...consumer, consumerId: 2n })).type, 'SUCCESS');
+});
+
 t.test('a seek on a non-durable subscription → moves all consumers, and reconnects those that have prefetched', async (t) => {
   for (const hasPrefetched of [true, false]) {
     const { ids, subscribe } = await started(t, batchOf(1), batchOf(1));

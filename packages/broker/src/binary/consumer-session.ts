@@ -111,6 +111,11 @@ export class BinaryConsumer implements ConsumerSession {
     this.#peer.send('SUCCESS', { requestId });
   }
 
+  /** Equal for all partitions and topics of one consumer in the client. */
+  get sharedName(): string {
+    return JSON.stringify([this.#command.subscription, this.#command.consumerName]);
+  }
+
   /** Undefined until it is attached. */
   get use(): ConnectionUse | undefined {
     if (this.#attached === undefined) return undefined;

@@ -7,6 +7,7 @@ import { lookup, partitionedMetadata } from './lookups.js';
 import type { Peer } from './peer.js';
 import { auditRefusal, noRequest } from './peer.js';
 import { BinaryProducer } from './producer-session.js';
+import { RunningSeeks } from './running-seeks.js';
 import { ScalableSessions, sendSessionFailure } from './scalable-sessions.js';
 import { getOrCreateSchema, getSchema } from './schemas.js';
 import type { Failure } from './server-errors.js';
@@ -52,6 +53,7 @@ export class Requests {
   readonly #watchers = new Map<bigint, TopicListWatcher>();
   /** Where readers that have sought start when they subscribe again, by consumer id. */
   readonly #nextStarts = new Map<bigint, InitialPosition>();
+  readonly #seeks = new RunningSeeks();
   /** By id, oldest first. */
   readonly #closedProducers = new Map<bigint, ClosedProducer>();
   readonly #scalable: ScalableSessions;
@@ -114,7 +116,7 @@ export class Requests {
     if (type === 'CLOSE_PRODUCER') return () => this.#closeProducer(command);
     if (type === 'SUBSCRIBE') return () => this.#subscribe(command);
     if (type === 'CLOSE_CONSUMER') return () => this.#closeConsumer(command);
-    if (type === 'SEEK') return () => this.#consumer(command).seek(command);
+    if (type === 'SEEK') return () => this.#seek(command);
     if (type === 'UNSUBSCRIBE') return () => this.#consumer(command).unsubscribe(command);
     if (type === 'GET_LAST_MESSAGE_ID') return () => this.#consumer(command).lastMessageId(command.requestId);
     if (type === 'CONSUMER_STATS') return () => this.#consumer(command, 'ConsumerNotFound').stats(command.requestId);
@@ -232,8 +234,16 @@ export class Requests {
       this.#consumers.delete(id);
       if (nextStart !== undefined) this.#nextStarts.set(id, nextStart);
     });
-    await this.#add(this.#consumers, id, consumer, () => consumer.open(this.#nextStarts.get(id)));
+    await this.#add(this.#consumers, id, consumer, async () => {
+      await this.#seeks.settled(consumer.sharedName);
+      await consumer.open(this.#nextStarts.get(id));
+    });
     this.#nextStarts.delete(id);
+  }
+
+  #seek(command: Command<'SEEK'>): Promise<void> {
+    const consumer = this.#consumer(command);
+    return this.#seeks.run(consumer.sharedName, () => consumer.seek(command));
   }
 
   #closeConsumer(command: Command<'CLOSE_CONSUMER'>): void {
