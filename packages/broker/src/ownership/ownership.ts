@@ -1,4 +1,4 @@
-import { deleteKey, type MetadataStore, metadataErrors, paths, type Watch, watchOwnKey } from '@daybook/metadata';
+import { deleteOwnKey, type MetadataStore, metadataErrors, paths, type Watch, watchOwnKey } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import { type Clock, errorCode, type Logger } from '@daybook/runtime';
 import type { Owner } from '../contract/broker.js';
@@ -263,9 +263,7 @@ export class Ownership {
 
   async #release(path: string): Promise<void> {
     const { store, logger } = this.#parts;
-    const found = await store.get(path);
-    if (!found?.ownEphemeral) return;
-    await deleteKey(store, path, found.version);
+    await deleteOwnKey(store, path);
     logger.info({ bundle: path }, 'released a bundle');
   }
 
