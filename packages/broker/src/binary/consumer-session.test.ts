@@ -122,6 +122,25 @@ t.test('a consumer that still seeks on one topic → resubscribes to its others 
   t.equal((await client.next()).type, 'MESSAGE');
 });
 
+t.test('a subscription that is given up and repeated while it waits → does not compete with its own retry', async (t) => {
+  const { subscribe, cluster } = await started(t, batchOf(1));
+  const client = await subscribe();
+  const exclusive = { ...consumer, topic: 'other', subType: 'Exclusive', consumerId: 2n };
+  cluster.stall();
+  client.send('SEEK', { consumerId: 1n, requestId: 2n, messageId: { ledgerId: -1, entryId: -1 } });
+  client.send('SUBSCRIBE', { ...exclusive, requestId: 3n });
+  await client.ask('CLOSE_CONSUMER', { consumerId: 2n, requestId: 4n });
+  client.send('SUBSCRIBE', { ...exclusive, requestId: 5n });
+  await client.ask('PING', {});
+  cluster.resume();
+  const responses = {};
+  for (let count = 0; count < 4; count++) {
+    const { type, command } = await client.next();
+    responses[command.requestId] = command.error ?? type;
+  }
+  t.has(responses, { 2: 'SUCCESS', 3: 'ServiceNotReady', 5: 'SUCCESS' });
+});
+
 t.test('a seek that is refused → does not hold up the next subscription of its consumer', async (t) => {
   const client = await (await started(t)).subscribe();
   t.equal((await client.ask('SEEK', { consumerId: 1n, requestId: 2n })).type, 'ERROR');

@@ -78,6 +78,8 @@ export class BinaryConsumer implements ConsumerSession {
     await checkConsumerSchema(peer, topic, command.schema);
     const place = JSON.stringify(['subscription', topic.name.full, subscription]);
     await evictDeadHolders(peer, [place]);
+    // An abandoned attempt must not take an exclusive subscription from the client's retry.
+    this.#checkNotClosed();
     this.#isSegment = segment !== undefined || /-seg-\d+$/.test(command.consumerName ?? '');
     const isNew = segment !== undefined && !topic.subscriptionNames.includes(subscription);
     const consumer = await topic
@@ -92,7 +94,7 @@ export class BinaryConsumer implements ConsumerSession {
         const mayBeMissing = isNew || (segment.state === 'ACTIVE' && topic.storage.log.terminatedAt !== undefined);
         await spreadSubscription(peer, topic.name, { subscription, start: options.initial === 'latest' ? 'latest' : 'earliest', mayBeMissing });
       }
-      if (this.#isClosed) throw new Rejection('ServiceNotReady', 'The consumer was closed while it was being created');
+      this.#checkNotClosed();
     } catch (error) {
       consumer.close({ isClean: true });
       throw error;
@@ -349,6 +351,10 @@ export class BinaryConsumer implements ConsumerSession {
     if (!this.#owesClose || this.#seeksCount > 0) return;
     this.#owesClose = false;
     this.#peer.send('CLOSE_CONSUMER', { consumerId: this.#command.consumerId, requestId: noRequest });
+  }
+
+  #checkNotClosed(): void {
+    if (this.#isClosed) throw new Rejection('ServiceNotReady', 'The consumer was closed while it was being created');
   }
 
   #ready(): Attached {
