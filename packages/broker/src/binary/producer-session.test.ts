@@ -47,6 +47,18 @@ t.test('replication markers → confirmed in their turn, never delivered, and un
   t.same(errors, []);
 });
 
+t.test('a producer that is closed before it joins its topic → fences no other producer', async (t) => {
+  const { open } = await started(t);
+  const [holder, client] = [await open(), await open()];
+  await holder.ask('PRODUCER', { ...producer, producerName: 'p' });
+  client.socket.cork();
+  client.send('PRODUCER', { ...producer, producerAccessMode: 'ExclusiveWithFencing' });
+  client.send('CLOSE_PRODUCER', { producerId: 1n, requestId: 2n });
+  client.socket.uncork();
+  t.same([(await client.next()).type, (await client.next()).type].sort(), ['ERROR', 'SUCCESS']);
+  t.equal((await holder.ask('SEND', { producerId: 1n, sequenceId: 0n }, entryOf(0))).type, 'SEND_RECEIPT');
+});
+
 t.test('a send for a closed producer → dropped for 30 s, and then the connection is closed', async (t) => {
   const real = new RealClock();
   let aheadMs = 0;

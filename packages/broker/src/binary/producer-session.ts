@@ -96,10 +96,8 @@ export class BinaryProducer implements ProducerSession {
     const source = target.topic.domain === 'persistent' ? claimedSource(command.producerName) : undefined;
     const isReplicator = source !== undefined && (await admitsReplicator(peer, command.producerName ?? '', source));
     const { producer, schemaVersion } = await this.#create(command, target, isReplicator ? source : undefined);
-    if (this.#isClosed) {
-      producer.close();
-      throw new Rejection('ServiceNotReady', 'The producer was closed while it was being created');
-    }
+    if (this.#isClosed) producer.close();
+    this.#checkNotClosed();
     this.#producer = producer;
     this.#topic = command.topic;
     const { producerName, topicEpoch } = producer;
@@ -306,7 +304,13 @@ export class BinaryProducer implements ProducerSession {
     const schemaVersion = await registerSchema(peer, topic, command.schema);
     const granted = source === undefined ? await this.#cursorOptions(topic, command, target) : { replicatesFrom: source };
     if (source === undefined) await evictDeadHolders(peer, [placeOf(topic.name, command.producerName), placeOf(topic.name, undefined)]);
+    // An abandoned attempt must not fence other producers, or take its name from the client's retry.
+    this.#checkNotClosed();
     return { producer: await this.#join(topic, command, schemaVersion, granted), schemaVersion };
+  }
+
+  #checkNotClosed(): void {
+    if (this.#isClosed) throw new Rejection('ServiceNotReady', 'The producer was closed while it was being created');
   }
 
   async #join(topic: Topic, command: Command<'PRODUCER'>, schemaVersion: Uint8Array, granted: GrantedOptions): Promise<TopicProducer> {
