@@ -118,7 +118,12 @@ export interface Broker extends BrokerApi {
 /** Makes the cluster's first records if they are missing and joins the live brokers. Topics are loaded when somebody asks for them. */
 export async function openBroker(parts: BrokerParts): Promise<Broker> {
   const broker = new RunningBroker({ ...parts, tier: await openTier(parts) });
-  await broker.start();
+  try {
+    await broker.start();
+  } catch (error) {
+    await broker.close().catch(() => undefined);
+    throw error;
+  }
   return broker;
 }
 
@@ -427,9 +432,8 @@ class RunningBroker implements Broker {
       brokerServiceUrl: undefined,
     });
     await Promise.all([this.gate.start(), this.settings.load()]);
-    await this.#membership.register();
+    await this.#membership.start();
     await Promise.all([this.features.start(), this.quotas.start()]);
-    this.#membership.start();
     // In the background: nothing that clients do waits for a leader.
     this.#election = new LeaderElection({
       store,

@@ -16,7 +16,8 @@ export class LiveBrokers {
   readonly #awaited = new Set<{ readonly brokerId: string; readonly listener: () => void }>();
   #watch: Watch | undefined;
   #own: Watch | undefined;
-  #binary: BinaryAddresses | undefined;
+  /** Added to the registration after the start. A restored registration has them too. */
+  readonly #announced: { binary?: BinaryAddresses; isEnding?: true } = {};
   /** Caches the TLS ports, so that this broker can connect to others while the metadata store is unreachable. */
   readonly #tlsPorts = new Map<string, number | undefined>();
   /** Kept up to date from the first {@link whenGone} or {@link others} on. */
@@ -32,23 +33,26 @@ export class LiveBrokers {
   async register(record: Record<string, unknown>, removed: () => void = () => undefined): Promise<void> {
     const path = paths.broker(this.#brokerId);
     this.#own?.stop();
-    await claimEphemeral(this.#store, path, { ...record, binary: this.#binary });
+    await claimEphemeral(this.#store, path, { ...record, ...this.#announced });
+    // Another call may have finished meanwhile.
+    this.#own?.stop();
     // One that took its place has the same address: it is what clients reach now.
     this.#own = watchOwnKey(this.#store, path, (isTaken) => (isTaken ? undefined : removed()));
   }
 
   async advertise(binary: BinaryAddresses): Promise<void> {
-    this.#binary = binary;
+    this.#announced.binary = binary;
     await changeRecord(this.#store, paths.broker(this.#brokerId), (record) => ({ ...record, binary }));
   }
 
   async binaryAddressesOf(brokerId: string): Promise<BinaryAddresses | undefined> {
-    if (brokerId === this.#brokerId) return this.#binary;
+    if (brokerId === this.#brokerId) return this.#announced.binary;
     return (await readRecord(this.#store, paths.broker(brokerId)))?.record.binary as BinaryAddresses | undefined;
   }
 
   /** From now on its address may refuse connections although it still closes what it has: nobody may {@link strikeOff} it for that. */
   async announceEnd(): Promise<void> {
+    this.#announced.isEnding = true;
     await changeRecord(this.#store, paths.broker(this.#brokerId), (record) => ({ ...record, isEnding: true }));
   }
 

@@ -39,16 +39,11 @@ export class Membership {
     return this.#partition && topicErrors.BROKER_CUT_OFF(this.#parts.brokerId, this.#partition === 'bookies' ? 'the bookies' : 'the metadata store');
   }
 
-  register(): Promise<void> {
-    return this.#parts.liveBrokers.register(this.#parts.record, () => {
-      if (this.#state === 'joined') this.#rejoin('rejoined the cluster after the registration was deleted');
-    });
-  }
-
-  /** Call it after the first {@link register}. */
-  start(): void {
-    this.#state = 'joined';
+  /** The registration is restored from here on: until this broker listens, others may take it for dead and delete the key. */
+  async start(): Promise<void> {
     this.#sessionWatch = this.#parts.store.onSession((state) => this.#onSession(state));
+    await this.#register();
+    if (this.#state === 'starting') this.#state = 'joined';
   }
 
   /** Gives up all topics and clients. Call it repeatedly while the partition lasts, because deregistering can fail. */
@@ -79,6 +74,12 @@ export class Membership {
     await this.#rejoining;
   }
 
+  #register(): Promise<void> {
+    return this.#parts.liveBrokers.register(this.#parts.record, () => {
+      if (this.#state !== 'apart') this.#rejoin('rejoined the cluster after the registration was deleted');
+    });
+  }
+
   #onSession(state: SessionState): void {
     if (state === 'lost') {
       this.#parts.logger.warn({}, 'the metadata session is lost: releasing all topics');
@@ -105,7 +106,7 @@ export class Membership {
     const isWithdrawn = (): boolean => this.#partition === 'bookies';
     while (!stop.aborted && !isWithdrawn()) {
       try {
-        await this.register();
+        await this.#register();
         if (isWithdrawn()) return;
         this.#partition = undefined;
         this.#state = 'joined';
