@@ -9,3 +9,12 @@ export async function deleteKey(store: MetadataStore, path: string, expected: nu
     if (!metadataErrors.NOT_FOUND.is(error) && !metadataErrors.BAD_VERSION.is(error)) throw error;
   }
 }
+
+/** Like {@link deleteKey}, but also leaves a key that has children. */
+export async function deleteEmptyKey(store: MetadataStore, path: string, expected: number | 'any' = 'any'): Promise<void> {
+  try {
+    await deleteKey(store, path, expected);
+  } catch (error) {
+    if (!metadataErrors.NOT_EMPTY.is(error)) throw error;
+  }
+}

@@ -1,5 +1,6 @@
 // Shared with Daybook's other packages. Not public API: any release may change it.
 
+export { deleteEmptyKey } from './delete-key.js';
 export type { Features } from './feature-levels.js';
 export { advanceLedgerIds, blockStartOf, counterPathOf, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
 export { callRoll } from './roll-call.js';

@@ -1,4 +1,5 @@
 import { deleteKey, type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
+import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { parseTopicName, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { Grants } from '../auth/grants.js';
@@ -102,7 +103,7 @@ export class StoredDirectory implements Directory {
     for (const records of [this.failureDomains(name), this.isolationRules(name)]) {
       for (const one of Object.keys(await records.all())) await records.delete(one);
     }
-    for (const parent of [paths.failureDomains(name), paths.isolationRules(name)]) await removeEmpty(this.#store, parent);
+    for (const parent of [paths.failureDomains(name), paths.isolationRules(name)]) await deleteEmptyKey(this.#store, parent);
     await this.#store.delete(paths.cluster(name), 'any');
   }
 
@@ -156,7 +157,7 @@ export class StoredDirectory implements Directory {
   async deleteTenant(name: string): Promise<void> {
     if ((await this.tenant(name)) === undefined) throw directoryErrors.TENANT_NOT_FOUND(name);
     await this.#finishDeletionsOf(name);
-    for (const parent of paths.parentsOfTenant(name)) await removeEmpty(this.#store, parent);
+    for (const parent of paths.parentsOfTenant(name)) await deleteEmptyKey(this.#store, parent);
     try {
       // Its namespaces are children of the record: the store itself refuses while there is one, also one made this moment.
       await this.#store.delete(paths.tenant(name), 'any');
@@ -289,9 +290,9 @@ export class StoredDirectory implements Directory {
       throw error;
     }
     await this.#options.topics.finishDeletionsIn(namespaceName);
-    for (const parent of paths.parentsOfNamespace(namespaceName)) await removeEmpty(this.#store, parent);
+    for (const parent of paths.parentsOfNamespace(namespaceName)) await deleteEmptyKey(this.#store, parent);
     const found = await readRecord(this.#store, path);
-    if (found?.record.deleted === true) await removeEmpty(this.#store, path, found.version);
+    if (found?.record.deleted === true) await deleteEmptyKey(this.#store, path, found.version);
   }
 
   async #checkNoTopics(namespaceName: string): Promise<void> {
@@ -338,16 +339,6 @@ function tenantRecord(info: TenantInfo): Record<string, unknown> {
 
 function texts(value: unknown): string[] {
   return Array.isArray(value) ? value.filter((one) => typeof one === 'string') : [];
-}
-
-/** Removes a record; missing is fine, and so is one that has something below it or was changed meanwhile: then it stays. */
-async function removeEmpty(store: MetadataStore, path: string, version: number | 'any' = 'any'): Promise<void> {
-  try {
-    await store.delete(path, version);
-  } catch (error) {
-    const mayStay = metadataErrors.NOT_FOUND.is(error) || metadataErrors.NOT_EMPTY.is(error) || metadataErrors.BAD_VERSION.is(error);
-    if (!mayStay) throw error;
-  }
 }
 
 /** Kept as it was sent: some tools put it in quotes, and others do not. */

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
-import { deleteKey, type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
+import { deleteKey, type MetadataStore, paths } from '@daybook/metadata';
+import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { formDecode, partitionedTopicOf, type TopicName, topicNameOf } from '@daybook/proto';
 import { type Clock, forEachOf } from '@daybook/runtime';
 import { inOneSlice, OneAtATime } from '@daybook/runtime/internal';
@@ -124,10 +125,7 @@ export class StoredSchemas implements Schemas {
   async forget(topic: TopicName): Promise<void> {
     for (const version of await this.#numbers(topic)) await deleteKey(this.#store, pathOf(topic, version));
     this.#histories.delete(pathOf(topic));
-    await this.#store.delete(pathOf(topic), 'any').catch((error: unknown) => {
-      // There was none, or somebody adds one at this moment.
-      if (!metadataErrors.NOT_FOUND.is(error) && !metadataErrors.NOT_EMPTY.is(error)) throw error;
-    });
+    await deleteEmptyKey(this.#store, pathOf(topic));
   }
 
   /** Also those of topics that never were. */

@@ -1,4 +1,5 @@
-import { deleteKey, metadataErrors, nameOfPart, paths } from '@daybook/metadata';
+import { nameOfPart, paths } from '@daybook/metadata';
+import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { LedgerList } from '../chain/ledger-list.js';
 import type { LogContext } from '../settings.js';
 import { purgeObject } from './objects/object-store.js';
@@ -53,9 +54,7 @@ export async function discardUnlisted(context: TierContext, log: string): Promis
   // Complete objects go first, because an uploading record may conflict with its uploader.
   for (const record of unwanted.sort((a, b) => Number(!a.object) - Number(!b.object))) await discard(context, records, record);
   if (ids.some((id) => listed.has(ledgerOf(id)))) return;
-  await deleteKey(context.store, paths.offloadedLog(log)).catch((error: Error) => {
-    if (!metadataErrors.NOT_EMPTY.is(error)) throw error;
-  });
+  await deleteEmptyKey(context.store, paths.offloadedLog(log));
 }
 
 /** The logs that have offload records, including deleted logs. */
