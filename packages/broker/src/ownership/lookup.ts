@@ -1,4 +1,4 @@
-import type { TopicName } from '@daybook/proto';
+import { type TopicName, topicNameOf } from '@daybook/proto';
 import { crc32 } from '@daybook/runtime';
 
 const encoder = new TextEncoder();
@@ -20,9 +20,16 @@ export function chooseBroker(brokerIds: readonly string[], bundle: string): stri
   return best;
 }
 
-/** A broker checks its own health in a namespace of its own, `pulsar/<broker id>`: only that broker ever serves it, and it needs no record. */
-export function heartbeatBroker(name: TopicName): string | undefined {
-  return name.tenant === 'pulsar' && name.namespace.includes(':') ? name.namespace : undefined;
+/** Only that broker serves its namespace, which needs no record. A namespace name cannot contain the brackets of an IPv6 address. */
+export function healthCheckTopic(brokerId: string): TopicName {
+  return topicNameOf('persistent', 'pulsar', brokerId.replace(/[[\]]/g, ''), 'healthcheck');
+}
+
+/** The broker whose health-check namespace contains this topic. */
+export function heartbeatBroker({ tenant, namespace }: Pick<TopicName, 'tenant' | 'namespace'>): string | undefined {
+  if (tenant !== 'pulsar' || !namespace.includes(':')) return undefined;
+  const colon = namespace.lastIndexOf(':');
+  return namespace.indexOf(':') === colon ? namespace : `[${namespace.slice(0, colon)}]${namespace.slice(colon)}`;
 }
 
 /** A CRC is linear: without this, ids that differ in one character would share their bundles unevenly. */

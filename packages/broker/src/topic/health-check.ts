@@ -1,8 +1,9 @@
-import { MessageEncoder, type TopicName, topicNameOf } from '@daybook/proto';
+import { MessageEncoder, type TopicName } from '@daybook/proto';
 import { type Clock, type Random, uuid } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import { topicErrors } from '../contract/errors.js';
 import type { Caller, ConsumerSession, Delivery, ProducerSession, Topic } from '../contract/topic.js';
+import { healthCheckTopic } from '../ownership/lookup.js';
 
 const itself: Caller = { role: undefined, address: '' };
 /** The whole of one check. */
@@ -37,7 +38,7 @@ export class HealthCheck {
 
   async #runOnce(): Promise<void> {
     const { brokerId, clock, random, topics } = this.#parts;
-    const name = topicNameOf('persistent', 'pulsar', brokerId, 'healthcheck');
+    const name = healthCheckTopic(brokerId);
     const probe = new Probe(uuid(random));
     const check = async () => {
       const topic = await topics.load(name, { create: true });
