@@ -446,6 +446,7 @@ class RunningBroker implements Broker {
     const { topics, directory } = this;
     this.#housekeeping = new Housekeeping({
       clock: this.#parts.clock,
+      store,
       logger,
       topics,
       directory,

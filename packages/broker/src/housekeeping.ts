@@ -1,7 +1,9 @@
+import type { MetadataStore } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
 import type { ManagedLedgers } from './managed-ledger/managed-ledger-api.js';
 import type { LoadBalance } from './ownership/load-balance.js';
 import type { StoredDirectory } from './policies/directory.js';
+import { HealthCheckCleanup } from './topic/health-check-cleanup.js';
 import type { IdleTopics } from './topic/idle-topics.js';
 import type { ServedTopics } from './topic/topics.js';
 
@@ -21,6 +23,7 @@ interface Chore {
 
 export interface HousekeepingParts {
   clock: Clock;
+  store: MetadataStore;
   logger: Logger;
   topics: ServedTopics;
   idle: IdleTopics;
@@ -41,6 +44,7 @@ export class Housekeeping {
   constructor(parts: HousekeepingParts) {
     const { topics, idle, directory, ledgers, balance } = parts;
     this.#parts = parts;
+    const healthChecks = new HealthCheckCleanup(parts);
     const chores: Chore[] = [
       { name: 'deletions of topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => topics.finishDeletions() },
       { name: 'deletions of namespaces', isLeaders: true, everyRounds: 10, dueRound: 0, run: () => directory.finishDeletions() },
@@ -53,6 +57,7 @@ export class Housekeeping {
       { name: 'bundles of others', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => balance.look() },
       // Rates are those of the last minute: the next look waits until they show what the last move did.
       { name: 'places of bundles', isLeaders: true, everyRounds: 3, dueRound: 2, run: () => balance.decide() },
+      { name: 'health-check topics', isLeaders: true, everyRounds: 5, dueRound: 1, run: (stop) => healthChecks.run(stop) },
       // What this broker's last life left is old enough by then to be told from what is being made.
       { name: 'unnamed ledgers', isLeaders: true, everyRounds: 60, dueRound: 2, run: (stop) => ledgers.removeUnnamedLedgers(stop) },
     ];

@@ -1,0 +1,52 @@
+import { type MetadataStore, paths } from '@daybook/metadata';
+import { deleteEmptyKey } from '@daybook/metadata/internal';
+import { managedLedgerName } from '@daybook/proto';
+import type { Logger } from '@daybook/runtime';
+import type { ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
+import { healthCheckTopic, heartbeatBroker } from '../ownership/lookup.js';
+
+export interface HealthCheckCleanupParts {
+  readonly store: MetadataStore;
+  readonly logger: Pick<Logger, 'info'>;
+  readonly ledgers: Pick<ManagedLedgers, 'exists' | 'delete' | 'finishDeletion'>;
+  liveBrokers(): Promise<readonly string[]>;
+}
+
+/**
+ * Deletes the health-check topics of departed brokers, which no other broker can load or trim. If such a broker is only
+ * cut off, or returns, it loses nothing but test messages and creates the topic again.
+ */
+export class HealthCheckCleanup {
+  readonly #parts: HealthCheckCleanupParts;
+  #absentBefore: ReadonlySet<string> = new Set();
+
+  constructor(parts: HealthCheckCleanupParts) {
+    this.#parts = parts;
+  }
+
+  /** A broker has departed if it was also absent at the previous run. */
+  async run(stop: AbortSignal): Promise<void> {
+    const { store, liveBrokers } = this.#parts;
+    const absent = new Set<string>();
+    for (const namespace of await store.children(`${paths.managedLedgers}/pulsar`)) {
+      if (stop.aborted) return;
+      const brokerId = heartbeatBroker({ tenant: 'pulsar', namespace });
+      if (brokerId === undefined || (await liveBrokers()).includes(brokerId)) continue;
+      absent.add(brokerId);
+      if (this.#absentBefore.has(brokerId)) await this.#deleteTopic(brokerId);
+    }
+    this.#absentBefore = absent;
+  }
+
+  /** The parent keys go last, so the next run finds an interrupted deletion. */
+  async #deleteTopic(brokerId: string): Promise<void> {
+    const { store, ledgers, logger } = this.#parts;
+    const name = healthCheckTopic(brokerId);
+    const log = managedLedgerName(name);
+    if (await ledgers.exists(log)) {
+      await ledgers.delete(log);
+      logger.info({ topic: name.full }, 'deleted the health-check topic of a departed broker');
+    } else await ledgers.finishDeletion(log);
+    for (const parent of paths.parentsOfNamespace(name.namespaceName)) await deleteEmptyKey(store, parent);
+  }
+}
