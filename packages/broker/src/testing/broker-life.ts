@@ -35,6 +35,7 @@ export interface BrokerLifeOptions {
  */
 export async function runBrokerLife(seed: number, { onMade, print }: BrokerLifeOptions = {}): Promise<EventQueue> {
   const world = new ClusterWorld(seed);
+  world.print = print;
   onMade?.(world.queue);
   const random = world.queue.random.fork('conditions');
   world.conditions = { hasCreepingClocks: random.chance(0.6), metadataLagMaxMs: random.chance(0.4) ? 200 : 0 };

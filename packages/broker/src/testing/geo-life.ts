@@ -50,6 +50,7 @@ class GeoLife {
     this.#random = queue.random.fork('geo');
     const names = this.#random.chance(0.3) ? ['a', 'b', 'c'] : ['a', 'b'];
     this.#clusters = new GeoNetwork(queue, names, this.#random.between(1, 100)).clusters;
+    for (const { world } of this.#clusters) world.print = print;
   }
 
   async run(): Promise<void> {

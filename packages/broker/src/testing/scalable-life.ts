@@ -21,6 +21,7 @@ const config = {
  */
 export async function runScalableLife(seed: number, { onMade, print }: BrokerLifeOptions = {}): Promise<EventQueue> {
   const world = new ClusterWorld(seed);
+  world.print = print;
   onMade?.(world.queue);
   const run = new ScalableLife(world, print).run().then(
     () => undefined,

@@ -19,6 +19,7 @@ const settledMs = 180_000;
  */
 export async function runTransactionLife(seed: number, { onMade, print }: BrokerLifeOptions = {}): Promise<EventQueue> {
   const world = new ClusterWorld(seed);
+  world.print = print;
   onMade?.(world.queue);
   const bucketFaults = drawTieredStorage(world);
   // Its readers treat silence as the end of a topic.

@@ -51,7 +51,8 @@ export class ClusterWorld {
   config: Partial<BrokerConfig> = {};
   /** Warnings of all brokers. */
   readonly warnings: { readonly text: string; readonly fields: LogFields }[] = [];
-  readonly #logger: Logger = { ...silentLogger, child: () => this.#logger, warn: (fields, text) => void this.warnings.push({ text, fields }) };
+  /** Gets the log lines of all brokers. */
+  print: ((line: string) => void) | undefined;
 
   /** Several clusters share a queue. */
   constructor(seed: number | EventQueue = 1) {
@@ -82,7 +83,7 @@ export class ClusterWorld {
     const options = { addEntryQuorumTimeoutMs: 3_000, addEntryTimeoutMs: 1_000 };
     const ledgers = createLedgerClient({ clock, random, records: createLedgerRecords(metadata), registry, bookies, options });
     const letterboxAt = (ownerId: string) => this.#letterboxAt(ownerId);
-    const parts = { clock, random, store: metadata, ledgers, registry, logger: this.#logger, letterboxAt, ...(metrics && { metrics }) };
+    const parts = { clock, random, store: metadata, ledgers, registry, logger: this.#logger(brokerId), letterboxAt, ...(metrics && { metrics }) };
     const broker = await openBroker({
       ...parts,
       objectStore: this.#bucketClient(clock),
@@ -100,6 +101,18 @@ export class ClusterWorld {
     const test: TestBroker = { broker, store, ledgers, clock, metadata, links, crash: () => metadata.die() };
     this.brokers.push(test);
     return test;
+  }
+
+  #logger(brokerId: string): Logger {
+    const plain = (_key: string, value: unknown): unknown => (value instanceof Error || typeof value === 'bigint' ? String(value) : value);
+    const print = (fields: LogFields, text: string): void =>
+      this.print?.(`${this.queue.nowMs.toFixed(2)} ${brokerId} ${text} ${JSON.stringify(fields, plain)}`);
+    const warn = (fields: LogFields, text: string): void => {
+      this.warnings.push({ text, fields });
+      print(fields, text);
+    };
+    const logger: Logger = { ...silentLogger, info: print, warn, error: print, child: () => logger };
+    return logger;
   }
 
   /** Stands in for HTTP: a broker that is down or unreachable lets the request time out. */
