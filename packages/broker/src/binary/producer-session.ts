@@ -61,7 +61,7 @@ export class BinaryProducer implements ProducerSession {
   readonly #peer: Peer;
   readonly #id: bigint;
   readonly #removed: (unreported: Failure | undefined) => void;
-  /** Only a producer that may wait for exclusive access has one, because signals are costly. */
+  /** Only a producer that asks for exclusive access has one, because signals are costly. */
   #waiting: AbortController | undefined;
   #isClosed = false;
   readonly #watches: Watch[] = [];
@@ -87,7 +87,7 @@ export class BinaryProducer implements ProducerSession {
 
   async open(command: Command<'PRODUCER'>): Promise<void> {
     const peer = this.#peer;
-    if (command.producerAccessMode === 'WaitForExclusive') this.#waiting = new AbortController();
+    if ((command.producerAccessMode ?? 'Shared') !== 'Shared') this.#waiting = new AbortController();
     const target = await authorized(peer, 'producer', command.topic);
     this.use = { kind: 'producer', topic: target.topic.full, name: command.producerName };
     this.#followsLayout = followsLayout(target.topic, command.metadata);

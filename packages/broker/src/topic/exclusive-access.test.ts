@@ -96,3 +96,21 @@ t.test('exclusive access: two take the topic in the same moment → the later on
   );
   t.equal(world.topic.publishing.producers.count, 1);
 });
+
+for (const accessMode of ['Exclusive', 'ExclusiveWithFencing', 'WaitForExclusive']) {
+  t.test(`exclusive access: a producer in mode ${accessMode} gives up during admission → the holder and the epoch stay`, async (t) => {
+    const world = await TopicWorld.open();
+    const giveUpSoon = () => {
+      const leaving = new AbortController();
+      const joining = join(world, accessMode, { giveUp: leaving.signal });
+      leaving.abort();
+      return t.rejects(joining, { code: 'TOPIC_PRODUCER_FENCED' });
+    };
+    const holder = await join(world, 'Exclusive', { producerName: 'holder' });
+    await giveUpSoon();
+    t.match(world.topic.stats().publishers, [{ producerName: 'holder' }]);
+    holder.producer.close();
+    await giveUpSoon();
+    await t.resolves(join(world, 'Exclusive', { topicEpoch: 0 }), 'the holder can reconnect');
+  });
+}

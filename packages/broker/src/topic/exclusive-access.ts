@@ -2,6 +2,8 @@ import { topicErrors } from '../contract/errors.js';
 import type { ProducerOptions } from '../contract/topic.js';
 import type { Producer } from './producers.js';
 
+const gaveUp = 'The producer stopped waiting for exclusive access';
+
 /** Who has the topic for itself, or is about to. */
 interface Turn {
   /** Undefined while the new epoch is being stored. */
@@ -48,6 +50,7 @@ export class ExclusiveAccess {
   /** `join` is called when the topic is this producer's, in the same turn. `TOPIC_PRODUCER_FENCED`. */
   async take({ accessMode, topicEpoch, giveUp, queued }: ProducerOptions, join: (epoch: number) => Producer): Promise<Producer> {
     const { producers, epoch, raiseEpoch } = this.#parts;
+    if (giveUp?.aborted) throw topicErrors.PRODUCER_FENCED(gaveUp);
     if (topicEpoch !== undefined && topicEpoch < epoch()) {
       throw topicErrors.PRODUCER_FENCED(`Topic epoch has already moved. Current epoch: ${epoch()}, Producer epoch: ${topicEpoch}`);
     }
@@ -98,7 +101,7 @@ export class ExclusiveAccess {
       const waiting: Waiting = { turn, resolve, reject };
       const leave = () => {
         this.#waiting = this.#waiting.filter((one) => one !== waiting);
-        reject(topicErrors.PRODUCER_FENCED('The producer stopped waiting for exclusive access'));
+        reject(topicErrors.PRODUCER_FENCED(gaveUp));
       };
       this.#waiting.push(waiting);
       if (giveUp?.aborted) leave();
