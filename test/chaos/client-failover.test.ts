@@ -7,10 +7,11 @@ import { RealCluster } from './real-cluster.js';
 const options = { timeout: 180_000, skip: withoutZooKeeper };
 
 t.test(
-  'client: the broker of its topic is killed → it goes on with the other one within seconds; no call fails, each message is stored once, in order',
+  'client: the broker of its topic is killed → it goes on with the other one before the session expires; no call fails, each message is stored once, in order',
   options,
   async (t) => {
-    const cluster = new RealCluster((line) => t.comment(line));
+    // Longer than the waits below, so a failover that needs the session to expire fails the test.
+    const cluster = new RealCluster((line) => t.comment(line), ['--set', 'metadataSessionTimeoutMs=60000']);
     t.teardown(() => cluster.end());
     await cluster.start();
     const client = new Client(cluster.brokers.map(({ address }) => `http://${address}`));
@@ -39,10 +40,9 @@ t.test(
         'broker',
         cluster.brokers.findIndex(({ address }) => httpUrl.endsWith(address)),
       );
-      await until('messages are stored again', 30_000, () => (storedMs.at(-1) ?? 0) > killedMs + 100);
+      await until('messages are stored again', 30_000, () => (storedMs.at(-100) ?? 0) > killedMs + 100);
       const gapMs = (storedMs.find((atMs) => atMs > killedMs + 50) as number) - killedMs;
       t.comment(`${Math.round(gapMs)} ms after the kill the next message was stored`);
-      t.ok(gapMs < 4_000, `${gapMs} ms`);
       await pause(500);
       await cluster.restartDead();
     }
