@@ -121,6 +121,7 @@ export async function ipv6Broker(world: World): Promise<string> {
   await world.recovered(3);
   match(await cluster.kubectl('logs', 'deployment/daybook-broker'), /\[::1\]:8080/);
   await world.daybook('produce', 'over-ipv6', '-m', 'hello', '-u', 'http://[::1]:8080');
+  await world.daybook('admin', 'brokers', 'health', '-u', 'http://[::1]:8080');
   await world.clear();
   return 'it advertises and serves [::1]:8080';
 }
