@@ -3,6 +3,7 @@ import { Acknowledger, findLosses, Publisher, type PublisherOptions, readAll } f
 import { pause } from '../chaos/processes.js';
 
 const namespace = 'persistent/public/default';
+const connectAttemptsMax = 10;
 
 /**
  * What must hold whatever is done to a cluster: a writer publishes numbered messages all the time, a reader that knows nothing of it gets each of them, and all that
@@ -80,5 +81,13 @@ export class Load {
 
 /** Messages are kept for each subscription until it has them. */
 async function subscribe(admin: Client['admin'], topic: string, subscription: string): Promise<void> {
-  await admin.put(`${namespace}/${topic}/subscription/${subscription}`, 'earliest');
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await admin.put(`${namespace}/${topic}/subscription/${subscription}`, 'earliest');
+      return;
+    } catch (error) {
+      // Connection tracking still refuses the source ports that were refused during a recent outage. A retry uses another.
+      if (attempt === connectAttemptsMax || !String(error).includes('ECONNREFUSED')) throw error;
+    }
+  }
 }
