@@ -27,13 +27,15 @@ export class HealthCheckCleanup {
   /** A broker has departed if it was also absent at the previous run. */
   async run(stop: AbortSignal): Promise<void> {
     const { store, liveBrokers } = this.#parts;
+    const live = new Set(await liveBrokers());
     const absent = new Set<string>();
     for (const namespace of await store.children(`${paths.managedLedgers}/pulsar`)) {
       if (stop.aborted) return;
       const brokerId = heartbeatBroker({ tenant: 'pulsar', namespace });
-      if (brokerId === undefined || (await liveBrokers()).includes(brokerId)) continue;
+      if (brokerId === undefined || live.has(brokerId)) continue;
       absent.add(brokerId);
-      if (this.#absentBefore.has(brokerId)) await this.#deleteTopic(brokerId);
+      // The broker may have returned during the preceding deletions.
+      if (this.#absentBefore.has(brokerId) && !(await liveBrokers()).includes(brokerId)) await this.#deleteTopic(brokerId);
     }
     this.#absentBefore = absent;
   }
