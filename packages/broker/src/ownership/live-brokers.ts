@@ -16,7 +16,7 @@ export class LiveBrokers {
   readonly #awaited = new Set<{ readonly brokerId: string; readonly listener: () => void }>();
   #watch: Watch | undefined;
   #own: Watch | undefined;
-  /** Added to the registration after the start. A restored registration has them too. */
+  /** Fields that the broker adds to its registration after startup, and includes when it registers again. */
   readonly #announced: { binary?: BinaryAddresses; isEnding?: true } = {};
   /** Caches the TLS ports, so that this broker can connect to others while the metadata store is unreachable. */
   readonly #tlsPorts = new Map<string, number | undefined>();

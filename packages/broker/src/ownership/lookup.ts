@@ -20,7 +20,7 @@ export function chooseBroker(brokerIds: readonly string[], bundle: string): stri
   return best;
 }
 
-/** Only that broker serves its namespace, which needs no record. A namespace name cannot contain the brackets of an IPv6 address. */
+/** Each broker alone serves `pulsar/<broker id>`, which needs no namespace record. The name omits the brackets of an IPv6 address. */
 export function healthCheckTopic(brokerId: string): TopicName {
   return topicNameOf('persistent', 'pulsar', brokerId.replace(/[[\]]/g, ''), 'healthcheck');
 }

@@ -39,7 +39,7 @@ export class Membership {
     return this.#partition && topicErrors.BROKER_CUT_OFF(this.#parts.brokerId, this.#partition === 'bookies' ? 'the bookies' : 'the metadata store');
   }
 
-  /** The registration is restored from here on: until this broker listens, others may take it for dead and delete the key. */
+  /** Registers the broker and watches its key at once: until the broker listens, a peer may consider it dead and delete the key. */
   async start(): Promise<void> {
     this.#sessionWatch = this.#parts.store.onSession((state) => this.#onSession(state));
     await this.#register();
