@@ -3,8 +3,9 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { build } from 'esbuild';
+import { withConstantBindings } from './constant-bindings.mjs';
 import { licencesOf } from './licences.mjs';
 import { root } from './steps.mjs';
 
@@ -52,10 +53,24 @@ const inputs = [
 ];
 if (inputs.every((path) => modifiedMs(path) < modifiedMs('packages/cli/bundle/site/index.html'))) process.exit(0);
 
+/**
+ * Builds chunks, so that commands load only what they need.
+ *
+ * @param {import('esbuild').BuildOptions} options
+ * @returns {Promise<import('esbuild').Metafile>}
+ */
+async function buildChunks(options) {
+  const { metafile } = await build({ ...settings, ...options, splitting: true, metafile: true });
+  const folder = options.outdir ?? outdir;
+  const ours = Object.entries(metafile.outputs).filter(([, { inputs }]) => Object.keys(inputs).some((path) => path.startsWith('packages/')));
+  const chunks = new Map(ours.map(([path]) => [`./${basename(path)}`, readFileSync(join(root, path), 'utf8')]));
+  for (const [path, source] of withConstantBindings(chunks)) writeFileSync(join(folder, path), source);
+  return metafile;
+}
+
 // Names of files contain hashes: what is left of earlier ones would only pile up.
 rmSync(outdir, { recursive: true, force: true });
-const { metafile } = await build({
-  ...settings,
+const metafile = await buildChunks({
   entryPoints: {
     index: 'packages/cli/dist/index.js',
     testing: 'packages/cli/dist/test-broker/index.js',
@@ -63,18 +78,18 @@ const { metafile } = await build({
     simulator: 'test/sim/main.ts',
     'worker-thread': 'packages/broker/dist/workers/worker-thread.js',
   },
-  // Commands still load only what they need.
-  splitting: true,
-  metafile: true,
 });
+
+const omittedCommand = 'daybook:omitted-command';
 
 /** Leaves out all other commands (packages/cli/bin/daybook.js). */
 const onlyCommand = (file) => ({
   name: 'only one command',
   setup({ onResolve }) {
-    onResolve({ filter: /^\.\// }, ({ kind, importer, path }) => ({
-      external: kind === 'dynamic-import' && importer.endsWith('cli/dist/main.js') && path !== file,
-    }));
+    onResolve({ filter: /^\.\// }, ({ kind, importer, path }) => {
+      const isOmitted = kind === 'dynamic-import' && importer.endsWith('cli/dist/main.js') && path !== file;
+      return isOmitted ? { path: omittedCommand, external: true } : undefined;
+    });
   },
 });
 const nothing = 'data:text/javascript,';
@@ -87,17 +102,26 @@ await build({
 });
 
 // Node.js 20 caches the bytecode of scripts, but not of modules (packages/cli/bin/code-cache.js).
+// The script is joined from chunks, which keep their constant bindings.
+const standaloneChunks = join(outdir, 'standalone-chunks');
+await buildChunks({
+  entryPoints: ['packages/cli/dist/index.js'],
+  outdir: standaloneChunks,
+  banner: {},
+  plugins: [loadedLate, onlyCommand('./standalone.js')],
+});
 await build({
   ...settings,
-  entryPoints: { standalone: 'packages/cli/dist/index.js' },
+  entryPoints: { standalone: join(standaloneChunks, 'index.js') },
+  external: [...settings.external, omittedCommand],
   format: 'cjs',
   outExtension: { '.js': '.cjs' },
   supported: { 'dynamic-import': false },
   define: { 'import.meta.url': 'bundleUrl' },
   banner: { js: '(function (module, require, bundleUrl) {"use strict";' },
   footer: { js: '})' },
-  plugins: [loadedLate, onlyCommand('./standalone.js')],
 });
+rmSync(standaloneChunks, { recursive: true });
 // With and without the flag of packages/cli/bin/daybook. The empty environment keeps the builder's settings out.
 for (const flags of [['--max-semi-space-size=8'], []]) {
   const data = mkdtempSync(join(tmpdir(), 'daybook-build-'));
