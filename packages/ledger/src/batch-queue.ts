@@ -35,7 +35,7 @@ export class BatchQueue<B extends PendingBatch> {
   }
 
   push(batch: B): void {
-    invariant(batch.number === this.nextNumber, `batch ${batch.number} out of order, expected ${this.nextNumber}`);
+    invariant(batch.number === this.nextNumber, 'batches are queued in order');
     this.#batches.push(batch);
   }
 

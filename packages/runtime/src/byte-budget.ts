@@ -101,12 +101,12 @@ export class ByteBudget {
 
   release(bytes: number): void {
     this.#available += bytes;
-    invariant(this.#available <= this.bytesMax, `${bytes} bytes released that were not taken`);
+    invariant(this.#available <= this.bytesMax, 'bytes released that were not taken');
     this.#serve();
   }
 
   #requireFitting(bytes: number): void {
-    invariant(bytes >= 0, `a budget of ${bytes} bytes was asked for`);
+    invariant(bytes >= 0, 'a byte count is not negative');
     if (bytes > this.bytesMax) throw byteBudgetErrors.TOO_LARGE(bytes, this.bytesMax);
   }
 

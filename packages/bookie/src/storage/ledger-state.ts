@@ -173,7 +173,7 @@ export class LedgerStates implements LedgerStateSource {
 
   #slot(ledgerId: number): number {
     const slot = this.#slots.get(ledgerId);
-    invariant(slot !== undefined, `ledger ${ledgerId} exists`);
+    invariant(slot !== undefined, 'the ledger exists');
     return slot;
   }
 
