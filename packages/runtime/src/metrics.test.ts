@@ -48,3 +48,15 @@ t.test('Metrics: two nodes in one process → apart; one name twice → one fami
 t.test('Metrics: processMetrics → those of the process', async (t) => {
   t.match(await new Metrics({ processMetrics: true }).text(), /process_resident_memory_bytes/);
 });
+
+t.test('Metrics: a histogram without labels renders the same lines as prom-client does with labels', async (t) => {
+  const [plain, labelled] = [new Metrics(), new Metrics()];
+  const options = { name: 'daybook_x_seconds', help: 'X.', buckets: [0, 0.00025, 1, 2.5] };
+  const histograms = [plain.histogram(options).with({}), labelled.histogram({ ...options, labels: ['a'] }).with({ a: '1' })];
+  t.match(await plain.text(), /^daybook_x_seconds_count 0$/m);
+  for (const histogram of histograms) t.throws(() => histogram.observe(Number.NaN), TypeError);
+  for (const value of [-1, 0, 0.00025, 0.0003, 1, 1, 2.5, 1e9]) {
+    for (const histogram of histograms) histogram.observe(value);
+    t.equal(await plain.text(), (await labelled.text()).replaceAll(/,a="1"|\{a="1"\}/g, ''));
+  }
+});

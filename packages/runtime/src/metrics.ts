@@ -3,6 +3,7 @@ import type * as PromClient from 'prom-client';
 import type { Clock } from './clock.js';
 import { invariant } from './invariant.js';
 import { atOnce, eachInSteps, inOneSlice, inSlices } from './time-slices.js';
+import { UnlabelledHistogram } from './unlabelled-histogram.js';
 
 /** Values of a metric's labels, by label name. */
 export type Labels<Name extends string> = Readonly<Record<Name, string>>;
@@ -112,9 +113,15 @@ export class Metrics {
   }
 
   histogram<Name extends string = never>(options: MetricOptions<Name> & { buckets?: readonly number[] }): MetricFamily<Histogram, Name> {
-    return this.#family('histogram', options, (settings) => {
-      const metric = new this.#client.Histogram<Name>({ ...settings, buckets: [...(options.buckets ?? latencySecondsBuckets)] });
-      return family(metric, (child) => ({ observe: (value) => child.observe(value) }));
+    return this.#family('histogram', options, (settings): MetricFamily<Histogram, Name> => {
+      const { name, help, labels = [], buckets = latencySecondsBuckets } = options;
+      // The constructor also validates the name.
+      const metric = new this.#client.Histogram<Name>({ ...settings, buckets: [...buckets] });
+      if (labels.length > 0) return family(metric, (child) => ({ observe: (value) => child.observe(value) }));
+      const histogram = new UnlabelledHistogram(name, help, buckets);
+      this.#registry.removeSingleMetric(name);
+      this.#registry.registerMetric(histogram as unknown as PromClient.Histogram);
+      return { with: () => ({ observe: (value) => histogram.observe(value) }), remove: () => histogram.reset() };
     });
   }
 
