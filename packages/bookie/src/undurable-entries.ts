@@ -1,9 +1,12 @@
 import type { AppendBatch, LedgerId } from '@daybook/proto';
-import { mergeRuns, partitionPoint, Queue, type Run, subtractRuns } from '@daybook/runtime/internal';
+import { invariant } from '@daybook/runtime';
+import { mergeRuns, partitionPoint, type Run, subtractRuns } from '@daybook/runtime/internal';
 
 /** The ids of a batch in flight, including the gaps of a striped one. */
 interface Span extends Run {
-  isSettled: boolean;
+  readonly ledgerId: LedgerId;
+  /** Its place among the spans in flight. */
+  index: number;
 }
 
 /**
@@ -11,26 +14,26 @@ interface Span extends Run {
  * the journal, and those that it refused because the disk is full.
  */
 export class UndurableEntries {
-  readonly #inFlight = new Map<LedgerId, Queue<Span>>();
+  /** Of all ledgers, in no order: appends are far more frequent than queries. The journal's queue bounds the length. */
+  readonly #inFlight: Span[] = [];
   /** Ascending. An entry stays until it is appended again and becomes durable, or its ledger is deleted. */
   readonly #refused = new Map<LedgerId, Run[]>();
 
   /** Call when a batch goes to the journal, and pass the result to {@link settled}. */
   handed(batch: AppendBatch): Span {
-    const span = { first: batch.entryIdAt(0), last: batch.entryIdAt(batch.count - 1), isSettled: false };
-    const spans = this.#inFlight.get(batch.ledgerId);
-    if (spans === undefined) this.#inFlight.set(batch.ledgerId, new Queue([span]));
-    else spans.push(span);
+    const span = { ledgerId: batch.ledgerId, first: batch.entryIdAt(0), last: batch.entryIdAt(batch.count - 1), index: this.#inFlight.length };
+    this.#inFlight.push(span);
     return span;
   }
 
   settled(batch: AppendBatch, span: Span, isDurable: boolean): void {
-    const { ledgerId } = batch;
-    span.isSettled = true;
-    const spans = this.#inFlight.get(ledgerId);
-    while (spans?.first?.isSettled) spans.shift();
-    if (spans?.length === 0) this.#inFlight.delete(ledgerId);
-    if (!isDurable || this.#refused.has(ledgerId)) this.#updateRefused(batch, span, isDurable);
+    invariant(this.#inFlight[span.index] === span, 'a batch settles once');
+    const moved = this.#inFlight.pop() as Span;
+    if (moved !== span) {
+      moved.index = span.index;
+      this.#inFlight[span.index] = moved;
+    }
+    if (!isDurable || this.#refused.has(span.ledgerId)) this.#updateRefused(batch, span, isDurable);
   }
 
   /** Call once the ledger's entries have left the storage. */
@@ -54,7 +57,7 @@ export class UndurableEntries {
 
   /** The durable part of `runs`, which must be ascending and free of overlaps. */
   without(ledgerId: LedgerId, runs: readonly Run[]): Run[] {
-    const inFlight = mergeRuns((this.#inFlight.get(ledgerId)?.toArray() ?? []).filter(({ isSettled }) => !isSettled));
+    const inFlight = mergeRuns(this.#inFlight.filter((span) => span.ledgerId === ledgerId));
     return subtractRuns(subtractRuns(runs, inFlight), this.#refused.get(ledgerId) ?? []);
   }
 }
