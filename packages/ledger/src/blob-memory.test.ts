@@ -1,5 +1,6 @@
 import { decodeAppendBatch } from '@daybook/proto';
 import t from 'tap';
+import { allocateBlob, releaseBlob } from './blob-memory.js';
 import { ledgerOptions, password, readTexts, SimWorld, Told } from './testing/sim-world.js';
 
 /** Records what the bookies are sent. They store copies, and `isChanged` tells whether the writer has reused the original. */
@@ -60,3 +61,12 @@ for (const [copiesBatches, ensembleSize] of [
     t.ok(read.join() === texts.join(), 'every entry reads back');
   });
 }
+
+t.test('small blobs never overlap, even after others of their slab are released', async (t) => {
+  const sizes = Array.from({ length: 200 }, (_, index) => 1 + ((index * 997) % 17_000));
+  const blobs = sizes.map((size, index) => {
+    releaseBlob(allocateBlob(size).fill(255));
+    return allocateBlob(size).fill(index);
+  });
+  t.ok(blobs.every((blob, index) => blob.equals(Buffer.alloc(sizes[index], index))));
+});

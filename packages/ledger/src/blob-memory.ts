@@ -3,6 +3,8 @@
  * 4 KiB, and make V8 mark its whole heap several times per second.
  */
 
+import { BufferViews } from '@daybook/runtime/internal';
+
 /** Sizes are rounded up to a multiple of this. Smaller blobs than two steps are not worth keeping. */
 const stepBytes = 16 * 1024;
 const blobBytesMax = 2 * 1024 * 1024;
@@ -17,7 +19,14 @@ interface Spares {
 let spares: WeakRef<Spares> | undefined;
 const lent = new WeakSet<ArrayBufferLike>();
 
+/** Small blobs are cut from slabs that are never reused. Node.js does the same, but allocates again after every 8 KiB. */
+const slabBytes = 64 * 1024;
+const views = new BufferViews();
+let slab = Buffer.alloc(0);
+let slabUsedBytes = 0;
+
 export function allocateBlob(bytes: number): Buffer {
+  if (bytes < stepBytes) return allocateSmall(bytes);
   if (bytes < 2 * stepBytes || bytes > blobBytesMax) return Buffer.allocUnsafe(bytes);
   const size = Math.ceil(bytes / stepBytes) * stepBytes;
   const kept = spares?.deref();
@@ -26,6 +35,15 @@ export function allocateBlob(bytes: number): Buffer {
   const blob = spare === undefined ? Buffer.allocUnsafeSlow(size) : Buffer.from(spare);
   lent.add(blob.buffer);
   return blob;
+}
+
+function allocateSmall(bytes: number): Buffer {
+  if (slabUsedBytes + bytes > slab.length) {
+    slab = Buffer.allocUnsafeSlow(slabBytes);
+    slabUsedBytes = 0;
+  }
+  slabUsedBytes += bytes;
+  return views.of(slab, slabUsedBytes - bytes, slabUsedBytes);
 }
 
 /** Nobody may read `blob` afterwards. One that is never released is left to the garbage collector. */
