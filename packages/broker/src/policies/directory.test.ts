@@ -137,3 +137,12 @@ t.test('directory: a record that is no JSON → an error that names it', async (
   await store.put(paths.cluster('odd'), Buffer.from('{'), 'absent');
   await t.rejects(directory.cluster('odd'), { code: 'METADATA_CORRUPT', message: /\/admin\/clusters\/odd/ });
 });
+
+t.test('directory: a damaged namespace record → interrupted deletions of other namespaces and tenants still complete', async (t) => {
+  const { store, directory } = await open();
+  await store.put(paths.namespace('public/a'), Buffer.from('{'), 'absent');
+  const marked = ['public/b', 'pulsar/c'].map((name) => paths.namespace(name));
+  for (const path of marked) await store.put(path, Buffer.from('{"deleted":true}'), 'absent');
+  await t.rejects(directory.finishDeletions(), /public\/a/);
+  for (const path of marked) t.equal(await store.get(path), undefined);
+});

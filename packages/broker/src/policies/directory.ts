@@ -2,6 +2,7 @@ import { deleteKey, type MetadataStore, metadataErrors, paths, type Watch } from
 import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { parseTopicName, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
+import { attemptEach } from '../attempt-each.js';
 import { Grants } from '../auth/grants.js';
 import type { Directory, TenantInfo } from '../contract/broker.js';
 import { bundleRanges, bundlesOf } from './bundles.js';
@@ -270,14 +271,14 @@ export class StoredDirectory implements Directory {
 
   /** Goes on with deletions of namespaces that something has stopped. To be called now and then, by one broker of a cluster. */
   async finishDeletions(): Promise<void> {
-    for (const tenant of await this.tenants()) await this.#finishDeletionsOf(tenant);
+    await attemptEach(await this.tenants(), (tenant) => this.#finishDeletionsOf(tenant));
   }
 
   async #finishDeletionsOf(tenant: string): Promise<void> {
-    for (const namespace of await this.#store.children(paths.tenant(tenant))) {
+    await attemptEach(await this.#store.children(paths.tenant(tenant)), async (namespace) => {
       const name = `${tenant}/${namespace}`;
       if ((await this.storedPolicies(name))?.deleted === true) await this.#finishDeletion(name);
-    }
+    });
   }
 
   /** The namespace is marked, so that no topic is made in it any more. One that was being made at that moment is seen now, and the namespace stays. */

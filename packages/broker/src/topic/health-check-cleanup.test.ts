@@ -75,3 +75,11 @@ t.test('the next leader completes a deletion that was interrupted at any write',
     t.same(await world.complete(remains(next)), [], `write ${write}`);
   }
 });
+
+t.test('a topic that cannot be deleted does not block the others', async (t) => {
+  const { world, leader, other } = await setUp('c:1');
+  await leader.store.put(`${paths.topicsOfNamespace('pulsar/b:1')}/healthcheck`, Buffer.of(255), 'absent');
+  other.crash();
+  await world.settle(11 * minuteMs);
+  t.same(await leader.store.children(`${paths.managedLedgers}/pulsar`), ['b:1']);
+});

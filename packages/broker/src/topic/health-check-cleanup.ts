@@ -26,7 +26,7 @@ export class HealthCheckCleanup {
 
   /** A broker has departed if it was also absent at the previous run. */
   async run(stop: AbortSignal): Promise<void> {
-    const { store, liveBrokers } = this.#parts;
+    const { store, liveBrokers, logger } = this.#parts;
     const live = new Set(await liveBrokers());
     const absent = new Set<string>();
     for (const namespace of await store.children(`${paths.managedLedgers}/pulsar`)) {
@@ -35,7 +35,9 @@ export class HealthCheckCleanup {
       if (brokerId === undefined || live.has(brokerId)) continue;
       absent.add(brokerId);
       // The broker may have returned during the preceding deletions.
-      if (this.#absentBefore.has(brokerId) && !(await liveBrokers()).includes(brokerId)) await this.#deleteTopic(brokerId);
+      if (!this.#absentBefore.has(brokerId) || (await liveBrokers()).includes(brokerId)) continue;
+      // A rejection would repeat the run early, and so shorten the time that other brokers have to return.
+      await this.#deleteTopic(brokerId).catch((error: unknown) => logger.info({ brokerId, error }, 'cannot delete a health-check topic yet'));
     }
     this.#absentBefore = absent;
   }

@@ -1,6 +1,7 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import { managedLedgerName, type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
+import { attemptEach } from '../attempt-each.js';
 import { logOfCompacted, type ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import type { Ownership } from '../ownership/ownership.js';
 import type { StoredPartitions } from './partitioned-topics.js';
@@ -36,21 +37,21 @@ export class InterruptedDeletions {
   /** Those of topics that this broker would serve. */
   async finishOwn(): Promise<void> {
     const { ledgers, ownership, logger, partitioned } = this.#parts;
-    for (const log of await ledgers.deletions()) {
+    await attemptEach(await ledgers.deletions(), async (log) => {
       const compactedOf = logOfCompacted(log);
       const name = topicNameOfManagedLedger(compactedOf ?? log);
-      if (name === undefined || !(await ownership.isOwn(name))) continue;
+      if (name === undefined || !(await ownership.isOwn(name))) return;
       const entry = this.#topics.entryOf(name);
       try {
         if (compactedOf !== undefined && entry?.topic instanceof PersistentTopic) await entry.topic.compaction.finishDeletions();
-        if (entry !== undefined) continue;
+        if (entry !== undefined) return;
         if (compactedOf === undefined) await partitioned.finishDeletion(name, (partition) => this.#deleteAbandoned(partition));
         const bundle = await ownership.claim(name);
         if (this.#topics.entryOf(name) === undefined) await this.#topics.end(name, bundle, () => ledgers.finishDeletion(log));
       } catch (error) {
         logger.info({ topic: name.full, error }, 'a deletion that was interrupted cannot be finished yet');
       }
-    }
+    });
   }
 
   /** Those of a whole namespace, whoever would serve them. Only for one in which no topic can be created any more. */

@@ -2,6 +2,7 @@ import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import { managedLedgerName, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { type Clock, DaybookError, type Logger, type Random } from '@daybook/runtime';
 import { inSlices, takeTurn } from '@daybook/runtime/internal';
+import { attemptEach } from '../attempt-each.js';
 import { callerIn } from '../compatibility/call-forms.js';
 import type { NamedRecords, Topics } from '../contract/broker.js';
 import type { DeadLetterPublisher } from '../contract/dead-letters.js';
@@ -324,7 +325,7 @@ export class ServedTopics implements Topics {
   }
 
   async removeUnusedSubscriptions(): Promise<void> {
-    for (const { subscriptions, deletionRules } of this.loaded()) await subscriptions.removeUnused(deletionRules);
+    await attemptEach(this.loaded(), ({ subscriptions, deletionRules }) => subscriptions.removeUnused(deletionRules));
   }
 
   /** The broker's settings have changed. */
