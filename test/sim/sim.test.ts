@@ -69,3 +69,7 @@ for (const name of ['writer acknowledges at Qa - 1', 'bookie ignores fences', 'r
     t.fail('not found in 20 seeds');
   });
 }
+
+t.test('simulator: a bookie that rejoins an ensemble need not have entries beyond the end of the ledger', async (t) => {
+  t.equal((await runSeed({ world: 'cluster', seed: 171_000_337 })).violation, undefined);
+});

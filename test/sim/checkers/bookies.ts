@@ -104,7 +104,9 @@ export class Bookies implements Checker {
   #mustHave(bookie: string, ledgerId: number, entryId: number): boolean {
     if (!this.collectsGarbage) return true;
     const { record } = this.#ledgers.get(ledgerId);
-    return record !== undefined && writeSetOf(record, entryId).includes(bookie);
+    // A replaced bookie may delete its copy and rejoin the ensemble later. Re-replication then copies nothing beyond the ledger's end.
+    if (record === undefined || (record.state === 'CLOSED' && entryId > record.lastEntryId)) return false;
+    return writeSetOf(record, entryId).includes(bookie);
   }
 
   #checkAck(ledgerId: number, upTo: number): void {
