@@ -4,8 +4,8 @@ import { parse } from 'acorn';
 import { ancestor, base, simple } from 'acorn-walk';
 
 /**
- * Moves the code of each chunk into a function, whose parameters are the imports and whose results are the exports. Those are copies,
- * so a chunk that reassigns an export is left alone, and so are the imports from it. esbuild's chunks have no import cycles.
+ * Moves the code of each chunk into a function, whose parameters are the imports and whose results are the exports. The function copies both,
+ * so a chunk that reassigns an export stays unwrapped, and imports from that chunk stay live. esbuild's chunks have no import cycles.
  *
  * @param {Map<string, string>} chunks The sources, by the path that other chunks import.
  * @returns {Map<string, string>} The chunks that changed.
@@ -25,7 +25,7 @@ export function withConstantBindings(chunks) {
 }
 
 /**
- * Undefined if the code has to stay at the top level.
+ * Returns undefined if the chunk's code has to stay at the top level.
  *
  * @param {string} source
  * @returns {{ imports: import('acorn').ImportDeclaration[], exported: string[], head: string, body: string, tail: string } | undefined}

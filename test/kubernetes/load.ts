@@ -86,7 +86,7 @@ async function subscribe(admin: Client['admin'], topic: string, subscription: st
       await admin.put(`${namespace}/${topic}/subscription/${subscription}`, 'earliest');
       return;
     } catch (error) {
-      // Connection tracking still refuses the source ports that were refused during a recent outage. A retry uses another.
+      // Connection tracking may still refuse a source port that was refused during a recent outage. A retry uses another port.
       if (attempt === connectAttemptsMax || !String(error).includes('ECONNREFUSED')) throw error;
     }
   }

@@ -5,7 +5,7 @@ import { mergeRuns, partitionPoint, type Run, subtractRuns } from '@daybook/runt
 /** The ids of a batch in flight, including the gaps of a striped one. */
 interface Span extends Run {
   readonly ledgerId: LedgerId;
-  /** Its place among the spans in flight. */
+  /** The span's index in `#inFlight`. */
   index: number;
 }
 
@@ -14,7 +14,7 @@ interface Span extends Run {
  * the journal, and those that it refused because the disk is full.
  */
 export class UndurableEntries {
-  /** Of all ledgers, in no order: appends are far more frequent than queries. The journal's queue bounds the length. */
+  /** All ledgers share one unordered array, because appends far outnumber queries. `journalQueueBytesMax` bounds its length. */
   readonly #inFlight: Span[] = [];
   /** Ascending. An entry stays until it is appended again and becomes durable, or its ledger is deleted. */
   readonly #refused = new Map<LedgerId, Run[]>();

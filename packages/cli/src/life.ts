@@ -13,7 +13,7 @@ export interface ReadyMessage {
 export function announceReady(line: string, ready: ReadyMessage['ready']): void {
   // Who reads the line may ask at once, and the process would be cut off.
   void untilAskedToEnd();
-  // Not earlier, because startup code is not worth optimizing.
+  // The server sets these flags only now, because startup code is not worth optimizing.
   for (const flag of earlyOptimizationFlags()) setFlagsFromString(flag);
   process.stdout.write(`${line}\n`);
   if (process.connected) process.send?.({ ready } satisfies ReadyMessage);

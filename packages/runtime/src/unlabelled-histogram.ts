@@ -4,12 +4,12 @@ interface Sample {
   readonly value: number;
 }
 
-/** A histogram for prom-client's registry that is cheap enough for every append. The library's own builds string keys at each observation. */
+/** A histogram that is cheap enough to observe every append. prom-client's `Histogram` builds string keys at each observation. */
 export class UnlabelledHistogram {
   readonly name: string;
   readonly #help: string;
   readonly #bounds: Float64Array;
-  /** One for each bound, and one for larger values. */
+  /** The non-cumulative count of each bucket, with `+Inf` last. */
   readonly #counts: Float64Array;
   #sum = 0;
 
