@@ -60,6 +60,34 @@ t.test('heap headroom: idle after large buffers came and went → their memory i
   t.same([stdout, stderr], ['8 true\n', '']);
 });
 
+t.test('heap headroom: the collection after a burst → optimized code stays, although its objects are gone', async (t) => {
+  const program = `
+    const { keepHeapHeadroom, releaseBuffersWhenIdle } = await import(process.argv[1]);
+    const { setTimeout } = await import('node:timers/promises');
+    keepHeapHeadroom();
+    globalThis.burst = Buffer.alloc(40e6);
+    globalThis.Message = class { constructor(id) { this.id = id; } };
+    globalThis.create = (id) => new Message(id);
+    // Moves them to the old generation, as in a server that has run for a while.
+    gc();
+    gc();
+    %PrepareFunctionForOptimization(Message);
+    %PrepareFunctionForOptimization(create);
+    for (let id = 0; id < 100; id++) create(id);
+    %OptimizeFunctionOnNextCall(create);
+    create(0);
+    const wasOptimized = %ActiveTierIsTurbofan(create);
+    globalThis.burst = undefined;
+    releaseBuffersWhenIdle(20);
+    while (process.memoryUsage().arrayBuffers > 30e6) await setTimeout(20);
+    console.log(wasOptimized, %ActiveTierIsTurbofan(create));
+  `;
+  const module = fileURLToPath(new URL('./heap-headroom.js', import.meta.url));
+  const words = ['--no-memory-reducer', '--expose-gc', '--allow-natives-syntax', '--input-type=module', '-e', program, module];
+  const { stdout, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8', timeout: 20_000 });
+  t.same([stdout, stderr], ['true true\n', '']);
+});
+
 t.test('heap headroom: a load that keeps buffer memory constant → no forced collection until it ends', async (t) => {
   const program = `
     const [module] = process.argv.slice(1);

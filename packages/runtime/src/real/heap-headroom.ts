@@ -62,26 +62,37 @@ export function releaseBuffersWhenIdle(intervalMs = 5000): void {
   let bytesThen = 0;
   let bytesKept = 0;
   let loopThen = performance.eventLoopUtilization();
+  const lowerBytesKept = (): void => {
+    bytesKept = Math.min(bytesKept, getHeapStatistics().external_memory);
+  };
   const look = (): void => {
     const { external_memory: bytes } = getHeapStatistics();
     const { utilization } = performance.eventLoopUtilization(loopThen);
     const isIdle = utilization < idleUtilizationMax && Math.abs(bytes - bytesThen) < idleBytesMin / 32;
     if (isIdle && bytes > bytesKept + idleBytesMin) {
-      collectGarbage();
-      bytesKept = getHeapStatistics().external_memory;
+      startIncrementalCollection();
+      bytesKept = bytes;
+      // The next burst may begin before the next interval.
+      setTimeout(lowerBytesKept, intervalMs / 10).unref();
     }
-    bytesKept = Math.min(bytesKept, bytes);
+    lowerBytesKept();
     bytesThen = bytes;
     loopThen = performance.eventLoopUtilization();
   };
   setInterval(look, intervalMs).unref();
 }
 
-/** What `node --expose-gc` has as `gc`. */
-function collectGarbage(): void {
+/**
+ * A full `gc()` would block the event loop and drop the retained hidden classes, which deoptimizes the publish path.
+ * With the stress flag, V8 starts an ordinary incremental collection after the young one.
+ */
+function startIncrementalCollection(): void {
   setFlagsFromString('--expose-gc');
-  (runInNewContext('gc') as () => void)();
-  setFlagsFromString('--no-expose-gc');
+  const gc = runInNewContext('gc') as (isYoungOnly: true) => void;
+  // Set last: if an allocation starts the marking first, V8 turns the young collection into a full one.
+  setFlagsFromString('--stress-incremental-marking');
+  gc(true);
+  setFlagsFromString('--no-expose-gc --no-stress-incremental-marking');
 }
 
 /** Node gives entries of this kind a `detail` that their type does not know. */
