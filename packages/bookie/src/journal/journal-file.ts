@@ -1,5 +1,13 @@
 import { type Disk, type DiskFile, diskErrors } from '@daybook/runtime';
-import { commitAlignmentBytes, encodeFileHeader, endsInZerosAt, type FileHeader, fileHeaderBytes, journalFileName } from './journal-format.js';
+import {
+  alignUp,
+  commitAlignmentBytes,
+  encodeFileHeader,
+  endsInZerosAt,
+  type FileHeader,
+  fileHeaderBytes,
+  journalFileName,
+} from './journal-format.js';
 
 export interface JournalFileOptions {
   disk: Disk;
@@ -14,6 +22,9 @@ export interface JournalFileOptions {
   /** Zeros could not be written or synced, and not because the disk is full: the file cannot be trusted any more. Perhaps while no commit is under way. */
   onFillFailure(error: unknown): void;
 }
+
+/** The usual unit of the page cache. */
+export const pageBytes = 4096;
 
 /** Zeros written at a time: a commit that needs them has to wait for one such step, and shares the disk with it. */
 const fillStepBytesMin = 128 * 1024;
@@ -85,10 +96,13 @@ export class JournalFile {
     return this.#end + bytes + commitAlignmentBytes <= this.#options.bytesMax;
   }
 
-  /** Durable when it resolves (unless sync is off). After a rejection nothing behind {@link end} may be trusted, and the file must not be written again. */
-  async commit(bytes: Uint8Array): Promise<void> {
-    const end = this.#end + bytes.length;
-    this.#lastCommitBytes = bytes.length;
+  /**
+   * Makes the first `length` bytes durable (unless sync is off), and may overwrite the next {@link pageBytes} of the buffer.
+   * After a rejection, nothing beyond {@link end} may be trusted, and the file must not be written again.
+   */
+  async commit(buffer: Uint8Array, length: number): Promise<void> {
+    const end = this.#end + length;
+    this.#lastCommitBytes = length;
     // Also for a step that nobody would begin any more: it must not write over this commit.
     while (end + commitAlignmentBytes > this.#filledTo && (this.#step !== undefined || this.#canFill)) await (this.#step ?? this.#fill());
     // Whatever it had to wait for: a file of which a sync failed is not written again.
@@ -101,7 +115,9 @@ export class JournalFile {
       await this.#file.writeAt(endsInZerosAt, Uint8Array.of(endsInZeros ? 1 : 0));
       this.#endsInZeros = endsInZeros;
     }
-    await this.#file.writeAt(this.#end, bytes);
+    // Pads with zeros, because the kernel reads an uncached page from the disk before it overwrites a part of it.
+    const paddedLength = Math.min(alignUp(end, pageBytes), this.#filledTo) - this.#end;
+    await this.#file.writeAt(this.#end, buffer.fill(0, length, paddedLength).subarray(0, paddedLength));
     this.#end = end;
   }
 

@@ -99,7 +99,7 @@ export function decodeFileHeader(bytes: Buffer, path: string): FileHeader | unde
   };
 }
 
-function alignUp(value: number, alignment: number): number {
+export function alignUp(value: number, alignment: number): number {
   return Math.ceil(value / alignment) * alignment;
 }
 

@@ -115,6 +115,31 @@ t.test('journal: recycled file → its old records do not come back', async (t) 
   t.strictSame((await world.replay(mark)).bodies, ['new']);
 });
 
+t.test('journal: commits into a recycled file → each overwrites the rest of its page, and the next still follows directly', async (t) => {
+  const world = new World();
+  await world.queue.complete(world.disk.makeDirectory('/j'));
+  const spare = await world.queue.complete(world.disk.open(`${world.path(9)}.spare`, { mode: 'create' }));
+  await world.queue.complete(spare.writeAt(0, Buffer.alloc(10_240, 0xff)));
+  await world.queue.complete(spare.close());
+  const journal = await world.open(undefined, { fileBytesMax: 10_240, prefillBytes: 0 });
+  const bodies = [];
+  for (const [bytes, end, zerosTo] of [
+    [2000, 2560, 4096],
+    [10, 3072, 4096],
+    [900, 4096, 4096],
+    [10, 4608, 8192],
+    [4000, 8704, 10_240],
+  ] as const) {
+    bodies.push('x'.repeat(bytes));
+    await world.queue.complete(world.append(journal, 'x'.repeat(bytes)));
+    t.strictSame(journal.mark(), { fileId: 1, offset: end });
+    const rest = Buffer.alloc(10_240 - end, 0xff).fill(0, 0, zerosTo - end);
+    t.ok(world.disk.peek(world.path(1))?.subarray(end).equals(rest), `zeros from ${end} to ${zerosTo}, and the file keeps its size`);
+  }
+  world.crash();
+  t.strictSame((await world.replay()).bodies, bodies);
+});
+
 t.test('journal: torn last commit → replay ends before it; whatever part of it is on disk', async (t) => {
   for (let seed = 0; seed < 30; seed++) {
     const world = new World();
@@ -390,10 +415,11 @@ t.test('journal: zeros are written ahead → beside the commits, which wait only
   const journal = await world.open(undefined, { prefillBytes: 2048 });
   const log: string[] = [];
   world.disk.beforeOperation = ({ kind }) => kind === 'write' && log.push('begin');
-  world.disk.afterOperation = ({ kind, bytes }) => kind === 'write' && log.push(bytes === 512 ? 'commit' : 'zeros');
+  world.disk.afterOperation = ({ kind }) => kind === 'write' && log.push('end');
   for (const text of texts(12, 400)) await world.queue.complete(world.append(journal, text));
   await world.queue.run({ untilIdle: true });
-  t.equal(log.filter((each) => each === 'commit').length, 12);
+  t.equal(log.filter((each) => each === 'end').length, 12 + 4 + 1, 'one write per commit, four of zeros and one of the header');
+  t.strictSame((await world.replay()).bodies, texts(12, 400));
   t.ok(log.join(' ').includes('begin begin'), `none at the same time: ${log.join(' ')}`);
   t.equal(await world.queue.complete(used(world)), 8192, 'filled to its end at most');
 });
@@ -408,8 +434,8 @@ t.test(
       for (const text of texts(3, 400)) await world.queue.complete(world.append(journal, text));
       await world.queue.run({ untilIdle: true });
       let filling = 0;
-      world.disk.beforeOperation = ({ kind, bytes }) => {
-        if (kind === 'write' && bytes === 2048 && filling++ === 0) world.disk.failNextSync();
+      world.disk.beforeOperation = ({ kind, position }) => {
+        if (kind === 'write' && position !== journal.mark().offset && filling++ === 0) world.disk.failNextSync();
       };
       const outcomes: Promise<JournalOutcome>[] = [];
       while (filling === 0) {
@@ -434,12 +460,13 @@ t.test('journal: zeros cannot be written, or synced → nothing more is acknowle
     await world.queue.complete(world.append(journal, 'first'));
     await world.queue.run({ untilIdle: true });
     let isCommitUnderWay = false;
-    world.disk.beforeOperation = ({ kind, bytes }) => {
+    world.disk.beforeOperation = ({ kind, position }) => {
       if (kind !== 'write') return;
       // The zeros come first, the commit beside them next.
-      if (bytes === 2048 && fault === 'write') world.disk.failNextWrite();
-      if (bytes === 2048 && fault === 'sync') world.disk.failNextSync();
-      isCommitUnderWay ||= bytes !== 2048;
+      const isCommit = position === journal.mark().offset;
+      if (!isCommit && fault === 'write') world.disk.failNextWrite();
+      if (!isCommit && fault === 'sync') world.disk.failNextSync();
+      isCommitUnderWay ||= isCommit;
     };
     const outcomes: JournalOutcome[] = [];
     for (const text of texts(8, 400)) outcomes.push(await world.queue.complete(world.append(journal, text)));

@@ -1,7 +1,7 @@
 import { type Clock, type Disk, diskErrors, invariant, type Timer } from '@daybook/runtime';
 import { flushAtEndOfTurn } from '@daybook/runtime/internal';
 import type { JournalDirectory } from './journal-directory.js';
-import { JournalFile, type JournalFileOptions } from './journal-file.js';
+import { JournalFile, type JournalFileOptions, pageBytes } from './journal-file.js';
 import { commitAlignmentBytes, encodeRecord, fileHeaderBytes, type RecordType, recordBytesFor } from './journal-format.js';
 import type { JournalMark } from './journal-mark.js';
 
@@ -252,21 +252,21 @@ export class Journal {
     let bytesMax = commitAlignmentBytes;
     for (const { body } of group) bytesMax += recordBytesFor(body.length);
     const file = await this.#fileFor(bytesMax);
-    const buffer = this.#bufferFor(bytesMax);
+    const buffer = this.#bufferFor(bytesMax + pageBytes);
     const place = { fileId: file.fileId, commitOffset: file.end };
     let end = 0;
     for (let i = 0; i < group.length; i++) {
       const { type, body } = group[i] as Queued;
       end = encodeRecord(buffer, end, place, { type, body, isLast: i === group.length - 1 });
     }
-    await file.commit(buffer.subarray(0, end));
+    await file.commit(buffer, end);
     this.#lastCommit = { fileId: place.fileId, offset: place.commitOffset };
     return end;
   }
 
   /** The reused buffer; a record larger than a commit's bound gets one of its own. */
   #bufferFor(bytes: number): Buffer {
-    const boundBytes = this.#backlogCommitBytesMax + commitAlignmentBytes;
+    const boundBytes = this.#backlogCommitBytesMax + commitAlignmentBytes + pageBytes;
     if (bytes > boundBytes) return Buffer.allocUnsafeSlow(bytes);
     if (this.#buffer === undefined || this.#buffer.length < bytes) {
       this.#buffer = Buffer.allocUnsafeSlow(Math.min(boundBytes, Math.max(64 * 1024, bytes * 2)));
