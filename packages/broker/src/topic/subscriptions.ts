@@ -1,5 +1,6 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
+import { attemptEach } from '../attempt-each.js';
 import type { CompactedView } from '../compaction/compacted-view.js';
 import type { Compaction } from '../compaction/compaction.js';
 import type { Audit } from '../contract/audit.js';
@@ -309,13 +310,14 @@ export class Subscriptions implements SubscriptionHost {
     for (const subscription of this.list()) subscription.close(reason);
   }
 
-  /** Those that nobody has used for as long as the policies allow. */
+  /** Deletes the durable subscriptions that have been inactive for longer than the policies allow. */
   async removeUnused({ unusedSubscriptionMaxMs }: DeletionRules): Promise<void> {
-    for (const { name, cursor, unusedMs } of this.list()) {
-      if (!cursor.isDurable || unusedMs < unusedSubscriptionMaxMs) continue;
+    await attemptEach(this.list(), async ({ name, cursor, unusedMs, isClosed }) => {
+      // If it was closed during an earlier deletion, its name may already belong to a new subscription.
+      if (isClosed || !cursor.isDurable || unusedMs < unusedSubscriptionMaxMs) return;
       await this.remove(name);
       this.#host.logger.info({ topic: this.#topic.full, subscription: name, unusedMs }, 'deleted an inactive subscription');
-    }
+    });
   }
 
   #attach(subscription: Subscription, options: SubscribeOptions, session: ConsumerSession): Consumer {

@@ -83,3 +83,42 @@ t.test('limits: a subscription that nobody uses for too long → deleted; one wi
   t.same(await namesAfter(9), ['used'], 'its consumers may be on their way to the next broker');
   t.same(await namesAfter(2), []);
 });
+
+/** Expires the subscriptions `first` and `second`, and runs `during` before the cursor of `first` is deleted. */
+async function expireTwo(world: TopicWorld, during: () => Promise<unknown>) {
+  for (const subscription of ['first', 'second']) (await world.consumer({ subscription })).consumer.close();
+  world.setPolicies({ subscription_expiration_time_minutes: 10 });
+  await world.advance(11 * 60_000);
+  const { log, topic } = world;
+  const deleteCursor = log.deleteCursor.bind(log);
+  log.deleteCursor = async (name) => {
+    if (name === 'first') await during();
+    await deleteCursor(name);
+  };
+  await world.complete(topic.subscriptions.removeUnused(topic.deletionRules));
+}
+
+t.test('limits: an expired subscription is recreated while another is being deleted → the new one stays', async (t) => {
+  const world = await TopicWorld.open();
+  await expireTwo(world, async () => {
+    await world.topic.subscriptions.delete('second', false);
+    await world.topic.subscriptions.create('second', 'earliest');
+  });
+  t.same(world.topic.subscriptionNames, ['second']);
+});
+
+t.test('limits: consumers are disconnected for an unload while expiry runs → no further subscription is deleted', async (t) => {
+  const world = await TopicWorld.open();
+  await expireTwo(world, async () => world.topic.subscriptions.close('unloaded'));
+  t.same(world.topic.subscriptionNames, ['second']);
+});
+
+t.test('limits: an expired subscription cannot be deleted → the error is reported, and later ones still expire', async (t) => {
+  const world = await TopicWorld.open();
+  const error = new Error('damaged');
+  await t.rejects(
+    expireTwo(world, () => Promise.reject(error)),
+    error,
+  );
+  t.same(world.topic.subscriptionNames, ['first']);
+});
