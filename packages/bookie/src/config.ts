@@ -54,6 +54,12 @@ export const bookieConfigSchema = z
       .describe('Age after which the next entry starts a new journal file, so that the old file can be reused.'),
     journalMaxBackups: z.int().min(0).max(1000).default(2).describe('Number of old journal files kept for reuse.'),
     journalPreAllocSizeMB: size(4, 1, 'Journal space preallocated with zeros ahead of the data.'),
+    journalAdaptiveGroupWrites: z
+      .boolean()
+      .default(true)
+      .describe(
+        'Under a steady stream of small appends, pause 1 ms between journal writes unless that slows the writers. Saves syncs and CPU, and raises the median latency. Requires `journalSyncData` and `journalMaxGroupWaitMSec=0`.',
+      ),
     journalMaxGroupWaitMSec: z
       .int()
       .min(0)

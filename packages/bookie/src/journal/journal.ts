@@ -1,5 +1,6 @@
 import { type Clock, type Disk, diskErrors, invariant, type Timer } from '@daybook/runtime';
 import { flushAtEndOfTurn } from '@daybook/runtime/internal';
+import { CommitPacer } from './commit-pacer.js';
 import type { JournalDirectory } from './journal-directory.js';
 import { JournalFile, type JournalFileOptions, pageBytes } from './journal-file.js';
 import { commitAlignmentBytes, encodeRecord, fileHeaderBytes, type RecordType, recordBytesFor } from './journal-format.js';
@@ -19,6 +20,8 @@ export interface JournalOptions {
   commitBytesMax: number;
   /** How long an idle journal waits for company after a record arrived. */
   groupWaitMs: number;
+  /** Pauses between commits while that does not slow the writers: see {@link CommitPacer}. */
+  isPaced?: boolean;
   syncEachWrite: boolean;
   /** A write or sync failed: the bookie must stop. Called once. */
   onFatal(error: unknown): void;
@@ -43,6 +46,9 @@ interface Queued extends JournalRecordToWrite {
   done: (outcome: JournalOutcome) => void;
 }
 
+/** From the start of a paced commit to the start of the next. */
+const pacedIntervalMs = 1;
+
 /** The largest body that fits a file. */
 export function bodyBytesMax(fileBytesMax: number): number {
   return fileBytesMax - fileHeaderBytes - 2 * commitAlignmentBytes;
@@ -57,6 +63,7 @@ export function bodyBytesMax(fileBytesMax: number): number {
  */
 export class Journal {
   readonly #options: JournalOptions;
+  readonly #pacer: CommitPacer | undefined;
   #state: 'open' | 'closing' | 'closed' | 'failed' = 'open';
   /** None while the disk was too full to make the next one. */
   #file: JournalFile | undefined;
@@ -81,6 +88,7 @@ export class Journal {
   private constructor(options: JournalOptions, previous: JournalMark | undefined) {
     this.#options = options;
     this.#previous = previous;
+    this.#pacer = options.isPaced ? new CommitPacer() : undefined;
   }
 
   /**
@@ -206,10 +214,11 @@ export class Journal {
   }
 
   async #run(): Promise<void> {
+    const { clock } = this.#options;
     this.#fullCount = 0;
     while (this.#queue.length > 0 && this.#state !== 'failed') {
       const group = this.#takeGroup();
-      const startMs = this.#options.clock.monoMs();
+      const startMs = clock.monoMs();
       let bytes: number;
       try {
         bytes = await this.#commit(group);
@@ -220,18 +229,21 @@ export class Journal {
       }
       this.#fullCount = 0;
       this.#answer(group, 'durable');
-      this.#options.onCommit?.({ bytes, records: group.length, durationMs: this.#options.clock.monoMs() - startMs });
+      const endMs = clock.monoMs();
+      this.#options.onCommit?.({ bytes, records: group.length, durationMs: endMs - startMs });
+      const isPacing = this.#pacer?.committed(endMs, group.length, bytes) === true;
+      if (isPacing && this.#state === 'open' && endMs < startMs + pacedIntervalMs) await clock.sleep(startMs + pacedIntervalMs - endMs);
     }
   }
 
   /** With a long queue the number of syncs limits throughput, so a commit takes half of the queue, up to this. */
-  get #backlogCommitBytesMax(): number {
+  #backlogCommitBytesMax(): number {
     const { commitBytesMax, fileBytesMax } = this.#options;
     return Math.max(commitBytesMax, Math.min(8 * commitBytesMax, Math.floor(fileBytesMax / 8)));
   }
 
   #takeGroup(): Queued[] {
-    const commitBytesMax = Math.max(this.#options.commitBytesMax, Math.min(this.#queuedBytes / 2, this.#backlogCommitBytesMax));
+    const commitBytesMax = Math.max(this.#options.commitBytesMax, Math.min(this.#queuedBytes / 2, this.#backlogCommitBytesMax()));
     let bytes = 0;
     let count = 0;
     for (const { body } of this.#queue) {
@@ -266,7 +278,7 @@ export class Journal {
 
   /** The reused buffer; a record larger than a commit's bound gets one of its own. */
   #bufferFor(bytes: number): Buffer {
-    const boundBytes = this.#backlogCommitBytesMax + commitAlignmentBytes + pageBytes;
+    const boundBytes = this.#backlogCommitBytesMax() + commitAlignmentBytes + pageBytes;
     if (bytes > boundBytes) return Buffer.allocUnsafeSlow(bytes);
     if (this.#buffer === undefined || this.#buffer.length < bytes) {
       this.#buffer = Buffer.allocUnsafeSlow(Math.min(boundBytes, Math.max(64 * 1024, bytes * 2)));
