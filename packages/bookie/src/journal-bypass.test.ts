@@ -41,9 +41,18 @@ t.test('bypass: where it would not pay → the journal takes the batch', async (
     recovery: [{}, { ...large(0), isRecovery: true }],
     'a light load': [withLimits({ bytesPerSecondMin: 10_000 }), large(0)],
     'a large checkpoint': [withLimits({ groupBytesPerItem: 2000 }), large(0)],
+    'small entries': [withLimits({ groupBytesPerEntry: 100 }), { ...large(0), count: 20, bytes: 100 }],
     'two ledger directories': [{ config: { ledgerDirectories: ['/data/a', '/data/b'] } }, large(0)],
   };
   for (const [name, [options, batch]] of Object.entries(cases)) t.equal(await isJournaled(await started(options), batch), true, name);
+});
+
+t.test('bypass: entries raise the minimum → large ones still bypass, and small ones behind them do not withdraw the flush', async (t) => {
+  const sim = await started({ limits: { journalBypass: { ...smallBypass, groupBytesPerEntry: 200 } } });
+  const before = journalMark(sim).offset;
+  const appends = [large(0), { ...small(1), count: 20 }].map((batch) => appended(sim.service, batch));
+  t.same(await sim.queue.complete(Promise.all(appends)), ['OK', 'OK']);
+  t.equal(journalMark(sim).offset, before);
 });
 
 t.test('bypass: a group that stays too small after a bypassed one → is journaled', async (t) => {

@@ -16,6 +16,11 @@ export interface BypassLimits {
   readonly followingGroupBytesMin?: number;
   /** A checkpoint lists every entry log and may rewrite the state of every ledger, so each of them raises `groupBytesMin`. */
   readonly groupBytesPerItem: number;
+  /**
+   * Each entry raises both minimums by this much. The cost of small entries lies in the CPU rather than the disk, so a second write
+   * slows them less than the longer wait for a checkpoint.
+   */
+  readonly groupBytesPerEntry?: number;
   /** Large batches that arrive more slowly are journaled: the disk has time for both writes. */
   readonly bytesPerSecondMin: number;
 }
@@ -54,6 +59,8 @@ export class JournalBypass {
   /** Arrived after `#flushing`, and has no route yet. */
   #waiting: Pending[] = [];
   #waitingBytes = 0;
+  /** `#waitingBytes` less `groupBytesPerEntry` for each entry. It never decreases while a group collects. */
+  #waitingWeight = 0;
   /** Fixed when `#waiting` gets its first batch, so that a group that needs a flush keeps needing it. */
   #groupBytesMin = Number.POSITIVE_INFINITY;
   #bytes = 0;
@@ -73,7 +80,7 @@ export class JournalBypass {
   }
 
   get needsFlush(): boolean {
-    return this.#flushing.length === 0 && this.#waitingBytes >= this.#groupBytesMin;
+    return this.#flushing.length === 0 && this.#waitingWeight >= this.#groupBytesMin;
   }
 
   /** The batch is in the write cache. `done` is called later, and in the order of the calls for one ledger. */
@@ -84,6 +91,7 @@ export class JournalBypass {
       const isNewGroup = this.#waiting.push({ batch, done }) === 1;
       if (isNewGroup) this.#groupBytesMin = this.#newGroupBytesMin(limits);
       this.#waitingBytes += batch.bytes.length;
+      this.#waitingWeight += Math.max(0, batch.bytes.length - batch.count * (limits.groupBytesPerEntry ?? 0));
       this.#bytes += batch.bytes.length;
       this.#ledgerIds.add(batch.ledgerId);
       this.#route(isNewGroup);
@@ -114,7 +122,7 @@ export class JournalBypass {
   beginFlush(): (() => void) | undefined {
     if (!this.needsFlush) return undefined;
     const { clock, limits } = this.#options;
-    if (limits !== undefined && this.#waitingBytes >= limits.groupBytesMin) this.#followingUntilMs = clock.monoMs() + rateWindowMs;
+    if (limits !== undefined && this.#waitingWeight >= limits.groupBytesMin) this.#followingUntilMs = clock.monoMs() + rateWindowMs;
     const group = this.#takeWaiting();
     this.#flushing = group;
     let stepsLeft = 2;
@@ -158,6 +166,7 @@ export class JournalBypass {
     const waiting = this.#waiting;
     this.#waiting = [];
     this.#waitingBytes = 0;
+    this.#waitingWeight = 0;
     return waiting;
   }
 

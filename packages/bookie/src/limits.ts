@@ -58,6 +58,7 @@ const bypassLimits: BypassLimits = {
   groupBytesMin: mib,
   followingGroupBytesMin: mib / 8,
   groupBytesPerItem: 512,
+  groupBytesPerEntry: 512,
   bytesPerSecondMin: 24 * mib,
 };
 
