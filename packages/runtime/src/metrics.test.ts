@@ -60,3 +60,19 @@ t.test('Metrics: a histogram without labels renders the same lines as prom-clien
     t.equal(await plain.text(), (await labelled.text()).replaceAll(/,a="1"|\{a="1"\}/g, ''));
   }
 });
+
+t.test('Metrics: a counter without labels → sums over scrapes, and refuses invalid amounts at once', async (t) => {
+  const metrics = new Metrics();
+  const family = metrics.counter({ name: 'daybook_entries_total', help: 'Entries.' });
+  const shown = async () => Number(/^daybook_entries_total (.*)$/m.exec(await metrics.text())[1]);
+  t.equal(await shown(), 0);
+  family.with({}).add();
+  family.with({}).add(2);
+  t.same([await shown(), await shown()], [3, 3]);
+  for (const count of [-1, Number.POSITIVE_INFINITY]) t.throws(() => family.with({}).add(count));
+  family.with({}).add(4);
+  t.equal(await shown(), 7);
+  family.with({}).add();
+  family.remove({});
+  t.equal(await shown(), 0);
+});

@@ -90,8 +90,23 @@ export class Metrics {
 
   counter<Name extends string = never>(options: MetricOptions<Name>): MetricFamily<Counter, Name> {
     return this.#family('counter', options, (settings) => {
-      const metric = new this.#client.Counter<Name>(settings);
-      return family(metric, (child) => ({ add: (count = 1) => child.inc(count) }));
+      if (options.labels?.length) return family(new this.#client.Counter<Name>(settings), (child) => ({ add: (count = 1) => child.inc(count) }));
+      // prom-client's `inc` is too slow to call for every append, so it gets the sum at each scrape.
+      const pending = { count: 0 };
+      const collect = (): void => {
+        metric.inc(pending.count);
+        pending.count = 0;
+      };
+      const metric = new this.#client.Counter<Name>({ ...settings, collect });
+      const add = (count = 1): void => {
+        if (count >= 0 && Number.isFinite(count)) pending.count += count;
+        else metric.inc(count);
+      };
+      const remove = (): void => {
+        pending.count = 0;
+        metric.reset();
+      };
+      return { with: () => ({ add }), remove };
     });
   }
 
