@@ -284,10 +284,10 @@ export class BinaryProducer implements ProducerSession {
   }
 
   #sendReceipts(): void {
-    const frames = receipts.take();
-    if (frames === undefined) return;
+    const length = receipts.take();
+    if (length === 0) return;
     this.#sealed?.sends.flush();
-    this.#peer.socket.send(frames, 'response');
+    this.#peer.socket.sendCopy(receipts.bytes, length);
   }
 
   async #create(

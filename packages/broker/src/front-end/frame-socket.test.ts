@@ -1,5 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
+import { RealClock } from '@daybook/runtime/real';
+import fc from 'fast-check';
 import t from 'tap';
 import { FrameSocket } from './frame-socket.js';
 
@@ -36,4 +38,29 @@ t.test('a flood of small frames → is handled in order, a few in each turn', as
 
 t.test('the client closes right behind a flood → no frame is lost', async (t) => {
   t.equal((await received(t, flood, { isEndedAtOnce: true })).flat().join(), numbers.join());
+});
+
+t.test('copied and uncopied responses of any size → arrive whole and in order, and are accounted for', async (t) => {
+  const server = createServer().listen(0, '127.0.0.1');
+  t.teardown(() => server.close());
+  await once(server, 'listening');
+  const client = connect(server.address().port, '127.0.0.1');
+  const [socket] = await once(server, 'connection');
+  let takenBytes = 0;
+  const account = { close() {}, release() {}, take: (bytes) => (takenBytes += bytes) };
+  const frames = new FrameSocket(socket, { clock: new RealClock(), memory: { receiving: account, delivering: account } }, { frameBytesMax: 8 });
+  const size = fc.oneof({ arbitrary: fc.integer({ min: 1, max: 80 }), weight: 9 }, { arbitrary: fc.integer({ min: 81, max: 9000 }), weight: 1 });
+  const steps = fc.sample(fc.tuple(size, fc.nat(19)), 3000);
+  const reused = Buffer.alloc(9000);
+  const expected = steps.map(([length], index) => Buffer.alloc(length, String(index)));
+  for (const [index, [length, kind]] of steps.entries()) {
+    expected[index].copy(reused);
+    if (kind < 2) frames.send(expected[index], 'response');
+    else frames.sendCopy(reused, length);
+    if (kind === 2) await new Promise(setImmediate);
+  }
+  frames.end();
+  const arrived = Buffer.concat(await client.toArray());
+  t.ok(arrived.equals(Buffer.concat(expected)));
+  t.equal(takenBytes, arrived.length);
 });

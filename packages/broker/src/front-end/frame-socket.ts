@@ -20,6 +20,9 @@ export interface FrameHandler {
 
 /** Deliveries stop when so much waits for one peer, and reading stops when so many bytes of responses do. */
 const outgoingBytesMax = 2 * 1024 * 1024;
+const sharedBytesMax = 2048;
+/** Up to this length, a loop is faster than `Buffer.copy`. */
+const loopedBytesMax = 72;
 const sizeBytes = 4;
 const noBytes = Buffer.alloc(0);
 const views = new BufferViews();
@@ -51,6 +54,8 @@ export class FrameSocket {
   #turnStartMs: number | undefined;
   #isReading = false;
   #output: Buffer[] = [];
+  /** How much of the last buffer of `#output` is still free for {@link sendCopy}. */
+  #spareBytes = 0;
   #turnBytes = 0;
   #turnResponseBytes = 0;
   /** Queued, or written and not yet taken by the kernel. */
@@ -123,13 +128,23 @@ export class FrameSocket {
 
   /** The caller bounds deliveries with {@link isWritable}. Responses are bounded here, by not reading further requests. */
   send(frame: Buffer, kind: 'response' | 'delivery'): void {
-    if (this.#output.push(frame) === 1) flushAtEndOfTurn(this.#clock, () => this.#flush());
-    this.#turnBytes += frame.length;
-    this.#waitingBytes += frame.length;
-    if (kind === 'delivery') return;
-    this.#turnResponseBytes += frame.length;
-    this.#waitingResponseBytes += frame.length;
-    if (this.#waitingResponseBytes >= outgoingBytesMax) this.hold('responses');
+    this.#queue(frame);
+    this.#count(frame.length, kind);
+  }
+
+  /** Sends the first `length` bytes as responses. They are copied, and consecutive small ones share a buffer. */
+  sendCopy(frames: Buffer, length: number): void {
+    if (length > this.#spareBytes) {
+      const size = Math.max(length, Math.min(4 * this.#turnResponseBytes, sharedBytesMax));
+      this.#queue(Buffer.allocUnsafe(size));
+      this.#spareBytes = size;
+    }
+    const target = this.#output.at(-1) as Buffer;
+    const start = target.length - this.#spareBytes;
+    if (length > loopedBytesMax) frames.copy(target, start, 0, length);
+    else for (let at = 0; at < length; at++) target[start + at] = frames[at] as number;
+    this.#spareBytes -= length;
+    this.#count(length, 'response');
   }
 
   /** Sends what is queued, then closes. */
@@ -139,7 +154,27 @@ export class FrameSocket {
     hangUp(this.#socket, this.#clock, '');
   }
 
+  #queue(bytes: Buffer): void {
+    this.#trimOutput();
+    if (this.#output.push(bytes) === 1) flushAtEndOfTurn(this.#clock, () => this.#flush());
+  }
+
+  #trimOutput(): void {
+    if (this.#spareBytes > 0) this.#output.push((this.#output.pop() as Buffer).subarray(0, -this.#spareBytes));
+    this.#spareBytes = 0;
+  }
+
+  #count(bytes: number, kind: 'response' | 'delivery'): void {
+    this.#turnBytes += bytes;
+    this.#waitingBytes += bytes;
+    if (kind === 'delivery') return;
+    this.#turnResponseBytes += bytes;
+    this.#waitingResponseBytes += bytes;
+    if (this.#waitingResponseBytes >= outgoingBytesMax) this.hold('responses');
+  }
+
   #flush(): void {
+    this.#trimOutput();
     const [frames, bytes, responseBytes] = [this.#output, this.#turnBytes, this.#turnResponseBytes];
     this.#output = [];
     this.#turnBytes = 0;

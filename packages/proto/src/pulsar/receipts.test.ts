@@ -13,15 +13,16 @@ const send = fc.record(
 
 t.test('receipts have the bytes of the general encoder', async () => {
   const encoder = new ReceiptEncoder();
+  const take = () => Buffer.from(encoder.bytes.subarray(0, encoder.take()));
   fc.assert(
     fc.property(fc.array(fc.tuple(send, id, id), { minLength: 1, maxLength: 200, size: 'max' }), (receipts) => {
       const expected = receipts.map(([command, ledgerId, entryId]) =>
         encodePulsarFrame('SEND_RECEIPT', { highestSequenceId: 0n, ...command, messageId: { ledgerId, entryId } }),
       );
       for (const receipt of receipts) encoder.add(...receipt);
-      const together = encoder.take();
+      const together = take();
       encoder.add(...receipts.at(-1));
-      assert.deepEqual([together, encoder.take(), encoder.take()], [Buffer.concat(expected), expected.at(-1), undefined]);
+      assert.deepEqual([together, take(), take()], [Buffer.concat(expected), expected.at(-1), Buffer.alloc(0)]);
     }),
   );
 });

@@ -24,15 +24,16 @@ export class ReceiptEncoder {
     this.#out.end = end;
   }
 
-  /** The frames since the last call, if any. */
-  take(): Buffer | undefined {
-    const { bytes, end } = this.#out;
-    if (end === 0) return undefined;
+  /** Holds the frames that {@link take} counts, until the next `add`. */
+  get bytes(): Buffer {
+    return this.#out.bytes;
+  }
+
+  /** The length of the frames since the last call. */
+  take(): number {
+    const { end } = this.#out;
     this.#out.end = 0;
-    const frames = Buffer.allocUnsafe(end);
-    if (end > frameBytesMax) bytes.copy(frames, 0, 0, end);
-    else for (let at = 0; at < end; at++) frames[at] = bytes[at] as number;
-    return frames;
+    return end;
   }
 }
 
