@@ -4,6 +4,7 @@ import { Queue } from '@daybook/runtime/internal';
 const slabBytes = 64 * 1024;
 /** Slabs up to this size are multiples of `slabBytes`, and their buffers are reused. */
 const reusedBytesMax = 16 * slabBytes;
+const evictedShare = 1 / 32;
 const reclaimed = Buffer.alloc(0);
 
 /** A block of copied payloads of any number of logs. Its buffer is reused after eviction, so views of it must not be kept. */
@@ -96,7 +97,7 @@ export class EntryCache {
     const nowMs = this.#clock.monoMs();
     this.#noteGrowth(nowMs);
     const capacity = payloadBytes > reusedBytesMax ? payloadBytes : Math.max(1, Math.ceil(payloadBytes / slabBytes)) * slabBytes;
-    while (this.#slabs.length > 0 && this.#bytes + capacity > this.#bytesMax) this.#evictOldest();
+    if (this.#bytes + capacity > this.#bytesMax) this.#makeRoom(capacity);
     const spare = this.#takeSpare(capacity);
     const bytes = spare ?? Buffer.allocUnsafeSlow(capacity);
     this.#dropSpares(this.#bytesMax - this.#bytes - bytes.length);
@@ -112,6 +113,12 @@ export class EntryCache {
     this.#bytes += bytes.length;
     this.#notedBytes = 0;
     return slab;
+  }
+
+  /** Evicts several slabs at once: most have the same owners, whose state is then still in the processor's cache. */
+  #makeRoom(capacity: number): void {
+    const keptBytes = this.#bytesMax - Math.max(capacity, this.#bytesMax * evictedShare);
+    while (this.#slabs.length > 0 && this.#bytes > keptBytes) this.#evictOldest();
   }
 
   /** A larger spare serves too, because the following payloads fill it. */
