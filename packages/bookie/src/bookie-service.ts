@@ -20,6 +20,7 @@ import {
   type WriteLacRequest,
 } from '@daybook/proto';
 import { type Clock, DaybookError, type Logger } from '@daybook/runtime';
+import { recentMonoMs } from '@daybook/runtime/internal';
 import { type AppendPath, answerSoon } from './append-path.js';
 import type { BookieMetrics } from './bookie-metrics.js';
 import type { Fences } from './fences.js';
@@ -70,10 +71,10 @@ export class StoredBookie implements BookieService {
       appends.append(batch, done);
       return;
     }
-    const startMs = clock.monoMs();
+    const startMs = recentMonoMs(clock);
     const bytes = batch.bytes.length;
     appends.append(batch, (code) => {
-      metrics.noteAppend({ code, durationMs: clock.monoMs() - startMs, entries: batch.count, bytes });
+      metrics.noteAppend({ code, durationMs: recentMonoMs(clock) - startMs, entries: batch.count, bytes });
       done(code);
     });
   }

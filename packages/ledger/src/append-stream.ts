@@ -10,7 +10,7 @@ import {
   isSameIdentity,
 } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { flushAtEndOfTurn } from '@daybook/runtime/internal';
+import { flushAtEndOfTurn, recentMonoMs } from '@daybook/runtime/internal';
 import { PatienceTimer } from './patience-timer.js';
 
 /** One opened stream of messages to a bookie. */
@@ -89,7 +89,7 @@ export class AppendStream {
       return;
     }
     this.#bytes += batch.bytes.length;
-    this.#pending.push({ batch, done, atMs: clock.monoMs(), isAnswered: false });
+    this.#pending.push({ batch, done, atMs: recentMonoMs(clock), isAnswered: false });
     if (!this.#isFlushDue) {
       this.#isFlushDue = true;
       flushAtEndOfTurn(clock, this.#flush);

@@ -89,6 +89,7 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
   readonly #connections: MemberConnections;
   readonly #patience: PatienceTimer;
   readonly #explicitLac: ExplicitLac | undefined;
+  readonly #flush = (): void => this.#flushTurn();
   #waiters: AppendWaiters | undefined;
   #queue: AppendQueue | undefined;
   #listener: AppendListener | undefined;
@@ -176,18 +177,18 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
     this.#drain();
   }
 
-  push(payload: Uint8Array): EntryId {
+  push(payload: Uint8Array, checkedFrom?: number): EntryId {
     if (this.#error !== undefined) throw this.#error;
     invariant(!this.isFull, 'wait for onDrain while the writer is full');
     const entryId = (this.#lastPushed + 1) as EntryId;
     const { lastAddConfirmed } = this;
-    this.#batcher.add(entryId, lastAddConfirmed, this.#lengthPushed + payload.length, payload, this.#d.clock);
+    this.#batcher.add(entryId, lastAddConfirmed, this.#lengthPushed + payload.length, payload, this.#d.clock, checkedFrom);
     this.carriedLac = lastAddConfirmed;
     this.#lastPushed = entryId;
     this.#lengthPushed += payload.length;
     if (!this.#isFlushDue) {
       this.#isFlushDue = true;
-      flushAtEndOfTurn(this.#d.clock, () => this.#flushTurn());
+      flushAtEndOfTurn(this.#d.clock, this.#flush);
     }
     return entryId;
   }

@@ -1,5 +1,6 @@
 import type { BookieCode } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
+import { recentMonoMs } from '@daybook/runtime/internal';
 import type { BookiePool, PooledBookie } from './bookie-pool.js';
 import { blobFor, type TurnBatch } from './turn-batch.js';
 import type { MemberIdentity, WriterEffect, WriterEvent } from './writer-state.js';
@@ -43,7 +44,7 @@ export class MemberConnections {
       // After a failure, the bytes may still wait in a socket.
       if (code === 'OK' && connection?.service.copiesBatches && !blob.isDeferredSync) (batch.borrowersCount as number)--;
       if (connection !== undefined) this.#bookies.report(connection.bookieId, code, true);
-      this.#writer.apply({ kind: 'answered', index, admission, batch, code, nowMs: this.#clock.monoMs() });
+      this.#writer.apply({ kind: 'answered', index, admission, batch, code, nowMs: recentMonoMs(this.#clock) });
     };
     if (connection === undefined) this.#clock.endOfTurn(() => answered('UNAVAILABLE'));
     else connection.service.append(blob, answered);

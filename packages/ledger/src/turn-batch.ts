@@ -1,5 +1,6 @@
 import { type AppendBatch, AppendBatchBuilder, type Digest, type EntryId, entryPayloadBytesMax, type LedgerId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
+import { recentMonoMs } from '@daybook/runtime/internal';
 import type { PendingBatch } from './batch-queue.js';
 import { allocateBlob, releaseBlob } from './blob-memory.js';
 import { storesEntry } from './distribution.js';
@@ -31,7 +32,7 @@ export interface TurnBatcherOptions {
 export class TurnBatcher {
   readonly #sizes: QuorumSizes;
   readonly #builders: readonly AppendBatchBuilder[];
-  #sealed: TurnBatch[] = [];
+  #sealed: TurnBatch[] | undefined;
   #sealedBytes = 0;
   #number = 0;
   #firstEntryId = 0;
@@ -53,26 +54,26 @@ export class TurnBatcher {
   }
 
   /** Copies the payload. `length` counts all payload bytes of the ledger up to and including this entry. */
-  add(entryId: EntryId, lastAddConfirmed: EntryId, length: number, payload: Uint8Array, clock: Pick<Clock, 'monoMs'>): void {
+  add(entryId: EntryId, lastAddConfirmed: EntryId, length: number, payload: Uint8Array, clock: Pick<Clock, 'monoMs'>, checkedFrom?: number): void {
     if (payload.length > entryPayloadBytesMax) throw ledgerErrors.TOO_LARGE(payload.length, entryPayloadBytesMax);
     if (!this.#hasRoomFor(payload.length)) this.#seal();
     if (this.#openBytes() === 0) {
       this.#firstEntryId = entryId;
-      this.#builtAtMs = clock.monoMs();
+      this.#builtAtMs = recentMonoMs(clock);
     }
     this.#lastEntryId = entryId;
     this.#length = length;
     for (let index = 0; index < this.#builders.length; index++) {
       if (this.#builders.length > 1 && !storesEntry(this.#sizes, index, entryId)) continue;
-      (this.#builders[index] as AppendBatchBuilder).add(entryId, lastAddConfirmed, length, payload);
+      (this.#builders[index] as AppendBatchBuilder).add(entryId, lastAddConfirmed, length, payload, checkedFrom);
     }
   }
 
   /** Everything collected so far, in order. */
   take(): readonly TurnBatch[] {
     this.#seal();
-    const taken = this.#sealed;
-    this.#sealed = [];
+    const taken = this.#sealed ?? [];
+    this.#sealed = undefined;
     this.#sealedBytes = 0;
     return taken;
   }
@@ -92,7 +93,7 @@ export class TurnBatcher {
     const bytes = this.#openBytes();
     if (bytes === 0) return;
     this.#sealedBytes += bytes;
-    this.#sealed.push({
+    const batch = {
       number: this.#number++,
       firstEntryId: this.#firstEntryId,
       lastEntryId: this.#lastEntryId,
@@ -100,7 +101,14 @@ export class TurnBatcher {
       lengthUpTo: this.#length,
       builtAtMs: this.#builtAtMs,
       borrowersCount: 0,
-      blobs: this.#builders.map((builder) => (builder.count === 0 ? undefined : builder.finish())),
-    });
+      blobs: this.#builders.map(finishedBlob),
+    };
+    // Most turns have one batch, and pushing to an empty array would reserve 17 slots.
+    if (this.#sealed === undefined) this.#sealed = [batch];
+    else this.#sealed.push(batch);
   }
+}
+
+function finishedBlob(builder: AppendBatchBuilder): AppendBatch | undefined {
+  return builder.count === 0 ? undefined : builder.finish();
 }

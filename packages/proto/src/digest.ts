@@ -1,5 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { crc32, crc32c } from '@daybook/runtime';
+import { crc32cCombine } from '@daybook/runtime/internal';
 import { headerCrc32c } from './header-crc32c.js';
 import type { DigestType } from './ledger-metadata.js';
 import { macKey } from './master-key.js';
@@ -22,8 +23,11 @@ export interface Digest {
   readonly bytes: number;
   /** Puts the digest of `headerBytes` at `headerOffset` and the payload into its place. */
   write(target: Uint8Array, headerOffset: number, headerBytes: number, payloadOffset: number, payloadBytes: number): void;
-  /** The same as `write`, for a caller that has the payload as an array of its own. */
-  writeOf?(target: Uint8Array, headerOffset: number, headerBytes: number, payload: Uint8Array): void;
+  /**
+   * The same as `write`, for a caller that has the payload as an array of its own. With `checkedFrom`, the caller has verified that
+   * the four bytes before this offset of the payload are the big-endian CRC-32C of the rest, which then need not be read.
+   */
+  writeOf?(target: Uint8Array, headerOffset: number, headerBytes: number, payload: Uint8Array, checkedFrom?: number): void;
   verify(source: Uint8Array, headerOffset: number, headerBytes: number, payloadOffset: number, payloadBytes: number): boolean;
 }
 
@@ -45,15 +49,24 @@ function crc32cOf(bytes: Uint8Array, headerOffset: number, headerBytes: number, 
   return payloadBytes === 0 ? header : crc32c(bytes.subarray(payloadOffset, payloadOffset + payloadBytes), header);
 }
 
+/** Fewer bytes are faster to read. */
+const combinedBytesMin = 128;
+
 const crc32cDigest: Digest = {
   type: 'CRC32C',
   bytes: 4,
   write(target, headerOffset, headerBytes, payloadOffset, payloadBytes) {
     writeUint32(target, headerOffset + headerBytes, crc32cOf(target, headerOffset, headerBytes, payloadOffset, payloadBytes));
   },
-  writeOf(target, headerOffset, headerBytes, payload) {
+  writeOf(target, headerOffset, headerBytes, payload, checkedFrom = 0) {
     const place = headerOffset + headerBytes;
-    writeUint32(target, place, crc32c(payload, headerCrc32c(target, headerOffset, place)));
+    const header = headerCrc32c(target, headerOffset, place);
+    const checkedBytes = payload.length - checkedFrom;
+    const crc =
+      checkedFrom < 4 || checkedBytes < combinedBytesMin
+        ? crc32c(payload, header)
+        : crc32cCombine(headerCrc32c(payload, 0, checkedFrom, header), readUint32(payload, checkedFrom - 4), checkedBytes);
+    writeUint32(target, place, crc);
   },
   verify(source, headerOffset, headerBytes, payloadOffset, payloadBytes) {
     return readUint32(source, headerOffset + headerBytes) === crc32cOf(source, headerOffset, headerBytes, payloadOffset, payloadBytes);

@@ -1,3 +1,4 @@
+import { crc32c } from '@daybook/runtime';
 import fc from 'fast-check';
 import t from 'tap';
 import { createDigest } from './digest.js';
@@ -152,4 +153,24 @@ t.test('explicit LAC: packets of BookKeeper -> the same bytes, and back; cut -> 
     );
     checkTruncations(t, packet, (part) => decodeExplicitLac(part, digest, ledger), protoErrors.ENTRY_TOO_SHORT);
   }
+});
+
+t.test('a digest that is derived from the checksum in the payload → equals the computed one', async (t) => {
+  const encoded = (type, payload, checkedFrom) => {
+    const digest = createDigest(type, Buffer.from('password'));
+    const entry = Buffer.alloc(entryBytes(digest, payload.length));
+    encodeEntry(entry, 0, 7, 3, 2, 9000, payload, digest, checkedFrom);
+    return entry;
+  };
+  const types = fc.constantFrom('CRC32C', 'CRC32C', 'CRC32', 'HMAC');
+  fc.assert(
+    fc.property(types, fc.uint8Array({ maxLength: 40, size: 'max' }), fc.uint8Array({ maxLength: 400, size: 'max' }), (type, prefix, rest) => {
+      const payload = Buffer.concat([prefix, Buffer.alloc(4), rest]);
+      const checkedFrom = payload.writeUInt32BE(crc32c(rest), prefix.length);
+      return encoded(type, payload, checkedFrom).equals(encoded(type, payload));
+    }),
+    { numRuns: 300 },
+  );
+  const unchecked = Buffer.alloc(1000, 1);
+  t.notOk(encoded('CRC32C', unchecked, 6).equals(encoded('CRC32C', unchecked)), 'the checked bytes are not read');
 });

@@ -47,7 +47,7 @@ export function entryBytes(digest: Digest, payloadBytes: number): number {
 
 /**
  * Writes an entry at `offset`, where the caller has {@link entryBytes} of room, and returns where it ends. Nothing is allocated: this runs once per
- * message (hence positional arguments, in the order of the bytes).
+ * message (hence positional arguments, in the order of the bytes). For `checkedFrom`, see {@link Digest.writeOf}.
  */
 export function encodeEntry(
   target: Uint8Array,
@@ -58,6 +58,7 @@ export function encodeEntry(
   length: number,
   payload: Uint8Array,
   digest: Digest,
+  checkedFrom?: number,
 ): number {
   writeInt64(target, offset, ledgerId);
   writeInt64(target, offset + 8, entryId);
@@ -66,7 +67,7 @@ export function encodeEntry(
   const payloadOffset = offset + entryHeaderBytes + digest.bytes;
   target.set(payload, payloadOffset);
   if (digest.writeOf === undefined) digest.write(target, offset, entryHeaderBytes, payloadOffset, payload.length);
-  else digest.writeOf(target, offset, entryHeaderBytes, payload);
+  else digest.writeOf(target, offset, entryHeaderBytes, payload, checkedFrom);
   return payloadOffset + payload.length;
 }
 

@@ -5,13 +5,8 @@ import { headerCrc32c } from './header-crc32c.js';
 
 t.test('header CRC-32C: any bytes -> that of the general function', async () => {
   fc.assert(
-    fc.property(
-      fc.uint8Array({ minLength: 40, maxLength: 40 }),
-      fc.integer({ min: 0, max: 4 }),
-      fc.integer({ min: 0, max: 9 }),
-      (bytes, from, words) => {
-        return headerCrc32c(bytes, from, from + words * 4) === crc32c(bytes.subarray(from, from + words * 4));
-      },
-    ),
+    fc.property(fc.uint8Array({ minLength: 40, maxLength: 40 }), fc.nat(4), fc.nat(36), fc.nat(2 ** 32 - 1), (bytes, from, length, seed) => {
+      return headerCrc32c(bytes, from, from + length, seed) === crc32c(bytes.subarray(from, from + length), seed);
+    }),
   );
 });

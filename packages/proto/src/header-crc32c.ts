@@ -13,13 +13,11 @@ function makeTables(): Uint32Array {
   return out;
 }
 
-/**
- * CRC-32C of an entry's header, whose size is a multiple of 4. Entries pay two calls into WebAssembly without it, one for the header and one for the payload
- * behind the digest; over 32 bytes plain code is faster (125 ns instead of 177 ns for a whole entry of 100 bytes).
- */
-export function headerCrc32c(bytes: Uint8Array, from: number, to: number): number {
-  let state = ~0;
-  for (let i = from; i < to; i += 4) {
+/** `crc32c(bytes.subarray(from, to), seed)` for a few dozen bytes, where plain code is faster than a call into WebAssembly. */
+export function headerCrc32c(bytes: Uint8Array, from: number, to: number, seed = 0): number {
+  let state = ~seed;
+  let i = from;
+  for (; i + 4 <= to; i += 4) {
     state ^= (bytes[i] as number) | ((bytes[i + 1] as number) << 8) | ((bytes[i + 2] as number) << 16) | ((bytes[i + 3] as number) << 24);
     state =
       (tables[768 + (state & 0xff)] as number) ^
@@ -27,5 +25,6 @@ export function headerCrc32c(bytes: Uint8Array, from: number, to: number): numbe
       (tables[256 + ((state >>> 16) & 0xff)] as number) ^
       (tables[state >>> 24] as number);
   }
+  for (; i < to; i++) state = (tables[(state ^ (bytes[i] as number)) & 0xff] as number) ^ (state >>> 8);
   return ~state >>> 0;
 }

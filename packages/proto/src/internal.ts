@@ -5,7 +5,7 @@ export { appendFrameParts, FrameAssembler, readPartFrameParts, streamFrame, stre
 export { wholeMurmur3 } from './key-hash.js';
 export { type IndexedBatch, indexBatch } from './message/batch.js';
 export { bytesBeforePayload, exceedsPropertiesCount } from './message/metadata-size.js';
-export { decodeMetadata, hasBrokerEntry, messageChecksum } from './message/payload.js';
+export { checksummedFrom, decodeMetadata, hasBrokerEntry, messageChecksum } from './message/payload.js';
 export { replicatedEntry, sourcePositionKey } from './message/replicated-entry.js';
 export { scanMessageId } from './message-id-scan.js';
 export { definesMessage } from './protobuf-descriptors.js';

@@ -1,4 +1,5 @@
 import type { Clock } from './clock.js';
+import { recentMonoMs } from './recent-time.js';
 
 /** How long all sliced work together runs before the event loop polls for I/O again. One step may overrun it. */
 const sliceMs = 2;
@@ -106,7 +107,7 @@ class Scheduler {
   noteTraffic(owner: string): void {
     if (this.#queues.has(owner)) return;
     this.#bystander = owner;
-    this.#bystanderAtMs = this.#clock.monoMs();
+    this.#bystanderAtMs = recentMonoMs(this.#clock);
   }
 
   #run(): void {

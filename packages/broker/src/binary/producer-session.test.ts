@@ -1,6 +1,7 @@
 import { type Command, encodeMessage, type MessageMetadata, parseTopicName } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
 import t, { type Test } from 'tap';
+import { publishAll } from '../contract/publish-all.js';
 import { frontEndUnderTest, rest, TestClient, type UnderTestOptions } from '../front-end/testing/front-end-under-test.js';
 import { RawClient } from './testing/raw-client.js';
 
@@ -163,5 +164,26 @@ t.test('frames of many sizes from several connections, which share their input m
     t.ok(schema.schemaData.equals(stored.schema?.schemaData ?? Buffer.alloc(0)));
   };
   await Promise.all(['a', 'b', 'c'].map(run));
+  t.same(errors, []);
+});
+
+t.test('entries with a verified, an absent and an unverified wrong checksum → all pass the digest check of a read from the bookies', async (t) => {
+  const { open, base, broker, errors } = await started(t);
+  const client = await open();
+  await rest(base, 'PUT', `/admin/v2/${topics}/t/subscription/s`);
+  await client.ask('PRODUCER', producer);
+  const sent = [1, 100, 1024, 4096, 300_000].map((bytes, index) => entryOf(index, {}, 'x'.repeat(bytes)));
+  sent.push(entryOf(5, {}, 'x'.repeat(1024)).subarray(6));
+  for (const [index, entry] of sent.entries())
+    t.equal((await client.ask('SEND', { producerId: 1n, sequenceId: BigInt(index) }, entry)).type, 'SEND_RECEIPT');
+  const unverified = entryOf(6, {}, 'x'.repeat(1024)).fill(0, 2, 6);
+  const topic = await broker.topics.load(parseTopicName('t'), { create: false });
+  await publishAll(topic, { options: { producerName: 'q' }, messages: () => [unverified], encode: (entry) => ({ entry }) });
+  // Unloading empties the tail cache.
+  await rest(base, 'PUT', `/admin/v2/${topics}/t/unload`);
+  const reader = await open();
+  await reader.ask('SUBSCRIBE', consumer);
+  reader.send('FLOW', { consumerId: 1n, messagePermits: 10 });
+  for (const entry of [...sent, unverified]) t.ok((await reader.next()).payload.equals(entry), `${entry.length} bytes`);
   t.same(errors, []);
 });

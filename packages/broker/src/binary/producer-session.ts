@@ -326,6 +326,7 @@ export class BinaryProducer implements ProducerSession {
       giveUp: this.#waiting?.signal,
       queued: () => this.#peer.send('PRODUCER_SUCCESS', { requestId, producerName, schemaVersion, producerReady: false }),
       failsOverQuota: true,
+      verifiesChecksums: true,
       caller: callerWith(this.#peer, command.metadata),
     };
     return topic.addProducer(options, this).catch(async (error: Error) => {

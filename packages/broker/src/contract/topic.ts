@@ -183,6 +183,8 @@ export interface ProducerOptions extends SessionOrigin {
   queued?: () => void;
   /** Above the backlog quota, `publish` throws instead of waiting. For connections that also carry the acknowledgements that lift it. */
   failsOverQuota?: boolean;
+  /** The front end verifies the checksum of every entry that has one, so the ledger's digest is derived from it. */
+  verifiesChecksums?: boolean;
   /** The size limit applies to each message of an uncompressed batch. For batches that the broker has formed itself. */
   limitsEachMessage?: boolean;
   /** Set if the producer forwards the messages of others. Encryption and schema are then checked only per message. */

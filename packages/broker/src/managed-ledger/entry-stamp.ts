@@ -13,6 +13,8 @@ export interface EntryFacts {
   readonly publishTimeMs: number;
   /** Of a restored entry: when it was first stored. */
   readonly storedAtMs?: number | undefined;
+  /** Where the bytes begin that the payload's checksum covers. Set only if this process has verified that checksum. */
+  readonly checkedFrom?: number | undefined;
 }
 
 /*

@@ -45,6 +45,7 @@ export class Producer implements TopicProducer {
   readonly connectedSinceMs: number;
   readonly accessMode: AccessMode;
   readonly failsOverQuota: boolean;
+  readonly verifiesChecksums: boolean;
   readonly topicEpoch: number | undefined;
   readonly claims: ProducerClaims;
   readonly inflow = new Inflow();
@@ -78,6 +79,7 @@ export class Producer implements TopicProducer {
     this.connectedSinceMs = parts.connectedSinceMs;
     this.accessMode = parts.options.accessMode ?? 'Shared';
     this.failsOverQuota = parts.options.failsOverQuota === true;
+    this.verifiesChecksums = parts.options.verifiesChecksums === true;
     this.topicEpoch = parts.topicEpoch;
     const { isEncrypted = false, hasSchema = false, forwards, limitsEachMessage = false, replicatesFrom } = parts.options;
     this.claims = { isEncrypted, hasSchema, forwards, limitsEachMessage, replicatesFrom };

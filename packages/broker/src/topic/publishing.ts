@@ -1,8 +1,8 @@
 import { ledgerErrors } from '@daybook/ledger';
 import type { EntryId, LedgerId, Position, TopicName } from '@daybook/proto';
 import { entryId, noEntry } from '@daybook/proto';
-import { bytesBeforePayload } from '@daybook/proto/internal';
-import { noteTraffic, within } from '@daybook/runtime/internal';
+import { bytesBeforePayload, checksummedFrom } from '@daybook/proto/internal';
+import { noteTraffic, recentMonoMs, within } from '@daybook/runtime/internal';
 import { topicErrors } from '../contract/errors.js';
 import type { MarkerListener } from '../contract/replication.js';
 import type { Caller, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../contract/topic.js';
@@ -322,7 +322,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     if (
       isMarker ||
       (sources === undefined ? this.deduplication.isDuplicate(facts) : sources.isDuplicate(entry, facts)) ||
-      !this.#storeOnce(entry, facts)
+      !this.#storeOnce(producer, entry, facts)
     ) {
       this.#runs.pushDuplicate(producer);
       // Behind what is under way, and never from inside `publish`.
@@ -348,20 +348,21 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   }
 
   /** False if the entry's transaction already has it. */
-  #storeOnce(entry: Uint8Array, facts: MessageFacts): boolean {
+  #storeOnce(producer: Producer, entry: Uint8Array, facts: MessageFacts): boolean {
     const id = transactionOf(facts);
     if (id === undefined) {
-      this.#store(entry, facts);
+      this.#store(producer, entry, facts);
       return true;
     }
     const participant = this.#topic.transactions.participant as TopicParticipant;
-    return participant.publish(id, fingerprintOf(entry, facts), this.#runs.count, () => this.#store(entry, facts));
+    return participant.publish(id, fingerprintOf(entry, facts), this.#runs.count, () => this.#store(producer, entry, facts));
   }
 
-  #store(entry: Uint8Array, facts: MessageFacts): void {
+  #store(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {
     try {
       const { messagesInBatch = 1, publishTimeMs, storedAtMs } = facts;
-      this.#log.append(entry, { messagesCount: isLeadingChunk(facts) ? 0 : messagesInBatch, publishTimeMs, storedAtMs });
+      const checkedFrom = producer.verifiesChecksums ? checksummedFrom(entry) : undefined;
+      this.#log.append(entry, { messagesCount: isLeadingChunk(facts) ? 0 : messagesInBatch, publishTimeMs, storedAtMs, checkedFrom });
       this.producers.storageQuota?.stored(entry.length);
     } catch (error) {
       // About this entry alone: whoever published it is told, everybody else goes on.
@@ -374,7 +375,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   /** The oldest `count` publishes under way are stored from `first` on; those in between and behind them were stored before. */
   #answer(count: number, first?: Position): void {
     noteTraffic(this.#host.clock, this.#topic.name.tenant);
-    const monoMs = this.#host.clock.monoMs();
+    const monoMs = recentMonoMs(this.#host.clock);
     this.#topic.inflow.settle(monoMs);
     if (this.#topic.state === 'closed') return;
     this.#runs.shift(count, (producer, runCount, offset) => {

@@ -16,6 +16,8 @@ import {
 } from './append-batch.js';
 
 const noStarts: number[] = [];
+/** The small remainder of a turn is usually followed by a full batch, which would have to grow. */
+const hintDecay = 0.75;
 
 export interface AppendBatchBuilderOptions extends BatchHead {
   readonly digest: Digest;
@@ -50,7 +52,7 @@ export class AppendBatchBuilder {
   #previousEntryId = -1;
   /** Where each entry begins in the buffer, relative to the first one; like the buffer, only while there are entries. */
   #starts = noStarts;
-  /** Room to make for the next batch, half as much again as the last one needed. A single entry predicts exactly one. */
+  /** Room to make for the next batch, half as much again as recent ones needed. A single entry predicts exactly one. */
   #tableEntriesHint = 1;
   #entriesBytesHint = 0;
 
@@ -79,13 +81,13 @@ export class AppendBatchBuilder {
   }
 
   /** Copies the payload. Ids ascend; {@link hasRoomFor} was asked. `length` is that of the entry header: all payload bytes up to and including this one. */
-  add(entryId: EntryId, lastAddConfirmed: EntryId, length: number, payload: Uint8Array): void {
+  add(entryId: EntryId, lastAddConfirmed: EntryId, length: number, payload: Uint8Array, checkedFrom?: number): void {
     invariant(entryId > this.#lastEntryId || this.#count === 0, 'entries are added in ascending order');
     const buffer = this.#makeRoom(entryHeaderBytes + this.#digest.bytes + payload.length);
     if (this.#count === 0) this.#firstEntryId = entryId;
     this.#starts[this.#count++] = this.#end - this.#entriesStart;
     this.#lastEntryId = entryId;
-    this.#end = encodeEntry(buffer, this.#end, this.#head.ledgerId, entryId, lastAddConfirmed, length, payload, this.#digest);
+    this.#end = encodeEntry(buffer, this.#end, this.#head.ledgerId, entryId, lastAddConfirmed, length, payload, this.#digest, checkedFrom);
   }
 
   /** The batch; the builder is empty again. */
@@ -99,7 +101,7 @@ export class AppendBatchBuilder {
     this.#previousEntryId = this.#lastEntryId;
     this.#writeTable(buffer, start, entriesOffset);
     const bytes = this.#end - start === buffer.length ? buffer : buffer.subarray(start, this.#end);
-    this.#tableEntriesHint = this.#count + (this.#count >> 1);
+    this.#tableEntriesHint = Math.max(this.#count + (this.#count >> 1), Math.floor(this.#tableEntriesHint * hintDecay));
     this.#entriesBytesHint = Math.min(Math.ceil(((this.#end - this.#entriesStart) * this.#tableEntriesHint) / this.#count), this.#bytesLimit);
     this.#buffer = undefined;
     this.#starts = noStarts;

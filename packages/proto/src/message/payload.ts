@@ -72,6 +72,11 @@ export function verifyMessageChecksum(entryPayload: Buffer): void {
   if (readUint32(entryPayload, offset + 2) !== crc32cFrom(entryPayload, offset + 6)) throw protoErrors.MESSAGE_CHECKSUM_MISMATCH();
 }
 
+/** Where the bytes begin that the checksum of a message without broker entry metadata covers. Undefined if it has none. */
+export function checksummedFrom(entry: Uint8Array): number | undefined {
+  return hasChecksum(entry, 0) ? 6 : undefined;
+}
+
 /** The checksum that a message without broker entry metadata carries, or else one of its bytes. */
 export function messageChecksum(entry: Uint8Array): number {
   return hasChecksum(entry, 0) ? readUint32(entry, 2) : crc32c(entry);

@@ -1,5 +1,5 @@
-import type { LedgerId } from '@daybook/proto';
-import { errorCode } from '@daybook/runtime';
+import { entryPayloadBytesMax, type LedgerId } from '@daybook/proto';
+import { crc32c, errorCode } from '@daybook/runtime';
 import { SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
 import type { ManagedLedger } from '../managed-ledger-api.js';
@@ -195,4 +195,29 @@ t.test('appender: more than the bookies take at once → full at its bytes, drai
   t.same([answers.positions.length, others.positions.length], [1_000, 500]);
   t.equal(broker.logs.unansweredAppendBytes, 0);
   await world.end();
+});
+
+t.test('appender: entries with verified checksums wait and move to new ledgers → their digests hold, with and without stamps', async (t) => {
+  for (const isStamped of [true, false]) {
+    const world = new LogWorld();
+    const reigns: Reign[] = [];
+    await open(world, reigns);
+    const { log, answers } = reigns[0] as Reign;
+    const random = new SimRandom(1);
+    // An entry of the largest size has no room for a stamp.
+    const sizes = isStamped ? Array.from({ length: 200 }, (_, index) => 200 + index) : [entryPayloadBytesMax];
+    for (const [index, size] of sizes.entries()) {
+      const payload = Buffer.alloc(size, String(index));
+      payload.writeUInt32BE(crc32c(payload.subarray(6)), 2);
+      log.append(payload, { messagesCount: 1, publishTimeMs: 1, checkedFrom: index % 3 === 2 ? undefined : 6 });
+      if (index % 20 === 10) disturb(world, random);
+      await world.runFor(20);
+    }
+    calm(world);
+    await world.runFor(30_000);
+    t.equal(answers.positions.filter((position) => position !== undefined).length, sizes.length);
+    await open(world, reigns);
+    t.equal((await world.settle(readAll((reigns[1] as Reign).log))).length, sizes.length);
+    await world.end();
+  }
 });

@@ -1,6 +1,7 @@
 import { type LedgerWriter, ledgerErrors } from '@daybook/ledger';
 import { type EntryId, entryPayloadBytesMax, type Position } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
+import { recentMonoMs, recentWallMs } from '@daybook/runtime/internal';
 import { withEnd } from '../chain/ledger-list.js';
 import {
   checkNotSwept,
@@ -100,7 +101,8 @@ export class Appender implements RoomWaiter {
     const bytes = payload.length + (isStamped ? blankStamp.length : 0);
     const stamp = facts?.storedAtMs === undefined ? blankStamp : stampOfTime(facts.storedAtMs);
     const slab = cache.copy(payload, isStamped ? stamp : undefined);
-    this.#queue.add(slab, cache.lastOffset, bytes, facts, clock.monoMs());
+    const checkedFrom = facts?.checkedFrom === undefined ? 0 : bytes - payload.length + facts.checkedFrom;
+    this.#queue.add(slab, cache.lastOffset, bytes, facts, recentMonoMs(clock), checkedFrom);
     budget.add(this.#share, bytes);
     this.#pump();
   }
@@ -229,7 +231,7 @@ export class Appender implements RoomWaiter {
 
   #push(payload: Uint8Array): void {
     try {
-      this.#current.writer.push(payload);
+      this.#current.writer.push(payload, this.#queue.nextCheckedFrom);
     } catch (error) {
       this.#writerFailed(this.#current, error as Error);
       return;
@@ -243,7 +245,7 @@ export class Appender implements RoomWaiter {
         this.#pumpWhenRoom(this.#current);
         return;
       }
-      this.#push(this.#queue.nextWaiting(this.#current.stamp, this.#context.clock.wallMs()));
+      this.#push(this.#queue.nextWaiting(this.#current.stamp, recentWallMs(this.#context.clock)));
     }
   }
 
@@ -264,7 +266,7 @@ export class Appender implements RoomWaiter {
     const count = last + 1 - first;
     if (count <= 0) return;
     const { ledgerId } = current.writer;
-    const nowMs = this.#context.clock.monoMs();
+    const nowMs = recentMonoMs(this.#context.clock);
     this.#queue.measure(count, this.#log.meter.current(nowMs), nowMs);
     const { bytes, messagesCount, failedBefore } = this.#queue.confirm(ledgerId, first, count);
     // The times include entries that are still in flight, which makes them upper bounds.

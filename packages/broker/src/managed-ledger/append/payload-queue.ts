@@ -15,8 +15,8 @@ interface Run {
 
 const compactAt = 128;
 const usedShareMin = 0.25;
-const columns = { offset: 0, length: 1, messagesCount: 2, publishTimeMs: 3, addedAtMonoMs: 4 } as const;
-const columnsCount = 5;
+const columns = { offset: 0, length: 1, messagesCount: 2, publishTimeMs: 3, addedAtMonoMs: 4, checkedFrom: 5 } as const;
+const columnsCount = 6;
 const views = new BufferViews();
 
 /** In place of one that nobody needs any more, until the list of them is made shorter: a thousand large messages would stay in memory. */
@@ -70,7 +70,7 @@ export class PayloadQueue {
     return this.#bytes;
   }
 
-  add(slab: Slab, offset: number, length: number, facts?: EntryFacts, nowMs = 0): void {
+  add(slab: Slab, offset: number, length: number, facts?: EntryFacts, nowMs = 0, checkedFrom = 0): void {
     slab.pendingCount++;
     const rows = this.#rows;
     const row = this.#end * columnsCount;
@@ -80,6 +80,7 @@ export class PayloadQueue {
     rows[row + columns.messagesCount] = facts?.messagesCount ?? 1;
     rows[row + columns.publishTimeMs] = facts?.publishTimeMs ?? 0;
     rows[row + columns.addedAtMonoMs] = nowMs;
+    rows[row + columns.checkedFrom] = checkedFrom;
     this.#bytes += length;
   }
 
@@ -91,6 +92,11 @@ export class PayloadQueue {
     const payload = views.of((this.#slabs[index] as Slab).bytes, offset, offset + this.#cell(index, columns.length));
     stamp?.add(payload, this.#cell(index, columns.messagesCount), this.#cell(index, columns.publishTimeMs), nowMs);
     return payload;
+  }
+
+  /** For `LedgerWriter.push` of the oldest waiting payload. 0 if it has no verified checksum. */
+  get nextCheckedFrom(): number {
+    return this.#cell(this.#firstPushed + this.#pushedCount, columns.checkedFrom);
   }
 
   markPushed(): void {
