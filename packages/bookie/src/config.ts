@@ -58,7 +58,7 @@ export const bookieConfigSchema = z
       .boolean()
       .default(true)
       .describe(
-        'Under a steady stream of small appends, pause 1 ms between journal writes unless that slows the writers. Saves syncs and CPU, and raises the median latency. Requires `journalSyncData` and `journalMaxGroupWaitMSec=0`.',
+        'Under a steady stream of small appends, write the journal at most once per millisecond, unless that slows the writers. Saves syncs and CPU, and raises the median latency. Requires `journalSyncData` and `journalMaxGroupWaitMSec=0`.',
       ),
     journalMaxGroupWaitMSec: z
       .int()
