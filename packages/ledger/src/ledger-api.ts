@@ -97,13 +97,13 @@ export interface LedgerWriter {
   readonly failedBookies: readonly BookieId[];
   /** Sets who is told about confirmations; at most one, before the first push. */
   listen(listener: AppendListener): void;
+  /** The hot path: copies `payload` into the batch of this turn and returns its entry id. Throws `LEDGER_CLOSED`, `LEDGER_FENCED`, ... once failed. */
+  push(payload: Uint8Array): EntryId;
   /**
-   * The hot path: copies `payload` into the batch of this turn and returns its entry id. Throws `LEDGER_CLOSED`, `LEDGER_FENCED`, ... once failed.
-   *
-   * Pass `checkedFrom` only after verifying that the four bytes before this offset are the big-endian CRC-32C of the rest of the payload.
-   * The digest is then derived from them, so a wrong checksum would make the entry unreadable.
+   * Like `push`, for a caller that has verified that the four bytes before offset `checkedFrom` are the big-endian CRC-32C of the rest of
+   * the payload. The digest is derived from them, so a wrong checksum would make the entry unreadable. 0 means that there is none.
    */
-  push(payload: Uint8Array, checkedFrom?: number): EntryId;
+  pushChecked?(payload: Uint8Array, checkedFrom: number): EntryId;
   /**
    * For everybody else (not together with `listen`): resolves when the entry is acknowledged. Waits, in order, while the window is full, with a copy of the
    * payload; `LEDGER_OVERLOADED` when too many bytes wait already.

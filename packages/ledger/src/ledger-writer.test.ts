@@ -465,3 +465,15 @@ t.test('ledger writer: closing while an ensemble change is being stored → clos
   const reader = await world.run(client.openWithRecovery(writer.ledgerId, { password }));
   t.same(await world.run(readTexts(reader, 0, 1 as EntryId)), numbered(2));
 });
+
+t.test('ledger writer: push as a callback of forEach → the index is not taken for the offset of a checksum', async (t) => {
+  const world = new SimWorld();
+  const { client } = world.cluster.connect();
+  const writer = await world.run(client.create(e3));
+  const texts = numbered(10).map((text) => text.padEnd(500, '.'));
+  texts.map((text) => Buffer.from(text)).forEach(writer.push, writer);
+  await world.runFor(1);
+  await world.run(writer.close());
+  const reader = await world.run(client.openWithRecovery(writer.ledgerId, { password }));
+  t.same(await world.run(readTexts(reader)), texts);
+});

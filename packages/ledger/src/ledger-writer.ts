@@ -177,7 +177,11 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
     this.#drain();
   }
 
-  push(payload: Uint8Array, checkedFrom?: number): EntryId {
+  push(payload: Uint8Array): EntryId {
+    return this.pushChecked(payload, 0);
+  }
+
+  pushChecked(payload: Uint8Array, checkedFrom: number): EntryId {
     if (this.#error !== undefined) throw this.#error;
     invariant(!this.isFull, 'wait for onDrain while the writer is full');
     const entryId = (this.#lastPushed + 1) as EntryId;

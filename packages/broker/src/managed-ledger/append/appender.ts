@@ -230,8 +230,11 @@ export class Appender implements RoomWaiter {
   }
 
   #push(payload: Uint8Array): void {
+    const { writer } = this.#current;
+    const checkedFrom = this.#queue.nextCheckedFrom;
     try {
-      this.#current.writer.push(payload, this.#queue.nextCheckedFrom);
+      if (checkedFrom === 0 || writer.pushChecked === undefined) writer.push(payload);
+      else writer.pushChecked(payload, checkedFrom);
     } catch (error) {
       this.#writerFailed(this.#current, error as Error);
       return;

@@ -94,7 +94,7 @@ export class PayloadQueue {
     return payload;
   }
 
-  /** For `LedgerWriter.push` of the oldest waiting payload. 0 if it has no verified checksum. */
+  /** For `LedgerWriter.pushChecked` of the oldest waiting payload. 0 if it has no verified checksum. */
   get nextCheckedFrom(): number {
     return this.#cell(this.#firstPushed + this.#pushedCount, columns.checkedFrom);
   }
