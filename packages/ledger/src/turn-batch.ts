@@ -1,6 +1,6 @@
 import { type AppendBatch, AppendBatchBuilder, type Digest, type EntryId, entryPayloadBytesMax, type LedgerId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { recentMonoMs } from '@daybook/runtime/internal';
+import { Queue, recentMonoMs } from '@daybook/runtime/internal';
 import type { PendingBatch } from './batch-queue.js';
 import { allocateBlob, releaseBlob } from './blob-memory.js';
 import { storesEntry } from './distribution.js';
@@ -32,7 +32,7 @@ export interface TurnBatcherOptions {
 export class TurnBatcher {
   readonly #sizes: QuorumSizes;
   readonly #builders: readonly AppendBatchBuilder[];
-  #sealed: TurnBatch[] | undefined;
+  readonly #sealed = new Queue<TurnBatch>();
   #sealedBytes = 0;
   #number = 0;
   #firstEntryId = 0;
@@ -72,10 +72,8 @@ export class TurnBatcher {
   /** Everything collected so far, in order. */
   take(): readonly TurnBatch[] {
     this.#seal();
-    const taken = this.#sealed ?? [];
-    this.#sealed = undefined;
     this.#sealedBytes = 0;
-    return taken;
+    return this.#sealed.takeAll();
   }
 
   #openBytes(): number {
@@ -93,7 +91,7 @@ export class TurnBatcher {
     const bytes = this.#openBytes();
     if (bytes === 0) return;
     this.#sealedBytes += bytes;
-    const batch = {
+    this.#sealed.push({
       number: this.#number++,
       firstEntryId: this.#firstEntryId,
       lastEntryId: this.#lastEntryId,
@@ -102,10 +100,7 @@ export class TurnBatcher {
       builtAtMs: this.#builtAtMs,
       borrowersCount: 0,
       blobs: this.#builders.map(finishedBlob),
-    };
-    // Most turns have one batch, and pushing to an empty array would reserve 17 slots.
-    if (this.#sealed === undefined) this.#sealed = [batch];
-    else this.#sealed.push(batch);
+    });
   }
 }
 

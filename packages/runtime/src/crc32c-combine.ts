@@ -1,5 +1,6 @@
+import { polynomial } from './crc32c.js';
+
 // Polynomials are bit-reflected, as in the CRC's register: bit 31 is the coefficient of x^0.
-const polynomial = 0x82f63b78 | 0;
 const one = 1 << 31;
 const xToTheEighth = 1 << 23;
 

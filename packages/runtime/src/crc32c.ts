@@ -7,6 +7,9 @@ declare const WebAssembly: {
   Instance: new (module: object) => { exports: object };
 };
 
+/** Castagnoli's polynomial, bit-reflected, as a signed integer. */
+export const polynomial: number = 0x82f63b78 | 0;
+
 const dataStart = 65_536;
 const chunkBytes = 65_536;
 /** Below this, going to WebAssembly costs more than it saves. */
@@ -101,7 +104,7 @@ export function crc32cParts(parts: readonly Uint8Array[], seed = 0): number {
 function fillTables(): void {
   for (let byte = 0; byte < 256; byte++) {
     let state = byte;
-    for (let bit = 0; bit < 8; bit++) state = state & 1 ? (state >>> 1) ^ 0x82f63b78 : state >>> 1;
+    for (let bit = 0; bit < 8; bit++) state = state & 1 ? (state >>> 1) ^ polynomial : state >>> 1;
     tables[byte] = state;
   }
   for (let index = 256; index < tables.length; index++) {

@@ -1,3 +1,5 @@
+import { backoffMs } from '@daybook/runtime/internal';
+
 /** The time over which the load is measured before pauses begin. */
 const sampleMs = 100;
 /** Below these rates, a pause would group few records and save few syncs. */
@@ -30,7 +32,7 @@ type State =
  */
 export class CommitPacer {
   #state: State = { at: 'backing-off', untilMs: Number.NEGATIVE_INFINITY };
-  #backoffMs = backoffMsMin;
+  #failuresCount = 0;
 
   /** Call it when a commit has ended. True if the journal should pause. */
   committed(nowMs: number, records: number, bytes: number): boolean {
@@ -55,9 +57,12 @@ export class CommitPacer {
   }
 
   #stopPacing(sinceMs: number, nowMs: number): void {
-    const hasFailed = nowMs - sinceMs < pacedMsMin;
-    this.#state = hasFailed ? { at: 'backing-off', untilMs: nowMs + this.#backoffMs } : measuringFrom(nowMs);
-    this.#backoffMs = hasFailed ? Math.min(2 * this.#backoffMs, backoffMsMax) : backoffMsMin;
+    if (nowMs - sinceMs < pacedMsMin) {
+      this.#state = { at: 'backing-off', untilMs: nowMs + backoffMs(this.#failuresCount++, backoffMsMin, backoffMsMax) };
+    } else {
+      this.#state = measuringFrom(nowMs);
+      this.#failuresCount = 0;
+    }
   }
 }
 
