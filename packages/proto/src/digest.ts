@@ -49,7 +49,7 @@ function crc32cOf(bytes: Uint8Array, headerOffset: number, headerBytes: number, 
   return payloadBytes === 0 ? header : crc32c(bytes.subarray(payloadOffset, payloadOffset + payloadBytes), header);
 }
 
-/** Fewer bytes are faster to read. */
+/** Below this size, computing the CRC is faster than combining it. */
 const combinedBytesMin = 128;
 
 const crc32cDigest: Digest = {

@@ -20,6 +20,7 @@ export interface FrameHandler {
 
 /** Deliveries stop when so much waits for one peer, and reading stops when so many bytes of responses do. */
 const outgoingBytesMax = 2 * 1024 * 1024;
+/** The largest buffer that consecutive copied responses share. */
 const sharedBytesMax = 2048;
 /** Up to this length, a loop is faster than `Buffer.copy`. */
 const loopedBytesMax = 72;

@@ -52,7 +52,7 @@ export class AppendBatchBuilder {
   #previousEntryId = -1;
   /** Where each entry begins in the buffer, relative to the first one; like the buffer, only while there are entries. */
   #starts = noStarts;
-  /** Room to make for the next batch, half as much again as recent ones needed. A single entry predicts exactly one. */
+  /** Room to make for the next batch, half as much again as recent ones needed. A run of single entries predicts exactly one. */
   #tableEntriesHint = 1;
   #entriesBytesHint = 0;
 
