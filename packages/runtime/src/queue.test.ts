@@ -6,8 +6,8 @@ import { Queue } from './queue.js';
 t.test('queue: any bursts of operations → the same as an array', async () => {
   const burst = fc.tuple(fc.constantFrom('push', 'push', 'shift', 'shift', 'takeAll'), fc.nat(200));
   fc.assert(
-    fc.property(fc.array(burst), (bursts) => {
-      const [queue, model] = [new Queue([0]), [0]];
+    fc.property(fc.array(fc.integer({ max: 0 })), fc.array(burst), (items, bursts) => {
+      const [queue, model] = [new Queue(items), [...items]];
       let next = 1;
       for (const [operation, count] of bursts) {
         for (let i = 0; i < count; i++, next++) {
