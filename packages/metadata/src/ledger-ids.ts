@@ -38,7 +38,8 @@ export class LedgerIds {
       // Looked up each time: another process may have begun a new one.
       const block = await this.#block();
       const number = await this.#draw(prefixOf(block));
-      if (number !== undefined && (block > 0 || number <= shortIdMax)) return ledgerId(block * blockIds + number);
+      // `Math.trunc` lets V8 store a small id as an integer, without an allocation.
+      if (number !== undefined && (block > 0 || number <= shortIdMax)) return ledgerId(Math.trunc(block * blockIds + number));
       await this.#begin(block + 1);
     }
   }

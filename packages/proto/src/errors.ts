@@ -44,9 +44,9 @@ export class Malformed extends Error {
 }
 
 /** Runs a decoder and gives its complaint about the bytes the format's own code. Bugs (any other error) pass through unchanged. */
-export function decoding<T>(coded: (detail: string) => DaybookError, decode: () => T): T {
+export function decoding<T, A extends unknown[]>(coded: (detail: string) => DaybookError, decode: (...args: A) => T, ...args: A): T {
   try {
-    return decode();
+    return decode(...args);
   } catch (error) {
     throw error instanceof Malformed ? coded(error.message) : error;
   }

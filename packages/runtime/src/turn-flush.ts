@@ -12,8 +12,11 @@ const queues = new WeakMap<Clock, (() => void)[]>();
  */
 export function flushAtEndOfTurn(clock: Clock, task: () => void): void {
   const queue = queues.get(clock);
-  if (queue !== undefined) return void queue.push(task);
-  const tasks = [task];
+  if (queue === undefined) startQueue(clock, [task]);
+  else queue.push(task);
+}
+
+function startQueue(clock: Clock, tasks: (() => void)[]): void {
   queues.set(clock, tasks);
   clock.endOfTurn(() => runPasses(clock, tasks));
 }

@@ -49,10 +49,12 @@ export function decodeMessage(entryPayload: Buffer): StoredMessage {
 
 /** The metadata of {@link decodeMessage} alone. */
 export function decodeMetadata(entryPayload: Uint8Array, expectedProducer?: string): MessageMetadata {
-  return decoding(protoErrors.MESSAGE_MALFORMED, () => {
-    const start = startOfMetadata(entryPayload, endOfBrokerEntry(entryPayload));
-    return readMessageMetadata(entryPayload, start, endOfMetadata(entryPayload, start), expectedProducer);
-  });
+  return decoding(protoErrors.MESSAGE_MALFORMED, metadataIn, entryPayload, expectedProducer);
+}
+
+function metadataIn(entryPayload: Uint8Array, expectedProducer: string | undefined): MessageMetadata {
+  const start = startOfMetadata(entryPayload, endOfBrokerEntry(entryPayload));
+  return readMessageMetadata(entryPayload, start, endOfMetadata(entryPayload, start), expectedProducer);
 }
 
 function startOfMetadata(bytes: Uint8Array, brokerEntryEnd: number): number {
@@ -67,7 +69,7 @@ function endOfMetadata(bytes: Uint8Array, start: number): number {
 
 /** For messages that come in from outside. Without a checksum there is nothing to check. Throws `PROTO_MESSAGE_CHECKSUM_MISMATCH`, `PROTO_MESSAGE_MALFORMED`. */
 export function verifyMessageChecksum(entryPayload: Buffer): void {
-  const offset = decoding(protoErrors.MESSAGE_MALFORMED, () => endOfBrokerEntry(entryPayload));
+  const offset = decoding(protoErrors.MESSAGE_MALFORMED, endOfBrokerEntry, entryPayload);
   if (!hasChecksum(entryPayload, offset)) return;
   if (readUint32(entryPayload, offset + 2) !== crc32cFrom(entryPayload, offset + 6)) throw protoErrors.MESSAGE_CHECKSUM_MISMATCH();
 }
@@ -84,7 +86,7 @@ export function messageChecksum(entry: Uint8Array): number {
 
 /** What of a stored message goes to clients that do not know broker entry metadata. */
 export function withoutBrokerEntry(entryPayload: Buffer): Buffer {
-  return entryPayload.subarray(decoding(protoErrors.MESSAGE_MALFORMED, () => endOfBrokerEntry(entryPayload)));
+  return entryPayload.subarray(decoding(protoErrors.MESSAGE_MALFORMED, endOfBrokerEntry, entryPayload));
 }
 
 function hasMagic(bytes: Uint8Array, offset: number, magic: number): boolean {

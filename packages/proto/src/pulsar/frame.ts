@@ -35,28 +35,30 @@ function codecOf(type: CommandType): { readonly id: number; readonly codec: Fiel
 
 /** `frame` includes its size. Bytes in the result are views of it. Throws `PROTO_COMMAND_MALFORMED`. */
 export function decodePulsarFrame(frame: Buffer): PulsarFrame {
-  return decoding(protoErrors.COMMAND_MALFORMED, () => {
-    if (frame.length < headBytes) throw new Malformed('it is truncated');
-    const end = headBytes + readUint32(frame, 4);
-    if (end > frame.length) throw new Malformed('it is truncated');
-    const send = end <= plainSendBytesMax ? plainSendIn(frame, end) : undefined;
-    if (send !== undefined) return { type: 'SEND', command: send, payload: frame.subarray(end) };
-    if (end > commandBytesMax) throw new Malformed(`it is larger than ${commandBytesMax} bytes`);
-    const reader = new WireReader(frame, headBytes, end);
-    let id = 0;
-    let body: WireReader | undefined;
-    let bodyId = 0;
-    while (reader.next()) {
-      if (reader.field === 1) id = reader.int32();
-      else if (types.has(reader.field)) {
-        bodyId = reader.field;
-        body = reader.message();
-      } else reader.skip();
-    }
-    const type = types.get(id);
-    if (type === undefined || body === undefined || bodyId !== id) throw new Malformed(`type ${id} is unknown or has no body`);
-    return { type, command: codecOf(type).codec.read(body), payload: frame.subarray(end) } as PulsarFrame;
-  });
+  return decoding(protoErrors.COMMAND_MALFORMED, frameIn, frame);
+}
+
+function frameIn(frame: Buffer): PulsarFrame {
+  if (frame.length < headBytes) throw new Malformed('it is truncated');
+  const end = headBytes + readUint32(frame, 4);
+  if (end > frame.length) throw new Malformed('it is truncated');
+  const send = end <= plainSendBytesMax ? plainSendIn(frame, end) : undefined;
+  if (send !== undefined) return { type: 'SEND', command: send, payload: frame.subarray(end) };
+  if (end > commandBytesMax) throw new Malformed(`it is larger than ${commandBytesMax} bytes`);
+  const reader = new WireReader(frame, headBytes, end);
+  let id = 0;
+  let body: WireReader | undefined;
+  let bodyId = 0;
+  while (reader.next()) {
+    if (reader.field === 1) id = reader.int32();
+    else if (types.has(reader.field)) {
+      bodyId = reader.field;
+      body = reader.message();
+    } else reader.skip();
+  }
+  const type = types.get(id);
+  if (type === undefined || body === undefined || bodyId !== id) throw new Malformed(`type ${id} is unknown or has no body`);
+  return { type, command: codecOf(type).codec.read(body), payload: frame.subarray(end) } as PulsarFrame;
 }
 
 /** The fast path for a SEND as clients write it, outside transactions and chunks. Undefined for any other command. */

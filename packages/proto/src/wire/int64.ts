@@ -6,7 +6,9 @@ export function readInt64(source: Uint8Array, offset: number): number {
     ((source[offset + 1] as number) << 16) |
     ((source[offset + 2] as number) << 8) |
     (source[offset + 3] as number);
-  return high * 0x1_0000_0000 + readUint32(source, offset + 4);
+  const low = readUint32(source, offset + 4);
+  // The product would make a small id a floating-point number, which V8 allocates wherever it is stored.
+  return high === 0 ? low : high * 0x1_0000_0000 + low;
 }
 
 export function readUint32(source: Uint8Array, offset: number): number {
