@@ -1,7 +1,7 @@
 import type { BookieRegistry, LedgerRecords, VersionedLedger } from '@daybook/metadata';
 import { type BookieId, createDigest, type EntryId, type LedgerId, type LedgerMetadata, masterKey } from '@daybook/proto';
 import { type Clock, invariant, type Logger } from '@daybook/runtime';
-import { flushAtEndOfTurn } from '@daybook/runtime/internal';
+import { flushAtEndOfTurn, Queue } from '@daybook/runtime/internal';
 import { AppendQueue } from './append-queue.js';
 import { AppendWaiters } from './append-waiters.js';
 import { releaseBlob } from './blob-memory.js';
@@ -16,6 +16,7 @@ import { type LedgerClientOptions, lagMsMax } from './ledger-client-options.js';
 import { MemberConnections } from './member-connections.js';
 import { PatienceTimer } from './patience-timer.js';
 import type { Placement } from './placement.js';
+import { sharedSizes } from './quorum.js';
 import { type TurnBatch, TurnBatcher } from './turn-batch.js';
 import { writerError } from './writer-error.js';
 import {
@@ -93,9 +94,9 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
   #waiters: AppendWaiters | undefined;
   #queue: AppendQueue | undefined;
   #listener: AppendListener | undefined;
-  #drainTasks: (() => void)[] = [];
+  #drainTasks: Queue<() => void> | undefined;
   /** Looked at after each event. */
-  #stateTasks: (() => void)[] = [];
+  #stateTasks: (() => void)[] | undefined;
   #forced: Forced | undefined;
   carriedLac = -1;
   #lastPushed = -1;
@@ -111,8 +112,9 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
     this.ledgerId = ledger.ledgerId;
     this.stored = ledger.stored;
     if (ledger.isDeferredSync) this.#forced = nothingForced;
+    const sizes = sharedSizes(metadata);
     this.#batcher = new TurnBatcher({
-      sizes: metadata,
+      sizes,
       ledgerId: ledger.ledgerId,
       masterKey: masterKey(metadata.password),
       digest: createDigest(metadata.digestType, metadata.password),
@@ -120,7 +122,7 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
       isDeferredSync: ledger.isDeferredSync,
     });
     this.state = newWriterState({
-      sizes: metadata,
+      sizes,
       limits,
       isDeferredSync: ledger.isDeferredSync,
       members: ledger.members,
@@ -173,6 +175,7 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
   }
 
   onDrain(task: () => void): void {
+    this.#drainTasks ??= new Queue();
     this.#drainTasks.push(task);
     this.#drain();
   }
@@ -255,12 +258,12 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
 
   /** @internal The only way to the state machine; for the mender too. */
   apply(event: WriterEvent<TurnBatch>): void {
-    const effects: WriterEffect<TurnBatch>[] = [];
+    const effects = new Queue<WriterEffect<TurnBatch>>();
     step(this.state, event, effects);
-    for (const effect of effects) this.#perform(effect);
+    for (let effect = effects.shift(); effect !== undefined; effect = effects.shift()) this.#perform(effect);
     if (event.kind === 'answered') this.#releaseIfUnused(event.batch);
-    if (this.#drainTasks.length > 0) this.#drain();
-    if (this.#stateTasks.length > 0) this.#runStateTasks();
+    this.#drain();
+    this.#runStateTasks();
   }
 
   /** A batch that the state machine has dropped is never sent again. */
@@ -283,13 +286,17 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
   }
 
   async #until(isSo: () => boolean): Promise<void> {
-    while (this.#error === undefined && !isSo()) await new Promise<void>((resolve) => this.#stateTasks.push(resolve));
+    while (this.#error === undefined && !isSo()) {
+      this.#stateTasks ??= [];
+      await new Promise<void>((resolve) => this.#stateTasks?.push(resolve));
+    }
     if (this.#error !== undefined) throw this.#error;
   }
 
   #runStateTasks(): void {
     const tasks = this.#stateTasks;
-    this.#stateTasks = [];
+    if (tasks === undefined) return;
+    this.#stateTasks = undefined;
     for (const task of tasks) task();
   }
 
@@ -334,7 +341,7 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
 
   /** One after the other, as each may fill the window again. */
   #drain(): void {
-    while (this.#drainTasks.length > 0 && (!this.isFull || this.#error !== undefined)) this.#drainTasks.shift()?.();
+    while (this.#drainTasks?.first !== undefined && (!this.isFull || this.#error !== undefined)) this.#drainTasks.shift()?.();
   }
 
   /** Nothing is taken any more: everybody who waits hears why. */

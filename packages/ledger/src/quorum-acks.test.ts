@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
 import { storesEntry } from './distribution.js';
-import { QuorumAcks } from './quorum-acks.js';
+import { confirmedUpTo } from './quorum-acks.js';
 import { allQuorumSizes } from './testing/quorum-sizes.js';
 
 t.test('quorum acks: confirmedUpTo agrees with counting entry by entry', async () => {
@@ -15,7 +15,7 @@ t.test('quorum acks: confirmedUpTo agrees with counting entry by entry', async (
         const holds = (entry: number) =>
           marks.filter((mark, index) => index < quorum.ensembleSize && storesEntry(quorum, index, entry) && mark >= entry).length;
         while (expected < 25 && holds(expected + 1) >= quorum.ackQuorumSize) expected++;
-        return new QuorumAcks(quorum).confirmedUpTo(marks, lac, 25) === expected;
+        return confirmedUpTo(quorum, marks, lac, 25) === expected;
       },
     ),
   );
@@ -38,7 +38,7 @@ t.test('quorum acks: fault domains asked for → agrees with counting copies and
         };
         let expected = -1;
         while (expected < 25 && isCovered(expected + 1)) expected++;
-        return new QuorumAcks(quorum).confirmedUpTo(marks, -1, 25, { domains, domainsMin }) === expected;
+        return confirmedUpTo(quorum, marks, -1, 25, { domains, domainsMin }) === expected;
       },
     ),
   );

@@ -52,3 +52,12 @@ function everyWriteSet(sizes: QuorumSizes, holds: (falseCount: number) => boolea
   }
   return true;
 }
+
+let latestSizes: QuorumSizes | undefined;
+
+/** The same sizes, in an object that consecutive ledgers share. It then stays in the processor's cache. */
+export function sharedSizes({ ensembleSize, writeQuorumSize, ackQuorumSize }: QuorumSizes): QuorumSizes {
+  if (latestSizes?.ensembleSize !== ensembleSize || latestSizes.writeQuorumSize !== writeQuorumSize || latestSizes.ackQuorumSize !== ackQuorumSize)
+    latestSizes = { ensembleSize, writeQuorumSize, ackQuorumSize };
+  return latestSizes;
+}

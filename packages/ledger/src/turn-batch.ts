@@ -34,6 +34,8 @@ export class TurnBatcher {
   readonly #builders: readonly AppendBatchBuilder[];
   readonly #sealed = new Queue<TurnBatch>();
   #sealedBytes = 0;
+  /** Of all builders. */
+  #openBytes = 0;
   #number = 0;
   #firstEntryId = 0;
   #lastEntryId = -1;
@@ -50,14 +52,14 @@ export class TurnBatcher {
 
   /** Bytes collected and not yet taken. */
   get bytes(): number {
-    return this.#sealedBytes + this.#openBytes();
+    return this.#sealedBytes + this.#openBytes;
   }
 
   /** Copies the payload. `length` counts all payload bytes of the ledger up to and including this entry. */
   add(entryId: EntryId, lastAddConfirmed: EntryId, length: number, payload: Uint8Array, clock: Pick<Clock, 'monoMs'>, checkedFrom?: number): void {
     if (payload.length > entryPayloadBytesMax) throw ledgerErrors.TOO_LARGE(payload.length, entryPayloadBytesMax);
-    if (!this.#hasRoomFor(payload.length)) this.#seal();
-    if (this.#openBytes() === 0) {
+    if (this.#openBytes > 0 && !this.#hasRoomFor(payload.length)) this.#seal();
+    if (this.#openBytes === 0) {
       this.#firstEntryId = entryId;
       this.#builtAtMs = recentMonoMs(clock);
     }
@@ -65,7 +67,10 @@ export class TurnBatcher {
     this.#length = length;
     for (let index = 0; index < this.#builders.length; index++) {
       if (this.#builders.length > 1 && !storesEntry(this.#sizes, index, entryId)) continue;
-      (this.#builders[index] as AppendBatchBuilder).add(entryId, lastAddConfirmed, length, payload, checkedFrom);
+      const builder = this.#builders[index] as AppendBatchBuilder;
+      const before = builder.bytes;
+      builder.add(entryId, lastAddConfirmed, length, payload, checkedFrom);
+      this.#openBytes += builder.bytes - before;
     }
   }
 
@@ -76,20 +81,15 @@ export class TurnBatcher {
     return this.#sealed.takeAll();
   }
 
-  #openBytes(): number {
-    let bytes = 0;
-    for (const builder of this.#builders) bytes += builder.bytes;
-    return bytes;
-  }
-
   #hasRoomFor(payloadBytes: number): boolean {
     for (const builder of this.#builders) if (!builder.hasRoomFor(payloadBytes)) return false;
     return true;
   }
 
   #seal(): void {
-    const bytes = this.#openBytes();
+    const bytes = this.#openBytes;
     if (bytes === 0) return;
+    this.#openBytes = 0;
     this.#sealedBytes += bytes;
     this.#sealed.push({
       number: this.#number++,

@@ -3,7 +3,7 @@ import { invariant } from '@daybook/runtime';
 import { BatchQueue, type PendingBatch } from './batch-queue.js';
 import { storesAnyOf } from './distribution.js';
 import { canReachAckQuorum, type QuorumSizes } from './quorum.js';
-import { type DomainRule, QuorumAcks } from './quorum-acks.js';
+import { confirmedUpTo, type DomainRule } from './quorum-acks.js';
 
 /**
  * The deciding half of a ledger writer: what is sent to whom, what is confirmed, who has failed. No await, no I/O, no clock.
@@ -23,7 +23,6 @@ export interface WriterState<B extends PendingBatch> {
   readonly limits: WriterLimits;
   /** What a member answered may not be durable yet, and nothing is kept to send it elsewhere: the first failure of a member is the writer's. */
   readonly isDeferredSync: boolean;
-  readonly acks: QuorumAcks;
   readonly members: MemberState[];
   /** `members[i].ackedUpTo`, side by side for the arithmetic. */
   readonly ackedUpTo: number[];
@@ -44,6 +43,8 @@ export type WriterPhase =
   | { readonly at: 'changing'; readonly startsAt: number }
   | { readonly at: 'failed'; readonly failure: WriterFailure }
   | { readonly at: 'closed' };
+
+const open: WriterPhase = { at: 'open' };
 
 export type WriterFailure =
   | { readonly reason: 'fenced' | 'unauthorized' | 'bad-request'; readonly bookieId: BookieId }
@@ -111,6 +112,10 @@ export type WriterEffect<B extends PendingBatch> =
   | { readonly kind: 'member-failed'; readonly index: number; readonly code: BookieCode }
   | { readonly kind: 'failed'; readonly failure: WriterFailure };
 
+interface EffectSink<B extends PendingBatch> {
+  push(effect: WriterEffect<B>): unknown;
+}
+
 export interface NewWriterState {
   sizes: QuorumSizes;
   limits: WriterLimits;
@@ -137,11 +142,10 @@ export function newWriterState<B extends PendingBatch>(from: NewWriterState): Wr
     sizes: from.sizes,
     limits: from.limits,
     isDeferredSync: from.isDeferredSync === true,
-    acks: new QuorumAcks(from.sizes),
     members: from.members.map(member),
     ackedUpTo: from.members.map(() => from.lastConfirmed),
     batches: new BatchQueue<B>(),
-    phase: { at: 'open' },
+    phase: open,
     lastConfirmed: from.lastConfirmed,
     lengthConfirmed: from.lengthConfirmed,
     nextConfirm: 0,
@@ -169,7 +173,7 @@ export function hasAckQuorum<B extends PendingBatch>(state: WriterState<B>): boo
 }
 
 /** Applies one event; what must be done about it is appended to `effects`, to be done in that order. */
-export function step<B extends PendingBatch>(state: WriterState<B>, event: WriterEvent<B>, effects: WriterEffect<B>[]): void {
+export function step<B extends PendingBatch>(state: WriterState<B>, event: WriterEvent<B>, effects: EffectSink<B>): void {
   const { at } = state.phase;
   if (at === 'failed' || at === 'closed') return;
   switch (event.kind) {
@@ -206,7 +210,7 @@ export function step<B extends PendingBatch>(state: WriterState<B>, event: Write
   }
 }
 
-function append<B extends PendingBatch>(state: WriterState<B>, batch: B, effects: WriterEffect<B>[]): void {
+function append<B extends PendingBatch>(state: WriterState<B>, batch: B, effects: EffectSink<B>): void {
   invariant(batch.firstEntryId === state.lastAppended + 1, 'entries are appended without gaps');
   state.batches.push(batch);
   state.lastAppended = batch.lastEntryId;
@@ -217,7 +221,7 @@ function append<B extends PendingBatch>(state: WriterState<B>, batch: B, effects
   }
 }
 
-function send<B extends PendingBatch>(state: WriterState<B>, index: number, member: MemberState, batch: B, effects: WriterEffect<B>[]): void {
+function send<B extends PendingBatch>(state: WriterState<B>, index: number, member: MemberState, batch: B, effects: EffectSink<B>): void {
   if (storesAnyOf(state.sizes, index, batch.firstEntryId, batch.lastEntryId)) {
     effects.push({ kind: 'send', index, admission: member.admission, batch });
   } else if (member.nextAnswer === batch.number) {
@@ -225,11 +229,7 @@ function send<B extends PendingBatch>(state: WriterState<B>, index: number, memb
   }
 }
 
-function answered<B extends PendingBatch>(
-  state: WriterState<B>,
-  event: Extract<WriterEvent<B>, { kind: 'answered' }>,
-  effects: WriterEffect<B>[],
-): void {
+function answered<B extends PendingBatch>(state: WriterState<B>, event: Extract<WriterEvent<B>, { kind: 'answered' }>, effects: EffectSink<B>): void {
   const { index, code, batch } = event;
   const member = state.members[index] as MemberState;
   if (event.admission !== member.admission) return; // From before it failed or was replaced.
@@ -260,9 +260,9 @@ function answeredBatch<B extends PendingBatch>(state: WriterState<B>, index: num
 }
 
 /** Confirms whole batches only, so that the length at lastConfirmed is always known. */
-function confirm<B extends PendingBatch>(state: WriterState<B>, effects: WriterEffect<B>[]): void {
+function confirm<B extends PendingBatch>(state: WriterState<B>, effects: EffectSink<B>): void {
   if (state.phase.at !== 'open') return; // Not while the metadata may be about to name others (rule "nothing is confirmed while the ensemble changes").
-  const covered = state.acks.confirmedUpTo(state.ackedUpTo, state.lastConfirmed, state.lastAppended, domainRule(state));
+  const covered = confirmedUpTo(state.sizes, state.ackedUpTo, state.lastConfirmed, state.lastAppended, domainRule(state));
   const before = state.lastConfirmed;
   for (;;) {
     const batch = state.batches.get(state.nextConfirm);
@@ -294,7 +294,7 @@ function failMember<B extends PendingBatch>(
   state: WriterState<B>,
   index: number,
   why: { code: BookieCode; nowMs: number },
-  effects: WriterEffect<B>[],
+  effects: EffectSink<B>,
 ): void {
   const member = state.members[index] as MemberState;
   member.isFailed = true;
@@ -306,7 +306,7 @@ function failMember<B extends PendingBatch>(
   else release(state);
 }
 
-function memberLost<B extends PendingBatch>(state: WriterState<B>, index: number, nowMs: number, effects: WriterEffect<B>[]): void {
+function memberLost<B extends PendingBatch>(state: WriterState<B>, index: number, nowMs: number, effects: EffectSink<B>): void {
   state.ackedUpTo[index] = Math.min(state.ackedUpTo[index] as number, state.lastConfirmed);
   const member = state.members[index] as MemberState;
   if (!member.isFailed) failMember(state, index, { code: 'UNAVAILABLE', nowMs }, effects);
@@ -315,10 +315,10 @@ function memberLost<B extends PendingBatch>(state: WriterState<B>, index: number
 function changeEnded<B extends PendingBatch>(
   state: WriterState<B>,
   { members, returned = [], nowMs }: Extract<WriterEvent<B>, { kind: 'change-ended' }>,
-  effects: WriterEffect<B>[],
+  effects: EffectSink<B>,
 ): void {
   invariant(state.phase.at === 'changing', 'a change ends that has begun');
-  state.phase = { at: 'open' };
+  state.phase = open;
   // First all watermarks go back, then confirming happens once (rule "undo all before confirming once"). Compared with who each index was last sent to, not with an earlier list (rule "compare with whom it was sent to").
   for (let index = 0; index < members.length; index++) {
     const member = state.members[index] as MemberState;
@@ -333,7 +333,7 @@ function changeEnded<B extends PendingBatch>(
 }
 
 /** Makes the member at `index` live: what is not confirmed goes to it again, and only its answers to that count. */
-function admit<B extends PendingBatch>(state: WriterState<B>, index: number, nowMs: number, effects: WriterEffect<B>[]): void {
+function admit<B extends PendingBatch>(state: WriterState<B>, index: number, nowMs: number, effects: EffectSink<B>): void {
   const member = state.members[index] as MemberState;
   member.isFailed = false;
   member.failedWith = 'OK';
@@ -346,7 +346,7 @@ function admit<B extends PendingBatch>(state: WriterState<B>, index: number, now
   }
 }
 
-function tick<B extends PendingBatch>(state: WriterState<B>, nowMs: number, effects: WriterEffect<B>[]): void {
+function tick<B extends PendingBatch>(state: WriterState<B>, nowMs: number, effects: EffectSink<B>): void {
   for (let index = 0; index < state.members.length; index++) {
     const member = state.members[index] as MemberState;
     const oldest = member.isFailed ? undefined : state.batches.get(member.nextAnswer);
@@ -369,7 +369,7 @@ function lagBytes<B extends PendingBatch>(state: WriterState<B>, member: MemberS
   return bytes;
 }
 
-function fail<B extends PendingBatch>(state: WriterState<B>, failure: WriterFailure, effects: WriterEffect<B>[]): void {
+function fail<B extends PendingBatch>(state: WriterState<B>, failure: WriterFailure, effects: EffectSink<B>): void {
   state.phase = { at: 'failed', failure };
   forgetBatches(state);
   effects.push({ kind: 'failed', failure });

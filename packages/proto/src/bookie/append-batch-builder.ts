@@ -15,7 +15,6 @@ import {
   writeTableEntry,
 } from './append-batch.js';
 
-const noStarts: number[] = [];
 /** The small remainder of a turn is usually followed by a full batch, which would have to grow. */
 const hintDecay = 0.75;
 
@@ -50,8 +49,8 @@ export class AppendBatchBuilder {
   #firstEntryId = -1;
   /** Last entry of the batch before; -1 for none. */
   #previousEntryId = -1;
-  /** Where each entry begins in the buffer, relative to the first one; like the buffer, only while there are entries. */
-  #starts = noStarts;
+  /** Where each entry after the first begins, relative to the first. Undefined for a single entry. */
+  #starts: number[] | undefined;
   /** Room to make for the next batch, half as much again as recent ones needed. A run of single entries predicts exactly one. */
   #tableEntriesHint = 1;
   #entriesBytesHint = 0;
@@ -84,8 +83,11 @@ export class AppendBatchBuilder {
   add(entryId: EntryId, lastAddConfirmed: EntryId, length: number, payload: Uint8Array, checkedFrom?: number): void {
     invariant(entryId > this.#lastEntryId || this.#count === 0, 'entries are added in ascending order');
     const buffer = this.#makeRoom(entryHeaderBytes + this.#digest.bytes + payload.length);
-    if (this.#count === 0) this.#firstEntryId = entryId;
-    this.#starts[this.#count++] = this.#end - this.#entriesStart;
+    if (this.#count++ === 0) this.#firstEntryId = entryId;
+    else {
+      this.#starts ??= [];
+      this.#starts.push(this.#end - this.#entriesStart);
+    }
     this.#lastEntryId = entryId;
     this.#end = encodeEntry(buffer, this.#end, this.#head.ledgerId, entryId, lastAddConfirmed, length, payload, this.#digest, checkedFrom);
   }
@@ -104,18 +106,18 @@ export class AppendBatchBuilder {
     this.#tableEntriesHint = Math.max(this.#count + (this.#count >> 1), Math.floor(this.#tableEntriesHint * hintDecay));
     this.#entriesBytesHint = Math.min(Math.ceil(((this.#end - this.#entriesStart) * this.#tableEntriesHint) / this.#count), this.#bytesLimit);
     this.#buffer = undefined;
-    this.#starts = noStarts;
+    this.#starts = undefined;
     this.#count = 0;
     return viewAppendBatch(bytes);
   }
 
   #writeTable(buffer: Buffer, start: number, entriesOffset: number): void {
-    const starts = this.#starts;
     const entriesBytes = this.#end - this.#entriesStart;
+    let entryStart = 0;
     for (let index = 0, at = start + batchHeaderBytes; index < this.#count; index++, at += batchTableEntryBytes) {
-      const entryStart = starts[index] as number;
-      const next = index + 1 < this.#count ? (starts[index + 1] as number) : entriesBytes;
+      const next = index + 1 < this.#count ? (this.#starts?.[index] as number) : entriesBytes;
       writeTableEntry(buffer, at, entryEntryId(buffer, this.#entriesStart + entryStart), entriesOffset + entryStart, next - entryStart);
+      entryStart = next;
     }
   }
 
@@ -139,7 +141,6 @@ export class AppendBatchBuilder {
   }
 
   #begin(entryBytes: number): Buffer {
-    this.#starts = [0];
     this.#entriesStart = batchHeaderBytes + this.#tableEntriesHint * batchTableEntryBytes;
     this.#end = this.#entriesStart;
     this.#buffer = this.#allocate(this.#entriesStart + Math.max(this.#entriesBytesHint, entryBytes));
