@@ -61,9 +61,9 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     this.offload = new LogOffload(context, this);
     const { readers, readAhead, pacer, clock } = context;
     const onFetched = (count: number): void => {
-      this.meter.current(clock.monoMs()).readsCount += count;
+      this.meter.addReads(clock.monoMs(), count);
     };
-    this.#reads = new LogReads({ chain: this.chain, tail: this.#queue, readers, readAhead, pacer, tiers: this.offload, onFetched });
+    this.#reads = new LogReads({ chain: this.chain, tail: this.#queue.tail, readers, readAhead, pacer, tiers: this.offload, onFetched });
     this.#cursors = new Cursors(context, this);
     this.#appender = new Appender(context, this, this.#queue, log.writer);
     this.#nextTrimMs = context.clock.monoMs() + context.settings.trimDelayMs;
@@ -348,7 +348,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     await this.list.dropBefore(this.chain.storageId(first), last.entryId === noEntry ? undefined : last, this.#stop.signal);
     this.chain.dropFirst(count);
     this.offload.trimmed();
-    this.#queue.dropBefore(this.chain.first.ledgerId);
+    this.#queue.tail.dropBefore(this.chain.first.ledgerId);
     for (const ledgerId of gone) this.#context.readers.drop(ledgerId);
     this.#context.logger.info({ log: this.name, ledgersCount: count, first: this.chain.first.ledgerId }, 'trimmed unused ledgers');
     dropLedgers(this.#context, this.name, gone);
@@ -373,7 +373,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   }
 
   #release(): void {
-    this.#queue.dropBefore(Number.POSITIVE_INFINITY as LedgerId);
+    this.#queue.tail.dropBefore(Number.POSITIVE_INFINITY as LedgerId);
     for (const { ledgerId, storedIn } of this.chain.ledgers()) this.#context.readers.drop(storedIn ?? ledgerId);
   }
 

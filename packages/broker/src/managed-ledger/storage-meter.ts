@@ -4,26 +4,29 @@ export const entrySizeBounds: readonly number[] = [128, 512, 1024, 2048, 4096, 1
 
 export const storagePeriodMs = 60_000;
 
-/** A log's writes and reads in one period. */
-export class StorageCounts {
-  readonly writesByLatency: number[] = new Array(writeLatencyBoundsMs.length + 1).fill(0);
-  readonly writesBySize: number[] = new Array(entrySizeBounds.length + 1).fill(0);
-  writesCount = 0;
-  writtenBytes = 0;
-  latencySumMs = 0;
-  /** Entries fetched from bookies. */
-  readsCount = 0;
+/** Indexes in a period's array. The buckets of sizes follow those of latencies. */
+const cells = { writesCount: 0, writtenBytes: 1, latencySumMs: 2, readsCount: 3, latencies: 4 } as const;
+const sizesStart = cells.latencies + writeLatencyBoundsMs.length + 1;
+const cellsCount = sizesStart + entrySizeBounds.length + 1;
 
-  addWrite(bytes: number, latencyMs: number): void {
-    this.writesByLatency[bucketOf(writeLatencyBoundsMs, latencyMs)]!++;
-    this.writesBySize[bucketOf(entrySizeBounds, bytes)]!++;
-    this.writesCount++;
-    this.writtenBytes += bytes;
-    this.latencySumMs += latencyMs;
-  }
+/** A log's writes and reads in one period. */
+export interface StorageCounts {
+  readonly writesByLatency: readonly number[];
+  readonly writesBySize: readonly number[];
+  readonly writesCount: number;
+  readonly writtenBytes: number;
+  readonly latencySumMs: number;
+  /** Entries fetched from bookies. */
+  readonly readsCount: number;
 }
 
-export const noStorageCounts: Readonly<StorageCounts> = new StorageCounts();
+export const noStorageCounts: StorageCounts = countsOf(new Array(cellsCount).fill(0));
+
+function countsOf(period: readonly number[]): StorageCounts {
+  const [writesCount = 0, writtenBytes = 0, latencySumMs = 0, readsCount = 0] = period;
+  const writesByLatency = period.slice(cells.latencies, sizesStart);
+  return { writesCount, writtenBytes, latencySumMs, readsCount, writesByLatency, writesBySize: period.slice(sizesStart) };
+}
 
 function bucketOf(bounds: readonly number[], value: number): number {
   let index = 0;
@@ -34,18 +37,32 @@ function bucketOf(bounds: readonly number[], value: number): number {
 /** Counts by fixed periods of the monotonic clock, as Pulsar's storage metrics do. An unused log allocates nothing. */
 export class StorageMeter {
   #period = 0;
-  #current: StorageCounts | undefined;
-  #previous: StorageCounts | undefined;
+  /** One array, because every further object costs a cache miss per write when many logs take turns. */
+  #current: number[] | undefined;
+  #previous: number[] | undefined;
 
-  current(nowMs: number): StorageCounts {
-    this.#advance(nowMs);
-    this.#current ??= new StorageCounts();
-    return this.#current;
+  addWrite(nowMs: number, bytes: number, latencyMs: number): void {
+    const current = this.#at(nowMs);
+    current[cells.writesCount]!++;
+    current[cells.writtenBytes]! += bytes;
+    current[cells.latencySumMs]! += latencyMs;
+    current[cells.latencies + bucketOf(writeLatencyBoundsMs, latencyMs)]!++;
+    current[sizesStart + bucketOf(entrySizeBounds, bytes)]!++;
   }
 
-  lastComplete(nowMs: number): Readonly<StorageCounts> {
+  addReads(nowMs: number, count: number): void {
+    this.#at(nowMs)[cells.readsCount]! += count;
+  }
+
+  lastComplete(nowMs: number): StorageCounts {
     this.#advance(nowMs);
-    return this.#previous ?? noStorageCounts;
+    return this.#previous === undefined ? noStorageCounts : countsOf(this.#previous);
+  }
+
+  #at(nowMs: number): number[] {
+    this.#advance(nowMs);
+    this.#current ??= new Array(cellsCount).fill(0);
+    return this.#current;
   }
 
   #advance(nowMs: number): void {

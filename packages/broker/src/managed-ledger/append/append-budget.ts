@@ -59,16 +59,20 @@ export class AppendBudget {
     share.bytes -= bytes;
     this.#bytes -= bytes;
     this.#settledBytes += bytes;
-    for (const watcher of this.#watchers) {
-      if (watcher.settledBytes > this.#settledBytes) break;
-      this.#watchers.delete(watcher);
-      watcher.task();
-    }
+    if (this.#watchers.size > 0) this.#tellWatchers();
     const hasRegainedReserve = wasFull && share.bytes < this.#bytesMax * reservedPart;
     if (this.#waiting.size === 0 || (this.#bytes > this.#bytesMax * 0.75 && !hasRegainedReserve)) return;
     const waiting = [...this.#waiting];
     this.#waiting.clear();
     for (const waiter of waiting) waiter.roomMade();
+  }
+
+  #tellWatchers(): void {
+    for (const watcher of this.#watchers) {
+      if (watcher.settledBytes > this.#settledBytes) break;
+      this.#watchers.delete(watcher);
+      watcher.task();
+    }
   }
 
   /** Calls `task` once as many bytes as are now in flight have been confirmed or have failed. */

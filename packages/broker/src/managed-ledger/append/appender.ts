@@ -60,7 +60,7 @@ export class Appender implements RoomWaiter {
   #fencedWith: Error | undefined;
   #listener: ManagedAppendListener | undefined;
   #switching: Promise<void> | undefined;
-  #drainTasks: (() => void)[] = [];
+  #drainTasks: (() => void)[] | undefined;
   /** Who wants to know when something is confirmed beyond a position. Made for the first one: many logs are never waited for. */
   #readers: Set<{ after: Position; task: () => void }> | undefined;
   /** Called whenever fewer appends are under way in the current ledger, or it has failed. */
@@ -86,6 +86,7 @@ export class Appender implements RoomWaiter {
   }
 
   onDrain(task: () => void): void {
+    this.#drainTasks ??= [];
     this.#drainTasks.push(task);
     if (this.#context.budget.isFullFor(this.#share)) this.#context.budget.onRoom(this);
     else if (!this.isFull) this.#context.clock.endOfTurn(() => this.#drain());
@@ -270,7 +271,7 @@ export class Appender implements RoomWaiter {
     if (count <= 0) return;
     const { ledgerId } = current.writer;
     const nowMs = recentMonoMs(this.#context.clock);
-    this.#queue.measure(count, this.#log.meter.current(nowMs), nowMs);
+    this.#queue.measure(count, this.#log.meter, nowMs);
     const { bytes, messagesCount, failedBefore } = this.#queue.confirm(ledgerId, first, count);
     // The times include entries that are still in flight, which makes them upper bounds.
     const { storedAtMs, publishTimeMaxMs, hasChunks } = current.stamp;
@@ -404,13 +405,13 @@ export class Appender implements RoomWaiter {
   }
 
   #drain(): void {
-    if (this.#drainTasks.length === 0 || this.#queue.bytes > this.#context.settings.appendBytesMax / 2) return;
+    if (this.#drainTasks === undefined || this.#queue.bytes > this.#context.settings.appendBytesMax / 2) return;
     if (this.#context.budget.isFullFor(this.#share)) {
       this.#context.budget.onRoom(this);
       return;
     }
     const tasks = this.#drainTasks;
-    this.#drainTasks = [];
+    this.#drainTasks = undefined;
     for (const task of tasks) task();
   }
 

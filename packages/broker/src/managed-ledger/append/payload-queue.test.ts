@@ -56,7 +56,7 @@ t.test('payload queue: any mix of pushes, confirmations, ends of ledgers and tim
           const count = Math.min(one.count, queue.pushedCount);
           if (count === 0) continue;
           const { failedBefore } = queue.confirm(ledgerId, confirmed, count);
-          const stored = queue.read(ledgerId, confirmed as EntryId, { entriesMax: count, bytesMax: 1 << 20 }) ?? [];
+          const stored = queue.tail.read(ledgerId, confirmed as EntryId, { entriesMax: count, bytesMax: 1 << 20 }) ?? [];
           const seen = stored.map(({ payload }) => payload.toString());
           t.same(seen, pushed.slice(confirmed, confirmed + count), 'what was pushed is what is confirmed');
           confirmed += count;
@@ -101,7 +101,7 @@ t.test('payload queue: empty again after a burst → holds nothing', async () =>
     Array.from({ length: 5000 }, (_, i) => `m${i}`),
   );
   t.equal(queue.failAll().count, 5000);
-  t.same([queue.storedCount, queue.waitingCount, queue.pushedCount, queue.bytes], [0, 0, 0, 0]);
+  t.same([queue.tail.count, queue.waitingCount, queue.pushedCount, queue.bytes], [0, 0, 0, 0]);
 });
 
 t.test('payload queue: large ones pass through, and there is always another → what was stored and dropped is not held', async () => {
@@ -137,9 +137,26 @@ t.test('payload queue: the cache turns over many times while sizes change and ap
       queue.confirm(1, written.length, texts.length);
       written.push(...texts);
       t.equal(queue.failAll().count, 1);
-      const first = queue.firstOf(1);
-      const read = queue.read(1, first, { entriesMax: written.length, bytesMax: 1 << 20 });
+      const first = queue.tail.firstOf(1);
+      const read = queue.tail.read(1, first, { entriesMax: written.length, bytesMax: 1 << 20 });
       t.ok(read.map(({ payload }) => payload).join() === written.slice(first).join(), `from entry ${first}`);
     }
   }
+});
+
+t.test('payload queue: a slab is evicted while its payload is in flight → it is sent intact, and only later entries are cached', async (t) => {
+  const cache = new EntryCache({ clock, bytesMax: 128 * 1024, ageMaxMs: 1000 });
+  const queue = new PayloadQueue();
+  const texts = ['a', 'b', 'c', 'd', 'e'].map((letter) => letter.repeat(60_000));
+  filled(cache, queue, texts.slice(0, 1));
+  queue.markPushed();
+  queue.confirm(1, 0, 1);
+  filled(cache, queue, texts.slice(1));
+  for (const text of texts.slice(1)) {
+    t.ok(queue.nextWaiting().toString() === text);
+    queue.markPushed();
+  }
+  queue.confirm(1, 1, 4);
+  const read = (first) => queue.tail.read(1, first, { entriesMax: 9, bytesMax: 1 << 20 })?.map(({ payload }) => payload.toString().at(-1));
+  t.strictSame([0, 1, 2, 3].map(read), [undefined, undefined, undefined, ['d', 'e']]);
 });

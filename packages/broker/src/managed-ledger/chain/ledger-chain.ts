@@ -35,6 +35,8 @@ interface Link {
 /** The ledgers of a log in order, and how far it goes: pure arithmetic on positions, O(log ledgers). Ids rise; gaps between them mean nothing. */
 export class LedgerChain {
   #links: Link[] = [];
+  /** Every append reads it. */
+  #last: Link | undefined;
   #totalBytes = 0;
   #lastConfirmed: Position | undefined;
 
@@ -51,11 +53,11 @@ export class LedgerChain {
   }
 
   get last(): ChainLedger {
-    return this.#links.at(-1) as Link;
+    return this.#last as Link;
   }
 
   get entriesCount(): number {
-    const last = this.#links.at(-1) as Link;
+    const last = this.#last as Link;
     return last.startCount + last.entries - (this.#links[0] as Link).startCount;
   }
 
@@ -91,18 +93,19 @@ export class LedgerChain {
   }
 
   append(ledger: ChainLedger): void {
-    const last = this.#links.at(-1);
+    const last = this.#last;
     invariant(last === undefined || last.ledgerId < ledger.ledgerId, 'ledger ids of a log rise');
     const { ledgerId, storedIn, entries, bytes, closedAtMs, lastStamp } = ledger;
     const { startCount, startBytes, startMessages } = last === undefined ? { startCount: 0, startBytes: 0, startMessages: 0 } : endOf(last);
-    this.#links.push({ ledgerId, storedIn, entries, bytes, closedAtMs, lastStamp, startCount, startBytes, startMessages });
+    this.#last = { ledgerId, storedIn, entries, bytes, closedAtMs, lastStamp, startCount, startBytes, startMessages };
+    this.#links.push(this.#last);
     this.#totalBytes += ledger.bytes;
     if (entries > 0) this.#lastConfirmed = { ledgerId, entryId: (entries - 1) as EntryId };
   }
 
   /** More entries of the last ledger are confirmed. */
   grow(entries: number, bytes: number, lastStamp?: EntryStamp): void {
-    const last = this.#links.at(-1) as Link;
+    const last = this.#last as Link;
     last.lastStamp = lastStamp;
     last.entries += entries;
     last.bytes += bytes;
@@ -112,7 +115,7 @@ export class LedgerChain {
 
   /** The last ledger ended: what it holds for good. */
   closeLast(end: { entries: number; bytes: number; closedAtMs: number }): void {
-    const last = this.#links.at(-1) as Link;
+    const last = this.#last as Link;
     this.#totalBytes += end.bytes - last.bytes;
     last.entries = end.entries;
     last.bytes = end.bytes;
@@ -122,6 +125,7 @@ export class LedgerChain {
   /** Takes the last ledger out, when it holds nothing. */
   removeEmptyLast(): void {
     const last = this.#links.pop();
+    this.#last = this.#links.at(-1);
     invariant(last !== undefined && last.entries === 0, 'only an empty ledger is taken out at the end');
   }
 
@@ -142,6 +146,7 @@ export class LedgerChain {
 
   dropFirst(count: number): void {
     for (const link of this.#links.splice(0, count)) this.#totalBytes -= link.bytes;
+    this.#last = this.#links.at(-1);
   }
 
   get beforeFirst(): Position {
@@ -163,7 +168,7 @@ export class LedgerChain {
       entryId = 0;
     }
     if (link !== undefined) return { ledgerId: link.ledgerId, entryId: entryId as EntryId };
-    const last = this.#links.at(-1) as Link;
+    const last = this.#last as Link;
     return { ledgerId: last.ledgerId, entryId: last.entries as EntryId };
   }
 
@@ -191,7 +196,7 @@ export class LedgerChain {
   ordinal(position: Position): number {
     const link = this.#links[this.#indexFrom(position.ledgerId)];
     if (link === undefined) {
-      const last = this.#links.at(-1) as Link;
+      const last = this.#last as Link;
       return last.startCount + last.entries;
     }
     return link.ledgerId === position.ledgerId ? link.startCount + Math.min(position.entryId + 1, link.entries) : link.startCount;
@@ -199,12 +204,12 @@ export class LedgerChain {
 
   /** How many messages precede this ledger, counted from the fixed base. */
   messagesBefore(ledgerId: LedgerId): number {
-    return this.#links[this.#indexFrom(ledgerId)]?.startMessages ?? endOf(this.#links.at(-1) as Link).startMessages;
+    return this.#links[this.#indexFrom(ledgerId)]?.startMessages ?? endOf(this.#last as Link).startMessages;
   }
 
   /** About how many bytes the entries after `position` have: of a ledger it is in the middle of, a part by count. */
   bytesAfter(position: Position): number {
-    const { startBytes: endBytes } = endOf(this.#links.at(-1) as Link);
+    const { startBytes: endBytes } = endOf(this.#last as Link);
     const link = this.#links[this.#indexFrom(position.ledgerId)];
     if (link === undefined) return 0;
     const isInside = link.ledgerId === position.ledgerId && link.entries > 0;

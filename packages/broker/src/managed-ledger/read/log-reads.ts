@@ -1,12 +1,12 @@
 import { type LedgerClient, type LedgerReader, ledgerErrors } from '@daybook/ledger';
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { PayloadQueue } from '../append/payload-queue.js';
 import type { LedgerChain } from '../chain/ledger-chain.js';
 import { unstamped } from '../entry-stamp.js';
 import type { StoredEntry } from '../managed-ledger-api.js';
 import type { BacklogPacer } from './backlog-pacer.js';
 import type { ReadAheadCache, ReadLimits } from './read-ahead-cache.js';
+import type { TailIndex } from './tail-index.js';
 
 /** Chooses between the bookies and tiered storage. Its entries have the ledger's storage id. */
 interface Tiers {
@@ -16,7 +16,7 @@ interface Tiers {
 /** The reading half of a log: from what its queue still has in memory, else from its tier. What is confirmed and cannot be read is an error, never "not there". */
 export class LogReads {
   readonly #chain: LedgerChain;
-  readonly #tail: PayloadQueue;
+  readonly #tail: TailIndex;
   readonly #readers: LedgerReaders;
   readonly #readAhead: ReadAheadCache;
   readonly #tiers: Tiers;
@@ -25,7 +25,7 @@ export class LogReads {
 
   constructor(parts: {
     chain: LedgerChain;
-    tail: PayloadQueue;
+    tail: TailIndex;
     readers: LedgerReaders;
     readAhead: ReadAheadCache;
     pacer: BacklogPacer;
