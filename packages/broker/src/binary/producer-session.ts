@@ -2,6 +2,7 @@ import type { Watch } from '@daybook/metadata';
 import type { Command, Position, TopicName } from '@daybook/proto';
 import { decodeMessage, encodeMessage, parseTopicName, verifyMessageChecksum } from '@daybook/proto';
 import { decodeMetadata, hasBrokerEntry, ReceiptEncoder } from '@daybook/proto/internal';
+import { Queue } from '@daybook/runtime/internal';
 import { passes } from '../auth/passes.js';
 import type { MigrationTarget } from '../contract/cluster-migration.js';
 import { topicErrors } from '../contract/errors.js';
@@ -65,7 +66,7 @@ export class BinaryProducer implements ProducerSession {
   #waiting: AbortController | undefined;
   #isClosed = false;
   readonly #watches: Watch[] = [];
-  readonly #pending: PendingSend[] = [];
+  readonly #pending = new Queue<PendingSend>();
   #producer: EntryProducer | undefined;
   #topic = '';
   /** Its name is a replicator's. That changes its responses, whether or not it is authorised to act as one. */
@@ -177,7 +178,7 @@ export class BinaryProducer implements ProducerSession {
   publishFailed(_count: number, error: Error): void {
     const isSealed = this.#isSealedBy(error);
     if (!isSealed) auditRefusal(this.#peer, 'send', error, { topic: this.#topic });
-    const [oldest] = this.#pending;
+    const oldest = this.#pending.first;
     if (oldest === undefined || this.#isNamedReplicator || !(isSealed || isTransactionRefusal(error))) return void this.ended();
     oldest.failure = this.#sendFailure(error);
     // The sends behind a refused transaction have not reached the topic yet.
@@ -187,7 +188,7 @@ export class BinaryProducer implements ProducerSession {
 
   ended(): void {
     if (this.#isClosed) return;
-    this.#pending.length = 0;
+    this.#pending.takeAll();
     if (this.#whenDrained === undefined) this.#dismiss();
     else this.#respond(undefined, 0);
   }
@@ -255,10 +256,10 @@ export class BinaryProducer implements ProducerSession {
   /** Responds to the oldest `count` stored sends, and to the refused ones among and directly behind them. */
   #respond(first: Position | undefined, count: number): void {
     const producerId = this.#id;
-    const wasAtLimit = this.#pending.length >= pendingMax;
-    let doneCount = 0;
+    const pendingCount = this.#pending.length;
     let storedCount = 0;
-    for (const { command, failure } of this.#pending) {
+    for (let oldest = this.#pending.first; oldest !== undefined; oldest = this.#pending.first) {
+      const { command, failure } = oldest;
       if (failure !== undefined) {
         const { sequenceId, highestSequenceId = 0n } = command;
         this.#sendReceipts();
@@ -271,13 +272,12 @@ export class BinaryProducer implements ProducerSession {
         receipts.add(command, first.ledgerId, first.ledgerId < 0 ? -1 : first.entryId + storedCount);
         storedCount++;
       }
-      doneCount++;
+      this.#pending.shift();
     }
     this.#sendReceipts();
-    if (doneCount === 1) this.#pending.shift();
-    else this.#pending.splice(0, doneCount);
+    const hasRegainedRoom = pendingCount >= pendingMax && this.#pending.length < pendingCount;
     const isDrained = this.#pending.length === 0 && this.#whenDrained !== undefined;
-    if ((wasAtLimit && doneCount > 0) || isDrained) this.#peer.parts.clock.endOfTurn(() => this.#peer.socket.release(this.#pending));
+    if (hasRegainedRoom || isDrained) this.#peer.parts.clock.endOfTurn(() => this.#peer.socket.release(this.#pending));
     if (!isDrained) return;
     this.close();
     this.#whenDrained?.();

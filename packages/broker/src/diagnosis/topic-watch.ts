@@ -38,7 +38,7 @@ export class TopicWatch {
       isLoaded: true,
       backlog: entriesCount === 0 ? 0 : cursor.backlogMessages,
       consumers: consumers.length,
-      rateIn: topic.inflow.rate.read(nowMs).countPerSecond,
+      rateIn: topic.inflow.rate(nowMs).countPerSecond,
       ackRate: traffic.ackRate.read(nowMs).countPerSecond,
     };
     // A restore or import refuses consumers until it ends.

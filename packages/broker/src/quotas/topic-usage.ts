@@ -35,7 +35,7 @@ export function liveCounts(topics: readonly MeteredTopic[]): { maxConnections: n
 export function liveRates(topics: readonly MeteredTopic[], nowMs: number): QuotaValues {
   const rates = { publishRateInMsgs: 0, publishRateInBytes: 0, dispatchRateInMsgs: 0, dispatchRateInBytes: 0 };
   for (const topic of topics) {
-    const published = topic.inflow.rate.read(nowMs);
+    const published = topic.inflow.rate(nowMs);
     rates.publishRateInMsgs += published.countPerSecond;
     rates.publishRateInBytes += published.bytesPerSecond;
     for (const { traffic } of topic.listSubscriptions()) {

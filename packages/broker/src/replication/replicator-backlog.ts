@@ -21,8 +21,7 @@ export class ReplicatorBacklog {
 
   async expire(upTo: MessageIds): Promise<number> {
     const count = this.#passUpTo(upTo.batchIndexes === undefined ? upTo : justBefore(upTo));
-    this.#replicator.expired.add(count, 0);
-    this.#replicator.expired.settle(this.#clock.monoMs());
+    this.#replicator.expired.add(this.#clock.monoMs(), count, 0);
     await this.cursor.flush();
     return count;
   }

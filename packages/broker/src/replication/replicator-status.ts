@@ -45,14 +45,14 @@ export function unansweredSnapshots(cluster: string, localCluster: string, unans
 
 export function outboundStats(replicator: TopicReplicator, { monoMs, wallMs }: { monoMs: number; wallMs: number }): ReplicationStats {
   const { sent, expired, session, cursor, oldestMs = wallMs } = replicator;
-  const { countPerSecond, bytesPerSecond } = sent.rate.read(monoMs);
+  const { countPerSecond, bytesPerSecond } = sent.rate(monoMs);
   return {
     ...noReplicationStats,
     msgRateOut: countPerSecond,
     msgThroughputOut: bytesPerSecond,
     msgOutCount: sent.messagesCount,
     bytesOutCount: sent.bytesCount,
-    msgRateExpired: expired.rate.read(monoMs).countPerSecond,
+    msgRateExpired: expired.rate(monoMs).countPerSecond,
     msgExpiredCount: expired.messagesCount,
     replicationBacklog: cursor.backlog,
     connected: replicator.isConnected,

@@ -161,7 +161,7 @@ export class TopicReplication {
   #configure(replicator: TopicReplicator): void {
     const { clock } = this.#host;
     const { rate, ttlMs } = this.#policies;
-    replicator.rate = rate && new MessageRate(clock, 'Subscription', rate, () => this.#topic.inflow.rate.read(clock.monoMs()));
+    replicator.rate = rate && new MessageRate(clock, 'Subscription', rate, () => this.#topic.inflow.rate(clock.monoMs()));
     replicator.ttlMs = ttlMs;
     replicator.wake();
   }

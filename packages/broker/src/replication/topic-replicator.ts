@@ -1,7 +1,7 @@
 import { comparePositions, decodeMessage, type Position, type StoredMessage, type TopicName } from '@daybook/proto';
 import { replicatedEntry } from '@daybook/proto/internal';
 import { Backoff, BrokenInvariant, errorCode } from '@daybook/runtime';
-import { takeTurn, WakeUp } from '@daybook/runtime/internal';
+import { recentMonoMs, takeTurn, WakeUp } from '@daybook/runtime/internal';
 import type { MemoryAccount } from '../contract/fair-budget.js';
 import { type Marker, type Replicator, replicatorPrefix } from '../contract/replication.js';
 import { type Cursor, type ManagedLedger, positionText, type StoredEntry } from '../managed-ledger/managed-ledger-api.js';
@@ -148,7 +148,7 @@ export class TopicReplicator implements Replicator, SessionOwner {
       this.#incarnation.renew();
       return void this.#endSession();
     }
-    this.sent.add(entry.messagesCount, entry.bytes);
+    this.sent.add(recentMonoMs(host.clock), entry.messagesCount, entry.bytes);
     this.#oldestMs = entry.storedAtMs;
     if (this.#confirmedInTurn === undefined) host.clock.endOfTurn(() => this.#acknowledgeConfirmed());
     this.#confirmedInTurn = entry.upTo;
@@ -221,7 +221,6 @@ export class TopicReplicator implements Replicator, SessionOwner {
     if (this.#confirmedInTurn === undefined) return;
     this.cursor.acknowledgeUpTo(this.#confirmedInTurn);
     this.#confirmedInTurn = undefined;
-    this.sent.settle(this.#parts.host.clock.monoMs());
     this.#reconnects.reset();
     this.#recovered();
     this.wake();
@@ -299,7 +298,6 @@ export class TopicReplicator implements Replicator, SessionOwner {
     }
     this.#heldBytes += bytes;
     if (this.#session?.producer?.isWritable !== false) this.#releaseMemory();
-    this.expired.settle(host.clock.monoMs());
     this.#sendMarkers();
   }
 
@@ -334,7 +332,7 @@ export class TopicReplicator implements Replicator, SessionOwner {
     if (markerType !== undefined || replicatedFrom !== undefined || isForOthers) return this.#skip(position);
     const storedMs = storedAtMs(log, entry);
     if (this.ttlMs !== undefined && storedMs + this.ttlMs <= host.clock.wallMs()) {
-      this.expired.add(1, 0);
+      this.expired.add(recentMonoMs(host.clock), 1, 0);
       return this.#skip(position);
     }
     const session = this.#session;

@@ -1,5 +1,7 @@
+import assert from 'node:assert/strict';
+import fc from 'fast-check';
 import t from 'tap';
-import { RateWindow } from './traffic.js';
+import { Inflow, RateWindow } from './traffic.js';
 
 t.test('rates: steady traffic → its rate; after a minute of silence → 0', async (t) => {
   const rate = new RateWindow();
@@ -19,4 +21,20 @@ t.test('rates: young → the average since it began, over a second at least', as
   rate.add(50_000, 10, 100);
   t.equal(rate.read(50_001).countPerSecond, 10);
   t.equal(rate.read(55_000).countPerSecond, 2);
+});
+
+t.test('inflow: any messages, pauses and readings → the rates of a window that gets each message at once', async () => {
+  const step = fc.record({ pauseMs: fc.constantFrom(0, 0.25, 700, 9999.5, 25_000, 80_000), count: fc.nat(3), isRead: fc.boolean() });
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+      const [inflow, model] = [new Inflow(), new RateWindow()];
+      let nowMs = 0;
+      for (const { pauseMs, count, isRead } of steps) {
+        nowMs += pauseMs;
+        if (count > 0) for (const target of [inflow, model]) target.add(nowMs, count, 100 * count + 1);
+        if (isRead) assert.deepEqual(inflow.rate(nowMs), model.read(nowMs));
+      }
+    }),
+    { seed: 39, numRuns: 300 },
+  );
 });

@@ -6,6 +6,11 @@ const bucketsCount = 7;
 /** Rates are averages over the last minute: six whole buckets plus the current one's part. */
 const windowMs = bucketMs * (bucketsCount - 1);
 
+interface Rate {
+  countPerSecond: number;
+  bytesPerSecond: number;
+}
+
 /**
  * Messages and bytes per second over a sliding minute. Nothing runs by itself: old buckets are dropped when somebody adds or looks, so that an idle
  * topic costs no time, and one that never had traffic no memory.
@@ -29,7 +34,7 @@ export class RateWindow {
     this.#sums[index + 1]! += bytes;
   }
 
-  read(nowMs: number): { countPerSecond: number; bytesPerSecond: number } {
+  read(nowMs: number): Rate {
     if (this.#sums === undefined) return { countPerSecond: 0, bytesPerSecond: 0 };
     this.#advance(this.#sums, nowMs);
     let count = 0;
@@ -54,27 +59,37 @@ export class RateWindow {
   }
 }
 
-/** What came in, of one producer or of a whole topic. */
+/** What one producer or a whole topic has received. Between readings, its rate is updated once per bucket. */
 export class Inflow {
-  readonly rate = new RateWindow();
   messagesCount = 0;
   bytesCount = 0;
-  /** When messages were answered last. */
+  /** When the last message arrived. */
   lastMonoMs: number | undefined = undefined;
-  /** What of the counters the rate knows already. */
+  readonly #rate = new RateWindow();
+  #bucket: number | undefined;
+  /** The part of the counters that `#rate` has. The rest belongs to `#bucket`. */
   #ratedCount = 0;
   #ratedBytes = 0;
 
-  add(count: number, bytes: number): void {
+  add(monoMs: number, count: number, bytes: number): void {
+    const bucket = Math.floor(monoMs / bucketMs);
+    if (bucket !== this.#bucket) {
+      this.#updateRate(this.lastMonoMs ?? monoMs);
+      this.#bucket = bucket;
+    }
     this.messagesCount += count;
     this.bytesCount += bytes;
+    // V8 stores a small integer in the object itself, but allocates a fraction.
+    this.lastMonoMs = Math.floor(monoMs);
   }
 
-  /** Brings the rate up to the counters: once per answered run instead of once per message. */
-  settle(monoMs: number): void {
-    if (this.messagesCount === this.#ratedCount) return;
-    this.rate.add(monoMs, this.messagesCount - this.#ratedCount, this.bytesCount - this.#ratedBytes);
-    this.lastMonoMs = monoMs;
+  rate(nowMs: number): Rate {
+    if (this.lastMonoMs !== undefined) this.#updateRate(this.lastMonoMs);
+    return this.#rate.read(nowMs);
+  }
+
+  #updateRate(monoMs: number): void {
+    this.#rate.add(monoMs, this.messagesCount - this.#ratedCount, this.bytesCount - this.#ratedBytes);
     this.#ratedCount = this.messagesCount;
     this.#ratedBytes = this.bytesCount;
   }

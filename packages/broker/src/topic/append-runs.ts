@@ -1,91 +1,60 @@
 import { invariant } from '@daybook/runtime';
 
-/**
- * Who appended what, oldest first: a ring of runs (producer, number of consecutive appends). The log answers in order and by count, so nothing is kept per message.
- * Publishes that did not reach the log, as they are stored already, wait between them for their turn: runs with a negative count.
- */
+interface Run<Owner> {
+  readonly owner: Owner;
+  /** Already stored, so the log does not get them. They only wait for their turn. */
+  readonly areDuplicates: boolean;
+  count: number;
+  next: Run<Owner> | undefined;
+}
+
+/** The publishes in flight, oldest first, as runs of one owner each. The log confirms in order and by count, so nothing is kept per message. */
 export class AppendRuns<Owner> {
-  #owners: (Owner | undefined)[] = [];
-  #counts: number[] = [];
-  #head = 0;
-  #size = 0;
+  #first: Run<Owner> | undefined;
+  #last: Run<Owner> | undefined;
   #total = 0;
 
-  /** Appends not yet answered. */
+  /** Appends in flight, without duplicates. */
   get count(): number {
     return this.#total;
   }
 
-  /** One more append by `owner`. */
   push(owner: Owner): void {
     this.#total++;
-    this.#add(owner, 1);
+    this.#add(owner, false);
   }
 
-  /** One more publish by `owner` that the log does not get. */
   pushDuplicate(owner: Owner): void {
-    this.#add(owner, -1);
+    this.#add(owner, true);
   }
 
   /**
-   * Removes the oldest `count` appends, and all duplicates up to the next one; `each` gets them run by run, with the offset of the run in the appends, or undefined for
-   * duplicates.
+   * Removes the oldest `count` appends, and all duplicates up to the next one. `each` gets them run by run, with the run's offset in
+   * these appends, or undefined for duplicates.
    */
   shift(count: number, each: (owner: Owner, count: number, offset: number | undefined) => void): void {
     invariant(count <= this.#total, 'the log answers only what was appended');
     let offset = 0;
-    while (this.#size > 0) {
-      const head = this.#head;
-      const owner = this.#owners[head] as Owner;
-      const runCount = this.#counts[head]!;
-      const taken = runCount < 0 ? runCount : Math.min(runCount, count - offset);
+    for (let run = this.#first; run !== undefined; run = this.#first) {
+      const taken = run.areDuplicates ? run.count : Math.min(run.count, count - offset);
       if (taken === 0) return;
-      if (taken === runCount) {
-        this.#owners[head] = undefined;
-        this.#head = this.#index(1);
-        this.#size--;
-      } else {
-        this.#counts[head]! -= taken;
-      }
-      if (taken < 0) each(owner, -taken, undefined);
+      run.count -= taken;
+      if (run.count === 0) this.#first = run.next;
+      if (this.#first === undefined) this.#last = undefined;
+      if (run.areDuplicates) each(run.owner, taken, undefined);
       else {
         this.#total -= taken;
         offset += taken;
-        each(owner, taken, offset - taken);
+        each(run.owner, taken, offset - taken);
       }
     }
   }
 
-  /** `count`: 1 or -1. */
-  #add(owner: Owner, count: number): void {
-    if (this.#size > 0) {
-      const last = this.#index(this.#size - 1);
-      if (this.#owners[last] === owner && this.#counts[last]! > 0 === count > 0) {
-        this.#counts[last]! += count;
-        return;
-      }
-    }
-    if (this.#size === this.#owners.length) this.#grow();
-    const at = this.#index(this.#size++);
-    this.#owners[at] = owner;
-    this.#counts[at] = count;
-  }
-
-  #index(offset: number): number {
-    return (this.#head + offset) & (this.#owners.length - 1);
-  }
-
-  #grow(): void {
-    const capacity = Math.max(1, this.#owners.length * 2);
-    const owners: (Owner | undefined)[] = new Array(capacity).fill(undefined);
-    const counts: number[] = new Array(capacity).fill(0);
-    for (let i = 0; i < this.#size; i++) {
-      const from = this.#index(i);
-      owners[i] = this.#owners[from];
-      counts[i] = this.#counts[from]!;
-    }
-    this.#owners = owners;
-    this.#counts = counts;
-    this.#head = 0;
+  #add(owner: Owner, areDuplicates: boolean): void {
+    const last = this.#last;
+    if (last !== undefined && last.owner === owner && last.areDuplicates === areDuplicates) return void last.count++;
+    this.#last = { owner, areDuplicates, count: 1, next: undefined };
+    if (last === undefined) this.#first = this.#last;
+    else last.next = this.#last;
   }
 }

@@ -1,4 +1,5 @@
 import type { Position, TopicName } from '@daybook/proto';
+import { recentMonoMs } from '@daybook/runtime/internal';
 import { Grants } from '../auth/grants.js';
 import { topicErrors } from '../contract/errors.js';
 import type { Reason, SubscriptionExplanation, TopicExplanation } from '../contract/explanation.js';
@@ -204,8 +205,9 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
     this.#unanswered.set(producer, (this.#unanswered.get(producer) ?? 0) + 1);
     if (markerType !== undefined) return;
     this.#control?.published(messagesInBatch, entry.length);
-    this.inflow.add(messagesInBatch, entry.length);
-    producer.inflow.add(messagesInBatch, entry.length);
+    const monoMs = recentMonoMs(this.#host.clock);
+    this.inflow.add(monoMs, messagesInBatch, entry.length);
+    producer.inflow.add(monoMs, messagesInBatch, entry.length);
     if (this.#subscriptions.size > 0) {
       const message = new EntryDelivery({ position: nowhere, payload: Buffer.from(entry) });
       for (const subscription of this.#subscriptions.values())
@@ -347,10 +349,7 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
   #answer(): void {
     const unanswered = this.#unanswered;
     this.#unanswered = new Map();
-    const monoMs = this.#host.clock.monoMs();
-    this.inflow.settle(monoMs);
     for (const [producer, count] of unanswered) {
-      producer.inflow.settle(monoMs);
       producer.responded(count);
       for (let i = 0; i < count && !producer.isClosed; i++) producer.session.published(nowhere, 1);
     }

@@ -163,8 +163,8 @@ export function publisherStats({ inflow, producerId, producerName, caller, conne
 }
 
 /** What both have. */
-export function inflowStats({ rate }: Inflow, monoMs: number) {
-  const { countPerSecond, bytesPerSecond } = rate.read(monoMs);
+export function inflowStats(inflow: Inflow, monoMs: number) {
+  const { countPerSecond, bytesPerSecond } = inflow.rate(monoMs);
   return {
     msgRateIn: countPerSecond,
     msgThroughputIn: bytesPerSecond,

@@ -76,7 +76,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   #sources: SourcePositions | undefined;
   #control: PublishControl | undefined;
   #terminating: Promise<Position> | undefined;
-  #whenAnswered: (() => void)[] = [];
+  #whenAnswered: (() => void)[] | undefined;
 
   constructor(host: TopicHost, topic: PublishedTopic, log: ManagedLedger) {
     this.#host = host;
@@ -296,7 +296,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     this.#control?.release();
     // They came before the end.
     this.#control?.flush();
-    if (this.#runs.count > 0) await new Promise<void>((resolve) => this.#whenAnswered.push(resolve));
+    if (this.#runs.count > 0) await this.#allAnswered();
     this.#topic.assertOpen();
     const isNew = this.#log.terminatedAt === undefined;
     const last = await this.#log.terminate();
@@ -337,8 +337,9 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
       if (producer.claims.forwards !== 'dead-letters') this.#topic.deadLetters.ordinaryMessagePublished();
     }
     if (isMarker) return;
-    this.#topic.inflow.add(messagesInBatch, entry.length);
-    producer.inflow.add(messagesInBatch, entry.length);
+    const monoMs = recentMonoMs(this.#host.clock);
+    this.#topic.inflow.add(monoMs, messagesInBatch, entry.length);
+    producer.inflow.add(monoMs, messagesInBatch, entry.length);
   }
 
   #passOnMarker({ claims: { replicatesFrom } }: Producer, entry: Uint8Array, type: number): void {
@@ -354,6 +355,10 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
       this.#store(producer, entry, facts);
       return true;
     }
+    return this.#storeInTransaction(id, producer, entry, facts);
+  }
+
+  #storeInTransaction(id: string, producer: Producer, entry: Uint8Array, facts: MessageFacts): boolean {
     const participant = this.#topic.transactions.participant as TopicParticipant;
     return participant.publish(id, fingerprintOf(entry, facts), this.#runs.count, () => this.#store(producer, entry, facts));
   }
@@ -375,11 +380,8 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   /** The oldest `count` publishes under way are stored from `first` on; those in between and behind them were stored before. */
   #answer(count: number, first?: Position): void {
     noteTraffic(this.#host.clock, this.#topic.name.tenant);
-    const monoMs = recentMonoMs(this.#host.clock);
-    this.#topic.inflow.settle(monoMs);
     if (this.#topic.state === 'closed') return;
     this.#runs.shift(count, (producer, runCount, offset) => {
-      producer.inflow.settle(monoMs);
       producer.responded(runCount);
       if (producer.isClosed) return;
       if (offset === undefined || first === undefined) producer.session.published(storedBefore, runCount);
@@ -394,12 +396,19 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   }
 
   #drain(): Promise<void> {
-    return within(this.#host.clock, drainMaxMs, new Promise<void>((resolve) => this.#whenAnswered.push(resolve)));
+    return within(this.#host.clock, drainMaxMs, this.#allAnswered());
+  }
+
+  #allAnswered(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#whenAnswered = [...(this.#whenAnswered ?? []), resolve];
+    });
   }
 
   #checkDrained(): void {
-    if (this.#runs.count > 0 || this.#whenAnswered.length === 0) return;
-    for (const task of this.#whenAnswered.splice(0)) task();
+    if (this.#whenAnswered === undefined || this.#runs.count > 0) return;
+    for (const resolve of this.#whenAnswered) resolve();
+    this.#whenAnswered = undefined;
   }
 
   #failRuns(count: number, error: Error): void {

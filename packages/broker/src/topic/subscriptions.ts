@@ -133,7 +133,7 @@ export class Subscriptions implements SubscriptionHost {
 
   #rate(level: RateLevel, limit: RateLimit | undefined): MessageRate | undefined {
     const { clock } = this.#host;
-    return limit && new MessageRate(clock, level, limit, () => this.#inflow.rate.read(clock.monoMs()));
+    return limit && new MessageRate(clock, level, limit, () => this.#inflow.rate(clock.monoMs()));
   }
 
   durableCursors(): Cursor[] {

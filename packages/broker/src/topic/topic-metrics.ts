@@ -29,7 +29,7 @@ export function addTopicMetrics(metrics: Metrics, topics: ServedTopics, clock: C
       let into = 0;
       let out = 0;
       for (const topic of topics.loaded()) {
-        into += topic.inflow.rate.read(nowMs).countPerSecond;
+        into += topic.inflow.rate(nowMs).countPerSecond;
         for (const subscription of topic.subscriptions.list()) out += subscription.traffic.outRate.read(nowMs).countPerSecond;
       }
       set(into, { direction: 'in' });
@@ -57,7 +57,7 @@ export function bundleLoads(topics: ServedTopics, nowMs: number): Record<string,
   for (const { name, inflow, subscriptions } of topics.loaded()) {
     // The topics of a broker's own health check stay with it.
     if (heartbeatBroker(name) !== undefined) continue;
-    const { countPerSecond, bytesPerSecond } = inflow.rate.read(nowMs);
+    const { countPerSecond, bytesPerSecond } = inflow.rate(nowMs);
     let load = countPerSecond + bytesPerSecond / 1024;
     for (const { traffic } of subscriptions.list()) load += traffic.outRate.read(nowMs).countPerSecond;
     const bundle = `${name.namespaceName}/${topics.bundleOf(name)}`;
