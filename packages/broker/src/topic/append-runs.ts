@@ -39,8 +39,7 @@ export class AppendRuns<Owner> {
       const taken = run.areDuplicates ? run.count : Math.min(run.count, count - offset);
       if (taken === 0) return;
       run.count -= taken;
-      if (run.count === 0) this.#first = run.next;
-      if (this.#first === undefined) this.#last = undefined;
+      if (run.count === 0) this.#removeFirst(run);
       if (run.areDuplicates) each(run.owner, taken, undefined);
       else {
         this.#total -= taken;
@@ -48,6 +47,13 @@ export class AppendRuns<Owner> {
         each(run.owner, taken, offset - taken);
       }
     }
+  }
+
+  #removeFirst(run: Run<Owner>): void {
+    this.#first = run.next;
+    if (run.next === undefined) this.#last = undefined;
+    // A removed run in V8's old generation would otherwise keep all later ones alive until a full collection.
+    run.next = undefined;
   }
 
   #add(owner: Owner, areDuplicates: boolean): void {
