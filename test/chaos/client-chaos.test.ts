@@ -1,6 +1,6 @@
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { clientChaos } from './client-chaos.js';
+import { clientChaos, sentCountMin } from './client-chaos.js';
 
 const options = { timeout: 300_000, skip: withoutZooKeeper };
 
@@ -10,6 +10,6 @@ t.test(
   async (t) => {
     const { problems, sentCount } = await clientChaos({ seconds: 15, log: (line) => t.comment(line) });
     t.same(problems, []);
-    t.ok(sentCount > 500, `${sentCount} messages`);
+    t.ok(sentCount > sentCountMin, `${sentCount} messages`);
   },
 );

@@ -22,6 +22,9 @@ export interface ClientChaosResult extends ClientLoadResult {
 const cuts: readonly Cut[] = ['reset', 'both', 'to-server', 'to-client'];
 /** Longer than the client waits for a sign of life. */
 const longCutMs = 12_000;
+/** A slow machine, or a run of long faults, gets extra time to send so many messages. */
+export const sentCountMin = 500;
+const overtimeMaxMs = 120_000;
 /** What compiled code and full buffers may take. */
 const heapGrowthBytesMax = 10_000_000;
 
@@ -41,7 +44,7 @@ export async function clientChaos({ seconds, isInBrowser = false, log }: ClientC
     await cluster.call('PUT', 'persistent/public/default/parted/partitions', '4');
     load = await (isInBrowser ? startInPage : startHere)(proxies.map(({ port }) => `http://127.0.0.1:${port}`));
     const startBytes = await load.heapBytes();
-    const faultsCount = await disturb(cluster, proxies, seconds, log);
+    const faultsCount = await disturb(cluster, proxies, load, { seconds, log });
     const result = await load.finish();
     const endBytes = await load.heapBytes();
     if (endBytes > startBytes + heapGrowthBytesMax) result.problems.push(`the heap grew from ${startBytes} to ${endBytes} bytes`);
@@ -54,6 +57,7 @@ export async function clientChaos({ seconds, isInBrowser = false, log }: ClientC
 }
 
 interface RunningLoad {
+  sentCount(): Promise<number>;
   finish(): Promise<ClientLoadResult>;
   heapBytes(): Promise<number>;
   close(): Promise<void>;
@@ -69,7 +73,7 @@ async function startHere(urls: string[]): Promise<RunningLoad> {
     await inspector.post('HeapProfiler.collectGarbage');
     return process.memoryUsage().heapUsed;
   };
-  return { finish: () => load.finish(), heapBytes, close: () => load.close() };
+  return { sentCount: async () => load.sentCount, finish: () => load.finish(), heapBytes, close: () => load.close() };
 }
 
 async function startInPage(urls: string[]): Promise<RunningLoad> {
@@ -83,13 +87,19 @@ async function startInPage(urls: string[]): Promise<RunningLoad> {
     await inspector.send('HeapProfiler.collectGarbage');
     return (await inspector.send('Runtime.getHeapUsage')).usedSize;
   };
-  return { finish: () => load.evaluate((running) => running.finish()), heapBytes, close };
+  return {
+    sentCount: () => load.evaluate((running) => running.sentCount),
+    finish: () => load.evaluate((running) => running.finish()),
+    heapBytes,
+    close,
+  };
 }
 
-async function disturb(cluster: RealCluster, proxies: readonly TcpProxy[], seconds: number, log: (line: string) => void): Promise<number> {
+async function disturb(cluster: RealCluster, proxies: readonly TcpProxy[], load: RunningLoad, { seconds, log }: ClientChaosOptions): Promise<number> {
   const endMs = performance.now() + seconds * 1_000;
+  const isDone = async (): Promise<boolean> => performance.now() >= endMs + ((await load.sentCount()) > sentCountMin ? 0 : overtimeMaxMs);
   let faultsCount = 0;
-  for (; performance.now() < endMs; faultsCount++) {
+  for (; !(await isDone()); faultsCount++) {
     await pause(Math.random() * 2_000);
     const index = faultsCount % proxies.length;
     if (Math.random() < 0.2) {

@@ -29,10 +29,14 @@ export class ClientLoad {
     return new ClientLoad(client, await Promise.all(topics.map((topic) => TopicLoad.start(client, topic))));
   }
 
+  get sentCount(): number {
+    return this.#topics.reduce((sum, topic) => sum + topic.sentCount, 0);
+  }
+
   /** Sends no more, and says what is wrong once every call has its answer and everything has come. */
   async finish(): Promise<ClientLoadResult> {
     const problems = await Promise.all(this.#topics.map((topic) => topic.finish()));
-    const sentCount = this.#topics.reduce((sum, topic) => sum + topic.sentCount, 0);
+    const { sentCount } = this;
     return { problems: problems.flat(), sentCount, longestMs: Math.round(Math.max(...this.#topics.map(({ longestMs }) => longestMs))) };
   }
 

@@ -96,6 +96,7 @@ class GeoRun {
     await this.#partition();
     await killUntil(1, 2);
     await this.#untilConnected();
+    await until('enough messages are sent', 120_000, () => this.#loads.reduce((sum, load) => sum + load.sentCount, 0) > 500);
     await Promise.all(this.#loads.map((load) => load.stopPublishing()));
     await this.#until('the replicators have caught up', ({ replication }) =>
       Object.values(replication).every((one) => one?.replicationBacklog === 0),

@@ -16,10 +16,6 @@ export interface LoseBookieOptions {
 
 export interface LoseBookieResult {
   problems: string[];
-  /** From the kill until every copy of the closed ledgers was on bookies that are up. */
-  closedWholeMs: number;
-  /** The same for the ledgers whose writer had died with them open. */
-  openWholeMs: number;
   entriesCopied: number;
 }
 
@@ -96,7 +92,7 @@ async function run(options: LoseBookieOptions, metadata: string, bookies: Readon
   }
   const entriesCopied = await copiedBy([...bookies].flatMap(([name, bookie]) => (name === victim ? [] : [bookie])));
   await watcher.close();
-  return { problems, closedWholeMs, openWholeMs, entriesCopied };
+  return { problems, entriesCopied };
 }
 
 export interface View {
