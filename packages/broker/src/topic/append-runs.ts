@@ -1,17 +1,16 @@
 import { invariant } from '@daybook/runtime';
+import { Queue } from '@daybook/runtime/internal';
 
 interface Run<Owner> {
   readonly owner: Owner;
-  /** Already stored, so the log does not get them. They only wait for their turn. */
+  /** Duplicates are not appended again. Their receipts wait for those of earlier publishes. */
   readonly areDuplicates: boolean;
   count: number;
-  next: Run<Owner> | undefined;
 }
 
 /** The publishes in flight, oldest first, as runs of one owner each. The log confirms in order and by count, so nothing is kept per message. */
 export class AppendRuns<Owner> {
-  #first: Run<Owner> | undefined;
-  #last: Run<Owner> | undefined;
+  readonly #runs = new Queue<Run<Owner>>();
   #total = 0;
 
   /** Appends in flight, without duplicates. */
@@ -35,11 +34,11 @@ export class AppendRuns<Owner> {
   shift(count: number, each: (owner: Owner, count: number, offset: number | undefined) => void): void {
     invariant(count <= this.#total, 'the log answers only what was appended');
     let offset = 0;
-    for (let run = this.#first; run !== undefined; run = this.#first) {
+    for (let run = this.#runs.first; run !== undefined; run = this.#runs.first) {
       const taken = run.areDuplicates ? run.count : Math.min(run.count, count - offset);
       if (taken === 0) return;
       run.count -= taken;
-      if (run.count === 0) this.#removeFirst(run);
+      if (run.count === 0) this.#runs.shift();
       if (run.areDuplicates) each(run.owner, taken, undefined);
       else {
         this.#total -= taken;
@@ -49,18 +48,9 @@ export class AppendRuns<Owner> {
     }
   }
 
-  #removeFirst(run: Run<Owner>): void {
-    this.#first = run.next;
-    if (run.next === undefined) this.#last = undefined;
-    // A removed run in V8's old generation would otherwise keep all later ones alive until a full collection.
-    run.next = undefined;
-  }
-
   #add(owner: Owner, areDuplicates: boolean): void {
-    const last = this.#last;
-    if (last !== undefined && last.owner === owner && last.areDuplicates === areDuplicates) return void last.count++;
-    this.#last = { owner, areDuplicates, count: 1, next: undefined };
-    if (last === undefined) this.#first = this.#last;
-    else last.next = this.#last;
+    const { last } = this.#runs;
+    if (last !== undefined && last.owner === owner && last.areDuplicates === areDuplicates) last.count++;
+    else this.#runs.push({ owner, areDuplicates, count: 1 });
   }
 }
