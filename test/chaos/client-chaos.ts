@@ -22,7 +22,7 @@ export interface ClientChaosResult extends ClientLoadResult {
 const cuts: readonly Cut[] = ['reset', 'both', 'to-server', 'to-client'];
 /** Longer than the client waits for a sign of life. */
 const longCutMs = 12_000;
-/** A slow machine, or a run of long faults, gets extra time to send so many messages. */
+/** A slow machine, or a run of long faults, gets extra time to exceed this number of messages. */
 export const sentCountMin = 500;
 const overtimeMaxMs = 120_000;
 /** What compiled code and full buffers may take. */

@@ -34,7 +34,7 @@ export class TurnBatcher {
   readonly #builders: readonly AppendBatchBuilder[];
   readonly #sealed = new Queue<TurnBatch>();
   #sealedBytes = 0;
-  /** Of all builders. */
+  /** The size of the unsealed batches of all builders. */
   #openBytes = 0;
   #number = 0;
   #firstEntryId = 0;

@@ -37,7 +37,7 @@ function bucketOf(bounds: readonly number[], value: number): number {
 /** Counts by fixed periods of the monotonic clock, as Pulsar's storage metrics do. An unused log allocates nothing. */
 export class StorageMeter {
   #period = 0;
-  /** One array, because every further object costs a cache miss per write when many logs take turns. */
+  /** The counters share one array, because with many active logs each further object costs a cache miss per write. */
   #current: number[] | undefined;
   #previous: number[] | undefined;
 

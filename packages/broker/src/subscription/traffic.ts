@@ -67,7 +67,7 @@ export class Inflow {
   lastMonoMs: number | undefined = undefined;
   readonly #rate = new RateWindow();
   #bucket: number | undefined;
-  /** The part of the counters that `#rate` has. The rest belongs to `#bucket`. */
+  /** The totals already added to `#rate`. Later messages belong to `#bucket`. */
   #ratedCount = 0;
   #ratedBytes = 0;
 

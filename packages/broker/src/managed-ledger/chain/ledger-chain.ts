@@ -35,7 +35,7 @@ interface Link {
 /** The ledgers of a log in order, and how far it goes: pure arithmetic on positions, O(log ledgers). Ids rise; gaps between them mean nothing. */
 export class LedgerChain {
   #links: Link[] = [];
-  /** Every append reads it. */
+  /** The last link is cached, because every append reads it. */
   #last: Link | undefined;
   #totalBytes = 0;
   #lastConfirmed: Position | undefined;

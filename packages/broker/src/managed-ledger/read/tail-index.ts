@@ -23,7 +23,7 @@ export class TailIndex {
   #head = 0;
   #count = 0;
   readonly #runs = new Queue<Run>();
-  /** The newest slab that knows of this index. */
+  /** The newest slab that lists this index among its owners. */
   #lastSlab: Slab | undefined;
 
   get count(): number {
@@ -32,7 +32,7 @@ export class TailIndex {
 
   /** Entries are added in the order of their slabs. */
   add(ledgerId: LedgerId, entryId: number, slab: Slab, offset: number, length: number): void {
-    // Its predecessors were evicted too, so no gap arises.
+    // Slabs are evicted oldest first, so skipping this entry leaves no gap. Readers fetch it from the bookies.
     if (slab.isEvicted) return;
     if (slab !== this.#lastSlab) {
       this.#lastSlab = slab;
