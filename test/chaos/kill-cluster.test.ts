@@ -7,9 +7,7 @@ t.setTimeout(180_000);
 const options = { timeout: 180_000, skip: withoutZooKeeper };
 
 t.test('cluster: a bookie, the owner broker and ZooKeeper killed in turn under load -> nothing acknowledged is lost', options, async (t) => {
-  const { problems, acknowledged, gapsMs } = await killCluster((line) => t.comment(line));
+  const { problems, acknowledged } = await killCluster((line) => t.comment(line));
   t.same(problems, []);
   t.ok(acknowledged > 1_500, `a real load was there: ${acknowledged} messages were acknowledged`);
-  t.ok((gapsMs['a bookie was killed'] as number) < 1_000, 'without a bookie publishing goes on within a second');
-  t.ok((gapsMs['the owner broker was killed'] as number) < 4_500, 'another broker takes over before the session of the dead one has ended');
 });

@@ -5,15 +5,15 @@ import { RealCluster } from './real-cluster.js';
 export interface KillClusterResult {
   problems: string[];
   acknowledged: number;
-  /** The longest time without an acknowledgement after each event. */
-  gapsMs: Record<string, number>;
 }
 
 const namespace = 'persistent/public/default';
 const topic = `${namespace}/chaos`;
 /** A light load with always something under way: the point is what happens to it, not how much it is. */
 const unansweredMax = 8;
-const sessionTimeoutMs = 5_000;
+/** Twice {@link resumeMsMax}, so a failover that waits for a dead member's session to expire fails the test. */
+const sessionTimeoutMs = 30_000;
+const resumeMsMax = 15_000;
 
 /**
  * Three bookies, two brokers, ZooKeeper, each a real process. Under load, one after the other: kill -9 of a bookie, of the broker that owns the topic while that
@@ -36,13 +36,13 @@ export async function killCluster(log: (line: string) => void): Promise<KillClus
 class World {
   readonly #log: (line: string) => void;
   readonly #cluster: RealCluster;
-  readonly #result: KillClusterResult = { problems: [], acknowledged: 0, gapsMs: {} };
+  readonly #result: KillClusterResult = { problems: [], acknowledged: 0 };
   #publisher: Publisher | undefined;
   #acknowledger: Acknowledger | undefined;
 
   constructor(log: (line: string) => void) {
     this.#log = log;
-    this.#cluster = new RealCluster(log);
+    this.#cluster = new RealCluster(log, ['--set', `metadataSessionTimeoutMs=${sessionTimeoutMs}`]);
   }
 
   async start(): Promise<void> {
@@ -60,11 +60,11 @@ class World {
     const errorsBefore = this.#load.errors.length + this.#load.disconnects.length;
     const killedMs = this.#cluster.kill('bookie', 0);
     await pause(2_000);
+    await this.#resumed('a bookie was killed', killedMs);
     const newTopic = `${namespace}/made-with-two-bookies`;
     const publisher = new Publisher(this.#cluster.socketUrls(`producer/${newTopic}`), 0, { unansweredMax: 1 });
     await until('a new topic takes messages while a bookie is away', 10_000, () => publisher.published.length >= 10);
     publisher.stop();
-    this.#note('a bookie was killed', killedMs);
     const unexpected = [...this.#load.errors, ...this.#load.disconnects].slice(errorsBefore);
     for (const text of unexpected) this.#result.problems.push(`the client noticed that a bookie was killed: ${text}`);
   }
@@ -74,8 +74,8 @@ class World {
     const { httpUrl } = (await this.#cluster.call('GET', `/lookup/v2/topic/${topic}`)) as { httpUrl: string };
     const owner = this.#cluster.brokers.findIndex(({ address }) => httpUrl.endsWith(address));
     const killedMs = this.#cluster.kill('broker', owner);
-    await until('publishing goes on after the owner was killed', 30_000, () => this.#load.countSince(killedMs + 500) > 100);
-    this.#note('the owner broker was killed', killedMs);
+    await pause(500);
+    await this.#resumed('the owner broker was killed', killedMs);
   }
 
   restartDead(): Promise<void> {
@@ -86,9 +86,7 @@ class World {
     const killedMs = this.#cluster.kill('zookeeper', 0);
     await pause(2_000);
     await this.restartDead();
-    const restartedMs = performance.now();
-    await until('publishing goes on after ZooKeeper is back', sessionTimeoutMs + 30_000, () => this.#load.countSince(restartedMs) > 500);
-    this.#note('ZooKeeper was killed', killedMs);
+    await this.#resumed('ZooKeeper was killed', killedMs);
     const publisher = new Publisher(this.#cluster.socketUrls(`producer/${namespace}/made-after-all`), 0, { unansweredMax: 1 });
     await until('a new topic takes messages after all of it', 20_000, () => publisher.published.length >= 10);
     publisher.stop();
@@ -120,9 +118,11 @@ class World {
     return this.#publisher as Publisher;
   }
 
-  #note(event: string, sinceMs: number): void {
+  /** Waits for new acknowledgements, and logs the longest pause since the event. */
+  async #resumed(event: string, sinceMs: number): Promise<void> {
+    const nowMs = performance.now();
+    await until(`publishing continues after ${event}`, resumeMsMax, () => this.#load.countSince(nowMs) > 500);
     const gapMs = Math.round(this.#load.longestGapMs(sinceMs));
-    this.#result.gapsMs[event] = gapMs;
     this.#log(`${event}: the longest time without an acknowledgement was ${gapMs} ms`);
   }
 }

@@ -288,15 +288,14 @@ async function testFaults(server: ZooKeeperServer): Promise<void> {
     await withProxy(server, tt, async ({ store, proxy }) => {
       proxy.refuse();
       await reaches(store, 'suspended');
-      const beganMs = clock.monoMs();
-      await Promise.all([
-        tt.rejects(store.get('/a'), { code: 'METADATA_UNAVAILABLE', retry: 'later' }),
-        tt.rejects(store.put('/a', bytes(''), 'any'), { code: 'METADATA_UNAVAILABLE' }),
-        tt.rejects(store.children('/a'), { code: 'METADATA_UNAVAILABLE' }),
-        tt.rejects(store.delete('/a', 'any'), { code: 'METADATA_UNAVAILABLE' }),
-      ]);
-      const tookMs = clock.monoMs() - beganMs;
-      tt.ok(tookMs > sessionMs * 0.9 && tookMs < sessionMs + 1_000, `took ${tookMs} ms`);
+      // Timers fire in the order of their deadlines, however late they are.
+      const errors: unknown[] = [];
+      const countEarly = clock.sleep(sessionMs * 0.9).then(() => errors.length);
+      const operations = [store.get('/a'), store.put('/a', bytes(''), 'any'), store.children('/a'), store.delete('/a', 'any')];
+      for (const operation of operations) operation.catch((error) => errors.push(error));
+      await clock.sleep(sessionMs * 1.1);
+      tt.equal(await countEarly, 0);
+      tt.match(errors, Array(4).fill({ code: 'METADATA_UNAVAILABLE', retry: 'later' }));
     });
   });
 
