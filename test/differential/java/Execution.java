@@ -16,6 +16,7 @@ class Execution implements AutoCloseable {
   static final String KEEPER = "keeper";
   /** The longest delay of the client's negative acknowledgements. */
   static final int NACK_DELAY_MS = 400;
+  static final int CLOSE_PAUSE_MS = 300;
   static final int HANG_MS = 25_000;
   /** Shared by all clients. A client's own timer ticks every millisecond, which costs more than running its program. */
   static final HashedWheelTimer TIMER = new HashedWheelTimer(10, TimeUnit.MILLISECONDS);
@@ -121,13 +122,13 @@ class Execution implements AutoCloseable {
       case "seek" -> receiver.seek(step);
       case "lastMessageId" -> { return receiver.lastMessageIds(); }
       case "hasMessageAvailable" -> { return receiver.hasMessageAvailable(); }
-      case "close" -> receivers.remove(step.name).close();
+      case "close" -> closeReceiver(step.name);
       case "unsubscribe" -> {
         receiver.unsubscribe();
         receivers.remove(step.name);
       }
       case "reopen" -> {
-        receivers.remove(step.name).close();
+        closeReceiver(step.name);
         open(receiver.options);
       }
       case "handOver" -> {
@@ -137,6 +138,11 @@ class Execution implements AutoCloseable {
       default -> throw new IllegalArgumentException("unknown step " + step.op);
     }
     return null;
+  }
+
+  /** Pulsar can stall or deliver twice after consumers close in quick succession, so only Daybook is given that race. */
+  private void closeReceiver(String name) throws Exception {
+    receivers.remove(name).close(request.isReference ? CLOSE_PAUSE_MS : 0);
   }
 
   private void publish(Step step) throws Exception {

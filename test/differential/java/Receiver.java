@@ -198,6 +198,14 @@ class Receiver {
   }
 
   void close() throws Exception {
-    for (var consumer : consumers) consumer.close();
+    close(0);
+  }
+
+  /** Pauses between consumers. */
+  void close(long pauseMs) throws Exception {
+    for (var consumer : consumers) {
+      if (consumer != consumers.get(0)) Thread.sleep(pauseMs);
+      consumer.close();
+    }
   }
 }
