@@ -9,6 +9,7 @@ import { ratioTitle } from '../page.js';
 import { writeOutDirtyPages } from '../page-cache.js';
 import { dataFolder, respondsOk, type Service, tethered } from '../processes.js';
 import { startPulsarCluster } from '../pulsar-cluster.js';
+import { untilQuiet } from '../quiet-machine.js';
 import { figure, figureRows, median, progress, type Report, type Run, type Sample, type System, turnsText } from '../section.js';
 import { pulsarHome, startBarePulsar, startCluster, startDaybook, startPulsar } from '../servers.js';
 import { TurnWorker } from '../turn-worker.js';
@@ -47,6 +48,7 @@ interface Workload {
 
 async function measure({ service, ask }: Contender, field: 'rate' | 'p99Ms', ...words: (string | number)[]): Promise<Sample> {
   await writeOutDirtyPages();
+  await untilQuiet();
   const cpuMs = service.cpuMs();
   const { count, ms, p99Ms } = await ask(...words);
   return { value: field === 'rate' ? (count * 1000) / ms : p99Ms, cpuUs: ((service.cpuMs() - cpuMs) * 1000) / count };
