@@ -1,10 +1,16 @@
 import { readFileSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
+import { pause } from '../chaos/processes.js';
 
-/** Ticks of all cores since boot, and those that the hypervisor gave to other machines. */
-function ticks(): { total: number; stolen: number } {
+const sampleMs = 200;
+const samplesMax = 50;
+/** Idle JVMs use about a tenth of the machine. */
+const idleShareMin = 0.7;
+
+/** CPU ticks of all cores since boot. `idle` excludes I/O wait, and `stolen` is the time that the hypervisor gave to other VMs. */
+function ticks(): { total: number; idle: number; stolen: number } {
   const columns = readFileSync('/proc/stat', 'utf8').split(/\s+/, 9).slice(1).map(Number);
-  return { total: columns.reduce((sum, column) => sum + column), stolen: columns[7] as number };
+  return { total: columns.reduce((sum, column) => sum + column), idle: columns[3] as number, stolen: columns[7] as number };
 }
 
 /** Returns a function that describes the conditions since this call. */
@@ -17,4 +23,15 @@ export function watchMachine(): () => string {
     const model = cpus()[0]?.model.replace(/\((R|TM)\)| Processor/g, '');
     return `initial load ${load}, ${steal}% CPU steal, ${model}`;
   };
+}
+
+/** Waits up to 10 s for background work to end. A server's deferred flushes and deletions would otherwise slow the next server's turn. */
+export async function untilQuiet(): Promise<void> {
+  for (let sample = 0; sample < samplesMax; sample++) {
+    const before = ticks();
+    await pause(sampleMs);
+    const { idle, total } = ticks();
+    if (idle - before.idle >= idleShareMin * (total - before.total)) return;
+  }
+  console.error('the machine is still busy: measuring anyway');
 }
