@@ -114,11 +114,14 @@ t.test('resource groups → all topics of their namespaces share the rates; a ch
   t.equal((await rest(base, 'POST', `${namespace}/resourcegroup/small`)).status, 204);
   const producers = await Promise.all(['one', 'two'].map((name) => TestClient.open(base, `producer/persistent/public/default/${name}`)));
   const why = async () => JSON.stringify((await rest(base, 'GET', '/admin/v2/persistent/public/default/one/explain')).json);
-  const beganMs = performance.now();
   for (const producer of producers) for (let number = 0; number < 15; number++) producer.send({ payload: '' });
   for (let attempt = 0; attempt < 50 && !/resource group/.test(await why()); attempt++) await new Promise((resolve) => setTimeout(resolve, 20));
   t.match(await why(), /the publish rate limit of the resource group is reached/);
   await limit(100_000);
-  await Promise.all(producers.map((producer) => producer.take(15)));
-  t.ok(performance.now() - beganMs < 20_000, 'at one a second the 30 messages take half a minute');
+  // At the old rate, these receipts would take 30 s, which is longer than `take` waits.
+  const receipts = await Promise.all(producers.map((producer) => producer.take(15)));
+  t.same(
+    receipts.flat().map(({ result }) => result),
+    Array(30).fill('ok'),
+  );
 });
