@@ -95,6 +95,15 @@ async function compactAndTrim(pulsar: Server): Promise<void> {
   });
 }
 
+/** Pulsar disconnects a topic's producers, including the command's, once it redirects them. */
+async function untilProducersRedirected(pulsar: Server): Promise<void> {
+  for (const topic of ['orders-partition-0', 'orders-partition-1', 'ticks'])
+    await until(`${topic} redirects its producers`, 60_000, async () => {
+      const { publishers } = await call<{ publishers: unknown[] }>(pulsar, 'GET', `${topics}/${topic}/stats`);
+      return publishers.length === 0;
+    });
+}
+
 const folder = temporaryFolder();
 const [java = '', ...javaWords] = toolchains.java('Migration.java');
 const settings = [
@@ -146,7 +155,10 @@ try {
       if (!third.isRunning) throw new Error(third.output);
       return (await call<{ migrated: boolean }>(pulsar, 'GET', 'namespaces/shop/live')).migrated;
     });
-    await third.kill9();
+    // The kill releases the producers, and Pulsar fails one for good if it reconnects while its topic is being terminated.
+    // A suspended command makes no progress either, but keeps its hold.
+    third.pause();
+    await untilProducersRedirected(pulsar).finally(() => third.kill9());
     await call(pulsar, 'PUT', `${topics}/jobs/unload`);
     await until('a drained subscription is deleted', limitMs, async () => {
       // Pulsar can respond with 500 while it deletes the cursor.

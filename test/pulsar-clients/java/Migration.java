@@ -107,6 +107,11 @@ public class Migration {
   }
 
   public static void main(String[] words) throws Exception {
+    // The client's threads would keep the JVM running after an exception.
+    Thread.currentThread().setUncaughtExceptionHandler((thread, error) -> {
+      error.printStackTrace();
+      System.exit(1);
+    });
     int retainedCount = Integer.parseInt(words[2]);
     fillQuietTopics(words[0]);
     PulsarClient client = PulsarClient.builder().serviceUrl(words[0]).listenerThreads(4).build();
