@@ -60,7 +60,9 @@ export class ChaosNode {
         this.crashes.push(`${this.name} ended by itself (${child.exitCode}): ${child.output.slice(-800)}`);
     });
     if (text === undefined) return true;
-    await until(`${this.name} is ready`, startMsMax, () => !child.isRunning || child.output.includes(text));
+    await until(`${this.name} is ready`, startMsMax, () => !child.isRunning || child.output.includes(text)).catch((cause: unknown) => {
+      throw new Error(`${this.name} is not ready after ${startMsMax} ms: ${child.output}`, { cause });
+    });
     this.#isExpectedToEnd = false;
     this.httpUrl = /http:\/\/[\d.]+:\d+/.exec(child.output)?.[0] ?? '';
     return child.isRunning;
