@@ -159,11 +159,12 @@ export class Forwarder {
    */
   async upgrade(request: IncomingMessage, socket: Socket, head: Buffer, { brokerId, waitMaxMs, identity, caller }: ForwardedUpgrade): Promise<void> {
     const headers = { ...(await this.#onward({ headers: request.headers, identity }, brokerId)), ...clientHeaders(caller) };
-    if (socket.destroyed) return;
+    if (!socket.readable) return void socket.destroy();
     const onward = httpRequest({ ...addressOf(brokerId), method: 'GET', path: request.url, headers, agent: false, ...this.#broker.toBrokers });
     const timer = this.#clock.after(waitMaxMs, () => onward.destroy(new Error('no answer')));
     onward.once('close', () => timer.cancel());
-    socket.once('close', () => onward.destroy());
+    // The owner must learn at once that the client has left. After the upgrade, this has no effect.
+    for (const event of ['end', 'close']) socket.once(event, () => onward.destroy());
     onward.once('response', (response) => relayRefusal(response, socket, this.#clock));
     onward.once('upgrade', (response, peer: Socket, peerHead: Buffer) => {
       socket.write(headText(response));

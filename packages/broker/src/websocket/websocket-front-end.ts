@@ -26,6 +26,7 @@ import { PeerOwner } from '../routing/peers/peer-owner.js';
 import type { Peers } from '../routing/peers/peers.js';
 import type { TopicOwner } from '../routing/topic-owner.js';
 import { segmentsOf, topicSetOf } from '../routing/topic-sets.js';
+import { AbandonedHandshakes, clientHasLeft } from './abandoned-handshakes.js';
 import { readCommand, readReaderCommand } from './command-frame.js';
 import { ConsumerSocket } from './consumer-socket.js';
 import { GuestPass } from './guest-pass.js';
@@ -84,6 +85,7 @@ export class WebSocketFrontEnd implements SessionHost {
   readonly memory: MessageMemory;
   readonly audit: Audit;
   readonly #sessions = new Set<SessionSocket>();
+  readonly #abandoned = new AbandonedHandshakes();
   #isClosing = false;
 
   constructor(options: WebSocketFrontEndOptions) {
@@ -165,7 +167,7 @@ export class WebSocketFrontEnd implements SessionHost {
     }
     if (topic.partition !== undefined && asked.kind === 'producer') await refuseOnScalable(this.#options.broker, topic, 'Publishing to one segment');
     const admitted: Admitted = { ...known, asked, rules, turn: turnOf(asked.query.get('session'), identity.role) };
-    await onceMoreWithoutOwner(() => this.#attach(admitted));
+    await this.#abandoned.run(placeOf(asked), known.socket, () => onceMoreWithoutOwner(() => this.#attach(admitted)));
   }
 
   async #acceptTransactions(admitted: Omit<Admitted, 'asked'>): Promise<void> {
@@ -193,9 +195,10 @@ export class WebSocketFrontEnd implements SessionHost {
   #open(admitted: Omit<Admitted, 'asked'> & Partial<Admitted>, session: SessionSocket, handler: SessionHandler): void {
     const { request, socket, head, identity, turn } = admitted;
     const { broker, earlier } = this.#options;
-    if (socket.destroyed || this.#isClosing) {
+    // A socket that the client has closed stays half-open, and its session would miss the `end` event.
+    if (!socket.readable || this.#isClosing) {
       handler.closed();
-      throw new Refused(503, shuttingDown);
+      throw this.#isClosing ? new Refused(503, shuttingDown) : clientHasLeft();
     }
     const through = request.headers[forwardedHeader];
     if (through !== undefined) {
@@ -241,7 +244,7 @@ export class WebSocketFrontEnd implements SessionHost {
     const spread = topics && { topics, ownerAt: (brokerId: string) => this.#ownerAt(brokerId, admitted, caller) };
     const handler = this.#handlerOf({ ...parts, spread }, asked);
     try {
-      const brokerId = await handler.open({ create: true, patienceMs: limits.handshakeMs, isOver: () => socket.destroyed || this.#isClosing });
+      const brokerId = await handler.open({ create: true, patienceMs: limits.handshakeMs, isOver: () => !socket.readable || this.#isClosing });
       if (brokerId === undefined) return handler;
       if (request.headers[forwardedHeader] !== undefined) throw new Refused(503, `${asked.topic.full} is moving to another broker: try again`);
       await forwarder.upgrade(request, socket, head, { brokerId, waitMaxMs: limits.handshakeMs, identity, caller });
@@ -314,6 +317,11 @@ export class WebSocketFrontEnd implements SessionHost {
 }
 
 const shuttingDown = 'the broker is shutting down';
+
+/** Equal for handshakes that can compete for a producer name, exclusive access or a subscription. */
+function placeOf(asked: SessionRequest): string {
+  return JSON.stringify([asked.kind, asked.topic.full, asked.kind === 'consumer' ? asked.subscription : '']);
+}
 
 /** A connection for transactions has no request, and uses no topic. */
 function usesOf(asked: SessionRequest | undefined): ConnectionUse[] {
