@@ -1,4 +1,8 @@
+import { text as readText } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { WebSocket } from 'ws';
+
+const attemptsMax = 5;
 
 export interface Frame {
   [name: string]: unknown;
@@ -23,16 +27,30 @@ export class Session {
     this.closed = new Promise((resolve) => socket.once('close', (code, reason) => resolve({ code, reason: reason.toString('utf8') })));
   }
 
-  /** Rejects with the HTTP status when the upgrade is refused. */
+  /**
+   * Rejects with the HTTP status when the upgrade is refused. Only one refusal is retried: a broker gives up on a topic's owner
+   * after 2 s, and a busy machine can take longer to load a topic.
+   */
   static async open(url: string): Promise<Session> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await Session.#openOnce(url);
+      } catch (error) {
+        const isOwnerLate = error instanceof Refused && error.status === 503 && /which serves the topic, cannot be reached/.test(error.message);
+        if (!isOwnerLate || attempt === attemptsMax) throw error;
+      }
+      await sleep(1000);
+    }
+  }
+
+  static async #openOnce(url: string): Promise<Session> {
     const socket = new WebSocket(url);
     const session = new Session(socket);
     await new Promise<void>((resolve, reject) => {
       socket.once('open', resolve);
       socket.once('error', reject);
       socket.once('unexpected-response', (_request, response) => {
-        reject(new Refused(response.statusCode ?? 0));
-        response.destroy();
+        readText(response).then((body) => reject(new Refused(response.statusCode ?? 0, body)), reject);
       });
     });
     return session;
@@ -79,8 +97,8 @@ export class Session {
 
 export class Refused extends Error {
   readonly status: number;
-  constructor(status: number) {
-    super(`the upgrade was refused with ${status}`);
+  constructor(status: number, body: string) {
+    super(`the upgrade was refused with ${status}: ${body}`);
     this.status = status;
   }
 }
