@@ -205,6 +205,8 @@ export class World {
       return lines(await this.daybook('shell', 'readledger', String(ledgerId), '-b', bookieId, '--json')).length;
     } catch (error) {
       if (/there is no ledger/.test(String(error))) return undefined;
+      // A bookie learns of a ledger with its first entry.
+      if (/returned NO_LEDGER/.test(String(error))) return 0;
       throw error;
     }
   }

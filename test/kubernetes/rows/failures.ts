@@ -4,9 +4,15 @@ import { bookie, lines, seconds, type World } from '../world.js';
 /** An empty disk under a known name: filled up where it is, and not counted as ready before. */
 export async function loseVolume(world: World): Promise<string> {
   const name = bookie(1);
-  // The newest are those with data.
-  const ledgers = (await world.ledgersOf(name)).slice(-3);
-  const before = await Promise.all(ledgers.map((ledger) => world.copiesOn(name, ledger)));
+  const [ledgers, before]: [number[], number[]] = [[], []];
+  // After a scale-down, the newest ledgers are empty.
+  for (const ledger of (await world.ledgersOf(name)).reverse()) {
+    const count = await world.copiesOn(name, ledger);
+    if (!count) continue;
+    before.push(count);
+    if (ledgers.push(ledger) === 3) break;
+  }
+  if (ledgers.length === 0) throw new Error(`${name} has no entries to lose`);
   const beganMs = performance.now();
   await world.cluster.deleteClaims([name]);
   await world.cluster.deletePod(name);
