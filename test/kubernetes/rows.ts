@@ -26,7 +26,16 @@ import {
   tooFew,
   withoutAutorecovery,
 } from './rows/scaling.js';
-import { brokerUpdate, fromPreviousRelease, growZooKeeper, lastWord, protectRunningRelease, restartBookies, upgrade } from './rows/upgrading.js';
+import {
+  brokerUpdate,
+  fromPreviousRelease,
+  growZooKeeper,
+  lastWord,
+  protectRunningRelease,
+  restartBookies,
+  restartZooKeeper,
+  upgrade,
+} from './rows/upgrading.js';
 import type { World } from './world.js';
 
 /** Resolves to what was seen; rejects when something does not hold. */
@@ -87,4 +96,5 @@ export const rows: ReadonlyMap<number, Scenario> = new Map<number, Scenario>([
   [33, { title: 'helm test, and the binary port', bookies: 3, play: servicePorts }],
   [34, { title: 'install with TLS and three ZooKeeper servers', play: encrypted }],
   [35, { title: 'require credentials in a running release', play: protectRunningRelease }],
+  [36, { title: 'ZooKeeper restart behind a DNS cache', bookies: 3, play: restartZooKeeper }],
 ]);

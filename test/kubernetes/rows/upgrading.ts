@@ -89,6 +89,24 @@ export async function restartBookies(world: World): Promise<string> {
   return result;
 }
 
+/** A single server restarts its session timeouts when it comes up, so its clients must find it before a DNS cache expires. */
+export async function restartZooKeeper(world: World): Promise<string> {
+  const { cluster } = world;
+  const lostSessions = async (): Promise<number> => {
+    const logs = await Promise.all((await cluster.pods('broker')).map(({ name }) => cluster.log(name)));
+    return logs.join('').split('the metadata session is lost').length - 1;
+  };
+  const lostBefore = await lostSessions();
+  const beganMs = performance.now();
+  await cluster.kubectl('delete', 'pod', 'daybook-zookeeper-0');
+  await world.until('the broker creates ledgers again', 120_000, () => world.load.store({ ledgers: 1, megabytes: 1 }).then(() => true));
+  const backAfter = seconds(beganMs);
+  await world.serving(3);
+  await world.whole();
+  ok((await lostSessions()) === lostBefore, 'a broker lost its metadata session');
+  return `the broker kept its session, and created a ledger after ${backAfter}`;
+}
+
 /** Needs the release's image under the tag of its commit. Counts, keys and messages survive. */
 export async function fromPreviousRelease(world: World): Promise<string> {
   const { cluster } = world;

@@ -29,7 +29,9 @@ app.kubernetes.io/managed-by: {{ (index . 0).Release.Service }}
 {{- if and .Values.metadata.tls (or .Values.zookeeper.enabled (not .Values.tls.existingSecret)) -}}
 {{- fail "metadata.tls is for a ZooKeeper of your own (zookeeper.enabled: false), and needs tls.existingSecret" -}}
 {{- end -}}
-{{- if .Values.zookeeper.enabled -}}
+{{- if and .Values.zookeeper.enabled (eq (int .Values.zookeeper.replicas) 1) -}}
+zk://{{ include "daybook.name" . }}-zookeeper-0.{{ .Release.Namespace }}.svc:2181/{{ .Release.Name }}
+{{- else if .Values.zookeeper.enabled -}}
 {{- $name := include "daybook.name" . -}}
 {{- $hosts := list -}}
 {{- range $i := until (int .Values.zookeeper.replicas) -}}

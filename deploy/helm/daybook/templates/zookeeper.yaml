@@ -139,6 +139,24 @@ spec:
     - { name: peer, port: 2888, targetPort: peer }
     - { name: election, port: 3888, targetPort: election }
 ---
+# A stable address for a single server. DNS caches keep a pod's old address for longer than a session lasts.
+# Running pods still need it while the ensemble grows, and during a rollback to a chart without it.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-0
+  labels: {{- include "daybook.labels" (list . "zookeeper") | nindent 4 }}
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  # Session timeouts start with the server, and the readiness probe can pass 10 s later.
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "daybook.selector" (list . "zookeeper") | nindent 4 }}
+    statefulset.kubernetes.io/pod-name: {{ $name }}-0
+  ports:
+    - { name: client, port: 2181, targetPort: client }
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
