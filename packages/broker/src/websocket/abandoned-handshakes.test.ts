@@ -46,7 +46,7 @@ async function retry(owner, path, held) {
 }
 
 for (const [kind, path] of Object.entries(exclusiveSessions)) {
-  t.test(`a ${kind} leaves while the topic loads, and returns later → no session has kept its place`, async (t) => {
+  t.test(`a ${kind} leaves while the topic loads, and returns later → no session remains from the first attempt`, async (t) => {
     const owner = await frontEndUnderTest(t);
     const held = holdCalls(owner.broker.topics, 'load');
     const first = startHandshake(owner.base, path);
@@ -65,7 +65,7 @@ for (const [kind, path] of Object.entries(exclusiveSessions)) {
       t.test(`a ${kind} leaves by ${how} while a topic with ${partitionsCount} partitions loads → its retry is admitted`, async (t) => {
         const owner = await frontEndUnderTest(t);
         if (partitionsCount > 0) await rest(owner.base, 'PUT', `/admin/v2/${topic}/partitions`, String(partitionsCount));
-        // With a loaded topic and an existing subscription, the earlier handshake takes the place first.
+        // With a loaded topic and an existing subscription, the earlier handshake attaches first.
         const earlier = await TestClient.open(owner.base, path);
         earlier.socket.close();
         await until(() => owner.frontEnd.sessionsCount === 0, 'the session ends');
@@ -118,6 +118,36 @@ t.test('a consumer leaves while its subscription is created → its retry is adm
   await TestClient.open(owner.base, `consumer/${topic}/other`);
   await (await retry(owner, exclusiveSessions.consumer, held)).settled();
   t.equal(owner.frontEnd.sessionsCount, 2);
+});
+
+/** Abandons a handshake that stays in `subscribe` until the test ends. */
+async function abandonStuck(t, owner, path) {
+  const loaded = await owner.broker.topics.load(parseTopicName('t'), { create: true });
+  const { subscribe } = loaded;
+  const held = holdCalls(loaded, 'subscribe');
+  const first = startHandshake(owner.base, path);
+  await until(() => held.count > 0, 'the first attempt attaches');
+  loaded.subscribe = subscribe;
+  t.teardown(held.release);
+  await once(first.destroy(), 'close');
+  await roundTrip(owner.base);
+}
+
+t.test('an abandoned handshake never finishes attaching → the retry proceeds after a limit', async (t) => {
+  const owner = await frontEndUnderTest(t, { clock: fastClock(30) });
+  await abandonStuck(t, owner, exclusiveSessions.consumer);
+  await TestClient.open(owner.base, exclusiveSessions.consumer);
+  t.equal(owner.frontEnd.sessionsCount, 1);
+});
+
+t.test('a reader leaves while it attaches → other readers do not wait', async (t) => {
+  const owner = await frontEndUnderTest(t);
+  await abandonStuck(t, owner, `reader/${topic}`);
+  const opening = TestClient.open(owner.base, `reader/${topic}`);
+  // A reader that waited would need 30 s.
+  await until(() => owner.frontEnd.sessionsCount > 0, 'the other reader attaches', 25_000);
+  await opening;
+  t.equal(owner.frontEnd.sessionsCount, 1);
 });
 
 t.test('a client stops sending during its handshake → it gets the reason instead of a session', async (t) => {

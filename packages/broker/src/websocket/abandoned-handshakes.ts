@@ -1,5 +1,11 @@
 import type { Socket } from 'node:net';
+import type { Clock } from '@daybook/runtime';
+import { OneAtATime, within } from '@daybook/runtime/internal';
 import { Refused } from '../front-end/error-mapping.js';
+import type { SessionRequest } from './session-request.js';
+
+/** How long an abandoned handshake can delay others. */
+const delayMaxMs = 30_000;
 
 export const clientHasLeft = (): Refused => new Refused(400, 'the client closed the connection during the handshake');
 
@@ -8,26 +14,30 @@ export const clientHasLeft = (): Refused => new Refused(400, 'the client closed 
  * an exclusive subscription for a moment. The client's retry therefore waits for it, instead of being refused as a duplicate.
  */
 export class AbandonedHandshakes {
-  readonly #attaching = new Map<string, Promise<unknown>>();
+  readonly #attaching = new OneAtATime();
+  readonly #clock: Clock;
 
-  /** Handshakes that can compete for a place share a `key`. `attach` must release the place if the client has left. */
-  async run(key: string, socket: Socket, attach: () => Promise<void>): Promise<void> {
-    await this.#attaching.get(key);
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** `attach` must detach again if the client has left. */
+  async run(request: SessionRequest, socket: Socket, attach: () => Promise<void>): Promise<void> {
+    // Each reader has a subscription of its own.
+    if (request.kind === 'reader') return attach();
+    const key = JSON.stringify([request.topic.full, request.kind === 'consumer' ? request.subscription : null]);
+    await this.#attaching.run(key, async () => {});
     if (!socket.readable) throw clientHasLeft();
     const attaching = attach();
-    const abandoned = (): void => this.#add(key, attaching);
+    const abandoned = (): void => {
+      const finished = within(this.#clock, delayMaxMs, Promise.allSettled([attaching]));
+      void this.#attaching.run(key, () => finished);
+    };
     socket.once('end', abandoned).once('close', abandoned);
     try {
       await attaching;
     } finally {
       socket.off('end', abandoned).off('close', abandoned);
     }
-  }
-
-  #add(key: string, attaching: Promise<void>): void {
-    const all: Promise<unknown> = Promise.allSettled([this.#attaching.get(key), attaching]).then(() => {
-      if (this.#attaching.get(key) === all) this.#attaching.delete(key);
-    });
-    this.#attaching.set(key, all);
   }
 }

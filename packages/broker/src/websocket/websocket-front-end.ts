@@ -85,7 +85,7 @@ export class WebSocketFrontEnd implements SessionHost {
   readonly memory: MessageMemory;
   readonly audit: Audit;
   readonly #sessions = new Set<SessionSocket>();
-  readonly #abandoned = new AbandonedHandshakes();
+  readonly #abandoned: AbandonedHandshakes;
   #isClosing = false;
 
   constructor(options: WebSocketFrontEndOptions) {
@@ -95,6 +95,7 @@ export class WebSocketFrontEnd implements SessionHost {
     this.limits = options.limits;
     this.memory = options.broker.memory;
     this.audit = options.broker.gate.audit;
+    this.#abandoned = new AbandonedHandshakes(options.clock);
   }
 
   /** Open sockets. */
@@ -167,7 +168,7 @@ export class WebSocketFrontEnd implements SessionHost {
     }
     if (topic.partition !== undefined && asked.kind === 'producer') await refuseOnScalable(this.#options.broker, topic, 'Publishing to one segment');
     const admitted: Admitted = { ...known, asked, rules, turn: turnOf(asked.query.get('session'), identity.role) };
-    await this.#abandoned.run(placeOf(asked), known.socket, () => onceMoreWithoutOwner(() => this.#attach(admitted)));
+    await this.#abandoned.run(asked, known.socket, () => onceMoreWithoutOwner(() => this.#attach(admitted)));
   }
 
   async #acceptTransactions(admitted: Omit<Admitted, 'asked'>): Promise<void> {
@@ -317,11 +318,6 @@ export class WebSocketFrontEnd implements SessionHost {
 }
 
 const shuttingDown = 'the broker is shutting down';
-
-/** Equal for handshakes that can compete for a producer name, exclusive access or a subscription. */
-function placeOf(asked: SessionRequest): string {
-  return JSON.stringify([asked.kind, asked.topic.full, asked.kind === 'consumer' ? asked.subscription : '']);
-}
 
 /** A connection for transactions has no request, and uses no topic. */
 function usesOf(asked: SessionRequest | undefined): ConnectionUse[] {
