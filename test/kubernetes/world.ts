@@ -191,15 +191,24 @@ export class World {
     return (await this.#records()).filter(({ bookies }) => bookies.includes(bookieId)).map(({ ledgerId }) => ledgerId);
   }
 
-  async #records(): Promise<{ ledgerId: number; bookies: string[] }[]> {
+  /** Without the ledgers of cursors, which are replaced now and then. */
+  async dataLedgersOf(bookieId: string): Promise<number[]> {
+    return (await this.#records()).filter(({ bookies, isCursor }) => bookies.includes(bookieId) && !isCursor).map(({ ledgerId }) => ledgerId);
+  }
+
+  async #records(): Promise<{ ledgerId: number; bookies: string[]; isCursor: boolean }[]> {
     const printed = await this.daybook('shell', 'listledgers', '--meta', '--json');
     return lines(printed).map((line) => {
-      const { ledgerId, segments } = JSON.parse(line) as { ledgerId: number; segments: { ensemble: string[] }[] };
-      return { ledgerId, bookies: segments.flatMap(({ ensemble }) => ensemble) };
+      const { ledgerId, segments, customMetadata } = JSON.parse(line) as {
+        ledgerId: number;
+        segments: { ensemble: string[] }[];
+        customMetadata: object;
+      };
+      return { ledgerId, bookies: segments.flatMap(({ ensemble }) => ensemble), isCursor: 'pulsar/cursor' in customMetadata };
     });
   }
 
-  /** How many entries of a ledger this bookie alone can give; undefined when the ledger is gone: those of cursors are replaced now and then. */
+  /** How many entries of a ledger this bookie alone can give; undefined when the ledger is deleted. */
   async copiesOn(bookieId: string, ledgerId: number): Promise<number | undefined> {
     try {
       return lines(await this.daybook('shell', 'readledger', String(ledgerId), '-b', bookieId, '--json')).length;

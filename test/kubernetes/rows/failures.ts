@@ -6,7 +6,7 @@ export async function loseVolume(world: World): Promise<string> {
   const name = bookie(1);
   const [ledgers, before]: [number[], number[]] = [[], []];
   // After a scale-down, the newest ledgers are empty.
-  for (const ledger of (await world.ledgersOf(name)).reverse()) {
+  for (const ledger of (await world.dataLedgersOf(name)).reverse()) {
     const count = await world.copiesOn(name, ledger);
     if (!count) continue;
     before.push(count);
@@ -20,6 +20,7 @@ export async function loseVolume(world: World): Promise<string> {
   const backAfter = seconds(beganMs);
   await world.whole();
   const after = await Promise.all(ledgers.map((ledger) => world.copiesOn(name, ledger)));
+  if (after.every((count) => count === undefined)) throw new Error(`ledgers ${ledgers} were all deleted, so nothing was compared`);
   if (after.some((count, index) => count !== undefined && count < (before[index] ?? 0)))
     throw new Error(`of ledgers ${ledgers} it had ${before} entries, and has ${after}`);
   return `trusted again after ${backAfter}, with all ${after.join(', ')} entries of ledgers ${ledgers.join(', ')}`;
