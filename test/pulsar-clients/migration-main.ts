@@ -95,12 +95,13 @@ async function compactAndTrim(pulsar: Server): Promise<void> {
   });
 }
 
-/** Pulsar disconnects a topic's producers, including the command's, once it redirects them. */
+/** Pulsar terminates a topic, and then disconnects and redirects its producers, including the command's. */
 async function untilProducersRedirected(pulsar: Server): Promise<void> {
   for (const topic of ['orders-partition-0', 'orders-partition-1', 'ticks'])
     await until(`${topic} redirects its producers`, 60_000, async () => {
+      const { terminatedPosition } = await call<{ terminatedPosition?: object }>(pulsar, 'GET', `${topics}/${topic}/internal-info`);
       const { publishers } = await call<{ publishers: unknown[] }>(pulsar, 'GET', `${topics}/${topic}/stats`);
-      return publishers.length === 0;
+      return terminatedPosition !== undefined && publishers.length === 0;
     });
 }
 
