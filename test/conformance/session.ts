@@ -28,8 +28,8 @@ export class Session {
   }
 
   /**
-   * Rejects with the HTTP status when the upgrade is refused. Only one refusal is retried: a broker gives up on a topic's owner
-   * after 2 s, and a busy machine can take longer to load a topic.
+   * Rejects with the HTTP status when the upgrade is refused. Only the 503 for a late owner is retried: a broker gives up on a
+   * topic's owner after 2 s, and a busy machine can take longer to load a topic.
    */
   static async open(url: string): Promise<Session> {
     for (let attempt = 1; ; attempt++) {
