@@ -209,6 +209,35 @@ public class Scalable {
     expect(tallies.get(0).readers, Set.of("a", "b"));
   }
 
+  /** A seek by the admin client has the effect of a lost acknowledgement: the client discards what is delivered again. */
+  static void lostAcknowledgement() throws Exception {
+    String topic = create("lost", 1);
+    var tally = new Tally("stream", true).stream(topic, "a");
+    try (var producer = client.newProducer(Schema.string()).topic(topic).create()) {
+      producer.newMessage().key("a").value("a:0").send();
+      until("the message is acknowledged", () -> topics.getStats(topic).getSubscriptions().get("stream").getMsgBacklog() == 0);
+      topics.seekSubscription(topic, "stream", 1);
+      topics.splitSegment(topic, 0);
+      producer.newMessage().key("a").value("a:1").send();
+    }
+    tally.finish(2, true);
+  }
+
+  static void lateAcknowledgement() throws Exception {
+    String topic = create("late", 1);
+    try (var consumer = client.newStreamConsumer(Schema.string()).topic(topic).subscriptionName("s").subscribe();
+        var producer = client.newProducer(Schema.string()).topic(topic).create()) {
+      producer.newMessage().key("a").value("parent").send();
+      Message<String> first = consumer.receive(WAIT);
+      topics.splitSegment(topic, 0);
+      producer.newMessage().key("a").value("child").send();
+      // The broker withholds the parent after 5 seconds.
+      expect(consumer.receive(Duration.ofSeconds(8)), null);
+      consumer.acknowledgeCumulative(first.id());
+      expect(List.of(first.value(), consumer.receive(WAIT).value()), List.of("parent", "child"));
+    }
+  }
+
   static void entryBuckets() throws Exception {
     String topic = create("buckets", 1);
     admin.topicPolicies().setDeduplicationStatus("persistent://public/default/buckets", true);
@@ -319,6 +348,8 @@ public class Scalable {
         "every kind of consumer on a plain topic", Scalable::plainTopic,
         "a partitioned topic migrates under traffic", Scalable::migration,
         "splits and merges under traffic", Scalable::splitsAndMerges,
+        "a stream consumer recovers from a lost acknowledgement", Scalable::lostAcknowledgement,
+        "a stream consumer that acknowledges late gets no duplicates", Scalable::lateAcknowledgement,
         "stream consumers share a segment by its buckets", Scalable::entryBuckets,
         "transactions end after their segment is sealed", Scalable::transactions,
         "a namespace consumer, and automatic creation", Scalable::namespaceWatch,

@@ -144,6 +144,29 @@ t.test('stream consumers on two brokers: children follow the drained parent, and
   t.equal(await owner.store.get(paths.consumerGroups(parseTopicName(topic))), undefined);
 });
 
+t.test('a stream consumer whose last acknowledgement was lost → it is told to reopen the sealed segment, and reaches the children', async (t) => {
+  const { owner, other, connect, call } = await shop(t, { scalableTopicAutoScaleEnabled: false });
+  const [member, data] = [await connect(other), await connect(owner)];
+  await member.join('a');
+  await call('PUT', `${route}/subscriptions/s`);
+  await data.ask('PRODUCER', { topic: root });
+  const { messageId } = await data.ask('SEND', { sequenceId: 0n }, entry());
+  await data.ask('CLOSE_PRODUCER');
+  await call('POST', `${route}/split/0`);
+  const isStalled = async () => (await other.broker.scalableTopics.call(parseTopicName(root), 'inspect', {})).subscriptions[0].isStalled;
+  await data.ask('SUBSCRIBE', { topic: root, subType: 'Exclusive' });
+  t.equal(await isStalled(), false, 'the consumer has more to read');
+  data.client.send('FLOW', { consumerId: 1n, messagePermits: 10 });
+  t.same(ids((await member.next()).assignment), []);
+  data.client.send('CLOSE_CONSUMER', { requestId: 2n, consumerId: 1n });
+  t.same(ids((await member.next()).assignment), [0]);
+  const again = await connect(owner);
+  await again.ask('SUBSCRIBE', { topic: root, subType: 'Exclusive' });
+  t.match(await again.ask('FLOW', { messagePermits: 10 }), { messageId: { entryId: messageId.entryId } });
+  again.client.send('ACK', { consumerId: 1n, ackType: 'Cumulative', messageId: [messageId] });
+  t.same(ids((await member.next()).assignment), [1, 2]);
+});
+
 t.test('a controller that moves closes its connections, and the next one knows the members', async (t) => {
   const { owner, other, connect, call } = await shop(t, { scalableTopicAutoScaleEnabled: false, scalableTopicConsumerSessionGracePeriodSeconds: 2 });
   await call('POST', `${route}/split/0`);

@@ -69,8 +69,15 @@ export interface SegmentReport {
   readonly totals: Readonly<Record<'MsgRateIn' | 'MsgRateOut' | 'BytesRateIn' | 'BytesRateOut', number>>;
   /** It is sealed, retention has deleted its messages, and nothing else needs it. */
   readonly isPrunable: boolean;
-  /** The durable ones. `backlog` includes what open transactions hold back. */
-  readonly subscriptions: readonly (SubscriptionTemplate & { readonly backlog: number })[];
+  /** The durable ones. */
+  readonly subscriptions: readonly (SubscriptionTemplate & SubscriptionProgress)[];
+}
+
+export interface SubscriptionProgress {
+  /** Includes what open transactions hold back. */
+  readonly backlog: number;
+  /** An Exclusive consumer has been sent the rest of this sealed segment, and has acknowledged nothing since it connected. */
+  readonly isStalled?: boolean;
 }
 
 /** What the broker of a segment does for any other broker. Each call may be repeated. Bodies and results travel as JSON. */

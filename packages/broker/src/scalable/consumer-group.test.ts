@@ -1,6 +1,6 @@
 import t from 'tap';
 import type { Layout, LayoutChange } from '../contract/scalable-topics.js';
-import { ConsumerGroup, leaseMs } from './consumer-group.js';
+import { ConsumerGroup, leaseMs, stallMaxMs } from './consumer-group.js';
 import { begun, completed, newLayout } from './layout.js';
 
 const changed = (layout: Layout, ...changes: LayoutChange[]): Layout => changes.reduce((one, change) => completed(begun(one, change, 0), 0), layout);
@@ -21,6 +21,18 @@ t.test('a segment waits for all its ancestors, also behind an empty parent', asy
   const group = new ConsumerGroup('STREAM', ['a'], 0);
   const after = (drainedId: number) => group.drainedIds.add(drainedId) && dealt(group, layout)[0];
   t.same([1, 0, 4, 2].map(after), ['0', '3,4,2', '3,2', '3,5']);
+});
+
+t.test('a stalled segment is withheld until the stall ends, and the other segments stay with their consumers', async (t) => {
+  const layout = changed(newLayout(3, 0), split(0));
+  const group = new ConsumerGroup('STREAM', [...'ab'], 0);
+  const after = (isStalled, nowMs) => [group.observe(0, { backlog: 1, isStalled }, nowMs), ...dealt(group, layout)];
+  t.same(after(true, 0), [false, '0,2', '1']);
+  t.same(after(true, stallMaxMs - 1), [false, '0,2', '1']);
+  t.same(after(true, stallMaxMs), [true, '2', '1']);
+  t.same(after(true, 9 * stallMaxMs), [false, '2', '1']);
+  t.same(after(undefined, 9 * stallMaxMs), [true, '0,2', '1'], 'an older broker reports no stalls');
+  t.same(after(true, 10 * stallMaxMs), [false, '0,2', '1'], 'the next stall starts anew');
 });
 
 t.test('a name has one connection, and outlasts it by the grace period', async (t) => {

@@ -1,9 +1,16 @@
 import type { AssignedSegment, Assignment, GroupKind } from '../contract/consumer-groups.js';
-import type { Layout, Segment } from '../contract/scalable-topics.js';
+import type { Layout, Segment, SubscriptionProgress } from '../contract/scalable-topics.js';
 import { byRange, readableSegments } from './layout.js';
 
 /** A consumer whose broker has not polled for this long counts as disconnected. */
 export const leaseMs = 15_000;
+
+/**
+ * A sealed segment that is stalled for this long leaves the assignment until its consumer has closed it or acknowledged.
+ * After a reconnection, Java's client discards the messages whose cumulative acknowledgement was lost, and does not repeat it.
+ * Only a new segment consumer receives them again.
+ */
+export const stallMaxMs = 5000;
 
 interface Member {
   /** Undefined while it is disconnected. */
@@ -18,6 +25,8 @@ export class ConsumerGroup {
   /** The sealed segments without a backlog for the group's subscription. */
   readonly drainedIds = new Set<number>();
   readonly #members = new Map<string, Member>();
+  /** By segment id. */
+  readonly #stalls = new Map<number, { readonly sinceMs: number; readonly isWithheld: boolean }>();
 
   /** `storedNames`: the members under the previous controller. Their grace period starts now. */
   constructor(kind: GroupKind, storedNames: readonly string[], nowMs: number) {
@@ -57,6 +66,19 @@ export class ConsumerGroup {
     return this.#members.size < before;
   }
 
+  /** Records the group's progress in a sealed segment: undefined if it has no subscription there. True if assignments may have changed. */
+  observe(segmentId: number, progress: SubscriptionProgress | undefined, nowMs: number): boolean {
+    const { sinceMs = nowMs, isWithheld: wasWithheld = false } = this.#stalls.get(segmentId) ?? {};
+    const wasDrained = this.drainedIds.has(segmentId);
+    const isDrained = progress?.backlog === 0;
+    const isStalled = this.kind === 'STREAM' && !isDrained && progress?.isStalled === true;
+    const isWithheld = isStalled && nowMs - sinceMs >= stallMaxMs;
+    this.drainedIds[isDrained ? 'add' : 'delete'](segmentId);
+    if (isStalled) this.#stalls.set(segmentId, { sinceMs, isWithheld });
+    else this.#stalls.delete(segmentId);
+    return isDrained !== wasDrained || isWithheld !== wasWithheld;
+  }
+
   /** The segments that the group may read now, by range. */
   assignable(layout: Layout): Segment[] {
     return this.kind === 'CHECKPOINT' ? layout.segments.toSorted(byRange) : readableSegments(layout, (id) => this.drainedIds.has(id));
@@ -75,6 +97,7 @@ export class ConsumerGroup {
     const dealt = new Map(names.map((name) => [name, { epoch: layout.epoch, segments: [] as AssignedSegment[] }]));
     for (const { segment, owners } of seats) {
       const { segmentId, hashRange, isLegacy = false, bucketsCount } = segment;
+      if (this.#stalls.get(segmentId)?.isWithheld) continue;
       for (const name of owners) dealt.get(name)?.segments.push({ segmentId, hashRange, isLegacy, ...(owners.length > 1 && { bucketsCount }) });
     }
     return dealt;

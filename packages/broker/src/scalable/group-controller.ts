@@ -197,7 +197,7 @@ export class GroupController implements GroupCalls {
     }
   }
 
-  /** Updates which of these segments each group has drained. One without the group's subscription has to be read first. */
+  /** Updates each group's progress in these segments. One without the group's subscription has to be read first. */
   #inspect(segments: readonly Segment[]): Promise<void> {
     const sealed = segments.filter(({ state }) => state === 'SEALED');
     return forEachOf(sealed, 16, async ({ segmentId }) => {
@@ -207,10 +207,9 @@ export class GroupController implements GroupCalls {
       });
       if (report === undefined) return;
       let isChanged = false;
-      for (const [subscription, { drainedIds }] of this.#groups) {
-        const isDrained = report.subscriptions.some(({ name, backlog }) => name === subscription && backlog === 0);
-        isChanged ||= isDrained !== drainedIds.has(segmentId);
-        drainedIds[isDrained ? 'add' : 'delete'](segmentId);
+      for (const [subscription, group] of this.#groups) {
+        const progress = report.subscriptions.find(({ name }) => name === subscription);
+        if (group.observe(segmentId, progress, this.#parts.clock.monoMs())) isChanged = true;
       }
       if (!isChanged) return;
       this.#deal();

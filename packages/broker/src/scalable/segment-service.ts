@@ -1,5 +1,6 @@
 import { topicErrors } from '../contract/errors.js';
 import type { SegmentCalls, SegmentReport } from '../contract/scalable-topics.js';
+import type { Subscription } from '../subscription/subscription.js';
 import { loadedKey } from '../topic/log-properties.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
 
@@ -10,13 +11,19 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
     const { inflow } = topic;
     const isSealed = topic.log.terminatedAt !== undefined;
     const out = topic.subscriptions.outTotals();
+    const durable = topic.subscriptions.list().filter(({ cursor }) => cursor.isDurable);
     return {
       isTerminated: isSealed,
       isJustRestored: topic.isHeld && topic.log.properties.has(loadedKey),
       totals: { MsgRateIn: inflow.messagesCount, BytesRateIn: inflow.bytesCount, MsgRateOut: out.messages, BytesRateOut: out.bytes },
       // A resent message is recognised by the producers that its sealed segment remembers.
       isPrunable: isSealed && isEmptyAndUnused(topic) && (await topic.storage.lastSequenceIds()).size === 0,
-      subscriptions: topic.subscriptions.durableCursors().map(({ name, notes, backlog }) => ({ name, notes: [...notes], backlog })),
+      subscriptions: durable.map((one) => ({
+        name: one.cursor.name,
+        notes: [...one.cursor.notes],
+        backlog: one.cursor.backlog,
+        isStalled: isStalled(one),
+      })),
     };
   };
   return {
@@ -40,6 +47,12 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
       return inspect();
     },
   };
+}
+
+function isStalled(subscription: Subscription): boolean {
+  const [consumer] = subscription.consumers;
+  if (consumer === undefined || subscription.type !== 'Exclusive') return false;
+  return consumer.traffic.entriesOutCount > 0 && consumer.traffic.acknowledgedCount === 0 && subscription.isAtEnd(consumer);
 }
 
 /** Only ordinary retention deletes messages. A sealed segment stays empty, so no later subscription or seek can make it needed again. */
