@@ -7,7 +7,7 @@ export const leaseMs = 15_000;
 
 /**
  * A sealed segment that is stalled for this long leaves the assignment until its consumer has closed it or acknowledged.
- * After a reconnection, Java's client discards the messages whose cumulative acknowledgement was lost, and does not repeat it.
+ * After a reconnection, Java's client discards the messages whose cumulative acknowledgement was lost, and does not acknowledge them again.
  * Only a new segment consumer receives them again.
  */
 export const stallMaxMs = 5000;

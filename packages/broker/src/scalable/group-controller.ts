@@ -197,7 +197,7 @@ export class GroupController implements GroupCalls {
     }
   }
 
-  /** Updates each group's progress in these segments. One without the group's subscription has to be read first. */
+  /** Updates each group's progress in these segments. A segment without the group's subscription is not drained. */
   #inspect(segments: readonly Segment[]): Promise<void> {
     const sealed = segments.filter(({ state }) => state === 'SEALED');
     return forEachOf(sealed, 16, async ({ segmentId }) => {

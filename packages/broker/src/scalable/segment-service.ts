@@ -11,19 +11,13 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
     const { inflow } = topic;
     const isSealed = topic.log.terminatedAt !== undefined;
     const out = topic.subscriptions.outTotals();
-    const durable = topic.subscriptions.list().filter(({ cursor }) => cursor.isDurable);
     return {
       isTerminated: isSealed,
       isJustRestored: topic.isHeld && topic.log.properties.has(loadedKey),
       totals: { MsgRateIn: inflow.messagesCount, BytesRateIn: inflow.bytesCount, MsgRateOut: out.messages, BytesRateOut: out.bytes },
       // A resent message is recognised by the producers that its sealed segment remembers.
       isPrunable: isSealed && isEmptyAndUnused(topic) && (await topic.storage.lastSequenceIds()).size === 0,
-      subscriptions: durable.map((one) => ({
-        name: one.cursor.name,
-        notes: [...one.cursor.notes],
-        backlog: one.cursor.backlog,
-        isStalled: isStalled(one),
-      })),
+      subscriptions: topic.subscriptions.list().flatMap((one) => (one.cursor.isDurable ? [reportOf(one)] : [])),
     };
   };
   return {
@@ -47,6 +41,11 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
       return inspect();
     },
   };
+}
+
+function reportOf(subscription: Subscription): SegmentReport['subscriptions'][number] {
+  const { name, notes, backlog } = subscription.cursor;
+  return { name, notes: [...notes], backlog, isStalled: isStalled(subscription) };
 }
 
 function isStalled(subscription: Subscription): boolean {
