@@ -2,19 +2,14 @@
 # Runs the admin tests of Apache's Go client against a standalone broker on ports 8080 and 6650, each in a process of its own. Needs Go and a module proxy.
 #   test/conformance/go-admin.sh [TEST ...]
 set -euo pipefail
-repository=$(cd "$(dirname "$0")/../.." && pwd)
+source "$(dirname "$0")/standalone.sh"
 module=github.com/apache/pulsar-client-go
 version=v0.20.0
-port=8080
 # Tests of behavior that differs on purpose. They run only when named.
 declare -A differences=(
   [TestPeekMessagesWithProperties]='Pulsar creates a missing subscription on a peek, and Daybook responds with 404'
   [TestUpdateDynamicConfigurationWithCustomURL]='it sets a boolean setting to a JSON object, which Daybook refuses with 412'
 )
-
-scratch=$(mktemp -d)
-broker=
-trap '[ -z "$broker" ] || kill "$broker" 2>/dev/null || true; rm -rf "$scratch"' EXIT
 
 cd "$scratch"
 export GOFLAGS=-mod=mod
@@ -23,13 +18,7 @@ printf '//go:build tools\n\npackage conformance\n\nimport _ "%s/pulsaradmin/pkg/
 go test -c -o admin.test "$module/pulsaradmin/pkg/admin"
 tests=$(go list -m -f '{{.Dir}}' "$module")/pulsaradmin/pkg/admin
 
-node "$repository/packages/cli/bin/daybook.js" standalone --port $port --data "$scratch/data" --set brokerServicePort=6650 > broker.log 2>&1 &
-broker=$!
-for _ in $(seq 100); do
-  curl -sf "http://127.0.0.1:$port/readyz" > /dev/null && break
-  kill -0 $broker 2> /dev/null || { cat broker.log; exit 1; }
-  sleep 0.2
-done
+start_standalone 8080 6650
 
 passed=0
 failed=0
