@@ -43,6 +43,17 @@ const settings = {
   logLevel: 'warning',
 };
 
+function recordCodeCaches() {
+  // With and without the flag of packages/cli/bin/daybook. The empty environment keeps the builder's settings out.
+  for (const flags of [['--max-semi-space-size=8'], []]) {
+    const data = mkdtempSync(join(tmpdir(), 'daybook-build-'));
+    const options = { env: {}, timeout: 60_000, killSignal: 'SIGKILL' };
+    const { status, stderr } = spawnSync(process.execPath, [...flags, join(root, 'scripts/code-cache.mjs'), data], options);
+    rmSync(data, { recursive: true, force: true });
+    if (status !== 0) console.warn(`No code cache was recorded, so \`daybook standalone\` will start more slowly.\n${stderr}`);
+  }
+}
+
 // Running processes load parts of the bundle on demand, so an up-to-date bundle is left alone.
 const modifiedMs = (path) => statSync(join(root, path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
 const inputs = [
@@ -51,7 +62,11 @@ const inputs = [
   ...readdirSync(join(root, 'packages')).map((name) => `packages/${name}/dist/.tsbuildinfo`),
   ...['scripts', 'test/sim'].flatMap((folder) => readdirSync(join(root, folder), { recursive: true }).map((name) => join(folder, name))),
 ];
-if (inputs.every((path) => modifiedMs(path) < modifiedMs('packages/cli/bundle/site/index.html'))) process.exit(0);
+if (inputs.every((path) => modifiedMs(path) < modifiedMs('packages/cli/bundle/site/index.html'))) {
+  // Another Node.js version may have built it.
+  if (!readdirSync(outdir).some((name) => name.startsWith(`standalone-${process.version}-`))) recordCodeCaches();
+  process.exit(0);
+}
 
 /**
  * Builds chunks, so that commands load only what they need.
@@ -122,14 +137,7 @@ await build({
   footer: { js: '})' },
 });
 rmSync(standaloneChunks, { recursive: true });
-// With and without the flag of packages/cli/bin/daybook. The empty environment keeps the builder's settings out.
-for (const flags of [['--max-semi-space-size=8'], []]) {
-  const data = mkdtempSync(join(tmpdir(), 'daybook-build-'));
-  const options = { env: {}, timeout: 60_000, killSignal: 'SIGKILL' };
-  const { status, stderr } = spawnSync(process.execPath, [...flags, join(root, 'scripts/code-cache.mjs'), data], options);
-  rmSync(data, { recursive: true, force: true });
-  if (status !== 0) console.warn(`No code cache was recorded, so \`daybook standalone\` will start more slowly.\n${stderr}`);
-}
+recordCodeCaches();
 writeFileSync(join(outdir, 'LICENSES.txt'), licencesOf(Object.keys(metafile.inputs)));
 
 // The console's files are looked for beside the code that serves them.
