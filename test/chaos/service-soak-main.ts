@@ -88,14 +88,10 @@ try {
   const settled = new Set([...billed, ...dead]);
   const lost = accepted.filter((id) => !settled.has(id)).length;
   const healthyButDead = dead.filter((id) => !isPoison(id)).length;
-  console.log({
-    accepted: accepted.length,
-    billed: billed.length,
-    dead: dead.length,
-    repeated: billed.length + dead.length - settled.size,
-    lost,
-    healthyButDead,
-  });
+  const repeated = billed.length + dead.length - settled.size;
+  console.log(
+    `${accepted.length} accepted, ${lost} lost, ${billed.length} billed, ${repeated} repeated, ${dead.length} dead letters (${healthyButDead} healthy)`,
+  );
   process.exitCode = lost + healthyButDead === 0 && dead.length > 0 ? 0 : 1;
 } finally {
   await service?.kill9();

@@ -21,7 +21,8 @@ try {
   transfers = new TransferWorkload(cluster);
   await transfers.start();
   const clients = new ChildProgram(java, [...words, serviceUrl, String(seconds)]);
-  programs.push(clients, new ChildProgram(java, [...bankWords, serviceUrl]));
+  // The clients' totals are printed last, where `npm run test:long` looks for a summary.
+  programs.push(new ChildProgram(java, [...bankWords, serviceUrl]), clients);
   await until('the clients are connected', 120_000, () => programs.every(({ output }) => output.includes('STARTED')));
   const ordering = transfers.order(seconds * 1000);
   // It is awaited below. After an earlier failure, its rejection would hide that and skip the cleanup.
