@@ -1,10 +1,11 @@
 // Makes what is installed as `daybook` (packages/cli/bundle): all of our packages and their libraries in few files, which need nothing else. Loading 670 modules one
 // by one would also take half of a start. Part of `npm run build`; packages/cli/scripts/newest-build.mjs says when the built modules themselves are used.
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { build } from 'esbuild';
+import { cacheFile } from '../packages/cli/bin/code-cache.js';
 import { withConstantBindings } from './constant-bindings.mjs';
 import { licencesOf } from './licences.mjs';
 import { root } from './steps.mjs';
@@ -63,8 +64,8 @@ const inputs = [
   ...['scripts', 'test/sim'].flatMap((folder) => readdirSync(join(root, folder), { recursive: true }).map((name) => join(folder, name))),
 ];
 if (inputs.every((path) => modifiedMs(path) < modifiedMs('packages/cli/bundle/site/index.html'))) {
-  // Another Node.js version may have built it.
-  if (!readdirSync(outdir).some((name) => name.startsWith(`standalone-${process.version}-`))) recordCodeCaches();
+  // The bundle may come from another Node.js version or processor.
+  if (!existsSync(cacheFile)) recordCodeCaches();
   process.exit(0);
 }
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Sourced by the conformance scripts. On exit, it stops their broker and removes the folder $scratch.
+# The conformance scripts source this file. Its exit trap kills their broker and removes the directory $scratch.
 daybook=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)/packages/cli/bin/daybook
 scratch=$(mktemp -d)
 broker=
