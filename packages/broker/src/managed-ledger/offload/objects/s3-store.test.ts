@@ -4,6 +4,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
+import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
 import { type S3Options, S3Store } from './s3-store.js';
 
@@ -41,6 +42,9 @@ function multipart(reply: Reply): Reply {
   };
 }
 
+/** A store repeats a request that timed out only after its first response, which a busy machine can delay past a short timeout. */
+const untilResponded = (store: S3Store) => until(() => store.get('healthy').catch(() => undefined), 'a first response');
+
 const faults: Record<string, (response: ServerResponse) => unknown> = {
   SlowDown: (response) => failure(response, 503, 'SlowDown'),
   'a proxy error': (response) => response.writeHead(502).end('<html>'),
@@ -54,7 +58,7 @@ for (const [what, fault] of Object.entries(faults)) {
     const reply: Reply = (request, response) =>
       request.url?.startsWith('/b/faulty') && retries.length === 0 ? fault(response) : response.end('whole');
     const store = await storeWith(t, reply, { requestTimeoutMs: 500, onRetry: (error) => retries.push(error) });
-    await store.get('healthy');
+    await untilResponded(store);
     t.equal(String(await store.get('faulty')), 'whole');
     t.match(retries[0], { code: 'OBJECT_STORE_FAILED' });
   });
@@ -82,10 +86,16 @@ t.test('every upload → has the Content-MD5 that Object Lock requires', async (
 });
 
 t.test('a completion that outlasts the request timeout → waited for', async (t) => {
-  const slow = multipart((_, response) =>
-    response.writeHead(200).write(' ', () => AbortSignal.timeout(1300).addEventListener('abort', () => response.end('<Result></Result>'))),
-  );
-  await t.resolves((await storeWith(t, slow, { requestTimeoutMs: 1000, retryForMs: 0 })).put('a', [twoParts]));
+  let completionsCount = 0;
+  const slow = multipart(({ method }, response) => {
+    const finish = () => response.end('<Result></Result>');
+    if (method === 'GET' || ++completionsCount > 1) return finish();
+    return response.writeHead(200).write(' ', () => AbortSignal.timeout(1300).addEventListener('abort', finish));
+  });
+  const store = await storeWith(t, slow, { requestTimeoutMs: 1000 });
+  await untilResponded(store);
+  await store.put('a', [twoParts]);
+  t.equal(completionsCount, 1);
 });
 
 t.test('NoSuchUpload at the completion → a success only if the object is there', async (t) => {
