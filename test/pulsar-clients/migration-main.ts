@@ -95,13 +95,20 @@ async function compactAndTrim(pulsar: Server): Promise<void> {
   });
 }
 
+/** Undefined if Pulsar responds with 500, as it can while it deletes one of the topic's cursors. */
+function internalInfo(pulsar: Server, topic: string): Promise<{ terminatedPosition?: object; cursors?: object } | undefined> {
+  return call<object>(pulsar, 'GET', `${topics}/${topic}/internal-info`).catch((error: Error) =>
+    error.message.includes(': 500 ') ? undefined : Promise.reject(error),
+  );
+}
+
 /** Pulsar terminates a topic, and then disconnects and redirects its producers, including the command's. */
 async function untilProducersRedirected(pulsar: Server): Promise<void> {
   for (const topic of ['orders-partition-0', 'orders-partition-1', 'ticks'])
     await until(`${topic} redirects its producers`, 60_000, async () => {
-      const { terminatedPosition } = await call<{ terminatedPosition?: object }>(pulsar, 'GET', `${topics}/${topic}/internal-info`);
+      const info = await internalInfo(pulsar, topic);
       const { publishers } = await call<{ publishers: unknown[] }>(pulsar, 'GET', `${topics}/${topic}/stats`);
-      return terminatedPosition !== undefined && publishers.length === 0;
+      return info?.terminatedPosition !== undefined && publishers.length === 0;
     });
 }
 
@@ -162,8 +169,7 @@ try {
     await untilProducersRedirected(pulsar).finally(() => third.kill9());
     await call(pulsar, 'PUT', `${topics}/jobs/unload`);
     await until('a drained subscription is deleted', limitMs, async () => {
-      // Pulsar can respond with 500 while it deletes the cursor.
-      const info = await call<{ cursors?: object }>(pulsar, 'GET', `${topics}/late-partition-1/internal-info`).catch(() => undefined);
+      const info = await internalInfo(pulsar, 'late-partition-1');
       return info !== undefined && !('new' in (info.cursors ?? {}));
     });
   }
