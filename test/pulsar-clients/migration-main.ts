@@ -95,7 +95,7 @@ async function compactAndTrim(pulsar: Server): Promise<void> {
   });
 }
 
-/** Undefined if Pulsar responds with 500, as it can while it deletes one of the topic's cursors. */
+/** The result is undefined if Pulsar responds with 500, as it can while it deletes one of the topic's cursors. */
 function internalInfo(pulsar: Server, topic: string): Promise<{ terminatedPosition?: object; cursors?: object } | undefined> {
   return call<object>(pulsar, 'GET', `${topics}/${topic}/internal-info`).catch((error: Error) =>
     error.message.includes(': 500 ') ? undefined : Promise.reject(error),

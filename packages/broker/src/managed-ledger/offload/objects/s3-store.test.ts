@@ -42,8 +42,11 @@ function multipart(reply: Reply): Reply {
   };
 }
 
-/** A store repeats a request that timed out only after its first response, which a busy machine can delay past a short timeout. */
-const untilResponded = (store: S3Store) => until(() => store.get('healthy').catch(() => undefined), 'a first response');
+/** The store retries timeouts only once it has received a response. On a busy machine, its first request can time out. */
+function untilResponded(store: S3Store) {
+  const ignoreTimeout = (error: Error) => (error.message.includes('no response within') ? undefined : Promise.reject(error));
+  return until(() => store.get('healthy').catch(ignoreTimeout), 'a first response');
+}
 
 const faults: Record<string, (response: ServerResponse) => unknown> = {
   SlowDown: (response) => failure(response, 503, 'SlowDown'),
