@@ -15,8 +15,22 @@ export interface KillResult {
 }
 
 const topic = 'persistent/public/default/chaos';
-/** An acknowledgement of a consumer older than this must not be undone by a kill (promise of the broker, pulsar-behaviour: durable within 1 s). */
+/** A kill must not undo an acknowledgement that the broker has had this long to store. */
 const ackDurableWithinMs = 1_000;
+/** A longer gap between publish receipts means that the disk or a process has stalled. */
+const receiptGapMsMax = 100;
+
+/** Acknowledgements sent before the returned time must be durable. Nothing is stored during a stall, so a stall counts as one ordinary gap. */
+function durableBeforeMs(receipts: readonly Published[]): number {
+  let leftMs = ackDurableWithinMs;
+  let laterMs = receipts.at(-1)?.atMs ?? 0;
+  for (const { atMs } of receipts.toReversed()) {
+    leftMs -= Math.min(laterMs - atMs, receiptGapMsMax);
+    if (leftMs <= 0) return atMs;
+    laterMs = atMs;
+  }
+  return Number.NEGATIVE_INFINITY;
+}
 
 /** kill -9 of `daybook standalone` under load at random moments, again and again on the same data. */
 export async function killStandalone({ rounds, log }: KillRounds): Promise<KillResult> {
@@ -46,8 +60,11 @@ export async function killStandalone({ rounds, log }: KillRounds): Promise<KillR
       const acknowledger = new Acknowledger([`${sockets}/consumer/${topic}/acked`]);
       await until('the first receipt arrives', 30_000, () => publisher.published.length > 0);
       await pause(300 + Math.random() * 2_000);
-      // A stalled disk stores nothing and also delays the exit, so the kill counts from the last receipt.
-      const killedAtMs = publisher.published.at(-1)?.atMs ?? 0;
+      // Short rounds check no acknowledgement, so the first round lasts until one is due.
+      if (round === 1)
+        await until('an acknowledgement is due', 30_000, () => (acknowledger.ackedAtMs.get(0) ?? Infinity) < durableBeforeMs(publisher.published));
+      const killedAtMs = performance.now();
+      const dueMs = durableBeforeMs(publisher.published);
       await standalone.kill9();
       publisher.stop();
       acknowledger.stop();
@@ -60,7 +77,7 @@ export async function killStandalone({ rounds, log }: KillRounds): Promise<KillR
             `round ${round}: ${number} came again although it was acknowledged ${Math.round(ackedBeforeMs)} ms before an earlier kill`,
           );
       }
-      for (const [number, atMs] of acknowledger.ackedAtMs) if (killedAtMs - atMs > ackDurableWithinMs) ackedAtMs.set(number, killedAtMs - atMs);
+      for (const [number, atMs] of acknowledger.ackedAtMs) if (atMs < dueMs) ackedAtMs.set(number, killedAtMs - atMs);
       standalone = await start();
       log(`round ${round}: ${published.length} acknowledged in all, ready after ${Math.round(result.readyMs.at(-1) ?? 0)} ms`);
       if (round % 10 === 0 || round === rounds)
