@@ -1,10 +1,13 @@
 // node scripts/code-cache.mjs DATA_FOLDER
 // Runs a standalone server on loopback until it is healthy, and saves the bytecode that V8 compiled on the way.
 import { once } from 'node:events';
-import { renameSync, writeFileSync } from 'node:fs';
+import { existsSync, renameSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import v8 from 'node:v8';
 import { cacheFile, loadScript } from '../packages/cli/bin/code-cache.js';
+
+// V8 flags in NODE_OPTIONS make the build look for another file name, so it may ask for a cache that exists.
+if (existsSync(cacheFile)) process.exit();
 
 // The server tunes the heap, but the cache must record the flags that a process starts with.
 v8.setFlagsFromString = () => undefined;

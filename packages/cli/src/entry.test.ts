@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { chmodSync, copyFileSync, mkdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
+import { chmodSync, copyFileSync, mkdirSync, readdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
 import { daybookCommand } from './package-files.js';
@@ -64,4 +64,10 @@ t.test('daybook standalone: V8 accepts the code cache of the build, with and wit
   for (const flags of [['--max-semi-space-size=8'], []]) {
     t.equal(execFileSync(process.execPath, [...flags, '-e', program], { cwd: dirname(daybookCommand), env: {}, encoding: 'utf8' }), 'false');
   }
+});
+
+t.test('build: a code cache that exists is not recorded again', async (t) => {
+  const data = t.testdir();
+  execFileSync(process.execPath, [join(dirname(daybookCommand), '../../../scripts/code-cache.mjs'), data], { env: {}, timeout: 60_000 });
+  t.same(readdirSync(data), [], 'no server was started');
 });
