@@ -1,7 +1,7 @@
 import { type Clock, diskErrors, type Logger, type Timer } from '@daybook/runtime';
 import type { JournalMarks } from '../journal/journal-mark.js';
 import type { JournalBypass } from '../journal-bypass.js';
-import type { FlushPace } from './flush.js';
+import type { FlushPacing } from './flush.js';
 import type { LedgerStorage } from './ledger-storage.js';
 
 export interface FlushLoopOptions {
@@ -30,6 +30,10 @@ const retryDelayMs = 1000;
 const gentleAfterMs = 1000;
 /** A gentle flush speeds up when the other half of the write cache is this full. */
 const gentleFullnessMax = 0.25;
+/** While appends arrive, a gentle flush leaves the disk to the journal between its writes, but only within `pausingMsMax` of its start. */
+const pauseMs = 20;
+const pausingMsMax = 2000;
+const urgentPacing: FlushPacing = { pace: () => 'urgent' };
 
 /** Decides when the write cache is flushed: when it fills up, when appends wait for it, when something in it gets old, and at the end. One flush at a time. */
 export class FlushLoop {
@@ -39,8 +43,9 @@ export class FlushLoop {
   #isDirty = false;
   #dirtySinceMs = 0;
   #isFailing = false;
-  /** The flush that failed got through at last: what came meanwhile has waited long enough. */
-  #isCatchingUp = false;
+  /** The next flush became due during this one, or during its failed attempts. */
+  #isOverdue = false;
+  #waitersCount = 0;
   #isClosed = false;
   /** How much of a cache half was flushed since the last `onCheckpoint`. The small flushes of a bypass share one call. */
   #uncheckedShare = 0;
@@ -77,9 +82,14 @@ export class FlushLoop {
 
   /** Waits for a flush that begins after this call. Under load, one follows another without a gap. */
   async flush(): Promise<void> {
-    if (this.#running !== undefined) await this.#running;
-    if (this.#running === undefined && this.#isDirty) this.#start(true);
-    await this.#running;
+    this.#waitersCount++;
+    try {
+      if (this.#running !== undefined) await this.#running;
+      if (this.#running === undefined && this.#isDirty) this.#start(true);
+      await this.#running;
+    } finally {
+      this.#waitersCount--;
+    }
   }
 
   /** The last flush; later changes are left to the journal. */
@@ -104,6 +114,7 @@ export class FlushLoop {
     this.#timer?.cancel();
     this.#timer = this.#options.clock.after(delayMs, () => {
       if (this.#running === undefined) this.#start(true);
+      else this.#isOverdue = true;
     });
   }
 
@@ -116,9 +127,29 @@ export class FlushLoop {
       // What came meanwhile may have filled the other half; a flush tried again leaves that one behind.
       if (this.#isDirty || this.#options.storage.isDirty) this.noteChange();
       else this.startIfNeeded();
-      if (this.#isDirty && this.#isCatchingUp) this.#schedule(0);
-      this.#isCatchingUp = false;
+      if (this.#isDirty && this.#isOverdue) this.#schedule(0);
+      this.#isOverdue = false;
     });
+  }
+
+  #backgroundPacing(startMs: number): FlushPacing {
+    const { storage, clock, isRoomNeeded } = this.#options;
+    const hasTime = startMs - this.#dirtySinceMs >= gentleAfterMs && !isRoomNeeded();
+    let lastFullness = 0;
+    return {
+      pace: () => {
+        if (this.#isNeeded) return 'urgent';
+        return hasTime && storage.fullness < gentleFullnessMax ? 'gentle' : 'shared';
+      },
+      pause: async () => {
+        const { fullness } = storage;
+        // Pauses end early enough for the rest of the flush to stay gentle.
+        const isLightlyLoaded = fullness > lastFullness && fullness < gentleFullnessMax / 2;
+        lastFullness = fullness;
+        const isAwaited = this.#waitersCount > 0 || this.#isOverdue || this.#isNeeded;
+        if (isLightlyLoaded && !isAwaited && clock.monoMs() - startMs < pausingMsMax) await clock.sleep(pauseMs);
+      },
+    };
   }
 
   async #run(mayIdle: boolean): Promise<void> {
@@ -131,20 +162,16 @@ export class FlushLoop {
       // A retry writes the older half, which lacks the pending batches.
       if (storage.hasUnfinishedFlush) bypass.journalAll();
       const acknowledge = bypass.beginFlush();
-      const hasTime = startMs - this.#dirtySinceMs >= gentleAfterMs && !this.#options.isRoomNeeded();
-      const pace = (): FlushPace => {
-        if (acknowledge !== undefined || this.#isNeeded) return 'urgent';
-        return hasTime && storage.fullness < gentleFullnessMax ? 'gentle' : 'shared';
-      };
+      const { pace, pause } = acknowledge === undefined ? this.#backgroundPacing(startMs) : urgentPacing;
       this.#uncheckedShare += acknowledge === undefined || mayIdle ? 1 : storage.fullness;
       // The marks come first (rule "synced before it is relied on"): everything before them is in the half that is flushed now, or was flushed before.
-      const flushing = storage.flush(this.#options.marks(), { mayIdle, pace });
+      const flushing = storage.flush(this.#options.marks(), { mayIdle, pace, pause });
       this.#options.onRoom();
       const marks = await flushing;
       this.#options.onRoom();
       await storage.publish(marks, { mayOverwrite: acknowledge !== undefined });
       acknowledge?.();
-      this.#isCatchingUp = this.#isFailing;
+      this.#isOverdue ||= this.#isFailing;
       this.#isFailing = false;
       onFlush?.({ durationMs: clock.monoMs() - startMs, entries: writeCacheEntries, bytes: writeCacheBytes });
       if (this.#uncheckedShare < fullnessToFlush) return this.noteChange();
@@ -162,6 +189,7 @@ export class FlushLoop {
       bypass.journalAll();
       this.#isDirty = true;
       await this.#options.onFull(error);
+      this.#isOverdue = false;
       this.#schedule(isFirst ? 0 : retryDelayMs);
     }
   }

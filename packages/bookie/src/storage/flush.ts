@@ -11,13 +11,18 @@ import type { WriteCacheHalf } from './write-cache.js';
  */
 export type FlushPace = 'gentle' | 'shared' | 'urgent';
 
-export interface FlushLimits {
+export interface FlushPacing {
+  /** Asked before each write. */
+  pace(): FlushPace;
+  /** Awaited between the writes of a gentle flush. */
+  pause?: (() => Promise<void>) | undefined;
+}
+
+export interface FlushLimits extends FlushPacing {
   /** A log is sealed before it gets larger than this. */
   logBytesMax: number;
   /** ... or before its index in memory does. */
   openIndexBytesMax: number;
-  /** Asked before each write. */
-  pace(): FlushPace;
   /** Enables direct I/O for a large, unthrottled flush. The flush adds the logs that it writes that way to `logIds`. */
   direct?: { stepBytes: number; logIds: Set<number> } | undefined;
 }
@@ -116,6 +121,7 @@ class LogWriter {
   async makeRoom(bytes: number): Promise<void> {
     const records = this.#takeRecords();
     if (records !== undefined) await this.#log?.write(records);
+    if (records?.mode === 'gentle') await this.#limits.pause?.();
     this.#pace = this.#limits.pace();
     this.#log ??= await this.#logs.open();
     if (this.#isFull(this.#log, bytes)) {

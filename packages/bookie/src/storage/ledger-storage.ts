@@ -9,7 +9,7 @@ import type { Checkpoint } from './checkpoint-format.js';
 import type { EntryLogs } from './entry-logs.js';
 import { EntryReader, type FoundBadEntry, type ReadResult } from './entry-reader.js';
 import type { ExplicitLacs } from './explicit-lacs.js';
-import { type FlushPace, flushHalf } from './flush.js';
+import { type FlushPacing, flushHalf } from './flush.js';
 import type { RebuiltIndex } from './index-rebuild.js';
 import { LedgerCache } from './ledger-cache.js';
 import type { LedgerMap } from './ledger-map.js';
@@ -239,13 +239,13 @@ export class LedgerStorage implements ScrubbedStorage {
    * failed and is tried again now. Not to be called while it runs. Rejects with `DISK_FULL` when it may be tried again later; after anything else the
    * bookie must stop.
    */
-  async flush(marks: JournalMarks, options: { mayIdle: boolean; pace?(): FlushPace }): Promise<JournalMarks> {
+  async flush(marks: JournalMarks, options: { mayIdle: boolean } & Partial<FlushPacing>): Promise<JournalMarks> {
     // In the turn in which the marks were taken.
     const half = this.#writeCache.beginFlush();
     this.#flushMarks ??= marks;
     await this.#turns.run(async () => {
       await this.entryLogs.sealAbandoned();
-      if (!half.isEmpty) await this.#writeSomewhere(half, options.pace ?? (() => 'urgent'));
+      if (!half.isEmpty) await this.#writeSomewhere(half, options);
     });
     this.#writeCache.endFlush(options.mayIdle);
     const covered = this.#flushMarks;
@@ -254,14 +254,16 @@ export class LedgerStorage implements ScrubbedStorage {
   }
 
   /** When a directory fails or is full, all of the half goes to another one: nothing behind the last good sync is trusted. */
-  async #writeSomewhere(half: WriteCacheHalf, pace: () => FlushPace): Promise<void> {
+  async #writeSomewhere(half: WriteCacheHalf, { pace = () => 'urgent', pause }: Partial<FlushPacing>): Promise<void> {
     // Spreading the options would give each flush a new hidden class, which deoptimizes its loop over the entries.
     const { logBytesMax, openIndexBytesMax, logSyncStepBytes, usesDirectIo } = this.#options;
     const direct = usesDirectIo ? { stepBytes: logSyncStepBytes, logIds: this.files.writtenDirectly } : undefined;
     for (;;) {
       try {
         await this.entryLogs.requireRoom(() => half.wantedBytes());
-        return await flushHalf(half, this.entryLogs, { logBytesMax, openIndexBytesMax, pace, direct }, (ledgerId) => this.states.has(ledgerId));
+        return await flushHalf(half, this.entryLogs, { logBytesMax, openIndexBytesMax, pace, pause, direct }, (ledgerId) =>
+          this.states.has(ledgerId),
+        );
       } catch (error) {
         const left = this.entryLogs.leaveDirectory(error);
         if (left === undefined) throw error;
