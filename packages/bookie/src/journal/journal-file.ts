@@ -13,7 +13,7 @@ export interface JournalFileOptions {
   disk: Disk;
   directory: string;
   bytesMax: number;
-  /** Zeros are written this far ahead of the data, beside the commits, so that none of them changes the file's size: a third cheaper than growing writes. */
+  /** Zeros are written up to this far ahead of the data, beside the commits, so that none of them changes the file's size: a third cheaper than growing writes. */
   prefillBytes: number;
   /** False while the disk is full: the room that is left is for what must be written. */
   mayFill(): boolean;
@@ -132,21 +132,20 @@ export class JournalFile {
     return this.#mayFill && this.#filledTo < this.#options.bytesMax && this.#options.mayFill();
   }
 
-  /** Begins to fill when less than half of it is left; goes on by itself. */
+  /** A burst of steps would delay commits, so zeros are replaced as they are used, and their lead grows with the file. */
   #fillAhead(end: number): void {
-    const { prefillBytes } = this.#options;
-    if (this.#step === undefined && this.#canFill && this.#filledTo - end < prefillBytes / 2) void this.#fillFrom(end + prefillBytes);
+    const leadBytes = Math.min(this.#options.prefillBytes - this.#stepBytes / 2, end + this.#stepBytes);
+    if (this.#step === undefined && this.#filledTo - end < leadBytes && this.#canFill) void this.#fill();
   }
 
-  async #fillFrom(to: number): Promise<void> {
-    while (this.#canFill && this.#filledTo < to) await (this.#step ?? this.#fill());
+  get #stepBytes(): number {
+    return Math.min(this.#options.prefillBytes, Math.ceil((fillStepCommits * this.#lastCommitBytes) / fillStepBytesMin) * fillStepBytesMin);
   }
 
   /** One step. Never rejects: `onFillFailure` is told, and commits reject. */
   #fill(): Promise<void> {
     const from = this.#filledTo;
-    const stepBytes = Math.max(1, Math.ceil((fillStepCommits * this.#lastCommitBytes) / fillStepBytesMin)) * fillStepBytesMin;
-    const bytes = Math.min(stepBytes, this.#options.prefillBytes, this.#options.bytesMax - from);
+    const bytes = Math.min(this.#stepBytes, this.#options.bytesMax - from);
     if (this.#zeros === undefined || this.#zeros.length < bytes) this.#zeros = Buffer.alloc(bytes);
     this.#step = this.#writeZeros(from, this.#zeros.subarray(0, bytes))
       .catch((error: unknown) => {

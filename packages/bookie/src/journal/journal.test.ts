@@ -453,6 +453,19 @@ t.test(
   },
 );
 
+t.test('journal: small commits → zeros are written in single steps, and reach the configured lead', async (t) => {
+  const [mib, stepBytes] = [1024 * 1024, 128 * 1024];
+  const world = new World();
+  const journal = await world.open(undefined, { fileBytesMax: 8 * mib, prefillBytes: mib });
+  const steps = [];
+  world.disk.beforeOperation = ({ kind, bytes }) => kind === 'write' && bytes >= stepBytes && steps.push(journal.mark().offset);
+  for (const text of texts(500, 4000)) await world.queue.complete(world.append(journal, text));
+  await world.queue.run({ untilIdle: true });
+  const gaps = steps.slice(2).map((offset, index) => offset - steps[index + 1]);
+  t.ok(gaps.length > 10 && Math.min(...gaps) > stepBytes / 4, `${gaps} bytes committed between steps`);
+  t.ok(Math.abs((await world.queue.complete(used(world))) - journal.mark().offset - mib) <= stepBytes / 2);
+});
+
 t.test('journal: zeros cannot be written, or synced → nothing more is acknowledged, the bookie stops', async (t) => {
   for (const fault of ['write', 'sync'] as const) {
     const world = new World();
