@@ -181,6 +181,7 @@ export class JournalBypass {
   }
 
   #journal({ batch, done }: Pending): void {
-    this.#options.journals.append(batch.ledgerId, { type: recordTypes.appendBatch, body: batch.bytes, isPriority: batch.isRecovery }, done);
+    const record = { type: recordTypes.appendBatch, body: batch.bytes, isPriority: batch.isRecovery, entries: batch.count };
+    this.#options.journals.append(batch.ledgerId, record, done);
   }
 }

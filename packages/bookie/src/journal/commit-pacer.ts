@@ -2,12 +2,17 @@ import { backoffMs } from '@daybook/runtime/internal';
 
 /** The time over which the load is measured before pauses begin. */
 const sampleMs = 100;
-/** Below these rates, a pause would group few records and save few syncs. */
-const recordsPerMsMin = 1.5;
+/** Below these rates, a pause would group few entries and save few syncs. */
+const entriesPerMsMin = 1.5;
 const commitsPerMsMin = 0.6;
 /** A larger commit already amortizes its sync. */
 const commitBytesMax = 16 * 1024;
-/** Pauses end once records are this far behind this share of their measured rate. */
+/** From the start of a paced commit to the start of the next. Slow commits would keep the disk busy at the shorter interval. */
+const intervalsMs = { fast: 1, slow: 2 };
+const slowCommitMs = 0.4;
+/** A longer gap between commits is a stall, which pauses do not cause. Only this much of it is counted. */
+const gapMsMax = 4;
+/** Pauses end once entries are this far behind this share of their measured rate. */
 const lagMsMax = 10;
 const rateShareMin = 0.9;
 /** The load is measured again after this time, because writers that would be faster without pauses may have joined. */
@@ -17,16 +22,24 @@ const pacedMsMin = 150;
 const backoffMsMin = 100;
 const backoffMsMax = 3200;
 
+export interface Commit {
+  readonly startMs: number;
+  readonly endMs: number;
+  /** The load is measured in entries, because a busy writer packs the same load into fewer records. */
+  readonly entries: number;
+  readonly bytes: number;
+}
+
 type State =
-  | { readonly at: 'measuring'; readonly sinceMs: number; commits: number; records: number; bytes: number }
-  | { readonly at: 'pacing'; readonly sinceMs: number; readonly recordsPerMs: number; lastMs: number; lagMs: number }
+  | { readonly at: 'measuring'; readonly sinceMs: number; commits: number; entries: number; bytes: number; busyMs: number }
+  | { readonly at: 'pacing'; readonly sinceMs: number; readonly entriesPerMs: number; readonly intervalMs: number; lastMs: number; lagMs: number }
   | { readonly at: 'backing-off'; readonly untilMs: number };
 
 /**
- * Decides whether a journal pauses after a commit, so that a steady stream of small records takes fewer syncs.
+ * Decides whether a journal pauses after a commit, so that a steady stream of small entries takes fewer syncs.
  *
  * A pause would throttle writers that wait for each acknowledgement, and a journal cannot identify those. The pacer therefore
- * measures the rate of records without pauses, and pauses only for as long as that rate holds.
+ * measures the rate of entries without pauses, and pauses only for as long as that rate holds.
  *
  * States: measuring -> measuring | pacing; pacing -> measuring | backing-off; backing-off -> measuring.
  */
@@ -34,18 +47,19 @@ export class CommitPacer {
   #state: State = { at: 'backing-off', untilMs: Number.NEGATIVE_INFINITY };
   #failuresCount = 0;
 
-  /** Call it when a commit has ended. True if the journal should pause. */
-  committed(nowMs: number, records: number, bytes: number): boolean {
+  /** Call it when a commit has ended. Returns how many milliseconds the journal should pause. */
+  committed({ startMs, endMs: nowMs, entries, bytes }: Commit): number {
     const state = this.#state;
     switch (state.at) {
       case 'measuring':
         state.commits++;
-        state.records += records;
+        state.entries += entries;
         state.bytes += bytes;
+        state.busyMs += Math.min(nowMs - startMs, gapMsMax);
         if (nowMs - state.sinceMs >= sampleMs) this.#state = afterSample(state, nowMs);
         break;
       case 'pacing':
-        state.lagMs = Math.max(0, state.lagMs + (nowMs - state.lastMs) * rateShareMin - records / state.recordsPerMs);
+        state.lagMs = Math.max(0, state.lagMs + Math.min(nowMs - state.lastMs, gapMsMax) * rateShareMin - entries / state.entriesPerMs);
         state.lastMs = nowMs;
         if (state.lagMs > lagMsMax || bytes > 4 * commitBytesMax || nowMs - state.sinceMs >= pacedMsMax) this.#stopPacing(state.sinceMs, nowMs);
         break;
@@ -53,7 +67,7 @@ export class CommitPacer {
         if (nowMs >= state.untilMs) this.#state = measuringFrom(nowMs);
         break;
     }
-    return this.#state.at === 'pacing';
+    return this.#state.at === 'pacing' ? Math.max(0, startMs + this.#state.intervalMs - nowMs) : 0;
   }
 
   #stopPacing(sinceMs: number, nowMs: number): void {
@@ -67,11 +81,12 @@ export class CommitPacer {
 }
 
 function measuringFrom(sinceMs: number): State {
-  return { at: 'measuring', sinceMs, commits: 0, records: 0, bytes: 0 };
+  return { at: 'measuring', sinceMs, commits: 0, entries: 0, bytes: 0, busyMs: 0 };
 }
 
-function afterSample({ sinceMs, commits, records, bytes }: Extract<State, { at: 'measuring' }>, nowMs: number): State {
-  const recordsPerMs = records / (nowMs - sinceMs);
-  const isWorthwhile = recordsPerMs >= recordsPerMsMin && commits / (nowMs - sinceMs) >= commitsPerMsMin && bytes / commits <= commitBytesMax;
-  return isWorthwhile ? { at: 'pacing', sinceMs: nowMs, recordsPerMs, lastMs: nowMs, lagMs: 0 } : measuringFrom(nowMs);
+function afterSample({ sinceMs, commits, entries, bytes, busyMs }: Extract<State, { at: 'measuring' }>, nowMs: number): State {
+  const entriesPerMs = entries / (nowMs - sinceMs);
+  const isWorthwhile = entriesPerMs >= entriesPerMsMin && commits / (nowMs - sinceMs) >= commitsPerMsMin && bytes / commits <= commitBytesMax;
+  const intervalMs = busyMs / commits < slowCommitMs ? intervalsMs.fast : intervalsMs.slow;
+  return isWorthwhile ? { at: 'pacing', sinceMs: nowMs, entriesPerMs, intervalMs, lastMs: nowMs, lagMs: 0 } : measuringFrom(nowMs);
 }

@@ -40,14 +40,13 @@ export interface JournalRecordToWrite {
   body: Uint8Array;
   /** May use space that is kept back: fences and appends of a recovery. */
   isPriority: boolean;
+  /** How many entries the body holds. Default: 1. */
+  entries?: number;
 }
 
-interface Queued extends JournalRecordToWrite {
+interface Queued extends Required<JournalRecordToWrite> {
   done: (outcome: JournalOutcome) => void;
 }
-
-/** From the start of a paced commit to the start of the next. */
-const pacedIntervalMs = 1;
 
 /** The largest body that fits a file. */
 export function bodyBytesMax(fileBytesMax: number): number {
@@ -137,9 +136,9 @@ export class Journal {
       queueMicrotask(() => done('failed'));
       return;
     }
-    const { type, body, isPriority } = record;
+    const { type, body, isPriority, entries = 1 } = record;
     invariant(body.length <= bodyBytesMax(this.#options.fileBytesMax), 'a journal record fits a journal file');
-    this.#newest = { type, body, isPriority, done };
+    this.#newest = { type, body, isPriority, entries, done };
     this.#queue.push(this.#newest);
     this.#queuedBytes += body.length;
     this.#schedule();
@@ -231,8 +230,9 @@ export class Journal {
       this.#answer(group, 'durable');
       const endMs = clock.monoMs();
       this.#options.onCommit?.({ bytes, records: group.length, durationMs: endMs - startMs });
-      const isPacing = this.#pacer?.committed(endMs, group.length, bytes) === true;
-      if (isPacing && this.#state === 'open' && endMs < startMs + pacedIntervalMs) await clock.sleep(startMs + pacedIntervalMs - endMs);
+      const pauseMs = this.#pacer?.committed({ startMs, endMs, entries: group.reduce((sum, { entries }) => sum + entries, 0), bytes }) ?? 0;
+      // Node.js rounds a delay down to whole milliseconds.
+      if (pauseMs > 0 && this.#state === 'open') await clock.sleep(Math.ceil(pauseMs));
     }
   }
 
