@@ -1,16 +1,18 @@
 // The limit that Pulsar's client, Node.js, the kernel and the disk set: confirms each SEND once its bytes are synced, and reads no payload.
+// Consumers get one generated batch again and again, from memory, and their acknowledgements are not decoded.
 //   PORT standalone FOLDER    syncs to one file
 //   PORT cluster FOLDER       starts three replica processes, and waits for two of them
 import { mkdirSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { decodePulsarFrame, encodePulsarFrame } from '@daybook/proto';
+import { decodePulsarFrame, encodePulsarFrame, encodeSharedPlainBatch, type PulsarFrame } from '@daybook/proto';
 import { Intake, replicatedLog, startReplicas, syncedLog } from './bare-log.js';
 
 /** The frame's size and the command's size. */
 const headBytes = 8;
 const sendType = 6;
 const receiptType = 7;
+const ackType = 10;
 /** The command's type, and the tag and length of its body. Each is one byte in a SEND and in its receipt. */
 const bodyAt = headBytes + 4;
 const tags = { producerId: 0x08, sequenceId: 0x10, highestSent: 0x30, highestReceived: 0x20 };
@@ -47,8 +49,31 @@ function writeReceipt(bytes: Buffer, start: number, end: number, receiptAt: numb
   return to;
 }
 
-function responseTo(frame: Buffer): Buffer {
-  const { type, command } = decodePulsarFrame(frame);
+/** As many 1 KiB messages as the Java client puts into a full batch. */
+const sizes: number[] = Array(128).fill(1024);
+const batch = encodeSharedPlainBatch('bare', { firstSequenceId: 0, publishTimeMs: Date.now(), sizes, payloads: Buffer.alloc(sizes.length * 1024) });
+
+/** Returns the handler of a connection's commands, other than SEND and ACK. */
+function commandHandler(socket: Socket): (frame: PulsarFrame) => void {
+  const permitsOf = new Map<bigint, number>();
+  let entryId = 0;
+  return (frame) => {
+    if (frame.type !== 'FLOW') return void socket.write(responseTo(frame));
+    const { consumerId, messagePermits } = frame.command;
+    let permits = (permitsOf.get(consumerId) ?? 0) + messagePermits;
+    socket.cork();
+    for (; permits > 0; permits -= sizes.length) {
+      const head = encodePulsarFrame('MESSAGE', { consumerId, messageId: { ledgerId: 0, entryId: entryId++ } });
+      head.writeUInt32BE(head.length - 4 + batch.length);
+      socket.write(head);
+      socket.write(batch);
+    }
+    socket.uncork();
+    permitsOf.set(consumerId, permits);
+  };
+}
+
+function responseTo({ type, command }: PulsarFrame): Buffer {
   switch (type) {
     case 'CONNECT':
       return encodePulsarFrame('CONNECTED', { serverVersion: 'bare', protocolVersion: 21 });
@@ -68,11 +93,13 @@ function responseTo(frame: Buffer): Buffer {
         producerName: `bare-${command.producerId}`,
         schemaVersion: empty,
       });
+    case 'SUBSCRIBE':
+    case 'CLOSE_CONSUMER':
     case 'CLOSE_PRODUCER':
       return encodePulsarFrame('SUCCESS', { requestId: command.requestId });
     default:
       if (!('requestId' in command) || typeof command.requestId !== 'bigint') return empty;
-      return encodePulsarFrame('ERROR', { requestId: command.requestId, error: 'NotAllowedError', message: 'the bare server only serves producers' });
+      return encodePulsarFrame('ERROR', { requestId: command.requestId, error: 'NotAllowedError', message: `the bare server has no ${type}` });
   }
 }
 
@@ -100,13 +127,14 @@ function serve(accepted: Socket): void {
         const end = writeReceipt(bytes, at, commandEnd, receiptsEnd);
         if (frameEnd <= bytes.length) receiptsEnd = end;
         else held = Buffer.from(scratch.subarray(receiptsEnd, end));
-      } else socket.write(responseTo(bytes.subarray(at, commandEnd)));
+      } else if (bytes[at + headBytes + 1] !== ackType) handle(decodePulsarFrame(bytes.subarray(at, commandEnd)));
       at = frameEnd;
     }
     skipBytes = Math.max(0, at - bytes.length);
     partial = at < bytes.length ? Buffer.from(bytes.subarray(at)) : empty;
     if (receiptsEnd > 0) waiting.push({ socket, receipts: Buffer.from(scratch.subarray(0, receiptsEnd)), endBytes: intake.receivedBytes });
   });
+  const handle = commandHandler(socket);
 }
 
 function confirm(durableBytes: number, releasedBytes: number): void {

@@ -146,8 +146,7 @@ async function tableOf(run: Run, contenders: readonly Contender[]): Promise<stri
   const ratioOf = ([ours = 0, theirs = 0]: readonly number[]): string => (theirs > 0 ? (ours / theirs).toFixed(2) : '');
   add(['Workload', 'Figure', ...contenders.map(({ system }) => titles[system])], ratioTitle);
   for (const workload of javaWorkloads.filter(({ name }) => run.rows.test(name))) {
-    const able = contenders.filter(({ system }) => !(workload.hasConsumer && system === 'bare-synced'));
-    const samples = await compare(run, able, workload);
+    const samples = await compare(run, contenders, workload);
     const columns = contenders.map((contender) => samples.get(contender) ?? []);
     for (const { cells, field } of figureRows(workload.name, workload.unit, columns))
       add(cells, field === undefined ? '' : ratioOf(columns.map((turns) => median(turns.map((sample) => sample[field])))));
