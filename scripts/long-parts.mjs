@@ -12,6 +12,7 @@ const sampledCrashTests = [
   'bookie-full-disk',
   'garbage-crash',
   'journal-bypass',
+  'storage/flush-loop',
   'storage/ledger-map',
   'storage/scrubber',
 ];

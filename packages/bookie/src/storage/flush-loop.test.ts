@@ -1,7 +1,9 @@
 import { Metrics } from '@daybook/runtime';
 import t from 'tap';
 import { BookieModel } from '../testing/bookie-model.js';
+import { crashPoints } from '../testing/crash-points.js';
 import { SimBookie } from '../testing/sim-bookie.js';
+import { SimLedgers } from '../testing/sim-ledgers.js';
 
 const mib = 1024 * 1024;
 const limits = {
@@ -16,11 +18,20 @@ const limits = {
   flushIntervalMs: 1500,
 };
 
-/** A bookie that has just begun a timed flush of 2 MB. `writesMs` has the times of the flush's writes. */
+/** A bookie that has just begun a timed flush of 2 MB, into a log of mostly garbage. `writesMs` has the times of the flush's writes. */
 async function flushing(seed = 1) {
-  const sim = new SimBookie({ seed, limits });
+  const ledgers = new SimLedgers();
+  const sim = new SimBookie({ seed, limits, config: { bookieId: 'bookie-1' }, metadata: ({ clock }) => ledgers.metadata(clock) });
   await sim.start();
   const model = new BookieModel();
+  for (const ledger of [0, 1, 2]) ledgers.create(ledger);
+  await sim.settle(model.append(sim, { ledger: 0, first: 0, count: 1, bytes: 800_000 }));
+  await sim.settle(model.append(sim, { ledger: 2, first: 0, count: 1 }));
+  await sim.flush();
+  ledgers.delete(0);
+  model.delete(0);
+  sim.bookie.garbageCollector.collectSoon();
+  await sim.queue.runFor(100);
   let first = 0;
   const append = (bytes) => model.append(sim, { ledger: 1, first: first++, count: 1, bytes });
   for (let count = 0; count < 20; count++) await sim.settle(append(100_000));
@@ -29,7 +40,7 @@ async function flushing(seed = 1) {
     kind === 'write' && path.endsWith('.log') && bytes > 100_000 && writesMs.push(sim.queue.nowMs);
   await sim.queue.run({ until: () => writesMs.length > 0, untilMs: 5000 });
   const stream = async (durationMs) => {
-    for (let count = 0; count < durationMs; count++) {
+    for (let count = 0; count < durationMs && !sim.disk.isDead; count++) {
       void append(100);
       await sim.queue.runFor(1);
     }
@@ -44,6 +55,8 @@ t.test('a timed flush → pauses between its writes only under a light load, and
     'no load': [0, ({ sim }) => sim.queue.runFor(200)],
     'a filling cache': [0, ({ append, stream }) => Promise.all([append(600_000), stream(200)])],
     'a requested flush': [0, ({ sim, stream }) => Promise.all([sim.bookie.flush(), stream(200)])],
+    // The collector reads the metadata during the first pause.
+    'garbage collection': [1, ({ sim, stream }) => Promise.all([sim.bookie.garbageCollector.force({ minor: true, major: false }), stream(200)])],
   };
   for (const [name, [expected, act]] of Object.entries(cases)) {
     const world = await flushing();
@@ -58,6 +71,26 @@ t.test('a power cut or a shutdown while a flush pauses → nothing acknowledged 
     await stream(10 + 14 * seed);
     t.ok(writesMs.length < 7, 'the flush is unfinished');
     if (seed % 2 === 0) await sim.close();
+    await sim.restart();
+    await model.verify(sim);
+  }
+});
+
+t.test('a power cut at each disk operation of a pausing flush, and of the compaction behind it → nothing acknowledged is lost', async (t) => {
+  const { offset, step } = crashPoints(t, 17);
+  for (let operations = offset, isComplete = false; !isComplete; operations += step) {
+    const { sim, model, stream, pausesCount } = await flushing(operations);
+    sim.disk.crashAfter(operations, { keep: operations % 2 === 0 ? 'none' : 'random' });
+    await stream(50);
+    const pausesBefore = pausesCount();
+    const collecting = sim.bookie.garbageCollector.force();
+    await stream(50);
+    await sim.settle(collecting);
+    isComplete = !sim.disk.isDead;
+    if (isComplete) {
+      t.equal(pausesBefore, 2, `the flush paused; ${operations} operations`);
+      t.equal(sim.bookie.garbageCollector.logs().filter(({ isCompacted }) => isCompacted).length, 1, 'the log was compacted');
+    }
     await sim.restart();
     await model.verify(sim);
   }

@@ -146,7 +146,7 @@ export class FlushLoop {
         // Pauses end early enough for the rest of the flush to stay gentle.
         const isLightlyLoaded = fullness > lastFullness && fullness < gentleFullnessMax / 2;
         lastFullness = fullness;
-        const isAwaited = this.#waitersCount > 0 || this.#isOverdue || this.#isNeeded;
+        const isAwaited = this.#waitersCount > 0 || storage.hasWaiters || this.#isOverdue || this.#isNeeded;
         if (isLightlyLoaded && !isAwaited && clock.monoMs() - startMs < pausingMsMax) await clock.sleep(pauseMs);
       },
     };

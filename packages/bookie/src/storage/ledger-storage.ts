@@ -234,6 +234,11 @@ export class LedgerStorage implements ScrubbedStorage {
     return this.#flushMarks !== undefined;
   }
 
+  /** During a flush: whether garbage collection or compaction waits for it to end. */
+  get hasWaiters(): boolean {
+    return this.#turns.hasWaiters;
+  }
+
   /**
    * Writes what is in the write cache to the entry log and returns the marks to publish: `marks`, taken before the call, or those of an earlier flush that
    * failed and is tried again now. Not to be called while it runs. Rejects with `DISK_FULL` when it may be tried again later; after anything else the

@@ -1,6 +1,12 @@
 /** Lets tasks that must not overlap run one after another, in the order they came. */
 export class Turns {
   #last: Promise<void> = Promise.resolve();
+  #waitersCount = 0;
+
+  /** Whether a task is queued and has not started. */
+  get hasWaiters(): boolean {
+    return this.#waitersCount > 0;
+  }
 
   async run<T>(task: () => Promise<T>): Promise<T> {
     const before = this.#last;
@@ -8,7 +14,9 @@ export class Turns {
     this.#last = new Promise((resolve) => {
       end = resolve;
     });
+    this.#waitersCount++;
     await before;
+    this.#waitersCount--;
     try {
       return await task();
     } finally {
