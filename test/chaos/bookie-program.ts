@@ -57,6 +57,8 @@ const bookie = await openBookie({
   metadata: bookieMetadata(store, { clock, random, logger, onFailure: onFatal }),
   onFatal,
 });
+// Major compaction has priority, and can take every log before it is sparse enough for minor compaction. The test resumes it.
+bookie.garbageCollector.suspend(['major']);
 const records = createLedgerRecords(store);
 const host = '127.0.0.1';
 const [port, httpPort] = [await freePort(), await freePort()];

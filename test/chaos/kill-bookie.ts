@@ -18,8 +18,7 @@ export interface KillBookieResult {
   problems: string[];
   acknowledged: number;
   deletedLedgers: number;
-  /** In how many rounds that was done before the kill. */
-  roundsWith: { collected: number; minor: number; major: number; killedWhileCompacting: number };
+  killsWhileCompacting: number;
   startMs: number[];
 }
 
@@ -43,7 +42,8 @@ interface EntryLog {
   liveEntries?: number;
 }
 
-const roundMsMax = 8_000;
+const workMsMax = 90_000;
+const compactingWaitMsMax = 4_000;
 
 /**
  * kill -9 of one bookie, again and again, while ledgers are written, read and deleted and its garbage collection and both compactions run. After each start every
@@ -73,15 +73,12 @@ async function run({ rounds, log }: KillBookieOptions, node: KilledBookie, view:
     problems: load.problems,
     acknowledged: 0,
     deletedLedgers: 0,
-    roundsWith: { collected: 0, minor: 0, major: 0, killedWhileCompacting: 0 },
+    killsWhileCompacting: 0,
     startMs: [],
   };
   for (let round = 1; round <= rounds; round++) {
     const { compactions, removedLogs, deletedLedgers, compacting } = await killAtWork(node);
-    if (removedLogs > 0) result.roundsWith.collected++;
-    if (compactions.minor.logs > 0) result.roundsWith.minor++;
-    if (compactions.major.logs > 0) result.roundsWith.major++;
-    if (compacting !== undefined) result.roundsWith.killedWhileCompacting++;
+    if (compacting !== undefined) result.killsWhileCompacting++;
     await pause(Math.random() * 500);
     const startMs = Math.round(await node.start());
     result.startMs.push(startMs);
@@ -96,23 +93,22 @@ async function run({ rounds, log }: KillBookieOptions, node: KilledBookie, view:
     );
     if (load.problems.length > 0) break;
   }
+  await node.resumeMajorCompaction();
   await load.stop();
   load.problems.push(...(await load.check()), ...(await findDoubled(node, load, view, log)));
   load.problems.push(...(await findLeaks(node, load, folder, log)));
   return { ...result, acknowledged: load.acknowledgedCount, deletedLedgers: load.deletedCount };
 }
 
-/** Waits until all kinds of its work were done once since its start, and kills it, if it can be in the middle of a compaction. */
+/** Waits until the bookie has removed a log and run both kinds of compaction, then kills it, if possible during a compaction. */
 async function killAtWork(node: KilledBookie): Promise<GarbageDetails> {
-  const startMs = performance.now();
-  const isLate = (): boolean => performance.now() - startMs > roundMsMax;
+  await until('minor compaction rewrites a log', workMsMax, async () => (await node.details()).compactions.minor.logs > 0);
+  await node.resumeMajorCompaction();
+  await until('major compaction rewrites a log', workMsMax, async () => (await node.details()).compactions.major.logs > 0);
+  await until('a log is removed', workMsMax, async () => (await node.details()).removedLogs > 0);
+  const deadlineMs = performance.now() + compactingWaitMsMax;
   let details = await node.details();
-  const isDone = ({ removedLogs, compactions: { minor, major } }: GarbageDetails): boolean => removedLogs > 0 && minor.logs > 0 && major.logs > 0;
-  while (!isDone(details) && !isLate()) {
-    await pause(50);
-    details = await node.details();
-  }
-  while (details.compacting === undefined && !isLate()) {
+  while (details.compacting === undefined && performance.now() < deadlineMs) {
     await pause(2);
     details = await node.details();
   }
@@ -151,9 +147,10 @@ async function findLeaks(node: KilledBookie, load: BookieLoad, folder: string, l
   await pause(500);
   for (let round = 0; round < 2; round++) await node.collect();
   const after = await node.logs();
+  // METADATA grows with the number of ledgers written, and is compacted only beyond 1 MiB.
   const files = readdirSync(folder, { recursive: true })
     .map(String)
-    .filter((name) => /ledgers-\d.*\/(?!reserve$)/.test(name) && statSync(join(folder, name)).isFile());
+    .filter((name) => /ledgers-\d.*\/(?!(reserve|METADATA)$)/.test(name) && statSync(join(folder, name)).isFile());
   const bytes = files.reduce((total, name) => total + statSync(join(folder, name)).size, 0);
   log(
     `${sum(before, 'bytes')} bytes in ${before.length} logs for ${sum(before, 'liveBytes')} live ones; all deleted: ${after.length} logs, ${bytes} bytes of files`,
@@ -211,6 +208,10 @@ class KilledBookie {
   async details(): Promise<GarbageDetails> {
     const [details] = (await this.#call('GET', 'gc_details')) as [GarbageDetails];
     return details;
+  }
+
+  async resumeMajorCompaction(): Promise<void> {
+    await this.#call('PUT', 'gc/resume_compaction', { resumeMajor: true });
   }
 
   async logs(): Promise<EntryLog[]> {
