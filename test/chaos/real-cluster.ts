@@ -1,3 +1,6 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { reservePort } from '@daybook/runtime/testing';
 import {
   type ChildProgram,
   type ClusterMember,
@@ -86,6 +89,9 @@ export class RealCluster extends ChaosCluster {
       return /The cluster is ready/.test(this.#cluster.output);
     });
     this.#members = clusterMembers(this.#folder.path);
+    // The command exits once every member has been killed, which releases the ports that their successors still need.
+    const ports: number[] = Object.values(JSON.parse(readFileSync(join(this.#folder.path, 'ports.json'), 'utf8')));
+    void this.#cluster.ended().then(() => Promise.all(ports.map(reservePort)));
   }
 
   get brokers(): ClusterMember[] {

@@ -16,7 +16,7 @@ function listen(options: ListenOptions): Promise<Server | undefined> {
 }
 
 /** On Linux, an abstract socket keeps other Daybook processes from choosing the port until this process exits. */
-async function reserve(port: number): Promise<boolean> {
+export async function reservePort(port: number): Promise<boolean> {
   if (process.platform !== 'linux') return true;
   try {
     return (await listen({ path: `\0daybook-port-${port}` }))?.unref() !== undefined;
@@ -27,7 +27,7 @@ async function reserve(port: number): Promise<boolean> {
 }
 
 async function claim(host: string, port: number): Promise<boolean> {
-  const probe = (await reserve(port)) ? await listen({ host, port }) : undefined;
+  const probe = (await reservePort(port)) ? await listen({ host, port }) : undefined;
   if (probe !== undefined) await new Promise((resolve) => probe.close(resolve));
   return probe !== undefined;
 }

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-export { freePort } from '../real/free-port.js';
+export { freePort, reservePort } from '../real/free-port.js';
 export { TcpProxy } from './tcp-proxy.js';
 
 /** The `skip` option of a test that needs ZooKeeper. */
