@@ -22,7 +22,11 @@ const failure = (response: ServerResponse, status: number, code: string) => resp
 const twoParts = Buffer.alloc(8 * 1024 * 1024 + 5, 'abc');
 
 async function storeWith(t: Test, reply: Reply, options: Partial<S3Options> = {}): Promise<S3Store> {
-  const server = createServer(async (request, response) => reply(request, response, await buffer(request)));
+  const server = createServer(async (request, response) => {
+    // The store aborts an upload that times out, and repeats it.
+    const body = await buffer(request).catch(() => undefined);
+    if (body !== undefined) reply(request, response, body);
+  });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const store = new S3Store({ bucket: 'b', endpoint, credentials: { accessKeyId: 'id', secretAccessKey: 'secret' }, ...options });
