@@ -5,6 +5,7 @@ import t, { type Test } from 'tap';
 import { startJobPage } from './jobs/job-page.js';
 import { type JobState, startWorker } from './jobs/job-queue.js';
 import { listen } from './surroundings.js';
+import { brokenPost } from './testing/broken-post.js';
 import { openBrowser } from './testing/browser.js';
 
 /** Each job fails as often as is said for its name. */
@@ -46,12 +47,14 @@ t.test('jobs: what fails is tried again later, then given up, and can be tried a
     t.match(seen.get(name), state);
   };
 
+  await brokenPost(`${url}/jobs`);
   for (const name of ['good', 'flaky', 'bad']) t.equal((await fetch(`${url}/jobs`, { method: 'POST', body: name })).status, 202);
   await becomes('good', { state: 'done', tries: 1 });
   await becomes('flaky', { state: 'done', tries: 3 });
   await becomes('bad', { state: 'given up', tries: 4, error: 'bad luck' });
   t.equal((await fetch(`${url}/jobs/${seen.get('bad')?.id}`, { method: 'POST' })).status, 202);
   await becomes('bad', { state: 'done', tries: 1 });
+  t.same([...seen.keys()].sort(), ['bad', 'flaky', 'good'], 'the broken request added no job');
   t.equal((await fetch(`${url}/jobs/nobody`, { method: 'POST' })).status, 404);
 });
 

@@ -6,6 +6,7 @@ import t, { type Test } from 'tap';
 import { startPayments } from './shop/payments.js';
 import { startShipping } from './shop/shipping.js';
 import { startWebShop } from './shop/web-shop.js';
+import { brokenPost } from './testing/broken-post.js';
 
 async function shop(t: Test) {
   const daybook = await startDaybook({ memory: true });
@@ -50,6 +51,7 @@ t.test('shop: orders are paid and shipped once each, whatever comes twice, fails
   const sent: string[] = [];
   void startShipping(newClient(), ({ customer }) => sent.push(customer));
 
+  await brokenPost(url);
   const early = await order('Ada', 1999);
   await becomes(early, 'ordered');
   const noise = t.capture(console, 'error', () => {});

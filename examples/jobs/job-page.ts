@@ -28,8 +28,13 @@ export async function startJobPage(client: Client): Promise<Server> {
       watching.add(response);
       response.once('close', () => watching.delete(response));
     } else if (request.method === 'POST' && (id === undefined ? request.url === '/jobs' : jobs.has(id))) {
-      const name = id === undefined ? await text(request) : (jobs.get(id) as JobState).name;
-      response.writeHead(202, { 'content-type': 'application/json' }).end(JSON.stringify(await queue.add(name, id)));
+      try {
+        const name = id === undefined ? await text(request) : (jobs.get(id) as JobState).name;
+        const job = await queue.add(name, id);
+        response.writeHead(202, { 'content-type': 'application/json' }).end(JSON.stringify(job));
+      } catch (error) {
+        response.writeHead(503, { 'content-type': 'text/plain' }).end((error as Error).message);
+      }
     } else response.writeHead(404).end();
   });
 }

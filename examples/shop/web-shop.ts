@@ -20,7 +20,7 @@ export function startWebShop(client: Client): Server {
     const answer = (status: number, body: object) => response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
     const id = /^\/orders\/([\w-]+)$/.exec(request.url ?? '')?.[1];
     if (request.method === 'POST' && request.url === '/orders') {
-      const order = readOrder(await text(request), randomUUID());
+      const order = readOrder(await text(request).catch(() => ''), randomUUID());
       if (order === undefined) return answer(400, { reason: 'expected { "customer": "...", "item": "...", "cents": 1 }' });
       try {
         // The key keeps the orders of one customer in order.
