@@ -43,7 +43,7 @@ interface EntryLog {
 }
 
 const workMsMax = 90_000;
-const compactingWaitMsMax = 4_000;
+const compactingWaitMsMax = 6_000;
 
 /**
  * kill -9 of one bookie, again and again, while ledgers are written, read and deleted and its garbage collection and both compactions run. After each start every
@@ -77,7 +77,7 @@ async function run({ rounds, log }: KillBookieOptions, node: KilledBookie, view:
     startMs: [],
   };
   for (let round = 1; round <= rounds; round++) {
-    const { compactions, removedLogs, deletedLedgers, compacting } = await killAtWork(node);
+    const { compactions, removedLogs, deletedLedgers, compacting } = await killAtWork(node, round % 2 === 0 ? 'minor' : 'major');
     if (compacting !== undefined) result.killsWhileCompacting++;
     await pause(Math.random() * 500);
     const startMs = Math.round(await node.start());
@@ -100,15 +100,15 @@ async function run({ rounds, log }: KillBookieOptions, node: KilledBookie, view:
   return { ...result, acknowledged: load.acknowledgedCount, deletedLedgers: load.deletedCount };
 }
 
-/** Waits until the bookie has removed a log and run both kinds of compaction, then kills it, if possible during a compaction. */
-async function killAtWork(node: KilledBookie): Promise<GarbageDetails> {
+/** Waits until the bookie has removed a log and run both kinds of compaction, then kills it, if possible during one of `kind`. */
+async function killAtWork(node: KilledBookie, kind: 'minor' | 'major'): Promise<GarbageDetails> {
   await until('minor compaction rewrites a log', workMsMax, async () => (await node.details()).compactions.minor.logs > 0);
   await node.resumeMajorCompaction();
   await until('major compaction rewrites a log', workMsMax, async () => (await node.details()).compactions.major.logs > 0);
   await until('a log is removed', workMsMax, async () => (await node.details()).removedLogs > 0);
   const deadlineMs = performance.now() + compactingWaitMsMax;
   let details = await node.details();
-  while (details.compacting === undefined && performance.now() < deadlineMs) {
+  while (details.compacting !== kind && performance.now() < deadlineMs) {
     await pause(2);
     details = await node.details();
   }
