@@ -100,7 +100,7 @@ async function run({ rounds, log }: KillBookieOptions, node: KilledBookie, view:
   return { ...result, acknowledged: load.acknowledgedCount, deletedLedgers: load.deletedCount };
 }
 
-/** Waits until the bookie has removed a log and run both kinds of compaction, then kills it, if possible during one of `kind`. */
+/** Kills the bookie once it has removed a log and run both compactions. The kill interrupts a `kind` compaction if one starts in time. */
 async function killAtWork(node: KilledBookie, kind: 'minor' | 'major'): Promise<GarbageDetails> {
   await until('minor compaction rewrites a log', workMsMax, async () => (await node.details()).compactions.minor.logs > 0);
   await node.resumeMajorCompaction();

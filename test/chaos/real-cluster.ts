@@ -89,7 +89,7 @@ export class RealCluster extends ChaosCluster {
       return /The cluster is ready/.test(this.#cluster.output);
     });
     this.#members = clusterMembers(this.#folder.path);
-    // The command exits once every member has been killed, which releases the ports that their successors still need.
+    // `daybook cluster` exits once every member has been killed. Its port reservations end then, but restarted members still need them.
     const ports: number[] = Object.values(JSON.parse(readFileSync(join(this.#folder.path, 'ports.json'), 'utf8')));
     void this.#cluster.ended().then(() => Promise.all(ports.map(reservePort)));
   }
