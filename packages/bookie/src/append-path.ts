@@ -124,7 +124,6 @@ export class AppendPath {
     if (journals.queuedBytes + bypass.bytes + bytes.length > this.#options.journalQueueBytesMax) return false;
     if (!storage.states.has(ledgerId)) storage.states.create(ledgerId, batch.masterKey());
     if (batch.isRecovery) storage.states.noteRecovery(ledgerId);
-    storage.add(ledgerId, bytes);
     const span = this.undurable.handed(batch);
     if (batch.isDeferredSync) this.#deferred.handed(ledgerId);
     bypass.append(batch, (outcome) => {

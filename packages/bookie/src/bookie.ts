@@ -330,6 +330,7 @@ class RunningBookie implements Bookie {
   #makeBypass(limits: BypassLimits | undefined, { storage, journals, disks }: Pick<Parts, 'storage' | 'journals' | 'disks'>): JournalBypass {
     return new JournalBypass({
       clock: this.#options.clock,
+      storage,
       journals,
       limits,
       itemsCount: () => storage.entryLogs.count + storage.states.count,

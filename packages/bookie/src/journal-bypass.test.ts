@@ -90,6 +90,26 @@ t.test('bypass: batches on both routes and a fence → one ledger is answered in
   }
 });
 
+t.test('bypass: a fence moves batches to the journal during their flush → their memory can be reused at once', async (t) => {
+  let overtakenCount = 0;
+  for (let seed = 1; seed <= 30; seed++) {
+    // Each entry fills a log, so the flush waits for the disk between the entries of one batch.
+    const sim = await started({ seed, limits: { logBytesMax: 3000, writeCacheBytesMax: 256 * 1024 } });
+    const model = new BookieModel();
+    // Repeating the first batch takes the path for entries that are out of order.
+    const batches = [{ ...large(0), count: 6 }, large(6), ...(seed % 2 === 0 ? [large(0)] : [])];
+    const appends = Promise.all(batches.map((batch) => model.append(sim, batch)));
+    await sim.queue.runFor(seed / 4);
+    await sim.queue.complete(Promise.all([appends, model.fence(sim, 1)]));
+    if ((await sim.ledgerFiles('.log')).length < 6) overtakenCount++;
+    await model.verify(sim);
+    await sim.flush();
+    await sim.restart('none');
+    await model.verify(sim);
+  }
+  t.ok(overtakenCount >= 10, `the journal overtook ${overtakenCount} flushes`);
+});
+
 t.test('bypass: a small batch of another ledger → does not wait for the checkpoint', async (t) => {
   const { queue, service } = await started();
   t.equal(await queue.complete(Promise.race([large(0), small(0, 2)].map((batch) => appended(service, batch).then(() => batch.ledger)))), 2);

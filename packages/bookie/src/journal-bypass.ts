@@ -3,6 +3,7 @@ import type { Clock } from '@daybook/runtime';
 import type { JournalOutcome } from './journal/journal.js';
 import { recordTypes } from './journal/journal-format.js';
 import type { Journals } from './journal/journals.js';
+import type { LedgerStorage } from './storage/ledger-storage.js';
 
 export interface BypassLimits {
   /** A smaller batch is journaled at once, unless it follows a pending batch of its ledger. */
@@ -27,6 +28,7 @@ export interface BypassLimits {
 
 export interface JournalBypassOptions {
   readonly clock: Clock;
+  readonly storage: Pick<LedgerStorage, 'add' | 'borrow' | 'copyBorrowed'>;
   readonly journals: Pick<Journals, 'append' | 'afterQueued'>;
   /** Undefined journals everything. */
   readonly limits: BypassLimits | undefined;
@@ -47,10 +49,13 @@ interface Pending {
 const rateWindowMs = 500;
 
 /**
- * Makes cached batches durable by the cheaper of two routes. Usually that is the journal. Under a sustained load of large batches,
+ * Caches batches, and makes them durable by the cheaper of two routes. Usually that is the journal. Under a sustained load of large batches,
  * a group of them is acknowledged once it is flushed and checkpointed instead, so that it is written only once.
  *
  * A pending batch can move to the journal at any time. That is how fences, shutdown and every failure are handled.
+ *
+ * A caller may reuse a batch's memory once it is acknowledged. A bypassed batch has left the write cache by then, so the cache only borrows
+ * pending batches, and copies them if they move to the journal.
  */
 export class JournalBypass {
   readonly #options: JournalBypassOptions;
@@ -83,11 +88,12 @@ export class JournalBypass {
     return this.#flushing.length === 0 && this.#waitingWeight >= this.#groupBytesMin;
   }
 
-  /** The batch is in the write cache. `done` is called later, and in the order of the calls for one ledger. */
+  /** The write cache must have room for the batch. `done` is called later, and in the order of the calls for one ledger. */
   append(batch: AppendBatch, done: Pending['done']): void {
-    const { limits } = this.#options;
+    const { limits, storage } = this.#options;
     const mayBypass = limits !== undefined && !batch.isRecovery && !batch.isDeferredSync;
     if (mayBypass && (this.#countLoad(batch.bytes.length, limits) || this.#ledgerIds.has(batch.ledgerId))) {
+      storage.borrow(batch.ledgerId, batch.bytes);
       const isNewGroup = this.#waiting.push({ batch, done }) === 1;
       if (isNewGroup) this.#groupBytesMin = this.#newGroupBytesMin(limits);
       this.#waitingBytes += batch.bytes.length;
@@ -96,6 +102,7 @@ export class JournalBypass {
       this.#ledgerIds.add(batch.ledgerId);
       this.#route(isNewGroup);
     } else {
+      storage.add(batch.ledgerId, batch.bytes);
       this.journalLedger(batch.ledgerId);
       this.#journal({ batch, done });
     }
@@ -107,6 +114,7 @@ export class JournalBypass {
   }
 
   journalAll(): void {
+    this.#options.storage.copyBorrowed();
     const pending = [...this.#flushing, ...this.#waiting];
     this.#flushing = [];
     this.#takeWaiting();

@@ -3,7 +3,7 @@ import { gentleStepBytes, type LogWrite, type OpenLog } from './entry-log.js';
 import { encodeLogRecord, logHeaderBytes, logRecordHeaderBytes } from './entry-log-format.js';
 import type { EntryLogs } from './entry-logs.js';
 import { RunBuilder } from './run-builder.js';
-import type { WriteCacheHalf } from './write-cache.js';
+import type { BatchSource, WriteCacheHalf } from './write-cache.js';
 
 /**
  * A journal commit on the same disk waits for one write of a flush, so writes are as small as the flush can afford.
@@ -52,11 +52,9 @@ export async function flushHalf(half: WriteCacheHalf, logs: EntryLogs, limits: F
       if (!isWanted(ledgerId)) continue;
       for (const _ of half.visitInSteps(ledgerId, entries.push)) {
         for (let i = 0; i < entries.count; i++) {
-          const entry = { source: entries.sources[i] as Buffer, start: entries.starts[i] as number, end: entries.ends[i] as number };
-          if (!writer.add(ledgerId, entries.ids[i] as number, entry)) {
-            await writer.makeRoom(entry.end - entry.start + logRecordHeaderBytes);
-            writer.add(ledgerId, entries.ids[i] as number, entry);
-          }
+          if (writer.add(ledgerId, entries.ids[i] as number, entries.at(i))) continue;
+          await writer.makeRoom((entries.ends[i] as number) - (entries.starts[i] as number) + logRecordHeaderBytes);
+          writer.add(ledgerId, entries.ids[i] as number, entries.at(i));
         }
         entries.count = 0;
       }
@@ -74,15 +72,20 @@ export async function flushHalf(half: WriteCacheHalf, logs: EntryLogs, limits: F
 class EntryColumns {
   count = 0;
   readonly ids: number[] = [];
-  readonly sources: Buffer[] = [];
+  readonly sources: BatchSource[] = [];
   readonly starts: number[] = [];
   readonly ends: number[] = [];
-  readonly push = (id: number, source: Buffer, start: number, end: number): void => {
+  readonly push = (id: number, source: BatchSource, start: number, end: number): void => {
     this.ids[this.count] = id;
     this.sources[this.count] = source;
     this.starts[this.count] = start;
     this.ends[this.count++] = end;
   };
+
+  /** Valid until the next `await`. */
+  at(index: number): { source: Buffer; start: number; end: number } {
+    return { source: (this.sources[index] as BatchSource).bytes, start: this.starts[index] as number, end: this.ends[index] as number };
+  }
 }
 
 /** Fills one buffer after another with records, and notes where they go. */

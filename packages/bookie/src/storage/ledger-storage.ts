@@ -147,6 +147,15 @@ export class LedgerStorage implements ScrubbedStorage {
     this.#writeCache.add(ledgerId, batch, mayExceed);
   }
 
+  /** Like {@link add}, without the copy. The bytes must not change until the batch is flushed, or until {@link copyBorrowed}. */
+  borrow(ledgerId: number, batch: Buffer): void {
+    this.#writeCache.borrow(ledgerId, batch);
+  }
+
+  copyBorrowed(): void {
+    this.#writeCache.copyBorrowed();
+  }
+
   /** Share of the write cache that fills up before the next flush, 0 to 1. */
   get fullness(): number {
     return this.#writeCache.fullness;

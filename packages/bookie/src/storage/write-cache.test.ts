@@ -26,7 +26,7 @@ t.test('write cache: batches of several ledgers, in and out of order, with holes
         const ids = [...(expected.get(ledger) ?? [])].sort((a, b) => a - b);
         if (cache.lastId(ledger) !== (ids.at(-1) ?? -1)) return false;
         const visited: number[] = [];
-        cache.halves()[0]?.visit(ledger, (id, bytes, start, end) => {
+        cache.halves()[0]?.visit(ledger, (id, { bytes }, start, end) => {
           visited.push(id);
           if (!bytes.subarray(start, end).equals(entryOf(ledger, id))) throw new Error('another entry');
         });

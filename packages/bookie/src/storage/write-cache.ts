@@ -9,6 +9,13 @@ export interface CachedEntry {
   end: number;
 }
 
+/** Memory that holds batches. A borrowed batch can move to the cache's own memory, so `bytes` must be read again after each `await`. */
+export interface BatchSource {
+  bytes: Buffer;
+}
+
+type Visitor = (entryId: number, source: BatchSource, start: number, end: number) => void;
+
 const chunkBytesMax = 1 << 20;
 /** A small cache has small chunks: several in each half. */
 const chunksPerHalfMin = 4;
@@ -43,14 +50,19 @@ export class ChunkPool {
   }
 }
 
-/** Batches that are not in an entry log yet: each copied once, as it came, into an arena. */
+/** Batches that are not in an entry log yet. Each is copied into an arena of chunks, or borrowed from its caller. */
 export class WriteCacheHalf {
   readonly #pool: ChunkPool;
   #chunks: Buffer[] = [];
   #usedInChunk = 0;
+  /** The chunks and the borrowed batches. */
+  #sources: BatchSource[] = [];
+  /** The index of the last chunk in `#sources`. */
+  #chunkSource = 0;
+  #borrowed: BatchSource[] = [];
   readonly #heads = new Map<number, number>();
   readonly #batches = new RangeChains();
-  #chunkOf = new Uint32Array(0);
+  #sourceOf = new Uint32Array(0);
   #offsetOf = new Uint32Array(0);
   #bytes = 0;
   #entriesCount = 0;
@@ -73,23 +85,29 @@ export class WriteCacheHalf {
   }
 
   add(ledgerId: number, batch: Buffer): void {
-    const chunk = this.#chunkFor(batch.length);
-    const at = this.#usedInChunk;
-    chunk.set(batch, at);
-    this.#usedInChunk += batch.length;
-    const count = countIn(chunk, at);
-    const head = this.#batches.push(this.#heads.get(ledgerId) ?? -1, entryIdIn(chunk, at, 0), entryIdIn(chunk, at, count - 1));
-    this.#heads.set(ledgerId, head);
-    this.#setPlace(head, this.#chunks.length - 1, at);
-    this.#bytes += batch.length + batchOverheadBytes;
-    this.#entriesCount += count;
+    const at = this.#copy(batch);
+    this.#index(ledgerId, batch, this.#chunkSource, at);
+  }
+
+  /** Adds a batch without copying it. Its bytes must not change before {@link copyBorrowed} or {@link clear}. */
+  borrow(ledgerId: number, batch: Buffer): void {
+    const source = { bytes: batch };
+    this.#borrowed.push(source);
+    this.#index(ledgerId, batch, this.#sources.push(source) - 1, 0);
+  }
+
+  copyBorrowed(): void {
+    for (const source of this.#borrowed.splice(0)) {
+      const at = this.#copy(source.bytes);
+      source.bytes = (this.#chunks.at(-1) as Buffer).subarray(at, this.#usedInChunk);
+    }
   }
 
   find(ledgerId: number, entryId: number): CachedEntry | undefined {
     const head = this.#heads.get(ledgerId);
     if (head === undefined) return undefined;
     for (let node = this.#batches.find(head, entryId); node >= 0; node = this.#batches.find(this.#batches.previous(node), entryId)) {
-      const bytes = this.#chunks[this.#chunkOf[node] as number] as Buffer;
+      const { bytes } = this.#sourceAt(node);
       const at = this.#offsetOf[node] as number;
       const index = indexOfEntry(bytes, at, entryId);
       if (index < 0) continue;
@@ -122,23 +140,20 @@ export class WriteCacheHalf {
   }
 
   /** Calls `visit` for each entry of a ledger in ascending order; of an entry that came twice, for the newest. */
-  visit(ledgerId: number, visit: (entryId: number, bytes: Buffer, start: number, end: number) => void): void {
+  visit(ledgerId: number, visit: Visitor): void {
     for (const _ of this.visitInSteps(ledgerId, visit));
   }
 
   /** The same, yielding after each group of entries. */
-  *visitInSteps(ledgerId: number, visit: (entryId: number, bytes: Buffer, start: number, end: number) => void): Generator<void> {
+  *visitInSteps(ledgerId: number, visit: Visitor): Generator<void> {
     const head = this.#heads.get(ledgerId) ?? -1;
     if (this.#batches.isAscending(head)) {
       for (const node of this.#batches.oldestFirst(head)) yield this.#visitBatch(node, visit);
       return;
     }
-    const newest = new Map<number, { bytes: Buffer; start: number; end: number }>();
-    for (const node of this.#batches.oldestFirst(head)) this.#visitBatch(node, (id, bytes, start, end) => newest.set(id, { bytes, start, end }));
-    for (const id of Float64Array.from(newest.keys()).sort()) {
-      const { bytes, start, end } = newest.get(id) as CachedEntry;
-      visit(id, bytes, start, end);
-    }
+    const newest = new Map<number, { source: BatchSource; start: number; end: number }>();
+    for (const node of this.#batches.oldestFirst(head)) this.#visitBatch(node, (id, source, start, end) => newest.set(id, { source, start, end }));
+    for (const [id, { source, start, end }] of [...newest].sort(([a], [b]) => a - b)) visit(id, source, start, end);
     yield;
   }
 
@@ -147,39 +162,57 @@ export class WriteCacheHalf {
     for (const chunk of this.#chunks) this.#pool.give(chunk);
     this.#chunks = [];
     this.#usedInChunk = 0;
+    this.#sources = [];
+    this.#borrowed = [];
     this.#heads.clear();
     this.#batches.clear();
     this.#bytes = 0;
     this.#entriesCount = 0;
   }
 
-  #visitBatch(node: number, visit: (entryId: number, bytes: Buffer, start: number, end: number) => void): void {
-    const bytes = this.#chunks[this.#chunkOf[node] as number] as Buffer;
+  #visitBatch(node: number, visit: Visitor): void {
+    const source = this.#sourceAt(node);
+    const { bytes } = source;
     const at = this.#offsetOf[node] as number;
     const count = countIn(bytes, at);
     for (let i = 0; i < count; i++) {
       const start = entryStartIn(bytes, at, i);
-      visit(entryIdIn(bytes, at, i), bytes, start, start + entryBytesIn(bytes, at, i));
+      visit(entryIdIn(bytes, at, i), source, start, start + entryBytesIn(bytes, at, i));
     }
   }
 
-  #chunkFor(bytes: number): Buffer {
-    const current = this.#chunks.at(-1);
-    if (current !== undefined && this.#usedInChunk + bytes <= current.length) return current;
-    const chunk = this.#pool.take(bytes);
-    this.#chunks.push(chunk);
-    this.#usedInChunk = 0;
-    return chunk;
+  #sourceAt(node: number): BatchSource {
+    return this.#sources[this.#sourceOf[node] as number] as BatchSource;
   }
 
-  #setPlace(node: number, chunk: number, offset: number): void {
-    if (node >= this.#chunkOf.length) {
+  /** Returns the offset of the copy in the last chunk. */
+  #copy(batch: Buffer): number {
+    let chunk = this.#chunks.at(-1);
+    if (chunk === undefined || this.#usedInChunk + batch.length > chunk.length) {
+      chunk = this.#pool.take(batch.length);
+      this.#chunks.push(chunk);
+      this.#chunkSource = this.#sources.push({ bytes: chunk }) - 1;
+      this.#usedInChunk = 0;
+    }
+    const at = this.#usedInChunk;
+    chunk.set(batch, at);
+    this.#usedInChunk += batch.length;
+    return at;
+  }
+
+  #index(ledgerId: number, batch: Buffer, source: number, offset: number): void {
+    const count = countIn(batch, 0);
+    const node = this.#batches.push(this.#heads.get(ledgerId) ?? -1, entryIdIn(batch, 0, 0), entryIdIn(batch, 0, count - 1));
+    this.#heads.set(ledgerId, node);
+    if (node >= this.#sourceOf.length) {
       const length = Math.max(64, node * 2);
-      this.#chunkOf = grown(this.#chunkOf, new Uint32Array(length));
+      this.#sourceOf = grown(this.#sourceOf, new Uint32Array(length));
       this.#offsetOf = grown(this.#offsetOf, new Uint32Array(length));
     }
-    this.#chunkOf[node] = chunk;
+    this.#sourceOf[node] = source;
     this.#offsetOf[node] = offset;
+    this.#bytes += batch.length + batchOverheadBytes;
+    this.#entriesCount += count;
   }
 }
 
@@ -203,6 +236,16 @@ export class WriteCache {
   add(ledgerId: number, batch: Buffer, mayExceed = false): void {
     invariant(mayExceed || this.hasRoomFor(batch.length), 'the write cache has room for what is added');
     this.#active.add(ledgerId, batch);
+  }
+
+  /** Adds a batch without copying it. Its bytes must not change until it is flushed, or until {@link copyBorrowed}. */
+  borrow(ledgerId: number, batch: Buffer): void {
+    invariant(this.hasRoomFor(batch.length), 'the write cache has room for what is borrowed');
+    this.#active.borrow(ledgerId, batch);
+  }
+
+  copyBorrowed(): void {
+    for (const half of this.halves()) half.copyBorrowed();
   }
 
   find(ledgerId: number, entryId: number): CachedEntry | undefined {

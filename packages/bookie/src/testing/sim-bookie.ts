@@ -182,6 +182,13 @@ export class SimBookie {
   }
 }
 
+/** Overwrites the batch as soon as `copiesBatches` allows a caller to reuse its memory. */
 export function appended(service: BookieService, options: BatchOptions): Promise<BookieCode> {
-  return new Promise((resolve) => service.append(makeBatch(options), resolve));
+  const batch = makeBatch(options);
+  return new Promise((resolve) =>
+    service.append(batch, (code) => {
+      if (code === 'OK' && service.copiesBatches && !batch.isDeferredSync) batch.bytes.fill(0xee);
+      resolve(code);
+    }),
+  );
 }
