@@ -14,6 +14,7 @@ import type {
   ReadRequest,
   WriteLacRequest,
 } from '@daybook/proto';
+import { decodeSentBatch } from '@daybook/proto/internal';
 import { ByteBudget } from '@daybook/runtime';
 import { SimClock, SimDisk } from '@daybook/runtime/sim';
 import type { NodeSession } from './node-session.js';
@@ -224,7 +225,10 @@ class ObservedBookie implements BookieService {
     const entryIds = Array.from({ length: batch.count }, (_, i) => batch.entryIdAt(i) as number);
     const wasFenced = this.#world.fences(this.#name).has(ledgerId);
     this.#noteSent(ledgerId, entryIds);
-    this.#inner.append(batch, (code) => {
+    // The bookie gets its own copy, which is overwritten as soon as a server could reuse that memory.
+    const received = decodeSentBatch(Buffer.from(batch.bytes), batch.hasCrc32cDigests === true);
+    this.#inner.append(received, (code) => {
+      if (code === 'OK' && this.#inner.copiesBatches && !batch.isDeferredSync) received.bytes.fill(0xee);
       if (batch.isDeferredSync && code === 'OK') this.#world.deferred(this.#name, ledgerId).push(...entryIds);
       else this.#world.history.tell({ kind: 'bookie append', bookie: this.#name, ledgerId, entryIds, code, isRecovery, wasFenced });
       done(code);

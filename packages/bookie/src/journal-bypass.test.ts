@@ -1,9 +1,10 @@
+import { decodeSentBatch } from '@daybook/proto/internal';
 import t from 'tap';
 import { bypassLimitsFor } from './bookie-parts.js';
 import { bookieLimits } from './limits.js';
 import { decodeCheckpoint } from './storage/checkpoint-format.js';
 import { readWholeFile } from './storage/replace-file.js';
-import { testKey } from './testing/batches.js';
+import { entryOf, makeBatch, testKey } from './testing/batches.js';
 import { BookieModel } from './testing/bookie-model.js';
 import { crashPoints } from './testing/crash-points.js';
 import { appended, SimBookie, smallBypass } from './testing/sim-bookie.js';
@@ -108,6 +109,20 @@ t.test('bypass: a fence moves batches to the journal during their flush → thei
     await model.verify(sim);
   }
   t.ok(overtakenCount >= 10, `the journal overtook ${overtakenCount} flushes`);
+});
+
+t.test('bypass: an entry does not match its CRC32C digest → a read error if the writer stated that type, else the same bytes', async (t) => {
+  for (const hasCrc32cDigests of [true, false]) {
+    const sim = await started();
+    const { bytes } = makeBatch({ ...large(0), count: 2 });
+    bytes[bytes.length - 1] ^= 1;
+    const code = await sim.queue.complete(new Promise((done) => sim.service.append(decodeSentBatch(bytes, hasCrc32cDigests), done)));
+    t.equal(code, 'OK');
+    t.strictSame((await sim.read(1, [0])).entries, [entryOf(1, 0, 2000)]);
+    const reply = await sim.read(1, [1]);
+    t.equal(reply.code, hasCrc32cDigests ? 'IO_ERROR' : 'OK');
+    t.strictSame(reply.entries, hasCrc32cDigests ? [] : [bytes.subarray(-entryOf(1, 1, 2000).length)]);
+  }
 });
 
 t.test('bypass: a small batch of another ledger → does not wait for the checkpoint', async (t) => {

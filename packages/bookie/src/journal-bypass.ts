@@ -93,7 +93,7 @@ export class JournalBypass {
     const { limits, storage } = this.#options;
     const mayBypass = limits !== undefined && !batch.isRecovery && !batch.isDeferredSync;
     if (mayBypass && (this.#countLoad(batch.bytes.length, limits) || this.#ledgerIds.has(batch.ledgerId))) {
-      storage.borrow(batch.ledgerId, batch.bytes);
+      storage.borrow(batch);
       const isNewGroup = this.#waiting.push({ batch, done }) === 1;
       if (isNewGroup) this.#groupBytesMin = this.#newGroupBytesMin(limits);
       this.#waitingBytes += batch.bytes.length;

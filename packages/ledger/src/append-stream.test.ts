@@ -5,6 +5,7 @@ import {
   type BookieCode,
   bookieId,
   createDigest,
+  type DigestType,
   type EntryId,
   type LedgerId,
 } from '@daybook/proto';
@@ -15,12 +16,12 @@ import { AppendStream, type AppendTransportEvents } from './append-stream.js';
 const expected = { bookieId: bookieId('b1'), incarnation: 'disks-1' };
 const hello: AppendReply = { kind: 'hello', version: 1, identity: expected, code: 'OK' };
 
-function batchOf(payloadBytes: number) {
+function batchOf(payloadBytes: number, digestType: DigestType = 'DUMMY') {
   const builder = new AppendBatchBuilder({
     ledgerId: 7 as LedgerId,
     masterKey: Buffer.alloc(20),
     isRecovery: false,
-    digest: createDigest('DUMMY', Buffer.alloc(0)),
+    digest: createDigest(digestType, Buffer.alloc(0)),
   });
   builder.add(0 as EntryId, -1 as EntryId, payloadBytes, Buffer.alloc(payloadBytes));
   return builder.finish();
@@ -83,6 +84,19 @@ t.test('append stream: one turn → hello, then few messages of up to 256 KiB, n
       [2, 2],
       [4, 1],
     ],
+  );
+});
+
+t.test('append stream: ledgers with different digests → a message states CRC32C only if all its batches use it', async (t) => {
+  const rig = new Rig();
+  const turns: DigestType[][] = [['CRC32C', 'CRC32C'], ['CRC32C', 'CRC32'], ['HMAC', 'CRC32C'], ['DUMMY'], ['CRC32C']];
+  for (const types of turns) {
+    for (const type of types) rig.stream.append(batchOf(100, type), () => {});
+    await rig.queue.runFor(1);
+  }
+  t.strictSame(
+    rig.opened[0]?.written.slice(1).map((request) => request.hasCrc32cDigests),
+    [true, false, false, false, true],
   );
 });
 

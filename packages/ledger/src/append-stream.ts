@@ -133,14 +133,16 @@ export class AppendStream {
     const batches: Buffer[] = [];
     const firstSequence = this.#firstSequence + this.#written.length;
     let bytes = 0;
+    let hasCrc32cDigests = true;
     for (let at = from; at < this.#pending.length; at++) {
       const item = this.#pending[at] as Outstanding;
       bytes += item.batch.bytes.length;
       if (batches.length > 0 && bytes > appendRequestBytesDefault) break;
       batches.push(item.batch.bytes);
+      hasCrc32cDigests &&= item.batch.hasCrc32cDigests === true;
       this.#written.push(item);
     }
-    this.#isBlocked = !transport.write({ kind: 'batches', firstSequence, batches });
+    this.#isBlocked = !transport.write({ kind: 'batches', firstSequence, batches, hasCrc32cDigests });
     return batches.length;
   }
 

@@ -52,9 +52,11 @@ function crc32cOf(bytes: Uint8Array, headerOffset: number, headerBytes: number, 
 /** Below this size, computing the CRC is faster than combining it. */
 const combinedBytesMin = 128;
 
+export const crc32cDigestBytes = 4;
+
 const crc32cDigest: Digest = {
   type: 'CRC32C',
-  bytes: 4,
+  bytes: crc32cDigestBytes,
   write(target, headerOffset, headerBytes, payloadOffset, payloadBytes) {
     writeUint32(target, headerOffset + headerBytes, crc32cOf(target, headerOffset, headerBytes, payloadOffset, payloadBytes));
   },

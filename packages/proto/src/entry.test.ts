@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import t from 'tap';
 import { createDigest } from './digest.js';
 import {
+  crc32cFromDigest,
   decodeEntry,
   decodeExplicitLac,
   encodeEntry,
@@ -173,4 +174,18 @@ t.test('a digest that is derived from the checksum in the payload → equals the
   );
   const unchecked = Buffer.alloc(1000, 1);
   t.notOk(encoded('CRC32C', unchecked, 6).equals(encoded('CRC32C', unchecked)), 'the checked bytes are not read');
+});
+
+t.test('a CRC32C digest → gives the CRC of the whole entry, unless a bit of the entry has changed', async () => {
+  const digest = createDigest('CRC32C', Buffer.alloc(0));
+  const sizes = fc.oneof(fc.nat(300), fc.nat(20_000), fc.constant(5 * 1024 * 1024));
+  fc.assert(
+    fc.property(sizes, fc.uint8Array({ minLength: 1 }), fc.nat(), fc.nat(), (size, pattern, seed, bit) => {
+      const entry = Buffer.alloc(entryBytes(digest, size));
+      encodeEntry(entry, 0, seed, bit, bit - 1, size, Buffer.alloc(size, pattern), digest);
+      if (crc32cFromDigest(entry, seed) !== crc32c(entry, seed)) return false;
+      entry[(bit >> 3) % entry.length] ^= 1 << (bit & 7);
+      return crc32cFromDigest(entry, seed) !== crc32c(entry, seed);
+    }),
+  );
 });

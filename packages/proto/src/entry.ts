@@ -1,7 +1,9 @@
-import type { Digest } from './digest.js';
+import { crc32cCombine } from '@daybook/runtime/internal';
+import { crc32cDigestBytes, type Digest } from './digest.js';
 import { protoErrors } from './errors.js';
+import { headerCrc32c } from './header-crc32c.js';
 import type { EntryId, LedgerId } from './ids.js';
-import { readInt64, writeInt64 } from './wire/int64.js';
+import { readInt64, readUint32, writeInt64 } from './wire/int64.js';
 
 /**
  * An entry as it lies on bookies and travels between them (persisted; BookKeeper's layout). All integers big endian.
@@ -144,4 +146,15 @@ export function decodeExplicitLac(bytes: Uint8Array, digest: Digest, ledgerId: L
   const found = readInt64(bytes, 0);
   if (found !== ledgerId) throw protoErrors.ENTRY_MISPLACED(`ledger ${ledgerId}`, `ledger ${found}`);
   return inRange(readInt64(bytes, 8), -1, 'the last-add-confirmed') as EntryId;
+}
+
+/**
+ * `crc32c(entry, seed)`, derived from the entry's CRC32C digest without reading the payload. If the digest does not match
+ * the entry, neither does the result.
+ */
+export function crc32cFromDigest(entry: Uint8Array, seed: number): number {
+  const payloadStart = entryHeaderBytes + crc32cDigestBytes;
+  // Both CRCs end with the payload, so they differ by the difference of what precedes it, shifted over the payload.
+  const difference = headerCrc32c(entry, 0, payloadStart, seed) ^ headerCrc32c(entry, 0, entryHeaderBytes);
+  return crc32cCombine(difference, readUint32(entry, entryHeaderBytes), entry.length - payloadStart);
 }

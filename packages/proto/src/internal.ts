@@ -1,7 +1,8 @@
 // Shared with Daybook's other packages. Not public API: any release may change it.
 
-export { masterKeyOffset } from './bookie/append-batch.js';
+export { decodeSentBatch, masterKeyOffset } from './bookie/append-batch.js';
 export { appendFrameParts, FrameAssembler, readPartFrameParts, streamFrame, streamOpening, streamPrefaces } from './bookie/stream-socket.js';
+export { crc32cFromDigest } from './entry.js';
 export { wholeMurmur3 } from './key-hash.js';
 export { type IndexedBatch, indexBatch } from './message/batch.js';
 export { bytesBeforePayload, exceedsPropertiesCount } from './message/metadata-size.js';

@@ -6,9 +6,9 @@ import {
   type BookieCode,
   type BookieIdentity,
   type BookieService,
-  decodeAppendBatch,
   isSameIdentity,
 } from '@daybook/proto';
+import { decodeSentBatch } from '@daybook/proto/internal';
 import { type ByteBudget, type Clock, DaybookError } from '@daybook/runtime';
 import { flushAtEndOfTurn } from '@daybook/runtime/internal';
 
@@ -61,7 +61,7 @@ export class AppendSession {
   receive(message: AppendRequest): void {
     if (this.#state === 'ended') return;
     if (message.kind === 'hello') this.#greet(message);
-    else if (this.#state === 'open') this.#append(message.firstSequence, message.batches);
+    else if (this.#state === 'open') this.#append(message);
     else this.#refuse('the first message must be a hello');
   }
 
@@ -89,13 +89,13 @@ export class AppendSession {
     if (!isMeant) channel.end();
   }
 
-  #append(firstSequence: number, batches: readonly Buffer[]): void {
+  #append({ firstSequence, batches, hasCrc32cDigests = false }: Extract<AppendRequest, { kind: 'batches' }>): void {
     if (firstSequence !== this.#nextSequence) {
       this.#refuse(`received batch ${firstSequence}, expected ${this.#nextSequence}`);
       return;
     }
     this.#nextSequence += batches.length;
-    for (const [i, bytes] of batches.entries()) this.#appendOne(firstSequence + i, bytes);
+    for (const [i, bytes] of batches.entries()) this.#appendOne(firstSequence + i, bytes, hasCrc32cDigests);
     const { budget, bytesMax, channel } = this.#options;
     if (this.#isPaused || (this.#outstandingBytes < bytesMax && !budget.isFull && this.#isWritable)) return;
     this.#isPaused = true;
@@ -103,12 +103,12 @@ export class AppendSession {
     this.#resumeIfPossible();
   }
 
-  #appendOne(sequence: number, bytes: Buffer): void {
+  #appendOne(sequence: number, bytes: Buffer, hasCrc32cDigests: boolean): void {
     this.#outstandingBytes += bytes.length;
     this.#options.budget.take(bytes.length);
     let batch: AppendBatch;
     try {
-      batch = decodeAppendBatch(bytes);
+      batch = decodeSentBatch(bytes, hasCrc32cDigests);
     } catch (error) {
       if (!(error instanceof DaybookError)) throw error;
       this.#answer(sequence, 'BAD_REQUEST', bytes.length);

@@ -10,6 +10,8 @@ import {
   bookieServiceDefinition,
   clusterProof,
   type EntryId,
+  encodeAppendBatchOfEntries,
+  entryHeaderBytes,
   type LedgerId,
   type ReadPart,
 } from '@daybook/proto';
@@ -17,7 +19,7 @@ import { appendFrameParts, FrameAssembler, readPartFrameParts, streamFrame, stre
 import { silentLogger } from '@daybook/runtime';
 import { RealClock } from '@daybook/runtime/real';
 import t, { type Test } from 'tap';
-import { makeBatch } from '../testing/batches.js';
+import { entryOf, makeBatch } from '../testing/batches.js';
 import { createAdmission } from './admission.js';
 import { type BookieServerOptions, startBookieServer } from './grpc-server.js';
 
@@ -59,7 +61,7 @@ async function world(t: Test, { copiesBatches = true, ...options }: Partial<Book
 t.test('the parts of a frame → the bytes of the gRPC message, with large batches uncopied', async (t) => {
   for (const sizes of [[1], [8191], [8192], [100, 20_000], [20_000, 100], [9000, 9000, 5, 5, 300_000]]) {
     const batches = sizes.map((size, index) => Buffer.alloc(size, index + 1));
-    const request = { kind: 'batches', firstSequence: 2 ** 52, batches } as const;
+    const request = { kind: 'batches', firstSequence: 2 ** 52, batches, hasCrc32cDigests: sizes.length > 1 } as const;
     t.ok(frameOf(request).equals(streamFrame(requestSerialize(request))), String(sizes));
     const part = { number: 2 ** 52, isLast: true, code: 'OK', entries: batches } as const;
     t.ok(Buffer.concat(readPartFrameParts(part)).equals(streamFrame(bookieServiceDefinition.streamedRead.responseSerialize(part))));
@@ -82,6 +84,20 @@ t.test('a stream that arrives byte by byte → each batch gets its code', async 
   received[0]?.done('FENCED');
   await until(() => codes.length === 3);
   t.strictSame(codes, ['OK', 'BAD_REQUEST', 'FENCED']);
+});
+
+t.test('a request states the digest type → only its own batches carry it, and each entry must have room for a digest', async (t) => {
+  const { received, open } = await world(t);
+  const head = { ledgerId: 1 as LedgerId, masterKey: Buffer.alloc(20), isRecovery: false };
+  const headerOnly = encodeAppendBatchOfEntries(head, [entryOf(1, 1).subarray(0, entryHeaderBytes)]).bytes;
+  const stated = frameOf({ kind: 'batches', firstSequence: 0, batches: [batchBytes(0, 0), headerOnly], hasCrc32cDigests: true });
+  const { codes } = open(streamOpening('append'), hello, stated, batchesFrame(2, headerOnly));
+  await until(() => received.length === 2 && codes.length === 2);
+  t.strictSame(
+    received.map(({ batch }) => batch.hasCrc32cDigests),
+    [true, false],
+  );
+  t.strictSame(codes, ['OK', 'BAD_REQUEST']);
 });
 
 for (const copiesBatches of [true, false]) {

@@ -1,5 +1,5 @@
 import { entryHeaderBytes } from '@daybook/proto';
-import { writeUint32 } from '@daybook/proto/internal';
+import { crc32cFromDigest, writeUint32 } from '@daybook/proto/internal';
 import { crc32c } from '@daybook/runtime';
 import { BufferViews } from '@daybook/runtime/internal';
 import { bookieErrors } from '../errors.js';
@@ -61,15 +61,25 @@ export function decodeLogHeader(bytes: Buffer, path: string): number | undefined
   return readId(bytes, 8);
 }
 
-/** Puts the record of the entry `source[start, end)` at `at` and returns where the next one goes. */
-export function encodeLogRecord(target: Buffer, at: number, entry: { source: Buffer; start: number; end: number }): number {
+/** The entry in `source[start, end)`. */
+export interface EntryRange {
+  readonly source: Buffer;
+  readonly start: number;
+  readonly end: number;
+  /** The record's CRC is derived from the entry's digest. An entry that does not match its digest then makes a damaged record. */
+  readonly hasCrc32cDigest?: boolean;
+}
+
+/** Puts the record of an entry at `at` and returns where the next one goes. */
+export function encodeLogRecord(target: Buffer, at: number, entry: EntryRange): number {
   const bytes = entry.end - entry.start;
   const end = at + logRecordHeaderBytes + bytes;
   writeUint32(target, at + 4, bytes);
   writeUint32(sizeField, 0, bytes);
   const view = sources.of(entry.source, entry.start, entry.end);
   target.set(view, at + logRecordHeaderBytes);
-  writeUint32(target, at, crc32c(view, crc32c(sizeField)));
+  const seed = crc32c(sizeField);
+  writeUint32(target, at, entry.hasCrc32cDigest === true ? crc32cFromDigest(view, seed) : crc32c(view, seed));
   return end;
 }
 

@@ -1,6 +1,6 @@
 import { alignedBufferBytes, alignedMemory, directBlockBytes } from '@daybook/runtime/internal';
 import { gentleStepBytes, type LogWrite, type OpenLog } from './entry-log.js';
-import { encodeLogRecord, logHeaderBytes, logRecordHeaderBytes } from './entry-log-format.js';
+import { type EntryRange, encodeLogRecord, logHeaderBytes, logRecordHeaderBytes } from './entry-log-format.js';
 import type { EntryLogs } from './entry-logs.js';
 import { RunBuilder } from './run-builder.js';
 import type { BatchSource, WriteCacheHalf } from './write-cache.js';
@@ -83,8 +83,9 @@ class EntryColumns {
   };
 
   /** Valid until the next `await`. */
-  at(index: number): { source: Buffer; start: number; end: number } {
-    return { source: (this.sources[index] as BatchSource).bytes, start: this.starts[index] as number, end: this.ends[index] as number };
+  at(index: number): EntryRange {
+    const { bytes, hasCrc32cDigests } = this.sources[index] as BatchSource;
+    return { source: bytes, start: this.starts[index] as number, end: this.ends[index] as number, hasCrc32cDigest: hasCrc32cDigests };
   }
 }
 
@@ -109,7 +110,7 @@ class LogWriter {
   }
 
   /** False when there is no room: {@link makeRoom} first. */
-  add(ledgerId: number, entryId: number, entry: { source: Buffer; start: number; end: number }): boolean {
+  add(ledgerId: number, entryId: number, entry: EntryRange): boolean {
     const bytes = entry.end - entry.start + logRecordHeaderBytes;
     const log = this.#log;
     if (log === undefined || this.#used + bytes > this.#buffer.length || this.#isFull(log, bytes)) return false;

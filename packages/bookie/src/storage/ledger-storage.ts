@@ -1,3 +1,4 @@
+import type { AppendBatch } from '@daybook/proto';
 import { type Clock, diskErrors } from '@daybook/runtime';
 import { mergeRuns } from '@daybook/runtime/internal';
 import { bookieErrors } from '../errors.js';
@@ -148,8 +149,8 @@ export class LedgerStorage implements ScrubbedStorage {
   }
 
   /** Like {@link add}, without the copy. The bytes must not change until the batch is flushed, or until {@link copyBorrowed}. */
-  borrow(ledgerId: number, batch: Buffer): void {
-    this.#writeCache.borrow(ledgerId, batch);
+  borrow(batch: AppendBatch): void {
+    this.#writeCache.borrow(batch);
   }
 
   copyBorrowed(): void {

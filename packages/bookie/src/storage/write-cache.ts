@@ -1,3 +1,4 @@
+import type { AppendBatch } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { countIn, entryBytesIn, entryIdIn, entryStartIn, indexOfEntry } from './batch-bytes.js';
 import { grown, RangeChains } from './range-chains.js';
@@ -12,6 +13,8 @@ export interface CachedEntry {
 /** Memory that holds batches. A borrowed batch can move to the cache's own memory, so `bytes` must be read again after each `await`. */
 export interface BatchSource {
   bytes: Buffer;
+  /** Known only of borrowed batches. */
+  readonly hasCrc32cDigests: boolean;
 }
 
 type Visitor = (entryId: number, source: BatchSource, start: number, end: number) => void;
@@ -90,10 +93,10 @@ export class WriteCacheHalf {
   }
 
   /** Adds a batch without copying it. Its bytes must not change before {@link copyBorrowed} or {@link clear}. */
-  borrow(ledgerId: number, batch: Buffer): void {
-    const source = { bytes: batch };
+  borrow({ ledgerId, bytes, hasCrc32cDigests = false }: AppendBatch): void {
+    const source = { bytes, hasCrc32cDigests };
     this.#borrowed.push(source);
-    this.#index(ledgerId, batch, this.#sources.push(source) - 1, 0);
+    this.#index(ledgerId, bytes, this.#sources.push(source) - 1, 0);
   }
 
   copyBorrowed(): void {
@@ -191,7 +194,7 @@ export class WriteCacheHalf {
     if (chunk === undefined || this.#usedInChunk + batch.length > chunk.length) {
       chunk = this.#pool.take(batch.length);
       this.#chunks.push(chunk);
-      this.#chunkSource = this.#sources.push({ bytes: chunk }) - 1;
+      this.#chunkSource = this.#sources.push({ bytes: chunk, hasCrc32cDigests: false }) - 1;
       this.#usedInChunk = 0;
     }
     const at = this.#usedInChunk;
@@ -239,9 +242,9 @@ export class WriteCache {
   }
 
   /** Adds a batch without copying it. Its bytes must not change until it is flushed, or until {@link copyBorrowed}. */
-  borrow(ledgerId: number, batch: Buffer): void {
-    invariant(this.hasRoomFor(batch.length), 'the write cache has room for what is borrowed');
-    this.#active.borrow(ledgerId, batch);
+  borrow(batch: AppendBatch): void {
+    invariant(this.hasRoomFor(batch.bytes.length), 'the write cache has room for a borrowed batch');
+    this.#active.borrow(batch);
   }
 
   copyBorrowed(): void {

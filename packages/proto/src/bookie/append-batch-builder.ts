@@ -108,7 +108,7 @@ export class AppendBatchBuilder {
     this.#buffer = undefined;
     this.#starts = undefined;
     this.#count = 0;
-    return viewAppendBatch(bytes);
+    return viewAppendBatch(bytes, this.#digest.type === 'CRC32C');
   }
 
   #writeTable(buffer: Buffer, start: number, entriesOffset: number): void {

@@ -1,5 +1,5 @@
 import { invariant } from '@daybook/runtime';
-import type { Digest } from '../digest.js';
+import { crc32cDigestBytes, type Digest } from '../digest.js';
 import { entryEntryId, entryHeaderBytes, entryLedgerId, entryOverheadBytesMax, entryPayloadBytesMax } from '../entry.js';
 import { protoErrors } from '../errors.js';
 import type { EntryId, LedgerId } from '../ids.js';
@@ -30,6 +30,8 @@ export interface AppendBatch {
   readonly isDeferredSync: boolean;
   readonly count: number;
   readonly bytes: Buffer;
+  /** The writer states that every entry has a CRC32C digest, so a bookie may derive its own checksums from those. Not part of `bytes`. */
+  readonly hasCrc32cDigests?: boolean;
   /** With deferred sync: the entry that the bookie must hold already (it was sent right before these), or -1. A bookie that lost its tail finds out by it. */
   previousEntryId(): EntryId;
   masterKey(): Buffer;
@@ -80,8 +82,8 @@ export function writeBatchHead(target: Uint8Array, offset: number, head: BatchHe
 }
 
 /** A batch over bytes known to be one. */
-export function viewAppendBatch(bytes: Buffer): AppendBatch {
-  return new BatchView(bytes);
+export function viewAppendBatch(bytes: Buffer, hasCrc32cDigests: boolean): AppendBatch {
+  return new BatchView(bytes, hasCrc32cDigests);
 }
 
 class BatchView implements AppendBatch {
@@ -90,9 +92,11 @@ class BatchView implements AppendBatch {
   readonly isDeferredSync: boolean;
   readonly count: number;
   readonly bytes: Buffer;
+  readonly hasCrc32cDigests: boolean;
 
-  constructor(bytes: Buffer) {
+  constructor(bytes: Buffer, hasCrc32cDigests: boolean) {
     this.bytes = bytes;
+    this.hasCrc32cDigests = hasCrc32cDigests;
     this.isRecovery = bytes[1] === recoveryFlag;
     this.isDeferredSync = bytes[1] === deferredSyncFlag;
     this.count = readUint32(bytes, 4);
@@ -125,10 +129,15 @@ class BatchView implements AppendBatch {
  * Checks every byte of structure and returns a view (no copy). Throws `PROTO_BATCH_MALFORMED`. Digests are not checked: only clients know password and type.
  */
 export function decodeAppendBatch(bytes: Buffer): AppendBatch {
+  return decodeSentBatch(bytes, false);
+}
+
+/** {@link decodeAppendBatch} for a batch of an append stream, whose request can state the digest type. */
+export function decodeSentBatch(bytes: Buffer, hasCrc32cDigests: boolean): AppendBatch {
   if (bytes.length < batchHeaderBytes) throw protoErrors.BATCH_MALFORMED(`${bytes.length} bytes, the header has ${batchHeaderBytes}`);
   if (bytes[0] !== formatVersion) throw protoErrors.BATCH_MALFORMED(`format version ${bytes[0]}, but this release supports ${formatVersion}`);
   if ((bytes[1] as number) > deferredSyncFlag) throw protoErrors.BATCH_MALFORMED(`unknown flags ${bytes[1]}`);
-  const batch = new BatchView(bytes);
+  const batch = new BatchView(bytes, hasCrc32cDigests);
   const distance = readUint32(bytes, distanceOffset);
   if (bytes[2] !== 0 || bytes[3] !== 0 || (distance !== 0 && !batch.isDeferredSync)) throw protoErrors.BATCH_MALFORMED('reserved bytes are not 0');
   if (batch.count < 1 || batch.count > entriesCountMax) throw protoErrors.BATCH_MALFORMED(`${batch.count} entries`);
@@ -142,13 +151,14 @@ function checkTable(batch: BatchView): void {
   const { bytes, count } = batch;
   let expectedOffset = batchHeaderBytes + count * batchTableEntryBytes;
   if (expectedOffset > bytes.length) throw protoErrors.BATCH_MALFORMED('the table is truncated');
+  const lengthMin = entryHeaderBytes + (batch.hasCrc32cDigests ? crc32cDigestBytes : 0);
   let previousId = -1;
   for (let index = 0; index < count; index++) {
     const id = batch.entryIdAt(index);
     const length = batch.lengthAt(index);
     if (!(id > previousId && id <= Number.MAX_SAFE_INTEGER)) throw protoErrors.BATCH_MALFORMED(`entry ids do not ascend at index ${index}`);
     if (batch.offsetAt(index) !== expectedOffset) throw protoErrors.BATCH_MALFORMED(`entry ${id} is at the wrong offset`);
-    if (length < entryHeaderBytes || length > bytes.length - expectedOffset) throw protoErrors.BATCH_MALFORMED(`entry ${id} is truncated`);
+    if (length < lengthMin || length > bytes.length - expectedOffset) throw protoErrors.BATCH_MALFORMED(`entry ${id} is truncated`);
     if (entryLedgerId(bytes, expectedOffset) !== batch.ledgerId || entryEntryId(bytes, expectedOffset) !== id) {
       throw protoErrors.BATCH_MALFORMED(`the entry listed as ${id} names another ledger or id in its header`);
     }

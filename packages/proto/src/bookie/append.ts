@@ -14,7 +14,7 @@ import { bookieCodeNumbers, decodeFrame, legalIdentity, type WireCodec, wireCode
 export type AppendRequest =
   | { readonly kind: 'hello'; readonly version: number; readonly expected: BookieIdentity }
   /** Batch `i` has the number `firstSequence + i`. */
-  | { readonly kind: 'batches'; readonly firstSequence: number; readonly batches: readonly Buffer[] };
+  | { readonly kind: 'batches'; readonly firstSequence: number; readonly batches: readonly Buffer[]; readonly hasCrc32cDigests?: boolean };
 
 export type AppendReply =
   | { readonly kind: 'hello'; readonly version: number; readonly identity: BookieIdentity; readonly code: BookieCode }
@@ -33,8 +33,18 @@ export const appendStreamVersion = 1;
 export const appendRequestBytesDefault = 256 * 1024;
 
 const helloTag = 0x0a;
-export const firstSequenceTag = 0x10;
+const firstSequenceTag = 0x10;
 export const batchesTag = 0x1a;
+const crc32cDigestsTag = 0x20;
+
+/** Writes the fields that precede the batches, and returns where they end. */
+export function writeBatchesHead(out: Buffer, at: number, request: Extract<AppendRequest, { kind: 'batches' }>): number {
+  out[at] = firstSequenceTag;
+  const end = writeVarint(out, at + 1, request.firstSequence);
+  if (request.hasCrc32cDigests !== true) return end;
+  out[end] = crc32cDigestsTag;
+  return writeVarint(out, end + 1, 1);
+}
 
 interface StoredHello {
   hello?: { version: number; expected: BookieIdentity };
@@ -54,11 +64,10 @@ const hello = wireCodec<StoredHello, AppendRequest>(
 export const appendRequest: WireCodec<AppendRequest> = {
   encode: (message) => {
     if (message.kind === 'hello') return hello.encode(message);
-    const { firstSequence, batches } = message;
+    const { firstSequence, batches, hasCrc32cDigests } = message;
     invariant(batches.length > 0, 'a message carries at least one batch');
-    const out = Buffer.allocUnsafe(1 + varintBytes(firstSequence) + bytesFieldsBytes(batches));
-    out[0] = firstSequenceTag;
-    writeBytesFields(out, writeVarint(out, 1, firstSequence), batchesTag, batches);
+    const out = Buffer.allocUnsafe(1 + varintBytes(firstSequence) + (hasCrc32cDigests === true ? 2 : 0) + bytesFieldsBytes(batches));
+    writeBytesFields(out, writeBatchesHead(out, 0, message), batchesTag, batches);
     return out;
   },
   decode: (bytes) => {
@@ -66,14 +75,16 @@ export const appendRequest: WireCodec<AppendRequest> = {
     return decodeFrame('AppendRequest', () => {
       const reader = new WireReader(bytes);
       let firstSequence: number | undefined;
+      let hasCrc32cDigests = false;
       const batches: Buffer[] = [];
       while (reader.next()) {
         if (reader.field === 2) firstSequence = reader.uint();
         else if (reader.field === 3) batches.push(reader.bytes() as Buffer);
+        else if (reader.field === 4) hasCrc32cDigests = reader.uint() !== 0;
         else reader.skip();
       }
       if (firstSequence === undefined || batches.length === 0) throw new Malformed('it has neither a hello nor numbered batches');
-      return { kind: 'batches', firstSequence, batches };
+      return hasCrc32cDigests ? { kind: 'batches', firstSequence, batches, hasCrc32cDigests } : { kind: 'batches', firstSequence, batches };
     });
   },
 };

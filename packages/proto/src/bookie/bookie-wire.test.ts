@@ -52,6 +52,14 @@ const cases: Case[] = [
     fields: { firstSequence: 2 ** 33 + 5, batches: [Buffer.from('one'), Buffer.alloc(300, 2)] },
   },
   {
+    name: 'append: batches with CRC32C digests',
+    type: 'AppendRequest',
+    method: d.append,
+    side: 'request',
+    value: { kind: 'batches', firstSequence: 0, batches: [Buffer.from('one')], hasCrc32cDigests: true },
+    fields: { firstSequence: 0, batches: [Buffer.from('one')], hasCrc32cDigests: true },
+  },
+  {
     name: 'append: hello of the bookie',
     type: 'AppendReply',
     method: d.append,

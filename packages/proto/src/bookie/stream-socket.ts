@@ -1,6 +1,6 @@
 import { bytesFieldsBytes } from '../wire/bytes-fields.js';
 import { writeVarint } from '../wire/varint.js';
-import { type AppendRequest, appendRequest, batchesTag, firstSequenceTag } from './append.js';
+import { type AppendRequest, appendRequest, batchesTag, writeBatchesHead } from './append.js';
 import { entriesTag, type ReadPart, writeReadPartHead } from './read.js';
 
 /**
@@ -26,10 +26,7 @@ export function streamOpening(stream: keyof typeof streamPrefaces, proof = ''): 
 
 export function appendFrameParts(request: AppendRequest): Buffer[] {
   if (request.kind === 'hello') return [streamFrame(appendRequest.encode(request))];
-  return frameParts(batchesTag, request.batches, (out, at) => {
-    out[at] = firstSequenceTag;
-    return writeVarint(out, at + 1, request.firstSequence);
-  });
+  return frameParts(batchesTag, request.batches, (out, at) => writeBatchesHead(out, at, request));
 }
 
 export function readPartFrameParts(part: ReadPart): Buffer[] {

@@ -21,7 +21,7 @@ export const schema = {
   bookie: {
     Identity: {"edition":"proto2","fields":{"bookieId":{"rule":"required","type":"string","id":1,"protoName":"bookie_id"},"incarnation":{"rule":"required","type":"string","id":2}}},
     Code: {"edition":"proto2","values":{"OK":0,"NO_LEDGER":402,"NO_ENTRY":403,"BAD_REQUEST":404,"IO_ERROR":501,"UNAUTHORIZED":502,"FENCED":504,"READ_ONLY":505,"TOO_MANY_REQUESTS":506,"UNKNOWN_LEDGER_STATE":507,"UNAVAILABLE":600,"TIMEOUT":601}},
-    AppendRequest: {"edition":"proto2","fields":{"hello":{"type":"Hello","id":1},"firstSequence":{"type":"uint64","id":2,"protoName":"first_sequence"},"batches":{"rule":"repeated","type":"bytes","id":3}}},
+    AppendRequest: {"edition":"proto2","fields":{"hello":{"type":"Hello","id":1},"firstSequence":{"type":"uint64","id":2,"protoName":"first_sequence"},"batches":{"rule":"repeated","type":"bytes","id":3},"hasCrc32cDigests":{"type":"bool","id":4,"protoName":"has_crc32c_digests"}}},
     Hello: {"edition":"proto2","fields":{"version":{"rule":"required","type":"uint32","id":1},"expected":{"rule":"required","type":"Identity","id":2}}},
     AppendReply: {"edition":"proto2","fields":{"hello":{"type":"HelloReply","id":1},"acknowledgements":{"rule":"repeated","type":"Acknowledgement","id":2}}},
     HelloReply: {"edition":"proto2","fields":{"version":{"rule":"required","type":"uint32","id":1},"identity":{"rule":"required","type":"Identity","id":2},"code":{"rule":"required","type":"Code","id":3}}},
