@@ -2,7 +2,7 @@ import { connect, type Socket } from 'node:net';
 import { bookieMessageBytesMax } from '@daybook/proto';
 import { FrameAssembler } from '@daybook/proto/internal';
 import { type Clock, DaybookError, type Timer } from '@daybook/runtime';
-import { onInput } from '@daybook/runtime/internal';
+import { corkUntilNextTick, onInput } from '@daybook/runtime/internal';
 
 export interface StreamSocketOptions<Request, Reply> {
   readonly clock: Clock;
@@ -68,9 +68,8 @@ export class StreamSocket<Request, Reply> implements Stream<Request> {
       return false;
     }
     const socket = this.#socket;
-    socket.cork();
+    corkUntilNextTick(socket);
     for (const part of this.#options.encode(request)) socket.write(part);
-    socket.uncork();
     return socket.writableLength < unsentBytesMax;
   }
 

@@ -12,6 +12,7 @@ export { RateLimit } from './rate-limit.js';
 export { alignedBufferBytes, alignedMemory, directBlockBytes } from './real/aligned-memory.js';
 export { freePort } from './real/free-port.js';
 export { onInput } from './real/socket-input.js';
+export { corkUntilNextTick } from './real/socket-output.js';
 export { callWithinCpu } from './real/worker-deadline.js';
 export { serveTasks, WorkerPool } from './real/worker-pool.js';
 export { recentMonoMs, recentWallMs } from './recent-time.js';

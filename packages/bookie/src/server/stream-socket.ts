@@ -10,7 +10,7 @@ import {
 } from '@daybook/proto';
 import { FrameAssembler, readPartFrameParts, streamFrame, streamPrefaces } from '@daybook/proto/internal';
 import { type Clock, DaybookError, type Timer } from '@daybook/runtime';
-import { BufferPool, onInput } from '@daybook/runtime/internal';
+import { BufferPool, corkUntilNextTick, onInput } from '@daybook/runtime/internal';
 import { stallTimeoutMs } from '../bookkeeper/connection.js';
 import type { Admission } from './admission.js';
 import { AppendSession } from './append-session.js';
@@ -134,9 +134,7 @@ class StreamConnection {
       onBug,
       channel: {
         send: (part, sent) => {
-          // The parts of one reply go out in one write.
-          socket.cork();
-          process.nextTick(() => socket.uncork());
+          corkUntilNextTick(socket);
           const parts = readPartFrameParts(part);
           for (const bytes of parts) socket.write(bytes, bytes === parts.at(-1) ? (error) => error || sent() : undefined);
         },
