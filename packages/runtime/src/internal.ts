@@ -10,7 +10,7 @@ export { OneAtATime } from './one-at-a-time.js';
 export { Queue } from './queue.js';
 export { RateLimit } from './rate-limit.js';
 export { alignedBufferBytes, alignedMemory, directBlockBytes } from './real/aligned-memory.js';
-export { freePort } from './real/free-port.js';
+export { freePort, reservePort } from './real/free-port.js';
 export { onInput } from './real/socket-input.js';
 export { corkUntilNextTick } from './real/socket-output.js';
 export { callWithinCpu } from './real/worker-deadline.js';

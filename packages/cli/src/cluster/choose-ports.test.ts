@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
+import { reservePort } from '@daybook/runtime/testing';
 import t from 'tap';
 import { chosenPort } from '../free-port.js';
 import { temporaryFolder } from '../testing/run-daybook.js';
@@ -20,6 +22,21 @@ t.test('ports: chosen twice for the same folder -> the same again, all different
   t.equal(new Set(all).size, 7);
   t.same(await choosePorts(new ClusterFolder(path), request), first);
 });
+
+t.test(
+  'ports: reused from the last run -> reserved until the member binds them',
+  { skip: process.platform !== 'linux' && 'needs Linux' },
+  async (t) => {
+    // The system chooses this port, so it has no reservation yet.
+    const probe = await occupy(0);
+    const { port } = probe.address();
+    await once(probe.close(), 'close');
+    const folder = new ClusterFolder(temporaryFolder(t));
+    folder.writePorts({ zookeeper: port });
+    await choosePorts(folder, request);
+    t.equal(await reservePort(port), false);
+  },
+);
 
 t.test('ports: one of the last run is taken by somebody else -> another one for it only', async (t) => {
   const folder = new ClusterFolder(temporaryFolder(t));

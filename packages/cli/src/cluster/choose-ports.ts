@@ -1,4 +1,5 @@
 import { errorCode } from '@daybook/runtime';
+import { reservePort } from '@daybook/runtime/internal';
 import { chosenPort } from '../free-port.js';
 import type { ClusterFolder } from './cluster-folder.js';
 import type { ClusterPorts } from './cluster-plan.js';
@@ -44,6 +45,8 @@ export async function choosePorts(folder: ClusterFolder, request: PortRequest): 
 async function sameAgain(host: string, port: number | undefined): Promise<number | undefined> {
   if (port === undefined) return undefined;
   try {
+    // The member binds the port seconds later. Until then, other Daybook processes must not choose it.
+    await reservePort(port);
     return await chosenPort(host, port);
   } catch (error) {
     if (errorCode(error) === 'CLI_CANNOT_LISTEN') return undefined;
