@@ -27,6 +27,17 @@ async function jobPage(t: Test, failures: Readonly<Record<string, number>>) {
   return { daybook, url };
 }
 
+t.test('jobs: the broker refuses the job → 503 with the reason, and the page stays up', async (t) => {
+  const { daybook, url } = await jobPage(t, { first: 0 });
+  const post = (name: string) => fetch(`${url}/jobs`, { method: 'POST', body: name });
+  t.equal((await post('first')).status, 202);
+  t.ok((await fetch(`${daybook.url}/admin/v2/persistent/public/default/jobs/terminate`, { method: 'POST' })).ok);
+  const refused = await post('second');
+  t.equal(refused.status, 503);
+  t.match(await refused.text(), /terminated/);
+  t.equal((await fetch(url)).status, 200);
+});
+
 t.test('jobs: what fails is tried again later, then given up, and can be tried again by hand', async (t) => {
   const { daybook, url } = await jobPage(t, { good: 0, flaky: 2, bad: 4 });
   const seen = new Map<string, JobState>();
