@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { createServer, request as forward, type IncomingMessage } from 'node:http';
+import { createServer, request as forward, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import type { Call } from './fixture.js';
@@ -9,7 +9,7 @@ const answerBytesMax = 10_000;
 
 /** Stands between pulsar-admin and a broker, and notes what they say. */
 export async function startRecorder(base: string, note: (call: Call) => void) {
-  const server = createServer(async (request, response) => {
+  const relay = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const body = await buffer(request);
     const { method = 'GET', url: path = '/', headers } = request;
     const { 'accept-encoding': _packed, ...plain } = headers;
@@ -28,7 +28,9 @@ export async function startRecorder(base: string, note: (call: Call) => void) {
     });
     // As they came: pulsar-admin tells a message's properties from other headers by capital letters.
     response.writeHead(answered.statusCode ?? 0, answered.rawHeaders).end(answer);
-  });
+  };
+  // If either side aborts, pulsar-admin sees a broken connection.
+  const server = createServer((request, response) => relay(request, response).catch(() => response.destroy()));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, close: () => server.close() };
 }
