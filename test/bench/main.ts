@@ -79,7 +79,8 @@ const javaSeconds = 3;
 const usage = `npm run bench -- [SECTION...] [FLAGS]
 
 Runs the sections (default: all) and replaces their tables in docs/benchmarks.md. java also updates README.md.
-Needs Linux, a JDK and Maven; Go for NATS unless NATS_SERVER is set. PULSAR_HOME avoids downloading Pulsar.
+Needs Linux, a JDK, Maven and, for clusters, ZooKeeper (apt-get install zookeeper). NATS needs Go unless NATS_SERVER is set.
+PULSAR_HOME avoids downloading Pulsar.
 
 Sections: ${Object.keys(sections).join(', ')}
 
