@@ -49,6 +49,12 @@ export interface StoredBookieParts {
   logger: Logger;
 }
 
+/**
+ * Recovery does not count a fence that is answered with an error. An older entry serves as well as a damaged newest one, because
+ * its last-add-confirmed only tells recovery where to start reading.
+ */
+const fenceLookbackIds = 16;
+
 /** The bookie's service over its own journal and storage. */
 export class StoredBookie implements BookieService {
   readonly bookieId: BookieId;
@@ -95,18 +101,23 @@ export class StoredBookie implements BookieService {
     const refusal = this.#refusal();
     if (refusal !== undefined) return { code: refusal };
     const code = await this.#parts.fences.fence(ledgerId, masterKey);
-    return code === 'OK' ? this.readLac(ledgerId) : { code };
+    return code === 'OK' ? this.#lacReply(ledgerId, fenceLookbackIds) : { code };
   }
 
-  async readLac(ledgerId: LedgerId): Promise<LacReply> {
+  readLac(ledgerId: LedgerId): Promise<LacReply> {
+    return this.#lacReply(ledgerId, 0);
+  }
+
+  async #lacReply(ledgerId: LedgerId, lookbackIds: number): Promise<LacReply> {
     const refusal = this.#refusal();
     if (refusal !== undefined) return { code: refusal };
     const explicitLac = this.#parts.lacs.explicitLac(ledgerId);
-    const reply = await this.#newestEntry(ledgerId);
+    const reply = await this.#newestEntry(ledgerId, lookbackIds);
     return explicitLac === undefined ? reply : { ...reply, explicitLac };
   }
 
-  async #newestEntry(ledgerId: LedgerId): Promise<LacReply> {
+  /** If the newest entry is unreadable, one of the `lookbackIds` before it replaces it. */
+  async #newestEntry(ledgerId: LedgerId, lookbackIds: number): Promise<LacReply> {
     const { storage } = this.#parts;
     if (!storage.states.has(ledgerId)) return { code: this.#absent('NO_LEDGER', ledgerId) };
     let last: number;
@@ -116,11 +127,12 @@ export class StoredBookie implements BookieService {
       return { code: this.#ioError(error, ledgerId) };
     }
     if (last < 0) return { code: this.#absent('NO_ENTRY', ledgerId) };
-    const { code, entries } = await this.#readEntries(ledgerId, [last as EntryId], 0);
-    const lastEntry = entries[0];
-    if (lastEntry !== undefined) return { code, lastEntry };
+    for (let entryId = last; entryId >= Math.max(0, last - lookbackIds); entryId--) {
+      const [lastEntry] = (await this.#readEntries(ledgerId, [entryId as EntryId], 0)).entries;
+      if (lastEntry !== undefined) return { code: 'OK', lastEntry };
+    }
     // An entry that was just known to be here is not "absent" (rule "cannot read is not absent").
-    return { code: isNegative(code) ? 'IO_ERROR' : code };
+    return { code: 'IO_ERROR' };
   }
 
   async awaitLac(request: AwaitLacRequest, stop?: AbortSignal): Promise<AwaitLacReply> {

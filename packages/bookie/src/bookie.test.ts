@@ -165,6 +165,29 @@ t.test('bookie: a flipped bit in an entry log → IO_ERROR, never NO_ENTRY; othe
   }
 });
 
+t.test('bookie: the newest entries are damaged → a fence returns the newest intact one nearby, and is never negative', async (t) => {
+  const cases = [
+    { written: { count: 8 }, damaged: [7], returned: 6 },
+    { written: { count: 8, step: 3 }, damaged: [21, 18], returned: 15 },
+    { written: { count: 2, step: 17 }, damaged: [17] },
+    { written: { count: 1 }, damaged: [0] },
+  ];
+  for (const { written, damaged, returned } of cases) {
+    const sim = new SimBookie();
+    await sim.start();
+    await sim.append({ ledger: 1, first: 0, ...written });
+    await sim.close();
+    const path = '/data/ledgers/0000000000000001.log';
+    const disk = sim.stoppedDisk();
+    for (const id of damaged) t.ok(disk.flipBit(path, (disk.peek(path) as Buffer).indexOf(`1/${id}/0.`)));
+    await sim.start();
+    t.strictSame(await sim.fence(1, testKey), returned === undefined ? { code: 'IO_ERROR' } : { code: 'OK', lastEntry: entryOf(1, returned) });
+    t.equal(await sim.append({ ledger: 1, first: 30, count: 1 }), 'FENCED');
+    t.equal((await sim.read(1, damaged.slice(0, 1))).code, 'IO_ERROR');
+    t.equal((await sim.readLac(1)).code, 'IO_ERROR');
+  }
+});
+
 t.test('bookie: a missing entry log → the bookie starts, and answers IO_ERROR where it cannot know', async (t) => {
   const sim = new SimBookie();
   await sim.start();

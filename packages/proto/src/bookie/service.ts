@@ -26,7 +26,10 @@ export interface BookieService {
    * `allocate`, of which the bookie keeps no view once it has replied.
    */
   read(request: ReadRequest, allocate?: (bytes: number) => Buffer): Promise<ReadReply>;
-  /** Fences a ledger (creates it when the bookie never heard of it): durable when it resolves with `OK`. Then as {@link readLac}. */
+  /**
+   * Fences a ledger, and creates it if the bookie does not know it. The fence is durable when this resolves with `OK`. The reply is that of
+   * {@link readLac}, except that an older entry may replace an unreadable newest one.
+   */
   fence(request: FenceRequest): Promise<LacReply>;
   /** The newest entry this bookie holds of a ledger: its header carries the last-add-confirmed its writer knew. */
   readLac(ledgerId: LedgerId): Promise<LacReply>;
