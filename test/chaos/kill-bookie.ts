@@ -44,6 +44,8 @@ interface EntryLog {
 
 const workMsMax = 90_000;
 const compactingWaitMsMax = 6_000;
+/** `METADATA` is compacted once it exceeds 1 MiB plus twice its live records, and the load keeps fewer than 100 ledgers. */
+const recordCopiesBytesMax = 1.5 * 1024 * 1024;
 
 /**
  * kill -9 of one bookie, again and again, while ledgers are written, read and deleted and its garbage collection and both compactions run. After each start every
@@ -55,11 +57,15 @@ export async function killBookie({ rounds, log }: KillBookieOptions): Promise<Ki
   const metadata = `zk://${zookeeper.address}/daybook`;
   const node = new KilledBookie(metadata, folder.path);
   let view: View | undefined;
+  let load: BookieLoad | undefined;
   try {
     await node.start();
     view = await openView(metadata, (service) => node.countFailedAppends(service));
-    return await run({ rounds, log }, node, view, folder.path);
+    load = new BookieLoad(view, Math.random);
+    return await run({ rounds, log }, { node, view, load, folder: folder.path });
   } finally {
+    // After a failure, the load may be waiting for a bookie that is down.
+    load?.stop().catch(() => undefined);
     await view?.close();
     await node.kill();
     await zookeeper.stop();
@@ -67,8 +73,10 @@ export async function killBookie({ rounds, log }: KillBookieOptions): Promise<Ki
   }
 }
 
-async function run({ rounds, log }: KillBookieOptions, node: KilledBookie, view: View, folder: string): Promise<KillBookieResult> {
-  const load = new BookieLoad(view, Math.random);
+async function run(
+  { rounds, log }: KillBookieOptions,
+  { node, view, load, folder }: { node: KilledBookie; view: View; load: BookieLoad; folder: string },
+): Promise<KillBookieResult> {
   const result: KillBookieResult = {
     problems: load.problems,
     acknowledged: 0,
@@ -147,11 +155,14 @@ async function findLeaks(node: KilledBookie, load: BookieLoad, folder: string, l
   await pause(500);
   for (let round = 0; round < 2; round++) await node.collect();
   const after = await node.logs();
-  // METADATA grows with the number of ledgers written, and is compacted only beyond 1 MiB.
-  const files = readdirSync(folder, { recursive: true })
+  const sizeOf = (name: string): number => statSync(join(folder, name)).size;
+  const all = readdirSync(folder, { recursive: true })
     .map(String)
-    .filter((name) => /ledgers-\d.*\/(?!(reserve|METADATA)$)/.test(name) && statSync(join(folder, name)).isFile());
-  const bytes = files.reduce((total, name) => total + statSync(join(folder, name)).size, 0);
+    .filter((name) => /ledgers-\d.*\/(?!reserve$)/.test(name) && statSync(join(folder, name)).isFile());
+  const files = all.filter((name) => !name.endsWith('/METADATA'));
+  const bytes = files.reduce((total, name) => total + sizeOf(name), 0);
+  for (const name of all.filter((one) => !files.includes(one) && sizeOf(one) > recordCopiesBytesMax))
+    problems.push(`${name} has ${sizeOf(name)} bytes`);
   log(
     `${sum(before, 'bytes')} bytes in ${before.length} logs for ${sum(before, 'liveBytes')} live ones; all deleted: ${after.length} logs, ${bytes} bytes of files`,
   );
