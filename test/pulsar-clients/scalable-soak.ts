@@ -20,6 +20,8 @@ const limitMs = 180_000;
 /** Publishes `KEY:N` as the Java program does, and checks the messages of both. Only its own are deduplicated across segments. */
 class WebSocketTraffic {
   sentCount = 0;
+  /** Messages that arrived after a later one of their key. A failed send leaves a gap, but no such message. */
+  lateCount = 0;
   perSecond = rates.high / 5;
   readonly problems: string[] = [];
   readonly ids = new Map<string, string>();
@@ -52,8 +54,10 @@ class WebSocketTraffic {
       const [key = '', number] = text.split(':');
       const firstId = this.ids.get(text);
       if (firstId === undefined) {
-        if (Number(number) !== (next.get(key) ?? 0)) this.problems.push(`${text} is out of order`);
-        next.set(key, Number(number) + 1);
+        const skipped = Number(number) - (next.get(key) ?? 0);
+        if (skipped < 0) this.lateCount++;
+        else next.set(key, Number(number) + 1);
+        if (skipped !== 0) this.problems.push(skipped < 0 ? `${text} is out of order` : `${text} follows a gap of ${skipped}`);
         this.ids.set(text, String(id));
       } else if (firstId !== String(id) && key.startsWith('web')) this.problems.push(`${text} is stored twice`);
       message.ack();
@@ -114,7 +118,8 @@ export async function soak(cluster: RealCluster, run: { seconds: number; folder:
     await until('the Java client has exited', 2 * limitMs, () => !java.isRunning);
     const total = web.sentCount + Number(/^SENT (\d+)/m.exec(java.output)?.[1] ?? 0);
     await until('the WebSocket client has everything', limitMs, () => web.ids.size >= total).catch(() => web.problems.push('messages are missing'));
-    const outcome = `the WebSocket client: ${web.ids.size} of ${total} received, ${web.problems.length} problems ${web.problems.slice(0, 5).join('; ')}`;
+    const counts = `${web.ids.size} of ${total} received, ${web.lateCount} out of order, ${web.problems.length} problems`;
+    const outcome = `the WebSocket client: ${counts} ${web.problems.slice(0, 5).join('; ')}`;
     return [`ok 1 to 8 to 1 segments in ${elapsedS().toFixed(0)} s`, `${web.problems.length === 0 ? 'ok' : 'FAILED'} ${outcome}`];
   } finally {
     web.perSecond = 0;

@@ -78,7 +78,7 @@ public class Scalable {
       thread.join();
       until("all sends end", () -> confirmed.get() + failures.size() == sent);
       producer.close();
-      expect(failures.peek(), null);
+      if (!failures.isEmpty()) throw new AssertionError(failures.size() + " of " + sent + " sends failed, the first with " + failures.peek());
       return sent;
     }
   }
