@@ -79,7 +79,7 @@ class RunningBookie implements Bookie {
     this.#logger = options.logger.child({ component: 'bookie', bookieId: opened.identity.bookieId });
     this.#context = { options, limits, ledgers: opened.ledgers, logger: this.#logger };
     this.#badEntries = new BadEntries(options.clock, (bad) => {
-      this.#logger.error({ ...bad }, 'an entry is damaged on this disk and must be restored from another replica');
+      this.#logger.error({ ...bad }, 'an entry is damaged on this bookie and must be restored from another replica');
       options.onBadEntry?.(bad);
     });
     this.#metadataAge = new MetadataAge(options.metadata?.history);

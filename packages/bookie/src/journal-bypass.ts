@@ -54,8 +54,8 @@ const rateWindowMs = 500;
  *
  * A pending batch can move to the journal at any time. That is how fences, shutdown and every failure are handled.
  *
- * A caller may reuse a batch's memory once it is acknowledged. A bypassed batch has left the write cache by then, so the cache only borrows
- * pending batches, and copies them if they move to the journal.
+ * A caller may reuse a batch's memory once it is acknowledged. A bypassed batch has left the write cache by then,
+ * so the cache only borrows pending batches, and copies them if they move to the journal.
  */
 export class JournalBypass {
   readonly #options: JournalBypassOptions;

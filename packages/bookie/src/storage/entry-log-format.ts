@@ -66,7 +66,7 @@ export interface EntryRange {
   readonly source: Buffer;
   readonly start: number;
   readonly end: number;
-  /** The record's CRC is derived from the entry's digest. An entry that does not match its digest then makes a damaged record. */
+  /** The record's CRC is derived from the entry's digest. An entry that does not match its digest is stored as a damaged record. */
   readonly hasCrc32cDigest?: boolean;
 }
 

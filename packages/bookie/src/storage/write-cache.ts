@@ -13,7 +13,7 @@ export interface CachedEntry {
 /** Memory that holds batches. A borrowed batch can move to the cache's own memory, so `bytes` must be read again after each `await`. */
 export interface BatchSource {
   bytes: Buffer;
-  /** Known only of borrowed batches. */
+  /** True only for a borrowed batch whose writer has stated CRC32C digests. */
   readonly hasCrc32cDigests: boolean;
 }
 

@@ -126,7 +126,7 @@ class BatchView implements AppendBatch {
 }
 
 /**
- * Checks every byte of structure and returns a view (no copy). Throws `PROTO_BATCH_MALFORMED`. Digests are not checked: only clients know password and type.
+ * Checks every byte of structure and returns a view (no copy). Throws `PROTO_BATCH_MALFORMED`. Digests are not checked: only clients know the password.
  */
 export function decodeAppendBatch(bytes: Buffer): AppendBatch {
   return decodeSentBatch(bytes, false);

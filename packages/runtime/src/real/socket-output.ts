@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 
-/** Collects the writes of the current callback into one system call, which also wakes the receiving process only once. */
+/** Collects the writes of the current callback into one vectored write, which saves system calls and wake-ups of the receiver. */
 export function corkUntilNextTick(socket: Socket): void {
   if (socket.writableCorked > 0) return;
   socket.cork();
