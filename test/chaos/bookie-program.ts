@@ -9,9 +9,9 @@ import { freePort } from '@daybook/runtime/testing';
 
 /**
  * `daybook bookie` with limits that its configuration does not offer, so that within seconds journals roll, logs fill up, and ledgers are old enough to be
- * collected: `node bookie-program.js METADATA FOLDER`.
+ * collected: `node bookie-program.js METADATA FOLDER journal|bypass`. With `bypass`, large batches bypass the journal at any rate.
  */
-const [metadata = '', folder = ''] = process.argv.slice(2);
+const [metadata = '', folder = '', route] = process.argv.slice(2);
 const mib = 1 << 20;
 const sessionTimeoutMs = 4_000;
 const clock = new RealClock();
@@ -24,7 +24,8 @@ const onFatal = (error: unknown): void => {
   process.exit(3);
 };
 const journalDirectories = [`${folder}/journal`];
-const ledgerDirectories = [`${folder}/ledgers-1`, `${folder}/ledgers-2`];
+// A second directory disables the bypass.
+const ledgerDirectories = (route === 'bypass' ? [1] : [1, 2]).map((number) => `${folder}/ledgers-${number}`);
 const config = bookieConfigSchema.parse({
   bookieId: 'killed',
   journalDirectories,
@@ -45,6 +46,7 @@ const bookie = await openBookie({
     logBytesMax: 4 * mib,
     journalFileBytesMax: 8 * mib,
     journalPrefillBytes: mib,
+    journalBypass: { batchBytesMin: mib / 32, groupBytesMin: mib / 8, groupBytesPerItem: 0, bytesPerSecondMin: 0 },
     flushIntervalMs: 300,
     compactionKeepFreeBytes: mib,
   },

@@ -1,0 +1,122 @@
+import { fileURLToPath } from 'node:url';
+import type { BookieService, LedgerId } from '@daybook/proto';
+import { ChildProgram, until } from './processes.js';
+
+const program = fileURLToPath(new URL('./bookie-program.js', import.meta.url));
+
+interface CompactionTally {
+  count: number;
+  logs: number;
+  entries: number;
+}
+
+export interface GarbageDetails {
+  deletedLedgers: number;
+  removedLogs: number;
+  compacting?: string;
+  compactions: { minor: CompactionTally; major: CompactionTally };
+}
+
+export interface EntryLog {
+  logId: number;
+  bytes: number;
+  liveBytes?: number;
+  liveEntries?: number;
+}
+
+/** A bookie process that restarts on the same folder after each kill. */
+export class KilledBookie {
+  readonly #words: readonly string[];
+  #child: ChildProgram | undefined;
+  #base = '';
+  /** Of its gRPC service. */
+  address = '';
+  /** By ledger, the entries of failed appends that the bookie may have stored all the same. */
+  readonly failedEntries = new Map<LedgerId, number>();
+  #isServing = false;
+
+  constructor(metadata: string, folder: string, route: 'journal' | 'bypass' = 'journal') {
+    this.#words = [program, metadata, folder, route];
+  }
+
+  async start(): Promise<number> {
+    const child = new ChildProgram(process.execPath, this.#words);
+    this.#child = child;
+    const tookMs = await until('the bookie is ready', 30_000, () => {
+      if (!child.isRunning) throw new Error(`the bookie did not start: ${child.output}`);
+      return child.output.includes('the bookie is ready');
+    });
+    this.address = /gRPC on ([\d.]+:\d+)/.exec(child.output)?.[1] ?? '';
+    this.#base = /http:\/\/[\d.]+:\d+/.exec(child.output)?.[0] ?? '';
+    this.#isServing = true;
+    return tookMs;
+  }
+
+  /** An append can also fail without a kill, for example by timing out on a busy machine. */
+  countFailedAppends(service: BookieService): void {
+    const append = service.append.bind(service);
+    service.append = (batch, done) => {
+      const wasServing = this.#isServing;
+      append(batch, (code) => {
+        if (code !== 'OK' && (wasServing || this.#isServing))
+          this.failedEntries.set(batch.ledgerId, (this.failedEntries.get(batch.ledgerId) ?? 0) + batch.count);
+        done(code);
+      });
+    };
+  }
+
+  async kill(): Promise<void> {
+    await this.#child?.kill9();
+    this.#isServing = false;
+  }
+
+  async details(): Promise<GarbageDetails> {
+    const [details] = (await this.#call('GET', 'gc_details')) as [GarbageDetails];
+    return details;
+  }
+
+  /** Since the last start. */
+  async bypassedBytes(): Promise<number> {
+    const response = await fetch(`${this.#base}/metrics`, { signal: AbortSignal.timeout(30_000) });
+    return Number(/^daybook_bookie_journal_bypassed_bytes_total\S* (\d+)/m.exec(await response.text())?.[1]);
+  }
+
+  async resumeMajorCompaction(): Promise<void> {
+    await this.#call('PUT', 'gc/resume_compaction', { resumeMajor: true });
+  }
+
+  async logs(): Promise<EntryLog[]> {
+    return (await this.#call('GET', 'entry_logs')) as EntryLog[];
+  }
+
+  /** As soon as it is known what is live in each: of a log that compaction has just made, the next round of garbage collection counts it. */
+  async measuredLogs(): Promise<EntryLog[]> {
+    let logs: EntryLog[] = [];
+    await until('all logs are measured', 60_000, async () => {
+      logs = await this.logs();
+      return logs.every(({ liveEntries }) => liveEntries !== undefined);
+    });
+    return logs;
+  }
+
+  /** A round of garbage collection with major compaction, to its end. */
+  async collect(): Promise<void> {
+    await this.#call('PUT', 'gc', { forceMajor: true });
+    await until('the garbage collection ends', 60_000, async () => {
+      const { is_in_force_gc: isRunning } = (await this.#call('GET', 'gc')) as { is_in_force_gc: boolean };
+      return !isRunning;
+    });
+  }
+
+  async #call(method: string, path: string, body?: object): Promise<unknown> {
+    const child = this.#child;
+    const init = body === undefined ? { method } : { method, body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
+    try {
+      const response = await fetch(`${this.#base}/api/v1/bookie/${path}`, init);
+      if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${await response.text()}`);
+      return (await response.json()) as unknown;
+    } catch (error) {
+      throw child?.isRunning === true ? error : new Error(`the bookie has ended by itself: ${child?.output}`);
+    }
+  }
+}
