@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
+import { corkUntilNextTick } from '@daybook/runtime/internal';
 import { cliErrors } from '../errors.js';
 import { clientFrame, FrameParser, opcodes } from './frames.js';
 
@@ -23,7 +24,6 @@ export class LoadSocket {
   readonly #socket: Socket;
   readonly #options: LoadSocketOptions;
   readonly #parser: FrameParser;
-  #isCorked = false;
   #isClosing = false;
 
   private constructor(socket: Socket, options: LoadSocketOptions) {
@@ -48,14 +48,7 @@ export class LoadSocket {
 
   /** A complete frame (see {@link clientFrame}). False: the kernel takes no more for now. */
   send(frame: Buffer): boolean {
-    if (!this.#isCorked) {
-      this.#isCorked = true;
-      this.#socket.cork();
-      process.nextTick(() => {
-        this.#isCorked = false;
-        this.#socket.uncork();
-      });
-    }
+    corkUntilNextTick(this.#socket);
     return this.#socket.write(frame);
   }
 
