@@ -9,7 +9,7 @@ import { freePort } from '@daybook/runtime/testing';
 
 /**
  * `daybook bookie` with limits that its configuration does not offer, so that within seconds journals roll, logs fill up, and ledgers are old enough to be
- * collected: `node bookie-program.js METADATA FOLDER journal|bypass`. With `bypass`, large batches bypass the journal at any rate.
+ * collected: `node bookie-program.js METADATA FOLDER journal|bypass`. With `bypass`, large batches bypass the journal even at low throughput.
  */
 const [metadata = '', folder = '', route] = process.argv.slice(2);
 const mib = 1 << 20;

@@ -116,7 +116,7 @@ export class StoredBookie implements BookieService {
     return explicitLac === undefined ? reply : { ...reply, explicitLac };
   }
 
-  /** If the newest entry is unreadable, one of the `lookbackIds` before it replaces it. */
+  /** If the newest entry is unreadable, the reply carries the newest readable entry among the preceding `lookbackIds` ids. */
   async #newestEntry(ledgerId: LedgerId, lookbackIds: number): Promise<LacReply> {
     const { storage } = this.#parts;
     if (!storage.states.has(ledgerId)) return { code: this.#absent('NO_LEDGER', ledgerId) };
