@@ -1,6 +1,6 @@
-import { once } from 'node:events';
+import { execFile } from 'node:child_process';
 import { createServer, type Server } from 'node:net';
-import { reservePort } from '@daybook/runtime/testing';
+import { promisify } from 'node:util';
 import t from 'tap';
 import { chosenPort } from '../free-port.js';
 import { temporaryFolder } from '../testing/run-daybook.js';
@@ -24,17 +24,20 @@ t.test('ports: chosen twice for the same folder -> the same again, all different
 });
 
 t.test(
-  'ports: reused from the last run -> reserved until the member binds them',
+  'ports: two processes reuse one unbound port -> only the first gets it',
   { skip: process.platform !== 'linux' && 'needs Linux' },
   async (t) => {
-    // The system chooses this port, so it has no reservation yet.
-    const probe = await occupy(0);
-    const { port } = probe.address();
-    await once(probe.close(), 'close');
+    const chooseInChild = async (folder) => {
+      const program = `import { choosePorts } from '${new URL('choose-ports.js', import.meta.url)}';
+      import { ClusterFolder } from '${new URL('cluster-folder.js', import.meta.url)}';
+      console.log((await choosePorts(new ClusterFolder(process.argv[1]), ${JSON.stringify(request)})).zookeeper);`;
+      const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program, folder.path], { timeout: 60_000 });
+      return JSON.parse(stdout);
+    };
     const folder = new ClusterFolder(temporaryFolder(t));
-    folder.writePorts({ zookeeper: port });
-    await choosePorts(folder, request);
-    t.equal(await reservePort(port), false);
+    await chooseInChild(folder);
+    const { zookeeper } = await choosePorts(folder, request);
+    t.not(await chooseInChild(folder), zookeeper);
   },
 );
 

@@ -19,7 +19,7 @@ export async function choosePorts(folder: ClusterFolder, request: PortRequest): 
   const chosen: Record<string, number> = {};
   const taken = new Set<number>();
   const choose = async (name: string, at: string): Promise<number> => {
-    let port = await sameAgain(at, before[name]);
+    let port = await reusePort(at, before[name]);
     while (port === undefined || taken.has(port)) port = await chosenPort(at, 0);
     taken.add(port);
     chosen[name] = port;
@@ -42,11 +42,10 @@ export async function choosePorts(folder: ClusterFolder, request: PortRequest): 
   return { zookeeper, bookies, brokers };
 }
 
-async function sameAgain(host: string, port: number | undefined): Promise<number | undefined> {
-  if (port === undefined) return undefined;
+async function reusePort(host: string, port: number | undefined): Promise<number | undefined> {
+  // The member binds the port seconds later. Until then, other Daybook processes must not choose it.
+  if (port === undefined || !(await reservePort(port))) return undefined;
   try {
-    // The member binds the port seconds later. Until then, other Daybook processes must not choose it.
-    await reservePort(port);
     return await chosenPort(host, port);
   } catch (error) {
     if (errorCode(error) === 'CLI_CANNOT_LISTEN') return undefined;

@@ -6,6 +6,8 @@ const firstPort = 61_000;
 const lastPort = 65_535;
 const attemptsMax = 1_000;
 
+const ownReservations = new Set<number>();
+
 /** Resolves to undefined if the address is in use. */
 function listen(options: ListenOptions): Promise<Server | undefined> {
   return new Promise((resolve, reject) => {
@@ -15,11 +17,18 @@ function listen(options: ListenOptions): Promise<Server | undefined> {
   });
 }
 
-/** On Linux, an abstract socket keeps other Daybook processes from choosing the port until this process exits. */
+/**
+ * On Linux, an abstract socket keeps other Daybook processes from choosing the port until this process exits.
+ * Resolves to false if another process has reserved it.
+ */
 export async function reservePort(port: number): Promise<boolean> {
-  if (process.platform !== 'linux') return true;
+  if (process.platform !== 'linux' || ownReservations.has(port)) return true;
   try {
-    return (await listen({ path: `\0daybook-port-${port}` }))?.unref() !== undefined;
+    const reservation = await listen({ path: `\0daybook-port-${port}` });
+    if (reservation === undefined) return false;
+    reservation.unref();
+    ownReservations.add(port);
+    return true;
   } catch {
     // A sandbox may forbid abstract sockets. The port is then only probed.
     return true;
@@ -27,7 +36,8 @@ export async function reservePort(port: number): Promise<boolean> {
 }
 
 async function claim(host: string, port: number): Promise<boolean> {
-  const probe = (await reservePort(port)) ? await listen({ host, port }) : undefined;
+  if (ownReservations.has(port) || !(await reservePort(port))) return false;
+  const probe = await listen({ host, port });
   if (probe !== undefined) await new Promise((resolve) => probe.close(resolve));
   return probe !== undefined;
 }
