@@ -61,10 +61,7 @@ class World {
     const killedMs = this.#cluster.kill('bookie', 0);
     await pause(2_000);
     await this.#resumed('a bookie was killed', killedMs);
-    const newTopic = `${namespace}/made-with-two-bookies`;
-    const publisher = new Publisher(this.#cluster.socketUrls(`producer/${newTopic}`), 0, { unansweredMax: 1 });
-    await until('a new topic takes messages while a bookie is away', 10_000, () => publisher.published.length >= 10);
-    publisher.stop();
+    await this.#publishToNewTopic('made-with-two-bookies', 10_000);
     const unexpected = [...this.#load.errors, ...this.#load.disconnects].slice(errorsBefore);
     for (const text of unexpected) this.#result.problems.push(`the client noticed that a bookie was killed: ${text}`);
   }
@@ -87,9 +84,7 @@ class World {
     await pause(2_000);
     await this.restartDead();
     await this.#resumed('ZooKeeper was killed', killedMs);
-    const publisher = new Publisher(this.#cluster.socketUrls(`producer/${namespace}/made-after-all`), 0, { unansweredMax: 1 });
-    await until('a new topic takes messages after all of it', 20_000, () => publisher.published.length >= 10);
-    publisher.stop();
+    await this.#publishToNewTopic('made-after-all', 20_000);
   }
 
   async check(): Promise<KillClusterResult> {
@@ -116,6 +111,15 @@ class World {
 
   get #load(): Publisher {
     return this.#publisher as Publisher;
+  }
+
+  async #publishToNewTopic(name: string, timeoutMs: number): Promise<void> {
+    const publisher = new Publisher(this.#cluster.socketUrls(`producer/${namespace}/${name}`), 0, { unansweredMax: 1 });
+    try {
+      await until(`the new topic ${name} accepts messages`, timeoutMs, () => publisher.published.length >= 10);
+    } finally {
+      publisher.stop();
+    }
   }
 
   /** Waits for new acknowledgements, and logs the longest pause since the event. */
