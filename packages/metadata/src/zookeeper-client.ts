@@ -32,6 +32,7 @@ export class ZooKeeperClient {
   #obstacle: string | undefined;
   /** Limits TCP, TLS and ZooKeeper handshakes together to one server's share of the session timeout. */
   #handshakeTimer: Timer | undefined;
+  #hasRetriedHandshake = false;
   /** A `sync` that has not left this process yet, and so also covers reads that begin now. */
   #unsentSync: Promise<void> | undefined;
   /** Whether what is made is for who has the credentials of this session alone, as the root of the tree is. Undefined: to be asked, as that may have changed. */
@@ -244,6 +245,7 @@ export class ZooKeeperClient {
     if (state === library.State.SYNC_CONNECTED) {
       this.#obstacle = undefined;
       this.#handshakeTimer?.cancel();
+      this.#hasRetriedHandshake = false;
       // The server may have granted a much shorter session than was requested.
       this.#watchdog?.cancel();
       this.#watch();
@@ -281,6 +283,7 @@ export class ZooKeeperClient {
       watchers.childWatchers = {};
       watchers.existenceWatchers = {};
       onSocketConnected.call(manager);
+      if (manager.servers.length === 1) this.#retryAbandonedHandshake(manager.socket);
     };
     manager.onSocketData = (chunk) => {
       this.#lastHeardMs = this.#clock.monoMs();
@@ -299,6 +302,19 @@ export class ZooKeeperClient {
       onSocketClosed.call(manager, hadError);
       this.#onClosed?.();
     };
+  }
+
+  /**
+   * While a standalone server starts, it may accept a connection and then neither respond nor close it (ZOOKEEPER-5051).
+   * There is one early retry per outage, so a server that is merely slow still gets the full timeout.
+   */
+  #retryAbandonedHandshake(socket: Socket | undefined): void {
+    if (socket === undefined || this.#hasRetriedHandshake) return;
+    const timer = this.#clock.after(handshakeRetryMs, () => {
+      this.#hasRetriedHandshake = true;
+      socket.destroy(new Error(silence));
+    });
+    for (const event of ['data', 'close']) socket.once(event, () => timer.cancel());
   }
 
   /** In place of the library's own, which are never encrypted. */
@@ -398,6 +414,7 @@ const anybody: LibraryAcl[] = library.ACL.OPEN_ACL_UNSAFE;
 const ownersOnly: LibraryAcl[] = library.ACL.CREATOR_ALL_ACL;
 /** The library waits a random part of this before it tries the servers again. */
 const reconnectDelayMsMax = 250;
+const handshakeRetryMs = 2_000;
 const closeWaitMsMax = 2_000;
 const requestNumberMax = 0x7f00_0000;
 const frameBytesMax = 128 * 1024 * 1024;
@@ -486,6 +503,7 @@ interface LibraryRequest {
 
 interface LibraryManager {
   socket?: Socket;
+  servers: unknown[];
   state: number;
   xid: number;
   zxid: Buffer;
