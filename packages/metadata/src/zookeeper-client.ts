@@ -305,8 +305,8 @@ export class ZooKeeperClient {
   }
 
   /**
-   * While a standalone server starts, it may accept a connection and then neither respond nor close it (ZOOKEEPER-5051).
-   * There is one early retry per outage, so a server that is merely slow still gets the full timeout.
+   * While a single ZooKeeper server starts, it may accept a connection and then neither respond nor close it (ZOOKEEPER-5051).
+   * The client retries early only once per outage, so a slow server gets the full timeout on the next attempt.
    */
   #retryAbandonedHandshake(socket: Socket | undefined): void {
     if (socket === undefined || this.#hasRetriedHandshake) return;

@@ -35,9 +35,9 @@ t.test(
       return JSON.parse(stdout);
     };
     const folder = new ClusterFolder(temporaryFolder(t));
-    await chooseInChild(folder);
-    const { zookeeper } = await choosePorts(folder, request);
-    t.not(await chooseInChild(folder), zookeeper);
+    const port = await chooseInChild(folder);
+    t.equal((await choosePorts(folder, request)).zookeeper, port);
+    t.not(await chooseInChild(folder), port);
   },
 );
 
