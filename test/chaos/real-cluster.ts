@@ -1,5 +1,6 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { isZooKeeperServing } from '@daybook/metadata/internal';
 import { reservePort } from '@daybook/runtime/testing';
 import {
   type ChildProgram,
@@ -131,10 +132,23 @@ export class RealCluster extends ChaosCluster {
       });
     }
     await this.untilHealthy().catch((error: unknown) => {
-      for (const [name, { isRunning, output }] of [['The cluster', this.#cluster] as const, ...this.#restarted])
-        this.#log(`${name} ${isRunning ? 'is running' : 'has exited'}. Last output:\n${output.slice(-4000)}`);
+      this.printLogs();
       throw error;
     });
+  }
+
+  /** Brokers stay healthy without ZooKeeper, so {@link restartDead} does not wait for it. */
+  async untilZooKeeperServes(): Promise<void> {
+    const { address } = this.#members.find(({ role }) => role === 'zookeeper') as ClusterMember;
+    await until('ZooKeeper accepts sessions', 60_000, () => isZooKeeperServing(Number(address.split(':').at(-1))));
+  }
+
+  /** Prints the end of each member's log, which {@link end} deletes. */
+  printLogs(): void {
+    for (const [name, { isRunning, output }] of [['The cluster', this.#cluster] as const, ...this.#restarted])
+      this.#log(`${name} ${isRunning ? 'is running' : 'has exited'}. Last output:\n${output.slice(-4000)}`);
+    const logs = join(this.#folder.path, 'logs');
+    for (const name of existsSync(logs) ? readdirSync(logs) : []) this.#log(`${name}:\n${readFileSync(join(logs, name), 'utf8').slice(-4000)}`);
   }
 
   async end(): Promise<void> {

@@ -19,3 +19,4 @@ export {
 } from './rollback.js';
 export { RollbackGuard } from './rollback-guard.js';
 export { updateKey } from './update-key.js';
+export { isZooKeeperServing } from './zookeeper-probe.js';

@@ -1,10 +1,10 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { access, mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
-import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort } from '@daybook/runtime/internal';
+import { isZooKeeperServing } from './zookeeper-probe.js';
 
 export interface ZooKeeperServerOptions {
   /** Where its data and log go; a temporary folder, removed by `stop`, when left out. */
@@ -140,26 +140,11 @@ export class ZooKeeperServer {
     await spawned;
     for (let waitedMs = 0; waitedMs < startMsMax; waitedMs += pollMs) {
       if (child.exitCode !== null || child.signalCode !== null) break;
-      if (await this.#answers()) return;
+      if (await isZooKeeperServing(this.port)) return;
       await sleep(pollMs);
     }
     const output = (await readFile(this.#logFile, 'utf8')).slice(-2_000);
     throw new Error(`the ZooKeeper server did not start on ${this.address}; the end of its output:\n${output}`);
-  }
-
-  /** Its own health word: `srvr` is answered once it serves. */
-  #answers(): Promise<boolean> {
-    return new Promise((resolve) => {
-      const socket = connect({ host: '127.0.0.1', port: this.port });
-      let answer = '';
-      socket.setTimeout(1_000, () => socket.destroy());
-      socket.on('connect', () => socket.write('srvr'));
-      socket.on('data', (chunk) => {
-        answer += chunk.toString();
-      });
-      socket.on('error', () => undefined);
-      socket.on('close', () => resolve(answer.includes('Mode:')));
-    });
   }
 }
 
