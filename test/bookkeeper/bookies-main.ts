@@ -8,7 +8,8 @@ import { connectApacheBookie } from '@daybook/ledger/apache';
 import { readAuditor } from '@daybook/ledger/repair';
 import { Departures, isCurrentApacheBookie, type RegisteredBookie } from '@daybook/metadata';
 import { bookieId, type LedgerId } from '@daybook/proto';
-import { findLosses, Publisher, readAll } from '../chaos/clients.js';
+import { Publisher } from '../chaos/clients.js';
+import { findLosses } from '../chaos/losses.js';
 import { DaybookProcess, pause, until } from '../chaos/processes.js';
 import { apacheShell } from './apache.js';
 import { type ApacheBookie, ApacheCluster } from './apache-cluster.js';
@@ -138,8 +139,8 @@ async function migration(session: Session, striped: LedgerId): Promise<void> {
     await until('more receipts', 30_000, () => publisher.countSince(movedMs) > 0);
     assert.deepEqual([...publisher.errors, ...publisher.disconnects], []);
     publisher.stop();
-    const stored = await readAll(String(cluster.socketUrls(`reader/${topic}?messageId=earliest`)[0]), publisher.published.at(-1)?.number);
-    assert.deepEqual(findLosses(publisher.published, stored), []);
+    const readerUrl = String(cluster.socketUrls(`reader/${topic}?messageId=earliest`)[0]);
+    assert.deepEqual(await findLosses(publisher.published, readerUrl), []);
   });
 }
 

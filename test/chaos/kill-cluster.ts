@@ -1,4 +1,5 @@
-import { Acknowledger, findLosses, Publisher, readAll } from './clients.js';
+import { Acknowledger, Publisher } from './clients.js';
+import { findLosses } from './losses.js';
 import { pause, until } from './processes.js';
 import { RealCluster } from './real-cluster.js';
 
@@ -21,15 +22,17 @@ const resumeMsMax = 15_000;
  */
 export async function killCluster(log: (line: string) => void): Promise<KillClusterResult> {
   const world = new World(log);
+  let result: KillClusterResult | undefined;
   try {
     await world.start();
     await world.killBookie();
     await world.killOwner();
     await world.restartDead();
     await world.killZooKeeper();
-    return await world.check();
+    result = await world.check();
+    return result;
   } finally {
-    await world.end();
+    await world.end({ hasFailed: result?.problems.length !== 0 });
   }
 }
 
@@ -84,6 +87,7 @@ class World {
     await pause(2_000);
     await this.restartDead();
     await this.#resumed('ZooKeeper was killed', killedMs);
+    await this.#cluster.untilZooKeeperServes();
     await this.#publishToNewTopic('made-after-all', 20_000);
   }
 
@@ -92,9 +96,8 @@ class World {
     const { published } = this.#load;
     this.#result.acknowledged = published.length;
     for (const [index, url] of this.#cluster.socketUrls(`reader/${topic}?messageId=earliest`).entries()) {
-      const stored = await readAll(url);
-      this.#log(`broker ${index + 1}: ${stored.length} messages stored, ${published.length} acknowledged`);
-      this.#result.problems.push(...findLosses(published, stored).slice(0, 20));
+      const losses = await findLosses(published, url);
+      this.#result.problems.push(...losses.slice(0, 20).map((problem) => `broker ${index + 1}: ${problem}`));
     }
     await until('the consumer got every acknowledged message', 30_000, () => {
       const received = new Set(this.#acknowledger?.received);
@@ -103,7 +106,8 @@ class World {
     return this.#result;
   }
 
-  async end(): Promise<void> {
+  async end({ hasFailed }: { hasFailed: boolean }): Promise<void> {
+    if (hasFailed) this.#cluster.printLogs();
     this.#publisher?.stop();
     this.#acknowledger?.stop();
     await this.#cluster.end();

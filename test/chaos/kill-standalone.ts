@@ -1,5 +1,6 @@
 import { freePort } from '@daybook/runtime/testing';
-import { Acknowledger, findLosses, type Published, Publisher, readAll } from './clients.js';
+import { Acknowledger, type Published, Publisher } from './clients.js';
+import { findLosses } from './losses.js';
 import { DaybookProcess, pause, temporaryFolder, until } from './processes.js';
 
 export interface KillRounds {
@@ -81,7 +82,7 @@ export async function killStandalone({ rounds, log }: KillRounds): Promise<KillR
       standalone = await start();
       log(`round ${round}: ${published.length} acknowledged in all, ready after ${Math.round(result.readyMs.at(-1) ?? 0)} ms`);
       if (round % 10 === 0 || round === rounds)
-        result.problems.push(...findLosses(published, await readAll(`${sockets}/reader/${topic}?messageId=earliest`)));
+        result.problems.push(...(await findLosses(published, `${sockets}/reader/${topic}?messageId=earliest`)));
     }
   } finally {
     await standalone.kill9();

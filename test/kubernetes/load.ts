@@ -1,5 +1,6 @@
 import { Client } from '@daybook/client';
-import { Acknowledger, findLosses, Publisher, type PublisherOptions, readAll } from '../chaos/clients.js';
+import { Acknowledger, Publisher, type PublisherOptions } from '../chaos/clients.js';
+import { findLosses } from '../chaos/losses.js';
 import { pause } from '../chaos/processes.js';
 
 const namespace = 'persistent/public/default';
@@ -56,9 +57,8 @@ export class Load {
   async losses(): Promise<string[]> {
     const problems: string[] = [];
     for (const [topic, { published }] of this.#topics) {
-      const acknowledged = [...published];
-      const stored = await readAll(this.#socketUrl(`reader/${namespace}/${topic}?messageId=earliest`), acknowledged.at(-1)?.number ?? 0);
-      problems.push(...findLosses(acknowledged, stored).map((problem) => `${topic}: ${problem}`));
+      const losses = await findLosses(published, this.#socketUrl(`reader/${namespace}/${topic}?messageId=earliest`));
+      problems.push(...losses.map((problem) => `${topic}: ${problem}`));
     }
     return problems;
   }
