@@ -2,16 +2,8 @@ import { type Disk, type DiskFile, diskErrors, invariant } from '@daybook/runtim
 import { directBlockBytes } from '@daybook/runtime/internal';
 import { bookieErrors } from '../errors.js';
 import { decodeLogHeader, encodeLogHeader, logFileName, logHeaderBytes } from './entry-log-format.js';
-import {
-  decodeFrame,
-  decodeIndexHeader,
-  encodeFrame,
-  encodeIndexHeader,
-  indexFileName,
-  indexHeaderBytes,
-  type LedgerRow,
-  type Run,
-} from './index-format.js';
+import { checkIndex } from './index-check.js';
+import { encodeFrame, encodeIndexHeader, indexFileName, indexHeaderBytes, type LedgerRow, type Run } from './index-format.js';
 import { buildIndexTable } from './index-table.js';
 import { OpenIndex } from './open-index.js';
 import { readWholeFile } from './replace-file.js';
@@ -235,17 +227,11 @@ export class OpenLog {
     this.#isTorn = false;
   }
 
+  /** Refuses frames with gaps. They belong to a rebuilt index, whose trailer records the holes and must not be cut off. */
   #loadFrames(bytes: Buffer, path: string): void {
-    if (decodeIndexHeader(bytes, path) !== this.logId) throw bookieErrors.LOG_DAMAGED(path, 'no valid header');
-    let logBytes = logHeaderBytes;
-    for (let at = indexHeaderBytes; at < bytes.length; ) {
-      const frame = decodeFrame(bytes, at, this.logId);
-      if (frame === undefined || frame.info.logBytesBefore !== logBytes) throw bookieErrors.LOG_DAMAGED(path, `no valid frame at ${at}`);
-      for (const run of frame.runs) this.index.add(run);
-      logBytes = frame.info.logBytesAfter;
-      at = frame.end;
-    }
-    if (logBytes !== this.#logBytes) throw bookieErrors.LOG_DAMAGED(path, `it covers ${logBytes} bytes of the log, not ${this.#logBytes}`);
+    const { runs, damage } = checkIndex(bytes, { logId: this.logId, logBytes: this.#logBytes, isSealed: false }, path);
+    if (damage !== undefined) throw bookieErrors.LOG_DAMAGED(path, damage);
+    for (const run of runs) this.index.add(run);
   }
 }
 
