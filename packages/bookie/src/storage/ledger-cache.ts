@@ -20,6 +20,7 @@ export class LedgerCache {
   readonly #parts: LRUCache<string, Buffer | Uint32Array>;
   #hits = 0;
   #misses = 0;
+  #invalidations = 0;
 
   constructor(files: LogFiles, bytesMax: number) {
     this.#files = files;
@@ -92,6 +93,7 @@ export class LedgerCache {
   }
 
   #forget(prefix: string): void {
+    this.#invalidations++;
     for (const key of this.#parts.keys()) if (key.startsWith(prefix)) this.#parts.delete(key);
   }
 
@@ -103,7 +105,9 @@ export class LedgerCache {
   }
 
   #block(index: SealedIndex, place: BlockPlace): Promise<Uint32Array> {
-    return this.#cached(`${index.logId}:${place.index}`, async () => decodeBlock(await this.#read(index.logId, place, `block ${place.index}`)));
+    // With the checksum in the key, the table of one version of an index never finds a block of another.
+    const key = `${index.logId}:${place.index}:${place.crc}`;
+    return this.#cached(key, async () => decodeBlock(await this.#read(index.logId, place, `block ${place.index}`)));
   }
 
   async #cached<T extends Buffer | Uint32Array>(key: string, load: () => Promise<T>): Promise<T> {
@@ -113,8 +117,10 @@ export class LedgerCache {
       return known as T;
     }
     this.#misses++;
+    const invalidations = this.#invalidations;
     const part = await load();
-    this.#parts.set(key, part);
+    // The file may have been replaced during the read.
+    if (this.#invalidations === invalidations) this.#parts.set(key, part);
     return part;
   }
 
