@@ -20,7 +20,7 @@ export interface EntryLogsOptions {
   directories: LedgerDirectories;
   files: LogFiles;
   cache: LedgerCache;
-  /** Called in the turn in which a log is sealed: from then on its ledgers are found there. Not for those that are sealed already at start. */
+  /** Called in the turn in which a log is sealed or gets a new index. Not called for logs that are already sealed at startup. */
   onSealed(log: LogExtent, ledgers: readonly LedgerRow[]): void;
   onDamaged(logId: number, why: string): void;
   /** Kept back on a disk, and given away when it is full. */
@@ -137,8 +137,7 @@ export class EntryLogs {
   /** The index file of a sealed or damaged log was written anew; false when there is no such log any more. Made known by the next checkpoint. */
   replaceIndex(logId: number, { indexBytes, holeBytes, ledgers }: Pick<RebuiltIndex, 'indexBytes' | 'holeBytes' | 'ledgers'>): boolean {
     const { files, cache, onSealed } = this.#options;
-    const damaged = this.#damaged.get(logId);
-    const log = this.#sealed.get(logId) ?? damaged;
+    const log = this.#sealed.get(logId) ?? this.#damaged.get(logId);
     if (log === undefined) return false;
     files.reopen(logId);
     cache.forget(logId);
@@ -146,10 +145,16 @@ export class EntryLogs {
     const sealed = { ...log, indexBytes, isSealed: true };
     this.#sealed.set(logId, sealed);
     this.#changesCount++;
-    if (holeBytes > (log.givenUpBytes ?? 0)) this.#withHoles.add(logId);
-    else this.#withHoles.delete(logId);
-    if (damaged !== undefined) onSealed(sealed, ledgers);
+    this.#withHoles.delete(logId);
+    this.noteHoles(logId, holeBytes);
+    onSealed(sealed, ledgers);
     return true;
+  }
+
+  /** Marks a sealed log that has more holes than an operator has given up. */
+  noteHoles(logId: number, holeBytes: number): void {
+    const log = this.#sealed.get(logId);
+    if (log !== undefined && holeBytes > (log.givenUpBytes ?? 0)) this.#withHoles.add(logId);
   }
 
   /** Looks at a damaged log once more, as its disk may have failed for a moment only. True when it can be used again. */
@@ -358,7 +363,7 @@ export class EntryLogs {
       if (log.isSealed) {
         const { indexBytes, holeBytes } = await endOfIndex(this.#options, log);
         this.#sealed.set(log.logId, { ...log, indexBytes });
-        if (holeBytes > (log.givenUpBytes ?? 0)) this.#withHoles.add(log.logId);
+        this.noteHoles(log.logId, holeBytes);
       } else {
         const open = await this.#reopen(log);
         if (directories.hasFailed(open.directory)) this.#unsealed.abandon(open);

@@ -19,6 +19,8 @@ export interface RebuildOptions {
   isKnownLedger(ledgerId: number): boolean;
   /** Called after each piece of the log that was read. */
   afterRead(bytes: number): Promise<void>;
+  /** Called before the new index is written. A reader may see that file as soon as it is renamed. */
+  onScanned?(holeBytes: number): void;
 }
 
 export interface RebuiltIndex {
@@ -49,6 +51,7 @@ export async function rebuildIndex(options: RebuildOptions): Promise<RebuiltInde
     if ((await log.bytes()) < logBytes) throw bookieErrors.LOG_DAMAGED(path, `${logBytes} bytes expected`);
     const scan = new LogScan(log, options);
     await scan.run();
+    options.onScanned?.(scan.holeBytes);
     const index = new OpenIndex();
     for (const run of scan.runs) index.add(run);
     const frame = encodeFrame({ logId, logBytesBefore: logHeaderBytes, logBytesAfter: logBytes }, scan.runs);

@@ -11,7 +11,7 @@ import type { LogRange } from './log-ranges.js';
  *
  * Then blocks of {@link mapBlockBytes}, the last one shorter, of rows of {@link mapRowBytes} sorted by (ledger, log): ledger id, first entry id, last entry
  * id, log id, 8 bytes each. Then the block table, 12 bytes a block: ledger id of its first row, CRC32C of the block. Then the logs, 16 bytes each,
- * ascending: log id, bytes of its index. A trailer at the very end, {@link mapTrailerBytes}:
+ * ascending: log id, bytes of its index (0 if the log has holes). A trailer at the very end, {@link mapTrailerBytes}:
  *
  * | offset | size | field |
  * |---|---|---|

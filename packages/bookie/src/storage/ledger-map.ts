@@ -21,6 +21,7 @@ export interface LedgerMapOptions {
   logger: Logger;
   /** False for logs that are gone: what is known of them does not count any more. */
   isLog(logId: number): boolean;
+  hasHoles(logId: number): boolean;
   hasLedger(ledgerId: number): boolean;
   /** What was in memory of a ledger goes to a file: its highest entry there. */
   onSpilled(ledgerId: number, lastEntryId: number): void;
@@ -80,10 +81,10 @@ export class LedgerMap {
     }
   }
 
-  /** Notes what a log that was just sealed holds. */
+  /** Adds the ranges of a log that was just sealed or got a new index. */
   addLog(log: LogExtent, rows: readonly TableRow[]): void {
     const { ranges, logs } = this.#recent;
-    logs.set(log.logId, log.indexBytes);
+    logs.set(log.logId, this.#recordedIndexBytes(log));
     for (const { ledgerId, firstEntryId, lastEntryId } of rows) ranges.add(ledgerId, { logId: log.logId, first: firstEntryId, last: lastEntryId });
   }
 
@@ -99,8 +100,12 @@ export class LedgerMap {
 
   /** What sealed logs hold of a ledger, oldest log first. */
   async rangesOf(ledgerId: number): Promise<LogRange[]> {
-    const found = await this.#collect(ledgerId);
-    const byLog = new Map(found.map((range) => [range.logId, range]));
+    const byLog = new Map<number, LogRange>();
+    for (const range of await this.#collect(ledgerId)) {
+      // Each version of a log's index adds a range. One that is too wide costs a lookup, but one that is too narrow hides entries.
+      const { logId, first, last } = byLog.get(range.logId) ?? range;
+      byLog.set(logId, { first: Math.min(first, range.first), last: Math.max(last, range.last), logId });
+    }
     return [...byLog.values()].filter(({ logId }) => this.#options.isLog(logId)).sort((a, b) => a.logId - b.logId);
   }
 
@@ -213,11 +218,16 @@ export class LedgerMap {
     try {
       const table = await this.#options.cache.ledgerTable(log);
       forEachLedgerRow(table, (ledgerId, first, last) => into.ranges.add(ledgerId, { logId: log.logId, first, last }));
-      into.logs.set(log.logId, log.indexBytes);
+      into.logs.set(log.logId, this.#recordedIndexBytes(log));
     } catch (error) {
       if (!(error instanceof DaybookError)) throw error;
       this.#options.onDamaged(log, error);
     }
+  }
+
+  /** 0 makes every startup read the ledger table again. A log with holes may be restored, with an index of the same length. */
+  #recordedIndexBytes({ logId, indexBytes }: LogExtent): number {
+    return this.#options.hasHoles(logId) ? 0 : indexBytes;
   }
 
   /** False when nothing is to be written now. */

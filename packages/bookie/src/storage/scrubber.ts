@@ -19,6 +19,7 @@ export interface ScrubbedStorage {
   retryLog(logId: number): Promise<boolean>;
   /** False for a directory that was taken out. */
   isWritable(directory: string): boolean;
+  noteHoles(logId: number, holeBytes: number): void;
   /** The index of a log was written anew; false when the log is gone. */
   replaceIndex(logId: number, rebuilt: RebuiltIndex): boolean;
 }
@@ -279,6 +280,7 @@ export class Scrubber {
         logBytes,
         known: readable?.runs ?? [],
         isKnownLedger: (ledgerId) => storage.hasLedger(ledgerId),
+        onScanned: (holeBytes) => storage.noteHoles(logId, holeBytes),
         afterRead: async () => {
           if (stop.aborted) throw bookieErrors.CLOSED();
         },
