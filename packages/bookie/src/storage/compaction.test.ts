@@ -310,3 +310,30 @@ t.test('compaction: disk full half-way → what was written is given back, the l
   await checkKept(t, scene, 'with space again');
   await sim.close();
 });
+
+t.test('compaction: a record that is misread once does not count as its own other copy', async (t) => {
+  const scene = await sparse();
+  const { disk } = scene.sim;
+  const open = disk.open.bind(disk);
+  let isMisread = false;
+  disk.open = async (...args) => {
+    const file = await open(...args);
+    const readAt = file.readAt.bind(file);
+    file.readAt = async (position, target) => {
+      const bytes = await readAt(position, target);
+      if (!isMisread && file.path.endsWith('.log')) {
+        isMisread = true;
+        target.fill(0, 0, 4);
+      }
+      return bytes;
+    };
+    return file;
+  };
+  await scene.sim.collect();
+  t.ok(isMisread);
+  await checkKept(t, scene, 'after the failed attempt');
+  await scene.sim.collect();
+  t.strictSame(status(scene).failedLogs, []);
+  await checkKept(t, scene, 'after the retry');
+  await scene.sim.close();
+});

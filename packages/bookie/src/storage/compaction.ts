@@ -167,7 +167,7 @@ export class Compactor {
         cache: storage.ledgerCache,
         files: storage.files,
         hasLedger: (ledgerId) => storage.states.has(ledgerId),
-        hasOtherCopy: (ledgerId, entryId) => storage.isInLogs(ledgerId, entryId),
+        hasOtherCopy: (ledgerId, entryId) => storage.isInOtherLog(ledgerId, entryId, source.logId),
         chunkBytesMax: Math.min(chunkBytesMax, stepMax(this.#options.bytesPerSecond)),
         chunkEntriesMax: stepMax(this.#options.entriesPerSecond),
         pace: (chunk) => this.#pace(chunk, run),

@@ -68,8 +68,8 @@ export class EntryReader {
   }
 
   /** The same of what is in entry logs, and so does not depend on the journal any more. */
-  async isIntactInLogs(ledgerId: number, entryId: number): Promise<boolean> {
-    return (await this.#fromLog(ledgerId, [entryId], 0, { entries: [], bytes: 0, bytesMax: 0 })).is === 'taken';
+  async isIntactInLogs(ledgerId: number, entryId: number, ignoredLogId?: number): Promise<boolean> {
+    return (await this.#fromLog(ledgerId, [entryId], 0, { entries: [], bytes: 0, bytesMax: 0, ignoredLogId })).is === 'taken';
   }
 
   #fromMemory(ledgerId: number, entryId: number, out: Output): Step | undefined {
@@ -114,7 +114,7 @@ export class EntryReader {
       for (const place of await some) {
         const step = await this.#fromPlace(place, ledgerId, entryIds, from, out);
         if (step?.is === 'error') failure ??= step;
-        else if (step !== undefined) return step;
+        else if (step !== undefined && place !== out.ignoredLogId) return step;
       }
     }
     return failure ?? { is: 'none' };
@@ -208,6 +208,8 @@ interface Output {
   bytes: number;
   bytesMax: number;
   allocate?: ((bytes: number) => Buffer) | undefined;
+  /** A sealed log whose copy does not count. It is still read, so that damage in it is reported. */
+  ignoredLogId?: number | undefined;
   isFull?: boolean;
 }
 

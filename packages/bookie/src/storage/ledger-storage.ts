@@ -341,9 +341,9 @@ export class LedgerStorage implements ScrubbedStorage {
     return this.#reader.isIntact(ledgerId, entryId);
   }
 
-  /** Whether an entry can be read from some entry log. */
-  isInLogs(ledgerId: number, entryId: number): Promise<boolean> {
-    return this.#reader.isIntactInLogs(ledgerId, entryId);
+  /** Whether an entry can be read from another entry log than `logId`. */
+  isInOtherLog(ledgerId: number, entryId: number, logId: number): Promise<boolean> {
+    return this.#reader.isIntactInLogs(ledgerId, entryId, logId);
   }
 
   /** The index of a log turned out to be damaged. */
