@@ -211,3 +211,30 @@ t.test('entry logs: giving up interrupted at every disk operation → nothing is
     }
   }
 });
+
+function failReads(sim: SimBookie, failingPath: string): void {
+  sim.disk.beforeOperation = (operation) => {
+    if (operation.kind === 'read' && operation.path === failingPath) throw diskErrors.IO(failingPath, 'bad sectors');
+  };
+}
+
+t.test('entry logs: an intact log is not given up because its index is unreadable', async (t) => {
+  const sim = await filled();
+  const bookie = stopped(sim);
+  failReads(sim, path(1, 'idx'));
+  t.strictSame(await sim.queue.complete(giveUpLogs(bookie)), []);
+});
+
+t.test('entry logs: a dropped log is set aside before a checkpoint lets startup delete it', async (t) => {
+  const sim = await filled();
+  const bookie = stopped(sim);
+  sim.disk.flipBit(path(1, 'idx'), 100, 1);
+  failReads(sim, path(1));
+  const rename = sim.disk.rename.bind(sim.disk);
+  sim.disk.rename = (from, to) => (from === path(1) ? Promise.reject(new Error('interrupted')) : rename(from, to));
+  await t.rejects(sim.queue.complete(giveUpLogs(bookie)), /interrupted/);
+  await sim.restart('none');
+  await sim.queue.runFor(3000);
+  t.equal(await served(t, sim, 'UNKNOWN_LEDGER_STATE'), 2 * entriesCount);
+  await sim.close();
+});

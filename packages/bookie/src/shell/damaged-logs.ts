@@ -57,8 +57,9 @@ export async function giveUpLogs(bookie: StoppedBookie): Promise<DamagedLog[]> {
     const kept = damaged === undefined ? extent : await whatIsKept(bookie, { extent, log }, damaged);
     if (kept !== undefined) logs.push(kept);
   }
-  await checkpoints.publish({ ...latest, number: checkpoints.takeNumber(), logs });
+  // First, because startup deletes the logs that the checkpoint omits.
   for (const { logId, logPath } of found) if (!logs.some((log) => log.logId === logId)) await setAside(disk, logPath);
+  await checkpoints.publish({ ...latest, number: checkpoints.takeNumber(), logs });
   return found;
 }
 
@@ -73,7 +74,7 @@ async function inspectEach(disk: Disk, logs: readonly LocalLog[]): Promise<Damag
 
 async function inspectLog(disk: Disk, log: LocalLog): Promise<DamagedLog | undefined> {
   const { logId, logPath, logBytes } = log;
-  const { runs, isWhole } = await readableRuns(disk, log);
+  const { runs, isWhole, holeBytes } = await readableRuns(disk, log);
   const lost = (damage: LogDamage, why: string, from: number): DamagedLog => ({
     logId,
     logPath,
@@ -89,10 +90,9 @@ async function inspectLog(disk: Disk, log: LocalLog): Promise<DamagedLog | undef
     if (bytes === undefined || bytes <= logHeaderBytes)
       return lost('missing', bytes === undefined ? 'there is no such file' : `it has ${bytes} bytes`, 0);
     if (bytes < logBytes) return lost('short', `it has ${bytes} bytes instead of ${logBytes}`, bytes);
-    const holeBytes = await readHoleBytes(disk, log);
     // Its index is made again from the log: that has to be readable, all of it.
     if (!isWhole) await readThrough(disk, logPath, logBytes);
-    const newBytes = (holeBytes ?? 0) - log.givenUpBytes;
+    const newBytes = holeBytes - log.givenUpBytes;
     if (newBytes <= 0) return undefined;
     const why = `${newBytes} bytes cannot be attributed to a ledger`;
     return { ...lost('holes', why, logBytes), lostBytes: newBytes, keptBytes: logBytes - newBytes, areLedgersKnown: false };
@@ -102,13 +102,13 @@ async function inspectLog(disk: Disk, log: LocalLog): Promise<DamagedLog | undef
   }
 }
 
-async function readableRuns(disk: Disk, log: LocalLog): Promise<{ runs: readonly Run[]; isWhole: boolean }> {
+async function readableRuns(disk: Disk, log: LocalLog): Promise<{ runs: readonly Run[]; isWhole: boolean; holeBytes: number }> {
   try {
     const { runs, damage } = await readRuns(disk, log);
-    return { runs, isWhole: damage === undefined };
+    return { runs, isWhole: damage === undefined, holeBytes: (await readHoleBytes(disk, log)) ?? 0 };
   } catch (error) {
     if (!(error instanceof DaybookError)) throw error;
-    return { runs: [], isWhole: false };
+    return { runs: [], isWhole: false, holeBytes: 0 };
   }
 }
 
@@ -165,7 +165,7 @@ async function setAside(disk: Disk, logPath: string): Promise<void> {
       await disk.rename(path, `${path}.damaged`);
       await syncOrFail(() => disk.syncDirectory(path.slice(0, path.lastIndexOf('/'))));
     } catch (error) {
-      // No checkpoint names it any more: the next start removes what cannot be set aside on a disk that fails.
+      // On a failing disk, the next startup removes what cannot be set aside.
       if (!diskErrors.IO.is(error)) throw error;
     }
   }
