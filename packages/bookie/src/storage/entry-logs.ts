@@ -154,7 +154,11 @@ export class EntryLogs {
   /** Marks a sealed log that has more holes than an operator has given up. */
   noteHoles(logId: number, holeBytes: number): void {
     const log = this.#sealed.get(logId);
-    if (log !== undefined && holeBytes > (log.givenUpBytes ?? 0)) this.#withHoles.add(logId);
+    if (log === undefined) return;
+    const { givenUpBytes = 0 } = log;
+    if (holeBytes > givenUpBytes) this.#withHoles.add(logId);
+    // The log was restored, so later holes are new losses.
+    else if (holeBytes < givenUpBytes) this.#sealed.set(logId, { ...log, givenUpBytes: holeBytes });
   }
 
   /** Looks at a damaged log once more, as its disk may have failed for a moment only. True when it can be used again. */
@@ -166,7 +170,7 @@ export class EntryLogs {
       await checkLogFiles(disk, files, log);
       if (log.isSealed) {
         const { indexBytes, holeBytes } = await endOfIndex(this.#options, log);
-        const ledgers = decodeLedgerTable(await cache.ledgerTable({ logId, indexBytes }));
+        const ledgers = decodeLedgerTable(await cache.ledgerTable({ ...log, indexBytes }));
         return this.#damaged.get(logId) === log && this.replaceIndex(logId, { indexBytes, holeBytes, ledgers });
       }
       // Sealed by the next flush.

@@ -2,6 +2,8 @@ import type { EntryId, LedgerId } from '@daybook/proto';
 import type { DiskFile } from '@daybook/runtime';
 import t from 'tap';
 import type { Bookie } from '../bookie-api.js';
+import { endLimbo } from '../repair-journals.js';
+import { giveUpLogs } from '../shell/damaged-logs.js';
 import { entryOf } from '../testing/batches.js';
 import { SimBookie } from '../testing/sim-bookie.js';
 import { logHeaderBytes, logRecordHeaderBytes } from './entry-log-format.js';
@@ -12,6 +14,7 @@ const recordBytes = logRecordHeaderBytes + entryOf(1, 0, 60).length;
 const range = (first: number, count: number) => Array.from({ length: count }, (_, i) => first + i);
 /** A hole adds 28 bytes for another run and saves 4 per record, so the rebuilt index is as long as the original. */
 const sameLengthHole = range(10, 7);
+const sameLengthHolesAtStart = [...range(0, 6), 10];
 
 /** A log holds 30 entries, and is sealed by the next one. */
 async function bookieWith(count: number, seed = 1): Promise<SimBookie> {
@@ -39,6 +42,18 @@ const scrub = (sim: SimBookie) => sim.queue.complete((sim.bookie as Bookie).scru
 async function restartAndRebuild(sim: SimBookie): Promise<void> {
   await sim.restart('none');
   await sim.queue.runFor(3000);
+}
+
+const copyOf = (sim: SimBookie, path: string) => Buffer.from(sim.disk.peek(path) as Buffer);
+
+/** Replaces a file while the bookie is stopped. */
+async function restore(sim: SimBookie, path: string, bytes: Buffer): Promise<void> {
+  await sim.close();
+  const file = await sim.queue.complete(sim.stoppedDisk().open(path));
+  await sim.queue.complete(file.truncate(0));
+  await sim.queue.complete(file.writeAt(0, bytes));
+  await sim.queue.complete(file.sync());
+  await restartAndRebuild(sim);
 }
 
 for (const [state, count] of Object.entries({ open: 25, sealed: 35 })) {
@@ -75,11 +90,11 @@ t.test('a read while the index is being replaced never gets NO_ENTRY for a hole'
   await sim.close();
 });
 
-for (const [length, hole] of Object.entries({ 'another length': [0], 'the same length': [...range(0, 6), 10] })) {
+for (const [length, hole] of Object.entries({ 'another length': [0], 'the same length': sameLengthHolesAtStart })) {
   for (const moment of ['running', 'stopped']) {
     t.test(`a log restored while ${moment}, with an index of ${length}, serves the entries of its former holes`, async (t) => {
       const sim = await bookieWith(35);
-      const originalIndex = Buffer.from(sim.disk.peek(indexPath) as Buffer);
+      const originalIndex = copyOf(sim, indexPath);
       flipRecords(sim, hole);
       destroyIndex(sim);
       await restartAndRebuild(sim);
@@ -87,13 +102,8 @@ for (const [length, hole] of Object.entries({ 'another length': [0], 'the same l
       t.equal((await sim.ledgerFiles('.map')).length, 1, 'a map file describes the log with its holes');
 
       flipRecords(sim, hole);
-      if (moment === 'stopped') {
-        await sim.close();
-        const disk = sim.stoppedDisk();
-        await sim.queue.complete(disk.open(indexPath).then((file) => file.writeAt(0, originalIndex).then(() => file.sync())));
-        disk.kill();
-        await sim.start();
-      } else {
+      if (moment === 'stopped') await restore(sim, indexPath, originalIndex);
+      else {
         destroyIndex(sim);
         await scrub(sim);
       }
@@ -137,3 +147,61 @@ for (const [position, part] of ['trailer', 'block table', 'block'].entries()) {
     await sim.close();
   });
 }
+
+t.test('a restored index that covers only the start of its log is rebuilt', async (t) => {
+  const shorter = await bookieWith(20);
+  destroyIndex(shorter);
+  await restartAndRebuild(shorter);
+  const sim = await bookieWith(35);
+  await restore(sim, indexPath, copyOf(shorter, indexPath));
+  t.equal((await sim.read(1, range(0, 35))).entries.length, 35);
+  await shorter.close();
+  await sim.close();
+});
+
+t.test('an entry that a misdirected write has replaced still gives IO_ERROR after a rebuild', async (t) => {
+  const sim = await bookieWith(35);
+  const log = copyOf(sim, logPath);
+  log.subarray(logHeaderBytes).copyWithin(10 * recordBytes, 0, recordBytes);
+  await restore(sim, logPath, log);
+  sim.disk.flipBit(indexPath, 0, 0);
+  t.same((await scrub(sim)).rebuiltIndexes, [1]);
+  t.equal((await sim.read(1, [10])).code, 'IO_ERROR');
+  await sim.close();
+});
+
+t.test('holes that were given up and then restored are served, and do not excuse new holes', async (t) => {
+  const sim = await bookieWith(35);
+  const originalIndex = copyOf(sim, indexPath);
+  flipRecords(sim, sameLengthHolesAtStart);
+  destroyIndex(sim);
+  await restartAndRebuild(sim);
+  await sim.close();
+  const stopped = { disk: sim.stoppedDisk(), journalDirectories: ['/data/journal'], ledgerDirectories: ['/data/ledgers'] };
+  for (const name of await sim.ledgerFiles('.map')) await sim.queue.complete(sim.disk.remove(`/data/ledgers/${name}`));
+  await sim.queue.complete(giveUpLogs(stopped).then(() => endLimbo(stopped)));
+  await restartAndRebuild(sim);
+  t.equal((await sim.read(1, [0])).code, 'NO_ENTRY');
+
+  flipRecords(sim, sameLengthHolesAtStart);
+  await restore(sim, indexPath, originalIndex);
+  t.equal((await sim.read(1, [0])).code, 'OK');
+
+  flipRecords(sim, [20]);
+  destroyIndex(sim);
+  await restartAndRebuild(sim);
+  t.equal((await sim.read(1, [20])).code, 'IO_ERROR');
+  await sim.close();
+});
+
+t.test('restoring a log with holes and deleting its index brings the entries back', async (t) => {
+  const sim = await bookieWith(35);
+  const originalLog = copyOf(sim, logPath);
+  flipRecords(sim, [0]);
+  destroyIndex(sim);
+  await restartAndRebuild(sim);
+  await sim.queue.complete(sim.disk.remove(indexPath).then(() => sim.disk.syncDirectory('/data/ledgers')));
+  await restore(sim, logPath, originalLog);
+  t.same(await sim.list(1), { code: 'OK', runs: [{ first: 0, last: 34 }] });
+  await sim.close();
+});

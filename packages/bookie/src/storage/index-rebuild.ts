@@ -106,11 +106,15 @@ class LogScan {
 
   async run(): Promise<void> {
     const { logBytes } = this.#options;
+    // A current index outranks the records, because a misdirected write can leave an intact record in the wrong place.
+    const isIndexCurrent = this.#known.at(-1)?.end === logBytes;
     let knownAt = 0;
     for (let at = logHeaderBytes; at < logBytes; ) {
       while (knownAt < this.#known.length && (this.#known[knownAt] as Found).position < at) knownAt++;
       const known = this.#known[knownAt];
-      const found = (await this.#recordAt(at)) ?? (known?.position === at ? known : undefined);
+      const indexed = known?.position === at ? known : undefined;
+      const record = await this.#recordAt(at);
+      const found = isIndexCurrent ? (indexed ?? record) : (record ?? indexed);
       if (found !== undefined) {
         this.#add(found);
         at = found.end;

@@ -5,10 +5,11 @@ import { decodeTrailer, type Run, type Trailer, trailerBytes } from './index-for
 import { type BlockPlace, blockAt, decodeBlock, findBlock, findRun, visitRuns } from './index-table.js';
 import type { LogFiles } from './log-files.js';
 
-/** A sealed log's index: where it ends in its file. */
+/** A sealed log's index: where it ends in its file, and how much of the log it must cover. */
 export interface SealedIndex {
   logId: number;
   indexBytes: number;
+  logBytes: number;
 }
 
 /**
@@ -130,6 +131,8 @@ export class LedgerCache {
     const read = await this.#files.read(path, index.indexBytes - trailerBytes, bytes);
     const trailer = read === trailerBytes ? decodeTrailer(bytes, index.logId) : undefined;
     if (trailer === undefined) throw bookieErrors.LOG_DAMAGED(path, 'no valid trailer');
+    if (trailer.logBytes !== index.logBytes)
+      throw bookieErrors.LOG_DAMAGED(path, `it covers ${trailer.logBytes} bytes of the log, not ${index.logBytes}`);
     return trailer;
   }
 

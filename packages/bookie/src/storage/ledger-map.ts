@@ -226,8 +226,8 @@ export class LedgerMap {
   }
 
   /** 0 makes every startup read the ledger table again. A log with holes may be restored, with an index of the same length. */
-  #recordedIndexBytes({ logId, indexBytes }: LogExtent): number {
-    return this.#options.hasHoles(logId) ? 0 : indexBytes;
+  #recordedIndexBytes({ logId, indexBytes, givenUpBytes = 0 }: LogExtent): number {
+    return givenUpBytes > 0 || this.#options.hasHoles(logId) ? 0 : indexBytes;
   }
 
   /** False when nothing is to be written now. */

@@ -41,6 +41,6 @@ export async function endOfIndex(
   } catch (error) {
     const indexBytes = await disk.fileBytes(files.indexPath(log.logId));
     if (!bookieErrors.LOG_DAMAGED.is(error) || indexBytes === undefined || indexBytes === log.indexBytes) throw error;
-    return { indexBytes, holeBytes: await cache.holeBytes({ logId: log.logId, indexBytes }) };
+    return { indexBytes, holeBytes: await cache.holeBytes({ ...log, indexBytes }) };
   }
 }

@@ -40,7 +40,10 @@ export async function openLogs(options: OpenLogsOptions, parts: Parts): Promise<
     hasHoles: (logId) => logs?.hasHoles(logId) ?? false,
     hasLedger: (ledgerId) => states.has(ledgerId),
     onSpilled: (ledgerId, lastEntryId) => states.noteEntry(ledgerId, lastEntryId),
-    onDamaged: (log, error) => logs?.markDamaged(log, error.message),
+    onDamaged: ({ logId }, error) => {
+      // Compaction may have removed the log while the map was being rebuilt.
+      if (logs?.isSealed(logId)) logs.markDamaged(logs.sealedIndex(logId), error.message);
+    },
   });
   const onDamaged = (logId: number, why: string): void => {
     logger.error(
