@@ -166,9 +166,7 @@ t.test('entry logs: index damaged alone → not to be given up, the bookie mends
   const bookie = stopped(sim);
   sim.disk.flipBit(path(1, 'idx'), 100, 1);
   t.strictSame(await sim.queue.complete(inspectLogs(bookie)), []);
-  sim.disk.beforeOperation = ({ kind, path: read }) => {
-    if (kind === 'read' && read === path(1)) throw diskErrors.IO(read, 'bad sectors');
-  };
+  failReads(sim, path(1));
   t.match(await sim.queue.complete(inspectLogs(bookie)), [{ logId: 1, damage: 'unreadable', why: /bad sectors/ }]);
 });
 

@@ -57,7 +57,7 @@ export async function giveUpLogs(bookie: StoppedBookie): Promise<DamagedLog[]> {
     const kept = damaged === undefined ? extent : await whatIsKept(bookie, { extent, log }, damaged);
     if (kept !== undefined) logs.push(kept);
   }
-  // First, because startup deletes the logs that the checkpoint omits.
+  // The renames precede the checkpoint, because startup deletes the logs that it omits.
   for (const { logId, logPath } of found) if (!logs.some((log) => log.logId === logId)) await setAside(disk, logPath);
   await checkpoints.publish({ ...latest, number: checkpoints.takeNumber(), logs });
   return found;

@@ -151,7 +151,7 @@ export class EntryLogs {
     return true;
   }
 
-  /** Marks a sealed log that has more holes than an operator has given up. */
+  /** Marks a sealed log that has more holes than an operator has given up. Fewer holes lower the given-up size. */
   noteHoles(logId: number, holeBytes: number): void {
     const log = this.#sealed.get(logId);
     if (log === undefined) return;

@@ -341,7 +341,7 @@ export class LedgerStorage implements ScrubbedStorage {
     return this.#reader.isIntact(ledgerId, entryId);
   }
 
-  /** Whether an entry can be read from another entry log than `logId`. */
+  /** Whether an entry can be read from an entry log other than `logId`. */
   isInOtherLog(ledgerId: number, entryId: number, logId: number): Promise<boolean> {
     return this.#reader.isIntactInLogs(ledgerId, entryId, logId);
   }
