@@ -3,6 +3,7 @@ import { diskErrors } from '@daybook/runtime';
 import { EventQueue, SimClock, SimDisk, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
 import { type CookieRecords, checkIdentity, type IdentityOptions } from './cookie.js';
+import { renewIncarnation } from './incarnation.js';
 import { LedgerDirectories } from './storage/ledger-directories.js';
 
 class Records implements CookieRecords {
@@ -338,4 +339,32 @@ t.test('cookie: one disk of several is new → refused, approval or not', async 
   await world.use();
   await world.wipe('/d/two');
   await t.rejects(world.check({ dataIntegrityChecking: true }), { code: 'BOOKIE_COOKIE_REFUSED' });
+});
+
+t.test('cookie: startup completes or discards a renewal of the incarnation that was interrupted at any step', async (t) => {
+  const suffixes = new Set<string>();
+  for (let crashAt = 0, isDone = false; !isDone; crashAt++) {
+    const world = new World();
+    await world.use();
+    const { incarnation: original } = await world.check();
+    const { disk, queue } = world;
+    disk.crashAfter(crashAt, { keep: 'random' });
+    void renewIncarnation(disk, all).catch(() => undefined);
+    await queue.runFor(10_000);
+    isDone = !disk.isDead;
+    if (isDone) disk.crash({ keep: 'none' });
+    world.disk = disk.boot(new SimClock(queue));
+    const { incarnation } = await world.check({ disk: world.disk });
+    suffixes.add(incarnation.replace(original, ''));
+    const stored = all.map((path) => [world.disk.peek(`${path}/INCARNATION`)?.toString(), world.disk.peek(`${path}/INCARNATION.next`)]);
+    t.same(stored, Array(3).fill([`${incarnation}\n`, undefined]), `power cut at step ${crashAt}`);
+  }
+  t.same([...suffixes], ['', '~1']);
+});
+
+t.test('cookie: a disk from before a renewal is refused', async (t) => {
+  const world = new World();
+  await world.use();
+  await world.queue.complete(renewIncarnation(world.disk, all.slice(1)));
+  await t.rejects(world.check(), /do not belong to the same bookie/);
 });

@@ -1,12 +1,12 @@
 import { type BookieId, type Cookie, decodeCookie, encodeCookie } from '@daybook/proto';
 import { type Disk, type Random, uuid } from '@daybook/runtime';
 import { bookieErrors } from './errors.js';
+import { endRenewal, incarnationFileName, readIncarnation, type StoredIncarnation } from './incarnation.js';
 import { markerNames, setMarker } from './marker-files.js';
 import type { LedgerDirectories } from './storage/ledger-directories.js';
 import { readWholeFile, replaceFile } from './storage/replace-file.js';
 
 const cookieFileName = 'VERSION';
-const incarnationFileName = 'INCARNATION';
 
 /** The store's side of cookies; none when the bookie runs without a metadata store. */
 export interface CookieRecords {
@@ -46,10 +46,9 @@ export interface Identity {
   instanceId: string | undefined;
 }
 
-interface DirectoryCookie {
+interface DirectoryCookie extends StoredIncarnation {
   path: string;
   cookie: Cookie | undefined;
-  incarnation: string | undefined;
   isEmpty: boolean;
   isJournal: boolean;
 }
@@ -89,6 +88,7 @@ export async function checkIdentity(options: IdentityOptions): Promise<Identity>
   const incarnation = first.incarnation as string;
   const outdated = directories.filter((directory) => directory.cookie === undefined || !sameCookie(directory.cookie, cookie));
   if (outdated.length > 0 && failed !== undefined) throw failed.error;
+  await endInterruptedRenewal(options, directories);
   // The new ones first: what still has the old cookie tells a start that finds this half done what was there before.
   for (const { path } of [...missing, ...outdated]) await stamp(options.disk, path, cookie, incarnation);
   const bytes = encodeCookie(cookie);
@@ -151,12 +151,22 @@ async function readDirectories(options: IdentityOptions): Promise<DirectoryCooki
       if (!ledgers.takeOut(path, error)) throw error;
     }
   }
+  for (const directory of out) {
+    if (directory.pending !== undefined && out.some(({ incarnation }) => incarnation === directory.pending))
+      directory.incarnation = directory.pending;
+  }
   return out;
+}
+
+async function endInterruptedRenewal({ disk, ledgers }: IdentityOptions, directories: readonly DirectoryCookie[]): Promise<void> {
+  for (const { path, incarnation, pending } of directories) {
+    if (pending !== undefined && !ledgers.hasFailed(path)) await endRenewal(disk, path, pending === incarnation ? 'commit' : 'abort');
+  }
 }
 
 async function readDirectory({ disk, journalDirectories }: IdentityOptions, path: string): Promise<DirectoryCookie> {
   const bytes = await readWholeFile(disk, `${path}/${cookieFileName}`);
-  const incarnation = await readWholeFile(disk, `${path}/${incarnationFileName}`);
+  const { incarnation, pending } = await readIncarnation(disk, path);
   const names = (await disk.list(path)).filter((name) => !isOwnName(name));
   let cookie: Cookie | undefined;
   try {
@@ -171,8 +181,7 @@ async function readDirectory({ disk, journalDirectories }: IdentityOptions, path
   }
   // The cookie is written last: one without an incarnation was not written by this program.
   if (cookie !== undefined && incarnation === undefined) throw refusedForeign(path);
-  const text = cookie === undefined ? undefined : incarnation?.toString('utf8').trim();
-  return { path, cookie, incarnation: text, isEmpty: names.length === 0, isJournal: journalDirectories.includes(path) };
+  return { path, cookie, incarnation: cookie && incarnation, pending, isEmpty: names.length === 0, isJournal: journalDirectories.includes(path) };
 }
 
 function isOwnName(name: string): boolean {
@@ -203,23 +212,6 @@ async function stampWiped(options: IdentityOptions, directories: readonly Direct
   const incarnation = directories.find((directory) => directory.incarnation !== undefined)?.incarnation ?? uuid(options.random);
   for (const { path } of directories) await stamp(options.disk, path, cookie, incarnation);
   return { bookieId: cookie.bookieId as BookieId, incarnation, isKnown: false, isBack: false, instanceId: options.instanceId };
-}
-
-/**
- * The same disks, but not all that was on them: to those who wrote to this bookie it is another one from now on, and they ask the metadata before they go on (rule "a request names the disks it means").
- * May be repeated when it was interrupted.
- */
-export async function renewIncarnation(disk: Disk, directories: readonly string[]): Promise<void> {
-  const known: { name: string; count: number }[] = [];
-  for (const path of directories) {
-    const bytes = await readWholeFile(disk, `${path}/${incarnationFileName}`);
-    const [, name, count] = /^(.*?)(?:~(\d+))?$/.exec(bytes?.toString('utf8').trim() ?? '') ?? [];
-    if (name !== undefined && name !== '') known.push({ name, count: Number(count ?? 0) });
-  }
-  const newest = known.sort((a, b) => a.count - b.count).at(-1);
-  if (newest === undefined) return;
-  const next = Buffer.from(`${newest.name}~${newest.count + 1}\n`);
-  for (const path of directories) await replaceFile(disk, path, incarnationFileName, next);
 }
 
 async function stamp(disk: Disk, path: string, cookie: Cookie, incarnation: string): Promise<void> {

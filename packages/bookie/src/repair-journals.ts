@@ -1,5 +1,5 @@
 import type { DiskLock } from '@daybook/runtime';
-import { renewIncarnation } from './cookie.js';
+import { renewIncarnation } from './incarnation.js';
 import { inspectJournal, type JournalInspection } from './journal/journal-inspection.js';
 import { repairJournal } from './journal/journal-repair.js';
 import { type BookieDirectories, directoriesOf, lastCheckpoint, loadCheckpoints } from './last-checkpoint.js';

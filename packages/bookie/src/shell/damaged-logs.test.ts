@@ -194,9 +194,8 @@ t.test('entry logs: giving up interrupted at every disk operation → nothing is
     sim.disk.crashAfter(crashAt);
     await sim.settle(giving);
     const isComplete = !sim.disk.isDead;
-    // While it is another bookie in one directory already and not yet in another one, it does not start.
     const code = isComplete ? undefined : await codeOfAbsent(sim);
-    if (code !== undefined && !['IO_ERROR', 'UNKNOWN_LEDGER_STATE', 'BOOKIE_COOKIE_REFUSED'].includes(code)) t.fail(`crash at ${crashAt}: ${code}`);
+    if (code !== undefined && !['IO_ERROR', 'UNKNOWN_LEDGER_STATE'].includes(code)) t.fail(`crash at ${crashAt}: ${code}`);
     await sim.queue.complete(giveUpLogs(stopped(sim)));
     t.strictSame(await sim.queue.complete(inspectLogs(stopped(sim))), []);
     await sim.start();

@@ -309,7 +309,8 @@ t.test('garbage collection: reads of metadata are limited in rate', async (t) =>
   };
   await sim.collect();
   t.equal(times.length, 30);
-  t.ok((times.at(-1) as number) - (times[0] as number) >= 2800, `${times.length} reads in ${(times.at(-1) as number) - (times[0] as number)} ms`);
+  const elapsedMs = Math.round((times.at(-1) as number) - (times[0] as number));
+  t.ok(elapsedMs >= 2800, `${times.length} reads in ${elapsedMs} ms`);
   await sim.close();
 });
 
