@@ -9,10 +9,11 @@ const server = new WebSocketServer({ host: '127.0.0.1', port: 0, verifyClient: (
 await once(server, 'listening');
 t.teardown(() => server.close());
 
-// Each segment of the path is a message number, or `close`.
-server.on('connection', (socket, request) => {
+// Each segment of the path is a message number, `acknowledged` (wait for the reader) or `close`.
+server.on('connection', async (socket, request) => {
   for (const step of request.url?.match(/\w+/g) ?? []) {
     if (step === 'close') socket.close(1011, 'no bookie');
+    else if (step === 'acknowledged') await once(socket, 'message');
     else socket.send(JSON.stringify({ messageId: `id${step}`, payload: btoa(step) }));
   }
 });
@@ -24,6 +25,7 @@ t.test('finds gaps, duplicates and reordering', async (t) => {
   t.same(await problemsOf('0/1/2'), []);
   t.same(await problemsOf('0/2'), ['message 1 (id1) was acknowledged, but not read']);
   t.same(await problemsOf('0/1/1/2'), ['message id id1 was read twice']);
+  t.same(await problemsOf('0/1/2/acknowledged/2'), ['message id id2 was read twice']);
   t.same(await problemsOf('1/0/2'), ['message 1 was acknowledged later, but is stored earlier than its predecessor']);
 });
 

@@ -1,9 +1,13 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { WebSocket } from 'ws';
 import type { Published } from './clients.js';
 
 type Stored = Pick<Published, 'number' | 'messageId'>;
 
-/** Reads up to the message with `lastNumber` or a later one. `interruption` says why the reader stopped before that. */
+/** How long a reader continues after the last expected message, to catch duplicates there. */
+const lingerMs = 500;
+
+/** Reads past the message with `lastNumber` or a later one. `interruption` says why the reader stopped before that. */
 async function readUntil(url: string, lastNumber: number, silenceMsMax: number): Promise<{ stored: Stored[]; interruption: string | undefined }> {
   const stored: Stored[] = [];
   const socket = new WebSocket(url, { perMessageDeflate: false });
@@ -21,6 +25,7 @@ async function readUntil(url: string, lastNumber: number, silenceMsMax: number):
       else silence?.refresh();
     });
   }).finally(() => clearTimeout(silence));
+  await sleep(lingerMs);
   socket.terminate();
   return { stored, interruption };
 }
