@@ -7,7 +7,7 @@ import type { LedgerRow, Run } from '../storage/index-format.js';
 import { rebuildIndex } from '../storage/index-rebuild.js';
 import { syncOrFail } from '../storage/sync-or-fail.js';
 import { readStates } from './local-ledgers.js';
-import { type LocalLog, ledgerRows, listLocalLogs, readHoleBytes, readRuns } from './local-logs.js';
+import { type LocalLog, ledgerRows, listLocalLogs, readRuns } from './local-logs.js';
 
 /**
  * `holes`: parts of it that nobody can say what they were. `short`: its end is missing. `missing`, `unreadable`: all of it. While there is one, the bookie
@@ -104,8 +104,8 @@ async function inspectLog(disk: Disk, log: LocalLog): Promise<DamagedLog | undef
 
 async function readableRuns(disk: Disk, log: LocalLog): Promise<{ runs: readonly Run[]; isWhole: boolean; holeBytes: number }> {
   try {
-    const { runs, damage } = await readRuns(disk, log);
-    return { runs, isWhole: damage === undefined, holeBytes: (await readHoleBytes(disk, log)) ?? 0 };
+    const { runs, damage, holeBytes } = await readRuns(disk, log);
+    return { runs, isWhole: damage === undefined, holeBytes };
   } catch (error) {
     if (!(error instanceof DaybookError)) throw error;
     return { runs: [], isWhole: false, holeBytes: 0 };
@@ -138,11 +138,11 @@ function runsTo(runs: readonly Run[], to: number): Run[] {
 async function whatIsKept(
   bookie: StoppedBookie,
   { extent, log }: { extent: LogExtent; log: LocalLog },
-  { damage, keptBytes, logPath }: DamagedLog,
+  { damage, lostBytes, keptBytes, logPath }: DamagedLog,
 ): Promise<LogExtent | undefined> {
   const { disk } = bookie;
   const { logId } = extent;
-  if (damage === 'holes') return { ...extent, givenUpBytes: (await readHoleBytes(disk, log)) ?? 0 };
+  if (damage === 'holes') return { ...extent, givenUpBytes: log.givenUpBytes + lostBytes };
   if (damage !== 'short') return undefined;
   const { runs } = await readableRuns(disk, log);
   const known = new Set((await readStates(bookie)).map(({ ledgerId }) => ledgerId));

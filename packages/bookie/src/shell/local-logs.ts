@@ -3,7 +3,7 @@ import { lastCheckpoint } from '../last-checkpoint.js';
 import type { StoppedBookie } from '../repair-journals.js';
 import type { Checkpoint, LogExtent } from '../storage/checkpoint-format.js';
 import { logFileName, logIdIn } from '../storage/entry-log-format.js';
-import { checkIndex } from '../storage/index-check.js';
+import { type CheckedIndex, checkIndex } from '../storage/index-check.js';
 import { decodeTrailer, indexFileName, type LedgerRow, type Run, trailerBytes } from '../storage/index-format.js';
 import { readWholeFile } from '../storage/replace-file.js';
 import { bookieShellErrors } from './errors.js';
@@ -69,7 +69,7 @@ export function findLocalLog(logs: readonly LocalLog[], wanted: string): LocalLo
 }
 
 /** The runs of a log as its index has them, in the order of their places, and the first thing that is wrong with the index. */
-export async function readRuns(disk: Disk, log: LocalLog): Promise<{ runs: readonly Run[]; damage: string | undefined }> {
+export async function readRuns(disk: Disk, log: LocalLog): Promise<CheckedIndex> {
   const file = await readWholeFile(disk, log.indexPath);
   if (file === undefined) throw diskErrors.NOT_FOUND(log.indexPath);
   const { logId, logBytes, isSealed } = log;
@@ -77,12 +77,6 @@ export async function readRuns(disk: Disk, log: LocalLog): Promise<{ runs: reado
   const isWhole = isSealed && decodeTrailer(file.subarray(file.length - trailerBytes), logId) !== undefined;
   const bytes = isWhole ? file : file.subarray(0, log.indexBytes);
   return checkIndex(bytes, { logId, logBytes, isSealed }, log.indexPath);
-}
-
-/** How much of a sealed log nobody can tell what it was; undefined when it is not sealed, or its index does not say. */
-export async function readHoleBytes(disk: Disk, { indexPath, logId, isSealed }: LocalLog): Promise<number | undefined> {
-  const file = isSealed ? await readWholeFile(disk, indexPath) : undefined;
-  return file === undefined ? undefined : decodeTrailer(file.subarray(Math.max(0, file.length - trailerBytes)), logId)?.holeBytes;
 }
 
 /** What a log holds of each ledger, by ledger id. */

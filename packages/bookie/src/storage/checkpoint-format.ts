@@ -53,6 +53,8 @@ export interface LogExtent {
   isCompacted: boolean;
   /** Bytes of which nobody knows what they were, and which an operator gave up: they do not count as something that may be there. */
   givenUpBytes?: number;
+  /** Bytes of a sealed log that its index cannot attribute to an entry. Stored in the index's trailer, not in the checkpoint. */
+  holeBytes?: number;
 }
 
 const headerBytes = 48;

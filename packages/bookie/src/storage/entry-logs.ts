@@ -142,23 +142,19 @@ export class EntryLogs {
     files.reopen(logId);
     cache.forget(logId);
     this.#damaged.delete(logId);
-    const sealed = { ...log, indexBytes, isSealed: true };
-    this.#sealed.set(logId, sealed);
     this.#changesCount++;
-    this.#withHoles.delete(logId);
-    this.noteHoles(logId, holeBytes);
-    onSealed(sealed, ledgers);
+    onSealed(this.#setSealed({ ...log, indexBytes, holeBytes, isSealed: true }), ledgers);
     return true;
   }
 
-  /** Marks a sealed log that has more holes than an operator has given up. Fewer holes lower the given-up size. */
-  noteHoles(logId: number, holeBytes: number): void {
-    const log = this.#sealed.get(logId);
-    if (log === undefined) return;
-    const { givenUpBytes = 0 } = log;
+  #setSealed(log: LogExtent): LogExtent {
+    const { logId, holeBytes = 0, givenUpBytes = 0 } = log;
     if (holeBytes > givenUpBytes) this.#withHoles.add(logId);
-    // The log was restored, so later holes are new losses.
-    else if (holeBytes < givenUpBytes) this.#sealed.set(logId, { ...log, givenUpBytes: holeBytes });
+    else this.#withHoles.delete(logId);
+    // Fewer holes than were given up mean that the log was restored, so later holes are new losses.
+    const sealed = holeBytes < givenUpBytes ? { ...log, givenUpBytes: holeBytes } : log;
+    this.#sealed.set(logId, sealed);
+    return sealed;
   }
 
   /** Looks at a damaged log once more, as its disk may have failed for a moment only. True when it can be used again. */
@@ -170,7 +166,7 @@ export class EntryLogs {
       await checkLogFiles(disk, files, log);
       if (log.isSealed) {
         const { indexBytes, holeBytes } = await endOfIndex(this.#options, log);
-        const ledgers = decodeLedgerTable(await cache.ledgerTable({ ...log, indexBytes }));
+        const ledgers = decodeLedgerTable(await cache.ledgerTable({ ...log, indexBytes, holeBytes }));
         return this.#damaged.get(logId) === log && this.replaceIndex(logId, { indexBytes, holeBytes, ledgers });
       }
       // Sealed by the next flush.
@@ -365,9 +361,7 @@ export class EntryLogs {
     try {
       await checkLogFiles(disk, files, log);
       if (log.isSealed) {
-        const { indexBytes, holeBytes } = await endOfIndex(this.#options, log);
-        this.#sealed.set(log.logId, { ...log, indexBytes });
-        this.noteHoles(log.logId, holeBytes);
+        this.#setSealed({ ...log, ...(await endOfIndex(this.#options, log)) });
       } else {
         const open = await this.#reopen(log);
         if (directories.hasFailed(open.directory)) this.#unsealed.abandon(open);

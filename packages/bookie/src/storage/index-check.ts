@@ -9,6 +9,8 @@ export interface CheckedIndex {
   runs: Run[];
   /** The first thing that is wrong. */
   damage: string | undefined;
+  /** From the trailer, or 0 without a valid one. */
+  holeBytes: number;
 }
 
 /**
@@ -21,7 +23,7 @@ export function checkIndex(bytes: Buffer, log: { logId: number; logBytes: number
   const framesEnd = check.frames();
   if (!log.isSealed) {
     if (framesEnd !== bytes.length) check.note(`the frame at ${framesEnd}`);
-    check.coverage(0);
+    check.coverage();
     return check;
   }
   const trailer = decodeTrailer(bytes.subarray(bytes.length - trailerBytes), log.logId);
@@ -30,7 +32,8 @@ export function checkIndex(bytes: Buffer, log: { logId: number; logBytes: number
     return check;
   }
   check.table(trailer, framesEnd);
-  check.coverage(trailer.holeBytes);
+  check.holeBytes = trailer.holeBytes;
+  check.coverage();
   return check;
 }
 
@@ -39,6 +42,7 @@ class IndexCheck implements CheckedIndex {
   readonly #log: { logId: number; logBytes: number };
   readonly runs: Run[] = [];
   damage: string | undefined;
+  holeBytes = 0;
 
   constructor(bytes: Buffer, log: { logId: number; logBytes: number }) {
     this.#bytes = bytes;
@@ -88,7 +92,7 @@ class IndexCheck implements CheckedIndex {
   }
 
   /** Whether every byte of the log belongs to exactly one entry, but for those that are known to be lost. */
-  coverage(holeBytes: number): void {
+  coverage(): void {
     if (this.damage !== undefined) return;
     let end = logHeaderBytes;
     let missing = 0;
@@ -102,7 +106,7 @@ class IndexCheck implements CheckedIndex {
       end = positions[at + count] as number;
     }
     missing += this.#log.logBytes - end;
-    if (missing !== holeBytes) this.note(`it omits ${missing} bytes of the log, and ${holeBytes} are known to be lost`);
+    if (missing !== this.holeBytes) this.note(`it omits ${missing} bytes of the log, and ${this.holeBytes} are known to be lost`);
   }
 
   #block(block: BlockPlace): void {

@@ -1,5 +1,5 @@
 import type { EntryId, LedgerId } from '@daybook/proto';
-import type { DiskFile } from '@daybook/runtime';
+import { type DiskFile, diskErrors } from '@daybook/runtime';
 import t from 'tap';
 import type { Bookie } from '../bookie-api.js';
 import { endLimbo } from '../repair-journals.js';
@@ -46,13 +46,18 @@ async function restartAndRebuild(sim: SimBookie): Promise<void> {
 
 const copyOf = (sim: SimBookie, path: string) => Buffer.from(sim.disk.peek(path) as Buffer);
 
-/** Replaces a file while the bookie is stopped. */
-async function restore(sim: SimBookie, path: string, bytes: Buffer): Promise<void> {
-  await sim.close();
-  const file = await sim.queue.complete(sim.stoppedDisk().open(path));
+async function overwrite(sim: SimBookie, path: string, bytes: Buffer): Promise<void> {
+  const file = await sim.queue.complete(sim.disk.open(path));
   await sim.queue.complete(file.truncate(0));
   await sim.queue.complete(file.writeAt(0, bytes));
   await sim.queue.complete(file.sync());
+}
+
+/** Replaces a file while the bookie is stopped. */
+async function restore(sim: SimBookie, path: string, bytes: Buffer): Promise<void> {
+  await sim.close();
+  sim.stoppedDisk();
+  await overwrite(sim, path, bytes);
   await restartAndRebuild(sim);
 }
 
@@ -85,7 +90,7 @@ t.test('a read while the index is being replaced never gets NO_ENTRY for a hole'
   t.equal((await sim.read(1, [9])).code, 'IO_ERROR');
   await sim.queue.runFor(1000);
   t.equal((await sim.read(1, [34])).code, 'OK', 'reading another log closes the old index file');
-  t.equal((await sim.read(1, [9])).code, 'OK', 'the new index is visible');
+  t.equal(copyOf(sim, indexPath).toString('latin1', 0, 4), 'DBIX', 'the new index is in place');
   t.equal((await sim.read(1, [10])).code, 'IO_ERROR');
   await sim.close();
 });
@@ -194,14 +199,84 @@ t.test('holes that were given up and then restored are served, and do not excuse
   await sim.close();
 });
 
-t.test('restoring a log with holes and deleting its index brings the entries back', async (t) => {
+for (const [trigger, rescan] of Object.entries({ startup: restartAndRebuild, 'a scrub': scrub })) {
+  t.test(`${trigger} recovers the entries of holes that are readable again`, async (t) => {
+    const sim = await bookieWith(35);
+    flipRecords(sim, [0, 29]);
+    destroyIndex(sim);
+    await restartAndRebuild(sim);
+    await rescan(sim);
+    t.equal((await sim.read(1, [0])).code, 'IO_ERROR');
+    flipRecords(sim, [0, 29]);
+    await rescan(sim);
+    t.same(await sim.list(1), { code: 'OK', runs: [{ first: 0, last: 34 }] });
+    await sim.close();
+  });
+}
+
+t.test('rescanning a hole at the end of a log does not forget an entry that a misdirected write has replaced', async (t) => {
   const sim = await bookieWith(35);
-  const originalLog = copyOf(sim, logPath);
-  flipRecords(sim, [0]);
+  const log = copyOf(sim, logPath);
+  flipRecords(sim, [29]);
   destroyIndex(sim);
   await restartAndRebuild(sim);
-  await sim.queue.complete(sim.disk.remove(indexPath).then(() => sim.disk.syncDirectory('/data/ledgers')));
-  await restore(sim, logPath, originalLog);
+  log.subarray(logHeaderBytes).copyWithin(10 * recordBytes, 0, recordBytes);
+  await restore(sim, logPath, log);
+  t.equal((await sim.read(1, [29])).code, 'OK');
+  t.equal((await sim.read(1, [10])).code, 'IO_ERROR');
+  await sim.close();
+});
+
+t.test('an index with holes that is copied under a running bookie is rebuilt', async (t) => {
+  const damaged = await bookieWith(35);
+  flipRecords(damaged, sameLengthHole);
+  destroyIndex(damaged);
+  await restartAndRebuild(damaged);
+  const sim = await bookieWith(35);
+  await overwrite(sim, indexPath, copyOf(damaged, indexPath));
+  t.equal((await sim.read(1, [10])).code, 'IO_ERROR');
+  await sim.queue.runFor(3000);
+  t.equal((await sim.read(1, [10])).code, 'OK');
+  await damaged.close();
+  await sim.close();
+});
+
+t.test('a rebuild that fails during a transient fault leaves no holes behind', async (t) => {
+  const sim = await bookieWith(35);
+  const toggleFault = () => {
+    flipRecords(sim, [10]);
+    destroyIndex(sim);
+  };
+  toggleFault();
+  sim.disk.beforeOperation = ({ kind, path }) => {
+    if (kind === 'write' && path === `${indexPath}.new`) throw diskErrors.IO(path, 'a loose cable');
+  };
+  t.match((await scrub(sim)).failedLogs, [{ logId: 1 }]);
+  toggleFault();
   t.same(await sim.list(1), { code: 'OK', runs: [{ first: 0, last: 34 }] });
+  await sim.close();
+});
+
+t.test('a scrub does not replace the index of an open log that became usable during the check', async (t) => {
+  const sim = await bookieWith(25);
+  await sim.close();
+  const starting = sim.begin();
+  let isFailing = true;
+  sim.disk.beforeOperation = ({ kind, path }) => {
+    if (isFailing && kind === 'read' && [logPath, indexPath].includes(path)) throw diskErrors.IO(path, 'a loose cable');
+  };
+  sim.bookie = await sim.queue.complete(starting);
+  // The retry is due after 10 s, while the scrub is stalled.
+  await sim.queue.runFor(9000);
+  isFailing = false;
+  const originalIndex = copyOf(sim, indexPath);
+  const open = sim.disk.open.bind(sim.disk);
+  sim.disk.open = (...args) => {
+    sim.disk.open = open;
+    return stall(sim).then(() => open(...args));
+  };
+  t.same((await scrub(sim)).failedLogs, []);
+  t.ok(copyOf(sim, indexPath).equals(originalIndex));
+  t.equal((await sim.read(1, range(0, 25))).entries.length, 25);
   await sim.close();
 });

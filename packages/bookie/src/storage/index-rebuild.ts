@@ -15,12 +15,12 @@ export interface RebuildOptions {
   logBytes: number;
   /** What can still be read of the damaged index: tells whose a damaged record is. */
   known: readonly Run[];
+  /** `known` comes from an undamaged index, whose holes are being rescanned. */
+  isIndexIntact?: boolean;
   /** Ledgers that exist: what is no entry of one of them is not looked for among damaged bytes. */
   isKnownLedger(ledgerId: number): boolean;
   /** Called after each piece of the log that was read. */
   afterRead(bytes: number): Promise<void>;
-  /** Called before the new index is written. A reader may see that file as soon as it is renamed. */
-  onScanned?(holeBytes: number): void;
 }
 
 export interface RebuiltIndex {
@@ -45,21 +45,27 @@ interface Found {
  */
 export async function rebuildIndex(options: RebuildOptions): Promise<RebuiltIndex> {
   const { disk, directory, logId, logBytes } = options;
+  const scan = await scanLog(options);
+  const index = new OpenIndex();
+  for (const run of scan.runs) index.add(run);
+  const frame = encodeFrame({ logId, logBytesBefore: logHeaderBytes, logBytesAfter: logBytes }, scan.runs);
+  const place = { offset: indexHeaderBytes + frame.length, logBytes, holeBytes: scan.holeBytes };
+  const { bytes: table, ledgers } = buildIndexTable(index, logId, place);
+  await writeIndex(disk, `${directory}/${indexFileName(logId)}`, [encodeIndexHeader(logId), frame, table]);
+  await syncOrFail(() => disk.syncDirectory(directory));
+  return { indexBytes: place.offset + table.length, ledgers, entriesCount: scan.entriesCount, holeBytes: scan.holeBytes };
+}
+
+/** Finds the records and holes of a log without writing anything. */
+export async function scanLog(options: RebuildOptions): Promise<{ runs: readonly Run[]; entriesCount: number; holeBytes: number }> {
+  const { disk, directory, logId, logBytes } = options;
   const path = `${directory}/${logFileName(logId)}`;
   const log = await disk.open(path, { mode: 'read' });
   try {
     if ((await log.bytes()) < logBytes) throw bookieErrors.LOG_DAMAGED(path, `${logBytes} bytes expected`);
     const scan = new LogScan(log, options);
     await scan.run();
-    options.onScanned?.(scan.holeBytes);
-    const index = new OpenIndex();
-    for (const run of scan.runs) index.add(run);
-    const frame = encodeFrame({ logId, logBytesBefore: logHeaderBytes, logBytesAfter: logBytes }, scan.runs);
-    const place = { offset: indexHeaderBytes + frame.length, logBytes, holeBytes: scan.holeBytes };
-    const { bytes: table, ledgers } = buildIndexTable(index, logId, place);
-    await writeIndex(disk, `${directory}/${indexFileName(logId)}`, [encodeIndexHeader(logId), frame, table]);
-    await syncOrFail(() => disk.syncDirectory(directory));
-    return { indexBytes: place.offset + table.length, ledgers, entriesCount: scan.entriesCount, holeBytes: scan.holeBytes };
+    return scan;
   } finally {
     await log.close();
   }
@@ -105,9 +111,9 @@ class LogScan {
   }
 
   async run(): Promise<void> {
-    const { logBytes } = this.#options;
+    const { logBytes, isIndexIntact } = this.#options;
     // A current index outranks the records, because a misdirected write can leave an intact record in the wrong place.
-    const isIndexCurrent = this.#known.at(-1)?.end === logBytes;
+    const isIndexCurrent = isIndexIntact || this.#known.at(-1)?.end === logBytes;
     let knownAt = 0;
     for (let at = logHeaderBytes; at < logBytes; ) {
       while (knownAt < this.#known.length && (this.#known[knownAt] as Found).position < at) knownAt++;

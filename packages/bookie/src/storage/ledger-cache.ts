@@ -10,6 +10,7 @@ export interface SealedIndex {
   logId: number;
   indexBytes: number;
   logBytes: number;
+  holeBytes?: number;
 }
 
 /**
@@ -71,7 +72,7 @@ export class LedgerCache {
 
   /** How much of a sealed log nobody can tell what it was. Rejects when there is no valid index that ends where it is said to. */
   async holeBytes(index: SealedIndex): Promise<number> {
-    return (await this.#trailer(index)).holeBytes;
+    return (await this.#readTrailer(index)).holeBytes;
   }
 
   /** What a log holds of each ledger. */
@@ -125,7 +126,15 @@ export class LedgerCache {
     return part;
   }
 
+  /** A replaced index can have the same length but other holes, whose entries would appear to be absent. */
   async #trailer(index: SealedIndex): Promise<Trailer> {
+    const { logId, holeBytes = 0 } = index;
+    const trailer = await this.#readTrailer(index);
+    if (trailer.holeBytes === holeBytes) return trailer;
+    throw bookieErrors.LOG_DAMAGED(this.#files.indexPath(logId), `it records ${trailer.holeBytes} bytes of holes, not ${holeBytes}`);
+  }
+
+  async #readTrailer(index: SealedIndex): Promise<Trailer> {
     const path = this.#files.indexPath(index.logId);
     const bytes = Buffer.alloc(trailerBytes);
     const read = await this.#files.read(path, index.indexBytes - trailerBytes, bytes);

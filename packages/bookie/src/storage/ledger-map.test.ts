@@ -62,7 +62,6 @@ class World {
       bytesMax: this.bytesMax,
       logger: silentLogger,
       isLog: (logId) => this.logs.has(logId),
-      hasHoles: () => false,
       hasLedger: (ledgerId) => this.ledgers.has(ledgerId),
       onSpilled: () => undefined,
       onDamaged: ({ logId }) => void this.damaged.push(logId),

@@ -21,7 +21,6 @@ export interface LedgerMapOptions {
   logger: Logger;
   /** False for logs that are gone: what is known of them does not count any more. */
   isLog(logId: number): boolean;
-  hasHoles(logId: number): boolean;
   hasLedger(ledgerId: number): boolean;
   /** What was in memory of a ledger goes to a file: its highest entry there. */
   onSpilled(ledgerId: number, lastEntryId: number): void;
@@ -226,8 +225,8 @@ export class LedgerMap {
   }
 
   /** 0 makes every startup read the ledger table again. A log with holes may be restored, with an index of the same length. */
-  #recordedIndexBytes({ logId, indexBytes, givenUpBytes = 0 }: LogExtent): number {
-    return givenUpBytes > 0 || this.#options.hasHoles(logId) ? 0 : indexBytes;
+  #recordedIndexBytes({ indexBytes, holeBytes = 0 }: LogExtent): number {
+    return holeBytes > 0 ? 0 : indexBytes;
   }
 
   /** False when nothing is to be written now. */

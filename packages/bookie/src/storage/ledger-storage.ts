@@ -364,10 +364,6 @@ export class LedgerStorage implements ScrubbedStorage {
     return this.#options.directories.isWritable(directory);
   }
 
-  noteHoles(logId: number, holeBytes: number): void {
-    this.entryLogs.noteHoles(logId, holeBytes);
-  }
-
   replaceIndex(logId: number, rebuilt: RebuiltIndex): boolean {
     return this.entryLogs.replaceIndex(logId, rebuilt);
   }

@@ -21,6 +21,7 @@ export interface LogFindings {
   indexDamage: string | undefined;
   /** What can be read of the index. */
   runs: readonly Run[];
+  holeBytes: number;
   bytes: number;
 }
 
@@ -29,7 +30,7 @@ const windowBytes = 256 * 1024;
 /** Reads a log and its index from end to end and checks every byte. `afterRead` is where it is slowed down. */
 export async function checkLog(disk: Disk, place: LogPlace, afterRead: (bytes: number) => Promise<void>): Promise<LogFindings> {
   const indexBytes = await readPart(disk, place.indexPath, place.indexBytes, afterRead);
-  const { runs, damage } = checkIndex(indexBytes, place, place.indexPath);
+  const { runs, damage, holeBytes } = checkIndex(indexBytes, place, place.indexPath);
   /** By place: of a damaged index, runs may be known twice. */
   const bad = new Map<number, { ledgerId: number; entryId: number; position: number }>();
   const file = await disk.open(place.logPath, { mode: 'read' });
@@ -53,7 +54,7 @@ export async function checkLog(disk: Disk, place: LogPlace, afterRead: (bytes: n
         if (decodeLogRecord(record, ledgerId, firstEntryId + i) === undefined) bad.set(position, { ledgerId, entryId: firstEntryId + i, position });
       }
     }
-    return { badRecords: [...bad.values()], isHeaderBad, indexDamage: damage, runs, bytes: indexBytes.length + place.logBytes };
+    return { badRecords: [...bad.values()], isHeaderBad, indexDamage: damage, runs, holeBytes, bytes: indexBytes.length + place.logBytes };
   } finally {
     await file.close();
   }

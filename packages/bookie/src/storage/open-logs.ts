@@ -37,7 +37,6 @@ export async function openLogs(options: OpenLogsOptions, parts: Parts): Promise<
     logger,
     bytesMax: options.ledgerMapBytesMax,
     isLog: (logId) => logs?.has(logId) ?? true,
-    hasHoles: (logId) => logs?.hasHoles(logId) ?? false,
     hasLedger: (ledgerId) => states.has(ledgerId),
     onSpilled: (ledgerId, lastEntryId) => states.noteEntry(ledgerId, lastEntryId),
     onDamaged: ({ logId }, error) => {

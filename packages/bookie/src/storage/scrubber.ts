@@ -3,10 +3,11 @@ import { backoffMs, RateLimit } from '@daybook/runtime/internal';
 import { bookieErrors } from '../errors.js';
 import type { BadEntries, BadEntry } from './bad-entries.js';
 import { encodeLogHeader } from './entry-log-format.js';
-import { type RebuiltIndex, rebuildIndex } from './index-rebuild.js';
+import { type RebuildOptions, type RebuiltIndex, rebuildIndex, scanLog } from './index-rebuild.js';
 import { checkLog, type LogFindings } from './log-check.js';
 import type { LogStatus } from './log-status.js';
 import { syncOrFail } from './sync-or-fail.js';
+import { Turns } from './turns.js';
 
 /** What the scrubber needs of the storage. */
 export interface ScrubbedStorage {
@@ -19,7 +20,6 @@ export interface ScrubbedStorage {
   retryLog(logId: number): Promise<boolean>;
   /** False for a directory that was taken out. */
   isWritable(directory: string): boolean;
-  noteHoles(logId: number, holeBytes: number): void;
   /** The index of a log was written anew; false when the log is gone. */
   replaceIndex(logId: number, rebuilt: RebuiltIndex): boolean;
 }
@@ -60,6 +60,8 @@ export interface ScrubStatus {
   last: ScrubReport | undefined;
 }
 
+type RebuildOutcome = 'rebuilt' | 'unnecessary' | 'failed';
+
 /** A log that cannot be used is looked at again after this, then after twice as long, and so on. */
 const retryMsMin = 10_000;
 const retryMsMax = 3_600_000;
@@ -77,7 +79,8 @@ export class Scrubber {
   #timer: Timer | undefined;
   #bytesDone = 0;
   #last: ScrubReport | undefined;
-  readonly #rebuilding = new Map<number, Promise<boolean>>();
+  /** Serializes retries and rebuilds, which both change index files. */
+  readonly #repairs = new Turns();
   readonly #mending = new Set<number>();
   #retryTimer: Timer | undefined;
   #retriesCount = 0;
@@ -95,7 +98,7 @@ export class Scrubber {
 
   /** Mends what could not be used at start, and begins to count the time to the first pass: a tenth of the interval. */
   start(): void {
-    this.#mendDamaged();
+    for (const log of this.#options.storage.logs()) if (needsRebuild(log)) this.noteDamagedIndex(log.logId);
     this.#schedule(this.#options.intervalMs / 10);
   }
 
@@ -126,9 +129,9 @@ export class Scrubber {
 
   async #mend(logId: number, stop: AbortSignal): Promise<void> {
     const { storage, disk, logger } = this.#options;
-    const log = storage.logs().find((candidate) => candidate.logId === logId);
+    const log = this.#find(logId);
     if (log === undefined) return;
-    if (log.state === 'damaged' && (await storage.retryLog(logId))) {
+    if (log.state === 'damaged' && (await this.#repairs.run(() => storage.retryLog(logId)))) {
       logger.warn({ logId }, 'an entry log can be used again');
       this.#retriesCount = 0;
       return;
@@ -138,8 +141,8 @@ export class Scrubber {
       return undefined;
     });
     // What cannot be read now is not known to be damaged: only a log that is no use at all is made again from what can be.
-    const isDamaged = readable === undefined ? log.state === 'damaged' : readable.indexDamage !== undefined || log.state === 'damaged';
-    if (!isDamaged || (await this.#rebuild(log, readable, stop)) || log.state !== 'damaged') return;
+    const isDamaged = readable === undefined ? log.state === 'damaged' : needsRebuild(log, readable);
+    if (!isDamaged || (await this.#rebuild(log, readable, stop)) !== 'failed' || log.state !== 'damaged') return;
     this.#retryLater();
   }
 
@@ -186,7 +189,7 @@ export class Scrubber {
     for (const { logId } of storage.logs()) {
       if (stop.aborted) throw bookieErrors.CLOSED();
       // As it is by now: it may have been sealed or removed meanwhile.
-      const log = storage.logs().find((candidate) => candidate.logId === logId);
+      const log = this.#find(logId);
       if (log !== undefined) await this.#checkOne(log, pass, stop);
     }
     await badEntries.review((bad) => this.#isStillBad(bad), startedAtMs);
@@ -207,18 +210,19 @@ export class Scrubber {
       });
     } catch (error) {
       if (!(error instanceof DaybookError)) throw error;
-      if (!this.#isThere(log.logId)) return;
+      if (this.#find(log.logId) === undefined) return;
       pass.failed(log.logId, error.message);
     }
     pass.bytes += findings?.bytes ?? 0;
-    if (!this.#isThere(log.logId)) return;
+    if (this.#find(log.logId) === undefined) return;
     if (findings?.isHeaderBad) await this.#mendHeader(log, pass);
     for (const bad of findings?.badRecords ?? []) await this.#judge({ ...bad, logId: log.logId }, pass);
-    if (findings !== undefined && findings.indexDamage === undefined && log.state !== 'damaged') return;
-    if (findings !== undefined)
+    if (findings !== undefined && !needsRebuild(log, findings)) return;
+    if (findings?.indexDamage !== undefined)
       this.#options.logger.error({ logId: log.logId, damage: findings.indexDamage }, 'the index of an entry log is damaged');
-    if (await this.#rebuild(log, findings, stop)) pass.rebuiltIndexes.push(log.logId);
-    else if (findings !== undefined) pass.failed(log.logId, findings.indexDamage ?? 'it could not be used at start');
+    const outcome = await this.#rebuild(log, findings, stop);
+    if (outcome === 'rebuilt') pass.rebuiltIndexes.push(log.logId);
+    else if (outcome === 'failed' && findings !== undefined) pass.failed(log.logId, findings.indexDamage ?? 'its index could not be rebuilt');
   }
 
   async #judge(bad: Omit<BadEntry, 'foundAtMs'>, pass: Pass): Promise<void> {
@@ -235,8 +239,8 @@ export class Scrubber {
     return storage.hasLedger(ledgerId) && !(await storage.isServed(ledgerId, entryId));
   }
 
-  #isThere(logId: number): boolean {
-    return this.#options.storage.logs().some((log) => log.logId === logId);
+  #find(logId: number): LogStatus | undefined {
+    return this.#options.storage.logs().find((log) => log.logId === logId);
   }
 
   /** Its content is known: nothing is lost. */
@@ -257,46 +261,55 @@ export class Scrubber {
     }
   }
 
-  /** False when it could not be rebuilt now: the log is still written, its directory fails, there is no room. */
-  #rebuild(log: LogStatus, readable: LogFindings | undefined, stop: AbortSignal): Promise<boolean> {
-    const { logId } = log;
-    const running = this.#rebuilding.get(logId);
-    if (running !== undefined) return running;
-    const rebuilt = this.#rebuildNow(log, readable, stop).finally(() => this.#rebuilding.delete(logId));
-    this.#rebuilding.set(logId, rebuilt);
-    return rebuilt;
+  #rebuild(checked: LogStatus, readable: LogFindings | undefined, stop: AbortSignal): Promise<RebuildOutcome> {
+    return this.#repairs.run(async () => {
+      // The log may have been repaired or removed since it was checked.
+      const log = this.#find(checked.logId);
+      if (log === undefined || (checked.state === 'damaged' && log.state !== 'damaged')) return 'unnecessary';
+      return this.#rebuildNow(checked, readable, stop);
+    });
   }
 
-  async #rebuildNow(log: LogStatus, readable: LogFindings | undefined, stop: AbortSignal): Promise<boolean> {
+  /** Fails if the log is still being written, its directory has failed or the disk is full. */
+  async #rebuildNow(log: LogStatus, readable: LogFindings | undefined, stop: AbortSignal): Promise<RebuildOutcome> {
     const { disk, storage, logger } = this.#options;
     const { logId, directory, logBytes, state } = log;
     // What is written right now has its index in memory; it is sealed in time, and the damage found again.
-    if (state === 'open' || state === 'abandoned' || !storage.isWritable(directory)) return false;
+    if (state === 'open' || state === 'abandoned' || !storage.isWritable(directory)) return 'failed';
     try {
-      const rebuilt = await rebuildIndex({
+      const options: RebuildOptions = {
         disk,
         directory,
         logId,
         logBytes,
         known: readable?.runs ?? [],
+        isIndexIntact: readable !== undefined && readable.indexDamage === undefined,
         isKnownLedger: (ledgerId) => storage.hasLedger(ledgerId),
-        onScanned: (holeBytes) => storage.noteHoles(logId, holeBytes),
         afterRead: async () => {
           if (stop.aborted) throw bookieErrors.CLOSED();
         },
-      });
+      };
+      const isRescan = state === 'sealed' && options.isIndexIntact && readable?.holeBytes === log.holeBytes;
+      if (isRescan && (await scanLog(options)).holeBytes === log.holeBytes) return 'unnecessary';
+      const rebuilt = await rebuildIndex(options);
       const { entriesCount, holeBytes } = rebuilt;
-      if (!storage.replaceIndex(logId, rebuilt)) return false;
+      if (!storage.replaceIndex(logId, rebuilt)) return 'unnecessary';
       logger.warn({ logId, entriesCount, holeBytes }, 'the index of an entry log was rebuilt from the log');
       this.#options.onRebuilt();
-      return true;
+      return 'rebuilt';
     } catch (error) {
       if (!(error instanceof DaybookError)) throw error;
       if (bookieErrors.FAILED.is(error)) this.#options.onFailedSync(directory, error);
       if (!stop.aborted) logger.error({ logId, error }, 'the index of an entry log cannot be rebuilt now');
-      return false;
+      return 'failed';
     }
   }
+}
+
+/** Holes that were not given up are rescanned, because the fault may have been transient or the log restored. */
+function needsRebuild({ state, holeBytes = 0, givenUpBytes = 0 }: LogStatus, findings?: LogFindings): boolean {
+  if (state === 'damaged' || holeBytes > givenUpBytes) return true;
+  return findings !== undefined && (findings.indexDamage !== undefined || findings.holeBytes !== holeBytes);
 }
 
 /** What one pass has found so far. */
