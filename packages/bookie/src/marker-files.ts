@@ -1,7 +1,6 @@
 import type { Disk } from '@daybook/runtime';
 import type { LedgerDirectories } from './storage/ledger-directories.js';
-import { readWholeFile, replaceFile } from './storage/replace-file.js';
-import { syncOrFail } from './storage/sync-or-fail.js';
+import { readWholeFile, removeFile, replaceFile } from './storage/replace-file.js';
 
 /**
  * Modes that outlive a restart, as small files in every ledger directory; one of them is enough. `READONLY`: an operator wants the bookie to take nothing in.
@@ -25,10 +24,7 @@ export async function setMarker(disk: Disk, directories: readonly string[], name
 }
 
 export async function removeMarker(disk: Disk, directories: readonly string[], name: MarkerName): Promise<void> {
-  for (const directory of directories) {
-    await disk.remove(`${directory}/${name}`);
-    await syncOrFail(() => disk.syncDirectory(directory));
-  }
+  for (const directory of directories) await removeFile(disk, directory, name);
 }
 
 /** While the bookie runs: sets a marker, or removes it without a text; a directory that fails is taken out. */

@@ -35,7 +35,7 @@ export class CheckpointDirectories {
   async read(task: (path: string) => Promise<void>): Promise<UnreadCopies> {
     const unread: UnreadCopies = { inLedgers: [], inJournals: [] };
     await this.#ledgers.each(task);
-    unread.inLedgers.push(...this.#ledgers.failed.map(({ path }) => path));
+    for (const { path } of this.#ledgers.failed) this.noteUnread(path, unread);
     for (const path of this.#journals) {
       try {
         await task(path);
@@ -49,8 +49,10 @@ export class CheckpointDirectories {
 
   /** Where a copy that is there does not count: whole ones of other directories are taken for the newest only if {@link isNewestKnown}. */
   noteUnread(path: string, unread: UnreadCopies): void {
-    if (this.#journals.includes(path)) unread.inJournals.push(path);
-    else unread.inLedgers.push(path);
+    const { all } = this.#ledgers;
+    if (all.includes(path)) unread.inLedgers.push(path);
+    // A directory with both roles commits a checkpoint by itself, so the other ledger directories may be outdated.
+    if (this.#journals.includes(path) || (this.#isJournalToo(path) && all.length > 1)) unread.inJournals.push(path);
   }
 
   /**
@@ -93,7 +95,8 @@ export function isNewestKnown({ inLedgers, inJournals }: UnreadCopies): boolean 
   return inLedgers.length === 0 || inJournals.length === 0;
 }
 
-async function fatally(path: string, task: () => Promise<void>): Promise<void> {
+/** Runs a write in a journal directory, whose failure stops the bookie. */
+export async function fatally(path: string, task: () => Promise<void>): Promise<void> {
   try {
     await task();
   } catch (error) {

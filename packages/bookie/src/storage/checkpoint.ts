@@ -1,14 +1,11 @@
 import { type Disk, type DiskFile, diskErrors, invariant } from '@daybook/runtime';
 import { bookieErrors } from '../errors.js';
 import { covers } from '../journal/journal-mark.js';
-import { type CheckpointDirectories, isNewestKnown } from './checkpoint-directories.js';
+import { type CheckpointDirectories, fatally, isNewestKnown } from './checkpoint-directories.js';
 import { type Checkpoint, checkpointFileName, decodeCheckpoint, encodeCheckpoint } from './checkpoint-format.js';
-import { readWholeFile, replaceFile } from './replace-file.js';
+import { readWholeFile, removeFile, replaceFile } from './replace-file.js';
 
-/**
- * How far numbers jump when a ledger directory cannot be looked into: a checkpoint may be in it that was written and did not count, as it got no further. Far
- * more than are ever written without counting.
- */
+/** How far numbers jump past an unreadable copy, which may hold an uncommitted checkpoint. Far more than the attempts between two commits. */
 const unseenNumbers = 1 << 20;
 
 export interface PublishOptions {
@@ -26,16 +23,18 @@ export class Checkpoints {
   readonly #directories: CheckpointDirectories;
   #latest: Checkpoint | undefined;
   #lastNumber: number;
+  readonly #hasUnreadCopy: boolean;
   /** The size of `#latest`, if this process has written it to every directory and nothing since. */
   #intactBytes: number | undefined;
   /** The copies that are open for overwriting, by directory. */
   readonly #files = new Map<string, DiskFile>();
 
-  private constructor(disk: Disk, directories: CheckpointDirectories, latest: Checkpoint | undefined) {
+  private constructor(disk: Disk, directories: CheckpointDirectories, latest: Checkpoint | undefined, hasUnreadCopy: boolean) {
     this.#disk = disk;
     this.#directories = directories;
     this.#latest = latest;
-    this.#lastNumber = (latest?.number ?? 0) + (directories.ledgers.failed.length > 0 ? unseenNumbers : 0);
+    this.#hasUnreadCopy = hasUnreadCopy;
+    this.#lastNumber = (latest?.number ?? 0) + (hasUnreadCopy ? unseenNumbers : 0);
   }
 
   /**
@@ -61,7 +60,22 @@ export class Checkpoints {
       const why = latest === undefined || others.length === 0 ? '' : `, and a newer one than those elsewhere may be in ${others.join(', ')}`;
       throw bookieErrors.CHECKPOINT_CORRUPT(`${path}/${checkpointFileName}`, `its checksum is wrong, or it cannot be read${why}`);
     }
-    return new Checkpoints(disk, directories, latest);
+    return new Checkpoints(disk, directories, latest, unread.inLedgers.length + unread.inJournals.length > 0);
+  }
+
+  /**
+   * An unreadable copy may hold a newer, uncommitted checkpoint, which a later startup could read. Republishing the loaded one outranks it.
+   * False if the disks are too full for that: the ends of the open logs must then stay unchanged, because that copy may list them.
+   */
+  async supersedeUnreadCopies(): Promise<boolean> {
+    if (!this.#hasUnreadCopy || this.#latest === undefined) return true;
+    try {
+      await this.publish({ ...this.#latest, number: this.takeNumber() });
+      return true;
+    } catch (error) {
+      if (!diskErrors.FULL.is(error)) throw error;
+      return false;
+    }
   }
 
   get latest(): Checkpoint | undefined {
@@ -101,12 +115,16 @@ export class Checkpoints {
   /** True if every directory took it. */
   async #replace(bytes: Buffer): Promise<boolean> {
     await this.close();
-    let count = 0;
+    const skipped = new Set(this.#directories.all);
     await this.#directories.write(async (directory) => {
       await replaceFile(this.#disk, directory, checkpointFileName, bytes);
-      count++;
+      skipped.delete(directory);
     });
-    return count === this.#directories.all.length;
+    // Startup would fall back to a journal directory's outdated copy if it could not read the new ones.
+    for (const directory of skipped) {
+      if (!this.#directories.ledgers.all.includes(directory)) await fatally(directory, () => removeFile(this.#disk, directory, checkpointFileName));
+    }
+    return skipped.size === 0;
   }
 
   /**

@@ -99,6 +99,7 @@ export class OpenLog {
     const log = await openChecked(disk, { path: logPath, logId, bytesMin: bytes.log, mode });
     const index = await disk.open(indexPath, { mode });
     const open = new OpenLog(place, { log, index }, bytes);
+    open.#isTorn = bytes.isReadOnly;
     try {
       // Before anything is cut off: if this is not what it should be, it is looked into as it is.
       open.#loadFrames(frames.subarray(0, bytes.index), indexPath);
@@ -127,7 +128,7 @@ export class OpenLog {
     return this.#writtenTo;
   }
 
-  /** A sync failed: nothing behind the committed end may be trusted, and nothing may be written any more; what was committed can be read. */
+  /** A sync failed, or the log was reopened read-only. Only its committed part is valid, and it takes no more writes. */
   get isTorn(): boolean {
     return this.#isTorn;
   }

@@ -26,6 +26,8 @@ export interface EntryLogsOptions {
   /** Kept back on a disk, and given away when it is full. */
   reserveBytes: number;
   syncStepBytes: number;
+  /** False opens the checkpoint's unsealed logs read-only. */
+  mayChangeOpenLogs: boolean;
 }
 
 /**
@@ -357,14 +359,14 @@ export class EntryLogs {
   }
 
   async #load(log: LogExtent): Promise<void> {
-    const { disk, files, directories } = this.#options;
+    const { disk, files } = this.#options;
     try {
       await checkLogFiles(disk, files, log);
       if (log.isSealed) {
         this.#setSealed({ ...log, ...(await endOfIndex(this.#options, log)) });
       } else {
         const open = await this.#reopen(log);
-        if (directories.hasFailed(open.directory)) this.#unsealed.abandon(open);
+        if (open.isTorn) this.#unsealed.abandon(open);
         else this.#unsealed.set(open);
       }
     } catch (error) {
@@ -376,7 +378,7 @@ export class EntryLogs {
   #reopen({ logId, logBytes, indexBytes, isCompacted }: LogExtent): Promise<OpenLog> {
     const place = this.#place(logId, isCompacted);
     // What cannot be written any more can still be read.
-    return OpenLog.reopen(place, { log: logBytes, index: indexBytes, isReadOnly: !place.isWritable() });
+    return OpenLog.reopen(place, { log: logBytes, index: indexBytes, isReadOnly: !this.#options.mayChangeOpenLogs || !place.isWritable() });
   }
 
   #place(logId: number, isCompacted: boolean) {

@@ -129,9 +129,10 @@ export class LedgerStorage implements ScrubbedStorage {
     const states = new LedgerStates(options.clock);
     const stateFile = new LedgerStateFile(disk, places, options.explicitLacs);
     checkpoints.noteTaken(await stateFile.load(states, checkpoints.latest?.statesNumber));
+    const mayChangeOpenLogs = await checkpoints.supersedeUnreadCopies();
     const files = new LogFiles(disk, options.openFilesMax);
     const ledgerCache = new LedgerCache(files, options.ledgerCacheBytesMax);
-    const { map, logs } = await openLogs(options, { files, ledgerCache, states, latest: checkpoints.latest });
+    const { map, logs } = await openLogs(options, { files, ledgerCache, states, latest: checkpoints.latest, mayChangeOpenLogs });
     return new LedgerStorage(options, { checkpoints, stateFile, states, files, ledgerCache, map, logs });
   }
 

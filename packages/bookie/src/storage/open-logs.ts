@@ -22,12 +22,15 @@ interface Parts {
   ledgerCache: LedgerCache;
   states: LedgerStates;
   latest: Checkpoint | undefined;
+  mayChangeOpenLogs: boolean;
 }
 
 /** The entry logs that the last checkpoint names, and the map of which ledgers are in which of them. */
 export async function openLogs(options: OpenLogsOptions, parts: Parts): Promise<{ map: LedgerMap; logs: EntryLogs }> {
   const { disk, directories, logger } = options;
-  const { files, ledgerCache: cache, states } = parts;
+  const { files, ledgerCache: cache, states, mayChangeOpenLogs } = parts;
+  if (!mayChangeOpenLogs)
+    logger.warn({}, 'a checkpoint copy is unreadable and the disk is full: the open entry logs are read-only until the next startup');
   let logs: EntryLogs | undefined;
   const map = new LedgerMap({
     disk,
@@ -59,6 +62,7 @@ export async function openLogs(options: OpenLogsOptions, parts: Parts): Promise<
       cache,
       onSealed: (log, rows) => map.addLog(log, rows),
       onDamaged,
+      mayChangeOpenLogs,
       reserveBytes: options.diskReserveBytes,
       syncStepBytes: options.logSyncStepBytes,
     },

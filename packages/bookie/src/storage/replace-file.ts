@@ -20,6 +20,12 @@ export async function replaceFile(disk: Disk, directory: string, name: string, b
   await syncOrFail(() => disk.syncDirectory(directory));
 }
 
+/** Durable when it resolves. The file need not exist. */
+export async function removeFile(disk: Disk, directory: string, name: string): Promise<void> {
+  await disk.remove(`${directory}/${name}`);
+  await syncOrFail(() => disk.syncDirectory(directory));
+}
+
 /** The whole file, or undefined when there is none. */
 export async function readWholeFile(disk: Disk, path: string): Promise<Buffer | undefined> {
   const bytes = await disk.fileBytes(path);
