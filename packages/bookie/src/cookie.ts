@@ -2,7 +2,7 @@ import { type BookieId, type Cookie, decodeCookie, encodeCookie } from '@daybook
 import { type Disk, type Random, uuid } from '@daybook/runtime';
 import { bookieErrors } from './errors.js';
 import { endRenewal, incarnationFileName, readIncarnation, type StoredIncarnation } from './incarnation.js';
-import { markerNames, setMarker } from './marker-files.js';
+import { markerNames, readMarker, setMarker } from './marker-files.js';
 import type { LedgerDirectories } from './storage/ledger-directories.js';
 import { readWholeFile, replaceFile } from './storage/replace-file.js';
 
@@ -89,6 +89,7 @@ export async function checkIdentity(options: IdentityOptions): Promise<Identity>
   const outdated = directories.filter((directory) => directory.cookie === undefined || !sameCookie(directory.cookie, cookie));
   if (outdated.length > 0 && failed !== undefined) throw failed.error;
   await endInterruptedRenewal(options, directories);
+  await inheritLimbo(options, missing);
   // The new ones first: what still has the old cookie tells a start that finds this half done what was there before.
   for (const { path } of [...missing, ...outdated]) await stamp(options.disk, path, cookie, incarnation);
   const bytes = encodeCookie(cookie);
@@ -212,6 +213,13 @@ async function stampWiped(options: IdentityOptions, directories: readonly Direct
   const incarnation = directories.find((directory) => directory.incarnation !== undefined)?.incarnation ?? uuid(options.random);
   for (const { path } of directories) await stamp(options.disk, path, cookie, incarnation);
   return { bookieId: cookie.bookieId as BookieId, incarnation, isKnown: false, isBack: false, instanceId: options.instanceId };
+}
+
+/** A later startup may find only an added directory working. */
+async function inheritLimbo({ disk, ledgers }: IdentityOptions, added: readonly DirectoryCookie[]): Promise<void> {
+  if (added.length === 0) return;
+  const text = await readMarker(disk, ledgers.all, markerNames.limbo);
+  if (text !== undefined) for (const { path } of added) await setMarker(disk, [path], markerNames.limbo, text);
 }
 
 async function stamp(disk: Disk, path: string, cookie: Cookie, incarnation: string): Promise<void> {

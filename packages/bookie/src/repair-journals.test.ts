@@ -1,7 +1,10 @@
 import { type SimDisk, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
 import { journalFileName } from './journal/journal-format.js';
+import type { JournalMark } from './journal/journal-mark.js';
+import { loadCheckpoints } from './last-checkpoint.js';
 import { endLimbo, inspectJournals, repairJournals, type StoppedBookie } from './repair-journals.js';
+import type { Checkpoint } from './storage/checkpoint-format.js';
 import { entryOf, testKey } from './testing/batches.js';
 import { SimBookie } from './testing/sim-bookie.js';
 
@@ -194,5 +197,71 @@ t.test('journals: repair of a bookie that runs → refused', async (t) => {
   await sim.start();
   const other = sim.disk.boot(sim.clock);
   await t.rejects(sim.queue.complete(repairJournals({ ...stopped(sim), disk: other })), { code: 'DISK_LOCKED' });
+  await sim.close();
+});
+
+const firstFile = `/data/journal1/${journalFileName(1)}`;
+const secondFile = `/data/journal1/${journalFileName(2)}`;
+/** A second call repairs it. */
+const flipEntry = (sim: SimBookie, path: string, entryId: number) =>
+  sim.disk.flipBit(path, (sim.disk.peek(path) as Buffer).indexOf(`1/${entryId}/0.`) + 20, 1);
+
+async function recordLastCommit(sim: SimBookie, lastCommit: JournalMark): Promise<void> {
+  const checkpoints = await sim.queue.complete(loadCheckpoints(stopped(sim)));
+  const latest = checkpoints.latest as Checkpoint;
+  await sim.queue.complete(checkpoints.publish({ ...latest, number: checkpoints.takeNumber(), lastCommits: latest.lastCommits.with(1, lastCommit) }));
+}
+
+t.test('journals: a damaged last commit that the checkpoint records as durable is not taken for a torn write', async (t) => {
+  const sim = await filled();
+  const offset = Math.floor((sim.disk.peek(secondFile) as Buffer).indexOf('1/55/0.') / 512) * 512;
+  await recordLastCommit(sim, { fileId: 2, offset });
+  t.same((await sim.queue.complete(inspectJournals(stopped(sim))))[1]?.problems, []);
+  flipEntry(sim, secondFile, 57);
+  await t.rejects(sim.start(), { code: 'BOOKIE_JOURNAL_CORRUPT' });
+  sim.stoppedDisk();
+  await sim.queue.complete(repairJournals(stopped(sim)));
+  t.ok(sim.disk.peek(`${secondFile}.damaged`));
+  await sim.start();
+  t.same(await found(sim, 1), all.slice(0, 55));
+  await sim.close();
+});
+
+t.test('journals: repair handles a missing last file that had no commit at the last checkpoint', async (t) => {
+  const sim = await filled();
+  await recordLastCommit(sim, { fileId: 3, offset: 0 });
+  await t.rejects(sim.start(), { code: 'BOOKIE_JOURNAL_MISSING' });
+  sim.stoppedDisk();
+  await sim.queue.complete(repairJournals(stopped(sim)));
+  t.equal((await sim.start()).status().isLimbo, true);
+  await sim.close();
+});
+
+t.test('journals: repair stops if a record that it inspected is unreadable when it is copied', async (t) => {
+  const sim = await filled();
+  flipEntry(sim, firstFile, 0);
+  sim.disk.beforeOperation = ({ path }) => {
+    if (path !== `${secondFile}.repaired`) return;
+    sim.disk.beforeOperation = undefined;
+    flipEntry(sim, secondFile, 50);
+  };
+  await t.rejects(sim.queue.complete(repairJournals(stopped(sim))), /run the repair again/);
+  flipEntry(sim, secondFile, 50);
+  await sim.queue.complete(repairJournals(stopped(sim)));
+  await sim.start();
+  t.same(await found(sim, 1), all.slice(5));
+  await sim.close();
+});
+
+t.test('journals: limbo survives on a ledger directory that was added after the repair', async (t) => {
+  const sim = await filled();
+  flipEntry(sim, firstFile, 0);
+  await sim.queue.complete(repairJournals(stopped(sim)));
+  sim.config = { ...sim.config, ledgerDirectories: [...ledgerDirectories, '/data/three'], allowStorageExpansion: true };
+  await sim.start();
+  await sim.close();
+  for (const directory of ledgerDirectories) sim.faults.set(directory, 'read only');
+  await sim.start();
+  t.equal((await sim.read(1, [0])).code, 'UNKNOWN_LEDGER_STATE');
   await sim.close();
 });

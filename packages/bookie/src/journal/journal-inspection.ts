@@ -3,7 +3,7 @@ import { DaybookError, type Disk } from '@daybook/runtime';
 import { JournalDirectory } from './journal-directory.js';
 import { decodeFence, decodeFileHeader, type FileHeader, fileHeaderBytes, type JournalRecord, recordTypes } from './journal-format.js';
 import type { JournalMark } from './journal-mark.js';
-import { beginsCommit, FileWindow, findCommitAfter, findRecordBetween, isCutOff, readRecord } from './journal-window.js';
+import { FileWindow, findCommitAfter, findRecordBetween, hasCommit, isCutOff, readRecord } from './journal-window.js';
 
 /** Bytes of a journal file that cannot be read although something that was acknowledged was in them. */
 export interface JournalDamage {
@@ -87,10 +87,13 @@ export async function inspectJournal(options: InspectOptions): Promise<JournalIn
   };
 }
 
-async function lostCommit({ disk, lastCommit }: InspectOptions, directory: JournalDirectory): Promise<string[]> {
-  if (lastCommit === undefined || lastCommit.offset === 0) return [];
+async function lostCommit({ disk, mark, lastCommit }: InspectOptions, directory: JournalDirectory): Promise<string[]> {
+  if (lastCommit === undefined) return [];
   const path = directory.pathOf(lastCommit.fileId);
-  if (directory.fileIds.includes(lastCommit.fileId) && (await beginsCommit(disk, path, lastCommit))) return [];
+  const exists = directory.fileIds.includes(lastCommit.fileId);
+  // `problemsOf` reports the mark's file.
+  if (lastCommit.offset === 0) return exists || lastCommit.fileId === mark?.fileId ? [] : [`${path} is missing: its data is lost`];
+  if (exists && (await hasCommit(disk, path, lastCommit, mark))) return [];
   return [`${path}: the record at ${lastCommit.offset}, present at the last checkpoint, is lost with all later data`];
 }
 

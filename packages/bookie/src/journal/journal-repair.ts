@@ -1,4 +1,4 @@
-import type { Disk } from '@daybook/runtime';
+import { type Disk, diskErrors } from '@daybook/runtime';
 import { syncOrFail } from '../storage/sync-or-fail.js';
 import {
   commitAlignmentBytes,
@@ -26,8 +26,8 @@ export async function repairJournal(options: Omit<InspectOptions, 'onRecord'>): 
   let previous: { fileId: number; end: number } | undefined;
   for (const file of inspection.files) previous = { fileId: file.fileId, end: await renew(options, file, previous) };
   await syncOrFail(() => disk.syncDirectory(directory));
-  for (const { fileId, path, isThere, header, damages, isCutOff } of inspection.files) {
-    if (isThere && (damages.length > 0 || isCutOff || header === undefined))
+  for (const { fileId, path, isThere } of inspection.files) {
+    if (isThere && inspection.problems.some((problem) => problem.startsWith(path)))
       await keepCopy(disk, path, await freeName(disk, `${path}${damagedSuffix}`));
     // In one step: a journal that just lacks its last file would look whole.
     await disk.rename(`${directory}/${journalFileName(fileId)}${repairedSuffix}`, path);
@@ -95,11 +95,15 @@ async function renew(
       pending = [];
       pendingBytes = 0;
     };
+    let copiedCount = 0;
     await eachRecord(options, fileId, async (type, body) => {
+      copiedCount++;
       pending.push({ type: type as RecordType, body: Buffer.from(body) });
       pendingBytes += recordBytesFor(body.length);
       if (pendingBytes >= commitBytesAim) await write();
     });
+    if (copiedCount !== file.recordsCount)
+      throw diskErrors.IO(file.path, 'two reads returned different records; check the disk and run the repair again');
     await write();
     await syncOrFail(() => out.sync());
     return end;

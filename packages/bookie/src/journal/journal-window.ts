@@ -1,6 +1,6 @@
 import type { Disk, DiskFile } from '@daybook/runtime';
 import { commitAlignmentBytes, decodeRecord, type JournalRecord, recordHeaderBytes } from './journal-format.js';
-import type { JournalMark } from './journal-mark.js';
+import { compareMarks, type JournalMark } from './journal-mark.js';
 
 const windowBytes = 1 << 20;
 
@@ -21,18 +21,18 @@ export async function findCommitAfter(window: FileWindow, fileId: number, offset
   const first = (Math.floor(offset / commitAlignmentBytes) + 1) * commitAlignmentBytes;
   for (let at = first; at + commitAlignmentBytes <= window.fileBytes; at += commitAlignmentBytes) {
     if (!window.holds(at, commitAlignmentBytes)) await window.at(at, commitAlignmentBytes);
-    if (!mayBeCommit(window, fileId, at)) continue;
+    if (!mayBeRecord(window, fileId, at, at)) continue;
     const record = await readRecord(window, fileId, at);
     if (record?.commitOffset === at) return at;
   }
   return undefined;
 }
 
-/** A cheap look at what only a commit's first record has, so that hundreds of megabytes of zeros or old records pass quickly. */
-function mayBeCommit(window: FileWindow, fileId: number, at: number): boolean {
+/** Checks only the position fields of a record's header, so that hundreds of megabytes of zeros or old records pass quickly. */
+function mayBeRecord(window: FileWindow, fileId: number, at: number, commitOffset: number): boolean {
   const { bytes, start } = window;
   const i = at - start;
-  return bytes.readUInt32BE(i + 28) === at && bytes.readUInt32BE(i + 24) === at && bytes.readUInt32BE(i + 20) === fileId % 0x1_0000_0000;
+  return bytes.readUInt32BE(i + 28) === commitOffset && bytes.readUInt32BE(i + 24) === at && bytes.readUInt32BE(i + 20) === fileId % 0x1_0000_0000;
 }
 
 /** A moving part of a file in memory. */
@@ -88,15 +88,29 @@ export async function isCutOff(window: FileWindow, fileId: number, offset: numbe
   return next.is === 'short' && offset + next.bytes > window.fileBytes;
 }
 
-/** Whether a commit begins there, whatever has become of its contents: once a checkpoint covers them, nobody needs them. */
-export async function beginsCommit(disk: Disk, path: string, { fileId, offset }: JournalMark): Promise<boolean> {
+/** Whether a commit that is known to be durable is still there. If `mark` covers it, its contents no longer matter. */
+export async function hasCommit(disk: Disk, path: string, commit: JournalMark, mark: JournalMark | undefined): Promise<boolean> {
+  const { fileId, offset } = commit;
   const file = await disk.open(path, { mode: 'read' });
   try {
     const window = new FileWindow(file, await file.bytes());
     if (offset + commitAlignmentBytes > window.fileBytes) return false;
     await window.at(offset, commitAlignmentBytes);
-    return mayBeCommit(window, fileId, offset);
+    if (!mayBeRecord(window, fileId, offset, offset)) return false;
+    return (mark !== undefined && compareMarks(commit, mark) < 0) || !(await appearsTorn(window, commit));
   } finally {
     await file.close();
+  }
+}
+
+/** Whether a commit has an unreadable record and no successor, so that replay would take it for a torn write. */
+async function appearsTorn(window: FileWindow, { fileId, offset }: JournalMark): Promise<boolean> {
+  for (let at = offset; ; ) {
+    const record = await readRecord(window, fileId, at);
+    if (record === undefined) return (await findCommitAfter(window, fileId, at)) === undefined;
+    at = record.end;
+    if (at % commitAlignmentBytes !== 0) continue;
+    // A record inside a commit can end on the alignment too.
+    if ((await window.at(at, recordHeaderBytes)).length < recordHeaderBytes || !mayBeRecord(window, fileId, at, offset)) return false;
   }
 }

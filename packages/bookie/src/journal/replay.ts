@@ -4,7 +4,7 @@ import { syncOrFail } from '../storage/sync-or-fail.js';
 import type { JournalDirectory } from './journal-directory.js';
 import { decodeFileHeader, type FileHeader, fileHeaderBytes, journalFileName } from './journal-format.js';
 import type { JournalMark } from './journal-mark.js';
-import { beginsCommit, FileWindow, findCommitAfter, isCutOff, readRecord } from './journal-window.js';
+import { FileWindow, findCommitAfter, hasCommit, isCutOff, readRecord } from './journal-window.js';
 
 export interface ReplayedRecord {
   type: number;
@@ -72,12 +72,12 @@ function filesToReplay({ directory, mark }: ReplayOptions): number[] {
   return directory.fileIds.filter((id) => id >= mark.fileId);
 }
 
-async function checkLastCommit({ disk, directory, lastCommit }: ReplayOptions): Promise<void> {
+async function checkLastCommit({ disk, directory, mark, lastCommit }: ReplayOptions): Promise<void> {
   if (lastCommit === undefined) return;
   const { fileId, offset } = lastCommit;
   if (!directory.fileIds.includes(fileId)) throw missing(directory, fileId, 'it existed at the last checkpoint');
   const path = directory.pathOf(fileId);
-  if (offset > 0 && !(await beginsCommit(disk, path, lastCommit)))
+  if (offset > 0 && !(await hasCommit(disk, path, lastCommit, mark)))
     throw bookieErrors.JOURNAL_CORRUPT(path, offset, 'data present at the last checkpoint is missing');
 }
 
