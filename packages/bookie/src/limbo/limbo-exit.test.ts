@@ -130,3 +130,18 @@ t.test('limbo: the bookie ends while it looks → it ends at once', async (t) =>
   await sim.close();
   t.ok(sim.queue.nowMs < 60_000);
 });
+
+t.test('limbo: a closed ledger that has moved to other bookies is fenced again', async (t) => {
+  const { sim, ledgers } = await wiped();
+  await sim.append({ ledger: 1, first: 0, count: 1, isRecovery: true });
+  ledgers.create(1, { ...closed(2), segments: elsewhere });
+  ledgers.create(3, { ...closed(2), segments: elsewhere });
+  await sim.queue.runFor(1_000);
+  ledgers.create(2, { ...closed(2), segments: elsewhere });
+  await sim.queue.runFor(6_000);
+  t.same(status(sim), over);
+  t.equal(await sim.append({ ledger: 1, first: 3, count: 1 }), 'FENCED', 'it has entries here');
+  t.equal(await sim.append({ ledger: 2, first: 3, count: 1 }), 'FENCED', 'it listed this bookie during limbo');
+  await expectCode(t, sim, 3, 0, 'NO_LEDGER');
+  await sim.close();
+});

@@ -120,10 +120,13 @@ export class LimboExit {
   async #isCertain(ledgerId: LedgerId): Promise<boolean> {
     const metadata = await this.#read(ledgerId);
     if (metadata === 'unreadable') return false;
-    // Deleted: nobody asks for it. Named no more: whoever recovers it does not ask this bookie, and its writer, should it still believe in it, is refused for other disks.
     if (metadata === undefined) return true;
-    const { bookieId, storage, undurable } = this.#options;
-    if (!metadata.segments.some(({ ensemble }) => ensemble.includes(bookieId))) return true;
+    const { bookieId, storage, undurable, limbo } = this.#options;
+    if (!metadata.segments.some(({ ensemble }) => ensemble.includes(bookieId))) {
+      // Recovery no longer asks this bookie, but an old writer may still append: BookKeeper's protocol does not check the incarnation.
+      const wasHere = limbo.extent === 'some' || storage.states.has(ledgerId);
+      return !wasHere || metadata.state !== 'CLOSED' || this.#isFenced(ledgerId, metadata);
+    }
     const isOpenHere = metadata.state !== 'CLOSED' && metadata.segments.at(-1)?.ensemble.includes(bookieId) === true;
     if (isOpenHere) return false;
     const runs = storage.states.has(ledgerId) ? undurable.without(ledgerId, await storage.listEntries(ledgerId)) : [];
