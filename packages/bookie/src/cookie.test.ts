@@ -368,3 +368,16 @@ t.test('cookie: a disk from before a renewal is refused', async (t) => {
   await world.queue.complete(renewIncarnation(world.disk, all.slice(1)));
   await t.rejects(world.check(), /do not belong to the same bookie/);
 });
+
+t.test('cookie: startup completes a renewal that was interrupted twice', async (t) => {
+  const world = new World();
+  await world.use();
+  const { disk, queue } = world;
+  const rename = disk.rename.bind(disk);
+  for (const directory of ['/d/two', '/d/journal']) {
+    disk.rename = (from, to) => (to === `${directory}/INCARNATION` ? Promise.reject(new Error('interrupted')) : rename(from, to));
+    await t.rejects(queue.complete(renewIncarnation(disk, all)), /interrupted/);
+  }
+  disk.rename = rename;
+  t.match((await world.check()).incarnation, /~1$/);
+});

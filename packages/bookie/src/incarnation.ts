@@ -29,6 +29,10 @@ export async function renewIncarnation(disk: Disk, directories: readonly string[
   }
   const newest = known.sort((a, b) => a.count - b.count).at(-1);
   if (newest === undefined) return;
+  for (const directory of directories) {
+    const { pending } = await readIncarnation(disk, directory);
+    if (pending === `${newest.name}~${newest.count}`) await endRenewal(disk, directory, 'commit');
+  }
   const next = Buffer.from(`${newest.name}~${newest.count + 1}\n`);
   for (const directory of directories) await replaceFile(disk, directory, pendingFileName, next);
   for (const directory of directories) await endRenewal(disk, directory, 'commit');
