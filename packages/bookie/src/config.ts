@@ -39,7 +39,9 @@ export const bookieConfigSchema = z
     journalSyncData: z
       .boolean()
       .default(true)
-      .describe('Sync the journal before an entry is acknowledged. False loses acknowledged entries when the power fails.'),
+      .describe(
+        'Sync the journal before an entry is acknowledged. If false, a power failure loses acknowledged entries, and the bookie may then need `daybook shell journal repair` to start.',
+      ),
     journalBypassEnabled: z
       .boolean()
       .default(true)
