@@ -63,7 +63,7 @@ export function createMonitor(
 
 export function openStorage(
   { options, limits, ledgers, logger }: PartsContext,
-  parts: Pick<LedgerStorageOptions, 'explicitLacs' | 'metadataAge' | 'onBadEntry' | 'onDamagedIndex' | 'onNoRoom'>,
+  parts: Pick<LedgerStorageOptions, 'explicitLacs' | 'metadataAge' | 'validateCheckpoint' | 'onBadEntry' | 'onDamagedIndex' | 'onNoRoom'>,
 ): Promise<LedgerStorage> {
   const { disk, clock, config } = options;
   return LedgerStorage.open({ disk, clock, directories: ledgers, journalDirectories: config.journalDirectories, logger, ...parts, ...limits });

@@ -23,7 +23,7 @@ import { MetadataAge } from './metadata-age.js';
 import { Presence } from './presence.js';
 import { RecordCopies } from './rollback/record-copies.js';
 import { RollbackWatch } from './rollback/rollback-watch.js';
-import { type OpenedDirectories, openDirectories, replayJournals } from './start-up.js';
+import { checkJournals, type OpenedDirectories, openDirectories, replayJournals } from './start-up.js';
 import { BadEntries } from './storage/bad-entries.js';
 import type { DiskMonitor } from './storage/disk-monitor.js';
 import { ExplicitLacs } from './storage/explicit-lacs.js';
@@ -111,9 +111,9 @@ class RunningBookie implements Bookie {
     const limbo = await createLimbo(this.#context);
     const readOnly = await createReadOnlyMode(this.#context, limbo, () => this.#readOnlyChanged());
     const bypassLimits = await bypassLimitsFor(this.#context);
-    const storage = await this.#openStorage(disks);
+    const directories = config.journalDirectories.map((path) => new JournalDirectory(disk, path, this.#limits.journalSparesMax));
+    const storage = await this.#openStorage(directories, disks);
     try {
-      const directories = config.journalDirectories.map((path) => new JournalDirectory(disk, path, this.#limits.journalSparesMax));
       const { journals, isPublished } = await this.#recover(storage, directories, disks);
       const bypass = this.#makeBypass(bypassLimits, { storage, journals, disks });
       this.#parts = this.#makeParts({ storage, journals, bypass, disks, readOnly, limbo });
@@ -220,10 +220,11 @@ class RunningBookie implements Bookie {
     return this.close();
   }
 
-  #openStorage(disks: DiskMonitor): Promise<LedgerStorage> {
+  #openStorage(directories: readonly JournalDirectory[], disks: DiskMonitor): Promise<LedgerStorage> {
     return openStorage(this.#context, {
       explicitLacs: this.#explicitLacs,
       metadataAge: this.#metadataAge,
+      validateCheckpoint: (checkpoint) => checkJournals(this.#options.disk, directories, checkpoint),
       onBadEntry: (bad) => this.#badEntries.note(bad),
       onDamagedIndex: (logId) => this.#parts?.scrubber.noteDamagedIndex(logId),
       onNoRoom: (directory) => {

@@ -60,7 +60,7 @@ export class MetadataAge {
   }
 
   /**
-   * At a start, before anything is published. `held` are the ledgers on the disks, ascending. Rejects with `BOOKIE_METADATA_OLDER` unless an operator accepts it;
+   * At startup, before new progress is published. `held` are the ledgers on the disks, ascending. Rejects with `BOOKIE_METADATA_OLDER` unless an operator accepts it;
    * then ids go on above all that were ever given away.
    */
   async check(held: Float64Array, { watch, isOlderAccepted, isInspecting, logger }: AgeCheck): Promise<void> {

@@ -7,9 +7,10 @@ import { bookieErrors } from './errors.js';
 import type { JournalDirectory } from './journal/journal-directory.js';
 import { fileHeaderBytes } from './journal/journal-format.js';
 import type { JournalMark } from './journal/journal-mark.js';
-import { replayJournal } from './journal/replay.js';
+import { checkJournal, replayJournal } from './journal/replay.js';
 import type { Lacs } from './lacs.js';
 import { replayInto } from './replay-into.js';
+import type { Checkpoint } from './storage/checkpoint-format.js';
 import { LedgerDirectories } from './storage/ledger-directories.js';
 import type { LedgerStorage } from './storage/ledger-storage.js';
 import { whyNamed } from './why-named.js';
@@ -88,6 +89,18 @@ export interface ReplayedJournals {
   isFlushed: boolean;
 }
 
+/** Rejects a checkpoint that does not belong to these journals, such as an outdated copy. */
+export async function checkJournals(disk: Disk, directories: readonly JournalDirectory[], { marks, lastCommits }: Checkpoint): Promise<void> {
+  if (marks.length !== directories.length) {
+    const why = `it has marks for ${marks.length} journals, there are ${directories.length} journalDirectories`;
+    throw bookieErrors.CHECKPOINT_CORRUPT('lastMark', why);
+  }
+  for (const [i, directory] of directories.entries()) {
+    await directory.load();
+    await checkJournal({ disk, directory, mark: marks[i], lastCommit: lastCommits[i] });
+  }
+}
+
 /** Replays all journals from the marks of the last checkpoint, and flushes everything (rule "replay before anybody is told"). */
 export async function replayJournals(
   disk: Disk,
@@ -96,10 +109,6 @@ export async function replayJournals(
   lacs: Lacs,
 ): Promise<ReplayedJournals> {
   const marks = storage.lastCheckpoint?.marks;
-  if (marks !== undefined && marks.length !== directories.length) {
-    const why = `it has marks for ${marks.length} journals, there are ${directories.length} journalDirectories`;
-    throw bookieErrors.CHECKPOINT_CORRUPT('lastMark', why);
-  }
   const replay = replayInto(storage, marks ?? directories.map(() => ({ fileId: 1, offset: fileHeaderBytes })), lacs);
   const ends: (JournalMark | undefined)[] = [];
   for (const [i, directory] of directories.entries()) {

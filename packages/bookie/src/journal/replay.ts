@@ -36,8 +36,7 @@ export interface ReplayOptions {
  * - a file that the mark or its successor names must be there (`BOOKIE_JOURNAL_MISSING`).
  */
 export async function replayJournal(options: ReplayOptions): Promise<JournalMark | undefined> {
-  const fileIds = filesToReplay(options);
-  await checkLastCommit(options);
+  const fileIds = await checkJournal(options);
   let end = options.mark;
   for (const [i, fileId] of fileIds.entries()) {
     const replayed = await replayFile(options, { fileId, nextId: fileIds[i + 1] }, end);
@@ -62,7 +61,16 @@ async function makeDurable({ disk, directory }: ReplayOptions, fileId: number): 
   }
 }
 
-function filesToReplay({ directory, mark }: ReplayOptions): number[] {
+type ExpectedJournal = Omit<ReplayOptions, 'onRecord'>;
+
+/** Rejects unless the journal has the files and the commit that a checkpoint expects. Changes nothing, and returns the files to replay. */
+export async function checkJournal(expected: ExpectedJournal): Promise<number[]> {
+  const fileIds = filesToReplay(expected);
+  await checkLastCommit(expected);
+  return fileIds;
+}
+
+function filesToReplay({ directory, mark }: ExpectedJournal): number[] {
   if (mark === undefined) {
     const first = directory.fileIds[0];
     if (first !== undefined && first !== 1) throw missing(directory, 1, 'there is no checkpoint, and this is the first file of any journal');
@@ -72,7 +80,7 @@ function filesToReplay({ directory, mark }: ReplayOptions): number[] {
   return directory.fileIds.filter((id) => id >= mark.fileId);
 }
 
-async function checkLastCommit({ disk, directory, mark, lastCommit }: ReplayOptions): Promise<void> {
+async function checkLastCommit({ disk, directory, mark, lastCommit }: ExpectedJournal): Promise<void> {
   if (lastCommit === undefined) return;
   const { fileId, offset } = lastCommit;
   if (!directory.fileIds.includes(fileId)) throw missing(directory, fileId, 'it existed at the last checkpoint');

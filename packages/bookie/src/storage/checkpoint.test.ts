@@ -2,6 +2,7 @@ import { diskErrors } from '@daybook/runtime';
 import t from 'tap';
 import type { Bookie } from '../bookie-api.js';
 import { SimBookie, smallBypass } from '../testing/sim-bookie.js';
+import { replaceFile } from './replace-file.js';
 
 /** A second call repairs it. */
 const flipCopy = (sim: SimBookie, directory: string) => sim.disk.flipBit(`${directory}/lastMark`, 9, 0);
@@ -71,3 +72,21 @@ for (const isFull of [false, true]) {
     }
   });
 }
+
+t.test('a startup that rejects an outdated copy changes neither the checkpoint nor the logs', async (t) => {
+  const sim = new SimBookie();
+  await sim.start();
+  await sim.append({ ledger: 1, first: 0, count: 5 });
+  await sim.flush();
+  const outdated = Buffer.from(sim.disk.peek('/data/journal/lastMark') as Buffer);
+  await sim.append({ ledger: 1, first: 5, count: 5 });
+  await sim.restart('none');
+  await sim.close();
+  await sim.queue.complete(replaceFile(sim.stoppedDisk(), '/data/journal', 'lastMark', outdated));
+  flipCopy(sim, '/data/ledgers');
+  await t.rejects(sim.restart('all'), { code: 'BOOKIE_JOURNAL_MISSING' });
+  flipCopy(sim, '/data/ledgers');
+  await sim.restart('all');
+  t.equal((await sim.read(1, [9])).code, 'OK');
+  await sim.close();
+});

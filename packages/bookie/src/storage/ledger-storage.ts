@@ -42,6 +42,8 @@ export interface LedgerStorageOptions extends OpenLogsOptions {
   openFilesMax: number;
   /** Large flushes under load bypass the page cache. */
   usesDirectIo?: boolean;
+  /** Called before anything is written or truncated, and rejects an unusable checkpoint. */
+  validateCheckpoint?(checkpoint: Checkpoint): Promise<void>;
   /** An entry cannot be read any more, from any copy. */
   onBadEntry?(bad: FoundBadEntry): void;
   /** A log found no room to grow, and its entries went to another directory. */
@@ -129,6 +131,7 @@ export class LedgerStorage implements ScrubbedStorage {
     const states = new LedgerStates(options.clock);
     const stateFile = new LedgerStateFile(disk, places, options.explicitLacs);
     checkpoints.noteTaken(await stateFile.load(states, checkpoints.latest?.statesNumber));
+    if (checkpoints.latest !== undefined) await options.validateCheckpoint?.(checkpoints.latest);
     const mayChangeOpenLogs = await checkpoints.supersedeUnreadCopies();
     const files = new LogFiles(disk, options.openFilesMax);
     const ledgerCache = new LedgerCache(files, options.ledgerCacheBytesMax);
