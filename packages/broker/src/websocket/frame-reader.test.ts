@@ -166,3 +166,18 @@ t.test('frames queued behind a hold → every ping is reported once, and the mes
   });
   fc.assert(property, { seed: 1, numRuns: 200 });
 });
+
+t.test('frame reader: a small message in parts does not occupy the buffer of an earlier large one', async (t) => {
+  const buffers: ArrayBufferLike[] = [];
+  const hearer = Object.assign(new Hearer(), { binary: (message: Buffer) => buffers.push(message.buffer) });
+  const reader = new FrameReader(hearer, 1_000_000);
+  for (const bytes of [1_000_000, 100, 900_000, 70_000]) {
+    const wire = frame(0x82, Buffer.alloc(bytes));
+    reader.push(wire.subarray(0, 20));
+    reader.push(wire.subarray(20));
+  }
+  t.same(
+    buffers.map((buffer) => buffer === buffers[0]),
+    [true, false, true, false],
+  );
+});

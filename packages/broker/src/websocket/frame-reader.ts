@@ -175,7 +175,8 @@ export class FrameReader {
   #beginMessage(bytes: number): boolean {
     if (bytes > this.#messageBytesMax) return true;
     if (bytes > smallMessageBytes && !this.#listener.begins(bytes)) return false;
-    this.#message = spare.length >= bytes ? spare : Buffer.allocUnsafe(bytes);
+    // The listener accounts only for `bytes`, and the client may stall while it holds the buffer.
+    this.#message = spare.length >= bytes && spare.length <= 2 * bytes ? spare : Buffer.allocUnsafe(bytes);
     if (this.#message === spare) spare = nothing;
     return true;
   }
@@ -209,7 +210,7 @@ export class FrameReader {
       return true;
     }
     const goesOn = this.#deliver(this.#isText, message.subarray(0, bytes));
-    if (message.length > Math.max(smallMessageBytes, spare.length)) spare = message;
+    if (message.length > smallMessageBytes) spare = message;
     return goesOn;
   }
 
