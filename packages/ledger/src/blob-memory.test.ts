@@ -13,7 +13,8 @@ function observe(world, copiesBatches) {
       const append = connection.service.append.bind(connection.service);
       const observed = (batch, done) => {
         const copy = decodeAppendBatch(Buffer.from(batch.bytes));
-        const send = { isChanged: () => !batch.bytes.equals(copy.bytes), code: undefined, wasChangedInFlight: false };
+        const isShared = batch.bytes.buffer.byteLength > batch.bytes.length;
+        const send = { isShared, isChanged: () => !batch.bytes.equals(copy.bytes), code: undefined, wasChangedInFlight: false };
         sends.push(send);
         append(copy, (code) => {
           Object.assign(send, { code, wasChangedInFlight: send.isChanged() });
@@ -70,3 +71,22 @@ t.test('small blobs never overlap, even after others of their slab are released'
   });
   t.ok(blobs.every((blob, index) => blob.equals(Buffer.alloc(sizes[index], index))));
 });
+
+for (const ackQuorumSize of [2, 3]) {
+  t.test(`ack quorum ${ackQuorumSize}: a writer that waits for a slow bookie stops sharing slabs until it has caught up`, async (t) => {
+    const world = new SimWorld({ bookiesCount: 3 });
+    const sends = observe(world, true);
+    const { client } = world.cluster.connect();
+    const writer = await world.run(client.create(ledgerOptions(3, 3, ackQuorumSize)));
+    world.cluster.bookie(writer.metadata.segments[0].ensemble[0]).delayMs = 1500;
+    const isShared = [];
+    for (const pauseMs of [1200, 10_000, 5000]) {
+      writer.push(Buffer.from(`${pauseMs}`));
+      await world.runFor(pauseMs);
+      isShared.push(sends.at(-1).isShared);
+    }
+    t.same(isShared, [true, false, true]);
+    await world.run(writer.close());
+    t.same(await world.run(readTexts(await world.run(client.openWithRecovery(writer.ledgerId, { password })))), ['1200', '10000', '5000']);
+  });
+}

@@ -3,6 +3,7 @@
  * 4 KiB, and make V8 mark its whole heap several times per second.
  */
 
+import { type AppendBatch, decodeAppendBatch } from '@daybook/proto';
 import { BufferViews } from '@daybook/runtime/internal';
 
 /** Sizes are rounded up to a multiple of this. Smaller blobs than two steps are not worth keeping. */
@@ -44,6 +45,14 @@ function allocateSmall(bytes: number): Buffer {
   }
   slabUsedBytes += bytes;
   return views.of(slab, slabUsedBytes - bytes, slabUsedBytes);
+}
+
+/** Copies a small blob out of its slab. */
+export function detachBlob(blob: AppendBatch): AppendBatch {
+  if (blob.bytes.length >= stepBytes) return blob;
+  const bytes = Buffer.allocUnsafeSlow(blob.bytes.length);
+  bytes.set(blob.bytes);
+  return decodeAppendBatch(bytes);
 }
 
 /** Nobody may read `blob` afterwards. One that is never released is left to the garbage collector. */

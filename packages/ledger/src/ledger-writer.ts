@@ -17,7 +17,7 @@ import { MemberConnections } from './member-connections.js';
 import { PatienceTimer } from './patience-timer.js';
 import type { Placement } from './placement.js';
 import { sharedSizes } from './quorum.js';
-import { type TurnBatch, TurnBatcher } from './turn-batch.js';
+import { detachIfStalled, type TurnBatch, TurnBatcher } from './turn-batch.js';
 import { writerError } from './writer-error.js';
 import {
   failedIndexes,
@@ -325,7 +325,7 @@ export class EnsembleWriter implements LedgerWriter, Mendable, LacSource {
   #flushTurn(): void {
     this.#isFlushDue = false;
     if (this.#error !== undefined) return;
-    for (const batch of this.#batcher.take()) this.apply({ kind: 'append', batch });
+    for (const batch of this.#batcher.take()) this.apply({ kind: 'append', batch: detachIfStalled(batch, this.state.batches) });
     this.#patience.start();
   }
 

@@ -1,8 +1,8 @@
 import { type AppendBatch, AppendBatchBuilder, type Digest, type EntryId, entryPayloadBytesMax, type LedgerId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { Queue, recentMonoMs } from '@daybook/runtime/internal';
-import type { PendingBatch } from './batch-queue.js';
-import { allocateBlob, releaseBlob } from './blob-memory.js';
+import type { BatchQueue, PendingBatch } from './batch-queue.js';
+import { allocateBlob, detachBlob, releaseBlob } from './blob-memory.js';
 import { storesEntry } from './distribution.js';
 import { ledgerErrors } from './errors.js';
 import type { QuorumSizes } from './quorum.js';
@@ -17,6 +17,15 @@ export interface TurnBatch extends PendingBatch {
 /** The blob for one index; the state machine sends a batch only to indexes that have one. */
 export function blobFor(batch: TurnBatch, index: number): AppendBatch {
   return (batch.blobs.length === 1 ? batch.blobs[0] : batch.blobs[index]) as AppendBatch;
+}
+
+const stallMs = 1000;
+
+/** A stalled writer keeps its batches for long. Each small one would retain a whole slab of other writers' traffic, outside any limit. */
+export function detachIfStalled(batch: TurnBatch, retained: BatchQueue<TurnBatch>): TurnBatch {
+  const oldest = retained.get(retained.firstNumber);
+  if (oldest === undefined || batch.builtAtMs - oldest.builtAtMs < stallMs) return batch;
+  return { ...batch, blobs: batch.blobs.map((blob) => blob && detachBlob(blob)) };
 }
 
 export interface TurnBatcherOptions {

@@ -121,6 +121,7 @@ export class Appender implements RoomWaiter {
   tick(nowMs: number): void {
     if (this.#state !== 'open' && this.#state !== 'rolling') return;
     const old = this.#queue.failOlder(nowMs, this.#context.settings.appendWaitMaxMs);
+    this.#queue.releaseEvictedSlabs();
     if (old.bytes > 0) this.#context.budget.remove(this.#share, old.bytes);
     if (old.count > 0) this.#listener?.failed(old.count, this.#timedOut());
     this.#drain();

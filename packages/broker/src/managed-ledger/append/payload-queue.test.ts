@@ -160,3 +160,23 @@ t.test('payload queue: a slab is evicted while its payload is in flight → it i
   const read = (first) => queue.tail.read(1, first, { entriesMax: 9, bytesMax: 1 << 20 })?.map(({ payload }) => payload.toString().at(-1));
   t.strictSame([0, 1, 2, 3].map(read), [undefined, undefined, undefined, ['d', 'e']]);
 });
+
+t.test('payload queue: stalled payloads release their evicted slabs, and are resent intact', async (t) => {
+  const cache = new EntryCache({ clock, bytesMax: 256 * 1024, ageMaxMs: 1000 });
+  const queue = new PayloadQueue();
+  for (const texts of [['a', 'bb'], ['ccc']]) {
+    filled(cache, queue, texts);
+    queue.markPushed();
+    for (let count = 0; count < 9; count++) cache.copy(Buffer.alloc(60_000));
+    queue.releaseEvictedSlabs();
+  }
+  filled(cache, queue, ['cached']);
+  queue.releaseEvictedSlabs();
+  queue.requeue();
+  for (const [text, retainedBytes] of Object.entries({ a: 3, bb: 3, ccc: 3, cached: 65_536 })) {
+    t.same([queue.nextWaiting().toString(), queue.nextWaiting().buffer.byteLength], [text, retainedBytes]);
+    queue.markPushed();
+  }
+  queue.confirm(1, 0, 4);
+  t.equal(queue.tail.read(1, 3, { entriesMax: 9, bytesMax: 99 })?.[0]?.payload.toString(), 'cached');
+});

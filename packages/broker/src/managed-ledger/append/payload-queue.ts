@@ -7,8 +7,8 @@ import { TailIndex } from '../read/tail-index.js';
 import type { StorageMeter } from '../storage-meter.js';
 
 interface Payload {
-  readonly slab: Slab;
-  readonly offset: number;
+  slab: Slab;
+  offset: number;
   readonly length: number;
   readonly messagesCount: number;
   readonly publishTimeMs: number;
@@ -17,6 +17,7 @@ interface Payload {
 }
 
 const views = new BufferViews();
+const privateSlabs = new WeakSet<Slab>();
 
 /**
  * A log's payloads from their append until a ledger confirms them, in order:
@@ -130,6 +131,26 @@ export class PayloadQueue {
     while (oldCount < this.#payloads.length && this.#at(oldCount).addedAtMonoMs <= nowMs - waitMaxMs) oldCount++;
     this.#failedCount = Math.min(oldCount, this.#pushedCount);
     return { count: oldCount - before, bytes: this.#drop(this.#pushedCount, oldCount - this.#failedCount) };
+  }
+
+  /** Copies payloads out of evicted slabs. Otherwise a stalled log would retain the traffic of all other logs, outside any limit. */
+  releaseEvictedSlabs(): void {
+    const moved: Payload[] = [];
+    for (let index = 0; index < this.#payloads.length && this.#at(index).slab.isEvicted; index++) {
+      const payload = this.#at(index);
+      if (2 * payload.length < payload.slab.bytes.length && !privateSlabs.has(payload.slab)) moved.push(payload);
+    }
+    if (moved.length === 0) return;
+    const bytes = Buffer.allocUnsafeSlow(moved.reduce((sum, { length }) => sum + length, 0));
+    const target: Slab = { bytes, usedBytes: 0, pendingCount: moved.length, isEvicted: true, lastUsedMs: 0, owners: [] };
+    privateSlabs.add(target);
+    for (const payload of moved) {
+      const { slab, offset, length } = payload;
+      slab.pendingCount--;
+      payload.slab = target;
+      payload.offset = target.usedBytes;
+      target.usedBytes += slab.bytes.copy(bytes, target.usedBytes, offset, offset + length);
+    }
   }
 
   #at(index: number): Payload {
