@@ -280,3 +280,15 @@ t.test('a scrub does not replace the index of an open log that became usable dur
   t.equal((await sim.read(1, range(0, 25))).entries.length, 25);
   await sim.close();
 });
+
+t.test('restoring a log with holes and deleting its index brings the entries back', async (t) => {
+  const sim = await bookieWith(35);
+  const originalLog = copyOf(sim, logPath);
+  flipRecords(sim, [0]);
+  destroyIndex(sim);
+  await restartAndRebuild(sim);
+  await sim.queue.complete(sim.disk.remove(indexPath).then(() => sim.disk.syncDirectory('/data/ledgers')));
+  await restore(sim, logPath, originalLog);
+  t.same(await sim.list(1), { code: 'OK', runs: [{ first: 0, last: 34 }] });
+  await sim.close();
+});
