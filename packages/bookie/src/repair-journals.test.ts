@@ -227,6 +227,21 @@ t.test('journals: a damaged last commit that the checkpoint records as durable i
   await sim.close();
 });
 
+t.test('journals: a last file that reads as zeros is damaged, not an interrupted creation', async (t) => {
+  const sim = await filled();
+  const file = await sim.queue.complete(sim.disk.open(secondFile, { mode: 'write', syncEachWrite: true }));
+  await sim.queue.complete(file.writeAt(0, Buffer.alloc(await sim.queue.complete(file.bytes()))));
+  await sim.queue.complete(file.close());
+  await t.rejects(sim.start(), { code: 'BOOKIE_JOURNAL_CORRUPT', message: /no valid header/ });
+  sim.stoppedDisk();
+  await sim.queue.complete(repairJournals(stopped(sim)));
+  t.ok(sim.disk.peek(`${secondFile}.damaged`));
+  t.notOk(sim.disk.peek(`${firstFile}.damaged`));
+  await sim.start();
+  t.same(await found(sim, 1), all.slice(0, 50));
+  await sim.close();
+});
+
 t.test('journals: repair handles a missing last file that had no commit at the last checkpoint', async (t) => {
   const sim = await filled();
   await recordLastCommit(sim, { fileId: 3, offset: 0 });

@@ -192,3 +192,8 @@ export function decodeLacRecord(body: Buffer): { ledgerId: number; explicitLac: 
   const explicitLac = body.subarray(masterKeyBytes);
   return { ledgerId: explicitLacOf(explicitLac).ledgerId, explicitLac };
 }
+
+/** A file grows only after its header is durable, so an invalid header in a longer file is damage, not an interrupted creation. */
+export function mayLackHeader(fileBytes: number): boolean {
+  return fileBytes <= fileHeaderBytes;
+}

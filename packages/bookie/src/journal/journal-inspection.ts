@@ -1,7 +1,7 @@
 import { decodeAppendBatch } from '@daybook/proto';
 import { DaybookError, type Disk } from '@daybook/runtime';
 import { JournalDirectory } from './journal-directory.js';
-import { decodeFence, decodeFileHeader, type FileHeader, fileHeaderBytes, type JournalRecord, recordTypes } from './journal-format.js';
+import { decodeFence, decodeFileHeader, type FileHeader, fileHeaderBytes, type JournalRecord, mayLackHeader, recordTypes } from './journal-format.js';
 import type { JournalMark } from './journal-mark.js';
 import { FileWindow, findCommitAfter, findRecordBetween, hasCommit, isCutOff, readRecord } from './journal-window.js';
 
@@ -30,6 +30,8 @@ export interface InspectedFile {
   damages: readonly JournalDamage[];
   /** Its end is missing, and nobody knows how much that was. */
   isCutOff: boolean;
+  /** It exists and has a problem, so a repair keeps a copy. */
+  isDamaged?: boolean;
 }
 
 export interface JournalInspection {
@@ -74,42 +76,53 @@ export async function inspectJournal(options: InspectOptions): Promise<JournalIn
     files.push(await inspectFile(options, directory, { fileId, nextId: ids[i + 1], first }));
   }
   const last = files.at(-1);
-  // A last file that died at birth is none.
-  if (last?.isThere && last.header === undefined && last.recordsCount === 0 && files.length > 1) files.pop();
+  // Replay removes a last file whose creation was interrupted.
+  if (last?.isThere && last.header === undefined && files.length > 1 && mayLackHeader((await disk.fileBytes(last.path)) ?? 0)) files.pop();
+  const problems = [...problemsOf(files, first.fileId), ...(await lostCommit(options, directory))];
   const damages = files.flatMap((file) => file.damages);
   return {
     directory: path,
     mark,
-    files,
-    problems: [...problemsOf(files, first.fileId), ...(await lostCommit(options, directory))],
+    files: files.map((file) => ({ ...file, isDamaged: file.isThere && problems.some(({ damagedPath }) => damagedPath === file.path) })),
+    problems: problems.map(({ text }) => text),
     lostBytes: damages.reduce((sum, { bytes }) => sum + bytes, 0),
     recordsCount: files.reduce((sum, { recordsCount }) => sum + recordsCount, 0),
   };
 }
 
-async function lostCommit({ disk, mark, lastCommit }: InspectOptions, directory: JournalDirectory): Promise<string[]> {
+interface Problem {
+  text: string;
+  damagedPath?: string;
+}
+
+const missing = (file: string): Problem => ({ text: `${file} is missing: its data is lost` });
+const damaged = (path: string, detail: string): Problem => ({ text: `${path}${detail}`, damagedPath: path });
+
+async function lostCommit({ disk, mark, lastCommit }: InspectOptions, directory: JournalDirectory): Promise<Problem[]> {
   if (lastCommit === undefined) return [];
   const path = directory.pathOf(lastCommit.fileId);
   const exists = directory.fileIds.includes(lastCommit.fileId);
   // `problemsOf` reports the mark's file.
-  if (lastCommit.offset === 0) return exists || lastCommit.fileId === mark?.fileId ? [] : [`${path} is missing: its data is lost`];
+  if (lastCommit.offset === 0) return exists || lastCommit.fileId === mark?.fileId ? [] : [missing(path)];
   if (exists && (await hasCommit(disk, path, lastCommit, mark))) return [];
-  return [`${path}: the record at ${lastCommit.offset}, present at the last checkpoint, is lost with all later data`];
+  return [damaged(path, `: the record at ${lastCommit.offset}, present at the last checkpoint, is lost with all later data`)];
 }
 
-function problemsOf(files: readonly InspectedFile[], firstId: number): string[] {
-  const problems: string[] = [];
+function problemsOf(files: readonly InspectedFile[], firstId: number): Problem[] {
+  const problems: Problem[] = [];
   for (const [i, { path, isThere, header, fileId, damages, end, isCutOff: isCut }] of files.entries()) {
-    if (!isThere) problems.push(`${path} is missing: its data is lost`);
-    else if (header === undefined || header.fileId !== fileId) problems.push(`${path} has no valid header`);
+    if (!isThere) problems.push(missing(path));
+    else if (header === undefined || header.fileId !== fileId) problems.push(damaged(path, ' has no valid header'));
     else if (i > 0) {
       const before = files[i - 1] as InspectedFile;
-      if (header.previousFileId !== before.fileId) problems.push(`the file before ${path} is missing: its data is lost`);
-      else if (header.previousEnd !== before.end) problems.push(`${before.path} should end at ${header.previousEnd}, it ends at ${before.end}`);
-    } else if (firstId === fileId && header.previousFileId !== 0 && fileId === 1) problems.push(`${path} is not the first file of its journal`);
-    if (isCut) problems.push(`${path} is truncated: the data after ${end} is lost`);
+      if (header.previousFileId !== before.fileId) problems.push(missing(`the file before ${path}`));
+      else if (header.previousEnd !== before.end)
+        problems.push(damaged(before.path, ` should end at ${header.previousEnd}, it ends at ${before.end}`));
+    } else if (firstId === fileId && header.previousFileId !== 0 && fileId === 1)
+      problems.push(damaged(path, ' is not the first file of its journal'));
+    if (isCut) problems.push(damaged(path, ` is truncated: the data after ${end} is lost`));
     for (const { offset, bytes, before, after } of damages) {
-      problems.push(`${path}: ${bytes} bytes at ${offset} cannot be read (after ${before ?? 'nothing'}, before ${after ?? 'nothing'})`);
+      problems.push(damaged(path, `: ${bytes} bytes at ${offset} cannot be read (after ${before ?? 'nothing'}, before ${after ?? 'nothing'})`));
     }
   }
   return problems;

@@ -26,9 +26,8 @@ export async function repairJournal(options: Omit<InspectOptions, 'onRecord'>): 
   let previous: { fileId: number; end: number } | undefined;
   for (const file of inspection.files) previous = { fileId: file.fileId, end: await renew(options, file, previous) };
   await syncOrFail(() => disk.syncDirectory(directory));
-  for (const { fileId, path, isThere } of inspection.files) {
-    if (isThere && inspection.problems.some((problem) => problem.startsWith(path)))
-      await keepCopy(disk, path, await freeName(disk, `${path}${damagedSuffix}`));
+  for (const { fileId, path, isDamaged } of inspection.files) {
+    if (isDamaged) await keepCopy(disk, path, await freeName(disk, `${path}${damagedSuffix}`));
     // In one step: a journal that just lacks its last file would look whole.
     await disk.rename(`${directory}/${journalFileName(fileId)}${repairedSuffix}`, path);
     await syncOrFail(() => disk.syncDirectory(directory));

@@ -2,7 +2,7 @@ import type { Disk } from '@daybook/runtime';
 import { bookieErrors } from '../errors.js';
 import { syncOrFail } from '../storage/sync-or-fail.js';
 import type { JournalDirectory } from './journal-directory.js';
-import { decodeFileHeader, type FileHeader, fileHeaderBytes, journalFileName } from './journal-format.js';
+import { decodeFileHeader, type FileHeader, fileHeaderBytes, journalFileName, mayLackHeader } from './journal-format.js';
 import type { JournalMark } from './journal-mark.js';
 import { FileWindow, findCommitAfter, hasCommit, isCutOff, readRecord } from './journal-window.js';
 
@@ -40,7 +40,7 @@ export async function replayJournal(options: ReplayOptions): Promise<JournalMark
   let end = options.mark;
   for (const [i, fileId] of fileIds.entries()) {
     const replayed = await replayFile(options, { fileId, nextId: fileIds[i + 1] }, end);
-    // The last file may have died at birth, before its header was durable: then nothing was ever put into it.
+    // A crash interrupted the creation of the last file, so it holds no records.
     if (replayed === undefined) await options.directory.removeFile(fileId);
     else end = replayed;
   }
@@ -105,8 +105,7 @@ async function replayFile(
     const window = new FileWindow(file, await file.bytes());
     const header = decodeFileHeader(await window.at(0, fileHeaderBytes), path);
     if (header === undefined || header.fileId !== fileId) {
-      const isUnborn = nextId === undefined && fileId !== options.mark?.fileId && (await findCommitAfter(window, fileId, 0)) === undefined;
-      if (isUnborn) return undefined;
+      if (nextId === undefined && fileId !== options.mark?.fileId && mayLackHeader(window.fileBytes)) return undefined;
       throw bookieErrors.JOURNAL_CORRUPT(path, 0, header === undefined ? 'no valid header' : `its header is that of file ${header.fileId}`);
     }
     const isMarked = fileId === options.mark?.fileId;
