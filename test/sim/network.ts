@@ -195,6 +195,7 @@ interface UnaryCall<Request, Reply> {
 class Connection implements BookieConnection, BookieService {
   readonly bookieId: BookieId;
   readonly service = this;
+  readonly copiesBatches = true;
   readonly #network: Network;
   readonly #o: ConnectionOptions;
   readonly #expected: BookieIdentity;

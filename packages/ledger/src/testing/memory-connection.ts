@@ -22,6 +22,7 @@ import type { MemoryBookie } from './memory-bookie.js';
 /** One client's way to a bookie in memory, and to the disks it had when it was made. */
 export class MemoryConnection implements BookieService {
   readonly bookieId: BookieId;
+  readonly copiesBatches = true;
   readonly #bookie: MemoryBookie;
   readonly #incarnation: string;
   readonly #clock: Clock;
