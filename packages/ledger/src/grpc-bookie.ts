@@ -167,6 +167,7 @@ class GrpcBookie implements BookieService {
   /** Of those who wait for a last-add-confirmed; made when somebody does. */
   #waitingClient: Client | undefined;
   #waitingCount = 0;
+  #isClosed = false;
   readonly #appends: AppendStream;
   readonly #reads: ReadStream;
   /** The bookie is of a version without a stream for reads. */
@@ -221,6 +222,7 @@ class GrpcBookie implements BookieService {
 
   /** Over a connection of its own, so that those who wait never stand in the way of reads; beyond what one connection takes they have to ask again later. */
   async awaitLac(request: AwaitLacRequest, stop?: AbortSignal): Promise<AwaitLacReply> {
+    if (this.#isClosed) return { code: 'UNAVAILABLE' };
     if (this.#waitingCount >= waitingCountMax) return { code: 'TOO_MANY_REQUESTS' };
     this.#waitingCount++;
     try {
@@ -255,7 +257,7 @@ class GrpcBookie implements BookieService {
 
   /** Rather than with the first request, which would fail: a bookie in a new container has another address. */
   renew(): void {
-    if (this.#client.getChannel().getConnectivityState(false) === connectivityState.READY) return;
+    if (this.#isClosed || this.#client.getChannel().getConnectivityState(false) === connectivityState.READY) return;
     this.#client.close();
     this.#client = newClient(this.#way);
     this.#client.getChannel().getConnectivityState(true);
@@ -264,6 +266,7 @@ class GrpcBookie implements BookieService {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#appends.close();
     this.#reads.close();
     this.#client.close();

@@ -38,6 +38,9 @@ interface Range {
   code: BookieCode;
 }
 
+/** Each costs an exception, so a stream of tiny ones would hold the event loop. */
+const malformedCountMax = 100;
+
 /**
  * One append stream: hello, then batches one way and acknowledgements, as ranges, the other; those of one turn go as one message.
  *
@@ -47,6 +50,7 @@ export class AppendSession {
   readonly #options: AppendSessionOptions;
   #state: 'expecting-hello' | 'open' | 'ended' = 'expecting-hello';
   #nextSequence = 0;
+  #malformedCount = 0;
   #outstandingBytes = 0;
   #ranges: Range[] = [];
   #isSendScheduled = false;
@@ -95,7 +99,10 @@ export class AppendSession {
       return;
     }
     this.#nextSequence += batches.length;
-    for (const [i, bytes] of batches.entries()) this.#appendOne(firstSequence + i, bytes, hasCrc32cDigests);
+    for (const [i, bytes] of batches.entries()) {
+      this.#appendOne(firstSequence + i, bytes, hasCrc32cDigests);
+      if (this.#malformedCount > malformedCountMax) return void this.#refuse(`more than ${malformedCountMax} malformed batches`);
+    }
     const { budget, bytesMax, channel } = this.#options;
     if (this.#isPaused || (this.#outstandingBytes < bytesMax && !budget.isFull && this.#isWritable)) return;
     this.#isPaused = true;
@@ -111,6 +118,7 @@ export class AppendSession {
       batch = decodeSentBatch(bytes, hasCrc32cDigests);
     } catch (error) {
       if (!(error instanceof DaybookError)) throw error;
+      this.#malformedCount++;
       this.#answer(sequence, 'BAD_REQUEST', bytes.length);
       return;
     }

@@ -105,7 +105,7 @@ export async function startBookieServer(options: BookieServerOptions): Promise<B
     }
   }
   const { appendStreamBytesMax = appendStreamBytesDefault } = options;
-  const serveStream = streamSocketServer({ ...options, admission, appendStreamBytesMax, onBug: endWith });
+  const serveStream = streamSocketServer({ ...options, admission, appendStreamBytesMax, warn: rareWarnings(options), onBug: endWith });
   for (const http2Server of http2ServersOf(server)) serveBookKeeperOn(http2Server, { ...options, admission }, serveStream);
   const endConnections = connectionsOf(server);
   options.logger.info({ port, isEncrypted: options.certificates !== undefined }, 'bookie is listening');

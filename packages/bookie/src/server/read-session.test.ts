@@ -165,3 +165,12 @@ t.test('read session: the bookie breaks an invariant → told to whoever stops t
   await settled();
   t.match(world.bugs, [{ message: 'broken' }]);
 });
+
+t.test('read session: entries above the declared size count towards the limits', async (t) => {
+  const world = new World();
+  for (let ledger = 0; ledger < 40; ledger++) world.read(ledger, 0, 1, { bytesMax: 1 });
+  for (let index = 0; index < 16; index++) await world.answer(index, [Buffer.alloc(50_000)]);
+  t.same([world.asked.length, world.budget.taken], [16, 800_000]);
+  world.handOver();
+  t.same([world.asked.length, world.budget.taken], [32, 16 * 4096]);
+});

@@ -34,7 +34,8 @@ export interface ReadSessionOptions {
 }
 
 interface Asked extends NumberedRead {
-  readonly bytes: number;
+  /** Charged to the budget. */
+  bytes: number;
   /** Taken from the pool. */
   readonly buffers: Buffer[];
   /** For room for its reply. */
@@ -129,6 +130,11 @@ export class ReadSession {
       budget.release(asked.bytes);
       return;
     }
+    // The first entry is returned whatever size the request declared.
+    const excessBytes = Math.max(0, reply.entries.reduce((sum, { length }) => sum + length, 0) - asked.bytes);
+    budget.take(excessBytes);
+    asked.bytes += excessBytes;
+    this.#bytes += excessBytes;
     this.#reading.delete(asked);
     this.#sending.add(asked);
     const sent = () => this.#sent(asked);

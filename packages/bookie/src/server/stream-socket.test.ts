@@ -18,6 +18,7 @@ import {
 import { appendFrameParts, FrameAssembler, readPartFrameParts, streamFrame, streamOpening } from '@daybook/proto/internal';
 import { silentLogger } from '@daybook/runtime';
 import { RealClock } from '@daybook/runtime/real';
+import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t, { type Test } from 'tap';
 import { entryOf, makeBatch } from '../testing/batches.js';
 import { createAdmission } from './admission.js';
@@ -154,6 +155,12 @@ t.test('a client that breaks the protocol or lacks the secret → is disconnecte
     'appends on a read stream': [streamOpening('read', clusterProof(clusterSecret, identity)), hello],
     'no hello': [opening],
     'other disks': [opening, frameOf({ kind: 'hello', version: 1, expected: { ...identity, bookieId: 'bookie-2' } as BookieIdentity })],
+    'many malformed batches': [opening, hello, batchesFrame(0, ...Array(101).fill(Buffer.alloc(0)), batchBytes(0, 10))],
+    'too many batches': [
+      opening,
+      hello,
+      frameOf({ kind: 'batches', firstSequence: 0, batches: [batchBytes(0, 10), ...Array(2 ** 18).fill(Buffer.alloc(0))] }),
+    ],
     'a gap': [opening, hello, batchesFrame(1, batchBytes(0, 10))],
   };
   for (const [name, sent] of Object.entries(cases)) {
@@ -193,4 +200,42 @@ t.test('reads → come in parts, and a client that leaves without reading gives 
   socket.destroy();
   await until(() => admission.reads.taken === 0);
   t.ok(readsCount < 500, `${readsCount} reads`);
+});
+
+t.test('a frozen reader is disconnected, and returns its share of the budget', async (t) => {
+  const queue = new EventQueue({ seed: 1 });
+  const admission = createAdmission();
+  const entries = [Buffer.alloc(1 << 20)];
+  const service = { read: async () => ({ code: 'OK', entries }) };
+  const { open } = await world(t, { admission, service, clock: new SimClock(queue, { name: 'bookie' }) });
+  const read = { expected: identity, request: { ledgerId: 1, entryIds: [0], bytesMax: 1 << 20 } };
+  const requests = Array.from({ length: 200 }, (_, number) => streamFrame(bookieServiceDefinition.streamedRead.requestSerialize({ number, read })));
+  open(streamOpening('read'), ...requests).socket.pause();
+  await until(() => admission.reads.taken > 4_000_000);
+  for (let check = 0; check < 100 && admission.reads.taken > 0; check++) {
+    await queue.runFor(10_000);
+    await nextTurn();
+  }
+  t.equal(admission.reads.taken, 0);
+});
+
+t.test('a client that stops within a frame is disconnected, unlike an idle one or one that the bookie paused', async (t) => {
+  const queue = new EventQueue({ seed: 1 });
+  const { open, received } = await world(t, { appendStreamBytesMax: 1000, clock: new SimClock(queue, { name: 'bookie' }) });
+  const second = batchesFrame(1, batchBytes(1, 10));
+  const begin = (firstBytes, secondBytes) =>
+    open(Buffer.concat([streamOpening('append'), hello, batchesFrame(0, batchBytes(0, firstBytes)), second.subarray(0, secondBytes)])).socket;
+  const [stalled, idle, paused] = [begin(10, 20), begin(10, 0), begin(2000, 20)];
+  await until(() => received.length === 3);
+  await queue.runFor(60_000);
+  await until(() => stalled.closed);
+  for (const { done } of received) done('OK');
+  idle.write(second);
+  paused.write(second.subarray(20));
+  await until(() => received.length === 5);
+  t.same([idle.closed, paused.closed], [false, false]);
+});
+
+t.test("an opening is at least as long as HTTP/2's preface", async (t) => {
+  t.equal(streamOpening('append').length, 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'.length);
 });

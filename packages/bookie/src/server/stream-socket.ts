@@ -16,6 +16,7 @@ import type { Admission } from './admission.js';
 import { AppendSession } from './append-session.js';
 import { type Block, FrameMemory } from './frame-memory.js';
 import { ReadSession } from './read-session.js';
+import { watchForStall } from './stall-watch.js';
 
 export interface StreamSocketOptions {
   readonly service: BookieService;
@@ -24,6 +25,7 @@ export interface StreamSocketOptions {
   readonly admission: Admission;
   readonly appendStreamBytesMax: number;
   readonly clusterSecret?: string | undefined;
+  readonly warn: (peer: string, text: string) => void;
   readonly onBug: (error: unknown) => void;
 }
 
@@ -69,8 +71,17 @@ class StreamConnection {
     });
     const receiver = { allocate: (size: number) => this.#allocate(size), receive: (frame: Buffer) => this.#receive(frame) };
     const frames = new FrameAssembler(receiver, streamPrefaces.append.length);
-    onInput(socket, (bytes) => frames.push(bytes) || socket.destroy(), this.#shared.input);
+    onInput(socket, (bytes) => frames.push(bytes) || this.#disconnect('violates the stream protocol'), this.#shared.input);
+    const onStall = () => this.#disconnect('stopped reading responses or sending a request');
+    watchForStall(socket, this.#shared.clock, () => frames.hasPartialFrame, onStall);
     socket.resume();
+  }
+
+  #disconnect(reason: string): false {
+    const socket = this.#socket;
+    if (!socket.destroyed) this.#shared.warn(`${socket.remoteAddress}:${socket.remotePort}`, `disconnected a client that ${reason}`);
+    socket.destroy();
+    return false;
   }
 
   #allocate(size: number): Buffer | undefined {
@@ -96,7 +107,8 @@ class StreamConnection {
 
   #accept(proof: string): boolean {
     const { clusterSecret, identity } = this.#shared;
-    if (clusterSecret !== undefined && !isClusterProof(proof, clusterSecret, identity)) return false;
+    if (clusterSecret !== undefined && !isClusterProof(proof, clusterSecret, identity))
+      return this.#disconnect('lacks the clusterSecret of this bookie');
     this.#handshake.cancel();
     this.#session = this.#preface === streamPrefaces.append ? this.#appendSession() : this.#readSession();
     this.#socket.write(streamFrame(Buffer.alloc(0)));
@@ -116,7 +128,7 @@ class StreamConnection {
         send: (reply) => socket.write(streamFrame(append.responseSerialize(reply))),
         pause: () => socket.pause(),
         resume: () => socket.resume(),
-        end: () => socket.destroySoon(),
+        end: (refusal) => (refusal === undefined ? socket.destroySoon() : this.#disconnect('violates the stream protocol')),
       },
     });
     socket.on('drain', () => session.drained());

@@ -32,6 +32,9 @@ export const appendStreamVersion = 1;
 /** A client puts pending batches into one message up to about this many bytes; a larger batch goes alone. */
 export const appendRequestBytesDefault = 256 * 1024;
 
+/** More valid batches than this do not fit into a message of the largest size. */
+const batchesCountMax = 2 ** 18;
+
 const helloTag = 0x0a;
 const firstSequenceTag = 0x10;
 export const batchesTag = 0x1a;
@@ -82,6 +85,7 @@ export const appendRequest: WireCodec<AppendRequest> = {
         else if (reader.field === 3) batches.push(reader.bytes() as Buffer);
         else if (reader.field === 4) hasCrc32cDigests = reader.uint() !== 0;
         else reader.skip();
+        if (batches.length > batchesCountMax) throw new Malformed(`it has more than ${batchesCountMax} batches`);
       }
       if (firstSequence === undefined || batches.length === 0) throw new Malformed('it has neither a hello nor numbered batches');
       return hasCrc32cDigests ? { kind: 'batches', firstSequence, batches, hasCrc32cDigests } : { kind: 'batches', firstSequence, batches };

@@ -20,7 +20,10 @@ export function streamFrame(message: Uint8Array): Buffer {
   return frame;
 }
 
-export function streamOpening(stream: keyof typeof streamPrefaces, proof = ''): Buffer {
+/** Makes the opening as long as HTTP/2's preface. A proxy that waits for 24 bytes then refuses it, and the client falls back to gRPC. */
+const placeholderProof = '-'.repeat(16);
+
+export function streamOpening(stream: keyof typeof streamPrefaces, proof = placeholderProof): Buffer {
   return Buffer.concat([Buffer.from(streamPrefaces[stream]), streamFrame(Buffer.from(proof))]);
 }
 
@@ -76,6 +79,10 @@ export class FrameAssembler {
   constructor(receiver: FrameReceiver, prefaceBytes?: number) {
     this.#receiver = receiver;
     this.#target = prefaceBytes === undefined ? this.#size : Buffer.alloc(prefaceBytes);
+  }
+
+  get hasPartialFrame(): boolean {
+    return this.#target !== this.#size || this.#filled > 0;
   }
 
   /** False once the receiver has refused a frame. */
