@@ -22,7 +22,7 @@ const integration = [
   /^(examples|packages\/cli)\//,
   /^test\/dist\/(?!scenarios\/)/,
   /^packages\/bookie\/dist\/(bookie-(real-disk|checkpoints|directories-crash|syncs)|garbage-life|repair-journals|shell\/damaged-logs)\./,
-  /^packages\/broker\/dist\/(front-end\/(connection-limits|error-mapping|policy-limits|tls-listener)|start-front-end)\./,
+  /^packages\/broker\/dist\/(front-end\/(connection-limits|connection-memory|error-mapping|policy-limits|tls-listener)|start-front-end)\./,
   /^packages\/broker\/dist\/(audit\/protocols|binary\/scalable-sessions|diagnosis\/replication-findings|compaction\/compacted-subscriptions|http\/(generated-calls|routes\/(problems|tenant-quotas)|who-may)|routing\/remote-partitions|topic\/admission)\./,
   /^packages\/broker\/dist\/managed-ledger\/(append\/payload-queue|cursors\/(ack-set|cursor-state-format)|offload\/objects\/folder-store)\./,
   /^packages\/broker\/dist\/replication\/(policies\/|(remote\/cluster-access|remote-topics|topic-replication)\.)/,

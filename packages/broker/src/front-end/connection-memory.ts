@@ -27,8 +27,16 @@ export function connectionMemory(memory: MessageMemory, socket: Socket, tenant: 
   return { receiving: open('receiving'), delivering: open('delivering') };
 }
 
-/** The bytes that the kernel has taken. Only the socket's handle shows the progress within one large write. */
+interface Handle {
+  bytesWritten?: number;
+  writeQueueSize?: number;
+  /** The TCP handle below a TLS one. */
+  _parent?: Handle;
+}
+
+/** The bytes that the kernel has taken. Only the TCP handle shows the progress within one large write. */
 function sentBytesOf(socket: Socket): number {
-  const { bytesWritten, writeQueueSize } = (socket as { _handle?: { bytesWritten?: number; writeQueueSize?: number } })._handle ?? {};
+  const handle = (socket as { _handle?: Handle })._handle;
+  const { bytesWritten, writeQueueSize } = handle?._parent ?? handle ?? {};
   return bytesWritten === undefined || writeQueueSize === undefined ? socket.bytesWritten - socket.writableLength : bytesWritten - writeQueueSize;
 }
