@@ -159,6 +159,13 @@ t.test('topics share a connection until one stalls it: that one moves to another
   t.not((await open(topics[0])).producer.description, (await open(topics[1])).producer.description);
 });
 
+t.test('up to 32 tenants have a connection each', async (t) => {
+  const { open } = await linkTo(t, (await scriptedBroker(t)).url);
+  const connections = [];
+  for (let tenant = 0; tenant < 40; tenant++) connections.push((await open(parseTopicName(`tenant${tenant}/ns/t`))).producer.description);
+  t.same([new Set(connections.slice(0, 32)).size, new Set(connections).size], [32, 32]);
+});
+
 t.test('silence ends a handshake and an idle connection', async (t) => {
   const broker = await scriptedBroker(t);
   const { open, clock } = await linkTo(t, broker.url);

@@ -31,8 +31,11 @@ interface Remote {
   readonly client: PulsarClient;
   readonly watch: Watch;
   readonly stalls: WeakMap<TopicName, Stall>;
+  /** A remote throttles a topic by pausing its connection, which must not delay other tenants. */
+  readonly tenantLanes: Map<string, number>;
 }
 
+const tenantLanesCount = 32;
 const stallLanesCount = 16;
 const receiptMsMin = 30_000;
 const receiptMsMax = 240_000;
@@ -40,7 +43,7 @@ const messageBytesDefault = 5 * 1024 * 1024;
 /** Brokers accept frames of 10 KiB more than their message size. The command needs some of that. */
 const entryPaddingBytes = 10 * 1024 - 128;
 
-/** Reaches remote clusters over Pulsar's binary protocol. All topics share one connection to each remote broker, until they stall. */
+/** Reaches remote clusters over Pulsar's binary protocol. A tenant's topics share one connection to each remote broker, until they stall. */
 export class BinaryLink implements RemoteLink {
   readonly #parts: BinaryLinkParts;
   readonly #remotes = new Map<string, Remote>();
@@ -51,8 +54,9 @@ export class BinaryLink implements RemoteLink {
 
   async openProducer({ cluster, topic, producerName }: RemoteProducerRequest, listener: RemoteListener): Promise<RemoteProducer> {
     const { clock, random } = this.#parts;
-    const { client, stalls } = this.#remote(cluster);
-    const { lane = 0, count = 0 } = stalls.get(topic) ?? {};
+    const { client, stalls, tenantLanes } = this.#remote(cluster);
+    if (!tenantLanes.has(topic.tenant)) tenantLanes.set(topic.tenant, tenantLanes.size % tenantLanesCount);
+    const { lane = tenantLanes.get(topic.tenant), count = 0 } = stalls.get(topic) ?? {};
     await checkPartitions(await client.serviceConnection(), topic).catch(async (error: unknown) => {
       if (topic.partition === undefined || !replicationErrors.PARTITIONS_DIFFER.is(error)) throw error;
       await this.#parts.remoteTopics.prepare(cluster, topic);
@@ -61,7 +65,7 @@ export class BinaryLink implements RemoteLink {
     const producer = new BinaryProducer(await client.connectionFor(topic.full, lane), topic, {
       clock,
       receiptMs: backoffMs(count, receiptMsMin, receiptMsMax),
-      stalled: () => stalls.set(topic, { lane: 1 + below(random, stallLanesCount), count: count + 1 }),
+      stalled: () => stalls.set(topic, { lane: tenantLanesCount + below(random, stallLanesCount), count: count + 1 }),
     });
     await producer.open(producerName, listener);
     return producer;
@@ -91,6 +95,7 @@ export class BinaryLink implements RemoteLink {
       // After a failed read, the store calls again.
       watch: store.watch(path, () => void reconnectIfChanged().catch(() => {})),
       stalls: new WeakMap(),
+      tenantLanes: new Map(),
     };
     this.#remotes.set(cluster, remote);
     return remote;
