@@ -73,3 +73,27 @@ t.test('read-ahead: a reader drains large entries → the next fetch is ahead of
   t.equal(await drain(1e6, true), 10);
   t.equal(await drain(400_000), 25);
 });
+
+t.test('read-ahead: a reader slows down → it returns the memory for prefetching, and gets every entry', async (t) => {
+  const { cache, time } = fixture();
+  const large = Buffer.alloc(16_000);
+  const entriesFrom = async (first, { entriesMax }) =>
+    range(first, entriesMax).map((entryId) => ({ position: { ledgerId: 1, entryId }, payload: large }));
+  const seen = [];
+  const heldBytes = [];
+  for (const entryId of range(0, 300)) {
+    const [entry] = await cache.read(
+      { ledgerId: 1, entryId },
+      { entriesMax: 1, bytesMax: 1e6 },
+      (limits) => entriesFrom(entryId, limits),
+      entriesFrom,
+    );
+    seen.push(entry.position.entryId);
+    heldBytes.push(cache.bytes);
+    if (entryId >= 100) time.ms += 1000;
+    cache.sweep();
+  }
+  t.same(seen, range(0, 300));
+  t.ok(heldBytes[100] > 4_000_000);
+  t.ok(Math.max(...heldBytes.slice(107)) <= 512 * 1024);
+});

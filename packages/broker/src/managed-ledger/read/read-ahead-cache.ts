@@ -20,6 +20,8 @@ const idleMaxMs = 5000;
 const growth = 8;
 /** A sequential reader that has fetched this much at once is draining a backlog. */
 const drainBytesMin = 256 * 1024;
+/** A reader that needs longer for one fetch gains nothing from a prefetch. */
+const drainMaxMs = 1000;
 const prefetchBytes = 2 * 1024 * 1024;
 
 /** The entries of one fetch. They share buffers, so all count until the last is taken. */
@@ -28,6 +30,7 @@ interface Run {
   next: number;
   bytes: number;
   usedMs: number;
+  readonly fetchedMs: number;
   readonly fetchedCount: number;
   readonly entryBytes: number;
   /** The entries after these, or none if they could not be read. `bytes` includes the limit of their fetch. */
@@ -70,14 +73,24 @@ export class ReadAheadCache {
       this.#remove(key);
       return fetch(limits);
     };
+    const isFast = run !== undefined && this.#clock.monoMs() - run.fetchedMs <= drainMaxMs;
     let entries = run?.following === undefined ? [] : await run.following;
     if (entries.length === 0) entries = await (entriesMax > limits.entriesMax ? fetch({ entriesMax, bytesMax }).catch(fetchLess) : fetch(limits));
     // Until now the empty run has counted among those that share the memory.
     if (this.#runs.get(key) === run) this.#remove(key);
     const bytes = entries.reduce((sum, { payload }) => sum + payload.length + overheadBytes, 0);
-    const fetched = { entries, next: 0, bytes, usedMs: 0, fetchedCount: entries.length, entryBytes: bytes / entries.length, following: undefined };
+    const fetched = {
+      entries,
+      next: 0,
+      bytes,
+      usedMs: 0,
+      fetchedMs: this.#clock.monoMs(),
+      fetchedCount: entries.length,
+      entryBytes: bytes / entries.length,
+      following: undefined,
+    };
     // A reader with a lower limit is being paced, or is short of memory.
-    if (run !== undefined && prefetch !== undefined && limits.bytesMax >= runBytesMax) this.#prefetch(fetched, prefetch);
+    if (isFast && prefetch !== undefined && limits.bytesMax >= runBytesMax) this.#prefetch(fetched, prefetch);
     return this.#take(fetched, limits);
   }
 
@@ -89,10 +102,10 @@ export class ReadAheadCache {
     run.bytes += prefetchBytes;
   }
 
-  /** Drops the runs of readers that have stopped. */
+  /** Drops the runs of readers that have stopped, and the prefetches of those that have slowed down. */
   sweep(): void {
     const limitMs = this.#clock.monoMs() - idleMaxMs;
-    for (const [key, { usedMs }] of this.#runs) if (usedMs < limitMs) this.#remove(key);
+    for (const [key, { usedMs, fetchedMs, bytes }] of this.#runs) if ((bytes > 2 * runBytesMax ? fetchedMs : usedMs) < limitMs) this.#remove(key);
   }
 
   #take(run: Run, { entriesMax, bytesMax }: ReadLimits): StoredEntry[] {
