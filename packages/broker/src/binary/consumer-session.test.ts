@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeMessage, joinBatch } from '@daybook/proto';
+import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { frontEndUnderTest, rest, TestClient } from '../front-end/testing/front-end-under-test.js';
 import { RawClient } from './testing/raw-client.js';
@@ -178,4 +179,31 @@ t.test('a message that cannot be delivered or read → is in explain and the met
   ]);
   t.equal(broker.topics.loaded()[0].subscriptions.get('s').undeliverableCount, 3, 'the value of the metric');
   t.equal((await get('/stats')).subscriptions.s.replicated, true);
+});
+
+t.test('incomplete chunked messages → are charged, and beyond the limit their WebSocket consumers reconnect without loss', async (t) => {
+  const chunkOf = (chunkId) =>
+    encodeMessage({ metadata: { ...metadata, uuid: 'u', chunkId, chunksCount: 3 }, payload: Buffer.from(`part ${chunkId};`) });
+  const { base, broker, open } = await started(t, chunkOf(0), chunkOf(1));
+  const budget = broker.memory.reassembling;
+  const connect = async () => {
+    const client = await TestClient.open(base, 'consumer/persistent/public/default/t/s');
+    await until(() => budget.taken > 2048);
+    return client;
+  };
+  (await connect()).socket.close();
+  await until(() => budget.taken === 0);
+  const evicted = await connect();
+  const others = budget.account('public');
+  others.take(2 * budget.bytesMax);
+  await until(() => evicted.closed !== undefined);
+  t.match(evicted.closed, { code: 1012, reason: /incomplete chunked messages/ });
+  others.close();
+  t.equal(budget.taken, 0);
+  const again = await connect();
+  const sender = await open();
+  await sender.ask('PRODUCER', { topic: 't', producerId: 1n, requestId: 1n });
+  await sender.ask('SEND', { producerId: 1n, sequenceId: 0n }, chunkOf(2));
+  t.match(await again.take(1), [{ payload: btoa('part 0;part 1;part 2;'), redeliveryCount: 0 }]);
+  t.equal(budget.taken, 0);
 });

@@ -37,6 +37,7 @@ interface Incomplete {
 export class ChunkJoiner {
   readonly #incomplete = new Map<string, Incomplete>();
   #bytes = 0;
+  #receivedBytes = 0;
   /** The leading chunks of each delivered message, by the position of its last chunk. */
   readonly #leading = new Map<string, { readonly last: Position; readonly positions: readonly Position[] }>();
   readonly #lost: (ids: readonly Position[]) => void;
@@ -44,6 +45,22 @@ export class ChunkJoiner {
   /** `lost` gets the chunks of a message that is too large, or whose first chunks this consumer has not received. */
   constructor(lost: (ids: readonly Position[]) => void) {
     this.#lost = lost;
+  }
+
+  /** The memory of incomplete messages. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Grows with every chunk. */
+  get receivedBytes(): number {
+    return this.#receivedBytes;
+  }
+
+  /** Drops the incomplete messages. */
+  clear(): void {
+    this.#incomplete.clear();
+    this.#bytes = 0;
   }
 
   join(deliveries: readonly Delivery[]): readonly Delivery[] {
@@ -71,6 +88,7 @@ export class ChunkJoiner {
   #add({ entry, redeliveryCount }: Delivery, message: StoredMessage): Delivery | undefined {
     const { uuid = '', chunkId = 0, chunksCount = 1, ...metadata } = message.metadata;
     const chunk = { position: entry.position, chunkId, chunksCount, payload: Buffer.from(message.payload) };
+    this.#receivedBytes += chunk.payload.length;
     const parts: Incomplete = this.#incomplete.get(uuid) ?? { chunks: new Map(), bytes: 0 };
     if (isLeadingChunk(message.metadata)) {
       const bytes = parts.chunks.has(positionText(entry.position)) ? 0 : entry.payload.length + chunkOverheadBytes;

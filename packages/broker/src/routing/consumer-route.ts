@@ -1,4 +1,5 @@
 import type { Position, TopicName } from '@daybook/proto';
+import type { MemoryAccount } from '../contract/fair-budget.js';
 import type { Delivery, InitialPosition, MessageIds, SeekTarget, SubscribeOptions } from '../contract/topic.js';
 import { Refused } from '../front-end/error-mapping.js';
 import { ChunkJoiner } from '../payloads/chunks.js';
@@ -16,6 +17,8 @@ export interface RouteParent {
   attached(consumer: PartitionConsumer): void;
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void;
   discard(route: ConsumerRoute): void;
+  /** Opens the account for a route's incomplete chunked messages. */
+  chunkMemory(route: ConsumerRoute, movedBytes: () => number): MemoryAccount;
   chunksLost(route: ConsumerRoute, ids: readonly Position[]): void;
   lost(route: ConsumerRoute, ending: Ending): void;
 }
@@ -31,6 +34,8 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   readonly #parent: RouteParent;
   readonly #isDurable: boolean;
   readonly #chunks = new ChunkJoiner((ids) => this.#parent.chunksLost(this, ids));
+  #chunkMemory: MemoryAccount | undefined;
+  #chargedBytes = 0;
   readonly #leaving = new AbortController();
   /** Each gets undefined if the route is closed first. */
   readonly #waiting: ((consumer: PartitionConsumer | undefined) => void)[] = [];
@@ -75,7 +80,7 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   deliver(entries: readonly Delivery[]): void {
-    const deliveries = this.#parent.joinsChunks ? this.#chunks.join(entries) : entries;
+    const deliveries = this.#parent.joinsChunks ? this.#joinChunks(entries) : entries;
     const last = deliveries.at(-1);
     if (last === undefined) return;
     if (!this.#isDurable) this.#initial = { position: last.entry.position, isInclusive: false };
@@ -140,7 +145,21 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     this.consumer?.close({ isClean });
     this.consumer = undefined;
     this.#leaving.abort();
+    this.#chunks.clear();
+    this.#chunkMemory?.close();
     for (const task of this.#waiting.splice(0)) task(undefined);
+  }
+
+  #joinChunks(entries: readonly Delivery[]): readonly Delivery[] {
+    const chunks = this.#chunks;
+    const deliveries = chunks.join(entries);
+    const change = chunks.bytes - this.#chargedBytes;
+    if (change === 0 || this.#leaving.signal.aborted) return deliveries;
+    this.#chargedBytes += change;
+    this.#chunkMemory ??= this.#parent.chunkMemory(this, () => chunks.receivedBytes);
+    if (change > 0) this.#chunkMemory.take(change);
+    else this.#chunkMemory.release(-change);
+    return deliveries;
   }
 
   #whenAttached(task: (consumer: PartitionConsumer | undefined) => void): void {

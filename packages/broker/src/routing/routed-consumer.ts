@@ -1,5 +1,7 @@
 import type { Position, TopicName } from '@daybook/proto';
 import { topicErrors } from '../contract/errors.js';
+import type { MemoryAccount } from '../contract/fair-budget.js';
+import { evictionReasons } from '../contract/message-memory.js';
 import { scalableErrors } from '../contract/scalable-topics.js';
 import type { Delivery, InitialPosition, SeekTarget, SubscribeOptions, UndeliverableReport } from '../contract/topic.js';
 import type { TransactionId } from '../contract/transactions.js';
@@ -249,6 +251,16 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   discard(route: ConsumerRoute): void {
     this.permit(this.#client.discard(route.topic));
+  }
+
+  chunkMemory(route: ConsumerRoute, movedBytes: () => number): MemoryAccount {
+    const { broker, subscribe } = this.#options;
+    const { tenant, full: topic } = route.topic;
+    const evict = (): void => {
+      broker.memory.noteEviction('reassembling', { tenant, topic, subscription: subscribe.subscription });
+      this.lost(route, { kind: 'serviceRestart', reason: `${evictionReasons.reassembling}: connect again` });
+    };
+    return broker.memory.reassembling.account(tenant, { movedBytes, isPaused: () => false, evict });
   }
 
   chunksLost(route: ConsumerRoute, ids: readonly Position[]): void {

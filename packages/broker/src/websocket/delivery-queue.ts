@@ -175,7 +175,7 @@ export class DeliveryQueue {
   #charge(): void {
     let bytes = 0;
     for (const { deliveries, index, current } of this.#unsent) {
-      for (let at = index; at < deliveries.length; at++) bytes += (deliveries[at] as Delivery).entry.payload.length;
+      for (let at = index; at < deliveries.length; at++) bytes += bytesOf(deliveries[at] as Delivery);
       const { message, batch } = current?.unpacked ?? {};
       const stored = deliveries[index]?.message;
       if (message !== undefined && stored !== undefined && isSmall(stored))
@@ -186,6 +186,11 @@ export class DeliveryQueue {
     if (change > 0) this.#parts.session.memory.take(change);
     else if (change < 0) this.#parts.session.memory.release(-change);
   }
+}
+
+/** The entry of a reassembled message is only its last chunk. */
+function bytesOf({ entry, message }: Delivery): number {
+  return Math.max(entry.payload.length, message?.payload.length ?? 0);
 }
 
 function isPacked(message: StoredMessage): boolean {
