@@ -83,3 +83,15 @@ t.test('lists: a frame that is no list of messages → refused as a whole, with 
   ];
   for (const [frame, text] of wrong) t.match(readBinaryList(frame, nowMs), { code: 3, text });
 });
+
+t.test('lists: 64-bit numbers in a binary frame → keep all digits', async (t) => {
+  const read = (...members) => {
+    const frame = Buffer.from(`size[${members.map((text) => `{"size":0,${text}}`)}]`);
+    frame.writeUInt32BE(frame.length - 4);
+    return readBinaryList(frame, nowMs);
+  };
+  const id = 1_800_000_000_000_000_001n;
+  const [small, large, keyed, described] = read('"sequenceId":1', `"sequenceId":${id}`, `"key":${id}`, `"properties":{"id":${id}}`);
+  t.strictSame([small.ownSequenceId, large.ownSequenceId, keyed.partitionKey, described.properties.id], [1n, id, `${id}`, `${id}`]);
+  t.equal(read(`"sequenceId":${id},"deep":${'['.repeat(5000)}${']'.repeat(5000)}`).code, 3);
+});

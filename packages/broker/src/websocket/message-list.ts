@@ -55,12 +55,22 @@ export function readBinaryList(frame: Buffer, nowMs: number): readonly ListedMes
   const messages: ListedMessage[] = [];
   // Views of a plain array are cheaper than those of a Buffer.
   const bytes = new Uint8Array(frame.buffer, frame.byteOffset, frame.length);
+  let exactList: LiteralJson[] | undefined;
+  const exactMembers = (): LiteralJson => {
+    exactList ??= parseLiteralJson(frame.toString('utf8', sizeBytes, listEnd), frameValuesMax) as LiteralJson[];
+    return exactList[messages.length] as LiteralJson;
+  };
   let at = listEnd;
   for (const members of list as unknown[]) {
     const size = (members as { size?: unknown } | null)?.size;
     if (typeof size !== 'number' || !Number.isInteger(size) || size < 0)
       return unreadable('each message of a binary frame requires the "size" of its payload');
-    messages.push(messageOf(members as object, bytes.subarray(at, at + size), nowMs));
+    try {
+      messages.push(messageOf(members as object, bytes.subarray(at, at + size), nowMs, exactMembers));
+    } catch (error) {
+      if (error instanceof JsonSyntaxError) return unreadable(error.message);
+      throw error;
+    }
     at += size;
   }
   if (at !== frame.length) return unreadable(`the payload sizes add up to ${at - listEnd} bytes, but ${frame.length - listEnd} were received`);
@@ -83,7 +93,7 @@ function listOf(json: Buffer): unknown[] | string {
 }
 
 /** Most messages are a payload with perhaps a key; everything else is read as in text frames. */
-function messageOf(members: object, payload: Uint8Array, nowMs: number): ListedMessage {
+function messageOf(members: object, payload: Uint8Array, nowMs: number, exactMembers: () => LiteralJson): ListedMessage {
   let key: string | undefined;
   let sequenceId: number | undefined;
   let isPlain = true;
@@ -100,9 +110,15 @@ function messageOf(members: object, payload: Uint8Array, nowMs: number): ListedM
     message.payload = payload;
     return message;
   }
-  const message = readListedMessage(literal(members, 3) as Map<string, LiteralJson>, '', nowMs);
+  const message = readListedMessage((mayBeRounded(members, 3) ? exactMembers() : literal(members, 3)) as Map<string, LiteralJson>, '', nowMs);
   if (message instanceof PublishRequest) message.payload = payload;
   return message;
+}
+
+/** `JSON.parse` rounds 64-bit integers, so deduplication would drop messages with different sequence ids. */
+function mayBeRounded(value: unknown, depth: number): boolean {
+  if (typeof value === 'number') return !Number.isSafeInteger(value);
+  return typeof value === 'object' && value !== null && depth > 0 && Object.values(value).some((item) => mayBeRounded(item, depth - 1));
 }
 
 /** No member of a message is nested deeper than its properties, so deeper values are cut off. */
