@@ -29,6 +29,7 @@ export function paddingOf(text: string): number {
 let scratch = Buffer.allocUnsafe(64 * 1024);
 /** A multiple of 4. */
 const pieceLength = 64 * 1024;
+const wideCharacter = /[\u0100-\uffff]/;
 
 /**
  * What unpadded base64 stands for, or undefined when it is wrong ({@link base64Fault} says how). A large text is given as the bytes it came in: a text of that
@@ -38,6 +39,8 @@ export function decodeBase64(base64: string | Buffer): Uint8Array | undefined {
   const bytes = decodedBytes(base64.length);
   // Node takes URL-safe letters as well.
   if (bytes < 0 || base64.includes('-') || base64.includes('_')) return undefined;
+  // It also decodes only the low byte of each character.
+  if (typeof base64 === 'string' && wideCharacter.test(base64)) return undefined;
   if (bytes > scratch.length) scratch = Buffer.allocUnsafe(bytes);
   let written = 0;
   if (typeof base64 === 'string') written = scratch.write(base64, 0, bytes, 'base64');

@@ -187,3 +187,9 @@ t.test('producer frame: a large payload, key or property → taken in any spelli
   ];
   for (const [frame, code] of refused) t.match(outcome(readProducerFrame, frame), { code, context: 'c' }, frame.slice(0, 60));
 });
+
+t.test('payloads that only resemble base64 or a placeholder → refused', async (t) => {
+  const properties = { payload: 'A'.repeat(1_200_000) };
+  for (const message of [{ payload: 'ŁłŃń' }, { properties, payload: '*' }, { properties, payload: '#' }])
+    t.equal(outcome(readProducerFrame, JSON.stringify(message)).code, 7, message.payload);
+});

@@ -127,14 +127,17 @@ export const frameValuesMax = 40_000;
 const largeFrameBytes = 1024 * 1024;
 /** A payload fills a frame if no more than this is left. */
 const restBytesMax = 4 * messageMetadataBytesMax;
-/** Stands for the payload while the rest is read: no base64. */
-const payloadMark = '*';
 
 /** A payload that fills a large frame is decoded from its bytes, without passing through the JSON parser. */
 function membersOf(frame: Buffer): { members: Map<string, LiteralJson>; payload: LiteralJson | Buffer | undefined } {
   const found = frame.length < largeFrameBytes ? undefined : largePayload(frame);
-  const members = found && parseMembers(frame.toString('utf8', 0, found.start) + payloadMark + frame.toString('utf8', found.end));
-  if (found === undefined || members?.get('payload') !== payloadMark) {
+  const parseWith = (placeholder: string): Map<string, LiteralJson> | undefined => {
+    const parsed = found && parseMembers(frame.toString('utf8', 0, found.start) + placeholder + frame.toString('utf8', found.end));
+    return parsed?.get('payload') === placeholder ? parsed : undefined;
+  };
+  // The real payload may equal one placeholder, but not two.
+  const members = parseWith('*') && parseWith('#');
+  if (found === undefined || members === undefined) {
     const all = parseMembers(frame.toString('utf8'));
     return { members: all, payload: all.get('payload') };
   }
