@@ -207,3 +207,10 @@ t.test('incomplete chunked messages → are charged, and beyond the limit their 
   t.match(await again.take(1), [{ payload: btoa('part 0;part 1;part 2;'), redeliveryCount: 0 }]);
   t.equal(budget.taken, 0);
 });
+
+t.test('one oversized ack set → is refused, and later commands on the connection work', async (t) => {
+  const { ids, subscribe } = await started(t, batchOf(2));
+  const client = await subscribe();
+  t.match((await ack(client, { ...ids[0], ackSet: Array(62_501).fill(1n) })).command, { error: 'NotAllowedError', message: /at most 4000000/ });
+  t.equal((await flow(client)).command.ackSet, undefined);
+});

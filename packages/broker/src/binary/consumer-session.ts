@@ -25,6 +25,8 @@ import { transactionIdIn } from './transactions.js';
 const uncopiedBytesMin = 16 * 1024;
 /** Bounds the work for one ACK, whose ids may claim any batch size. */
 const ackBitsMax = 4_000_000;
+/** These take about a millisecond. */
+const ackBitsPerTurn = 10_000;
 const ambiguousAck = 'the request does not identify one message of the batch: nack it to retry, and check that EnableBatchIndexAcknowledgment is set';
 
 interface Attached {
@@ -162,8 +164,9 @@ export class BinaryConsumer implements ConsumerSession {
   /** If the client asks for a receipt, the result comes once the acknowledgement is durable. */
   acknowledge(command: Command<'ACK'>): Failure | undefined | Promise<Failure | undefined> {
     const { ackType, messageId = [], txnidMostBits, validationError, requestId } = command;
-    if (messageId.reduce((sum, id) => sum + bitsCountOf(id), 0) > ackBitsMax)
-      return { error: 'NotAllowedError', message: `One acknowledgement may cover at most ${ackBitsMax} batched messages` };
+    const bitsCount = messageId.reduce((sum, id) => sum + bitsCountOf(id), 0);
+    if (bitsCount > ackBitsPerTurn) this.#peer.socket.endTurn();
+    if (bitsCount > ackBitsMax) return { error: 'NotAllowedError', message: `One acknowledgement may cover at most ${ackBitsMax} batched messages` };
     const isCumulative = ackType === 'Cumulative';
     const ids = (isCumulative ? messageId.slice(0, 1) : messageId).map((id) => acknowledgedBy(id, isCumulative)).filter((id) => id !== undefined);
     const isRepeat = isCumulative && this.#isSegment && JSON.stringify(ids[0]) === JSON.stringify(this.#lastCumulative);

@@ -16,7 +16,7 @@ export function ackSetOf({ acknowledgedIndexes, message }: Delivery): bigint[] |
 
 /** How many batch indexes an id names. Clients leave out trailing words that are 0, and only some send the batch size. */
 export function bitsCountOf({ ackSet, batchSize = 0 }: WireMessageId): number {
-  return ackSet === undefined ? 0 : Math.min(batchMessagesMax, Math.max(batchSize, ackSet.length * wordBits));
+  return ackSet === undefined ? 0 : Math.max(Math.min(batchMessagesMax, batchSize), ackSet.length * wordBits);
 }
 
 function isSet(ackSet: readonly bigint[], index: number): boolean {

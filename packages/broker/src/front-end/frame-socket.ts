@@ -259,10 +259,14 @@ export class FrameSocket {
       this.#clock.endOfTurn(() => {
         this.#turnStartMs = undefined;
       });
-    } else if (nowMs - this.#turnStartMs >= turnMsMax && !this.#socket.readableEnded) {
-      this.hold('time limit');
-      this.#clock.endOfTurn(() => this.release('time limit'));
-    }
+    } else if (nowMs - this.#turnStartMs >= turnMsMax) this.endTurn();
+  }
+
+  /** Lets other connections run before the next frame. */
+  endTurn(): void {
+    if (this.#socket.readableEnded) return;
+    this.hold('time limit');
+    this.#clock.endOfTurn(() => this.release('time limit'));
   }
 
   /** Node.js reads up to 2 MiB from each socket in one turn, so the large frames of many connections are spread over turns. */
