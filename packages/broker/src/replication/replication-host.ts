@@ -20,8 +20,8 @@ export interface ReplicationHost extends Pick<Replication, 'register'> {
   readonly snapshotIntervalMs: number;
   readonly ledgers: Pick<ManagedLedgers, 'open'>;
   readonly link: RemoteLink;
-  /** For entries between the log and the socket. The remote clusters share it as tenants do. */
-  readonly memory: FairBudget;
+  /** For entries between the log and the socket. Each remote cluster has its own, which the tenants share. */
+  memoryFor(cluster: string): FairBudget;
   readonly schemas: Pick<Schemas, 'find'>;
   /** Creates it at the earliest message, unless it exists or `clusterMigrationAutoResourceCreation` is off. */
   createSubscriptionAt(target: MigrationTarget, topic: TopicName, subscription: string, stop: AbortSignal): Promise<void>;

@@ -69,12 +69,12 @@ export class ReplicationService implements Replication, ReplicationHost {
   readonly link: RemoteLink;
   readonly remoteTopics: RemoteTopics;
   readonly globalPolicies: GlobalPolicies;
-  readonly memory: FairBudget;
   readonly schemas: Schemas;
   readonly #createsSubscriptions: boolean;
   readonly #store: MetadataStore;
   readonly #broker: ReplicatingBroker;
   readonly #storage: Storage;
+  readonly #budgets = new Map<string, FairBudget>();
 
   constructor(parts: ReplicationParts, broker: ReplicatingBroker, storage: Storage, stop: AbortSignal) {
     const { config, clock } = parts;
@@ -90,11 +90,16 @@ export class ReplicationService implements Replication, ReplicationHost {
     this.snapshotIntervalMs = config.replicatedSubscriptionsSnapshotFrequencyMillis;
     this.#createsSubscriptions = config.clusterMigrationAutoResourceCreation;
     this.ledgers = storage.ledgers;
-    this.memory = new FairBudget(clock, memoryBytesMax);
     this.schemas = broker.schemas;
     this.#store = parts.store;
     this.#broker = broker;
     this.#storage = storage;
+  }
+
+  memoryFor(cluster: string): FairBudget {
+    const budget = this.#budgets.get(cluster) ?? new FairBudget(this.clock, memoryBytesMax);
+    this.#budgets.set(cluster, budget);
+    return budget;
   }
 
   async isAllowed(tenant: string, cluster: string): Promise<boolean> {

@@ -134,7 +134,7 @@ t.test('situation 6: the remote quota ends producers with a full window, again a
   remote.isHolding = false;
   remote.confirm();
   await world.settle(1000);
-  t.same([remote.texts, site.status.state, broker.replication.memory.taken], [numbered(30), 'caught-up', 0]);
+  t.same([remote.texts, site.status.state, broker.replication.memoryFor('b').taken], [numbered(30), 'caught-up', 0]);
 });
 
 t.test('situation 7: received entries leave the backlog while the remote is unreachable', async (t) => {
@@ -352,4 +352,22 @@ t.test('replicationStartAt=earliest sends what an unloaded topic has retained', 
   await site.setPolicies({ replication_clusters: ['a', 'b'] });
   await site.world.settle(5000);
   t.same(site.remote.texts, ['retained']);
+});
+
+t.test('only its own tenant and remote cluster make a replicator wait for memory', async (t) => {
+  const { broker, publish, remote, world } = await setUp();
+  const fill = (cluster, tenant) => {
+    const account = broker.replication.memoryFor(cluster).account(tenant);
+    account.take(account.available);
+    return account;
+  };
+  fill('b', 'other');
+  fill('c', 'public');
+  await publish('first');
+  const own = fill('b', 'public');
+  await publish('second');
+  t.same(remote.texts, ['first']);
+  own.close();
+  await world.settle(100);
+  t.same(remote.texts, ['first', 'second']);
 });

@@ -77,7 +77,7 @@ export class TopicReplicator implements Replicator, SessionOwner {
     this.cursor = cursor;
     this.remoteCluster = clusterOfCursor(cursor.name);
     this.#incarnation = new Incarnation(cursor, host.random);
-    this.#memory = host.memory.account(this.remoteCluster);
+    this.#memory = host.memoryFor(this.remoteCluster).account(parts.topic.tenant);
     this.#wakeReader = new WakeUp(host.clock, this.#stop.signal);
     this.#wakeConnector = new WakeUp(host.clock, this.#stop.signal);
     this.#reconnects = new Backoff({ random: host.random, ...retryMs });
