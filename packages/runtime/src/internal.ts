@@ -11,6 +11,7 @@ export { Queue } from './queue.js';
 export { RateLimit } from './rate-limit.js';
 export { alignedBufferBytes, alignedMemory, directBlockBytes } from './real/aligned-memory.js';
 export { freePort, reservePort } from './real/free-port.js';
+export { sentBytesOf } from './real/sent-bytes.js';
 export { onInput } from './real/socket-input.js';
 export { corkUntilNextTick } from './real/socket-output.js';
 export { callWithinCpu } from './real/worker-deadline.js';

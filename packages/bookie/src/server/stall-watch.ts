@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
+import { sentBytesOf } from '@daybook/runtime/internal';
 
 const checkIntervalMs = 10_000;
 
@@ -10,7 +11,7 @@ const checkIntervalMs = 10_000;
 export function watchForStall(socket: Socket, clock: Clock, expectsInput: () => boolean, onStall: () => void): void {
   let previous: (number | undefined)[] = [];
   const check = (): void => {
-    const sentBytes = socket.writableLength > 0 ? socket.bytesWritten - socket.writableLength : undefined;
+    const sentBytes = socket.writableLength > 0 ? sentBytesOf(socket) : undefined;
     const receivedBytes = expectsInput() && !socket.isPaused() ? socket.bytesRead : undefined;
     const current = [sentBytes, receivedBytes];
     if (current.some((bytes, index) => bytes !== undefined && bytes === previous[index])) onStall();

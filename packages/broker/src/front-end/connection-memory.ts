@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { sentBytesOf } from '@daybook/runtime/internal';
 import type { MemoryAccount } from '../contract/fair-budget.js';
 import type { Direction, MessageMemory } from '../contract/message-memory.js';
 
@@ -25,18 +26,4 @@ export function connectionMemory(memory: MessageMemory, socket: Socket, tenant: 
     return account;
   };
   return { receiving: open('receiving'), delivering: open('delivering') };
-}
-
-interface Handle {
-  bytesWritten?: number;
-  writeQueueSize?: number;
-  /** The TCP handle below a TLS one. */
-  _parent?: Handle;
-}
-
-/** The bytes that the kernel has taken. Only the TCP handle shows the progress within one large write. */
-function sentBytesOf(socket: Socket): number {
-  const handle = (socket as { _handle?: Handle })._handle;
-  const { bytesWritten, writeQueueSize } = handle?._parent ?? handle ?? {};
-  return bytesWritten === undefined || writeQueueSize === undefined ? socket.bytesWritten - socket.writableLength : bytesWritten - writeQueueSize;
 }
