@@ -183,12 +183,12 @@ t.test('a message that cannot be delivered or read → is in explain and the met
 
 t.test('incomplete chunked messages → are charged, and beyond the limit their WebSocket consumers reconnect without loss', async (t) => {
   const chunkOf = (chunkId) =>
-    encodeMessage({ metadata: { ...metadata, uuid: 'u', chunkId, chunksCount: 3 }, payload: Buffer.from(`part ${chunkId};`) });
+    encodeMessage({ metadata: { ...metadata, uuid: 'u', chunkId, chunksCount: 3 }, payload: Buffer.alloc(40_000, chunkId) });
   const { base, broker, open } = await started(t, chunkOf(0), chunkOf(1));
   const budget = broker.memory.reassembling;
   const connect = async () => {
     const client = await TestClient.open(base, 'consumer/persistent/public/default/t/s');
-    await until(() => budget.taken > 2048);
+    await until(() => budget.taken > 80_000);
     return client;
   };
   (await connect()).socket.close();
@@ -204,7 +204,9 @@ t.test('incomplete chunked messages → are charged, and beyond the limit their 
   const sender = await open();
   await sender.ask('PRODUCER', { topic: 't', producerId: 1n, requestId: 1n });
   await sender.ask('SEND', { producerId: 1n, sequenceId: 0n }, chunkOf(2));
-  t.match(await again.take(1), [{ payload: btoa('part 0;part 1;part 2;'), redeliveryCount: 0 }]);
+  const [{ payload, redeliveryCount }] = await again.take(1);
+  t.ok(Buffer.from(payload, 'base64').equals(Buffer.concat([0, 1, 2].map((byte) => Buffer.alloc(40_000, byte)))));
+  t.equal(redeliveryCount, 0);
   t.equal(budget.taken, 0);
 });
 

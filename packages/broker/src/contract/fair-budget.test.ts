@@ -88,3 +88,12 @@ t.test('random use → every request is granted or cancelled, and nothing stays 
   while (users.some(({ held }) => held.length > 0)) for (const { account, held } of users) account.release(held.pop() ?? 0);
   t.same([budget.taken, [...budget.usage()], users.filter(({ waitingCount }) => waitingCount > 0)], [0, [], []]);
 });
+
+t.test('a holder that waits for a producer has 10 s, even beyond twice the limit', async (t) => {
+  const { budget, pass } = world();
+  budget.account('acme', { movedBytes: () => 0, isPaused: () => false, waitsForProducer: true, evict() {} }).take(200 * mebibyte);
+  await pass(9900);
+  t.equal(budget.taken, 200 * mebibyte);
+  await pass(1000);
+  t.equal(budget.taken, 0);
+});

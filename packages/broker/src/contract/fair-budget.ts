@@ -6,6 +6,8 @@ export interface MemoryHolder {
   movedBytes(): number;
   /** The broker, not the client, keeps the bytes from moving. */
   isPaused(): boolean;
+  /** Progress depends on another client, so the holder may always be idle for the longest time. */
+  readonly waitsForProducer?: boolean;
   /** Disconnects the client. Its account is already closed. */
   evict(): void;
 }
@@ -184,7 +186,7 @@ export class FairBudget {
   }
 
   #mustEvict(share: Share, { idleChecks = 0, holder }: Account): boolean {
-    if (idleChecks < idleChecksMax.overdraft) return false;
+    if (idleChecks < (holder?.waitsForProducer ? idleChecksMax.ownTenant : idleChecksMax.overdraft)) return false;
     const isAboveAverage = share.taken * this.#shares.size >= this.#taken;
     if (this.#taken > 2 * this.bytesMax && isAboveAverage) return true;
     const next = idleChecks >= idleChecksMax.otherTenant ? this.#next() : undefined;

@@ -1,5 +1,6 @@
 import type { Position, TopicName } from '@daybook/proto';
 import type { MemoryAccount } from '../contract/fair-budget.js';
+import { smallMessageBytes } from '../contract/message-memory.js';
 import type { Delivery, InitialPosition, MessageIds, SeekTarget, SubscribeOptions } from '../contract/topic.js';
 import { Refused } from '../front-end/error-mapping.js';
 import { ChunkJoiner } from '../payloads/chunks.js';
@@ -153,7 +154,8 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   #joinChunks(entries: readonly Delivery[]): readonly Delivery[] {
     const chunks = this.#chunks;
     const deliveries = chunks.join(entries);
-    const change = chunks.bytes - this.#chargedBytes;
+    // Evicting a consumer with a few small chunks would free nothing.
+    const change = (chunks.bytes > smallMessageBytes ? chunks.bytes : 0) - this.#chargedBytes;
     if (change === 0 || this.#leaving.signal.aborted) return deliveries;
     this.#chargedBytes += change;
     this.#chunkMemory ??= this.#parent.chunkMemory(this, () => chunks.receivedBytes);

@@ -260,7 +260,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
       broker.memory.noteEviction('reassembling', { tenant, topic, subscription: subscribe.subscription });
       this.lost(route, { kind: 'serviceRestart', reason: `${evictionReasons.reassembling}: connect again` });
     };
-    return broker.memory.reassembling.account(tenant, { movedBytes, isPaused: () => false, evict });
+    return broker.memory.reassembling.account(tenant, { movedBytes, isPaused: () => false, waitsForProducer: true, evict });
   }
 
   chunksLost(route: ConsumerRoute, ids: readonly Position[]): void {
