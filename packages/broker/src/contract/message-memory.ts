@@ -65,7 +65,7 @@ export class MessageMemory {
     });
     metrics.computedCounter({
       name: 'daybook_message_memory_evictions_total',
-      help: 'Connections closed because they held memory without progress while others waited.',
+      help: 'Connections closed because they held memory without progress while it was scarce.',
       labels: ['direction'],
       collect: (set) => {
         for (const direction of uses) set(this.#evictions[direction], { direction });
