@@ -4,7 +4,7 @@ import { topicPath } from '@daybook/client';
 import { parseTopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import type { Sides } from './sides.js';
-import { consumedIn, cutOverAtOnceMax, statsOf, unloadLog } from './source-log.js';
+import { consumedIn, cursorOf, cutOverAtOnceMax, inspectLog, statsOf, unloadLog } from './source-log.js';
 
 /** Its connections carry nothing else, so closing them ends the hold. */
 const holdLane = 1;
@@ -14,6 +14,9 @@ const claimsMax = 40;
 /** After this, no further topic is held, and consumers are not waited for. */
 const beginWithinMs = 4000;
 const holdMaxMs = 10_000;
+/** The time that consumers get to catch up, after Pulsar's failover delay. */
+const catchUpMs = 500;
+const idleWaitMaxMs = 3000;
 const pollMs = 50;
 
 /**
@@ -23,6 +26,8 @@ const pollMs = 50;
 export class ProducerHold {
   readonly #sides: Sides;
   readonly #connections = new Set<PulsarConnection>();
+  /** By unloaded topic, the subscriptions and readers that had consumers. */
+  readonly #consumed = new Map<string, readonly string[]>();
   readonly #hasTransactions: boolean;
   #timer: NodeJS.Timeout | undefined;
 
@@ -40,6 +45,7 @@ export class ProducerHold {
     const firsts = new Set(this.#hasTransactions ? new Map(topics.map((topic) => [parseTopicName(topic).namespaceName, topic])).values() : []);
     for (const group of [[...firsts], topics.filter((topic) => !firsts.has(topic))])
       await forEachOf(group, cutOverAtOnceMax, async (topic) => (isEarly() ? this.#hold(topic, isEarly).catch(() => {}) : undefined));
+    await this.#waitForIdleCursors();
   }
 
   end(): void {
@@ -54,6 +60,8 @@ export class ProducerHold {
     if (before.publishers?.some(({ accessMode }) => accessMode !== 'Shared')) return;
     const connection = await client.connectionFor(topic, holdLane);
     this.#connections.add(connection);
+    const consumed = consumedIn(before);
+    if (consumed.length > 0) this.#consumed.set(topic, consumed);
     for (let attempt = 1; attempt <= attemptsMax && isEarly(); attempt++) {
       await unloadLog(source.calls, topic);
       if (!(await isOvertaken(connection, topic))) break;
@@ -61,8 +69,24 @@ export class ProducerHold {
     // Under the mark, Pulsar deletes a subscription without a backlog whose consumers are away.
     for (; isEarly(); await sleep(pollMs)) {
       const back = consumedIn(await statsOf(source.calls, topic));
-      if (consumedIn(before).every((name) => back.includes(name)) && (await this.#hasRecovered(topic))) return;
+      if (consumed.every((name) => back.includes(name)) && (await this.#hasRecovered(topic))) return;
     }
+  }
+
+  /**
+   * Pulsar can deadlock if a subscription without a backlog starts a read while its topic is terminated, and a Failover subscription
+   * starts one a second after the unload. A cursor that already waits for the next entry starts no further read.
+   */
+  async #waitForIdleCursors(): Promise<void> {
+    const { calls, config } = this.#sides.source;
+    const failoverDelayMs = Number(config.activeConsumerFailoverDelayTimeMillis ?? 0);
+    const deadlineMs = performance.now() + Math.min(failoverDelayMs + catchUpMs, idleWaitMaxMs);
+    await forEachOf([...this.#consumed], cutOverAtOnceMax, async ([topic, names]) => {
+      for (; performance.now() < deadlineMs; await sleep(pollMs)) {
+        const log = await inspectLog(calls, topic).catch(() => undefined);
+        if (log !== undefined && names.every((name) => cursorOf(log, name)?.waitingReadOp)) return;
+      }
+    });
   }
 
   async #hasRecovered(topic: string): Promise<boolean> {

@@ -20,6 +20,8 @@ interface InternalStats {
 interface LiveCursor {
   readonly markDeletePosition: string;
   readonly readPosition: string;
+  /** The cursor has read every entry, and waits for the next. */
+  readonly waitingReadOp?: boolean;
   readonly individuallyDeletedMessages?: string;
   readonly properties?: Readonly<Record<string, number | bigint>>;
 }
