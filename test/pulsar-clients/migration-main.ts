@@ -3,6 +3,7 @@
 // From 100,000 messages it is also killed during the cut-over.
 // Needs Maven and Java 17; downloads Pulsar unless PULSAR_HOME is set.
 
+import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodePage } from '@daybook/broker/backup';
@@ -67,6 +68,15 @@ function cutOverLog({ folder }: Server): string {
     return isStep || (level !== 'INFO' && !seen.has(kind) && seen.add(kind) && time) ? `${time} ${level} ${text.slice(0, 200)}` : [];
   });
   return shown.slice(-150).join('\n');
+}
+
+/** Pulsar's own frames of any deadlocked threads. Its log does not show a deadlock. */
+function deadlockReport(pulsar: Server): string {
+  const { stdout, status } = spawnSync('jstack', [String(pulsar.process.pid)], { encoding: 'utf8', timeout: 30_000, maxBuffer: 2 ** 26 });
+  if (status !== 0) return 'no thread dump of Pulsar is available';
+  const [, report] = stdout.split('Java stack information for the threads listed above');
+  if (report === undefined) return "Pulsar's thread dump shows no deadlock";
+  return `Pulsar is deadlocked: ${report.match(/^".*|(?<=at org\.apache\.pulsar\.\S+\()\w+\.java:\d+/gm)?.join(' ')}`;
 }
 
 async function define(pulsar: Server): Promise<void> {
@@ -182,7 +192,7 @@ try {
     fourth.exitCode === 0,
     `the cut-over ${isLong ? 'continues after a kill' : 'ends'}, in ${(cutOverMs / 1000).toFixed(1)} s:\n${output.replace(/^.*everything\.\n/s, '')}`,
   );
-  if (fourth.exitCode !== 0) throw new Error('the clients would wait for ever');
+  if (fourth.exitCode !== 0) throw new Error(`the cut-over did not complete, and ${deadlockReport(pulsar)}`);
   writeFileSync(join(folder.path, 'moved'), '');
   const late = await call<object>(daybook, 'GET', `${topics}/late-partition-1/subscriptions`);
   const copied = [late, await call(daybook, 'GET', `${topics}/jobs/properties`), await call(daybook, 'GET', `${topics}/jobs/deduplicationEnabled`)];

@@ -31,7 +31,7 @@ export function migrate(options: MigrateOptions): Promise<void> {
 
 export async function runMigration(options: MigrateOptions, output: Output): Promise<void> {
   const selection = new Selection(options);
-  const sides = await connectSides(options);
+  const sides = await connectSides(options, output.warn);
   try {
     const redirect = new Redirect(sides, options);
     const whyManual = await redirect.whyNot(selection);

@@ -39,20 +39,32 @@ export interface Sides {
 
 const frameBytesMax = 128 * 1024 * 1024;
 const reasonLengthMax = 400;
+const slowRequestMs = 15_000;
 
-/** Names the side and the request in a refusal, and keeps the token out of it. */
+interface NamedCallOptions extends CallOptions {
+  warn(text: string): void;
+}
+
+/** Names the side and the request in a refusal, and keeps the token out of it. Warns when a request stalls. */
 class NamedCalls extends BrokerCalls {
   readonly #name: string;
   readonly #token: string | undefined;
+  readonly #warn: (text: string) => void;
+  #warnedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(name: string, options: CallOptions) {
+  constructor(name: string, options: NamedCallOptions) {
     super(options);
     this.#name = name;
     this.#token = options.token;
+    this.#warn = options.warn;
   }
 
-  override bytes(method: string, path: string, body?: unknown): Promise<Buffer> {
-    return super.bytes(method, path, body).catch((error: unknown) => {
+  override async bytes(method: string, path: string, body?: unknown): Promise<Buffer> {
+    const request = `${method} ${path.split('?')[0]}`;
+    const timer = setTimeout(() => this.#warnOfStall(request), slowRequestMs);
+    try {
+      return await super.bytes(method, path, body);
+    } catch (error) {
       if (!(error instanceof ClientError) || error.status === undefined) throw error;
       // Pulsar puts a stack trace around an unexpected error.
       const reason = /^Message: (.*)/m.exec(error.message)?.[1] ?? error.message;
@@ -60,8 +72,10 @@ class NamedCalls extends BrokerCalls {
       const remedy = [401, 403].includes(error.status)
         ? ` (give a superuser's token with ${this.#name === 'Pulsar' ? '--from-token' : '--token'})`
         : '';
-      throw new ClientError('REFUSED', `${this.#name} refused ${method} ${path.split('?')[0]}: ${shown}${remedy}`, error.status);
-    });
+      throw new ClientError('REFUSED', `${this.#name} refused ${request}: ${shown}${remedy}`, error.status);
+    } finally {
+      clearTimeout(timer);
+    }
   }
 
   override json<T = void>(method: string, path: string, body?: unknown): Promise<T> {
@@ -70,6 +84,14 @@ class NamedCalls extends BrokerCalls {
         ? cliErrors.NOT_DONE(`the response to ${method} ${path} is not JSON: is this ${this.#name}'s admin API?`)
         : error;
     });
+  }
+
+  /** Requests that stall together share one warning. */
+  #warnOfStall(request: string): void {
+    if (performance.now() - this.#warnedMs < slowRequestMs) return;
+    this.#warnedMs = performance.now();
+    const remedy = this.#name === 'Pulsar' ? '. During a cut-over, see "Defects in Pulsar" in docs/moving.md' : '';
+    this.#warn(`${this.#name} has not completed ${request} after ${slowRequestMs / 1000} s; still waiting${remedy}`);
   }
 }
 
@@ -85,7 +107,7 @@ export const binarySchemes: readonly string[] = ['pulsar', 'pulsar+ssl'];
 /** The path of a tenant, a namespace or another name with slashes between its parts. */
 export const pathOf = (name: string): string => name.split('/').map(encodeURIComponent).join('/');
 
-async function sideOf(name: 'Pulsar' | 'Daybook', options: CallOptions): Promise<Side> {
+async function sideOf(name: 'Pulsar' | 'Daybook', options: NamedCallOptions): Promise<Side> {
   const calls = new NamedCalls(name, options);
   const asked = calls.json<{ clusterId: string; clusterName?: string; urls?: ClusterUrls }>('GET', 'backup/target');
   // The source may be a Daybook too.
@@ -98,14 +120,14 @@ async function sideOf(name: 'Pulsar' | 'Daybook', options: CallOptions): Promise
   return { calls, url: options.url, cluster, identity, urls: { ...daybook?.urls, ...listed }, config };
 }
 
-export async function connectSides(options: SideOptions): Promise<Sides> {
+export async function connectSides(options: SideOptions, warn: (text: string) => void): Promise<Sides> {
   if (options.from.startsWith('pulsar')) throw cliErrors.USAGE("--from takes the URL of Pulsar's admin API, such as http://HOST:8080");
   const url = checkedUrl('--from', options.from, ['http', 'https']);
   const given = options.fromServiceUrl && checkedUrl('--from-service-url', options.fromServiceUrl, binarySchemes);
   const token = options.fromToken ? readToken(options.fromToken) : undefined;
   const trust = options.fromCa === undefined ? {} : { ca: readPemFile(options.fromCa).toString() };
-  const source = await sideOf('Pulsar', { url, retryFor: options.retryFor, ...trust, ...(token && { token }) });
-  const target = await sideOf('Daybook', options);
+  const source = await sideOf('Pulsar', { url, warn, retryFor: options.retryFor, ...trust, ...(token && { token }) });
+  const target = await sideOf('Daybook', { ...options, warn });
   if (source.identity === target.identity) throw cliErrors.USAGE('--from and --url name the same cluster');
 
   const listed = given || (url.startsWith('https:') ? source.urls.brokerServiceUrlTls : source.urls.brokerServiceUrl);
