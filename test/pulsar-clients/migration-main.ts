@@ -73,7 +73,7 @@ function cutOverLog({ folder }: Server): string {
 /** Pulsar's own frames of any deadlocked threads. Its log does not show a deadlock. */
 function deadlockReport(pulsar: Server): string {
   const { stdout, status } = spawnSync('jstack', [String(pulsar.process.pid)], { encoding: 'utf8', timeout: 30_000, maxBuffer: 2 ** 26 });
-  if (status !== 0) return 'no thread dump of Pulsar is available';
+  if (status !== 0) return 'No thread dump of Pulsar is available';
   const [, report] = stdout.split('Java stack information for the threads listed above');
   if (report === undefined) return "Pulsar's thread dump shows no deadlock";
   return `Pulsar is deadlocked: ${report.match(/^".*|(?<=at org\.apache\.pulsar\.\S+\()\w+\.java:\d+/gm)?.join(' ')}`;
@@ -192,7 +192,7 @@ try {
     fourth.exitCode === 0,
     `the cut-over ${isLong ? 'continues after a kill' : 'ends'}, in ${(cutOverMs / 1000).toFixed(1)} s:\n${output.replace(/^.*everything\.\n/s, '')}`,
   );
-  if (fourth.exitCode !== 0) throw new Error(`the cut-over did not complete, and ${deadlockReport(pulsar)}`);
+  if (fourth.exitCode !== 0) throw new Error('the cut-over did not complete');
   writeFileSync(join(folder.path, 'moved'), '');
   const late = await call<object>(daybook, 'GET', `${topics}/late-partition-1/subscriptions`);
   const copied = [late, await call(daybook, 'GET', `${topics}/jobs/properties`), await call(daybook, 'GET', `${topics}/jobs/deduplicationEnabled`)];
@@ -204,7 +204,7 @@ try {
 } catch (error) {
   check(false, `${(error as Error).stack}\n${clients?.output}`);
 } finally {
-  if (results.includes(false)) console.log(`Pulsar's log:\n${cutOverLog(pulsar)}`);
+  if (results.includes(false)) console.log(`${deadlockReport(pulsar)}\nPulsar's log:\n${cutOverLog(pulsar)}`);
   await Promise.all([clients?.kill9(), pulsar.stop(), daybook.stop()]);
   folder.remove();
 }

@@ -7,7 +7,7 @@ async function hold(failoverDelayMs, isIdle) {
   const calls = {
     json: async () => ({ subscriptions: { 'a worker': { consumers: [{}] }, unused: { consumers: [] } } }),
     bytes: async () => {
-      const cursors = { 'a+worker': { waitingReadOp: isIdle(++inspections) }, unused: { waitingReadOp: false } };
+      const cursors = { 'a+worker': { waitingReadOp: await isIdle(++inspections) }, unused: { waitingReadOp: false } };
       return JSON.stringify({ lastConfirmedEntry: '1:0', ledgers: [], cursors });
     },
   };
@@ -20,7 +20,7 @@ async function hold(failoverDelayMs, isIdle) {
 }
 
 t.test('the cut-over waits until the cursors of connected consumers are idle', async (t) => {
-  t.equal(await hold(60_000, (count) => count >= 3), 3);
+  t.equal(await hold(60_000, (count) => count >= 12), 12);
 });
 
 t.test('a failed inspection is retried', async (t) => {
@@ -29,6 +29,10 @@ t.test('a failed inspection is retried', async (t) => {
     return true;
   };
   t.equal(await hold(60_000, failFirst), 2);
+});
+
+t.test('an inspection without a response does not block the cut-over', async (t) => {
+  t.equal(await hold(0, () => new Promise(() => {})), 1);
 });
 
 t.test('a consumer that never catches up does not block the cut-over', async (t) => {

@@ -11,12 +11,12 @@ const holdLane = 1;
 const attemptsMax = 5;
 const claimEveryMs = 25;
 const claimsMax = 40;
-/** After this, no further topic is held, and consumers are not waited for. */
+/** After this, no further topic is held. */
 const beginWithinMs = 4000;
-const holdMaxMs = 10_000;
 /** The time that consumers get to catch up, after Pulsar's failover delay. */
 const catchUpMs = 500;
 const idleWaitMaxMs = 3000;
+const holdMaxMs = 10_000 + idleWaitMaxMs;
 const pollMs = 50;
 
 /**
@@ -80,13 +80,16 @@ export class ProducerHold {
   async #waitForIdleCursors(): Promise<void> {
     const { calls, config } = this.#sides.source;
     const failoverDelayMs = Number(config.activeConsumerFailoverDelayTimeMillis ?? 0);
-    const deadlineMs = performance.now() + Math.min(failoverDelayMs + catchUpMs, idleWaitMaxMs);
-    await forEachOf([...this.#consumed], cutOverAtOnceMax, async ([topic, names]) => {
+    const waitMs = Math.min(failoverDelayMs + catchUpMs, idleWaitMaxMs);
+    const deadlineMs = performance.now() + waitMs;
+    const polling = forEachOf([...this.#consumed], cutOverAtOnceMax, async ([topic, names]) => {
       for (; performance.now() < deadlineMs; await sleep(pollMs)) {
         const log = await inspectLog(calls, topic).catch(() => undefined);
         if (log !== undefined && names.every((name) => cursorOf(log, name)?.waitingReadOp)) return;
       }
     });
+    // A slow response must not use up the hold.
+    await Promise.race([polling, sleep(waitMs, undefined, { ref: false })]);
   }
 
   async #hasRecovered(topic: string): Promise<boolean> {
