@@ -38,7 +38,7 @@ interface Range {
   code: BookieCode;
 }
 
-/** Each costs an exception, so a stream of tiny ones would hold the event loop. */
+/** Each malformed batch costs an exception, so a stream of tiny ones would hold the event loop. */
 const malformedCountMax = 100;
 
 /**

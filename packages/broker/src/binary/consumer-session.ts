@@ -25,7 +25,7 @@ import { transactionIdIn } from './transactions.js';
 const uncopiedBytesMin = 16 * 1024;
 /** Bounds the work for one ACK, whose ids may claim any batch size. */
 const ackBitsMax = 4_000_000;
-/** These take about a millisecond. */
+/** Processing this many ack set bits takes about a millisecond. */
 const ackBitsPerTurn = 10_000;
 const ambiguousAck = 'the request does not identify one message of the batch: nack it to retry, and check that EnableBatchIndexAcknowledgment is set';
 

@@ -20,7 +20,7 @@ const idleMaxMs = 5000;
 const growth = 8;
 /** A sequential reader that has fetched this much at once is draining a backlog. */
 const drainBytesMin = 256 * 1024;
-/** A reader that needs longer for one fetch gains nothing from a prefetch. */
+/** A reader that takes longer to consume one fetch gains nothing from a prefetch. */
 const drainMaxMs = 1000;
 const prefetchBytes = 2 * 1024 * 1024;
 
