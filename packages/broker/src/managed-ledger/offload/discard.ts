@@ -41,7 +41,8 @@ export async function discard(context: TierContext, records: OffloadRecords, { i
 /**
  * Discards the objects of trimmed ledgers, or all objects of a deleted log. It needs no ownership: a record is created
  * only for a listed ledger, the list is read after the records, and a ledger never returns to it.
- * It also discards abandoned attempts beside a newer one, because a former owner's are unknown to the present owner.
+ * The present owner may not know a former owner's attempts, so this also discards an abandoned attempt beside another one, and an
+ * unfinished attempt beside a complete one. If that upload is still running, its compare-and-set fails and nothing is released.
  */
 export async function discardUnlisted(context: TierContext, log: string): Promise<void> {
   const ids = await context.store.children(paths.offloadedLog(log));
@@ -50,7 +51,9 @@ export async function discardUnlisted(context: TierContext, log: string): Promis
   const attempts = new Map<number, number>();
   for (const id of ids) attempts.set(ledgerOf(id), (attempts.get(ledgerOf(id)) ?? 0) + 1);
   await records.load(ids.filter((id) => !listed.has(ledgerOf(id)) || attempts.get(ledgerOf(id)) !== 1));
-  const unwanted = records.all().filter(({ id, state }) => !listed.has(ledgerOf(id)) || state === 'abandoned');
+  const isSuperseded = ({ id, state }: OffloadRecord): boolean =>
+    state === 'abandoned' || (state === 'uploading' && records.completeOf(ledgerOf(id)) !== undefined);
+  const unwanted = records.all().filter((record) => !listed.has(ledgerOf(record.id)) || isSuperseded(record));
   // Complete objects go first, because an uploading record may conflict with its uploader.
   for (const record of unwanted.sort((a, b) => Number(!a.object) - Number(!b.object))) await discard(context, records, record);
   if (ids.some((id) => listed.has(ledgerOf(id)))) return;

@@ -5,6 +5,7 @@ import { testCaller } from '../../subscription/testing/topic-world.js';
 import { publishAll, storedTexts } from '../../testing/lifecycle-clients.js';
 import { bucketViolations, ledgerKeys } from '../../testing/tiered-world.js';
 import { MemoryObjectStore } from './objects/testing/memory-store.js';
+import { OffloadRecords } from './offload-records.js';
 
 const name = topicName('orders');
 const texts = ['a', 'b', 'c', 'd'];
@@ -134,6 +135,20 @@ for (const [what, interrupt] of Object.entries(interruptions)) {
     });
   }
 }
+
+t.test('a former owner records an attempt after the takeover and exits → the leader removes it once the ledger is offloaded', async (t) => {
+  const shop = await Shop.open();
+  const { world, node, topic } = shop;
+  const [{ ledgerId }] = topic.internalStats().log.ledgers;
+  const records = new OffloadRecords(node.store, 'public/default/persistent/orders');
+  await world.complete(records.write({ id: `${ledgerId}-late`, state: 'uploading', atMs: world.clock.wallMs() }));
+  shop.atRequest(2, () => world.clock.sleep(cleanupMs));
+  await shop.offload();
+  await world.settle(cleanupMs + 5000);
+  t.match(shop.status, { status: 'SUCCESS', lastFailureMs: 0 }, "the present owner's slow upload is left alone");
+  await world.settle(2 * cleanupMs);
+  t.same(await shop.outcome(), moved);
+});
 
 const removals = {
   deletion: (shop) => shop.node.broker.topics.delete(name, { force: true }),
