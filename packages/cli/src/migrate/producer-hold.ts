@@ -3,6 +3,8 @@ import { type PulsarConnection, remoteErrors } from '@daybook/broker/internal';
 import { topicPath } from '@daybook/client';
 import { parseTopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
+import { within } from '@daybook/runtime/internal';
+import { RealClock } from '@daybook/runtime/real';
 import type { Sides } from './sides.js';
 import { consumedIn, cursorOf, cutOverAtOnceMax, inspectLog, statsOf, unloadLog } from './source-log.js';
 
@@ -11,7 +13,7 @@ const holdLane = 1;
 const attemptsMax = 5;
 const claimEveryMs = 25;
 const claimsMax = 40;
-/** After this, no further topic is held. */
+/** The command pauses the producers of no further topic after this time. */
 const beginWithinMs = 4000;
 /** The time that consumers get to catch up, after Pulsar's failover delay. */
 const catchUpMs = 500;
@@ -74,8 +76,8 @@ export class ProducerHold {
   }
 
   /**
-   * Pulsar can deadlock if a subscription without a backlog starts a read while its topic is terminated, and a Failover subscription
-   * starts one a second after the unload. A cursor that already waits for the next entry starts no further read.
+   * Pulsar can deadlock if a subscription without a backlog starts a read during topic termination. A Failover subscription starts
+   * its first read when the failover delay ends. A cursor that already waits for the next entry starts no further read.
    */
   async #waitForIdleCursors(): Promise<void> {
     const { calls, config } = this.#sides.source;
@@ -89,7 +91,7 @@ export class ProducerHold {
       }
     });
     // A slow response must not use up the hold.
-    await Promise.race([polling, sleep(waitMs, undefined, { ref: false })]);
+    await within(new RealClock(), waitMs, polling);
   }
 
   async #hasRecovered(topic: string): Promise<boolean> {

@@ -42,7 +42,7 @@ export async function discard(context: TierContext, records: OffloadRecords, { i
  * Discards the objects of trimmed ledgers, or all objects of a deleted log. It needs no ownership: a record is created
  * only for a listed ledger, the list is read after the records, and a ledger never returns to it.
  * The present owner may not know a former owner's attempts, so this also discards an abandoned attempt beside another one, and an
- * unfinished attempt beside a complete one. If that upload is still running, its compare-and-set fails and nothing is released.
+ * unfinished attempt beside a complete one. If that upload is still running, its compare-and-set fails and deletes no bookie copy.
  */
 export async function discardUnlisted(context: TierContext, log: string): Promise<void> {
   const ids = await context.store.children(paths.offloadedLog(log));
