@@ -78,6 +78,26 @@ t.test('a consumer that never reads → bounded memory, and it gets everything o
   t.equal(decodeMessage((await stuck.next()).payload).metadata.sequenceId, 199n);
 });
 
+t.test('many subscriptions read entries far above the average size → memory stays within the limit, and all receive them', async (t) => {
+  const { open, broker } = await started(t, { config: { inFlightMaxSizeMB: 64 } });
+  const sender = await open();
+  const receivers = await Promise.all(Array.from({ length: 24 }, () => open()));
+  for (const [i, receiver] of receivers.entries()) await receiver.ask('SUBSCRIBE', { ...consumer, subscription: `s${i}` });
+  await sender.ask('PRODUCER', producer);
+  const entries = Array.from({ length: 400 }, (_, i) => entryOf(i, i < 2 ? 3_000_000 : 1));
+  for (const [i, entry] of entries.entries()) await sender.ask('SEND', { producerId: 1n, sequenceId: BigInt(i) }, entry);
+  const { delivering } = broker.memory;
+  const charge = delivering.charge.bind(delivering);
+  let peakBytes = 0;
+  delivering.charge = (...args) => {
+    charge(...args);
+    peakBytes = Math.max(peakBytes, delivering.taken);
+  };
+  for (const receiver of receivers) receiver.send('FLOW', { consumerId: 1n, messagePermits: 3 });
+  for (const receiver of receivers) for (const entry of entries.slice(0, 3)) t.ok((await receiver.next()).payload.equals(entry));
+  t.ok(peakBytes > 3_000_000 && peakBytes <= delivering.bytesMax, `peak of ${peakBytes} bytes`);
+});
+
 t.test('a silent client → is pinged, then disconnected', async (t) => {
   const { open } = await started(t, { clock: fastClock(20) });
   const silent = await open();

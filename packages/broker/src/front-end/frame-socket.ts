@@ -59,6 +59,8 @@ export class FrameSocket {
   #spareBytes = 0;
   #turnBytes = 0;
   #turnResponseBytes = 0;
+  /** Queued in this turn, and not yet charged to the connection's memory. */
+  #unchargedBytes = 0;
   /** Queued, or written and not yet taken by the kernel. */
   #waitingBytes = 0;
   #waitingResponseBytes = 0;
@@ -168,10 +170,19 @@ export class FrameSocket {
   #count(bytes: number, kind: 'response' | 'delivery'): void {
     this.#turnBytes += bytes;
     this.#waitingBytes += bytes;
+    this.#unchargedBytes += bytes;
+    // Other subscriptions decide in the same turn whether there is memory for their reads.
+    if (this.#unchargedBytes > smallMessageBytes) this.#charge();
     if (kind === 'delivery') return;
     this.#turnResponseBytes += bytes;
     this.#waitingResponseBytes += bytes;
     if (this.#waitingResponseBytes >= outgoingBytesMax) this.hold('responses');
+  }
+
+  #charge(): void {
+    const bytes = this.#unchargedBytes;
+    this.#unchargedBytes = 0;
+    if (this.#socket.writable) this.#memory.delivering.take(bytes);
   }
 
   #flush(): void {
@@ -183,7 +194,7 @@ export class FrameSocket {
     if (bytes === 0 || !this.#socket.writable) return;
     const chunks = frames.length > 1 && bytes < frames.length * 4096 ? [Buffer.concat(frames, bytes)] : frames;
     const last = chunks.pop() as Buffer;
-    this.#memory.delivering.take(bytes);
+    this.#charge();
     this.#socket.cork();
     for (const chunk of chunks) this.#socket.write(chunk);
     // The callback also runs when the socket is destroyed.

@@ -24,6 +24,8 @@ interface Read {
   readonly run: RedeliveryRun | undefined;
   /** When it was requested. The position may be moved while it waits. */
   readonly movesCount: number;
+  /** The memory is reserved by the log's average entry size. */
+  readonly isEstimated: boolean;
 }
 
 /** Why nothing can be read. */
@@ -71,6 +73,8 @@ export class EntryReader {
   #appendWatch: { stop(): void } | undefined;
   #memoryWaiter: BudgetWaiter | undefined;
   #isWaitingForMemory = false;
+  /** The size of the next entry, after a read that was discarded for lack of memory. */
+  #nextEntryBytes: number | undefined;
   #failure: (ReadFailure & { retryAtMs: number | undefined }) | undefined;
 
   constructor(parts: EntryReaderParts) {
@@ -144,6 +148,7 @@ export class EntryReader {
   /** New entries are read after `position` from now on, whether they were read before or not. */
   moveTo(position: Position): void {
     this.#movesCount++;
+    this.#nextEntryBytes = undefined;
     this.position = position;
     this.#ordinal = this.#parts.log.ordinal(position);
     this.#appendWatch?.stop();
@@ -180,26 +185,30 @@ export class EntryReader {
     const { clock, log, memory, bytesMax } = this.#parts;
     const movesCount = this.#movesCount;
     this.#reading = run === undefined ? 'new' : 'again';
-    const entryBytes = Math.ceil(log.totalBytes / Math.max(1, log.entriesCount));
-    const wantedBytes = Math.min(entryBytes * entriesMax, bytesMax);
-    const isShort = wantedBytes > memory.available;
-    const bytes = isShort ? Math.min(entryBytes, wantedBytes) : wantedBytes;
-    const limits = { entriesMax, bytesMax: isShort ? Math.min(bytesMax, smallMessageBytes) : bytesMax };
+    const isEstimated = this.#nextEntryBytes === undefined;
+    const entryBytes = this.#nextEntryBytes ?? Math.ceil(log.totalBytes / Math.max(1, log.entriesCount));
+    this.#nextEntryBytes = undefined;
+    const { available } = memory;
+    const wantedBytes = Math.max(entryBytes, Math.min(entryBytes * entriesMax, bytesMax));
+    const isShort = !isEstimated || wantedBytes > available;
+    const bytes = isShort ? entryBytes : wantedBytes;
+    const limits = { entriesMax, bytesMax: Math.min(bytesMax, Math.max(smallMessageBytes, isShort ? 0 : available)) };
+    const request = { after, limits, run, movesCount, isEstimated };
     if (bytes <= smallMessageBytes) {
-      this.#readNow({ after, limits, run, movesCount }, 0);
+      this.#readNow(request, 0);
       return;
     }
     this.#isWaitingForMemory = true;
     this.#memoryWaiter = memory.acquireThen(bytes, () => {
       this.#isWaitingForMemory = false;
-      const read = (): void => this.#readNow({ after, limits, run, movesCount }, bytes);
+      const read = (): void => this.#readNow(request, bytes);
       // Reading and delivering copy the entries, so the large reads of many subscriptions are spread over turns.
       if (bytes < bytesPerMs) read();
       else void takeTurn(clock, memory.tenant, bytes / bytesPerMs).then(read);
     });
   }
 
-  #readNow({ after, limits, run, movesCount }: Read, bytesTaken: number): void {
+  #readNow({ after, limits, run, movesCount, isEstimated }: Read, bytesTaken: number): void {
     const { log, memory } = this.#parts;
     const confirmed = log.lastConfirmed;
     const reading = this.compacted?.read(after, limits, run !== undefined) ?? log.read(after, limits);
@@ -211,6 +220,7 @@ export class EntryReader {
           if (this.#isClosed) return;
           this.#failure = undefined;
           if (movesCount !== this.#movesCount) this.#parts.wake();
+          else if (isEstimated && !this.#hasMemoryFor(entries, bytesTaken)) this.#discard(entries);
           else if (run === undefined && entries.length === 0 && !isFromView) this.#watchAppends(confirmed);
           else if (run === undefined) this.#receivedNew(entries, isFromView);
           else this.#parts.received(entries, run);
@@ -221,6 +231,17 @@ export class EntryReader {
       .finally(() => {
         if (bytesTaken > 0) memory.release(bytesTaken);
       });
+  }
+
+  /** A moderate overdraft is cheaper than reading twice. */
+  #hasMemoryFor(entries: readonly StoredEntry[], reservedBytes: number): boolean {
+    const excessBytes = entries.reduce((sum, { payload }) => sum + payload.length, 0) - reservedBytes;
+    return excessBytes <= Math.max(smallMessageBytes, reservedBytes / 2) || excessBytes <= this.#parts.memory.available;
+  }
+
+  #discard(entries: readonly StoredEntry[]): void {
+    this.#nextEntryBytes = entries[0]?.payload.length;
+    this.#parts.wake();
   }
 
   #receivedNew(entries: readonly StoredEntry[], isFromView: boolean): void {
