@@ -8,7 +8,15 @@ import type { Schemas } from '../contract/schemas.js';
 import type { Caller, Topic, TopicProducer } from '../contract/topic.js';
 import type { Ownership } from '../ownership/ownership.js';
 import { activeSegments } from '../scalable/layout.js';
-import { defaultDeadLetterTopic, firstLetterIn, markedProperties, originIn, originSubscriptionOf, originTopicOf } from './letter-format.js';
+import {
+  defaultDeadLetterTopic,
+  firstLetterIn,
+  markedProperties,
+  movedUuid,
+  originIn,
+  originSubscriptionOf,
+  originTopicOf,
+} from './letter-format.js';
 import { withTargetSchemas } from './letter-schemas.js';
 
 const itself: Caller = { role: undefined, address: '' };
@@ -153,10 +161,11 @@ async function checkNotTaken(clock: Clock, target: Topic, { topicName, subscript
   if (defaultDeadLetterTopic(source, other) === name) throw topicErrors.DEAD_LETTERS_TAKEN(name, other, partitionedTopicOf(source).full);
 }
 
-/** A letter keeps all of its metadata, except for its delivery delay, its transaction and a marker type. */
+/** A letter keeps all of its metadata, except for its delivery delay, its transaction, a marker type and a chunk's uuid. */
 function encoded(producer: TopicProducer, letter: Letter, sender: Sender, publishTimeMs: number): EncodedMessage {
   const { metadata, payload } = letter.message;
   const { deliverAtMs: _, highestSequenceId: __, transactionMostBits: _most, transactionLeastBits: _least, markerType: _marker, ...kept } = metadata;
+  if (kept.chunkId !== undefined) kept.uuid = movedUuid(kept.uuid ?? '', sender);
   const properties = markedProperties(letter, sender);
   const facts = { ...kept, properties, producerName: producer.producerName, sequenceId: producer.nextSequenceId(), publishTimeMs };
   return { entry: encodeMessage({ metadata: facts, payload }), facts };

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import type { BatchedMessage, KeyValue, Position, StoredMessage, TopicName } from '@daybook/proto';
 import { parseTopicName, partitionedTopicOf, protoErrors } from '@daybook/proto';
 import type { Letter, MessageRef, Sender } from '../contract/dead-letters.js';
@@ -96,6 +97,14 @@ export function markedProperties({ position, message }: Letter, { topicName, sub
     { key: property.origin, value: origin },
     { key: property.originOld, value: origin },
   ];
+}
+
+/** A chunk's uuid in the target. The partitions of one producer repeat uuids, and the chunks of several senders interleave. */
+export function movedUuid(uuid: string, { topicName, subscription }: Sender): string {
+  return createHash('sha256')
+    .update(JSON.stringify([topicName, subscription, uuid]))
+    .digest('hex')
+    .slice(0, 32);
 }
 
 /** The {@link refText} that a stored message had at this sender; undefined if it comes from elsewhere. */

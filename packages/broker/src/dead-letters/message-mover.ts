@@ -10,11 +10,16 @@ import { bytesOf, lettersIn, refText } from './letter-format.js';
 export const lettersAtOnceMax = 100;
 export const letterBytesMax = 4 * 1024 * 1024;
 
+/** So many chunks of a partly moved message are noted in the cursor. */
+const notedChunksMax = 1000;
+
 export interface Move {
   readonly position: MessageRef;
   readonly target: TopicName;
   /** Set for a whole batch whose messages move a few at a time. */
   readonly batchSize?: number | undefined;
+  /** The next move is part of the same message. */
+  readonly isLeadingChunk?: boolean;
 }
 
 export interface MessageMoverParts {
@@ -31,16 +36,25 @@ export interface MessageMoverParts {
   moved(positions: readonly MessageRef[]): Promise<void> | void;
 }
 
-/** The name of a cursor property for a message in flight; its value is the batch size. Persisted. */
+/** The name of a cursor property for a message in flight; its value is the batch size, or 1 for a leading chunk. Persisted. */
 const inFlightName = /^daybook\.letter:(\d+):(\d+)(?:#(\d+))?:(.+)$/s;
+
+/** The chunks from `start` on that complete the message before it. */
+function restOfMessage(moves: readonly Move[], start: number): Move[] {
+  let end = start;
+  while (moves[end - 1]?.isLeadingChunk && end - start < notedChunksMax) end++;
+  return moves.slice(start, end);
+}
 
 /**
  * Moves messages to another topic in three durable steps: note them in the cursor, store them in the target, then
  * acknowledge them and clear the note. After a failure or crash, noted messages are looked for in the target before
- * they are sent again.
+ * they are sent again. The rest of a chunked message stays noted between moves, so that the next owner completes it.
  */
 export class MessageMover {
   readonly #parts: MessageMoverParts;
+  /** False while none of the noted messages can be in the target. */
+  #isInDoubt = true;
 
   constructor(parts: MessageMoverParts) {
     // Each owner opens a new ledger, and ledger ids only rise.
@@ -54,7 +68,8 @@ export class MessageMover {
       const [, ledger, entry, index, target] = inFlightName.exec(name) ?? [];
       if (target === undefined) return [];
       const batch = index === undefined ? undefined : { index: Number(index), size: Number(size) };
-      return { position: { ledgerId: ledgerId(Number(ledger)), entryId: entryId(Number(entry)), batch }, target: parseTopicName(target) };
+      const position = { ledgerId: ledgerId(Number(ledger)), entryId: entryId(Number(entry)), batch };
+      return { position, target: parseTopicName(target), isLeadingChunk: batch === undefined && size === 1n };
     });
   }
 
@@ -73,21 +88,24 @@ export class MessageMover {
   }
 
   async #move(moves: readonly Move[]): Promise<number> {
-    const { letterbox, sender, cursor, moved, stop } = this.#parts;
+    const { letterbox, sender, cursor, moved, isWanted, stop } = this.#parts;
     const { target } = moves[0] as Move;
-    const inDoubt = new Set(this.inFlight.map(({ position }) => refText(position)));
+    const inDoubt = new Set(this.#isInDoubt ? this.inFlight.map(({ position }) => refText(position)) : []);
     const arrived = inDoubt.size > 0 ? await letterbox.arrived(target, sender, inDoubt) : inDoubt;
-    const { letters, done } = await this.#read(moves, arrived);
+    const { letters, done } = await this.#read(moves.slice(0, lettersAtOnceMax), arrived);
     if (stop.aborted) return 0;
+    const rest = restOfMessage(moves, done.length);
     if (letters.length > 0) {
-      this.#note(done);
+      this.#isInDoubt = true;
+      this.#note([...done, ...rest]);
       await cursor.flush();
       if (stop.aborted) return 0;
       await letterbox.send(target, sender, letters);
       if (stop.aborted) return 0;
     }
     await moved(done.map(({ position }) => position));
-    this.forget();
+    this.#note(rest.filter(({ position }) => isWanted(position)));
+    this.#isInDoubt = false;
     await cursor.flush();
     return done.length;
   }
@@ -100,9 +118,9 @@ export class MessageMover {
   #note(moves: readonly Move[]): void {
     const { cursor } = this.#parts;
     const properties = new Map([...cursor.properties].filter(([name]) => !inFlightName.test(name)));
-    for (const { position, target } of moves) {
+    for (const { position, target, isLeadingChunk } of moves) {
       const index = position.batch === undefined ? '' : `#${position.batch.index}`;
-      properties.set(`daybook.letter:${positionText(position)}${index}:${target.full}`, BigInt(position.batch?.size ?? 0));
+      properties.set(`daybook.letter:${positionText(position)}${index}:${target.full}`, BigInt(position.batch?.size ?? (isLeadingChunk ? 1 : 0)));
     }
     cursor.setProperties(properties);
   }

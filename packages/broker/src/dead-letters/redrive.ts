@@ -9,6 +9,7 @@ import type { MessageIds } from '../contract/topic.js';
 import type { Cursor, ManagedLedger, StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import { isPassed, lastStable } from '../managed-ledger/visibility.js';
 import { schemaErrors } from '../schemas/errors.js';
+import { ChunkGroups } from '../subscription/chunk-groups.js';
 import type { Work } from '../workers/in-worker.js';
 import { idsOf, lettersIn, originTopicOf, refText } from './letter-format.js';
 import type { Move } from './message-mover.js';
@@ -160,6 +161,7 @@ export class Redrive {
     });
     await this.#moveAll(mover, mover.inFlight, job, stop);
     job.skipped = 0;
+    const chunks = new ChunkGroups(source);
     for (let after = source.markDelete; !stop.aborted; ) {
       const read = await log.read(after, { entriesMax: lettersAtOnceMax, bytesMax: letterBytesMax });
       const entries = read.filter(({ position }) => comparePositions(position, job.upTo) <= 0);
@@ -170,7 +172,7 @@ export class Redrive {
       for (const entry of entries.filter(({ position }) => !isPassed(log, source, position))) {
         for await (const letters of this.#lettersOf(entry, source)) {
           if (stop.aborted) return;
-          moves.push(...letters.flatMap((letter) => this.#moveOf(letter, job) ?? []));
+          for (const move of letters.flatMap((letter) => this.#movesOf(letter, job, chunks))) moves.push(move);
           if (moves.length >= 10 * lettersAtOnceMax) await this.#moveAll(mover, moves.splice(0), job, stop);
         }
       }
@@ -190,14 +192,17 @@ export class Redrive {
     }
   }
 
-  #moveOf({ position, message }: Letter, job: Job): Move | undefined {
+  /** The id of a last chunk selects all chunks of its message. */
+  #movesOf({ position, message }: Letter, job: Job, chunks: ChunkGroups): Move[] {
     const { messageIds, mayLeaveTenant } = job.request;
-    if (messageIds?.includes(refText(position)) === false) return undefined;
+    const leading = messageIds === undefined || message.metadata.chunkId === undefined ? [] : chunks.add(position, message.metadata)?.leading;
+    if (leading === undefined || messageIds?.includes(refText(position)) === false) return [];
     const target = originTopicOf(message);
-    if (target !== undefined && (mayLeaveTenant || target.tenant === this.#parts.name.tenant)) return { position, target };
+    if (target !== undefined && (mayLeaveTenant || target.tenant === this.#parts.name.tenant))
+      return [...leading.map((chunk) => ({ position: chunk, target })), { position, target }];
     job.skipped++;
     job.lastError = `Message ${refText(position)} ${target === undefined ? 'has no valid REAL_TOPIC property' : 'comes from another tenant, so only a superuser can redrive it'}`;
-    return undefined;
+    return [];
   }
 
   async #moveAll(mover: MessageMover, moves: readonly Move[], job: Job, stop: AbortSignal): Promise<void> {

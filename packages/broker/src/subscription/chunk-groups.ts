@@ -1,44 +1,79 @@
-import type { Position } from '@daybook/proto';
+import { comparePositions, type Position } from '@daybook/proto';
 import type { MessageFacts, MessageIds } from '../contract/topic.js';
-import { positionText } from '../managed-ledger/managed-ledger-api.js';
+import { type Cursor, positionText } from '../managed-ledger/managed-ledger-api.js';
 import { chunkedMessageKey, isLeadingChunk } from '../payloads/chunks.js';
 
-/** Above this many chunks, the subscription evicts the oldest groups. It redelivers their earlier chunks after a reconnect. */
+/** Above this many chunks of complete or of incomplete messages, the oldest are forgotten until they are read again. */
 const chunksMax = 100_000;
 
-/**
- * The chunks of delivered messages. Clients may name only the last chunk when they reject or acknowledge a message, and a
- * last chunk that comes again alone is of no use to them.
- */
+export interface ChunkGroup {
+  /** In order. It includes the chunks of abandoned attempts with the same uuid. */
+  readonly leading: readonly Position[];
+  readonly last: Position;
+}
+
+/** The chunks that belong to one message. Clients may name only the last chunk, and no chunk is of use without the others. */
 export class ChunkGroups {
-  /** By uuid while a message is incomplete, then by the position of its last chunk. Oldest first. */
-  readonly #groups = new Map<string, Position[]>();
-  #count = 0;
+  readonly #cursor: Pick<Cursor, 'isAcknowledged'>;
+  /** By uuid, oldest first. */
+  readonly #incomplete = new Map<string, Map<string, Position>>();
+  #incompleteCount = 0;
+  /** By the position of each chunk, oldest first. */
+  readonly #complete = new Map<string, ChunkGroup>();
+  /** A client that repeats an id must not cause the work for all chunks again. */
+  readonly #expanded = new WeakSet<ChunkGroup>();
 
-  delivered(position: Position, facts: MessageFacts): void {
-    const openKey = `uuid ${chunkedMessageKey(facts.uuid ?? '')}`;
+  constructor(cursor: Pick<Cursor, 'isAcknowledged'>) {
+    this.#cursor = cursor;
+  }
+
+  /** Returns the chunk's group, or undefined until the last chunk has been added. */
+  add(position: Position, facts: MessageFacts): ChunkGroup | undefined {
+    this.#evict();
+    const known = this.#complete.get(positionText(position));
+    if (known !== undefined) this.#expanded.delete(known);
     const isLeading = isLeadingChunk(facts);
-    const key = isLeading ? openKey : positionText(position);
-    const earlier = this.#take(openKey);
-    if (isLeading) earlier.push(position);
-    else this.#take(key);
-    if (earlier.length > 0) this.#groups.set(key, earlier);
-    this.#count += earlier.length;
-    for (const oldest of this.#groups.keys()) {
-      if (this.#count <= chunksMax) break;
-      this.#take(oldest);
+    if (known !== undefined && (isLeading || known.leading.length >= (facts.chunkId ?? 0))) return known;
+    const key = chunkedMessageKey(facts.uuid ?? '');
+    const chunks = this.#takeIncomplete(key);
+    if (isLeading) {
+      this.#incomplete.set(key, chunks.set(positionText(position), position));
+      this.#incompleteCount += chunks.size;
+      return undefined;
     }
+    const leading = [...(known?.leading ?? []), ...chunks.values()].filter((chunk) => comparePositions(chunk, position) < 0);
+    const group = { leading: leading.sort(comparePositions), last: position };
+    for (const chunk of [...leading, position]) this.#complete.set(positionText(chunk), group);
+    return group;
   }
 
-  /** Adds the earlier chunks to the ids of last chunks, and forgets them. */
+  /** Adds the leading chunks to the ids of last chunks, once per delivery. */
   expand(ids: readonly MessageIds[]): readonly MessageIds[] {
-    return this.#groups.size === 0 ? ids : ids.flatMap((id) => [...this.#take(positionText(id)), id]);
+    this.#evict();
+    if (this.#complete.size === 0) return ids;
+    return ids.flatMap((id) => {
+      const group = this.#complete.get(positionText(id));
+      if (group === undefined || comparePositions(group.last, id) !== 0 || this.#expanded.has(group)) return id;
+      this.#expanded.add(group);
+      return [...group.leading, id];
+    });
   }
 
-  #take(key: string): Position[] {
-    const positions = this.#groups.get(key) ?? [];
-    this.#groups.delete(key);
-    this.#count -= positions.length;
-    return positions;
+  #takeIncomplete(key: string): Map<string, Position> {
+    const chunks = this.#incomplete.get(key) ?? new Map<string, Position>();
+    this.#incomplete.delete(key);
+    this.#incompleteCount -= chunks.size;
+    return chunks;
+  }
+
+  #evict(): void {
+    for (const key of this.#incomplete.keys()) {
+      if (this.#incompleteCount <= chunksMax) break;
+      this.#takeIncomplete(key);
+    }
+    for (const { leading, last } of this.#complete.values()) {
+      if (this.#complete.size <= chunksMax && !this.#cursor.isAcknowledged(last)) break;
+      for (const chunk of [...leading, last]) this.#complete.delete(positionText(chunk));
+    }
   }
 }

@@ -2,7 +2,7 @@ import type { Clock, Logger, Random } from '@daybook/runtime';
 import { Backoff } from '@daybook/runtime';
 import type { MessageRef } from '../contract/dead-letters.js';
 import type { MessageMoverParts, Move } from '../dead-letters/message-mover.js';
-import { lettersAtOnceMax, MessageMover } from '../dead-letters/message-mover.js';
+import { MessageMover } from '../dead-letters/message-mover.js';
 
 export interface DeadLettersParts extends Omit<MessageMoverParts, 'stop'> {
   readonly clock: Clock;
@@ -59,7 +59,7 @@ export class DeadLetters {
     await clock.sleep(0);
     while (this.#waiting.length > 0 && !this.#stop.signal.aborted) {
       const { target } = this.#waiting[0]!;
-      const moves = this.#waiting.filter((move) => move.target.full === target.full).slice(0, lettersAtOnceMax);
+      const moves = this.#waiting.filter((move) => move.target.full === target.full);
       try {
         const moved = new Set(moves.slice(0, await this.#mover.move(moves)));
         this.#waiting = this.#waiting.filter((move) => !moved.has(move));

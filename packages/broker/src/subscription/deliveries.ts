@@ -1,6 +1,6 @@
 import { batchIn, type Position, parseTopicName } from '@daybook/proto';
 import type { MessageRef } from '../contract/dead-letters.js';
-import type { Delivery } from '../contract/topic.js';
+import type { Delivery, MessageFacts } from '../contract/topic.js';
 import { idsOf } from '../dead-letters/letter-format.js';
 import { isLeadingChunk } from '../payloads/chunks.js';
 import { codecOf, isPlainBatch } from '../payloads/decompress.js';
@@ -23,7 +23,7 @@ export class Deliveries {
   splitCount = 0;
   /** Created for the first dead letter. */
   deadLetters: DeadLetters | undefined;
-  /** Created for the first chunk that goes to a client as it is. */
+  /** Created for the first chunk. */
   chunks: ChunkGroups | undefined;
   readonly #parts: SubscriptionParts;
   readonly #books: Books;
@@ -67,13 +67,11 @@ export class Deliveries {
         return void this.#giveMessages(consumer, delivery, size, touched);
     }
     if (this.#isReserved(position)) return void this.#books.park(position);
-    if (message !== undefined && this.#divert(position, delivery.redeliveryCount, consumer, isPlainBatch(message) ? size : undefined)) return;
+    if (message?.metadata.chunkId !== undefined) {
+      if (this.#divertChunk(position, message.metadata, consumer)) return;
+    } else if (message !== undefined && this.#divert(position, delivery.redeliveryCount, consumer, isPlainBatch(message) ? size : undefined)) return;
     this.messagesPerEntry += (delivery.messagesCount - this.messagesPerEntry) / 16;
     if (consumer.joinsChunks && message !== undefined && isLeadingChunk(message.metadata)) delivery.messagesCount = 0;
-    if (!consumer.joinsChunks && message?.metadata.chunkId !== undefined) {
-      this.chunks ??= new ChunkGroups();
-      this.chunks.delivered(position, message.metadata);
-    }
     const turn = turnOf(consumer, touched);
     turn.deliveries.push(delivery);
     if (consumer.mayBeUntracked && this.#books.count >= this.#trackedMax) {
@@ -118,6 +116,32 @@ export class Deliveries {
     if (deadLetters === undefined || redeliveryCount <= deadLetters.maxRedeliverCount) return false;
     this.#books.leave(position);
     this.#deadLetters().add({ position, target: deadLetters.topic, batchSize });
+    return true;
+  }
+
+  /**
+   * The same for all chunks of a message together. Only the last chunk's redelivery count is the message's: leading chunks also
+   * return from deliveries that ended before the application saw anything.
+   */
+  #divertChunk(position: Position, facts: MessageFacts, { deadLetters }: Consumer): boolean {
+    const { cursor } = this.#parts;
+    const { redelivery } = this.#books;
+    this.chunks ??= new ChunkGroups(cursor);
+    const group = this.chunks.add(position, facts);
+    if (group === undefined) return false;
+    const { leading, last } = group;
+    const count = redelivery.countOf(last);
+    if (deadLetters === undefined || count <= deadLetters.maxRedeliverCount) {
+      // With a longer backoff, leading chunks would return after the last one.
+      if (!isLeadingChunk(facts)) for (const chunk of leading) if (redelivery.countOf(chunk) > count) redelivery.setCount(chunk, count);
+      return false;
+    }
+    for (const chunk of [...leading, last]) {
+      if (cursor.isAcknowledged(chunk) || this.#books.isLeaving(chunk)) continue;
+      this.#books.forget(chunk);
+      this.#books.leave(chunk);
+      this.#deadLetters().add({ position: chunk, target: deadLetters.topic, isLeadingChunk: chunk !== last });
+    }
     return true;
   }
 
