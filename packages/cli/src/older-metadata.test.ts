@@ -225,3 +225,45 @@ for (const way of ['the command', 'acceptOlderMetadata']) {
     t.equal(await tableOf('prices'), '2111111222223');
   });
 }
+
+t.test('the metadata predates all transactions → aborted and open ones stay hidden, and the open one times out', { timeout: 120_000 }, async (t) => {
+  const [data, port] = [temporaryFolder(t), await freePort()];
+  const words = ['standalone', '--data', data, '--port', `${port}`, ...set({ brokerServicePort: -1 })];
+  const first = start(t, words);
+  await first.printed(/is ready/);
+  let client = new Client(`http://127.0.0.1:${port}`);
+  t.teardown(() => client.close());
+  for (const topic of ['trimmed', 'open']) await client.admin.put(`${pathOf(topic)}/subscription/main`);
+  const log = join(data, 'metadata', readdirSync(join(data, 'metadata')).find((name) => name.startsWith('log-')) as string);
+  const keptBytes = statSync(log).size;
+
+  const producer = client.producer('trimmed');
+  await t.rejects(
+    client.transaction((tx) => tx.send(producer, 'aborted').then(() => Promise.reject(new Error('abort')))),
+    /abort/,
+  );
+  await producer.close();
+  await drain(client, 'trimmed', 'main');
+  await client.admin.put(`${pathOf('trimmed')}/unload`);
+  await client.admin.post(`${pathOf('trimmed')}/trim`);
+  await send(client, 'trimmed', ['plain']);
+  // Unloading writes a checkpoint, and the next transaction a snapshot.
+  await client.admin.put(`${pathOf('trimmed')}/unload`);
+  await client.transaction((tx) => tx.send(client.producer('trimmed'), 'committed'));
+  await new Promise((sent, failed) => {
+    const neverEnds = (tx) => tx.send(client.producer('open'), 'open').then(() => new Promise(() => sent()));
+    client.transaction(neverEnds, { timeoutMs: 8000 }).catch(failed);
+  });
+  await send(client, 'open', ['plain']);
+  await send(client, 'newest', ['plain']);
+  const newest = await ledgersOf(client, 'newest');
+  await until(() => hasRecordCopies(data, newest), 'the bookie has copied the records');
+  await first.end('SIGKILL');
+  await client.close({ timeoutMs: 100 });
+  truncateSync(log, keptBytes);
+
+  await start(t, [...words, ...set({ acceptOlderMetadata: true })]).printed(/is ready/);
+  client = new Client(`http://127.0.0.1:${port}`);
+  t.same(await drain(client, 'trimmed', 'main'), ['plain', 'committed']);
+  t.same(await drain(client, 'open', 'main'), ['plain']);
+});

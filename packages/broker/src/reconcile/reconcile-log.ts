@@ -1,10 +1,8 @@
-import type { LedgerSurvey } from '@daybook/ledger/internal';
-import { deleteKey, LedgerIds, type MetadataStore, paths } from '@daybook/metadata';
+import { deleteKey, LedgerIds, paths } from '@daybook/metadata';
 import {
   encodeManagedCursorInfo,
   type LedgerId,
   type LedgerInfo,
-  type LedgerMetadata,
   type ManagedLedgerInfo,
   managedLedgerName,
   newLedgerInfo,
@@ -12,7 +10,6 @@ import {
   type TopicName,
   topicNameOfManagedLedger,
 } from '@daybook/proto';
-import type { Clock, Random } from '@daybook/runtime';
 import { replicatorPrefix } from '../contract/replication.js';
 import type { Layout } from '../contract/scalable-topics.js';
 import { isUnfinished, LedgerList } from '../managed-ledger/chain/ledger-list.js';
@@ -21,43 +18,13 @@ import { incarnationKey } from '../managed-ledger/cursor-kinds.js';
 import { cursorsOf, newCursorInfo } from '../managed-ledger/cursors/cursor-record.js';
 import { stampIn } from '../managed-ledger/entry-stamp.js';
 import { beforeAll, compactionCursor, logOfCompacted, snapshotCursors } from '../managed-ledger/managed-ledger-api.js';
-import { ledgerOf, OffloadRecords } from '../managed-ledger/offload/offload-records.js';
+import { ledgerOf } from '../managed-ledger/offload/offload-records.js';
 import { defaultSettings } from '../managed-ledger/settings.js';
 import { changeRecord, readRecord } from '../policies/records.js';
 import { registerReplicatedTopic } from '../replication/replicated-topics.js';
 import { withRecovered } from '../scalable/layout.js';
-import type { Reconciliation } from './reconciliation.js';
-
-export interface FoundLedger {
-  readonly ledgerId: LedgerId;
-  readonly record: LedgerMetadata;
-  /** Undefined if the record is a bookie's copy. */
-  readonly version: number | undefined;
-  readonly cursor?: string | undefined;
-}
-
-export type SurveyedLedger = FoundLedger & { readonly survey: LedgerSurvey };
-
-/** One reconciliation, as its steps use it. In a dry run it writes nothing. */
-export interface LedgerActions {
-  readonly store: MetadataStore;
-  readonly clock: Clock;
-  readonly random: Random;
-  /** Ledgers from this id on were created after the copy of the metadata was taken. */
-  readonly firstNewId: number;
-  /** From this id on, a ledger without a record may have been in creation when the copy was taken. */
-  readonly firstPendingId: number;
-  readonly result: Reconciliation;
-  /** Undefined if the ledger cannot be checked. */
-  survey(ledger: FoundLedger): Promise<LedgerSurvey | undefined>;
-  /** Stores the record that the survey arrived at. */
-  keep(ledger: FoundLedger, survey: LedgerSurvey): Promise<void>;
-  /** Removes the record. Bookies keep any remaining entries as an unknown ledger. */
-  forget(ledger: FoundLedger): Promise<void>;
-  reportGone(ledger: FoundLedger, heldCount: number): void;
-  /** False in a dry run. Rejects if this process has lost the lock. */
-  beforeWrite(): Promise<boolean>;
-}
+import type { FoundLedger, LedgerActions, SurveyedLedger } from './ledger-actions.js';
+import { reconcileOffloaded } from './reconcile-offload.js';
 
 /** Keeps the messages of a recreated topic whose subscriptions are unknown. */
 const holdingSubscription = 'recovered';
@@ -82,11 +49,21 @@ export async function surveyAll(run: LedgerActions, ledgers: readonly FoundLedge
 
 export const entriesCountOf = ({ survey }: SurveyedLedger): number => (survey.record?.lastEntryId ?? -1) + 1;
 
-/**
- * Removes the ledgers that are gone from a log, and appends those that were written after its last one. `hasNewView`: the
- * topic was compacted after the copy was taken, so the view may hold all its messages.
- */
-export async function reconcileLog(run: LedgerActions, log: string, all: readonly FoundLedger[], hasNewView: boolean): Promise<void> {
+/** What other logs tell about a topic since the copy was taken. */
+interface LostHistory {
+  /** The topic was compacted, so the view may hold all its messages. */
+  readonly hasNewView: boolean;
+  /** Earlier ledgers were trimmed and must not return. */
+  readonly firstLedgerId: number;
+}
+
+/** Removes the ledgers that are gone from a log, and appends those that were written after its last one. */
+export async function reconcileLog(
+  run: LedgerActions,
+  log: string,
+  all: readonly FoundLedger[],
+  { hasNewView, firstLedgerId }: LostHistory,
+): Promise<void> {
   const list = await readList(run, log);
   const listed = await list.ledgers();
   const listedIds = new Set(listed.map(({ ledgerId }) => ledgerId));
@@ -97,17 +74,25 @@ export async function reconcileLog(run: LedgerActions, log: string, all: readonl
   const data = all.filter(({ cursor }) => cursor === undefined);
   for (const { ledgerId } of lastId === undefined ? data.filter((ledger) => !isLater(ledger)) : [])
     run.result.unattached.push({ ledgerId, log, why: 'it is older than the metadata, which does not have its topic' });
-  const offloaded = await offloadedLedgers(run, log, listedIds);
-  const old = await surveyAll(
+  const trimmed = new Set(data.flatMap(({ ledgerId, record }) => ((ownerOfLedger(record)?.restoredId ?? ledgerId) < firstLedgerId ? ledgerId : [])));
+  const surveyData = async (isWanted: (ledger: FoundLedger) => boolean): Promise<SurveyedLedger[]> =>
+    (await surveyAll(run, data.filter(isWanted))).map((one) =>
+      trimmed.has(one.ledgerId) ? { ...one, survey: { ...one.survey, record: undefined } } : one,
+    );
+  const offloaded = await reconcileOffloaded(
     run,
-    data.filter(({ ledgerId }) => listedIds.has(ledgerId) && !offloaded.has(ledgerId)),
+    log,
+    [...listedIds].filter((ledgerId) => !trimmed.has(ledgerId)),
+    data,
   );
+  const old = await surveyData(({ ledgerId }) => listedIds.has(ledgerId) && !offloaded.has(ledgerId));
   // A later compaction replaces a compacted log instead of extending it.
-  const later = logOfCompacted(log) === undefined ? await surveyAll(run, data.filter(isLater)) : [];
+  const later = logOfCompacted(log) === undefined ? await surveyData(isLater) : [];
   const gone = old.filter(({ survey }) => survey.record === undefined);
   for (const ledger of gone) run.reportGone(ledger, ledger.survey.heldCount);
   for (const { ledgerId, survey } of later.filter(({ survey }) => survey.heldCount > 0)) {
-    const why = survey.record === undefined ? 'some of its entries are missing' : list.info.isDeleting && 'its topic was being deleted';
+    const whyUnusable = trimmed.has(ledgerId) ? 'it was trimmed, and may hold aborted messages' : 'some of its entries are missing';
+    const why = survey.record === undefined ? whyUnusable : list.info.isDeleting && 'its topic was being deleted';
     if (why) run.result.unattached.push({ ledgerId, log, why });
   }
   if (list.info.isDeleting) return;
@@ -119,15 +104,6 @@ export async function reconcileLog(run: LedgerActions, log: string, all: readonl
   const cursorLedgers = all.filter(({ cursor }) => cursor !== undefined);
   if (!list.isAbsent || isCreated) await reconcileCursors(run, log, cursorLedgers);
   if ((listed[0]?.ledgerId ?? added[0]?.ledgerId ?? -1) >= run.firstNewId || isCreated) await holdCreatedTopic(run, log);
-}
-
-/** Ledgers with a complete object, which need no bookie. */
-async function offloadedLedgers({ store, result }: LedgerActions, log: string, listed: ReadonlySet<LedgerId>): Promise<Set<LedgerId>> {
-  const records = new OffloadRecords(store, log);
-  await records.load(await store.children(paths.offloadedLog(log)));
-  const offloaded = new Set([...listed].filter((ledgerId) => records.completeOf(ledgerId) !== undefined));
-  for (const ledgerId of offloaded) result.unchecked.push({ ledgerId, log, why: 'it is in tiered storage' });
-  return offloaded;
 }
 
 interface LedgerChanges {
@@ -216,7 +192,7 @@ async function holdCreatedTopic(run: LedgerActions, log: string): Promise<void> 
 }
 
 /** Consumers would not see a partition beyond the count, and could create a plain topic under the partitioned one's name. */
-async function coverPartition(run: LedgerActions, topic: TopicName, index: number): Promise<void> {
+export async function coverPartition(run: LedgerActions, topic: TopicName, index: number): Promise<void> {
   const { store, result } = run;
   const path = paths.partitionedTopic(topic);
   const stored = await readRecord(store, path);

@@ -7,6 +7,7 @@ import { silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
 import { createManagedLedgers } from '../managed-ledger/managed-ledgers.js';
+import { OffloadRecords } from '../managed-ledger/offload/offload-records.js';
 import { entriesOf } from '../managed-ledger/read/entries-of.js';
 import { smallOptions } from '../managed-ledger/testing/log-world.js';
 import { readRecord } from '../policies/records.js';
@@ -122,6 +123,28 @@ for (const [firstPendingId, outcome] of [
     await declareRollback(store, 'a test');
     await reportAll();
     t.match((await run())[outcome], [{ ledgerId: 2, log: orders }]);
+  });
+}
+
+for (const [state, copy, expected] of [
+  ['copied', 'intact', 'copied'],
+  ['copied', 'collected', 'releasing'],
+  ['uploading', 'intact', 'uploading'],
+  ['uploading', 'collected', undefined],
+  ['uploading', 'on Apache bookies', undefined],
+]) {
+  t.test(`an offload record says ${state}, and the bookie copy is ${copy} → ${expected ?? 'no record'}`, async (t) => {
+    const { store, cluster, reportAll, run } = await rolledBack();
+    await new OffloadRecords(store, orders).write({ id: '0-a', state, atMs: 0, ...(state === 'copied' && { object: { key: 'ledgers/0-a' } }) });
+    if (copy === 'collected') for (const bookie of cluster.bookies.values()) bookie.forget(ledgerId(0), 0);
+    const get = cluster.registry.get.bind(cluster.registry);
+    if (copy === 'on Apache bookies') cluster.registry.get = (id) => ({ ...get(id), isApache: id !== 'b1' });
+    const stored = async () => (await readRecord(store, paths.offloadRecord(orders, '0-a')))?.record.state;
+    await reportAll();
+    await run({ isDryRun: true });
+    t.equal(await stored(), state);
+    await run();
+    t.equal(await stored(), expected);
   });
 }
 

@@ -25,8 +25,10 @@ import { type Clock, forEachOf, type Random } from '@daybook/runtime';
 import { isOwnLedger, ownerOfLedger } from '../managed-ledger/chain/next-ledger.js';
 import { logOfCompacted } from '../managed-ledger/managed-ledger-api.js';
 import { reconcileErrors } from './errors.js';
-import { type FoundLedger, type LedgerActions, reconcileLog } from './reconcile-log.js';
-import { reconcileCompaction, reconcileTransactions } from './reconcile-state.js';
+import type { FoundLedger, LedgerActions } from './ledger-actions.js';
+import { reconcileCompaction } from './reconcile-compaction.js';
+import { reconcileLog } from './reconcile-log.js';
+import { firstLedgerWithOutcomes, reconcileTransactions } from './reconcile-transactions.js';
 import type { Reconciliation } from './reconciliation.js';
 
 export interface ReconcileParts {
@@ -128,6 +130,8 @@ class Run implements LedgerActions {
   /** Ledgers that were deleted in the lost history. */
   readonly #collected: ReadonlySet<LedgerId>;
   readonly #repair: UnderReplication;
+  /** The log of each ledger that could not be surveyed. */
+  readonly #onApache = new Map<LedgerId, string | undefined>();
 
   constructor(parts: ReconcileParts, { rollback, reports, isDryRun }: Evidence) {
     ({ store: this.store, clock: this.clock, random: this.random } = parts);
@@ -155,9 +159,11 @@ class Run implements LedgerActions {
       [...byLog].flatMap(([log, ledgers]) => (ledgers.some(({ ledgerId }) => ledgerId >= this.firstNewId) ? (logOfCompacted(log) ?? []) : [])),
     );
     for (const log of compacted) byLog.set(log, byLog.get(log) ?? []);
+    const firstLedgerIds = new Map<string, number>();
+    await forEachOf([...byLog.keys()], concurrency, async (log) => void firstLedgerIds.set(log, await firstLedgerWithOutcomes(this, log, byLog)));
     await forEachOf([...byLog], concurrency, async ([log, ledgers]) => {
       try {
-        await reconcileLog(this, log, ledgers, compacted.has(log));
+        await reconcileLog(this, log, ledgers, { hasNewView: compacted.has(log), firstLedgerId: firstLedgerIds.get(log) ?? 0 });
       } catch (error) {
         // One unreadable record must not keep all other topics from serving.
         if (!metadataErrors.CORRUPT.is(error) && !protoErrors.MANAGED_LEDGER_MALFORMED.is(error)) throw error;
@@ -167,6 +173,7 @@ class Run implements LedgerActions {
     });
     await reconcileCompaction(this, byLog);
     await reconcileTransactions(this, [...byLog.keys()]);
+    for (const [ledgerId, log] of this.#onApache) this.result.unchecked.push({ ledgerId, log, why: 'it is on Apache bookies' });
     for (const list of [this.result.reattached, this.result.gone, this.result.unattached, this.result.unchecked])
       list.sort((a, b) => a.ledgerId - b.ledgerId);
   }
@@ -174,7 +181,7 @@ class Run implements LedgerActions {
   async survey({ ledgerId, record }: FoundLedger): Promise<LedgerSurvey | undefined> {
     const { registry, bookies } = this.#parts;
     if (bookiesOf(record).some((bookieId) => registry.get(bookieId)?.isApache)) {
-      this.result.unchecked.push({ ledgerId, log: ownerOfLedger(record)?.name, why: 'it is on Apache bookies' });
+      this.#onApache.set(ledgerId, ownerOfLedger(record)?.name);
       return undefined;
     }
     const services = [...this.#reports.keys()].map((bookieId): BookieService => {

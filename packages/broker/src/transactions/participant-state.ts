@@ -36,6 +36,8 @@ export class ParticipantState implements LoggedState<ParticipantRecord>, Visibil
   recordedUpTo: Position;
   /** Entries and acknowledgements of open transactions. */
   openItemsCount = 0;
+  /** Aborted entries before this ledger are forgotten. Reconciliation reads it from the last checkpoint. */
+  #firstLedgerId = 0 as LedgerId;
 
   constructor(recordedUpTo: Position) {
     this.recordedUpTo = recordedUpTo;
@@ -57,6 +59,7 @@ export class ParticipantState implements LoggedState<ParticipantRecord>, Visibil
         break;
       case 'checkpoint':
         this.recordedUpTo = record.upTo;
+        this.#firstLedgerId = record.firstLedgerId;
         this.aborted.dropBefore(record.firstLedgerId);
     }
   }
@@ -66,7 +69,7 @@ export class ParticipantState implements LoggedState<ParticipantRecord>, Visibil
     for (const [id, { positions, fingerprints }] of this.published)
       for (const [index, position] of positions.entries()) yield { type: 'published', id, fingerprint: fingerprints[index] as string, position };
     for (const acks of this.pendingAcks.values()) for (const ack of acks) yield { type: 'acknowledged', ...ack };
-    yield { type: 'checkpoint', upTo: this.recordedUpTo, firstLedgerId: 0 as LedgerId };
+    yield { type: 'checkpoint', upTo: this.recordedUpTo, firstLedgerId: this.#firstLedgerId };
   }
 
   #addEntry({ id, fingerprint, position }: ParticipantRecord & { type: 'published' }): void {

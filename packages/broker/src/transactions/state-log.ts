@@ -178,14 +178,19 @@ function joinedInParts(records: Iterable<unknown>): string[] {
   return [...parts, part];
 }
 
+export function decodeStateEntry<R>(logName: string, payload: Buffer): Entry<R> {
+  const entry = JSON.parse(payload.toString()) as Entry<R>;
+  if (entry.version !== formatVersion) throw topicErrors.UNSUPPORTED(`Format ${entry.version} of ${logName}`);
+  return entry;
+}
+
 /** The last complete snapshot, and the changes since. */
 async function storedRecords<R>(log: ManagedLedger): Promise<R[]> {
   const after = (JSON.parse(log.properties.get(replayAfterKey) ?? 'null') as Position | null) ?? log.beforeFirst;
   let valid: (readonly R[])[] = [];
   let partial: (readonly R[])[] = [];
   for await (const { payload } of entriesOf(log, after, log.lastConfirmed)) {
-    const { version, snapshot, records } = JSON.parse(payload.toString()) as Entry<R>;
-    if (version !== formatVersion) throw topicErrors.UNSUPPORTED(`Format ${version} of ${log.name}`);
+    const { snapshot, records } = decodeStateEntry<R>(log.name, payload);
     if (snapshot?.index === 0) partial = [];
     if (snapshot === undefined) valid.push(records);
     else if (partial.push(records) === snapshot.count) valid = partial;

@@ -92,6 +92,8 @@ export class TopicParticipant {
     const active = this.#writable(id, 1);
     if (active.fingerprints.has(fingerprint)) return false;
     append();
+    // After a metadata rollback, only a state log with entries shows that the topic has transactions.
+    if (this.stateLog.log.entriesCount === 0 && this.stateLog.isDurable) void this.stateLog.flush();
     active.fingerprints.add(fingerprint);
     active.inFlightCount++;
     this.#inFlight.push({ serial: this.#storedCount + aheadCount, id, fingerprint });

@@ -1,23 +1,13 @@
 import { paths } from '@daybook/metadata';
-import { comparePositions, noEntry, type Position, topicNameOfManagedLedger } from '@daybook/proto';
+import { comparePositions, noEntry, type Position } from '@daybook/proto';
 import { decodeCompactedEntry } from '../compaction/compacted-entry.js';
 import type { ViewRecord } from '../compaction/compacted-view.js';
 import { compactionKey } from '../compaction/compaction.js';
-import { coordinatorsTopic } from '../contract/transactions.js';
 import { type LedgerList, propertiesOf, withProperties } from '../managed-ledger/chain/ledger-list.js';
 import { unstamped } from '../managed-ledger/entry-stamp.js';
-import { beforeAll, compactedLogNames, logOfCompacted, transactionLogName } from '../managed-ledger/managed-ledger-api.js';
-import { transactionsKey } from '../transactions/participant-recovery.js';
-import {
-  entriesCountOf,
-  type FoundLedger,
-  type LedgerActions,
-  readList,
-  replaceLedgers,
-  type SurveyedLedger,
-  surveyAll,
-  updateList,
-} from './reconcile-log.js';
+import { beforeAll, compactedLogNames, logOfCompacted } from '../managed-ledger/managed-ledger-api.js';
+import type { FoundLedger, LedgerActions, SurveyedLedger } from './ledger-actions.js';
+import { entriesCountOf, readList, replaceLedgers, surveyAll, updateList } from './reconcile-log.js';
 
 /** The output of one compaction, complete or not. */
 interface View {
@@ -89,18 +79,4 @@ async function furthestView(run: LedgerActions, bySlot: readonly (readonly Found
 async function positionAt({ survey }: SurveyedLedger, entryId: number): Promise<Position | undefined> {
   const entry = await survey.read(entryId);
   return entry && decodeCompactedEntry(unstamped({ position: beforeAll, payload: entry.payload }).payload).entry.position;
-}
-
-/** A topic reads its transaction log only if it has the property. Without it, aborted messages would be delivered. */
-export async function reconcileTransactions(run: LedgerActions, logs: readonly string[]): Promise<void> {
-  const known = new Set(logs);
-  for (const log of logs) {
-    const topic = topicNameOfManagedLedger(log);
-    const stateLog = transactionLogName(log);
-    if (topic === undefined || stateLog === undefined || !known.has(stateLog) || topic.full.startsWith(coordinatorsTopic.full)) continue;
-    const list = await readList(run, log);
-    if (!list.exists || propertiesOf(list.info).has(transactionsKey) || !(await readList(run, stateLog)).exists) continue;
-    // The checkpoint in the transaction log replaces `since`.
-    await updateList(run, list, (info) => withProperties(info, (all) => all.set(transactionsKey, JSON.stringify({ since: beforeAll, epoch: 0 }))));
-  }
 }

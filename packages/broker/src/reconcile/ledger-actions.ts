@@ -1,0 +1,36 @@
+import type { LedgerSurvey } from '@daybook/ledger/internal';
+import type { MetadataStore } from '@daybook/metadata';
+import type { LedgerId, LedgerMetadata } from '@daybook/proto';
+import type { Clock, Random } from '@daybook/runtime';
+import type { Reconciliation } from './reconciliation.js';
+
+export interface FoundLedger {
+  readonly ledgerId: LedgerId;
+  readonly record: LedgerMetadata;
+  /** Undefined if the record is a bookie's copy. */
+  readonly version: number | undefined;
+  readonly cursor?: string | undefined;
+}
+
+export type SurveyedLedger = FoundLedger & { readonly survey: LedgerSurvey };
+
+/** One reconciliation, as its steps use it. In a dry run it writes nothing. */
+export interface LedgerActions {
+  readonly store: MetadataStore;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Ledgers from this id on were created after the copy of the metadata was taken. */
+  readonly firstNewId: number;
+  /** From this id on, a ledger without a record may have been in creation when the copy was taken. */
+  readonly firstPendingId: number;
+  readonly result: Reconciliation;
+  /** Undefined if the ledger cannot be checked. */
+  survey(ledger: FoundLedger): Promise<LedgerSurvey | undefined>;
+  /** Stores the record that the survey arrived at. */
+  keep(ledger: FoundLedger, survey: LedgerSurvey): Promise<void>;
+  /** Removes the record. Bookies keep any remaining entries as an unknown ledger. */
+  forget(ledger: FoundLedger): Promise<void>;
+  reportGone(ledger: FoundLedger, heldCount: number): void;
+  /** False in a dry run. Rejects if this process has lost the lock. */
+  beforeWrite(): Promise<boolean>;
+}
