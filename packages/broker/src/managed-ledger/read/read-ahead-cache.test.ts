@@ -97,29 +97,3 @@ t.test('read-ahead: a reader slows down → it returns the memory for prefetchin
   t.ok(heldBytes[100] > 4_000_000);
   t.ok(Math.max(...heldBytes.slice(107)) <= 512 * 1024);
 });
-
-t.test('read-ahead: a paced reader → prefetches only while its bookies are slow', async (t) => {
-  const { cache, time } = fixture();
-  const large = Buffer.alloc(100_000);
-  const entriesFrom = async (first, { bytesMax }) =>
-    range(first, Math.max(1, Math.floor(bytesMax / large.length))).map((entryId) => ({ position: { ledgerId: 1, entryId }, payload: large }));
-  const seen = [];
-  const directFetches = async (fetchMsOf, bytesMax = 256 * 1024) => {
-    let count = 0;
-    const fetch = (limits) => {
-      time.ms += fetchMsOf(count++);
-      return entriesFrom(seen.length, limits);
-    };
-    for (let i = 0; i < 200; i++) {
-      const entries = await cache.read({ ledgerId: 1, entryId: seen.length }, { entriesMax: 10, bytesMax }, fetch, entriesFrom);
-      seen.push(...entries.map(({ position }) => position.entryId));
-    }
-    return count;
-  };
-  t.equal(await directFetches(() => 10, 64 * 1024), 200, 'short of memory');
-  t.equal(await directFetches((i) => (i % 4 === 1 ? 50 : 1)), 200, 'occasional delays');
-  t.equal(await directFetches(() => 10), 9, 'slow bookies');
-  await directFetches(() => 1);
-  t.equal(await directFetches(() => 1), 200, 'fast again');
-  t.same(seen, range(0, seen.length));
-});

@@ -23,11 +23,6 @@ const drainBytesMin = 256 * 1024;
 /** A reader that takes longer to consume one fetch gains nothing from a prefetch. */
 const drainMaxMs = 1000;
 const prefetchBytes = 2 * 1024 * 1024;
-/** A paced reader gets prefetches only if round trips limit it: after this many slow fetches in a row. */
-const slowFetchesMin = 8;
-const slowFetchMs = 2;
-/** After this many prefetches, a paced reader measures the round trip again. */
-const pacedPrefetchesMax = 16;
 
 /** The entries of one fetch. They share buffers, so all count until the last is taken. */
 interface Run {
@@ -38,19 +33,8 @@ interface Run {
   readonly fetchedMs: number;
   readonly fetchedCount: number;
   readonly entryBytes: number;
-  /** How many of the reader's direct fetches in a row were slow. */
-  readonly slowFetchesCount: number;
-  /** Since the reader's last direct fetch. */
-  readonly prefetchesCount: number;
   /** The entries after these, or none if they could not be read. `bytes` includes the limit of their fetch. */
   following: Promise<StoredEntry[]> | undefined;
-}
-
-/** A reader whose limit is below `runBytesMax` is paced, and one whose limit is below `drainBytesMin` is short of memory. */
-function needsPrefetch({ bytes, entryBytes, slowFetchesCount, prefetchesCount }: Run, { bytesMax }: ReadLimits): boolean {
-  if (bytesMax >= runBytesMax) return bytes >= drainBytesMin;
-  const isSliceFull = Math.min(bytesMax, bytes + entryBytes) >= drainBytesMin;
-  return isSliceFull && slowFetchesCount >= slowFetchesMin && prefetchesCount < pacedPrefetchesMax;
 }
 
 /**
@@ -89,16 +73,9 @@ export class ReadAheadCache {
       this.#remove(key);
       return fetch(limits);
     };
-    const startMs = this.#clock.monoMs();
-    const isFast = run !== undefined && startMs - run.fetchedMs <= drainMaxMs;
-    let { slowFetchesCount = 0, prefetchesCount = 0 } = run ?? {};
+    const isFast = run !== undefined && this.#clock.monoMs() - run.fetchedMs <= drainMaxMs;
     let entries = run?.following === undefined ? [] : await run.following;
-    if (entries.length > 0) prefetchesCount++;
-    else {
-      entries = await (entriesMax > limits.entriesMax ? fetch({ entriesMax, bytesMax }).catch(fetchLess) : fetch(limits));
-      slowFetchesCount = this.#clock.monoMs() - startMs >= slowFetchMs ? slowFetchesCount + 1 : 0;
-      prefetchesCount = 0;
-    }
+    if (entries.length === 0) entries = await (entriesMax > limits.entriesMax ? fetch({ entriesMax, bytesMax }).catch(fetchLess) : fetch(limits));
     // Until now the empty run has counted among those that share the memory.
     if (this.#runs.get(key) === run) this.#remove(key);
     const bytes = entries.reduce((sum, { payload }) => sum + payload.length + overheadBytes, 0);
@@ -110,16 +87,15 @@ export class ReadAheadCache {
       fetchedMs: this.#clock.monoMs(),
       fetchedCount: entries.length,
       entryBytes: bytes / entries.length,
-      slowFetchesCount,
-      prefetchesCount,
       following: undefined,
     };
-    if (isFast && prefetch !== undefined && needsPrefetch(fetched, limits)) this.#prefetch(fetched, prefetch);
+    // A reader with a lower limit is being paced, or is short of memory.
+    if (isFast && prefetch !== undefined && limits.bytesMax >= runBytesMax) this.#prefetch(fetched, prefetch);
     return this.#take(fetched, limits);
   }
 
   #prefetch(run: Run, prefetch: Prefetch): void {
-    if (run.entryBytes > runBytesMax || this.#bytes > totalBytesMax / 2) return;
+    if (run.bytes < drainBytesMin || run.entryBytes > runBytesMax || this.#bytes > totalBytesMax / 2) return;
     const first = ((run.entries.at(-1) as StoredEntry).position.entryId + 1) as EntryId;
     const entriesMax = Math.min(runEntriesMax, Math.floor(prefetchBytes / run.entryBytes));
     run.following = prefetch(first, { entriesMax, bytesMax: prefetchBytes }).catch(() => []);
