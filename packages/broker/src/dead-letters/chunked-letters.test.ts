@@ -119,6 +119,16 @@ for (const [text, bytes, crashAt] of [
   }
 }
 
+t.test('an ack timeout → starts with the last chunk, and no chunk is delivered without the others', async (t) => {
+  const { world, publish, consume, stored, backlog } = await setUp();
+  const session = await consume('source', 1, { ackTimeoutMs: 1000 });
+  for (const chunk of chunksOf('abc')) {
+    await publish('source', [chunk]);
+    await world.settle(5500);
+  }
+  t.same([session.texts.join(''), await stored('dead'), await backlog('source')], ['abcabc', { texts: ['abc'], entriesCount: 3 }, 0]);
+});
+
 t.test('a redrive names one chunked message → all its chunks return, and no others', async (t) => {
   const { world, load, publish, consume, stored } = await setUp();
   const session = await consume('source', 0);

@@ -5,6 +5,7 @@ import type { Delivery, MessageIds } from '../contract/topic.js';
 import type { BatchPart } from '../managed-ledger/cursors/batch-acks.js';
 import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
 import { isLeadingChunk } from '../payloads/chunks.js';
+import type { ChunkGroup } from './chunk-groups.js';
 import type { Consumer } from './consumer.js';
 import type { Dispatcher } from './dispatcher.js';
 import { earliest } from './due-timer.js';
@@ -125,6 +126,19 @@ export class Books {
     holder.take(size === undefined && isFree ? 0 : messagesCount, messagesCount);
     this.pending.add(position, handout);
     this.#dispatcher?.gave?.(position, holder, message?.metadata);
+  }
+
+  /** Gives the held leading chunks the deadline and the redelivery count of the last one, so that all return together. */
+  alignChunks({ leading, last }: ChunkGroup): void {
+    const { pending, redelivery } = this;
+    const [deadlineMs, count] = [pending.deadlineOf(last), redelivery.countOf(last)];
+    for (const chunk of leading) {
+      const holder = pending.holderOf(chunk);
+      if (holder === undefined) continue;
+      if (redelivery.countOf(chunk) !== count) redelivery.setCount(chunk, count);
+      pending.remove(chunk);
+      pending.add(chunk, pending.open(holder, deadlineMs));
+    }
   }
 
   /** The consumer holds this entry without using a slot for it. */

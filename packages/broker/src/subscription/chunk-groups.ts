@@ -5,6 +5,8 @@ import { chunkedMessageKey, isLeadingChunk } from '../payloads/chunks.js';
 
 /** Above this many chunks of complete or of incomplete messages, the oldest are forgotten until they are read again. */
 const chunksMax = 100_000;
+/** Finding the oldest key of a Map with many deletions is slow, so eviction runs once for this many chunks. */
+const evictionInterval = 1000;
 
 export interface ChunkGroup {
   /** In order. It includes the chunks of abandoned attempts with the same uuid. */
@@ -18,6 +20,7 @@ export class ChunkGroups {
   /** By uuid, oldest first. */
   readonly #incomplete = new Map<string, Map<string, Position>>();
   #incompleteCount = 0;
+  #addedCount = 0;
   /** By the position of each chunk, oldest first. */
   readonly #complete = new Map<string, ChunkGroup>();
   /** A client that repeats an id must not cause the work for all chunks again. */
@@ -29,7 +32,7 @@ export class ChunkGroups {
 
   /** Returns the chunk's group, or undefined until the last chunk has been added. */
   add(position: Position, facts: MessageFacts): ChunkGroup | undefined {
-    this.#evict();
+    if (++this.#addedCount % evictionInterval === 0) this.#evict();
     const known = this.#complete.get(positionText(position));
     if (known !== undefined) this.#expanded.delete(known);
     const isLeading = isLeadingChunk(facts);
@@ -49,7 +52,7 @@ export class ChunkGroups {
 
   /** Adds the leading chunks to the ids of last chunks, once per delivery. */
   expand(ids: readonly MessageIds[]): readonly MessageIds[] {
-    this.#evict();
+    if (this.#complete.size < evictionInterval) this.#evict();
     if (this.#complete.size === 0) return ids;
     return ids.flatMap((id) => {
       const group = this.#complete.get(positionText(id));

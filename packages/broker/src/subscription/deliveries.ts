@@ -1,12 +1,12 @@
 import { batchIn, type Position, parseTopicName } from '@daybook/proto';
 import type { MessageRef } from '../contract/dead-letters.js';
-import type { Delivery, MessageFacts } from '../contract/topic.js';
+import type { Delivery } from '../contract/topic.js';
 import { idsOf } from '../dead-letters/letter-format.js';
 import { isLeadingChunk } from '../payloads/chunks.js';
 import { codecOf, isPlainBatch } from '../payloads/decompress.js';
 import { isSmall } from '../payloads/unpack.js';
 import type { Books } from './books.js';
-import { ChunkGroups } from './chunk-groups.js';
+import { type ChunkGroup, ChunkGroups } from './chunk-groups.js';
 import { type Consumer, EntryDelivery } from './consumer.js';
 import { DeadLetters } from './dead-letters.js';
 import type { Settlement } from './settlement.js';
@@ -67,11 +67,15 @@ export class Deliveries {
         return void this.#giveMessages(consumer, delivery, size, touched);
     }
     if (this.#isReserved(position)) return void this.#books.park(position);
+    const isLeading = message !== undefined && isLeadingChunk(message.metadata);
+    let group: ChunkGroup | undefined;
     if (message?.metadata.chunkId !== undefined) {
-      if (this.#divertChunk(position, message.metadata, consumer)) return;
+      this.chunks ??= new ChunkGroups(this.#parts.cursor);
+      group = this.chunks.add(position, message.metadata);
+      if (group !== undefined && this.#divertChunks(group, consumer)) return;
     } else if (message !== undefined && this.#divert(position, delivery.redeliveryCount, consumer, isPlainBatch(message) ? size : undefined)) return;
     this.messagesPerEntry += (delivery.messagesCount - this.messagesPerEntry) / 16;
-    if (consumer.joinsChunks && message !== undefined && isLeadingChunk(message.metadata)) delivery.messagesCount = 0;
+    if (consumer.joinsChunks && isLeading) delivery.messagesCount = 0;
     const turn = turnOf(consumer, touched);
     turn.deliveries.push(delivery);
     if (consumer.mayBeUntracked && this.#books.count >= this.#trackedMax) {
@@ -79,8 +83,11 @@ export class Deliveries {
       consumer.take(0, delivery.messagesCount);
       return;
     }
+    // The ack timeout starts when the message is complete.
+    if (isLeading) return void this.#books.give(delivery, this.#books.pending.open(consumer, undefined));
     turn.handout ??= this.#books.pending.open(consumer, this.#deadlineMs(consumer));
     this.#books.give(delivery, turn.handout);
+    if (group !== undefined) this.#books.alignChunks(group);
   }
 
   /** Delivers the ready messages of a split batch: one delivery for each run with the same redelivery count. */
@@ -123,21 +130,10 @@ export class Deliveries {
    * The same for all chunks of a message together. Only the last chunk's redelivery count is the message's: leading chunks also
    * return from deliveries that ended before the application saw anything.
    */
-  #divertChunk(position: Position, facts: MessageFacts, { deadLetters }: Consumer): boolean {
-    const { cursor } = this.#parts;
-    const { redelivery } = this.#books;
-    this.chunks ??= new ChunkGroups(cursor);
-    const group = this.chunks.add(position, facts);
-    if (group === undefined) return false;
-    const { leading, last } = group;
-    const count = redelivery.countOf(last);
-    if (deadLetters === undefined || count <= deadLetters.maxRedeliverCount) {
-      // With a longer backoff, leading chunks would return after the last one.
-      if (!isLeadingChunk(facts)) for (const chunk of leading) if (redelivery.countOf(chunk) > count) redelivery.setCount(chunk, count);
-      return false;
-    }
+  #divertChunks({ leading, last }: ChunkGroup, { deadLetters }: Consumer): boolean {
+    if (deadLetters === undefined || this.#books.redelivery.countOf(last) <= deadLetters.maxRedeliverCount) return false;
     for (const chunk of [...leading, last]) {
-      if (cursor.isAcknowledged(chunk) || this.#books.isLeaving(chunk)) continue;
+      if (this.#parts.cursor.isAcknowledged(chunk) || this.#books.isLeaving(chunk)) continue;
       this.#books.forget(chunk);
       this.#books.leave(chunk);
       this.#deadLetters().add({ position: chunk, target: deadLetters.topic, isLeadingChunk: chunk !== last });
