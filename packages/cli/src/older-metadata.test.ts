@@ -233,17 +233,29 @@ t.test('the metadata predates all transactions → aborted and open ones stay hi
   await first.printed(/is ready/);
   let client = new Client(`http://127.0.0.1:${port}`);
   t.teardown(() => client.close());
-  for (const topic of ['trimmed', 'open']) await client.admin.put(`${pathOf(topic)}/subscription/main`);
+  for (const topic of ['trimmed', 'open', 'recreated']) await client.admin.put(`${pathOf(topic)}/subscription/main`);
+  await send(client, 'recreated', ['old']);
+  await client.admin.post(`${pathOf('trimmed')}/compactionThreshold`, 1_000_000);
   const log = join(data, 'metadata', readdirSync(join(data, 'metadata')).find((name) => name.startsWith('log-')) as string);
   const keptBytes = statSync(log).size;
 
+  await client.admin.delete(`${pathOf('recreated')}?force=true`);
+  await client.admin.put(`${pathOf('recreated')}/subscription/main`);
+  await client.transaction((tx) => tx.send(client.producer('recreated'), 'new'));
+  await send(client, 'recreated', ['plain']);
+  await client.admin.put(`${pathOf('recreated')}/unload`);
+  await client.producer('trimmed').send('1', { key: 'a' });
+  await client.admin.put(`${pathOf('trimmed')}/unload`);
   const producer = client.producer('trimmed');
+  await producer.send('2', { key: 'b' });
   await t.rejects(
     client.transaction((tx) => tx.send(producer, 'aborted').then(() => Promise.reject(new Error('abort')))),
     /abort/,
   );
   await producer.close();
   await drain(client, 'trimmed', 'main');
+  await client.admin.put(`${pathOf('trimmed')}/compaction`);
+  await until(async () => (await client.admin.get(`${pathOf('trimmed')}/compaction`)).status === 'SUCCESS');
   await client.admin.put(`${pathOf('trimmed')}/unload`);
   await client.admin.post(`${pathOf('trimmed')}/trim`);
   await send(client, 'trimmed', ['plain']);
@@ -264,6 +276,10 @@ t.test('the metadata predates all transactions → aborted and open ones stay hi
 
   await start(t, [...words, ...set({ acceptOlderMetadata: true })]).printed(/is ready/);
   client = new Client(`http://127.0.0.1:${port}`);
-  t.same(await drain(client, 'trimmed', 'main'), ['plain', 'committed']);
+  const table = client.tableView('trimmed');
+  await table.ready();
+  t.same([table.get('a'), table.get('b')], [1, 2]);
+  t.same(await drain(client, 'trimmed', 'main'), ['1', 'plain', 'committed']);
+  t.same(await drain(client, 'recreated', 'main'), ['old', 'new', 'plain']);
   t.same(await drain(client, 'open', 'main'), ['plain']);
 });

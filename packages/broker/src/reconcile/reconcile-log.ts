@@ -53,8 +53,8 @@ export const entriesCountOf = ({ survey }: SurveyedLedger): number => (survey.re
 interface LostHistory {
   /** The topic was compacted, so the view may hold all its messages. */
   readonly hasNewView: boolean;
-  /** Earlier ledgers were trimmed and must not return. */
-  readonly firstLedgerId: number;
+  /** Trimmed ledgers that must not return, because they may hold aborted messages. */
+  readonly trimmed: ReadonlySet<LedgerId>;
 }
 
 /** Removes the ledgers that are gone from a log, and appends those that were written after its last one. */
@@ -62,7 +62,7 @@ export async function reconcileLog(
   run: LedgerActions,
   log: string,
   all: readonly FoundLedger[],
-  { hasNewView, firstLedgerId }: LostHistory,
+  { hasNewView, trimmed }: LostHistory,
 ): Promise<void> {
   const list = await readList(run, log);
   const listed = await list.ledgers();
@@ -74,7 +74,6 @@ export async function reconcileLog(
   const data = all.filter(({ cursor }) => cursor === undefined);
   for (const { ledgerId } of lastId === undefined ? data.filter((ledger) => !isLater(ledger)) : [])
     run.result.unattached.push({ ledgerId, log, why: 'it is older than the metadata, which does not have its topic' });
-  const trimmed = new Set(data.flatMap(({ ledgerId, record }) => ((ownerOfLedger(record)?.restoredId ?? ledgerId) < firstLedgerId ? ledgerId : [])));
   const surveyData = async (isWanted: (ledger: FoundLedger) => boolean): Promise<SurveyedLedger[]> =>
     (await surveyAll(run, data.filter(isWanted))).map((one) =>
       trimmed.has(one.ledgerId) ? { ...one, survey: { ...one.survey, record: undefined } } : one,

@@ -1,19 +1,24 @@
-import { topicNameOfManagedLedger } from '@daybook/proto';
+import { type LedgerId, topicNameOfManagedLedger } from '@daybook/proto';
 import { coordinatorsTopic, isCoordinatorTopic } from '../contract/transactions.js';
 import { propertiesOf, withProperties } from '../managed-ledger/chain/ledger-list.js';
+import { ownerOfLedger } from '../managed-ledger/chain/next-ledger.js';
 import { unstamped } from '../managed-ledger/entry-stamp.js';
 import { beforeAll, transactionLogName } from '../managed-ledger/managed-ledger-api.js';
 import { transactionsKey } from '../transactions/participant-recovery.js';
-import type { ParticipantRecord } from '../transactions/participant-state.js';
+import type { LedgerRange, ParticipantRecord } from '../transactions/participant-state.js';
 import { decodeStateEntry } from '../transactions/state-log.js';
 import type { FoundLedger, LedgerActions } from './ledger-actions.js';
 import { coverPartition, entriesCountOf, readList, surveyAll, updateList } from './reconcile-log.js';
 
-/** A topic's transaction log forgets which entries of trimmed ledgers were aborted. Returns the first ledger that it still covers. */
-export async function firstLedgerWithOutcomes(run: LedgerActions, log: string, byLog: ReadonlyMap<string, readonly FoundLedger[]>): Promise<number> {
+/** A topic's transaction log forgets which entries of trimmed ledgers were aborted. Returns the ledgers that may have such entries. */
+export async function ledgersWithLostAborts(
+  run: LedgerActions,
+  log: string,
+  byLog: ReadonlyMap<string, readonly FoundLedger[]>,
+): Promise<LedgerId[]> {
   const topic = topicNameOfManagedLedger(log);
   const stateLog = transactionLogName(log);
-  if (topic === undefined || stateLog === undefined || isCoordinatorTopic(topic)) return 0;
+  if (topic === undefined || stateLog === undefined || isCoordinatorTopic(topic)) return [];
   // Without a record, an old ledger may be left from a deleted topic of the same name.
   const ledgers = byLog.get(stateLog)?.filter(({ ledgerId, version }) => version !== undefined || ledgerId >= run.firstPendingId) ?? [];
   for (const ledger of (await surveyAll(run, ledgers)).reverse()) {
@@ -22,10 +27,20 @@ export async function firstLedgerWithOutcomes(run: LedgerActions, log: string, b
       if (entry === undefined) continue;
       const { records } = decodeStateEntry<ParticipantRecord>(stateLog, unstamped({ position: beforeAll, payload: entry.payload }).payload);
       const checkpoint = records.findLast((record) => record.type === 'checkpoint');
-      if (checkpoint !== undefined) return checkpoint.firstLedgerId;
+      if (checkpoint !== undefined) return ledgersIn(checkpoint.forgotten, ledger.ledgerId, byLog.get(log) ?? []);
     }
   }
-  return 0;
+  return [];
+}
+
+/** A restore reuses ledger ids, so a range says nothing about ledgers that were restored after its own ledger was created. */
+function ledgersIn(range: LedgerRange | undefined, recordedIn: LedgerId, ledgers: readonly FoundLedger[]): LedgerId[] {
+  return ledgers.flatMap(({ ledgerId, record }) => {
+    const restoredId = ownerOfLedger(record)?.restoredId;
+    if (range === undefined || (restoredId !== undefined && ledgerId > recordedIn)) return [];
+    const id = restoredId ?? ledgerId;
+    return id >= range[0] && id <= range[1] ? ledgerId : [];
+  });
 }
 
 /** Makes brokers read the transaction logs. Otherwise aborted messages would be delivered, and open transactions would never time out. */

@@ -28,7 +28,7 @@ import { reconcileErrors } from './errors.js';
 import type { FoundLedger, LedgerActions } from './ledger-actions.js';
 import { reconcileCompaction } from './reconcile-compaction.js';
 import { reconcileLog } from './reconcile-log.js';
-import { firstLedgerWithOutcomes, reconcileTransactions } from './reconcile-transactions.js';
+import { ledgersWithLostAborts, reconcileTransactions } from './reconcile-transactions.js';
 import type { Reconciliation } from './reconciliation.js';
 
 export interface ReconcileParts {
@@ -159,11 +159,13 @@ class Run implements LedgerActions {
       [...byLog].flatMap(([log, ledgers]) => (ledgers.some(({ ledgerId }) => ledgerId >= this.firstNewId) ? (logOfCompacted(log) ?? []) : [])),
     );
     for (const log of compacted) byLog.set(log, byLog.get(log) ?? []);
-    const firstLedgerIds = new Map<string, number>();
-    await forEachOf([...byLog.keys()], concurrency, async (log) => void firstLedgerIds.set(log, await firstLedgerWithOutcomes(this, log, byLog)));
+    const trimmed = new Set<LedgerId>();
+    await forEachOf([...byLog.keys()], concurrency, async (log) => {
+      for (const ledgerId of await ledgersWithLostAborts(this, log, byLog)) trimmed.add(ledgerId);
+    });
     await forEachOf([...byLog], concurrency, async ([log, ledgers]) => {
       try {
-        await reconcileLog(this, log, ledgers, { hasNewView: compacted.has(log), firstLedgerId: firstLedgerIds.get(log) ?? 0 });
+        await reconcileLog(this, log, ledgers, { hasNewView: compacted.has(log), trimmed });
       } catch (error) {
         // One unreadable record must not keep all other topics from serving.
         if (!metadataErrors.CORRUPT.is(error) && !protoErrors.MANAGED_LEDGER_MALFORMED.is(error)) throw error;

@@ -34,7 +34,11 @@ export class AbortedEntries {
     for (const [ledgerId, words] of this.#ledgers) if (ledgerId >= fromLedgerId) for (const [index, bits] of words) yield [ledgerId, index, bits];
   }
 
+  ledgersBefore(first: LedgerId): LedgerId[] {
+    return [...this.#ledgers.keys()].filter((ledgerId) => ledgerId < first);
+  }
+
   dropBefore(first: LedgerId): void {
-    for (const ledgerId of this.#ledgers.keys()) if (ledgerId < first) this.#ledgers.delete(ledgerId);
+    for (const ledgerId of this.ledgersBefore(first)) this.#ledgers.delete(ledgerId);
   }
 }

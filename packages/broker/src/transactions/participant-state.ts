@@ -9,13 +9,16 @@ import type { PendingAck } from './reserved-messages.js';
 import { ReservedMessages } from './reserved-messages.js';
 import type { LoggedState } from './state-log.js';
 
+/** Inclusive. Persisted. */
+export type LedgerRange = readonly [first: number, last: number];
+
 /** Persisted. */
 export type ParticipantRecord =
   | { readonly type: 'published'; readonly id: TransactionId; readonly fingerprint: string; readonly position: Position }
   | ({ readonly type: 'acknowledged' } & PendingAck)
   | { readonly type: 'ended'; readonly id: TransactionId; readonly outcome: TransactionOutcome }
   | { readonly type: 'aborted'; readonly word: AbortedWord }
-  | { readonly type: 'checkpoint'; readonly upTo: Position; readonly firstLedgerId: LedgerId };
+  | { readonly type: 'checkpoint'; readonly upTo: Position; readonly firstLedgerId: LedgerId; readonly forgotten?: LedgerRange | undefined };
 
 /** Identifies an entry that a client resends unchanged after a reconnect. The checksum covers the producer's name. */
 export function fingerprintOf(entry: Uint8Array, { sequenceId }: MessageFacts): string {
@@ -36,8 +39,8 @@ export class ParticipantState implements LoggedState<ParticipantRecord>, Visibil
   recordedUpTo: Position;
   /** Entries and acknowledgements of open transactions. */
   openItemsCount = 0;
-  /** Aborted entries before this ledger are forgotten. Reconciliation reads it from the last checkpoint. */
-  #firstLedgerId = 0 as LedgerId;
+  /** Covers the trimmed ledgers that had aborted entries. Reconciliation must not bring those back. */
+  #forgotten: LedgerRange | undefined;
 
   constructor(recordedUpTo: Position) {
     this.recordedUpTo = recordedUpTo;
@@ -59,7 +62,7 @@ export class ParticipantState implements LoggedState<ParticipantRecord>, Visibil
         break;
       case 'checkpoint':
         this.recordedUpTo = record.upTo;
-        this.#firstLedgerId = record.firstLedgerId;
+        this.#forgotten = record.forgotten;
         this.aborted.dropBefore(record.firstLedgerId);
     }
   }
@@ -69,7 +72,14 @@ export class ParticipantState implements LoggedState<ParticipantRecord>, Visibil
     for (const [id, { positions, fingerprints }] of this.published)
       for (const [index, position] of positions.entries()) yield { type: 'published', id, fingerprint: fingerprints[index] as string, position };
     for (const acks of this.pendingAcks.values()) for (const ack of acks) yield { type: 'acknowledged', ...ack };
-    yield { type: 'checkpoint', upTo: this.recordedUpTo, firstLedgerId: this.#firstLedgerId };
+    yield this.checkpoint(this.recordedUpTo);
+  }
+
+  /** A record that forgets the aborted entries before `firstLedgerId`. */
+  checkpoint(upTo: Position, firstLedgerId = 0 as LedgerId): ParticipantRecord {
+    let forgotten = this.#forgotten;
+    for (const id of this.aborted.ledgersBefore(firstLedgerId)) forgotten = [Math.min(id, forgotten?.[0] ?? id), Math.max(id, forgotten?.[1] ?? id)];
+    return { type: 'checkpoint', upTo, firstLedgerId, forgotten };
   }
 
   #addEntry({ id, fingerprint, position }: ParticipantRecord & { type: 'published' }): void {

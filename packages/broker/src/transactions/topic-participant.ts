@@ -244,7 +244,7 @@ export class TopicParticipant {
 
   #checkpoint(): void {
     this.#checkpointedCount = this.#storedCount;
-    this.stateLog.add({ type: 'checkpoint', upTo: this.#log.lastConfirmed, firstLedgerId: this.#log.beforeFirst.ledgerId });
+    this.stateLog.add(this.state.checkpoint(this.#log.lastConfirmed, this.#log.beforeFirst.ledgerId));
   }
 
   /** Asking also makes a broker load a coordinator that has lost its owner, which then applies its timeouts. */
