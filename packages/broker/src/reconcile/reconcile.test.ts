@@ -137,8 +137,8 @@ for (const [state, copy, expected] of [
     const { store, cluster, reportAll, run } = await rolledBack();
     await new OffloadRecords(store, orders).write({ id: '0-a', state, atMs: 0, ...(state === 'copied' && { object: { key: 'ledgers/0-a' } }) });
     if (copy === 'collected') for (const bookie of cluster.bookies.values()) bookie.forget(ledgerId(0), 0);
-    const get = cluster.registry.get.bind(cluster.registry);
-    if (copy === 'on Apache bookies') cluster.registry.get = (id) => ({ ...get(id), isApache: id !== 'b1' });
+    const bookies = new Map(cluster.registry.list().map((one) => [one.bookieId, one]));
+    if (copy === 'on Apache bookies') cluster.registry.get = (id) => ({ ...bookies.get(id), isApache: id !== 'b1' });
     const stored = async () => (await readRecord(store, paths.offloadRecord(orders, '0-a')))?.record.state;
     await reportAll();
     await run({ isDryRun: true });
