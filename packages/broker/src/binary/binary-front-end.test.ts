@@ -139,6 +139,27 @@ t.test('lookups → any broker relays to the owner and to nothing else; listener
   t.match((await rest(listening.base, 'GET', '/lookup/v2/topic/persistent/public/default/t')).json, { brokerUrl: 'pulsar://a:1' });
 });
 
+t.test('a client half-closes after a burst → every send is stored, also through a relay', async (t) => {
+  const first = await started(t);
+  const second = await started(t, { cluster: first.cluster });
+  const count = 5000;
+  const sends = Array.from({ length: count }, (_, i) => encodePulsarFrame('SEND', { producerId: 1n, sequenceId: BigInt(i) }, entryOf(i, 500)));
+  const { command } = await (await first.open()).ask('LOOKUP', { topic: 't', requestId });
+  const toOwner = { proxyToBrokerUrl: new URL(command.brokerServiceUrl).host };
+  const reader = await first.open(toOwner);
+  await reader.ask('SUBSCRIBE', consumer);
+  reader.send('FLOW', { consumerId: 1n, messagePermits: 2 * count });
+  for (const { open } of [first, second]) {
+    const client = await open(toOwner);
+    await client.ask('PRODUCER', producer);
+    client.socket.end(Buffer.concat(sends));
+    for (let i = 1; i < count; i++) await reader.next();
+    const last = await reader.next();
+    t.equal(decodeMessage(last.payload).metadata.sequenceId, BigInt(count - 1));
+    await client.closed;
+  }
+});
+
 t.test('connections up to the limit (CONNECTIONS sets it) → served; one more is told why not', async (t) => {
   const connectionsMax = Number(process.env.CONNECTIONS ?? 200);
   const { url } = await started(t, { limits: { connectionsMax } });

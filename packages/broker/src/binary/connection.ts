@@ -208,7 +208,7 @@ export class Connection implements Peer, FrameHandler {
     if (this.#state === 'closed') return void onward?.destroy();
     if (onward !== undefined) {
       this.#state = 'relayed';
-      return relay(socket, this.socket.detach(), onward);
+      return relay(socket, this.socket.detach(), onward, this.parts.clock);
     }
     this.#state = 'connected';
     this.protocolVersion = protocolVersion;

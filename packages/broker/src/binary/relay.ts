@@ -1,13 +1,17 @@
 import type { Socket } from 'node:net';
 import type { Command } from '@daybook/proto';
 import { encodePulsarFrame } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
 import type { Identity } from '../contract/gate.js';
 import type { Caller } from '../contract/topic.js';
+import { hangUp } from '../front-end/hang-up.js';
 import type { BinaryParts } from './peer.js';
 import { Rejection } from './server-errors.js';
 
 /** Brokers relay over each other's HTTP ports, which already have TLS and failure detection. */
 export const relayPath = '/ws/internal/binary';
+/** How long the other broker may take to read what a departed client has sent. */
+const lastCommandsMs = 10_000;
 
 /**
  * Connects onward if the client, coming through a load balancer, asks for another broker. Only registered brokers are
@@ -31,9 +35,10 @@ export async function openRelay(
 }
 
 /** Copies bytes both ways until either side closes. */
-export function relay(client: Socket, unread: Buffer, onward: Socket): void {
+export function relay(client: Socket, unread: Buffer, onward: Socket, clock: Clock): void {
   onward.write(unread);
-  client.once('close', () => onward.destroySoon());
   onward.once('close', () => client.destroy());
-  client.pipe(onward).pipe(client);
+  client.pipe(onward, { end: false }).pipe(client);
+  // Closing with unread responses would reset the connection, and the other broker would lose the last commands.
+  client.once('close', () => hangUp(onward, clock, '', lastCommandsMs));
 }
