@@ -81,18 +81,23 @@ export class LedgerMover {
     );
   }
 
-  /** Deletes the bookie copy. If the object has been lost or damaged, it abandons the object instead. */
-  release(record: CompleteRecord): Promise<void> {
+  /** Deletes the bookie copy. A lost or damaged object is abandoned instead, unless the bookie copy may be incomplete too. */
+  release(record: CompleteRecord, entriesCount: number): Promise<void> {
     const ledgerId = ledgerOf(record.id);
-    const { tier, clock } = this.#context;
+    const { tier, clock, logger } = this.#context;
     const prove = () => proveTarget(this.#context, { isForRelease: true });
     return this.#step(ledgerId, async (stop) => {
-      if (record.state === 'copied') {
-        const isIntact = await prove().then(() => this.#isIntact(record, stop));
-        if (!isIntact) return prove().then(() => this.#records.write({ id: record.id, state: 'abandoned', atMs: clock.wallMs() }));
-        await this.#records.write({ ...record, state: 'releasing' });
+      await prove();
+      const error = await this.#damageOf(record, stop);
+      if (error !== undefined) {
+        if (record.state !== 'copied' || !(await this.#isOnBookies(ledgerId, entriesCount, stop))) throw error;
+        tier.totals.failures++;
+        logger.warn({ log: this.#log.name, error }, 'an offloaded ledger is missing or corrupt: keeping its bookie copy');
+        await prove();
+        return this.#records.write({ id: record.id, state: 'abandoned', atMs: clock.wallMs() });
       }
-      // `releasing` may have been written long ago, or by a broker with another target.
+      if (record.state === 'copied') await this.#records.write({ ...record, state: 'releasing' });
+      // The target may have changed during the verification or the write.
       await prove();
       await EntryObject.open(tier.store, record.object, stop);
       // A successor might still know this attempt as unfinished, and read only from the bookies.
@@ -119,10 +124,18 @@ export class LedgerMover {
   #upload(key: string, ledger: ChainLedger, stop: AbortSignal): Promise<CompleteRecord['object']> {
     const { ledgerId, entries, bytes, closedAtMs } = ledger;
     const description = { kind: 'ledger', log: this.#log.name, ledgerId, entries, bytes, closedAtMs };
-    return writeEntryObject(this.#context.tier.store, key, { description, batches: this.#batches(ledger, stop) }, stop);
+    return writeEntryObject(this.#context.tier.store, key, { description, batches: this.#uploadBatches(ledger, stop) }, stop);
   }
 
-  async *#batches({ ledgerId, entries }: ChainLedger, stop: AbortSignal): AsyncGenerator<StoredEntry[]> {
+  async *#uploadBatches({ ledgerId, entries }: ChainLedger, stop: AbortSignal): AsyncGenerator<StoredEntry[]> {
+    for await (const { batch, bytes } of this.#readBookies(ledgerId, entries, stop)) {
+      yield batch;
+      this.uploadedBytes += bytes;
+      this.#context.tier.totals.uploadedBytes += bytes;
+    }
+  }
+
+  async *#readBookies(ledgerId: LedgerId, entries: number, stop: AbortSignal): AsyncGenerator<{ batch: StoredEntry[]; bytes: number }> {
     const { readers, tier } = this.#context;
     for (let next = 0; next < entries; ) {
       if (stop.aborted) throw managedLedgerErrors.CLOSED(this.#log.name);
@@ -130,9 +143,7 @@ export class LedgerMover {
       const batch = await readers.read({ ledgerId, entryId: next as EntryId }, last, readBytesMax);
       next += batch.length;
       const bytes = batch.reduce((sum, { payload }) => sum + payload.length, 0);
-      yield batch;
-      this.uploadedBytes += bytes;
-      tier.totals.uploadedBytes += bytes;
+      yield { batch, bytes };
       await tier.pace(bytes * (1 - verifyShare), stop);
     }
   }
@@ -144,17 +155,28 @@ export class LedgerMover {
     });
   }
 
-  async #isIntact({ object, atMs }: CompleteRecord, stop: AbortSignal): Promise<boolean> {
-    const { tier, clock, logger } = this.#context;
+  async #isOnBookies(ledgerId: LedgerId, entries: number, stop: AbortSignal): Promise<boolean> {
+    try {
+      await this.#context.tier.withUploadSlot(stop, async () => {
+        for await (const _read of this.#readBookies(ledgerId, entries, stop));
+      });
+      return true;
+    } catch (error) {
+      if (!stop.aborted)
+        this.#context.logger.warn({ log: this.#log.name, ledgerId, error }, 'neither copy of a ledger is fully readable: keeping both');
+      return false;
+    }
+  }
+
+  async #damageOf({ object, atMs }: CompleteRecord, stop: AbortSignal): Promise<Error | undefined> {
+    const { tier, clock } = this.#context;
     try {
       const opened = await EntryObject.open(tier.store, object, stop);
       if (clock.wallMs() - atMs > verifiedForMs) await tier.withUploadSlot(stop, () => this.#verify(opened, stop));
-      return true;
+      return undefined;
     } catch (error) {
       if (!objectErrors.NOT_FOUND.is(error) && !objectErrors.CORRUPT.is(error)) throw error;
-      tier.totals.failures++;
-      logger.warn({ log: this.#log.name, error }, 'an offloaded ledger is missing or corrupt: keeping its bookie copy');
-      return false;
+      return error;
     }
   }
 

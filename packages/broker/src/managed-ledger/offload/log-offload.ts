@@ -210,7 +210,7 @@ export class LogOffload implements Offload {
       const record = this.#recordOf(ledgerId);
       if (record === undefined || record.state === 'moved' || (record.state === 'copied' && record.atMs > copiedByMs)) continue;
       if (!(await owner.checkpoint({ ledgerId, entryId: (entries - 1) as EntryId })) || this.#isClosed) return false;
-      await mover.release(record);
+      await mover.release(record, entries);
       return true;
     }
     return false;
