@@ -12,9 +12,9 @@ const largeBytes = 2_200_000;
 const target = topicName('dead');
 
 /** One chunk for each character. */
-const chunksOf = (text, bytes = 1, uuid = 'p-0') =>
+const chunksOf = (text, bytes = 1, uuid = 'p-0', properties = []) =>
   [...text].map((fill, chunkId) =>
-    encodeMessage({ metadata: { ...metadata, uuid, chunkId, chunksCount: text.length }, payload: Buffer.alloc(bytes, fill) }),
+    encodeMessage({ metadata: { ...metadata, properties, uuid, chunkId, chunksCount: text.length }, payload: Buffer.alloc(bytes, fill) }),
   );
 
 async function setUp() {
@@ -129,15 +129,27 @@ t.test('an ack timeout → starts with the last chunk, and no chunk is delivered
   t.same([session.texts.join(''), await stored('dead'), await backlog('source')], ['abcabc', { texts: ['abc'], entriesCount: 3 }, 0]);
 });
 
-t.test('a redrive names one chunked message → all its chunks return, and no others', async (t) => {
-  const { world, load, publish, consume, stored } = await setUp();
-  const session = await consume('source', 0);
-  await publish('source', [...chunksOf('abc'), ...chunksOf('xyz', 1, 'p-1')]);
+for (const entryId of [3, 5]) {
+  t.test(`a redrive names entry ${entryId} → all chunks of its message return, and no others`, async (t) => {
+    const { world, load, publish, consume, stored } = await setUp();
+    const session = await consume('source', 0);
+    await publish('source', [...chunksOf('abc'), ...chunksOf('xyz', 1, 'p-1')]);
+    await world.settle(1000);
+    nackAll(session);
+    await world.settle(1000);
+    const { deadLetters, log } = await load('dead');
+    await world.complete(deadLetters.redrive({ messageIds: [positionText({ ...log.lastConfirmed, entryId })] }));
+    await world.settle(1000);
+    t.same([await stored('source'), deadLetters.pendingCount], [{ texts: ['abc', 'xyz', 'xyz'], entriesCount: 9 }, 3]);
+  });
+}
+
+t.test('letters of two topics share a uuid → a redrive by id moves only those of one', async (t) => {
+  const { world, load, publish, stored } = await setUp();
+  await load('xyz');
+  const [abc, xyz] = ['abc', 'xyz'].map((text) => chunksOf(text, 1, 'p-0', [{ key: 'REAL_TOPIC', value: topicName(text).full }]));
+  const last = await publish('old-DLQ', [...abc.slice(0, 2), ...xyz]);
+  await world.complete((await load('old-DLQ')).deadLetters.redrive({ messageIds: [positionText(last)] }));
   await world.settle(1000);
-  nackAll(session);
-  await world.settle(1000);
-  const { deadLetters, log } = await load('dead');
-  await world.complete(deadLetters.redrive({ messageIds: [positionText(log.lastConfirmed)] }));
-  await world.settle(1000);
-  t.same([await stored('source'), deadLetters.pendingCount], [{ texts: ['abc', 'xyz', 'xyz'], entriesCount: 9 }, 3]);
+  t.same(await stored('xyz'), { texts: ['xyz'], entriesCount: 3 });
 });

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { BatchedMessage, KeyValue, Position, StoredMessage, TopicName } from '@daybook/proto';
 import { parseTopicName, partitionedTopicOf, protoErrors } from '@daybook/proto';
 import type { Letter, MessageRef, Sender } from '../contract/dead-letters.js';
-import type { MessageIds } from '../contract/topic.js';
+import type { MessageFacts, MessageIds } from '../contract/topic.js';
 import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import { isPlainBatch } from '../payloads/decompress.js';
 import { type Batch, readUnpacked } from '../payloads/unpack.js';
@@ -105,6 +105,11 @@ export function movedUuid(uuid: string, { topicName, subscription }: Sender): st
     .update(JSON.stringify([topicName, subscription, uuid]))
     .digest('hex')
     .slice(0, 32);
+}
+
+/** Older brokers moved chunks with their original uuids, so the letters of several origins may share one. */
+export function chunkFactsOf(letter: StoredMessage): MessageFacts {
+  return { ...letter.metadata, uuid: JSON.stringify([propertyOf(letter, property.topic), originSubscriptionOf(letter), letter.metadata.uuid]) };
 }
 
 /** The {@link refText} that a stored message had at this sender; undefined if it comes from elsewhere. */

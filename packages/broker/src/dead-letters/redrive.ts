@@ -11,7 +11,7 @@ import { isPassed, lastStable } from '../managed-ledger/visibility.js';
 import { schemaErrors } from '../schemas/errors.js';
 import { ChunkGroups } from '../subscription/chunk-groups.js';
 import type { Work } from '../workers/in-worker.js';
-import { idsOf, lettersIn, originTopicOf, refText } from './letter-format.js';
+import { chunkFactsOf, idsOf, lettersIn, originTopicOf, refText } from './letter-format.js';
 import type { Move } from './message-mover.js';
 import { letterBytesMax, lettersAtOnceMax, MessageMover } from './message-mover.js';
 
@@ -192,11 +192,11 @@ export class Redrive {
     }
   }
 
-  /** The id of a last chunk selects all chunks of its message. */
+  /** The id of any chunk selects all chunks of its message. */
   #movesOf({ position, message }: Letter, job: Job, chunks: ChunkGroups): Move[] {
     const { messageIds, mayLeaveTenant } = job.request;
-    const leading = messageIds === undefined || message.metadata.chunkId === undefined ? [] : chunks.add(position, message.metadata)?.leading;
-    if (leading === undefined || messageIds?.includes(refText(position)) === false) return [];
+    const leading = messageIds === undefined || message.metadata.chunkId === undefined ? [] : chunks.add(position, chunkFactsOf(message))?.leading;
+    if (leading === undefined || (messageIds !== undefined && ![...leading, position].some((ref) => messageIds.includes(refText(ref))))) return [];
     const target = originTopicOf(message);
     if (target !== undefined && (mayLeaveTenant || target.tenant === this.#parts.name.tenant))
       return [...leading.map((chunk) => ({ position: chunk, target })), { position, target }];
