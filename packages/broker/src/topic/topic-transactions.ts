@@ -1,4 +1,4 @@
-import { batchMessagesMax, type LedgerId, type Position } from '@daybook/proto';
+import { batchMessagesMax, type Position } from '@daybook/proto';
 import { topicErrors } from '../contract/errors.js';
 import type { MessageIds } from '../contract/topic.js';
 import type { ParticipantCalls, ParticipantReport, TransactionalAck, TransactionCallBody, TransactionUse } from '../contract/transactions.js';
@@ -63,9 +63,9 @@ export class TopicTransactions implements ParticipantCalls {
 
   /** Hides entries that a restore is about to write. No entry up to `upTo` will belong to a transaction. */
   async markAborted(words: readonly AbortedWord[], upTo: Position): Promise<void> {
-    const { stateLog } = this.participant ?? (await this.#open());
+    const { state, stateLog } = this.participant ?? (await this.#open());
     for (const word of words) stateLog.add({ type: 'aborted', word });
-    stateLog.add({ type: 'checkpoint', upTo, firstLedgerId: 0 as LedgerId });
+    stateLog.add(state.checkpoint(upTo));
     await stateLog.flush();
   }
 
