@@ -32,8 +32,8 @@ export class ChunkCheck {
 
   /** True if the chunk completes a message. */
   async add(message: LineMessage, place: Place, note: Note): Promise<boolean> {
-    const { uuid, chunkId, chunksCount } = message.metadata;
-    const key = `${message.partition} ${uuid}`;
+    const { uuid, replicatedFrom, chunkId, chunksCount } = message.metadata;
+    const key = `${message.partition} ${replicatedFrom} ${uuid}`;
     if (chunkId === 0 && (chunksCount ?? 1) > 0) {
       this.#abandon(key);
       this.#incomplete.set(key, { places: [], chunksCount, bytes: 0, payloads: isPacked(message) ? [] : undefined });

@@ -159,6 +159,9 @@ async function writeMessages(
     const isHashed = metadata.partitionKey !== undefined && (routesByKey || message.kafkaTopic !== undefined);
     const route = (isHashed ? undefined : message.partition) ?? (key === undefined ? index : javaStringHash(key));
     const { writer, nowMs } = targets[route % targets.length] as (typeof targets)[number];
+    // The partitions of one producer repeat uuids.
+    if (metadata.uuid !== undefined && message.partition !== undefined && message.partition !== route % targets.length)
+      metadata.uuid += `@${message.partition}`;
     const entry = entryOf(message, { index: index++, nowMs });
     writer.add(entry);
     pendingBytes += entry.length + 4;

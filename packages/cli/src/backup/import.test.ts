@@ -128,6 +128,26 @@ t.test('only complete chunked messages are stored and counted', async (t) => {
   await t.rejects(imported(lines(chunk('a', 1))), /no messages.*incomplete/);
 });
 
+t.test('chunks of merged partitions or of two clusters share a uuid → their messages stay apart', async (t) => {
+  const keyed = (key) => ({ key, partition: javaStringHash(key) % 2 });
+  for (const [topic, sources] of Object.entries({ merged: [keyed('a'), keyed('b')], replicated: [{}, { replicatedFrom: 'west' }] })) {
+    const chunks = [0, 1].flatMap((chunkId) =>
+      sources.map((source, i) => ({
+        ...source,
+        id: `${i}:${chunkId}`,
+        text: `${'ab'[i]}${chunkId}`,
+        uuid: 'u',
+        chunkId,
+        chunks: 2,
+        totalChunkSize: 4,
+      })),
+    );
+    await here.load(topic);
+    await imported(lines(...chunks), topic);
+    t.same(await here.read(2, topic), ['a0a1', 'b0b1']);
+  }
+});
+
 t.test('text is encoded with the schema of the file or the topic', async (t) => {
   const data = '{"type":"record","name":"R","fields":[{"name":"id","type":"long"}]}';
   const schema = (type: string, more = {}) => ({ schema: { version: 3, type, data: '', properties: {}, ...more } });
