@@ -151,6 +151,22 @@ t.test('a compaction during a read → ends nobody, and tombstones reach those w
   t.equal(await tombstonesAfterDays(), 0);
 });
 
+t.test('chunks that complete no message → do not replace the value of their key', async (t) => {
+  for (const [chunkIds, expected] of [
+    ['01212', '012'],
+    ['0122', '012'],
+    ['0112', '0112'],
+    ['12', 'x'],
+    ['02', 'x0'],
+  ]) {
+    const world = await TopicWorld.open();
+    await put(world, 'a=x', ...[...chunkIds].map((id) => entryOf(`a=${id}`, { uuid: 'p-0', chunkId: Number(id), chunksCount: 3 })));
+    await compact(world);
+    await compact(world);
+    t.equal((await texts(world, await reader(world))).join('').replaceAll('a=', ''), expected, chunkIds);
+  }
+});
+
 t.test('a deleted key → stays deleted, whatever form its messages have', async (t) => {
   const sealed = { encryptionKeys: [{ key: 'k', value: Buffer.of(1), metadata: [] }], partitionKey: 'sealed' };
   const chunk = (text, chunkId) => entryOf(text, { uuid: 'p-0', chunkId, chunksCount: 2 });

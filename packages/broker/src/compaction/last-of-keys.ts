@@ -100,12 +100,12 @@ export class LastOfKeys {
 class Numbering {
   #count = 0;
   /** The chunked messages whose last chunk has not been seen, by uuid. */
-  readonly #open = new Map<string, number>();
+  readonly #open = new Map<string, { readonly number: number; nextChunkId: number }>();
   #openNumbers: ReadonlySet<number> | undefined;
 
   /** Only after the pass. */
   isIncomplete(number: number): boolean {
-    this.#openNumbers ??= new Set(this.#open.values());
+    this.#openNumbers ??= new Set(Array.from(this.#open.values(), (open) => open.number));
     return this.#openNumbers.has(number);
   }
 
@@ -132,14 +132,21 @@ class Numbering {
 
   #single({ metadata, payload }: StoredMessage): KeyedMessage {
     const { partitionKey: key, chunkId, compression = 'NONE', encryptionKeys, uncompressedBytes, isNullValue } = metadata;
-    const uuid = metadata.uuid && chunkedMessageKey(metadata.uuid);
     const isEncoded = compression !== 'NONE' || encryptionKeys.length > 0;
     const isLeading = isLeadingChunk(metadata);
     const isTombstone = !isLeading && (isNullValue === true || payload.length === 0 || (isEncoded && uncompressedBytes === 0));
-    const number = (uuid === undefined || chunkId === 0 ? undefined : this.#open.get(uuid)) ?? this.#count++;
-    if (uuid !== undefined && isLeading) this.#open.set(uuid, number);
-    else if (uuid !== undefined) this.#open.delete(uuid);
-    return { index: 0, key, isTombstone, number, isLeadingChunk: isLeading };
+    const number = chunkId === undefined ? this.#count++ : this.#chunkNumber(chunkedMessageKey(metadata), chunkId, isLeading);
+    return { index: 0, key: number < 0 ? undefined : key, isTombstone, number, isLeadingChunk: isLeading };
+  }
+
+  /** -1 for a chunk that continues no message, as when a producer resends the last chunks of a stored one. */
+  #chunkNumber(uuid: string, chunkId: number, isLeading: boolean): number {
+    const open = chunkId === 0 ? { number: this.#count++, nextChunkId: 0 } : this.#open.get(uuid);
+    if (open === undefined || chunkId > open.nextChunkId) return -1;
+    if (chunkId === open.nextChunkId) open.nextChunkId++;
+    if (isLeading) this.#open.set(uuid, open);
+    else this.#open.delete(uuid);
+    return open.number;
   }
 }
 

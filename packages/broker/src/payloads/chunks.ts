@@ -10,8 +10,16 @@ export function isLeadingChunk({ chunkId, chunksCount = 1 }: Pick<MessageFacts, 
   return chunkId !== undefined && chunkId !== chunksCount - 1;
 }
 
+type ChunkIdentity = Pick<MessageFacts, 'uuid' | 'replicatedFrom'>;
+
+/** Producers in different clusters may have the same name, and then use the same uuids. */
+export function qualifiedUuid({ uuid = '', replicatedFrom }: ChunkIdentity): string {
+  return replicatedFrom === undefined ? uuid : JSON.stringify([replicatedFrom, uuid]);
+}
+
 /** Identifies a chunked message in memory. A producer chooses the uuid, so a long one is replaced by two hashes. */
-export function chunkedMessageKey(uuid: string): string {
+export function chunkedMessageKey(chunk: ChunkIdentity): string {
+  const uuid = qualifiedUuid(chunk);
   if (uuid.length <= 200) return uuid;
   const bytes = Buffer.from(uuid);
   return `${bytes.length} ${murmur3(bytes)} ${crc32c(bytes)}`;
@@ -86,7 +94,8 @@ export class ChunkJoiner {
   }
 
   #add({ entry, redeliveryCount }: Delivery, message: StoredMessage): Delivery | undefined {
-    const { uuid = '', chunkId = 0, chunksCount = 1, ...metadata } = message.metadata;
+    const { uuid: _, chunkId = 0, chunksCount = 1, ...metadata } = message.metadata;
+    const uuid = qualifiedUuid(message.metadata);
     const chunk = { position: entry.position, chunkId, chunksCount, payload: Buffer.from(message.payload) };
     this.#receivedBytes += chunk.payload.length;
     const parts: Incomplete = this.#incomplete.get(uuid) ?? { chunks: new Map(), bytes: 0 };

@@ -5,7 +5,7 @@ import { type ScanCursor, type ScanDirection, scanLimits } from '../contract/sca
 import type { Delivery } from '../contract/topic.js';
 import { justBefore, type ManagedLedger, type StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import { isAborted } from '../managed-ledger/visibility.js';
-import { ChunkJoiner, isLeadingChunk } from '../payloads/chunks.js';
+import { ChunkJoiner, isLeadingChunk, qualifiedUuid } from '../payloads/chunks.js';
 import { isPlainBatch } from '../payloads/decompress.js';
 import { readUnpacked, type Unpacked, type UnpackWork } from '../payloads/unpack.js';
 import { EntryDelivery } from '../subscription/consumer.js';
@@ -75,6 +75,15 @@ export class MessageReader {
     }
   }
 
+  /** Where the chunked message with this id begins. Undefined for any other entry, or if its first chunk is not found. */
+  async firstChunkOf(position: Position): Promise<Position | undefined> {
+    const entry = await this.#log.readOne(position);
+    const message = entry && (await this.#decode(entry))?.message;
+    for await (const part of message === undefined ? [] : this.#chunksBefore(position, message))
+      if (part.message?.metadata.chunkId === 0) return part.entry.position;
+    return undefined;
+  }
+
   async *#forward(after: Position, upTo: Position): AsyncGenerator<StoredEntry> {
     for (let at = after, size = windowEntries.first; comparePositions(at, upTo) < 0; size = Math.min(2 * size, windowEntries.max)) {
       const entries = await this.#log.read(at, { entriesMax: size, bytesMax: windowBytesMax });
@@ -140,20 +149,30 @@ export class MessageReader {
     return { ...place, stored, metadata: plainMetadata(plain.metadata), payload: plain.payload };
   }
 
-  /** The chunks that end with this one, oldest first, as far as one scan may search for them. */
-  async #chunksOf(last: StoredEntry, { metadata: { uuid, chunkId = 0 }, payload }: StoredMessage): Promise<Delivery[]> {
+  /** The chunks that end with this one, oldest first. */
+  async #chunksOf(last: StoredEntry, message: StoredMessage): Promise<Delivery[]> {
     const parts: Delivery[] = [new EntryDelivery(last)];
-    const { messages, bytes } = this.cost;
-    let joinedBytes = payload.length;
-    for await (const entry of chunkId === 0 ? [] : this.#backward(this.#log.beforeFirst, this.#log.previous(last.position))) {
-      const part = await this.#decode(entry);
-      if (part?.message !== undefined && part.message.metadata.uuid === uuid && part.message.metadata.chunkId === chunkId - parts.length) {
-        joinedBytes += part.message.payload.length;
-        if (joinedBytes > scanLimits.chunkedBytes || parts.push(part) > chunkId) break;
-      }
-      if (this.cost.messages - messages >= scanLimits.scannedMessages || this.cost.bytes - bytes >= scanLimits.scannedBytes) break;
+    let joinedBytes = message.payload.length;
+    for await (const part of this.#chunksBefore(last.position, message)) {
+      joinedBytes += part.message?.payload.length ?? 0;
+      if (joinedBytes > scanLimits.chunkedBytes) break;
+      parts.push(part);
     }
     return parts.reverse();
+  }
+
+  /** The earlier chunks of a message, newest first, as far as one scan may search for them. */
+  async *#chunksBefore(position: Position, { metadata }: StoredMessage): AsyncGenerator<Delivery> {
+    const { messages, bytes } = this.cost;
+    let wantedId = (metadata.chunkId ?? 0) - 1;
+    for await (const entry of wantedId < 0 ? [] : this.#backward(this.#log.beforeFirst, this.#log.previous(position))) {
+      const part = await this.#decode(entry);
+      if (part?.message?.metadata.chunkId === wantedId && qualifiedUuid(part.message.metadata) === qualifiedUuid(metadata)) {
+        yield part;
+        if (--wantedId < 0) return;
+      }
+      if (this.cost.messages - messages >= scanLimits.scannedMessages || this.cost.bytes - bytes >= scanLimits.scannedBytes) return;
+    }
   }
 
   async *#batchSteps(position: Position, message: StoredMessage, { isForward, cursor, from }: BatchScan): AsyncGenerator<ScanStep> {

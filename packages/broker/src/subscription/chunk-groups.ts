@@ -37,7 +37,7 @@ export class ChunkGroups {
     if (known !== undefined) this.#expanded.delete(known);
     const isLeading = isLeadingChunk(facts);
     if (known !== undefined && (isLeading || known.leading.length >= (facts.chunkId ?? 0))) return known;
-    const key = chunkedMessageKey(facts.uuid ?? '');
+    const key = chunkedMessageKey(facts);
     const chunks = this.#takeIncomplete(key);
     if (isLeading) {
       this.#incomplete.set(key, chunks.set(positionText(position), position));

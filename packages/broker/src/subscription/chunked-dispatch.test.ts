@@ -4,8 +4,8 @@ import { ChunkJoiner } from '../payloads/chunks.js';
 import { names, TopicWorld } from './testing/topic-world.js';
 
 const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [], partitionKey: 'k' };
-const chunks = (uuid, texts, chunksCount = texts.length) =>
-  texts.map((text, chunkId) => encodeMessage({ metadata: { ...metadata, uuid, chunkId, chunksCount }, payload: Buffer.from(text) }));
+const chunks = (uuid, texts, chunksCount = texts.length, more = {}) =>
+  texts.map((text, chunkId) => encodeMessage({ metadata: { ...metadata, ...more, uuid, chunkId, chunksCount }, payload: Buffer.from(text) }));
 const keyShared = { type: 'Key_Shared', flow: { kind: 'credit' } } as const;
 
 t.test('Key_Shared: a key moves in the middle of a chunked message → its consumer gets the rest first', async (t) => {
@@ -70,4 +70,32 @@ t.test('reassembly: a restarted producer reuses a uuid → its message is whole,
     const whole = joiner.join((await world.consumer({ joinsChunks: true })).deliveries);
     t.same([whole.map(({ message }) => String(message.payload)), joiner.withChunks([positions.at(-1)])], [['abc'], positions]);
   }
+});
+
+const joinedTexts = (deliveries) => new ChunkJoiner(() => {}).join(deliveries).map(({ message }) => String(message.payload));
+
+t.test('two clusters use the same uuid at once → the messages are joined and acknowledged separately', async (t) => {
+  const world = await TopicWorld.open();
+  const remote = chunks('u', [...'xyz'], 3, { replicatedFrom: 'west' });
+  await world.publishEntries(...chunks('u', [...'abc']).flatMap((chunk, index) => [chunk, remote[index]]));
+  const session = await world.consumer({ joinsChunks: true });
+  t.same(joinedTexts(session.deliveries), ['abc', 'xyz']);
+  session.ack('c');
+  t.equal(world.topic.stats().subscriptions.s.msgBacklog, 3);
+});
+
+t.test('a seek to a reassembled message → starts at its first chunk, and a later seek still wins', async (t) => {
+  const world = await TopicWorld.open();
+  const positions = await world.publishEntries(...['abc', 'def', 'ghi'].flatMap((text) => chunks('u', [...text])));
+  const { consumer, deliveries } = await world.consumer({ joinsChunks: true });
+  const seek = async (...targets) => {
+    deliveries.length = 0;
+    await world.complete(Promise.all(targets.map((target) => consumer.seek(target))));
+    await world.settle();
+    return joinedTexts(deliveries);
+  };
+  const second = { position: positions[5], isInclusive: true };
+  t.same(await seek(second), ['def', 'ghi']);
+  t.same(await seek({ ...second, isInclusive: false }), ['ghi']);
+  t.same((await seek(second, 'earliest')).slice(-3), ['abc', 'def', 'ghi']);
 });

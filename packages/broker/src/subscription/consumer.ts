@@ -31,6 +31,7 @@ export interface ConsumerOwner {
   acknowledge(consumer: Consumer, ids: readonly MessageIds[]): void;
   acknowledgeUpTo(consumer: Consumer, id: MessageIds): void;
   seek(to: SeekTarget): Promise<void>;
+  seekWholeMessage(to: SeekTarget): Promise<void>;
   negativeAcknowledge(consumer: Consumer, ids: readonly MessageIds[] | 'all', delayMs: number | undefined): void;
   unsubscribe(consumer: Consumer): Promise<void>;
   /** The topic was terminated, and nobody else has what this consumer could still get. */
@@ -232,7 +233,7 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   }
 
   async seek(to: SeekTarget): Promise<void> {
-    if (!this.#isClosed) await this.#owner.seek(to);
+    if (!this.#isClosed) await (this.joinsChunks ? this.#owner.seekWholeMessage(to) : this.#owner.seek(to));
   }
 
   async unsubscribe(): Promise<void> {

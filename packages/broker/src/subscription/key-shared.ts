@@ -74,11 +74,7 @@ export class KeySharedDispatcher implements Dispatcher {
   }
 
   gave(position: Position, consumer: Consumer, facts?: MessageFacts): void {
-    this.ready.gave(
-      position,
-      consumer,
-      facts?.uuid === undefined ? undefined : { uuid: chunkedMessageKey(facts.uuid), isLeading: isLeadingChunk(facts) },
-    );
+    this.ready.gave(position, consumer, facts?.uuid === undefined ? undefined : { uuid: chunkedMessageKey(facts), isLeading: isLeadingChunk(facts) });
   }
 
   released(position: Position): void {

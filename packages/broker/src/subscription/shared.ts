@@ -1,5 +1,5 @@
 import type { ReadEntry } from '../contract/topic.js';
-import { isLeadingChunk } from '../payloads/chunks.js';
+import { chunkedMessageKey, isLeadingChunk } from '../payloads/chunks.js';
 import type { Consumer } from './consumer.js';
 import type { Dispatcher } from './dispatcher.js';
 import { ReadyQueue } from './ready-messages.js';
@@ -67,8 +67,8 @@ export class SharedDispatcher implements Dispatcher {
 
   next({ message }: ReadEntry): Consumer | undefined {
     this.#awaited = undefined;
-    const uuid = message?.metadata.uuid;
-    if (message === undefined || uuid === undefined) return this.#nextInTurn();
+    if (message?.metadata.uuid === undefined) return this.#nextInTurn();
+    const uuid = chunkedMessageKey(message.metadata);
     const consumer = this.#chunked.get(uuid) ?? this.#nextInTurn();
     if (consumer === undefined || consumer.roomCount === 0) {
       this.#awaited = consumer;

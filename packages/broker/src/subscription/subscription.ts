@@ -1,4 +1,4 @@
-import { comparePositions, type Position } from '@daybook/proto';
+import { comparePositions, type Position, parseTopicName } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
 import type {
@@ -14,6 +14,7 @@ import type {
 import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
 import { justBefore, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } from '../managed-ledger/managed-ledger-api.js';
 import { isHeld } from '../managed-ledger/visibility.js';
+import { MessageReader } from '../scan/scanned-messages.js';
 import { Books } from './books.js';
 import { Consumer, type ConsumerOwner, randomConsumerName } from './consumer.js';
 import type { DelayedDelivery } from './delayed-delivery.js';
@@ -57,6 +58,7 @@ export class Subscription implements ConsumerOwner {
   #unusedSinceMs: number;
 
   #isClosed = false;
+  #lastSeek: Promise<void> | undefined;
 
   constructor(parts: SubscriptionParts) {
     this.name = parts.name;
@@ -184,10 +186,15 @@ export class Subscription implements ConsumerOwner {
     const markBefore = this.cursor.markDelete;
     let count = 0;
     // Not delivered here is fine: whoever knows an id of this topic may acknowledge it, and it never comes.
-    for (const id of this.#withChunks(ids)) count += this.#settle(id);
+    for (const id of this.withChunks(ids)) count += this.#settle(id);
     if (count === 0) return;
     countAcknowledged(count, this.#parts.clock, [consumer.traffic, this.traffic]);
     if (comparePositions(this.cursor.markDelete, markBefore) !== 0) this.lastMarkDeleteAdvancedMs = this.traffic.lastAckedMs;
+  }
+
+  /** Adds the leading chunks to the ids of delivered last chunks. */
+  withChunks(ids: readonly MessageIds[]): readonly MessageIds[] {
+    return this.#deliveries.chunks?.expand(ids) ?? ids;
   }
 
   /** Everything up to and including this message. An id that is none here has no effect. */
@@ -273,6 +280,18 @@ export class Subscription implements ConsumerOwner {
     await isDurable;
   }
 
+  /** For consumers that know a chunked message by the id of its last chunk. These seeks read the log, so they run one at a time. */
+  seekWholeMessage(to: SeekTarget): Promise<void> {
+    const run = async (): Promise<void> => {
+      if (this.#isClosed || typeof to === 'string' || !('position' in to) || !to.isInclusive) return this.seek(to);
+      const { log, clock, topicName } = this.#parts;
+      const first = await new MessageReader(log, { clock, owner: parseTopicName(topicName).tenant }).firstChunkOf(to.position);
+      return this.seek({ ...to, position: first ?? to.position });
+    };
+    this.#lastSeek = this.#lastSeek?.then(run, run) ?? run();
+    return this.#lastSeek;
+  }
+
   /** Acknowledges messages on an operator's request. Durable when it resolves, with how many were skipped. */
   async skip(what: SkipTarget): Promise<number> {
     let skippedCount: number;
@@ -291,7 +310,7 @@ export class Subscription implements ConsumerOwner {
     if (this.#isClosed) return;
     const nowMs = this.#parts.clock.monoMs();
     if (ids !== 'all') {
-      for (const id of this.#withChunks(ids)) {
+      for (const id of this.withChunks(ids)) {
         this.#track(id);
         this.#books.giveBack(id, consumer, nowMs, askedMs);
       }
@@ -409,10 +428,6 @@ export class Subscription implements ConsumerOwner {
       );
     }
     return newDispatcher(type, this.#parts);
-  }
-
-  #withChunks(ids: readonly MessageIds[]): readonly MessageIds[] {
-    return this.#deliveries.chunks?.expand(ids) ?? ids;
   }
 
   /** A consumer's acknowledgement. Returns how many messages were unacknowledged. */

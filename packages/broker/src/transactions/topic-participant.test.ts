@@ -1,4 +1,4 @@
-import { encodeSharedBatch, inTransaction, MessageEncoder, parseTopicName } from '@daybook/proto';
+import { decodeMessage, encodeMessage, encodeSharedBatch, inTransaction, MessageEncoder, parseTopicName } from '@daybook/proto';
 import t from 'tap';
 import { coordinatorOf, transactionIdParts } from '../contract/transactions.js';
 import { ClusterWorld } from '../ownership/testing/cluster-world.js';
@@ -80,3 +80,22 @@ t.test('a transaction acknowledges a message that exists only in the compacted v
   await world.settle(100);
   t.same([topic.log.entriesCount, consumer.texts], [0, ['a']]);
 });
+
+for (const [outcome, deliveredCount, backlog] of [
+  ['committed', 3, 0],
+  ['aborted', 6, 3],
+]) {
+  for (const requests of [[[2]], [[0, 1, 2]], [[0], [1], [2]]]) {
+    t.test(`a transaction names the chunks ${JSON.stringify(requests)} → the whole message is ${outcome}`, async (t) => {
+      const { world, broker, call, producer, id } = await setUp();
+      const topic = await world.complete(broker.topics.load(name, { create: false }));
+      const metadata = { ...decodeMessage(batch).metadata, messagesInBatch: undefined, uuid: 'u', chunksCount: 3 };
+      await world.publish(producer, ...[0, 1, 2].map((chunkId) => encodeMessage({ metadata: { ...metadata, chunkId }, payload: Buffer.of(1) })));
+      const { deliveries } = await world.consumer(topic);
+      for (const chunkIds of requests) await call(name, 'acknowledge', { id, subscription: 's', ids: chunkIds.map((i) => producer.positions[i]) });
+      await call(coordinator, 'end', { id, outcome });
+      await world.settle(1000);
+      t.same([deliveries.length, topic.stats().subscriptions.s.msgBacklog], [deliveredCount, backlog]);
+    });
+  }
+}

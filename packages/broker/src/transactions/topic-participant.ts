@@ -120,9 +120,11 @@ export class TopicParticipant {
       id,
       ids.reduce((sum, { batchIndexes }) => sum + (batchIndexes?.length ?? 1), 0),
     );
-    const { cursor, type } = this.#topic.subscriptions.get(subscription);
+    const target = this.#topic.subscriptions.get(subscription);
+    const { cursor, type } = target;
     if (isCumulative && (type === 'Shared' || type === 'Key_Shared')) throw topicErrors.CUMULATIVE_REFUSED();
-    const acks = ids.map((message) => ({ type: 'acknowledged', id, subscription, message, isCumulative }) as const);
+    const ackOf = (message: MessageIds): PendingAck & ParticipantRecord => ({ type: 'acknowledged', id, subscription, message, isCumulative });
+    const acks = ids.map(ackOf);
     const earlier = new ReservedMessages();
     for (const ack of acks) {
       const why = earlier.conflictWith(ack) === undefined ? this.#conflictOf(ack, cursor) : 'the request names it twice';
@@ -130,6 +132,10 @@ export class TopicParticipant {
       earlier.add(ack);
     }
     for (const ack of acks) this.stateLog.add(ack);
+    // Clients may name only the last chunk of a message.
+    const withChunks = isCumulative ? ids : target.withChunks(ids);
+    for (const ack of withChunks.length > ids.length ? withChunks.map(ackOf) : [])
+      if (this.#conflictOf(ack, cursor) === undefined) this.stateLog.add(ack);
     await this.stateLog.flush();
   }
 
