@@ -25,6 +25,17 @@ for (const type of ['Shared', 'Key_Shared'] as const) {
     await world.advance(101);
     t.same(c.texts.slice(3), ['in an hour']);
   });
+
+  t.test(`delayed, ${type}: entries with one due time are read before and after it → they keep their order`, async (t) => {
+    const world = await TopicWorld.open();
+    const c = await world.consumer({ type });
+    const deliverAtMs = Math.ceil(world.clock.wallMs() / 1000) * 1000 + 1001;
+    await world.publishMessages({ text: 'first', deliverAtMs, key: 'k' });
+    await world.advance(deliverAtMs - world.clock.wallMs());
+    await world.publishMessages({ text: 'second', deliverAtMs, key: 'k' });
+    await world.advance(100);
+    t.same(c.texts, ['first', 'second']);
+  });
 }
 
 t.test('delayed, Exclusive and Failover: → at once, in order', async (t) => {

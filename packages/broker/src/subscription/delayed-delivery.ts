@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { DelayedMessages } from './delayed-messages.js';
+import { DelayedMessages, delayTickMs } from './delayed-messages.js';
 
 /** So many messages whose time has come are made ready at once; the others stay where they take less memory. */
 const dueAtOnceMax = 10_000;
@@ -65,7 +65,7 @@ export class DelayedDelivery {
   holds(position: Position, dueMs: number, after: Position | undefined): boolean {
     const { clock, bytesMax } = this.#parts;
     const nowMs = clock.wallMs();
-    if (dueMs <= nowMs) return false;
+    if (dueMs <= nowMs) return after !== undefined && this.#holdsBehindEarlier(position, dueMs, nowMs);
     if (after !== undefined && this.#messages.bytesCount >= bytesMax) this.#untracked ??= { after, dueMs };
     if (after === undefined || this.#untracked === undefined) this.#messages.add(position, dueMs, nowMs);
     else this.#untracked.dueMs = Math.min(this.#untracked.dueMs, dueMs);
@@ -97,5 +97,13 @@ export class DelayedDelivery {
   clear(): void {
     this.#messages.clear();
     this.#untracked = undefined;
+  }
+
+  /** A due entry must not overtake unreleased ones with the same due time, such as the earlier chunks of its message. */
+  #holdsBehindEarlier(position: Position, dueMs: number, nowMs: number): boolean {
+    if (this.#untracked !== undefined && this.#untracked.dueMs <= dueMs) return true;
+    if ((this.#messages.nextDueMs ?? Number.POSITIVE_INFINITY) >= dueMs + delayTickMs) return false;
+    this.#messages.add(position, dueMs, nowMs);
+    return true;
   }
 }
