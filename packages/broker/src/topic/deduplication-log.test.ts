@@ -1,4 +1,4 @@
-import { MessageEncoder, type Position } from '@daybook/proto';
+import { encodeMessage, MessageEncoder, type Position } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
 import type { ProducerSession, TopicProducer } from '../contract/topic.js';
@@ -50,6 +50,23 @@ t.test('deduplication: a message is sent again → not stored, answered in its t
   q.send(0n);
   await world.settle();
   t.same(q.answers, [4], 'each name counts for itself');
+});
+
+t.test('deduplication: a first chunk is refused → so are the others, and a retry is stored', async (t) => {
+  const world = await TopicWorld.open();
+  world.setPolicies({ ...enabled, delayed_delivery_policies: { active: true, maxDeliveryDelayInMillis: 1000 } });
+  const { producer, answers } = await Counting.join(world, 'p');
+  const lists = { properties: [], encryptionKeys: [], replicateTo: [] };
+  const times = { publishTimeMs: world.clock.wallMs(), deliverAtMs: world.clock.wallMs() + 1500 };
+  const metadata = { ...lists, ...times, producerName: 'p', sequenceId: 0n, uuid: 'p-0', chunksCount: 2 };
+  const chunks = [0, 1].map((chunkId) => encodeMessage({ metadata: { ...metadata, chunkId }, payload: Buffer.of(1) }));
+  for (const chunk of chunks) {
+    t.throws(() => producer.publish(chunk), /delay/);
+    await world.advance(1000);
+  }
+  for (const chunk of chunks) producer.publish(chunk);
+  await world.settle();
+  t.same(answers, [0, 1]);
 });
 
 t.test('deduplication: a producer comes back → it goes on where it was, or where it says', async (t) => {

@@ -8,6 +8,7 @@ import type { Reason } from '../contract/explanation.js';
 import type { AccessMode, Caller, EndReason, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../contract/topic.js';
 import type { TransactionUse } from '../contract/transactions.js';
 import { transactionOf } from '../contract/transactions.js';
+import { chunkedMessageKey } from '../payloads/chunks.js';
 import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
 import type { StorageQuota } from '../quotas/storage-quota.js';
 import { Inflow } from '../subscription/traffic.js';
@@ -56,6 +57,7 @@ export class Producer implements TopicProducer {
   /** Whether its messages can be dead letters. Known only on a topic that is named like a dead-letter topic. */
   mayBeDeadLetters: boolean | undefined;
   #admissions: AdmissionQueue | undefined;
+  #refusedChunk: { readonly key: string; readonly chunkId: number; readonly error: Error } | undefined;
   #nextSequenceId: bigint;
   #isEvicted = false;
   #isClosed = false;
@@ -107,7 +109,7 @@ export class Producer implements TopicProducer {
 
   publish(entry: Uint8Array, facts: MessageFacts = factsIn(entry)): void {
     if (this.#isClosed) return;
-    const refusal = this.refusalOf(entry, facts);
+    const refusal = facts.chunkId === undefined ? this.refusalOf(entry, facts) : this.#chunkRefusal(entry, facts);
     if (refusal !== undefined) throw refusal;
     const id = facts.markerType === undefined ? transactionOf(facts) : undefined;
     const admission = id === undefined ? undefined : this.#owner.admit({ id, role: this.caller.role });
@@ -169,6 +171,16 @@ export class Producer implements TopicProducer {
     if (this.#isClosed) return;
     this.close();
     this.session.ended(reason);
+  }
+
+  /** The chunks behind a refused one are refused too. Otherwise deduplication would take the message for stored, and drop its retry. */
+  #chunkRefusal(entry: Uint8Array, facts: MessageFacts): Error | undefined {
+    const { chunkId = 0 } = facts;
+    const key = chunkedMessageKey(facts);
+    if (this.#refusedChunk?.key === key && chunkId > this.#refusedChunk.chunkId) return this.#refusedChunk.error;
+    const error = this.refusalOf(entry, facts);
+    this.#refusedChunk = error && { key, chunkId, error };
+    return error;
   }
 }
 
