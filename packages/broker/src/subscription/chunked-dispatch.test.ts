@@ -97,5 +97,11 @@ t.test('a seek to a reassembled message → starts at its first chunk, and a lat
   const second = { position: positions[5], isInclusive: true };
   t.same(await seek(second), ['def', 'ghi']);
   t.same(await seek({ ...second, isInclusive: false }), ['ghi']);
-  t.same((await seek(second, 'earliest')).slice(-3), ['abc', 'def', 'ghi']);
+  t.same(await seek(second, 'earliest'), ['abc', 'def', 'ghi']);
+  world.log.readOne = () => world.clock.sleep(1000).then(() => Promise.reject(new Error('unreadable')));
+  t.same(await seek({ ...second, position: positions[6] }), ['ghi'], 'a failed search does not fail the seek');
+  const slow = consumer.seek(second);
+  await world.advance(10);
+  await world.complete(Promise.all([slow, world.topic.seek('s', 'earliest')]));
+  t.equal(world.topic.stats().subscriptions.s.msgBacklog, 9, 'a reset during the search wins');
 });

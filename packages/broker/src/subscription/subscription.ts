@@ -1,4 +1,4 @@
-import { comparePositions, type Position, parseTopicName } from '@daybook/proto';
+import { comparePositions, type Position } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
 import type {
@@ -14,7 +14,6 @@ import type {
 import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
 import { justBefore, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } from '../managed-ledger/managed-ledger-api.js';
 import { isHeld } from '../managed-ledger/visibility.js';
-import { MessageReader } from '../scan/scanned-messages.js';
 import { Books } from './books.js';
 import { Consumer, type ConsumerOwner, randomConsumerName } from './consumer.js';
 import type { DelayedDelivery } from './delayed-delivery.js';
@@ -24,6 +23,7 @@ import type { Dispatcher } from './dispatcher.js';
 import { newDispatcher } from './dispatchers.js';
 import type { EntryReader } from './entry-reader.js';
 import { explain, type Obstacle } from './explain.js';
+import { SeekTargets } from './seek-targets.js';
 import { Settlement } from './settlement.js';
 import type { SubscriptionParts } from './subscription-parts.js';
 import type { Throttle } from './throttle.js';
@@ -58,7 +58,7 @@ export class Subscription implements ConsumerOwner {
   #unusedSinceMs: number;
 
   #isClosed = false;
-  #lastSeek: Promise<void> | undefined;
+  #seekTargets: SeekTargets | undefined;
 
   constructor(parts: SubscriptionParts) {
     this.name = parts.name;
@@ -266,6 +266,7 @@ export class Subscription implements ConsumerOwner {
 
   /** Begins there again, whatever was acknowledged. Nobody holds anything then; the consumers stay. Durable when it resolves. */
   async seek(to: SeekTarget): Promise<void> {
+    this.#seekTargets?.supersede();
     const { start, move } = await this.#parts.host.placeOf(to);
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
     const sessions = this.consumers.map(({ session, heldCount }) => ({ session, heldCount }));
@@ -280,16 +281,12 @@ export class Subscription implements ConsumerOwner {
     await isDurable;
   }
 
-  /** For consumers that know a chunked message by the id of its last chunk. These seeks read the log, so they run one at a time. */
-  seekWholeMessage(to: SeekTarget): Promise<void> {
-    const run = async (): Promise<void> => {
-      if (this.#isClosed || typeof to === 'string' || !('position' in to) || !to.isInclusive) return this.seek(to);
-      const { log, clock, topicName } = this.#parts;
-      const first = await new MessageReader(log, { clock, owner: parseTopicName(topicName).tenant }).firstChunkOf(to.position);
-      return this.seek({ ...to, position: first ?? to.position });
-    };
-    this.#lastSeek = this.#lastSeek?.then(run, run) ?? run();
-    return this.#lastSeek;
+  /** Starts a chunked message at its first chunk. */
+  async seekWholeMessage(to: SeekTarget): Promise<void> {
+    if (typeof to === 'string' || !('position' in to) || !to.isInclusive || to.position.batchIndexes !== undefined) return this.seek(to);
+    this.#seekTargets ??= new SeekTargets(this.#parts);
+    const position = await this.#seekTargets.startOf(to.position);
+    if (position !== undefined) await this.seek({ ...to, position });
   }
 
   /** Acknowledges messages on an operator's request. Durable when it resolves, with how many were skipped. */

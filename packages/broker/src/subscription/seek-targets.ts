@@ -1,0 +1,36 @@
+import { type Position, parseTopicName } from '@daybook/proto';
+import { MessageReader } from '../scan/scanned-messages.js';
+import type { SubscriptionParts } from './subscription-parts.js';
+
+/** Resolves the seeks of consumers that know a chunked message by the id of its last chunk. The newest seek wins. */
+export class SeekTargets {
+  readonly #parts: SubscriptionParts;
+  #seeksCount = 0;
+  /** Searches read the log, so they run one at a time. */
+  #lastSearch: Promise<Position | undefined> = Promise.resolve(undefined);
+
+  constructor(parts: SubscriptionParts) {
+    this.#parts = parts;
+  }
+
+  /** Undefined if a later seek has replaced this one. */
+  async startOf(position: Position): Promise<Position | undefined> {
+    const number = ++this.#seeksCount;
+    this.#lastSearch = this.#lastSearch.then(() => (number === this.#seeksCount ? this.#search(position) : undefined));
+    const first = await this.#lastSearch;
+    return number === this.#seeksCount ? (first ?? position) : undefined;
+  }
+
+  supersede(): void {
+    this.#seeksCount++;
+  }
+
+  /** A failed read must not fail the seek, which may be meant to get past damaged entries. */
+  #search(position: Position): Promise<Position | undefined> {
+    const { log, clock, logger, topicName: topic, name: subscription } = this.#parts;
+    return new MessageReader(log, { clock, owner: parseTopicName(topic).tenant }).firstChunkOf(position).catch((error: unknown) => {
+      logger.warn({ topic, subscription, position, error }, 'cannot search for earlier chunks: seeking to the entry itself');
+      return undefined;
+    });
+  }
+}
