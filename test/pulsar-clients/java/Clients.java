@@ -203,6 +203,21 @@ public class Clients {
     for (int i = 0; i < 5; i++) same(received.poll(20, SECONDS), "x".repeat(1000));
   }
 
+  /** The client interleaves the chunks of concurrent sends, so a message can complete after one with a higher sequence id. */
+  static void testConcurrentChunksWithDeduplication(String topic) throws Exception {
+    var consumer = consumer(topic).subscribe();
+    rest("POST", topic + "/deduplicationEnabled", "true");
+    until(() -> rest("GET", topic + "/stats", "").contains("\"Enabled\""));
+    var producer = producer(topic).enableBatching(false).enableChunking(true).chunkMaxMessageSize(100).create();
+    var sends = new ArrayList<Callable<MessageId>>();
+    var missing = new HashSet<String>();
+    for (int i = 0; i < 40; i++) missing.add(i + "x".repeat(i % 2 * 20_000));
+    for (var value : missing) sends.add(() -> producer.send(value));
+    for (var sent : Executors.newFixedThreadPool(4).invokeAll(sends, 60, SECONDS)) sent.get();
+    for (Message<String> next; !missing.isEmpty() && (next = consumer.receive(20, SECONDS)) != null; ) same(missing.remove(next.getValue()), true);
+    same(missing.size(), 0);
+  }
+
   static void testEncryption(String topic) throws Exception {
     var keys = java.security.KeyPairGenerator.getInstance("RSA").generateKeyPair();
     var pkcs8 = keys.getPrivate().getEncoded();

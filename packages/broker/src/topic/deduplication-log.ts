@@ -3,11 +3,10 @@ import type { Clock, Logger } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
 import type { MessageFacts } from '../contract/topic.js';
 import { type Cursor, deduplicationCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
-import { isLeadingChunk } from '../payloads/chunks.js';
-import { isReplicated } from '../replication/inbound/source-position.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { DueTimer } from '../subscription/due-timer.js';
 import { Deduplication } from './deduplication.js';
+import { type ChunkFacts, IncompleteMessages } from './incomplete-messages.js';
 
 /** After so many messages a snapshot is due, but not more often than the log can write them with ease. */
 const snapshotEntries = 1000;
@@ -22,19 +21,11 @@ export interface DeduplicationSettings {
   readonly snapshotIntervalMs: number;
 }
 
-type SequenceFacts = Pick<
-  MessageFacts,
-  'producerName' | 'sequenceId' | 'highestSequenceId' | 'chunkId' | 'chunksCount' | 'replicatedFrom' | 'properties'
->;
+type SequenceFacts = ChunkFacts & Pick<MessageFacts, 'sequenceId' | 'highestSequenceId'>;
 
 /** Clients may send 0 for "no highest id". */
 function highestOf({ sequenceId, highestSequenceId }: SequenceFacts): bigint {
   return highestSequenceId || sequenceId;
-}
-
-/** The chunks of a message share its sequence id, which counts with the last one. Replicated entries count by their source position. */
-function hasOwnSequence(facts: SequenceFacts): boolean {
-  return !isLeadingChunk(facts) && !isReplicated(facts);
 }
 
 /** Of policies that are in effect. */
@@ -70,6 +61,7 @@ export class DeduplicationLog {
   #settings: DeduplicationSettings | undefined;
   /** Undefined unless enabled. */
   #known: Deduplication | undefined;
+  #incomplete: IncompleteMessages | undefined;
   #cursor: Cursor | undefined;
   #switching: Promise<void> | undefined;
   #settled: (() => void)[] = [];
@@ -131,18 +123,19 @@ export class DeduplicationLog {
   }
 
   isDuplicate(facts: SequenceFacts): boolean {
-    return this.#known?.isDuplicate(facts.producerName, highestOf(facts)) === true;
+    return this.#incomplete?.isDuplicate(facts) ?? this.#known?.isDuplicate(facts.producerName, highestOf(facts)) ?? false;
   }
 
   /** An append that is no duplicate. */
   published(facts: SequenceFacts): void {
-    if (hasOwnSequence(facts)) this.#known?.published(facts.producerName, highestOf(facts));
+    if (this.#incomplete?.submit(facts)) this.#known?.published(facts.producerName, highestOf(facts));
     else this.#known?.begin(1);
   }
 
   stored(count: number): void {
     if (this.#known === undefined) return;
     this.#known.stored(count);
+    this.#incomplete?.confirm(count);
     this.#newCount += count;
     if (this.#newCount === count || this.#newCount >= snapshotEntries) this.#arm();
   }
@@ -153,11 +146,14 @@ export class DeduplicationLog {
     this.#isClosed = true;
     this.#timer?.arm(undefined);
     this.#tellWaiting();
-    const { log, clock } = this.#parts;
     if (!isClean || this.#known === undefined || this.#cursor === undefined) return;
     // Both go into one record when the log is closed.
-    this.#cursor.setProperties(this.#known.snapshot(clock.monoMs()));
-    this.#cursor.acknowledgeUpTo(log.lastConfirmed);
+    this.#cursor.setProperties(this.#snapshotProperties());
+    this.#cursor.acknowledgeUpTo(this.#parts.log.lastConfirmed);
+  }
+
+  #snapshotProperties(): Map<string, bigint> {
+    return new Map([...this.lastSequenceIds(), ...(this.#incomplete?.snapshot() ?? [])]);
   }
 
   #tellWaiting(): void {
@@ -188,19 +184,24 @@ export class DeduplicationLog {
     const { log, clock, inactiveMs, underWayCount } = this.#parts;
     const cursor = log.cursors.get(deduplicationCursor) ?? (await log.openCursor(deduplicationCursor, log.lastConfirmed));
     const found = new Deduplication(inactiveMs);
-    for (const [name, sequenceId] of cursor.properties) found.found(name, sequenceId, clock.monoMs());
+    const incomplete = new IncompleteMessages();
+    for (const [name, value] of cursor.properties) if (!incomplete.restore(name, value)) found.found(name, value, clock.monoMs());
     let at: Position = cursor.markDelete;
     while (comparePositions(at, log.lastConfirmed) < 0 && !this.#isClosed) {
       const entries = await log.read(at, readLimits);
       for (const entry of entries) {
         at = entry.position;
         const metadata = new EntryDelivery(entry).message?.metadata;
-        if (metadata !== undefined && hasOwnSequence(metadata)) found.found(metadata.producerName, highestOf(metadata), clock.monoMs());
+        if (metadata === undefined) continue;
+        if (incomplete.submit(metadata)) found.found(metadata.producerName, highestOf(metadata), clock.monoMs());
+        incomplete.confirm(1);
       }
       if (entries.length === 0) break;
     }
     found.begin(underWayCount());
+    incomplete.skip(underWayCount());
     this.#cursor = cursor;
+    this.#incomplete = incomplete;
     this.#known = found;
     // The replayed entries count as new, so that a snapshot releases them even if the topic stays idle.
     this.#newCount = cursor.backlog;
@@ -209,6 +210,7 @@ export class DeduplicationLog {
 
   async #disable(): Promise<void> {
     this.#known = undefined;
+    this.#incomplete = undefined;
     this.#cursor = undefined;
     this.#timer?.arm(undefined);
     await this.#parts.log.deleteCursor(deduplicationCursor);
@@ -236,7 +238,7 @@ export class DeduplicationLog {
     this.#lastSnapshotMs = clock.monoMs();
     const upTo = log.lastConfirmed;
     try {
-      cursor.setProperties(this.#known.snapshot(clock.monoMs()));
+      cursor.setProperties(this.#snapshotProperties());
       await cursor.flush();
       if (!this.#isClosed) cursor.acknowledgeUpTo(upTo);
     } catch (error) {

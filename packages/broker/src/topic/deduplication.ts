@@ -69,8 +69,9 @@ export class Deduplication {
     }
     // It may have connected before deduplication was enabled.
     producer.isConnected = true;
-    producer.published = signed;
-    this.#underWay.push({ producer, sequenceId: signed });
+    // A chunked message can complete after a later message.
+    if (signed > producer.published) producer.published = signed;
+    this.#underWay.push({ producer, sequenceId: producer.published });
   }
 
   /** The log confirmed the oldest `count` appends. */

@@ -173,7 +173,7 @@ export class Producer implements TopicProducer {
     this.session.ended(reason);
   }
 
-  /** The chunks behind a refused one are refused too. Otherwise deduplication would take the message for stored, and drop its retry. */
+  /** The chunks behind a refused one are refused too. Clients take the last chunk's response for the result of the whole message. */
   #chunkRefusal(entry: Uint8Array, facts: MessageFacts): Error | undefined {
     const { chunkId = 0 } = facts;
     const key = chunkedMessageKey(facts);
