@@ -32,6 +32,8 @@ export class LedgerMover {
   readonly #records: OffloadRecords;
   /** Abandoned attempts that wait for their second purge. */
   readonly #purged = new Set<string>();
+  /** The latest upload. A record's own time cannot vouch for it, because it may come from another broker's clock. */
+  #verified: { readonly id: string; readonly monoMs: number } | undefined;
   #current: { readonly ledgerId: LedgerId; readonly stop: AbortController } | undefined;
 
   constructor(context: TierContext, log: MovedLog, records: OffloadRecords) {
@@ -73,6 +75,7 @@ export class LedgerMover {
         await this.#checkOwned();
         const object = await this.#upload(objectKeyOf(id), ledger, stop);
         await this.#verify(await EntryObject.open(tier.store, object, stop), stop);
+        this.#verified = { id, monoMs: clock.monoMs() };
         // A copy in the wrong target must not be recorded, or it would prove that target.
         await proveTarget(this.#context);
         await this.#records.write({ id, state: 'copied', atMs: clock.wallMs(), object });
@@ -168,11 +171,12 @@ export class LedgerMover {
     }
   }
 
-  async #damageOf({ object, atMs }: CompleteRecord, stop: AbortSignal): Promise<Error | undefined> {
+  async #damageOf({ id, object }: CompleteRecord, stop: AbortSignal): Promise<Error | undefined> {
     const { tier, clock } = this.#context;
     try {
       const opened = await EntryObject.open(tier.store, object, stop);
-      if (clock.wallMs() - atMs > verifiedForMs) await tier.withUploadSlot(stop, () => this.#verify(opened, stop));
+      const isVerified = this.#verified?.id === id && clock.monoMs() - this.#verified.monoMs <= verifiedForMs;
+      if (!isVerified) await tier.withUploadSlot(stop, () => this.#verify(opened, stop));
       return undefined;
     } catch (error) {
       if (!objectErrors.NOT_FOUND.is(error) && !objectErrors.CORRUPT.is(error)) throw error;

@@ -218,30 +218,38 @@ for (const [what, damage] of Object.entries(damages)) {
   });
 }
 
-for (const state of ['copied', 'releasing']) {
-  t.test(`a ${state} object is corrupt, and its bookie copy incomplete → both stay until the object is restored`, async (t) => {
-    const shop = await Shop.open({ managedLedgerOffloadDeletionLagMs: 120_000 });
-    const { world, bucket } = shop;
-    await shop.offload();
-    const [key, bytes] = [...bucket.objects][0];
-    damages.corrupt(bucket.objects, key);
-    const { ledgerId } = shop.topic.log.ledgers()[0];
-    for (const bookie of world.bookies.bookies.values()) bookie.forget(ledgerId, 1);
-    shop.node.crash();
-    await world.settle(120_000);
-    await shop.start();
-    const records = new OffloadRecords(shop.node.store, shop.topic.log.name);
-    await records.load(await shop.node.store.children(paths.offloadedLog(shop.topic.log.name)));
-    await records.write({ ...records.completeOf(ledgerId), state });
-    await shop.load();
-    await world.settle(cleanupMs);
-    await shop.load();
-    t.match([await shop.tiers(), shop.status], [/^BO /, { status: 'ERROR', lastError: `${key} is corrupt` }]);
-    bucket.objects.set(key, bytes);
-    await world.settle(cleanupMs);
-    await shop.load();
-    t.same(await shop.outcome(), moved);
-  });
+for (const [state, skewMs] of [
+  ['copied', 0],
+  ['releasing', 0],
+  ['releasing', 86_400_000],
+]) {
+  t.test(
+    `a ${state} object with a clock skew of ${skewMs} ms is corrupt, and its bookie copy incomplete → both stay until the object is restored`,
+    async (t) => {
+      const shop = await Shop.open({ managedLedgerOffloadDeletionLagMs: 120_000 });
+      const { world, bucket } = shop;
+      await shop.offload();
+      const [key, bytes] = [...bucket.objects][0];
+      damages.corrupt(bucket.objects, key);
+      const { ledgerId } = shop.topic.log.ledgers()[0];
+      for (const bookie of world.bookies.bookies.values()) bookie.forget(ledgerId, 1);
+      shop.node.crash();
+      await world.settle(120_000);
+      await shop.start();
+      const records = new OffloadRecords(shop.node.store, shop.topic.log.name);
+      await records.load(await shop.node.store.children(paths.offloadedLog(shop.topic.log.name)));
+      const record = records.completeOf(ledgerId);
+      await records.write({ ...record, state, atMs: record.atMs + skewMs });
+      await shop.load();
+      await world.settle(cleanupMs);
+      await shop.load();
+      t.match([await shop.tiers(), shop.status], [/^BO /, { status: 'ERROR', lastError: `${key} is corrupt` }]);
+      bucket.objects.set(key, bytes);
+      await world.settle(cleanupMs);
+      await shop.load();
+      t.same(await shop.outcome(), moved);
+    },
+  );
 }
 
 t.test('retention by time → removes objects without reading them', async (t) => {
