@@ -153,3 +153,12 @@ t.test('letters of two topics share a uuid → a redrive by id moves only those 
   await world.settle(1000);
   t.same(await stored('xyz'), { texts: ['xyz'], entriesCount: 3 });
 });
+
+t.test('a redrive names a chunk of an incomplete message → it is skipped with the cause, and stays', async (t) => {
+  const { world, load, publish } = await setUp();
+  const last = await publish('old-DLQ', chunksOf('abc', 1, 'p-0', [{ key: 'REAL_TOPIC', value: topicName('source').full }]).slice(0, 2));
+  const { deadLetters } = await load('old-DLQ');
+  await world.complete(deadLetters.redrive({ messageIds: [positionText(last)] }));
+  await world.settle(1000);
+  t.match(deadLetters.status, { moved: 0, skipped: 1, pending: 2, lastError: /last chunk is not in this topic/ });
+});

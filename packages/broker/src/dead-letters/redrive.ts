@@ -9,9 +9,9 @@ import type { MessageIds } from '../contract/topic.js';
 import type { Cursor, ManagedLedger, StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import { isPassed, lastStable } from '../managed-ledger/visibility.js';
 import { schemaErrors } from '../schemas/errors.js';
-import { ChunkGroups } from '../subscription/chunk-groups.js';
 import type { Work } from '../workers/in-worker.js';
-import { chunkFactsOf, idsOf, lettersIn, originTopicOf, refText } from './letter-format.js';
+import { idsOf, lettersIn, originTopicOf, refText } from './letter-format.js';
+import { LetterSelection } from './letter-selection.js';
 import type { Move } from './message-mover.js';
 import { letterBytesMax, lettersAtOnceMax, MessageMover } from './message-mover.js';
 
@@ -161,18 +161,21 @@ export class Redrive {
     });
     await this.#moveAll(mover, mover.inFlight, job, stop);
     job.skipped = 0;
-    const chunks = new ChunkGroups(source);
+    const selection = new LetterSelection(job.request.messageIds, source);
     for (let after = source.markDelete; !stop.aborted; ) {
       const read = await log.read(after, { entriesMax: lettersAtOnceMax, bytesMax: letterBytesMax });
       const entries = read.filter(({ position }) => comparePositions(position, job.upTo) <= 0);
       const last = entries.at(-1);
-      if (last === undefined) return;
+      if (last === undefined) {
+        for (const id of selection.incompleteIds) skip(job, id, 'is a chunk of a message whose last chunk is not in this topic');
+        return;
+      }
       after = last.position;
       const moves: Move[] = [];
       for (const entry of entries.filter(({ position }) => !isPassed(log, source, position))) {
         for await (const letters of this.#lettersOf(entry, source)) {
           if (stop.aborted) return;
-          for (const move of letters.flatMap((letter) => this.#movesOf(letter, job, chunks))) moves.push(move);
+          for (const move of letters.flatMap((letter) => this.#movesOf(letter, job, selection))) moves.push(move);
           if (moves.length >= 10 * lettersAtOnceMax) await this.#moveAll(mover, moves.splice(0), job, stop);
         }
       }
@@ -192,16 +195,14 @@ export class Redrive {
     }
   }
 
-  /** The id of any chunk selects all chunks of its message. */
-  #movesOf({ position, message }: Letter, job: Job, chunks: ChunkGroups): Move[] {
-    const { messageIds, mayLeaveTenant } = job.request;
-    const leading = messageIds === undefined || message.metadata.chunkId === undefined ? [] : chunks.add(position, chunkFactsOf(message))?.leading;
-    if (leading === undefined || (messageIds !== undefined && ![...leading, position].some((ref) => messageIds.includes(refText(ref))))) return [];
-    const target = originTopicOf(message);
-    if (target !== undefined && (mayLeaveTenant || target.tenant === this.#parts.name.tenant))
-      return [...leading.map((chunk) => ({ position: chunk, target })), { position, target }];
-    job.skipped++;
-    job.lastError = `Message ${refText(position)} ${target === undefined ? 'has no valid REAL_TOPIC property' : 'comes from another tenant, so only a superuser can redrive it'}`;
+  #movesOf(letter: Letter, job: Job, selection: LetterSelection): Move[] {
+    const positions = selection.add(letter);
+    if (positions.length === 0) return [];
+    const target = originTopicOf(letter.message);
+    if (target !== undefined && (job.request.mayLeaveTenant || target.tenant === this.#parts.name.tenant))
+      return positions.map((position) => ({ position, target }));
+    const cause = target === undefined ? 'has no valid REAL_TOPIC property' : 'comes from another tenant, so only a superuser can redrive it';
+    skip(job, refText(letter.position), cause);
     return [];
   }
 
@@ -238,6 +239,11 @@ export class Redrive {
     await Promise.all(subscriptions.map(({ cursor }) => cursor.flush()));
     this.#movedCount += positions.length;
   }
+}
+
+function skip(job: Job, id: string, cause: string): void {
+  job.skipped++;
+  job.lastError = `Message ${id} ${cause}`;
 }
 
 /** Compares codes, because the refusal may come from another broker. */
