@@ -23,6 +23,7 @@ export { waitingReport } from './diagnosis/cluster-findings.js';
 export { parseOffsetTime } from './front-end/iso-time.js';
 export { stampOfTime } from './managed-ledger/entry-stamp.js';
 export { compactionCursor, deduplicationCursor } from './managed-ledger/managed-ledger-api.js';
+export { qualifiedUuid } from './payloads/chunks.js';
 export { plainBytesMax } from './payloads/decompress.js';
 export { isSystemTopic } from './policies/names.js';
 export { type ReconcileParts, reconcile } from './reconcile/reconcile.js';

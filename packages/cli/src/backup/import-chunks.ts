@@ -1,4 +1,4 @@
-import { type LineMessage, plainBytesMax } from '@daybook/broker/internal';
+import { type LineMessage, plainBytesMax, qualifiedUuid } from '@daybook/broker/internal';
 import { isPacked, noteTooLarge, unpackingFault } from './import-payloads.js';
 import type { Note } from './message-forms.js';
 
@@ -32,8 +32,8 @@ export class ChunkCheck {
 
   /** True if the chunk completes a message. */
   async add(message: LineMessage, place: Place, note: Note): Promise<boolean> {
-    const { uuid, replicatedFrom, chunkId, chunksCount } = message.metadata;
-    const key = `${message.partition} ${replicatedFrom} ${uuid}`;
+    const { chunkId, chunksCount } = message.metadata;
+    const key = `${message.partition} ${qualifiedUuid(message.metadata)}`;
     if (chunkId === 0 && (chunksCount ?? 1) > 0) {
       this.#abandon(key);
       this.#incomplete.set(key, { places: [], chunksCount, bytes: 0, payloads: isPacked(message) ? [] : undefined });
