@@ -30,7 +30,8 @@ export interface BrokerOptions extends SettingOptions {
 export async function runBroker(options: BrokerOptions): Promise<void> {
   const { metadata, host, port: askedPort, advertisedAddress, allowAnonymous } = options;
   const config = loadSettings(brokerProcessConfigSchema, options, { metadata, host, port: askedPort, advertisedAddress, allowAnonymous });
-  beginServing();
+  // Reads from remote bookies allocate buffers, which would fill most of the default headroom between two young collections.
+  beginServing({ heapHeadroomBytes: 128 * 1024 * 1024 });
   const parts = nodeParts(config);
   await serveAcrossRollbacks(parts, (lifecycle) => start(config, withNewMetrics(parts), lifecycle), {
     startTimeoutMs: config.metadataStartTimeoutMs,

@@ -34,9 +34,9 @@ export function endWithParent(): void {
 }
 
 /** To be called at the start of a process that serves. */
-export function beginServing(): void {
+export function beginServing({ heapHeadroomBytes }: { heapHeadroomBytes?: number } = {}): void {
   endWithParent();
-  keepHeapHeadroom();
+  keepHeapHeadroom(heapHeadroomBytes);
   releaseBuffersWhenIdle();
 }
 
