@@ -60,13 +60,15 @@ t.test('deduplication: a first chunk is refused → so are the others, and a ret
   const times = { publishTimeMs: world.clock.wallMs(), deliverAtMs: world.clock.wallMs() + 1500 };
   const metadata = { ...lists, ...times, producerName: 'p', sequenceId: 0n, uuid: 'p-0', chunksCount: 2 };
   const chunks = [0, 1].map((chunkId) => encodeMessage({ metadata: { ...metadata, chunkId }, payload: Buffer.of(1) }));
-  for (const chunk of chunks) {
+  for (const [chunkId, chunk] of chunks.entries()) {
     t.throws(() => producer.publish(chunk), /delay/);
+    const concurrent = { ...metadata, deliverAtMs: undefined, sequenceId: 1n, uuid: 'p-1', chunkId, chunksCount: 3 };
+    producer.publish(encodeMessage({ metadata: concurrent, payload: Buffer.of(1) }));
     await world.advance(1000);
   }
   for (const chunk of chunks) producer.publish(chunk);
   await world.settle();
-  t.same(answers, [0, 1]);
+  t.same(answers, [0, 1, 2, 3]);
 });
 
 t.test('deduplication: a producer comes back → it goes on where it was, or where it says', async (t) => {

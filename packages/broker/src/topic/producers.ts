@@ -17,6 +17,9 @@ import { admitProducer, checkMessage, lacksEncryption, type ProducedTopic, type 
 import type { DeduplicationLog } from './deduplication-log.js';
 import type { TopicHost } from './topic-host.js';
 
+/** A producer remembers this many of its latest refused chunked messages. */
+const refusedMessagesMax = 32;
+
 /** What a producer asks of the topic it belongs to. */
 export interface ProducerOwner {
   readonly deduplication: Pick<DeduplicationLog, 'joined' | 'isDuplicate'>;
@@ -57,7 +60,8 @@ export class Producer implements TopicProducer {
   /** Whether its messages can be dead letters. Known only on a topic that is named like a dead-letter topic. */
   mayBeDeadLetters: boolean | undefined;
   #admissions: AdmissionQueue | undefined;
-  #refusedChunk: { readonly key: string; readonly chunkId: number; readonly error: Error } | undefined;
+  /** By message, because concurrent sends interleave their chunks. */
+  #refusedChunks: Map<string, { readonly chunkId: number; readonly error: Error }> | undefined;
   #nextSequenceId: bigint;
   #isEvicted = false;
   #isClosed = false;
@@ -177,9 +181,14 @@ export class Producer implements TopicProducer {
   #chunkRefusal(entry: Uint8Array, facts: MessageFacts): Error | undefined {
     const { chunkId = 0 } = facts;
     const key = chunkedMessageKey(facts);
-    if (this.#refusedChunk?.key === key && chunkId > this.#refusedChunk.chunkId) return this.#refusedChunk.error;
+    const refused = this.#refusedChunks?.get(key);
+    if (refused !== undefined && chunkId > refused.chunkId) return refused.error;
+    this.#refusedChunks?.delete(key);
     const error = this.refusalOf(entry, facts);
-    this.#refusedChunk = error && { key, chunkId, error };
+    if (error === undefined) return undefined;
+    this.#refusedChunks ??= new Map();
+    this.#refusedChunks.set(key, { chunkId, error });
+    if (this.#refusedChunks.size > refusedMessagesMax) this.#refusedChunks.delete(this.#refusedChunks.keys().next().value as string);
     return error;
   }
 }
