@@ -77,3 +77,19 @@ t.test('over 1,000 messages are incomplete → the oldest is forgotten, and does
   incomplete.confirm(2002);
   t.same([incomplete.snapshot().length, incomplete.submit(metadataOf('0.2')), incomplete.submit(metadataOf('1.2'))], [1000, false, true]);
 });
+
+t.test('several forwarders move the chunks of one message → all are stored, and the snapshot has only producers', async (t) => {
+  const world = await TopicWorld.open();
+  world.setPolicies({ deduplicationEnabled: true });
+  for (const [index, send] of ['5.0', '5.1', '5.1', '5.2'].entries()) {
+    const producerName = `daybook.chunks.${index}`;
+    const producer = await world.complete(world.topic.addProducer({ producerName, forwards: 'redrive', caller: testCaller }, { published() {} }));
+    producer.publish(encodeMessage({ metadata: { ...metadataOf(send), producerName }, payload: Buffer.of(1) }));
+    await world.settle();
+    producer.close();
+  }
+  t.equal(world.log.entriesCount, 4);
+  await interruptions.unload(world);
+  t.same([...world.log.cursors.get('pulsar.dedup').properties], [['daybook.chunks.3', 5n]]);
+  t.same([...(await world.complete(world.topic.storage.lastSequenceIds()))], [['daybook.chunks.3', 5n]]);
+});

@@ -1,10 +1,11 @@
+import { createHash } from 'node:crypto';
 import { Queue } from '@daybook/runtime/internal';
 import type { MessageFacts } from '../contract/topic.js';
-import { chunkedMessageKey, isLeadingChunk } from '../payloads/chunks.js';
+import { isLeadingChunk } from '../payloads/chunks.js';
 import { isReplicated } from '../replication/inbound/source-position.js';
 
-/** Starts the name of a snapshot property that holds a number of chunks instead of a sequence id. Persisted. */
-const keyPrefix = 'daybook.chunks.';
+/** The name of a snapshot property that holds a number of chunks instead of a sequence id. Persisted. */
+const keyPattern = /^daybook\.chunks\.[0-9a-f]{32}$/;
 /** Above this, the message with the oldest chunk is forgotten. */
 const messagesMax = 1000;
 
@@ -13,8 +14,9 @@ export type ChunkFacts = Pick<MessageFacts, 'producerName' | 'uuid' | 'chunkId' 
 /** For each incomplete message, how many chunks the log has in sequence since the latest first chunk. */
 type Progress = Map<string, number>;
 
-function keyOf({ producerName, uuid }: ChunkFacts): string {
-  return keyPrefix + chunkedMessageKey({ uuid: JSON.stringify([producerName, uuid]) });
+/** Consumers join chunks by uuid alone, and a dead letter's chunks can have different producers. */
+function keyOf({ producerName, uuid = producerName }: ChunkFacts): string {
+  return `daybook.chunks.${createHash('sha256').update(uuid).digest('hex').slice(0, 32)}`;
 }
 
 function setProgress(progress: Progress, key: string, count: number | undefined): void {
@@ -33,7 +35,7 @@ export class IncompleteMessages {
 
   /** False if the snapshot property belongs to a producer. */
   restore(key: string, count: bigint): boolean {
-    if (!key.startsWith(keyPrefix)) return false;
+    if (!keyPattern.test(key)) return false;
     for (const progress of [this.#submitted, this.#confirmed]) setProgress(progress, key, Number(count));
     return true;
   }

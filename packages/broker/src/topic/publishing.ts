@@ -318,10 +318,12 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     const { messagesInBatch = 1 } = facts;
     const isMarker = facts.markerType !== undefined;
     const sources = isReplicated(facts) ? this.#sources : undefined;
+    // After an interruption, a forwarder looks for its entries in the log, so none may be dropped.
+    const isForwarded = producer.claims.forwards !== undefined;
     if (isMarker) this.#passOnMarker(producer, entry, facts.markerType as number);
     if (
       isMarker ||
-      (sources === undefined ? this.deduplication.isDuplicate(facts) : sources.isDuplicate(entry, facts)) ||
+      (sources === undefined ? !isForwarded && this.deduplication.isDuplicate(facts) : sources.isDuplicate(entry, facts)) ||
       !this.#storeOnce(producer, entry, facts)
     ) {
       this.#runs.pushDuplicate(producer);
