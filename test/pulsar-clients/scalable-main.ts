@@ -8,7 +8,10 @@ import { javaV5 } from './toolchains.js';
 
 const [java = '', ...words] = javaV5();
 const seconds = process.argv[2];
-const cluster = new RealCluster(console.log, ['--set', 'brokerServicePort=22650', '--set', 'scalableTopicAutoScaleIntervalSeconds=2']);
+// A bundle that moves causes redeliveries, which only the soak allows.
+const settings = ['brokerServicePort=22650', 'scalableTopicAutoScaleIntervalSeconds=2', `loadBalancerEnabled=${seconds !== undefined}`];
+const flags = settings.flatMap((setting) => ['--set', setting]);
+const cluster = new RealCluster(console.log, flags);
 const folder = temporaryFolder();
 let clients: ChildProgram | undefined;
 const startJava = (...more: string[]): ChildProgram => {

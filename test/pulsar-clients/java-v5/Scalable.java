@@ -91,16 +91,19 @@ public class Scalable {
     final List<Step> closers = new ArrayList<>();
     final String name;
     final boolean isOrdered;
-    int redelivered, storedTwice, outOfOrder;
+    final Map<String, Integer> redeliveriesBySegment = new TreeMap<>();
+    int storedTwice, outOfOrder;
     /** If a broker dies before a receipt and the segment is then sealed, this client stores the message again in a child. */
     boolean mayStoreTwice;
+    /** A stream consumer that loses a segment can return one more message from it. The client drops that message's acknowledgement. */
+    int redeliveriesPerSegmentMax;
 
     Tally(String name, boolean isOrdered) { this.name = name; this.isOrdered = isOrdered; }
 
     synchronized void add(Message<String> message) {
       MessageId first = ids.putIfAbsent(message.value(), message.id());
       String[] parts = message.value().split(":");
-      if (first != null && first.compareTo(message.id()) == 0) redelivered++;
+      if (first != null && first.compareTo(message.id()) == 0) redeliveriesBySegment.merge(message.topic(), 1, Integer::sum);
       else if (first != null) storedTwice++;
       else if (isOrdered && !Objects.equals(next.put(parts[0], Integer.parseInt(parts[1]) + 1), parts[1].equals("0") ? null : Integer.valueOf(parts[1]))) outOfOrder++;
     }
@@ -143,11 +146,12 @@ public class Scalable {
     void finish(int total, boolean mayRedeliver) throws Exception {
       until(this, () -> count() >= total);
       for (Step close : closers) close.run();
-      if (count() != total || (mayStoreTwice ? 0 : storedTwice) + outOfOrder + (mayRedeliver ? 0 : redelivered) > 0) throw new AssertionError(this + " of " + total);
+      boolean hasTooManyRedeliveries = !mayRedeliver && redeliveriesBySegment.values().stream().anyMatch(n -> n > redeliveriesPerSegmentMax);
+      if (count() != total || (mayStoreTwice ? 0 : storedTwice) + outOfOrder > 0 || hasTooManyRedeliveries) throw new AssertionError(this + " of " + total);
     }
 
     public synchronized String toString() {
-      return name + ": " + count() + " received, " + redelivered + " redelivered, " + storedTwice + " stored twice, " + outOfOrder + " out of order";
+      return name + ": " + count() + " received, " + redeliveriesBySegment + " redelivered, " + storedTwice + " stored twice, " + outOfOrder + " out of order";
     }
   }
 
@@ -196,6 +200,7 @@ public class Scalable {
     String topic = create("orders", 1);
     var tallies = everyKind(topic);
     tallies.get(0).stream(topic, "b");
+    tallies.get(0).redeliveriesPerSegmentMax = 2; // One for each consumer.
     var traffic = new Traffic(topic);
     for (Step change : List.<Step>of(() -> topics.splitSegment(topic, 0), () -> topics.splitSegment(topic, 1), () -> topics.mergeSegments(topic, 4, 2),
         () -> topics.rebucketSegment(topic, 3, 8), () -> topics.mergeSegments(topic, 6, 5))) {
