@@ -3,7 +3,7 @@ import { isValidFreeName, partitionOf } from '@daybook/proto';
 import { segmentText } from '@daybook/proto/internal';
 import type { Assignment, MemberState, Registration } from '../contract/consumer-groups.js';
 import { checkSubscriptionName } from '../policies/names.js';
-import { bucketRanges } from '../scalable/layout.js';
+import { bucketRanges, clientLayout } from '../scalable/layout.js';
 import { topicWithLayout } from './layout-session.js';
 import type { Peer } from './peer.js';
 import { authorized, evictDeadHolders, holdPlace } from './peer.js';
@@ -22,6 +22,9 @@ export class GroupMember extends PushedSession {
   /** Set while the controller may know this consumer. */
   #topic: TopicName | undefined;
   #isFinal = false;
+  #isPlain = false;
+  /** The layout epoch of the latest assignment. */
+  #epoch = 0;
 
   constructor(peer: Peer, command: Command<'SCALABLE_TOPIC_SUBSCRIBE'>, removed: () => void) {
     super(peer, removed);
@@ -32,7 +35,7 @@ export class GroupMember extends PushedSession {
 
   async open(): Promise<void> {
     const { peer } = this;
-    const { requestId, consumerId, topic: text, subscription, consumerName } = this.#command;
+    const { requestId, topic: text, subscription, consumerName } = this.#command;
     checkSubscriptionName(subscription);
     if (!isValidFreeName(consumerName)) throw new Rejection('NotAllowedError', 'A consumer name must not be blank, or longer than 1024 bytes');
     const target = await authorized(peer, 'consumer', text, subscription);
@@ -40,23 +43,18 @@ export class GroupMember extends PushedSession {
     const upgradePending = peer.parts.broker.features.refusal('scalableTopics');
     if (upgradePending !== undefined) throw upgradePending;
     // An ordinary topic is created when the consumer attaches to it.
-    const isPlain = (await topicWithLayout(peer, name, !name.isScalable)) === undefined;
+    this.#isPlain = (await topicWithLayout(peer, name, !name.isScalable)) === undefined;
     const place = JSON.stringify(['group', name.full, subscription, consumerName]);
     await evictDeadHolders(peer, [place]);
     const { version, assignment } = await this.#join(name);
-    const update = (latest: Assignment): void =>
-      peer.send('SCALABLE_TOPIC_ASSIGNMENT_UPDATE', { consumerId, assignment: wireAssignment(name, latest, isPlain) });
-    peer.send('SCALABLE_TOPIC_SUBSCRIBE_RESPONSE', { requestId, assignment: wireAssignment(name, assignment, isPlain) });
+    peer.send('SCALABLE_TOPIC_SUBSCRIBE_RESPONSE', { requestId, assignment: wireAssignment(name, assignment, this.#isPlain) });
     this.keep(holdPlace(peer, place));
-    let { epoch } = assignment;
+    this.#epoch = assignment.epoch;
     this.requires('consumer', target, () => {
-      update({ epoch, segments: [] });
+      this.#sendUpdate(name, { epoch: this.#epoch, segments: [] });
       this.#isFinal = true;
     });
-    void this.#poll(name, version, (latest) => {
-      epoch = latest.epoch;
-      this.push(() => update(latest));
-    });
+    void this.#poll(name, version);
   }
 
   /** Gives its segments to the others at once. */
@@ -94,13 +92,27 @@ export class GroupMember extends PushedSession {
     }
   }
 
-  async #poll(name: TopicName, firstVersion: number, assigned: (assignment: Assignment) => void): Promise<void> {
-    const { groups } = this.peer.parts.broker.scalableTopics;
+  #sendUpdate(name: TopicName, assignment: Assignment): void {
+    const { consumerId } = this.#command;
+    this.peer.send('SCALABLE_TOPIC_ASSIGNMENT_UPDATE', { consumerId, assignment: wireAssignment(name, assignment, this.#isPlain) });
+  }
+
+  /** Registers again if the controller has moved, because a disconnection would interrupt all producers and consumers of the connection. */
+  async #nextState(name: TopicName, version: number): Promise<MemberState> {
+    const state = await this.peer.parts.broker.scalableTopics.groups.call(name, 'poll', { ...this.#registration, version });
+    if (state.is !== 'lost' || this.closed.aborted) return state;
+    const topic = await topicWithLayout(this.peer, name, false);
+    const isReplaced = (topic === undefined) !== this.#isPlain || clientLayout(topic).epoch < this.#epoch;
+    return isReplaced || this.closed.aborted ? state : this.#join(name);
+  }
+
+  async #poll(name: TopicName, firstVersion: number): Promise<void> {
     for (let version = firstVersion; !this.closed.aborted; ) {
-      const state = await groups.call(name, 'poll', { ...this.#registration, version }).catch((): MemberState => ({ is: 'lost' }));
+      const state = await this.#nextState(name, version).catch((): MemberState => ({ is: 'lost' }));
       if (state.is === 'assigned') {
         version = state.version;
-        assigned(state.assignment);
+        this.#epoch = state.assignment.epoch;
+        this.push(() => this.#sendUpdate(name, state.assignment));
       } else if (state.is !== 'unchanged') {
         // The client registers again only after its connection has closed.
         if (state.is === 'lost' && !this.closed.aborted) this.peer.disconnect();

@@ -190,19 +190,48 @@ t.test('a segment reports pending acknowledgements until their transaction ends,
   t.match(await progress(), { backlog: 1 });
 });
 
-t.test('a controller that moves closes its connections, and the next one knows the members', async (t) => {
+t.test('a controller moves → its members keep their connections and segments, and follow the next one', async (t) => {
   const { owner, other, connect, call } = await shop(t, { scalableTopicAutoScaleEnabled: false, scalableTopicConsumerSessionGracePeriodSeconds: 2 });
   await call('POST', `${route}/split/0`);
   const [a, b] = [await connect(owner), await connect(other)];
   await a.join('a', { consumerType: 'CHECKPOINT' });
   await b.join('b', { consumerType: 'CHECKPOINT' });
+  await a.next();
   await owner.broker.directory.bundlePlaces.set('acme/shop/0x00000000_0xffffffff', { brokerId: other.broker.brokerId });
   await owner.broker.topics.unloadAll('acme/shop', undefined);
-  await Promise.all([a.client.closed, b.client.closed]);
-  const again = await connect(owner);
-  t.same(ids((await again.join('b', { consumerType: 'CHECKPOINT' })).assignment), [1]);
-  t.same(ids((await again.next()).assignment), [0, 1, 2], 'after the grace period of the other');
+  t.same([ids((await a.next()).assignment), ids((await b.next()).assignment)], [[0, 2], [1]]);
+  b.client.socket.destroy();
+  t.same(ids((await a.next()).assignment), [0, 1, 2], 'after the grace period of the other');
 });
+
+const obstacles = {
+  'its topic is deleted': ({ call }) => call('DELETE', `${route}?force=true`),
+  async 'its topic is created again'({ call }) {
+    await call('DELETE', `${route}?force=true`);
+    await call('PUT', route);
+  },
+  'its name is taken': async ({ other, connect }) => (await connect(other)).join('a'),
+};
+
+for (const [obstacle, cause] of Object.entries(obstacles)) {
+  t.test(`a member has lost its controller, and ${obstacle} → its connection closes`, async (t) => {
+    const world = await shop(t, { scalableTopicAutoScaleEnabled: false });
+    const { owner, connect, call } = world;
+    await call('POST', `${route}/split/0`);
+    const { groups } = owner.broker.scalableTopics;
+    const callGroup = groups.call.bind(groups);
+    const polls = [];
+    groups.call = (name, method, body) =>
+      method === 'poll' ? new Promise((resolve) => polls.push({ body, resolve })) : callGroup(name, method, body);
+    const member = await connect(owner);
+    await member.join('a');
+    await callGroup(parseTopicName(topic), 'leave', { ...polls[0].body, isFinal: true });
+    await cause(world);
+    polls[0].resolve({ is: 'lost' });
+    await until(() => member.client.socket.destroyed, 'the connection is closed');
+    t.same(member.client.frames, []);
+  });
+}
 
 t.test('watches of a namespace and of the coordinators; a revocation ends every session', async (t) => {
   const { other, connect, call } = await shop(t);
