@@ -156,7 +156,13 @@ export class BinaryProducer implements ProducerSession {
   /** A CLOSE_PRODUCER would make the client drop its whole connection, and resend what other segments have stored. */
   #isSealedBy(error: unknown): boolean {
     if (!this.#followsLayout || !topicErrors.TERMINATED.is(error)) return false;
-    this.#sealed ??= { failure: failureOf(error, this.#peer.parts.logger), sends: new SealedSends(this.#peer, parseTopicName(this.#topic)) };
+    this.#sealed ??= {
+      failure: failureOf(error, this.#peer.parts.logger),
+      sends: new SealedSends(this.#peer, parseTopicName(this.#topic), () => {
+        // A closed producer would get no responses to its publishes in flight.
+        if (this.#pending.length === 0) this.#producer?.close();
+      }),
+    };
     return true;
   }
 

@@ -117,6 +117,10 @@ t.test('sealing: producers learn of it only once the new layout is stored', asyn
     t.match(producer.client.frames.filter(({ type }) => type === 'SEND_ERROR')[sequenceId].command, { error: 'TopicTerminatedError', sequenceId });
   }
   t.match(await late.next(), { error: 'TopicTerminatedError' });
+  t.same((await call('GET', `${route}/stats`)).json.producers, [], 'the client does not close a producer after that error');
+  producer.client.frames.length = 0;
+  t.match(await producer.ask('SEND', { sequenceId: 2n }, entry()), { error: 'TopicTerminatedError', sequenceId: 2n });
+  t.equal((await call('DELETE', route)).status, 204);
 });
 
 t.test('stream consumers on two brokers: children follow the drained parent, and a name outlasts its connection', async (t) => {
