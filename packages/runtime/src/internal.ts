@@ -17,6 +17,7 @@ export { corkUntilNextTick } from './real/socket-output.js';
 export { callWithinCpu } from './real/worker-deadline.js';
 export { serveTasks, WorkerPool } from './real/worker-pool.js';
 export { recentMonoMs, recentWallMs } from './recent-time.js';
+export { RecentValues } from './recent-values.js';
 export { backoffMs } from './retry.js';
 export { mergeRuns, type Run, subtractRuns } from './runs.js';
 export { bytesText } from './text/bytes-text.js';

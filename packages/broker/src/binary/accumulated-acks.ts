@@ -1,3 +1,4 @@
+import { RecentValues } from '@daybook/runtime/internal';
 import type { MessageIds } from '../contract/topic.js';
 import { positionText } from '../managed-ledger/managed-ledger-api.js';
 
@@ -10,7 +11,7 @@ const deliveriesPerBatchMax = 8;
  */
 export class AccumulatedAcks {
   /** For each recent batch, the last set of each of its deliveries, with a bit per message. */
-  readonly #sets = new Map<string, bigint[]>();
+  readonly #sets = new RecentValues<bigint[]>(batchesMax);
 
   /** The index of the message that this acknowledgement adds; undefined if that cannot be determined. */
   added(id: MessageIds, batchSize: number): number | undefined {
@@ -22,9 +23,8 @@ export class AccumulatedAcks {
     const isCertain = previous !== undefined && other === undefined;
     if (isCertain && previous !== 0n) known.splice(known.indexOf(previous), 1);
     if (set !== all) known.push(set);
-    this.#sets.delete(key);
     if (known.length > 0) this.#sets.set(key, known.slice(-deliveriesPerBatchMax));
-    if (this.#sets.size > batchesMax) this.#sets.delete(this.#sets.keys().next().value as string);
+    else this.#sets.delete(key);
     return isCertain ? (set ^ previous).toString(2).length - 1 : undefined;
   }
 }

@@ -3,12 +3,11 @@ import { deleteKey, type MetadataStore, paths } from '@daybook/metadata';
 import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { formDecode, partitionedTopicOf, type TopicName, topicNameOf } from '@daybook/proto';
 import { type Clock, forEachOf } from '@daybook/runtime';
-import { inOneSlice, OneAtATime } from '@daybook/runtime/internal';
+import { inOneSlice, OneAtATime, RecentValues } from '@daybook/runtime/internal';
 import type { Schema, SchemaStrategy, Schemas, StoredSchema } from '../contract/schemas.js';
 import { createRecord, decodeRecord } from '../policies/records.js';
 import { inWorker, inWorkerIfLarge, type Work } from '../workers/in-worker.js';
 import { schemaErrors } from './errors.js';
-import { RecentValues } from './recent-values.js';
 
 const versionsMax = 1000;
 const readAtOnceMax = 32;

@@ -1,6 +1,6 @@
 import { messagePayloadBytesMax, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { LazyMap } from '@daybook/runtime/internal';
+import { LazyMap, RecentValues } from '@daybook/runtime/internal';
 import { callerIn, factsIn } from '../compatibility/call-forms.js';
 import type { MigrationTarget } from '../contract/cluster-migration.js';
 import { topicErrors } from '../contract/errors.js';
@@ -61,7 +61,7 @@ export class Producer implements TopicProducer {
   mayBeDeadLetters: boolean | undefined;
   #admissions: AdmissionQueue | undefined;
   /** By message, because concurrent sends interleave their chunks. */
-  #refusedChunks: Map<string, { readonly chunkId: number; readonly error: Error }> | undefined;
+  #refusedChunks: RecentValues<{ readonly chunkId: number; readonly error: Error }> | undefined;
   #nextSequenceId: bigint;
   #isEvicted = false;
   #isClosed = false;
@@ -186,9 +186,8 @@ export class Producer implements TopicProducer {
     this.#refusedChunks?.delete(key);
     const error = this.refusalOf(entry, facts);
     if (error === undefined) return undefined;
-    this.#refusedChunks ??= new Map();
+    this.#refusedChunks ??= new RecentValues(refusedMessagesMax);
     this.#refusedChunks.set(key, { chunkId, error });
-    if (this.#refusedChunks.size > refusedMessagesMax) this.#refusedChunks.delete(this.#refusedChunks.keys().next().value as string);
     return error;
   }
 }
