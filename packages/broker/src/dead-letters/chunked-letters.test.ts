@@ -160,5 +160,5 @@ t.test('a redrive names a chunk of an incomplete message → it is skipped with 
   const { deadLetters } = await load('old-DLQ');
   await world.complete(deadLetters.redrive({ messageIds: [positionText(last)] }));
   await world.settle(1000);
-  t.match(deadLetters.status, { moved: 0, skipped: 1, pending: 2, lastError: /last chunk is not in this topic/ });
+  t.match(deadLetters.status, { moved: 0, skipped: 1, pending: 2, lastError: /last chunk is missing/ });
 });

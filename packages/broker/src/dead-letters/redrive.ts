@@ -167,7 +167,8 @@ export class Redrive {
       const entries = read.filter(({ position }) => comparePositions(position, job.upTo) <= 0);
       const last = entries.at(-1);
       if (last === undefined) {
-        for (const id of selection.incompleteIds) skip(job, id, 'is a chunk of a message whose last chunk is not in this topic');
+        for (const id of selection.incompleteIds)
+          skip(job, id, 'is a chunk of a message whose last chunk is missing, acknowledged or newer than the redrive');
         return;
       }
       after = last.position;
