@@ -156,14 +156,18 @@ export class BinaryProducer implements ProducerSession {
   /** A CLOSE_PRODUCER would make the client drop its whole connection, and resend what other segments have stored. */
   #isSealedBy(error: unknown): boolean {
     if (!this.#followsLayout || !topicErrors.TERMINATED.is(error)) return false;
-    this.#sealed ??= {
-      failure: failureOf(error, this.#peer.parts.logger),
-      sends: new SealedSends(this.#peer, parseTopicName(this.#topic), () => {
-        // A closed producer would get no responses to its publishes in flight.
-        if (this.#pending.length === 0) this.#producer?.close();
-      }),
-    };
+    if (this.#sealed !== undefined) return true;
+    this.#sealed = { failure: failureOf(error, this.#peer.parts.logger), sends: new SealedSends(this.#peer) };
+    void this.#leaveSealedSegment();
     return true;
+  }
+
+  /** A client that gets the error before the new layout never sends CLOSE_PRODUCER. */
+  async #leaveSealedSegment(): Promise<void> {
+    await untilReplaced(this.#peer, parseTopicName(this.#topic), () => this.#isClosed);
+    this.#sealed?.sends.release();
+    // A closed producer would get no responses to its publishes in flight.
+    if (this.#pending.length === 0) this.#producer?.close();
   }
 
   #refuseAsSealed(command: Command<'SEND'>): void {

@@ -27,13 +27,8 @@ export class SealedSends {
   readonly #peer: Peer;
   #withheld: Command<'SEND_ERROR'>[] | undefined = [];
 
-  /** `detach` removes the producer from the segment. A client that gets an error before the layout never sends CLOSE_PRODUCER. */
-  constructor(peer: Peer, segment: TopicName, detach: () => void) {
+  constructor(peer: Peer) {
     this.#peer = peer;
-    void untilReplaced(peer, segment, () => this.#withheld === undefined).then(() => {
-      this.release();
-      detach();
-    });
   }
 
   refuse(response: Command<'SEND_ERROR'>): void {
