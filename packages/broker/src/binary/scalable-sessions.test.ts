@@ -194,6 +194,11 @@ t.test('a segment reports pending acknowledgements until their transaction ends,
   t.match(await progress(), { backlog: 1 });
 });
 
+async function moveController(from, to) {
+  await from.broker.directory.bundlePlaces.set('acme/shop/0x00000000_0xffffffff', { brokerId: to.broker.brokerId });
+  await from.broker.topics.unloadAll('acme/shop', undefined);
+}
+
 t.test('a controller moves → its members keep their connections and segments, and follow the next one', async (t) => {
   const { owner, other, connect, call } = await shop(t, { scalableTopicAutoScaleEnabled: false, scalableTopicConsumerSessionGracePeriodSeconds: 2 });
   await call('POST', `${route}/split/0`);
@@ -201,11 +206,20 @@ t.test('a controller moves → its members keep their connections and segments, 
   await a.join('a', { consumerType: 'CHECKPOINT' });
   await b.join('b', { consumerType: 'CHECKPOINT' });
   await a.next();
-  await owner.broker.directory.bundlePlaces.set('acme/shop/0x00000000_0xffffffff', { brokerId: other.broker.brokerId });
-  await owner.broker.topics.unloadAll('acme/shop', undefined);
+  await moveController(owner, other);
   t.same([ids((await a.next()).assignment), ids((await b.next()).assignment)], [[0, 2], [1]]);
   b.client.socket.destroy();
   t.same(ids((await a.next()).assignment), [0, 1, 2], 'after the grace period of the other');
+});
+
+t.test('a member unsubscribes before it has found the next controller → it keeps no segments', async (t) => {
+  const { owner, other, connect } = await shop(t);
+  const member = await connect(other);
+  await member.join('a');
+  await moveController(owner, other);
+  member.client.send('SCALABLE_TOPIC_UNSUBSCRIBE', { requestId: 2n, consumerId: 1n });
+  await until(async () => (await other.store.get(paths.consumerGroups(parseTopicName(topic)))) === undefined, 'the member has left');
+  t.match(await (await connect(other)).join('b'), { assignment: { segments: [{ segmentTopic: root, bucketRanges: undefined }] } });
 });
 
 const obstacles = {

@@ -38,7 +38,8 @@ export class ClusterConsumerGroups implements ConsumerGroups {
   }
 
   async serve({ topic, ofGroup, body }: GroupRequest): Promise<unknown> {
-    const controller = ofGroup === 'join' ? await this.#controllerOf(parseTopicName(topic)) : this.#controllers.get(topic);
+    const changesMembers = ofGroup === 'join' || ('isFinal' in body && body.isFinal === true);
+    const controller = changesMembers ? await this.#controllerOf(parseTopicName(topic)) : this.#controllers.get(topic);
     return controller === undefined ? { is: 'lost' } : controller[ofGroup](body as never);
   }
 

@@ -57,10 +57,11 @@ export class ConsumerGroup {
     return this.#members.get(name)?.token === token && this.join(name, token, nowMs);
   }
 
+  /** A final leave also removes a disconnected member, because a new controller knows no tokens. */
   leave(name: string, token: string, { isFinal, nowMs }: { isFinal: boolean; nowMs: number }): void {
-    if (this.#members.get(name)?.token !== token) return;
-    if (isFinal) this.#members.delete(name);
-    else this.#members.set(name, { token: undefined, sinceMs: nowMs });
+    const connected = this.#members.get(name)?.token;
+    if (isFinal && (connected ?? token) === token) this.#members.delete(name);
+    else if (connected === token) this.#members.set(name, { token: undefined, sinceMs: nowMs });
   }
 
   /** Disconnects the silent members and removes those whose grace period is over. True if one was removed. */

@@ -109,6 +109,7 @@ export class GroupController implements GroupCalls {
   }
 
   async leave({ subscription, consumerName, token, isFinal }: Registration & { readonly isFinal: boolean }): Promise<void> {
+    await this.#opened;
     this.#groups.get(subscription)?.leave(consumerName, token, { isFinal, nowMs: this.#parts.clock.monoMs() });
     if (!isFinal) return;
     this.#deal();
