@@ -1,6 +1,7 @@
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Clock, Logger, Metrics, Random } from '@daybook/runtime';
+import { within } from '@daybook/runtime/internal';
 import type { BinaryOptions } from './binary/binary-front-end.js';
 import { BinaryFrontEnd } from './binary/binary-front-end.js';
 import { relayPath } from './binary/relay.js';
@@ -132,8 +133,10 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
   const { address, port } = app.server.address() as AddressInfo;
   let closing: Promise<void> | undefined;
   const close = async () => {
-    const closed = Promise.all([app.close(), tls?.close(), binary.close(), peerServer.close(closeGraceMs)]);
-    await webSockets.close(closeGraceMs);
+    const binaryClosed = binary.close();
+    const closed = Promise.all([app.close(), tls?.close(), binaryClosed, peerServer.close(closeGraceMs)]);
+    // Closing sessions of both kinds still call other brokers.
+    await Promise.all([webSockets.close(closeGraceMs), within(clock, closeGraceMs, binaryClosed)]);
     forwarder.close();
     await peers.close();
     const force = clock.after(closeGraceMs, () => app.server.closeAllConnections());

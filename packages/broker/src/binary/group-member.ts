@@ -58,8 +58,13 @@ export class GroupMember extends PushedSession {
   }
 
   /** Gives its segments to the others at once. */
-  async unsubscribe(): Promise<void> {
+  unsubscribe(): Promise<void> {
     this.#isFinal = true;
+    return this.shutDown();
+  }
+
+  /** Closes, and waits until the controller has freed the name. */
+  async shutDown(): Promise<void> {
     const left = this.#leave();
     this.close();
     await left;

@@ -94,9 +94,10 @@ export class Requests {
     for (const sessions of [this.#producers, this.#consumers]) for (const { use } of sessions.values()) if (use !== undefined) yield use;
   }
 
-  /** Resolves when all sends in flight have their responses. */
+  /** Resolves when all sends in flight have their responses, and the group members can register elsewhere. */
   async drain(): Promise<void> {
-    await Promise.all([...this.#producers.values()].map((producer) => new Promise<void>((resolve) => producer.drain(resolve))));
+    const sends = [...this.#producers.values()].map((producer) => new Promise<void>((resolve) => producer.drain(resolve)));
+    await Promise.all([...sends, this.#scalable.drain()]);
   }
 
   close(): void {

@@ -222,6 +222,13 @@ t.test('a member unsubscribes before it has found the next controller → it kee
   t.match(await (await connect(other)).join('b'), { assignment: { segments: [{ segmentTopic: root, bucketRanges: undefined }] } });
 });
 
+t.test("a member's broker shuts down → its name is free on another broker", async (t) => {
+  const { owner, other, connect } = await shop(t);
+  await (await connect(other)).join('a');
+  await other.frontEnd.close();
+  t.match(await (await connect(owner)).join('a'), { error: undefined, assignment: { segments: [{ segmentTopic: root }] } });
+});
+
 const obstacles = {
   'its topic is deleted': ({ call }) => call('DELETE', `${route}?force=true`),
   async 'its topic is created again'({ call }) {

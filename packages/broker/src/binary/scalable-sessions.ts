@@ -69,6 +69,10 @@ export class ScalableSessions {
     for (const session of this.#all()) session.writable();
   }
 
+  async drain(): Promise<void> {
+    await Promise.all([...this.#members.values()].map((member) => member.shutDown()));
+  }
+
   close(): void {
     for (const session of this.#all()) session.close();
   }
