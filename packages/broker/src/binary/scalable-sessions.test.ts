@@ -200,7 +200,7 @@ async function moveController(from, to) {
 }
 
 t.test('a controller moves → its members keep their connections and segments, and follow the next one', async (t) => {
-  const { owner, other, connect, call } = await shop(t, { scalableTopicAutoScaleEnabled: false, scalableTopicConsumerSessionGracePeriodSeconds: 2 });
+  const { owner, other, connect, call } = await shop(t, { scalableTopicAutoScaleEnabled: false, scalableTopicConsumerSessionGracePeriodSeconds: 4 });
   await call('POST', `${route}/split/0`);
   const [a, b] = [await connect(owner), await connect(other)];
   await a.join('a', { consumerType: 'CHECKPOINT' });
