@@ -135,7 +135,7 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
   const close = async () => {
     const binaryClosed = binary.close();
     const closed = Promise.all([app.close(), tls?.close(), binaryClosed, peerServer.close(closeGraceMs)]);
-    // Closing sessions of both kinds still call other brokers.
+    // WebSocket and binary sessions call other brokers while they close.
     await Promise.all([webSockets.close(closeGraceMs), within(clock, closeGraceMs, binaryClosed)]);
     forwarder.close();
     await peers.close();

@@ -63,7 +63,7 @@ export class GroupMember extends PushedSession {
     return this.shutDown();
   }
 
-  /** Closes, and waits until the controller has freed the name. */
+  /** Closes the session and asks the controller to free the consumer name. Resolves even if that request fails. */
   async shutDown(): Promise<void> {
     const left = this.#leave();
     this.close();

@@ -162,7 +162,7 @@ export class BinaryProducer implements ProducerSession {
     return true;
   }
 
-  /** A client that gets the error before the new layout never sends CLOSE_PRODUCER. */
+  /** A client that gets TopicTerminatedError before the new layout never sends CLOSE_PRODUCER. */
   async #leaveSealedSegment(): Promise<void> {
     await untilReplaced(this.#peer, parseTopicName(this.#topic), () => this.#isClosed);
     this.#sealed?.sends.release();

@@ -94,7 +94,7 @@ export class Requests {
     for (const sessions of [this.#producers, this.#consumers]) for (const { use } of sessions.values()) if (use !== undefined) yield use;
   }
 
-  /** Resolves when all sends in flight have their responses, and the group members can register elsewhere. */
+  /** Resolves when all sends in flight have their responses, and the group members have shut down. */
   async drain(): Promise<void> {
     const sends = [...this.#producers.values()].map((producer) => new Promise<void>((resolve) => producer.drain(resolve)));
     await Promise.all([...sends, this.#scalable.drain()]);

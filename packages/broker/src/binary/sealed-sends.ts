@@ -22,7 +22,7 @@ export async function untilReplaced({ parts: { broker, clock } }: Peer, segment:
   while (!isAbandoned() && clock.monoMs() < endMs && (await isActive())) await clock.sleep(pollMs);
 }
 
-/** Withholds the errors of a producer's sends to a sealed segment {@link untilReplaced until it is replaced}. */
+/** Withholds the errors of a producer's sends to a sealed segment until {@link release}, or until there are too many. */
 export class SealedSends {
   readonly #peer: Peer;
   #withheld: Command<'SEND_ERROR'>[] | undefined = [];

@@ -25,7 +25,7 @@ export interface Registration {
   readonly token: string;
 }
 
-/** `lost`: this controller does not know the registration, so the client has to register again. */
+/** `lost`: this controller does not know the registration, so the consumer's broker has to register it again. */
 export type MemberState =
   | { readonly is: 'assigned'; readonly version: number; readonly assignment: Assignment }
   | { readonly is: 'unchanged' | 'lost' | 'topic-deleted' };
