@@ -62,6 +62,8 @@ export class BinaryFrontEnd {
 
   /** Takes a client connection that another broker relays. */
   acceptRelayed(socket: Socket, client: Caller): void {
+    // A TLS socket would otherwise end its output with its input.
+    socket.allowHalfOpen = true;
     this.#add({ socket, client, isRelayed: true, refusal: undefined });
   }
 

@@ -15,7 +15,7 @@ import { FrameSocket } from '../front-end/frame-socket.js';
 import { certificateOf } from '../front-end/tls-listener.js';
 import type { BinaryParts, Peer } from './peer.js';
 import { auditRefusal, noRequest } from './peer.js';
-import { openRelay, relay } from './relay.js';
+import { openRelay, type Relay, relay } from './relay.js';
 import { Requests } from './requests.js';
 import { failureOf, Rejection } from './server-errors.js';
 
@@ -77,6 +77,7 @@ export class Connection implements Peer, FrameHandler {
   readonly #arrival: Arrival;
   readonly #requests = new Requests(this);
   #state: 'new' | 'connected' | 'relayed' | 'closed' = 'new';
+  #relay: Relay | undefined;
   #challenge: Command<'AUTH_CHALLENGE'> | undefined;
   #credentialsWatch: Watch | undefined;
   #silentTicks = 0;
@@ -109,6 +110,12 @@ export class Connection implements Peer, FrameHandler {
 
   tooLarge(): void {
     auditRefusal(this, 'send', topicErrors.FRAME_TOO_LARGE);
+  }
+
+  /** A relaying broker that shuts down still forwards receipts. */
+  inputEnded(): void {
+    if (this.#arrival.isRelayed && this.#state === 'connected') this.disconnect();
+    else this.#arrival.socket.destroySoon();
   }
 
   frame(bytes: Buffer): void {
@@ -157,14 +164,15 @@ export class Connection implements Peer, FrameHandler {
   }
 
   disconnect(): void {
-    void this.shutDown(this.parts.clock.sleep(drainMs));
+    const done = new AbortController();
+    void this.shutDown(this.parts.clock.sleep(drainMs, done.signal)).then(() => done.abort());
   }
 
   /** Waits for the receipts of sends in flight, so that clients need not repeat them, then closes. */
   async shutDown(deadline: Promise<void>): Promise<void> {
     await Promise.race([this.#requests.drain(), deadline]);
-    if (this.#state === 'relayed') this.#arrival.socket.destroy();
-    else this.#end();
+    if (this.#relay === undefined) this.#end();
+    else await this.#relay.shutDown(deadline);
   }
 
   #handle(frame: PulsarFrame): boolean {
@@ -208,7 +216,8 @@ export class Connection implements Peer, FrameHandler {
     if (this.#state === 'closed') return void onward?.destroy();
     if (onward !== undefined) {
       this.#state = 'relayed';
-      return relay(socket, this.socket.detach(), onward, this.parts.clock);
+      this.#relay = relay(socket, this.socket.detach(), onward, this.parts.clock);
+      return;
     }
     this.#state = 'connected';
     this.protocolVersion = protocolVersion;

@@ -34,11 +34,24 @@ export async function openRelay(
   return onward;
 }
 
+export interface Relay {
+  /** Half-closes the connection to the other broker, which responds to the sends in flight and then closes. */
+  shutDown(deadline: Promise<void>): Promise<void>;
+}
+
 /** Copies bytes both ways until either side closes. */
-export function relay(client: Socket, unread: Buffer, onward: Socket, clock: Clock): void {
+export function relay(client: Socket, unread: Buffer, onward: Socket, clock: Clock): Relay {
   onward.write(unread);
-  onward.once('close', () => client.destroy());
-  client.pipe(onward, { end: false }).pipe(client);
-  // Closing with unread responses would reset the connection, and the other broker would lose the last commands.
+  client.pipe(onward, { end: false }).pipe(client, { end: false });
+  // Destroying a socket with unread input resets the connection, and its peer loses the last commands or responses.
   client.once('close', () => hangUp(onward, clock, '', lastCommandsMs));
+  const closed = new Promise((resolve) => onward.once('close', resolve)).then(() => hangUp(client, clock, ''));
+  return {
+    async shutDown(deadline) {
+      client.unpipe(onward).resume();
+      onward.end();
+      await Promise.race([closed, deadline]);
+      onward.destroy();
+    },
+  };
 }

@@ -14,6 +14,8 @@ export interface FrameHandler {
   frame(bytes: Buffer): void;
   /** The peer has announced a larger frame, and its connection is closed. */
   tooLarge?(): void;
+  /** The peer has half-closed, and the handler must close the socket. Without this method, it closes at once. */
+  inputEnded?(): void;
   /** The peer has read enough for more deliveries. */
   writable(): void;
 }
@@ -76,7 +78,8 @@ export class FrameSocket {
     socket.on('end', () => {
       // The last frames of the peer must not be lost to the time limit.
       this.release('time limit');
-      socket.destroySoon();
+      if (handler.inputEnded === undefined) socket.destroySoon();
+      else handler.inputEnded();
     });
     onInput(socket, (bytes) => {
       this.#isInputShared = this.#offset === this.#input.length;
