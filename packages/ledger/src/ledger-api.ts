@@ -162,6 +162,8 @@ export interface LedgerReader {
   readBatch(first: EntryId, last: EntryId, bytesMax: number): Promise<LedgerEntry[]>;
   /** Without the check against lastAddConfirmed: for the owner, who knows what was acknowledged. */
   readUnconfirmed(first: EntryId, last: EntryId, bytesMax: number): Promise<LedgerEntry[]>;
+  /** The bytes of all payloads up to and including this entry. Reads it as `readUnconfirmed` does. */
+  readLength(entryId: EntryId): Promise<number>;
   close(): Promise<void>;
 }
 

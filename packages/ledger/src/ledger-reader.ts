@@ -1,5 +1,5 @@
 import { type LedgerRecords, metadataErrors, type VersionedLedger } from '@daybook/metadata';
-import { createDigest, type Digest, type EntryId, entryHeaderBytes, type LedgerId, type LedgerMetadata } from '@daybook/proto';
+import { createDigest, type Digest, type Entry, type EntryId, entryHeaderBytes, type LedgerId, type LedgerMetadata } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import { ledgerErrors } from './errors.js';
 import { readLastAddConfirmed, tryReadLastAddConfirmed } from './lac.js';
@@ -134,6 +134,12 @@ export class EnsembleReader implements LedgerReader {
     return this.#readPart(first, last, bytesMax);
   }
 
+  async readLength(entryId: EntryId): Promise<number> {
+    this.#checkRange(entryId, entryId, false);
+    const [entry] = await this.#readEntries(entryId, entryId, 1, 0);
+    return (entry as Entry).length;
+  }
+
   async close(): Promise<void> {
     this.#watch?.stop();
     this.#watch = undefined;
@@ -175,6 +181,11 @@ export class EnsembleReader implements LedgerReader {
   }
 
   async #readPart(first: EntryId, last: EntryId, bytesMax: number, number = 0): Promise<LedgerEntry[]> {
+    const entries = await this.#readEntries(first, last, bytesMax, number);
+    return entries.map(({ entryId, payload }) => ({ entryId, payload: withoutRest(payload) }));
+  }
+
+  async #readEntries(first: EntryId, last: EntryId, bytesMax: number, number: number): Promise<Entry[]> {
     await this.#refreshIfStale();
     const entries = await this.#orRefreshed(() =>
       readEntries(this.#d, { ledgerId: this.ledgerId, metadata: this.metadata, digest: this.#digest, first, last, bytesMax, number }),
@@ -186,7 +197,7 @@ export class EnsembleReader implements LedgerReader {
       this.#lengthRead = Math.max(this.#lengthRead, newest.length);
       this.#entryBytesRead = entries.reduce((sum, { payload }) => sum + payload.length, 0) / entries.length + entryHeaderBytes;
     }
-    return entries.map(({ entryId, payload }) => ({ entryId, payload: withoutRest(payload) }));
+    return entries;
   }
 
   /** Once more when it failed and the record has changed since. */

@@ -197,6 +197,8 @@ export interface ManagedLedger {
   countBetween(after: Position, upTo: Position): number;
   /** About how many bytes the confirmed entries after `position` have: of a ledger it is in the middle of, a part by count. */
   bytesAfter(position: Position): number;
+  /** The exact {@link bytesAfter}, which also corrects that estimate. Inside a ledger, it reads the entry from the bookies. */
+  measureBytesAfter(position: Position): Promise<number>;
   /** The first position after which there are no more than about so many bytes. */
   positionBefore(bytes: number): Position;
   /** How many entries there have been up to and including this one, trimmed ones included; counted from when the log was opened, so that only differences say something. */

@@ -126,6 +126,11 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     return this.chain.bytesAfter(position);
   }
 
+  async measureBytesAfter(position: Position): Promise<number> {
+    this.#assertOpen();
+    return this.#reads.measureBytesAfter(position);
+  }
+
   positionBefore(bytes: number): Position {
     return this.chain.positionBefore(bytes);
   }

@@ -1,8 +1,9 @@
-import { comparePositions, type EntryId, type Position } from '@daybook/proto';
+import { comparePositions, type Position } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import type { AgeLimits } from '../policies/ageing.js';
 import { DueTimer } from '../subscription/due-timer.js';
+import { lastLedgerBeyond } from './entry-sizes.js';
 import { lastLedgerStoredBefore, lastStoredBefore, storedAtMs } from './entry-times.js';
 
 /** Between two looks. */
@@ -107,20 +108,10 @@ export class Ageing {
     let keepAfter: Position | undefined;
     if (ageMs !== 0 && bytes !== 0) {
       const old = lastLedgerStoredBefore(log, clock.wallMs() - ageMs);
-      const surplus = lastBeyond(log, bytes);
+      const surplus = lastLedgerBeyond(log, bytes);
       keepAfter = comparePositions(old, surplus) > 0 ? old : surplus;
     }
     if (limits === this.#limits) log.keepAfter = keepAfter;
     return keepAfter === undefined || Math.min(ageMs, bytes) === Number.POSITIVE_INFINITY ? Number.POSITIVE_INFINITY : pauseMaxMs;
   }
-}
-
-/** The end of the newest ledger that holds none of the last `bytesMax` bytes. */
-function lastBeyond(log: ManagedLedger, bytesMax: number): Position {
-  let bytes = 0;
-  for (const ledger of log.ledgers().reverse()) {
-    if (bytes >= bytesMax) return { ledgerId: ledger.ledgerId, entryId: (ledger.entries - 1) as EntryId };
-    bytes += ledger.bytes;
-  }
-  return log.beforeFirst;
 }

@@ -112,3 +112,49 @@ t.test('backlog quota: a topic is terminated while messages wait → they came b
   t.throws(() => p.publish('x'), { code: 'TOPIC_TERMINATED' });
   await world.advance(1000);
 });
+
+/** A backlog of 2,000 bytes, which the ledger's average entry size puts at over 30,000. */
+async function afterLargeEntries(): Promise<TopicWorld> {
+  const world = await TopicWorld.open();
+  await world.publish(...Array(5).fill('x'.repeat(8000)));
+  await world.complete(world.topic.createSubscription('s', 'latest'));
+  await world.publish(...padded(names('m', 20)));
+  return world;
+}
+
+const backlogOf = (world: TopicWorld) => world.topic.stats().subscriptions.s?.msgBacklog;
+
+t.test('backlog quota: large consumed entries → do not count against small ones, also after a crash', async (t) => {
+  for (const crashes of [false, true]) {
+    const world = await afterLargeEntries();
+    if (crashes) await world.crash();
+    world.setPolicies(bySize(2001, 'consumer_backlog_eviction'));
+    await world.advance(1000);
+    t.equal(backlogOf(world), 20);
+    world.setPolicies(bySize(1000, 'consumer_backlog_eviction'));
+    await world.advance(1000);
+    t.equal(backlogOf(world), 9);
+  }
+  const world = await afterLargeEntries();
+  world.setPolicies(bySize(3000, 'producer_exception'));
+  await world.settle();
+  t.equal((await world.publish('x')).length, 1);
+});
+
+t.test('backlog quota: sizes cannot be read → only whole ledgers beyond the quota are evicted', async (t) => {
+  const world = await afterLargeEntries();
+  await world.complete(world.log.roll());
+  await world.publish(...padded(names('n', 15)));
+  world.log.measureBytesAfter = () => Promise.reject(new Error('unreadable'));
+  world.setPolicies(bySize(1000, 'consumer_backlog_eviction'));
+  await world.advance(1000);
+  t.equal(backlogOf(world), 15);
+});
+
+t.test('backlog quota: removed while sizes are read → nothing is evicted', async (t) => {
+  const world = await afterLargeEntries();
+  world.setPolicies(bySize(1000, 'consumer_backlog_eviction'));
+  world.setPolicies({});
+  await world.advance(1000);
+  t.equal(backlogOf(world), 20);
+});

@@ -5,10 +5,12 @@ import { blankStamp } from '../managed-ledger/entry-stamp.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import type { BacklogLimits } from '../policies/backlog-quota.js';
 import { DueTimer } from '../subscription/due-timer.js';
+import { lastEntryBeyond, lastLedgerBeyond } from './entry-sizes.js';
 import type { OldestMessages } from './oldest-messages.js';
 
 /** While producers wait for the end of it. */
 const excessPauseMs = 100;
+const readRetryMs = 5000;
 
 /** An eviction leaves some room, so that not every message needs one. */
 const leftByEviction = 0.9;
@@ -49,6 +51,7 @@ export class BacklogQuota {
   readonly #timer: DueTimer;
   #roomBytes = 0;
   #isTooLarge = false;
+  #nextVerificationMs = 0;
   #oldestMs: number | undefined;
   #isClosed = false;
 
@@ -94,26 +97,49 @@ export class BacklogQuota {
   }
 
   #measure(): void {
-    const { bytes, bytesAction } = this.limits;
+    const { bytes } = this.limits;
     if (bytes === Number.POSITIVE_INFINITY) {
       this.#roomBytes = bytes;
       return;
     }
-    if (bytesAction === 'consumer_backlog_eviction' && this.backlogBytes >= bytes) this.#evict(bytes * leftByEviction);
+    const wasTooLarge = this.#isTooLarge;
     this.#roomBytes = bytes - this.backlogBytes;
     this.#isTooLarge = this.#roomBytes <= 0;
-    if (this.#isTooLarge) this.#timer.arm(this.#parts.clock.monoMs() + excessPauseMs);
+    if (!this.#isTooLarge) return;
+    this.#timer.arm(this.#parts.clock.monoMs() + excessPauseMs);
+    if (!wasTooLarge) void this.#verifySize();
   }
 
-  #evict(bytesLeft: number): void {
+  /** {@link backlogBytes} is far off if entry sizes vary. This corrects it, and evicts by exact sizes. */
+  async #verifySize(): Promise<void> {
+    const { clock, log, cursors } = this.#parts;
+    const { bytes, bytesAction } = this.limits;
+    const [slowest] = Array.from(cursors(), ({ markDelete }) => markDelete).sort(comparePositions);
+    if (slowest === undefined || clock.monoMs() < this.#nextVerificationMs) return;
+    this.#nextVerificationMs = Number.POSITIVE_INFINITY;
+    const evicts = bytesAction === 'consumer_backlog_eviction';
+    try {
+      const storedBytes = await log.measureBytesAfter(slowest);
+      if (evicts && storedBytes > 0 && storedBytes + log.pendingBytes >= bytes)
+        this.#evict(await lastEntryBeyond(log, slowest, Math.max(0, Math.floor(bytes * leftByEviction) - log.pendingBytes)));
+      this.#nextVerificationMs = 0;
+    } catch {
+      // The ledger is offloaded or unreadable. The sizes of whole ledgers are known without reads.
+      if (evicts) this.#evict(lastLedgerBeyond(log, bytes));
+      this.#nextVerificationMs = clock.monoMs() + readRetryMs;
+    }
+    if (!this.#isClosed) this.#measure();
+  }
+
+  #evict(upTo: Position): void {
     const { log, evict } = this.#parts;
-    const upTo = log.positionBefore(Math.max(0, bytesLeft - log.pendingBytes));
-    if (comparePositions(upTo, log.beforeFirst) > 0) evict(upTo);
+    if (!this.#isClosed && comparePositions(upTo, log.beforeFirst) > 0) evict(upTo);
   }
 
   async #look(): Promise<void> {
     const { clock, oldest, lifted } = this.#parts;
     this.#measure();
+    if (this.#isTooLarge) void this.#verifySize();
     if (this.limits.ageMs !== Number.POSITIVE_INFINITY && this.limits.ageAction !== 'consumer_backlog_eviction') {
       // What cannot be read right now is as old as it was.
       this.#oldestMs = await oldest.storedAtMs().catch(() => this.#oldestMs);

@@ -38,6 +38,7 @@ export class LedgerChain {
   /** The last link is cached, because every append reads it. */
   #last: Link | undefined;
   #totalBytes = 0;
+  #measured: Pick<Link, 'ledgerId' | 'entries' | 'bytes'> | undefined;
   #lastConfirmed: Position | undefined;
 
   constructor(ledgers: readonly ChainLedger[]) {
@@ -207,14 +208,30 @@ export class LedgerChain {
     return this.#links[this.#indexFrom(ledgerId)]?.startMessages ?? endOf(this.#last as Link).startMessages;
   }
 
-  /** About how many bytes the entries after `position` have: of a ledger it is in the middle of, a part by count. */
+  /** The bytes of the entries after `position`. Interpolated by entry count, unless {@link knowsBytesAfter}. */
   bytesAfter(position: Position): number {
     const { startBytes: endBytes } = endOf(this.#last as Link);
     const link = this.#links[this.#indexFrom(position.ledgerId)];
     if (link === undefined) return 0;
-    const isInside = link.ledgerId === position.ledgerId && link.entries > 0;
-    const passedBytes = isInside ? (link.bytes * Math.min(position.entryId + 1, link.entries)) / link.entries : 0;
+    const passedBytes = link.ledgerId === position.ledgerId ? this.#bytesOfFirst(link, position.entryId + 1) : 0;
     return Math.round(endBytes - link.startBytes - passedBytes);
+  }
+
+  /** True at the edges of ledgers, and at the position that was measured last. */
+  knowsBytesAfter({ ledgerId, entryId }: Position): boolean {
+    if (entryId < 0 || entryId + 1 >= (this.get(ledgerId)?.entries ?? 0)) return true;
+    return this.#measured?.ledgerId === ledgerId && this.#measured.entries === entryId + 1;
+  }
+
+  /** Records the length of a ledger up to and including this entry. */
+  measured({ ledgerId, entryId }: Position, bytes: number): void {
+    this.#measured = { ledgerId, entries: entryId + 1, bytes };
+  }
+
+  #bytesOfFirst(link: Link, count: number): number {
+    if (count >= link.entries) return link.bytes;
+    const { entries, bytes } = this.#measured?.ledgerId === link.ledgerId ? this.#measured : link;
+    return count <= entries ? (bytes * count) / entries : bytes + ((link.bytes - bytes) * (count - entries)) / (link.entries - entries);
   }
 
   /** The first position after which there are no more than about so many bytes. */

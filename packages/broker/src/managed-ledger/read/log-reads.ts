@@ -70,6 +70,13 @@ export class LogReads {
     }
   }
 
+  async measureBytesAfter(position: Position): Promise<number> {
+    const chain = this.#chain;
+    if (!chain.knowsBytesAfter(position))
+      chain.measured(position, await this.#readers.use(chain.storageId(position.ledgerId), (reader) => reader.readLength(position.entryId)));
+    return chain.bytesAfter(position);
+  }
+
   #cached({ ledgerId, entryId }: Position, { entriesMax, bytesMax }: ReadLimits): StoredEntry[] | undefined {
     return this.#tail.read(ledgerId, entryId, { entriesMax: Math.max(1, entriesMax), bytesMax });
   }
