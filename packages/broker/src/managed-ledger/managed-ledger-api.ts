@@ -209,7 +209,8 @@ export interface ManagedLedger {
   openTransientCursor(name: string, initial: Position, properties?: ReadonlyMap<string, bigint>): Cursor;
   /** The durable ones that are open. */
   readonly cursors: ReadonlyMap<string, Cursor>;
-  deleteCursor(name: string): Promise<void>;
+  /** After a failure, the cursor is gone until the log is opened again, unless `keepsOnFailure` is set. */
+  deleteCursor(name: string, options?: { keepsOnFailure?: boolean }): Promise<void>;
   /** Ledgers with anything after this position are kept, whoever has passed them; undefined: the cursors alone decide. */
   keepAfter: Position | undefined;
   /** Drops whole ledgers that every durable cursor has passed, and {@link keepAfter} unless `isForced`. Also runs by itself. */

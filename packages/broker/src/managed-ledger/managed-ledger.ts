@@ -216,9 +216,9 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     return this.#cursors.openTransient(name, initial, properties);
   }
 
-  async deleteCursor(name: string): Promise<void> {
+  async deleteCursor(name: string, { keepsOnFailure = false } = {}): Promise<void> {
     this.#assertOpen();
-    await this.#cursors.delete(name);
+    await this.#cursors.delete(name, keepsOnFailure);
   }
 
   async roll(): Promise<void> {
@@ -341,7 +341,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
 
   async #trim(isForced: boolean): Promise<void> {
     this.#nextTrimMs = this.#context.clock.monoMs() + this.#context.settings.trimDelayMs;
-    const marks = Array.from(this.cursors.values(), (cursor) => cursor.heldAfter);
+    const marks = this.#cursors.heldPositions();
     if (this.keepAfter !== undefined && !isForced) marks.push(this.keepAfter);
     const count = this.chain.trimmableCount(marks);
     if (count === 0 || this.#restorer !== undefined) return;
@@ -363,7 +363,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   #isConsumed(): boolean {
     const { entriesCount, lastConfirmed } = this.chain;
     if (this.keepAfter !== undefined && comparePositions(this.keepAfter, lastConfirmed) < 0) return false;
-    return entriesCount > 0 && [...this.cursors.values()].every(({ heldAfter }) => comparePositions(heldAfter, lastConfirmed) >= 0);
+    return entriesCount > 0 && this.#cursors.heldPositions().every((heldAfter) => comparePositions(heldAfter, lastConfirmed) >= 0);
   }
 
   /** Space is short, so the current ledger does not wait until it has its full size or age. */

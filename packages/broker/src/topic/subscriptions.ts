@@ -275,7 +275,7 @@ export class Subscriptions implements SubscriptionHost {
     if (!cursor.isDurable) return;
     await this.#whileBusy(name, async () => {
       try {
-        await this.#log.deleteCursor(name);
+        await this.#log.deleteCursor(name, { keepsOnFailure: true });
       } catch (error) {
         // Not deleted as far as we know: it must not be gone from sight while it still holds data back.
         this.#tombstones.lift(name);

@@ -143,6 +143,14 @@ export class CursorStore {
     for (const ledgerId of ids) if (ledgerId !== undefined) this.#deleteLedger(ledgerId);
   }
 
+  /** Replaces this store after {@link remove} has failed. If the record is gone nevertheless, the first write fences the log. */
+  reopened(): CursorStore {
+    if (this.#ledger !== undefined) this.#context.background(this.#ledger.writer.close().catch(() => undefined));
+    const store = new CursorStore(this.#context, this.#log, this.#cursor, this.#record);
+    store.changed();
+    return store;
+  }
+
   /** For the log of the process. */
   get #names(): { log: string; cursor: string } {
     return { log: this.#log.name, cursor: this.#cursor.name };

@@ -23,6 +23,9 @@ export class Cursors {
   /** Made for the first one: many logs have no cursor. */
   #durable: Map<string, LogCursor> | undefined;
   #opening: Map<string, Promise<LogCursor>> | undefined;
+  /** The positions of cursors that are being created or deleted. */
+  #pendingHolds: Position[] | undefined;
+  #isClosed = false;
 
   constructor(context: LogContext, log: OwnedLog) {
     this.#context = context;
@@ -31,6 +34,11 @@ export class Cursors {
 
   get durable(): ReadonlyMap<string, LogCursor> {
     return this.#durable ?? noCursors;
+  }
+
+  /** Trimming keeps the entries after each of these. */
+  heldPositions(): Position[] {
+    return [...Array.from(this.durable.values(), ({ heldAfter }) => heldAfter), ...(this.#pendingHolds ?? [])];
   }
 
   /** Brings back all that the metadata names. Rejects when one cannot be read now: opening the log has to be tried again. */
@@ -52,7 +60,7 @@ export class Cursors {
     this.#opening ??= new Map();
     let opening = this.#opening.get(name);
     if (opening === undefined) {
-      opening = this.#create(name, initial, properties).finally(() => this.#opening?.delete(name));
+      opening = this.#holding(initial, () => this.#create(name, initial, properties)).finally(() => this.#opening?.delete(name));
       this.#opening.set(name, opening);
     }
     return opening;
@@ -64,21 +72,43 @@ export class Cursors {
     return new LogCursor(this.#log, { name, order, acks: new AckSet(order, order.markAt(initial)), properties });
   }
 
-  async delete(name: string): Promise<void> {
+  async delete(name: string, keepsOnFailure: boolean): Promise<void> {
     await this.#opening?.get(name)?.catch(() => undefined);
     const cursor = this.#durable?.get(name);
     if (cursor === undefined) return;
     this.#durable?.delete(name);
-    await cursor.store?.remove();
+    await this.#holding(cursor.heldAfter, async () => {
+      try {
+        await cursor.store?.remove();
+      } catch (error) {
+        if (keepsOnFailure && !this.#isClosed) {
+          cursor.store = cursor.store?.reopened();
+          this.#durable?.set(name, cursor);
+        }
+        throw error;
+      }
+    });
   }
 
   /** Stores all states for the next opener. */
   async close(): Promise<void> {
+    this.#isClosed = true;
     await Promise.all([...this.durable.values()].map((cursor) => cursor.store?.close()));
   }
 
   abandon(error: Error): void {
+    this.#isClosed = true;
     for (const cursor of this.durable.values()) cursor.store?.abandon(error);
+  }
+
+  async #holding<T>(position: Position, work: () => Promise<T>): Promise<T> {
+    this.#pendingHolds ??= [];
+    this.#pendingHolds.push(position);
+    try {
+      return await work();
+    } finally {
+      this.#pendingHolds.splice(this.#pendingHolds.indexOf(position), 1);
+    }
   }
 
   async #create(name: string, initial: Position, properties: ReadonlyMap<string, bigint>): Promise<LogCursor> {
@@ -112,7 +142,7 @@ const nothing: readonly number[] = [];
 /** A position in a log: in memory, and with a store durable. */
 export class LogCursor implements Cursor {
   readonly name: string;
-  readonly store: CursorStore | undefined;
+  store: CursorStore | undefined;
   readonly properties: Map<string, bigint>;
   releasedUpTo: Position | undefined;
   readonly #log: OwnedLog;
