@@ -356,6 +356,7 @@ export interface CursorBacklog {
   readonly backlog: number;
   /** The bytes after its mark. */
   readonly bytes: number;
+  readonly properties: ReadonlyMap<string, bigint>;
   countMessages(): Promise<number>;
   /** Reads the first unacknowledged entry; undefined without a backlog. */
   readOldest(): Promise<StoredEntry | undefined>;

@@ -9,6 +9,7 @@ import { isBrokersCursor } from '../managed-ledger/managed-ledger-api.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { commonPolicies } from '../policies/topic-policies.js';
 import type { TenantAccount } from '../quotas/tenant-account.js';
+import { isReplicated, replicatedMark } from '../subscription/subscription-stats.js';
 import { policiesIn, policiesKey } from './log-properties.js';
 
 export interface NewPartitions {
@@ -16,6 +17,8 @@ export interface NewPartitions {
   /** The number of partitions before and after. */
   readonly from: number;
   readonly to: number;
+  /** Reads the number of partitions, which another broker may have raised meanwhile. */
+  currentCount(): Promise<number>;
   readonly options: ManagedLedgerOptions;
   /** The policies in the topic's record. Undefined if only its partitions have them. */
   readonly sharedPolicies: Readonly<Policies> | undefined;
@@ -55,18 +58,23 @@ export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPart
   const properties = new Map([[policiesKey, JSON.stringify(copies)]]);
   if (existing.some((log) => log?.properties.has(compactionKey) || log?.properties.has(compactionWantedKey))) properties.set(compactionWantedKey, '');
   const subscriptions = topicWideSubscriptions(existing);
+  const replicated = await replicatedSubscriptions(ledgers, name, existing);
   const isTerminated = existing.every((log) => log?.isTerminated);
   const inherits = subscriptions.size > 0 || isTerminated || properties.has(compactionWantedKey) || Object.keys(copies).length > 0;
-  const prepareOne = async (logName: string): Promise<void> => {
+  const prepareOne = async (index: number): Promise<void> => {
+    const logName = managedLedgerName(partitionOf(name, index));
     // An interrupted attempt may have left a log with outdated policies.
     if (!inherits && !(await ledgers.exists(logName))) return;
     const log = await ledgers.open(logName, options);
+    log.keepAfter = log.beforeFirst;
     try {
+      // A broker that loads the partition after this check fences the writes below.
+      if (index < (await growth.currentCount())) return;
       await log.setProperties((all) => {
         for (const [key, value] of properties) all.set(key, value);
       });
       for (const [subscription, notes] of subscriptions) {
-        const cursor = await log.openCursor(subscription, log.beforeFirst);
+        const cursor = await log.openCursor(subscription, log.beforeFirst, new Map(replicated.has(subscription) ? [[replicatedMark, 1n]] : []));
         if (notes.size > 0) await cursor.setNotes(notes);
       }
       if (isTerminated) await log.terminate();
@@ -74,8 +82,8 @@ export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPart
       await log.close();
     }
   };
-  const logNames = Array.from({ length: to - from }, (_, index) => managedLedgerName(partitionOf(name, from + index)));
-  const prepare = (): Promise<void> => forEachOf(logNames, logsAtOnceMax, prepareOne);
+  const indexes = Array.from({ length: to - from }, (_, offset) => from + offset);
+  const prepare = (): Promise<void> => forEachOf(indexes, logsAtOnceMax, prepareOne);
   await (account?.addSubscriptions(() => subscriptions.size * (to - from), prepare) ?? prepare());
 }
 
@@ -88,6 +96,13 @@ function topicWideSubscriptions(logs: Logs): LogDescription['cursors'] {
   }
   const wide = [...found].filter(([name, { count }]) => logs[0]?.cursors.has(name) || count * 2 >= logs.length);
   return new Map(wide.map(([name, { notes }]) => [name, notes]));
+}
+
+/** The mark is in a cursor's ledger, so only the first partition with a replicator is read. */
+async function replicatedSubscriptions(ledgers: ManagedLedgers, name: TopicName, logs: Logs): Promise<ReadonlySet<string>> {
+  const index = logs.findIndex((log) => [...(log?.cursors.keys() ?? [])].some((cursor) => cursor.startsWith(replicatorPrefix)));
+  const cursors = index < 0 ? [] : await ledgers.backlogs(managedLedgerName(partitionOf(name, index)));
+  return new Set(cursors.filter(isReplicated).map((cursor) => cursor.name));
 }
 
 /** These bound the record of a partitioned topic to about 256 KiB. */

@@ -90,8 +90,8 @@ export class StoredPartitions implements PartitionedTopics {
     return this.#turns.run(name.tenant, async () => {
       checkCount(partitions);
       checkNewTopicName(name);
-      const { store, ledgers, logger, tombstones } = this.#parts;
-      await this.#checkNamespace(name);
+      const { store, logger, tombstones } = this.#parts;
+      await this.#checkCreatable(name);
       const path = paths.partitionedTopic(name);
       const record = {
         partitions,
@@ -107,10 +107,10 @@ export class StoredPartitions implements PartitionedTopics {
       if (!isCreated) throw topicErrors.EXISTS();
       try {
         // Whoever makes a plain topic, or deletes the namespace, looks after their own write, too: one of the two sees the other.
-        if (await ledgers.exists(managedLedgerName(name))) throw topicErrors.EXISTS();
-        await this.#checkNamespace(name);
+        await this.#checkCreatable(name);
       } catch (error) {
-        await deleteKey(store, path);
+        // A failed read proves no conflict, and clients may already use the topic.
+        if (topicErrors.EXISTS.is(error) || topicErrors.NAMESPACE_NOT_FOUND.is(error)) await deleteKey(store, path);
         throw error;
       }
       tombstones.lift(name.full);
@@ -138,6 +138,7 @@ export class StoredPartitions implements PartitionedTopics {
       name,
       from: topic.partitions,
       to: partitions,
+      currentCount: async () => (await this.find(name))?.partitions ?? 0,
       options: ledgerOptions((await policies(name.namespaceName)) ?? {}),
       sharedPolicies,
       account: this.#parts.accountOf(name.tenant),
@@ -249,25 +250,29 @@ export class StoredPartitions implements PartitionedTopics {
 
   /** Goes on with a deletion that something has stopped, if there is one. To be called by the broker that would serve a topic of this name. */
   finishDeletion(name: TopicName, deletePartition: DeletePartition): Promise<void> {
-    return this.#turns.run(name.tenant, async () => {
-      if ((await this.find(name))?.isDeleting) await this.#deleteMarked(name, deletePartition);
-    });
+    return this.#turns.run(name.tenant, () => this.#deleteMarked(name, deletePartition));
   }
 
-  /** Whatever is found to be changed was ended by somebody else, and may be a new topic. */
+  /** Stops if the record is unmarked or has changed: another broker has finished, and the name may belong to a new topic. */
   async #deleteMarked(name: TopicName, deletePartition: DeletePartition): Promise<void> {
     const { store, ledgers } = this.#parts;
     const path = paths.partitionedTopic(name);
-    const version = (await store.get(path))?.version;
+    const markedVersion = async (): Promise<number | undefined> => {
+      const found = await readRecord(store, path);
+      return found?.record.deleted === true ? found.version : undefined;
+    };
+    const version = await markedVersion();
+    if (version === undefined) return;
     for (const partition of await this.#logsOf(name)) {
       if (name.domain === 'persistent' && !(await ledgers.exists(managedLedgerName(partition)))) continue;
-      if (version === undefined || (await store.get(path))?.version !== version) return;
+      if ((await markedVersion()) !== version) return;
       await deletePartition(partition).catch((error: unknown) => {
         if (!topicErrors.NOT_FOUND.is(error)) throw error;
       });
     }
+    if ((await markedVersion()) !== version) return;
     await this.#parts.forget(name);
-    if (version !== undefined) await deleteKey(store, path, version);
+    await deleteKey(store, path, version);
     await deleteKey(store, paths.deletedLog(managedLedgerName(name)));
   }
 
@@ -314,9 +319,10 @@ export class StoredPartitions implements PartitionedTopics {
     return names.filter((one): one is TopicName => one?.partition !== undefined && one.full === partitionOf(name, one.partition).full);
   }
 
-  async #checkNamespace({ namespaceName }: TopicName): Promise<void> {
-    const policies = await this.#parts.policies(namespaceName);
+  async #checkCreatable(name: TopicName): Promise<void> {
+    const policies = await this.#parts.policies(name.namespaceName);
     if (policies === undefined || policies.deleted === true) throw topicErrors.NAMESPACE_NOT_FOUND();
+    if (await this.#parts.ledgers.exists(managedLedgerName(name))) throw topicErrors.EXISTS();
   }
 }
 

@@ -105,6 +105,7 @@ export class PersistentTopic implements Topic {
   #whenKnown: (() => void)[] = [];
   /** Defined while the log is held. */
   #holdTimer: Timer | undefined;
+  #updatesCount = 0;
 
   #state: TopicState = 'open';
 
@@ -231,7 +232,7 @@ export class PersistentTopic implements Topic {
     const effective = this.effectivePolicies;
     const isCompacted = this.compaction.isWanted(Number(effective?.compaction_threshold ?? 0));
     const hasGrants = new Grants(this.#namespacePolicies ?? {}).hasAnyOnTopic(this.name.full);
-    const hasWork = this.deadLetters.pendingCount > 0 || this.replication?.hasBacklog === true;
+    const hasWork = this.#updatesCount > 0 || this.deadLetters.pendingCount > 0 || this.replication?.hasBacklog === true;
     return deletionRules({
       effective,
       own: this.policies,
@@ -251,8 +252,7 @@ export class PersistentTopic implements Topic {
   }
 
   async setProperties(change: (properties: Map<string, string>) => void): Promise<void> {
-    this.assertOpen();
-    await this.#log.setProperties((all) => changeUserProperties(all, change));
+    await this.#update(() => this.#log.setProperties((all) => changeUserProperties(all, change)));
   }
 
   get policies(): Readonly<Record<string, unknown>> {
@@ -260,9 +260,15 @@ export class PersistentTopic implements Topic {
   }
 
   async setPolicy(key: string, value: unknown): Promise<void> {
-    this.assertOpen();
-    await this.#ownPolicies.set(key, value);
+    await this.#update(() => this.#ownPolicies.set(key, value));
     this.#applyPolicies();
+  }
+
+  /** A policy or property prevents deletion as inactive from the start of its write. */
+  async #update(write: () => Promise<void>): Promise<void> {
+    this.assertOpen();
+    this.#updatesCount++;
+    await write().finally(() => this.#updatesCount--);
   }
 
   /** Call after a change of the log's holds. */

@@ -54,6 +54,7 @@ async function readCursors(context: LogContext, name: string, list: LedgerList, 
       name: cursor.name,
       backlog,
       bytes: chain.bytesAfter(acks.mark),
+      properties,
       async countMessages() {
         // An offloaded ledger cannot be read here, so its part stays an estimate.
         await counts.load(acks).catch(() => undefined);

@@ -1,0 +1,120 @@
+import { metadataErrors, paths } from '@daybook/metadata';
+import { parseTopicName } from '@daybook/proto';
+import { until } from '@daybook/runtime/testing';
+import t from 'tap';
+import { testClusters } from '../replication/testing/test-clusters.js';
+
+t.setTimeout(120_000);
+const route = 'persistent/geo/shop/t';
+const name = parseTopicName('geo/shop/t');
+const recordPath = paths.partitionedTopic(name);
+const isCursor = (path) => path.endsWith('/t/s');
+const unavailable = () => Promise.reject(metadataErrors.UNAVAILABLE('test'));
+
+async function started(t) {
+  const { a } = await testClusters(t, ['a']);
+  await a.admin('DELETE', 'namespaces/geo/shop/retention');
+  return a;
+}
+
+/** Replaces the first matching metadata request with `instead`, which gets a function that sends the request. */
+function intercept({ store }, method, matches, instead) {
+  const original = store[method].bind(store);
+  store[method] = (path, ...rest) => {
+    if (!matches(path)) return original(path, ...rest);
+    store[method] = original;
+    return instead(() => original(path, ...rest));
+  };
+}
+
+async function publishAndTrim(cluster) {
+  await cluster.publish('t', 'x', 'y');
+  const topic = await cluster.topic('t');
+  await topic.checkAges();
+  await topic.log.roll();
+  await topic.log.trim();
+}
+
+const backlogIn = async (cluster) => (await cluster.topic('t')).subscriptions.find('s')?.cursor.backlog;
+
+t.test('a trim during the creation of a subscription → keeps its messages', async (t) => {
+  const cluster = await started(t);
+  intercept(cluster.server, 'put', isCursor, (send) => publishAndTrim(cluster).then(send));
+  await cluster.admin('PUT', `${route}/subscription/s`);
+  t.equal(await backlogIn(cluster), 2);
+});
+
+t.test('the deletion of a subscription fails → it keeps its backlog, and stores acknowledgements', async (t) => {
+  const cluster = await started(t);
+  await cluster.admin('PUT', `${route}/subscription/s`);
+  intercept(cluster.server, 'delete', isCursor, () => publishAndTrim(cluster).then(unavailable));
+  t.equal((await cluster.call('DELETE', `${route}/subscription/s`)).status, 503);
+  await publishAndTrim(cluster);
+  await cluster.admin('POST', `${route}/subscription/s/skip/1`);
+  await cluster.admin('PUT', `${route}/unload`);
+  t.equal(await backlogIn(cluster), 3);
+});
+
+t.test('the deletion of a subscription loses only its response → the subscription goes', async (t) => {
+  const cluster = await started(t);
+  await cluster.admin('PUT', `${route}/subscription/s`);
+  intercept(cluster.server, 'delete', isCursor, (send) => send().then(unavailable));
+  t.equal((await cluster.call('DELETE', `${route}/subscription/s`)).status, 503);
+  await until(async () => (await cluster.call('GET', `${route}/subscriptions`)).text === '[]', 'no subscription');
+});
+
+t.test('a policy or property is being written → the topic is not deleted as inactive', async (t) => {
+  const cluster = await started(t);
+  const writes = {
+    policy: (topic) => topic.setPolicy('message_ttl_in_seconds', 5),
+    property: (topic) => topic.setProperties((all) => all.set('k', 'v')),
+  };
+  for (const [local, write] of Object.entries(writes)) {
+    const topic = await cluster.topic(local);
+    await topic.policiesApplied();
+    t.equal(topic.deletionRules.inactiveTopicMaxMs, 60_000);
+    const written = write(topic);
+    t.equal(topic.deletionRules.inactiveTopicMaxMs, Number.POSITIVE_INFINITY);
+    await written;
+  }
+});
+
+t.test('a read fails after a partitioned topic has become visible → the topic stays', async (t) => {
+  const cluster = await started(t);
+  const isRecord = (path) => path === recordPath;
+  intercept(cluster.server, 'put', isRecord, async (send) => {
+    const result = await send();
+    await cluster.publish('t-partition-0', 'x');
+    intercept(cluster.server, 'get', (path) => path === paths.managedLedger('geo/shop/persistent/t'), unavailable);
+    return result;
+  });
+  t.equal((await cluster.call('PUT', `${route}/partitions`, 2)).status, 503);
+  t.match(await cluster.admin('GET', `${route}/partitions`), { partitions: 2 });
+});
+
+t.test('a partitioned topic is recreated after its deletion mark was read → the new topic stays', async (t) => {
+  const cluster = await started(t);
+  await cluster.admin('PUT', `${route}/partitions`, 1);
+  await cluster.publish('t-partition-0', 'x');
+  const isRecord = (path) => path === recordPath;
+  intercept(cluster.server, 'get', isRecord, async (send) => ({ ...(await send()), value: Buffer.from('{"partitions":1,"deleted":true}') }));
+  await cluster.server.broker.partitionedTopics.finishDeletion(name, async () => t.fail('a partition is deleted'));
+  t.match(await cluster.admin('GET', `${route}/partitions`), { partitions: 1 });
+});
+
+t.test("another broker adds the partitions first → a stalled attempt leaves the new partition's policies", async (t) => {
+  const cluster = await started(t);
+  const stalled = cluster.server;
+  await cluster.admin('PUT', `${route}/partitions`, 1);
+  await cluster.admin('PUT', `${route}/subscription/s`);
+  const other = await cluster.start();
+  const isFirstLog = (path) => path.endsWith('/persistent/t-partition-0');
+  intercept(stalled, 'get', isFirstLog, async (send) => {
+    await other.broker.partitionedTopics.grow(name, 2);
+    await cluster.admin('POST', `${route}-partition-1/messageTTL?messageTTL=500`);
+    await cluster.admin('PUT', `${route}-partition-1/unload`);
+    return send();
+  });
+  await stalled.broker.partitionedTopics.grow(name, 2);
+  t.equal(await cluster.admin('GET', `${route}-partition-1/messageTTL`), 500);
+});
