@@ -104,3 +104,46 @@ t.test('a position from an earlier history of the topic, or a malformed marker, 
   receive(log.previous(log.lastConfirmed));
   t.equal(await backlogIn(b), 1, 'Pulsar sends no incarnation');
 });
+
+for (const action of ['skip_all', 'skip/3', 'expireMessages/0', `resetcursor/${2 ** 42}`]) {
+  t.test(`${action} in the cluster that was active before a failover skips nothing in the other`, async (t) => {
+    const { a, b } = await mesh(t, ['a', 'b']);
+    await publishStep(a, a, ['first']);
+    const consumer = await consumerOn(a, 1);
+    consumer.ack('first');
+    consumer.consumer.close();
+    await hasBacklog(b, 0);
+    await publishStep(a, a, names('m', 3));
+    await a.admin('POST', `persistent/geo/shop/orders/subscription/s/${action}`);
+    await hasBacklog(a, 0);
+    for (const text of ['x', 'y']) await publishStep(a, b, [text]);
+    t.equal(await backlogIn(b), 5);
+    (await consumerOn(a, 2)).ack('x');
+    await hasBacklog(b, 1);
+  });
+}
+
+t.test('a repeated position does not undo a backward seek, and a newer one applies', async (t) => {
+  const { a, b } = await mesh(t, ['a', 'b']);
+  await publishStep(a, a, names('m', 3));
+  (await consumerOn(a, 3)).ack(...names('m', 3));
+  await hasBacklog(b, 0);
+  await b.admin('POST', 'persistent/geo/shop/orders/subscription/s/resetcursor/0');
+  for (const cluster of [b, a]) await cluster.admin('PUT', 'persistent/geo/shop/orders/unload');
+  for (const text of ['x', 'y']) await publishStep(a, b, [text]);
+  t.equal(await backlogIn(b), 5);
+  (await consumerOn(a, 2)).ack('x');
+  await hasBacklog(b, 1);
+});
+
+t.test('a subscription is also replicated on added partitions', async (t) => {
+  const { a } = await mesh(t, ['a', 'b']);
+  const topic = 'persistent/geo/shop/wide';
+  await a.admin('PUT', `${topic}/partitions`, 1);
+  await a.admin('PUT', `${topic}/subscription/s?replicated=true`);
+  await a.admin('PUT', `${topic}/subscription/local`);
+  await a.reaches('wide-partition-0', 'b');
+  await a.admin('POST', `${topic}/partitions`, 2);
+  t.same(Object.values(await a.admin('GET', `${topic}/subscription/s/replicatedSubscriptionStatus`)), [true, true]);
+  t.same(Object.values(await a.admin('GET', `${topic}/subscription/local/replicatedSubscriptionStatus`)), [false, false]);
+});

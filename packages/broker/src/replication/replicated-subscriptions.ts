@@ -4,7 +4,7 @@ import type { Timer } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
 import type { Reason } from '../contract/explanation.js';
 import type { Marker, MarkerListener, Replicator } from '../contract/replication.js';
-import { beforeAll, type Cursor } from '../managed-ledger/managed-ledger-api.js';
+import { beforeAll } from '../managed-ledger/managed-ledger-api.js';
 import { checkSubscriptionName } from '../policies/names.js';
 import type { Subscription } from '../subscription/subscription.js';
 import { isReplicated, replicatedMark } from '../subscription/subscription-stats.js';
@@ -19,18 +19,12 @@ export interface ReplicatedSubscriptionsParts extends SnapshotParts, StoredSnaps
   readonly snapshotIntervalMs: number;
 }
 
-/** A cursor property: 1 from a local consumer's acknowledgement until another cluster moves the subscription. Persisted. */
-const leadsKey = 'daybook.replicated.leads';
-
 /** A cluster is reported after this many snapshot intervals without a response. */
 const silentIntervalsMax = 20;
 const silenceMinMs = 2_000;
 
-interface Progress {
-  lastAckedMs: number;
-  /** The update that each cluster has, or that is in flight. */
-  readonly sent: Map<string, { readonly snapshot: Snapshot | undefined; isInFlight: boolean }>;
-}
+/** The update that each cluster has, or that is in flight. */
+type SentUpdates = Map<string, { readonly snapshot: Snapshot | undefined; isInFlight: boolean }>;
 
 /**
  * Keeps the replicated subscriptions of one topic at matching positions in all clusters: docs/internals/geo-replication.md.
@@ -39,7 +33,7 @@ interface Progress {
 export class ReplicatedSubscriptions implements MarkerListener {
   readonly #parts: ReplicatedSubscriptionsParts;
   readonly #taker: SnapshotTaker;
-  readonly #progress = new WeakMap<Subscription, Progress>();
+  readonly #sent = new WeakMap<Subscription, SentUpdates>();
   /** The clusters that have responded since their replicator connected. The others may be dropping markers. */
   readonly #responding = new Set<string>();
   #snapshots: StoredSnapshots | undefined;
@@ -116,8 +110,9 @@ export class ReplicatedSubscriptions implements MarkerListener {
     // Every second tick, also if a timer fires a little early.
     this.#taker.request(0.75 * snapshotIntervalMs);
     for (const subscription of replicated) {
-      const { sent } = this.#observe(subscription);
-      const snapshot = subscription.cursor.properties.get(leadsKey) === 1n ? this.#newestPassed(subscription) : undefined;
+      const sent: SentUpdates = this.#sent.get(subscription) ?? new Map();
+      this.#sent.set(subscription, sent);
+      const snapshot = subscription.replicationRole.updateLead() ? this.#newestPassed(subscription) : undefined;
       for (const replicator of replicators.values()) this.#sendUpdate(replicator, { name: subscription.name, snapshot, sent });
     }
   }
@@ -126,18 +121,8 @@ export class ReplicatedSubscriptions implements MarkerListener {
     return this.#snapshots?.history.newestPassed((position) => subscription.hasPassed(position));
   }
 
-  /** Takes the lead if a consumer has acknowledged something since the last call. */
-  #observe(subscription: Subscription): Progress {
-    const { cursor, traffic } = subscription;
-    const progress = this.#progress.get(subscription) ?? { lastAckedMs: 0, sent: new Map() };
-    this.#progress.set(subscription, progress);
-    if (traffic.lastAckedMs !== progress.lastAckedMs) setProperty(cursor, leadsKey, 1n);
-    progress.lastAckedMs = traffic.lastAckedMs;
-    return progress;
-  }
-
   /** An update without a snapshot only creates the subscription, which then keeps the messages for a failover. */
-  #sendUpdate(replicator: Replicator, { name, snapshot, sent }: { name: string; snapshot: Snapshot | undefined; sent: Progress['sent'] }): void {
+  #sendUpdate(replicator: Replicator, { name, snapshot, sent }: { name: string; snapshot: Snapshot | undefined; sent: SentUpdates }): void {
     const { remoteCluster: cluster, isConnected } = replicator;
     // A cluster that has crashed may have lost the last update after confirming it.
     if (!isConnected) return void sent.delete(cluster);
@@ -153,8 +138,7 @@ export class ReplicatedSubscriptions implements MarkerListener {
   }
 
   #responded(snapshotId: string, answer: ClusterPosition): void {
-    if (!this.#responding.has(answer.cluster))
-      for (const subscription of this.#replicated()) this.#progress.get(subscription)?.sent.delete(answer.cluster);
+    if (!this.#responding.has(answer.cluster)) for (const subscription of this.#replicated()) this.#sent.get(subscription)?.delete(answer.cluster);
     this.#responding.add(answer.cluster);
     const snapshot = this.#taker.responded(snapshotId, answer);
     if (snapshot === undefined) return;
@@ -170,10 +154,9 @@ export class ReplicatedSubscriptions implements MarkerListener {
     if (!this.#taker.isOwn(remoteCluster, target)) throw new Error(`the position for ${name} belongs to an earlier history of this topic`);
     const { cursor } = subscription;
     const { ledgerId, entryId } = target.position;
-    this.#observe(subscription);
-    if (subscription.follow({ ledgerId, entryId } as Position) > 0) setProperty(cursor, leadsKey, 0n);
+    subscription.follow({ ledgerId, entryId } as Position);
     // An operator's choice not to replicate it from here stays.
-    if (!cursor.properties.has(replicatedMark)) setProperty(cursor, replicatedMark, 1n);
+    if (!cursor.properties.has(replicatedMark)) cursor.setProperties(new Map(cursor.properties).set(replicatedMark, 1n));
     this.wake();
   }
 
@@ -191,8 +174,4 @@ export class ReplicatedSubscriptions implements MarkerListener {
     this.#lastWarning = String(error);
     logger.warn({ log: log.name, error }, "cannot apply a remote cluster's update of a replicated subscription");
   }
-}
-
-function setProperty(cursor: Cursor, key: string, value: bigint): void {
-  if ((cursor.properties.get(key) ?? 0n) !== value) cursor.setProperties(new Map(cursor.properties).set(key, value));
 }

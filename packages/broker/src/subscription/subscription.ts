@@ -23,9 +23,11 @@ import type { Dispatcher } from './dispatcher.js';
 import { newDispatcher } from './dispatchers.js';
 import type { EntryReader } from './entry-reader.js';
 import { explain, type Obstacle } from './explain.js';
+import { ReplicationRole } from './replication-role.js';
 import { SeekTargets } from './seek-targets.js';
 import { Settlement } from './settlement.js';
 import type { SubscriptionParts } from './subscription-parts.js';
+import { isReplicated } from './subscription-stats.js';
 import type { Throttle } from './throttle.js';
 import { countAcknowledged, RateWindow, Traffic } from './traffic.js';
 import { TrimmedAcks } from './trimmed-acks.js';
@@ -58,6 +60,7 @@ export class Subscription implements ConsumerOwner {
   #unusedSinceMs: number;
 
   #isClosed = false;
+  #replicationRole: ReplicationRole | undefined;
   #seekTargets: SeekTargets | undefined;
 
   constructor(parts: SubscriptionParts) {
@@ -247,6 +250,7 @@ export class Subscription implements ConsumerOwner {
   async expire(upTo: MessageIds): Promise<number> {
     const count = this.#passUpTo(upTo);
     if (count > 0) {
+      this.replicationRole.resign();
       this.#loop.recountDelayed(count);
       this.expiredCount += count;
       this.expireRate.add(this.#parts.clock.monoMs(), count, 0);
@@ -256,12 +260,18 @@ export class Subscription implements ConsumerOwner {
     return count;
   }
 
-  /** Acknowledges what was consumed in another cluster. Returns how many entries were unacknowledged. */
-  follow(upTo: Position): number {
-    const count = comparePositions(upTo, this.cursor.markDelete) > 0 ? this.#passUpTo(upTo) : 0;
-    if (count > 0) this.#loop.recountDelayed(count);
+  get replicationRole(): ReplicationRole {
+    this.#replicationRole ??= new ReplicationRole(this.cursor, this.traffic);
+    return this.#replicationRole;
+  }
+
+  /** Acknowledges what was consumed in another cluster. */
+  follow(upTo: Position): void {
     this.#unusedSinceMs = this.#parts.clock.monoMs();
-    return count;
+    const count = comparePositions(upTo, this.cursor.markDelete) > 0 && this.replicationRole.accepts(upTo) ? this.#passUpTo(upTo) : 0;
+    if (count === 0) return;
+    this.replicationRole.resign();
+    this.#loop.recountDelayed(count);
   }
 
   /** Begins there again, whatever was acknowledged. Nobody holds anything then; the consumers stay. Durable when it resolves. */
@@ -274,7 +284,10 @@ export class Subscription implements ConsumerOwner {
     this.#loop.delayed.clear();
     this.#deliveries.deadLetters?.forget();
     this.#trimmedAcks?.clear();
+    const from = this.cursor.markDelete;
+    this.replicationRole.resign();
     const isDurable = move(this.cursor);
+    if (isReplicated(this.cursor)) this.replicationRole.rewound(from);
     this.#loop.rewind();
     this.#loop.reader.retry(Number.POSITIVE_INFINITY);
     for (const { session, heldCount } of sessions) session.repositioned?.(start, heldCount);
@@ -291,6 +304,7 @@ export class Subscription implements ConsumerOwner {
 
   /** Acknowledges messages on an operator's request. Durable when it resolves, with how many were skipped. */
   async skip(what: SkipTarget): Promise<number> {
+    if (this.cursor.backlog > 0) this.replicationRole.resign();
     let skippedCount: number;
     if (what === 'all') skippedCount = this.#passUpTo(this.#parts.log.lastConfirmed);
     else if (typeof what === 'number') skippedCount = await this.settlement.skip(what, 'entries');
