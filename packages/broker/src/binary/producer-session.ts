@@ -1,6 +1,6 @@
 import type { Watch } from '@daybook/metadata';
 import type { Command, Position, TopicName } from '@daybook/proto';
-import { decodeMessage, encodeMessage, parseTopicName, verifyMessageChecksum } from '@daybook/proto';
+import { decodeMessage, encodeMessage, messageMetadataBytesMax, parseTopicName, verifyMessageChecksum } from '@daybook/proto';
 import { decodeMetadata, hasBrokerEntry, ReceiptEncoder } from '@daybook/proto/internal';
 import { Queue } from '@daybook/runtime/internal';
 import { passes } from '../auth/passes.js';
@@ -115,6 +115,7 @@ export class BinaryProducer implements ProducerSession {
       schemaVersion,
       topicEpoch,
       producerReady: true,
+      ...(isReplicator && { extraFrameBytes: messageMetadataBytesMax }),
     };
     peer.send('PRODUCER_SUCCESS', this.#success);
   }

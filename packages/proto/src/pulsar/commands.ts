@@ -212,6 +212,8 @@ export const commandTable = {
       schemaVersion: [4, 'bytes'],
       topicEpoch: [5, 'number'],
       producerReady: [6, 'bool'],
+      /** Daybook's own field, for an authorised replicator: by how much its frames may exceed the usual limit. */
+      extraFrameBytes: [100, 'int'],
     },
   ],
   PING: [18, {}],

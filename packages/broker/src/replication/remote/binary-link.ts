@@ -139,6 +139,7 @@ class BinaryProducer implements RemoteProducer, ConnectionListener {
   readonly #unconfirmed: Send[] = [];
   #listener: RemoteListener | undefined;
   #nextSequenceId = 0n;
+  #extraFrameBytes = 0;
   /** Pulsar may report an error before the receipts of earlier sends. */
   #refusal: Command<'SEND_ERROR'> | undefined;
   #failure: Error | undefined;
@@ -159,7 +160,7 @@ class BinaryProducer implements RemoteProducer, ConnectionListener {
 
   get entryBytesMax(): number {
     const { maxMessageSize = 0 } = this.#connection.server;
-    return (maxMessageSize > 0 ? maxMessageSize : messageBytesDefault) + entryPaddingBytes;
+    return (maxMessageSize > 0 ? maxMessageSize : messageBytesDefault) + entryPaddingBytes + this.#extraFrameBytes;
   }
 
   get isWritable(): boolean {
@@ -170,14 +171,15 @@ class BinaryProducer implements RemoteProducer, ConnectionListener {
     const connection = this.#connection;
     const topic = this.#topic.full;
     // A topic that requires encryption still checks each message.
-    const create = (schema?: WireSchema): Promise<unknown> =>
+    const create = (schema?: WireSchema): Promise<Command<'PRODUCER_SUCCESS'>> =>
       connection.request('PRODUCER', { topic, producerId: this.#id, producerName, encrypted: true, schema });
     try {
-      await create().catch(async (error: unknown) => {
+      const { extraFrameBytes = 0 } = await create().catch(async (error: unknown) => {
         if (serverErrorOf(error) !== 'IncompatibleSchema') throw error;
         // The topic admits only producers with a schema.
-        await create((await connection.request('GET_SCHEMA', { topic })).schema);
+        return create((await connection.request('GET_SCHEMA', { topic })).schema);
       });
+      this.#extraFrameBytes = extraFrameBytes;
       if (this.#failure !== undefined) throw this.#failure;
     } catch (error) {
       this.close();
