@@ -1,4 +1,5 @@
 import { type EntryId, encodeMessage, murmur3, type Position, parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
+import { sourcePositionKey } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
 import type { PartitionedTopics } from '../contract/broker.js';
 import type { DeadLetterPublisher, Letter, Sender } from '../contract/dead-letters.js';
@@ -7,6 +8,7 @@ import { allAccepted, type EncodedMessage, publishAll } from '../contract/publis
 import type { Schemas } from '../contract/schemas.js';
 import type { Caller, Topic, TopicProducer } from '../contract/topic.js';
 import type { Ownership } from '../ownership/ownership.js';
+import { qualifiedUuid } from '../payloads/chunks.js';
 import { activeSegments } from '../scalable/layout.js';
 import {
   defaultDeadLetterTopic,
@@ -161,12 +163,14 @@ async function checkNotTaken(clock: Clock, target: Topic, { topicName, subscript
   if (defaultDeadLetterTopic(source, other) === name) throw topicErrors.DEAD_LETTERS_TAKEN(name, other, partitionedTopicOf(source).full);
 }
 
-/** A letter keeps all of its metadata, except for its delivery delay, its transaction, a marker type and a chunk's uuid. */
+/** A letter keeps all of its metadata, except for its delivery delay, its transaction, a marker type, a chunk's uuid and its cluster. */
 function encoded(producer: TopicProducer, letter: Letter, sender: Sender, publishTimeMs: number): EncodedMessage {
   const { metadata, payload } = letter.message;
   const { deliverAtMs: _, highestSequenceId: __, transactionMostBits: _most, transactionLeastBits: _least, markerType: _marker, ...kept } = metadata;
-  if (kept.chunkId !== undefined) kept.uuid = movedUuid(kept.uuid ?? '', sender);
-  const properties = markedProperties(letter, sender);
+  if (kept.chunkId !== undefined) kept.uuid = movedUuid(qualifiedUuid(kept), sender);
+  // It is a new message of this cluster, which replicators would otherwise skip.
+  delete kept.replicatedFrom;
+  const properties = markedProperties(letter, sender).filter(({ key }) => key !== sourcePositionKey);
   const facts = { ...kept, properties, producerName: producer.producerName, sequenceId: producer.nextSequenceId(), publishTimeMs };
   return { entry: encodeMessage({ metadata: facts, payload }), facts };
 }
