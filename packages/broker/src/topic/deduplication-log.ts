@@ -123,6 +123,8 @@ export class DeduplicationLog {
   }
 
   isDuplicate(facts: SequenceFacts): boolean {
+    // Its producer may have the name of a local one.
+    if (facts.replicatedFrom !== undefined) return false;
     return this.#incomplete?.isDuplicate(facts) ?? this.#known?.isDuplicate(facts.producerName, highestOf(facts)) ?? false;
   }
 

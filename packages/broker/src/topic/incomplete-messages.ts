@@ -2,14 +2,13 @@ import { createHash } from 'node:crypto';
 import { Queue } from '@daybook/runtime/internal';
 import type { MessageFacts } from '../contract/topic.js';
 import { isLeadingChunk } from '../payloads/chunks.js';
-import { isReplicated } from '../replication/inbound/source-position.js';
 
 /** The name of a snapshot property that holds a number of chunks instead of a sequence id. Persisted. */
 const keyPattern = /^daybook\.chunks\.[0-9a-f]{32}$/;
 /** Above this, the message with the oldest chunk is forgotten. */
 const messagesMax = 1000;
 
-export type ChunkFacts = Pick<MessageFacts, 'producerName' | 'uuid' | 'chunkId' | 'chunksCount' | 'replicatedFrom' | 'properties'>;
+export type ChunkFacts = Pick<MessageFacts, 'producerName' | 'uuid' | 'chunkId' | 'chunksCount' | 'replicatedFrom'>;
 
 /** For each incomplete message, how many chunks the log has in sequence since the latest first chunk. */
 type Progress = Map<string, number>;
@@ -56,11 +55,11 @@ export class IncompleteMessages {
     this.#submittedCount += count;
   }
 
-  /** Records the next append. True if its sequence id counts: it is a whole message or completes one. Replicated entries count by position. */
+  /** Records the next append. True if its sequence id counts: it is a whole message or completes one. Another cluster's never does. */
   submit(facts: ChunkFacts): boolean {
     const serial = this.#submittedCount++;
     const { chunkId } = facts;
-    if (isReplicated(facts)) return false;
+    if (facts.replicatedFrom !== undefined) return false;
     if (chunkId === undefined) return true;
     const key = keyOf(facts);
     const expectedId = chunkId === 0 ? 0 : this.#submitted.get(key);
