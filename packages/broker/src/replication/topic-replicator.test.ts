@@ -263,6 +263,8 @@ t.test('the TTL and the backlog quota count the replicator', async (t) => {
   await site.setPolicies(quota('consumer_backlog_eviction'));
   for (let round = 0; round < 10; round++) await site.publish('x'.repeat(1000));
   t.ok(site.status.backlog < 5);
+  await site.setPolicies({ backlog_quota_map: {} });
+  await site.publish('x'.repeat(2000));
   await site.setPolicies(quota('producer_exception'));
   await t.rejects(world.producer(topic), { code: 'TOPIC_PRODUCER_OVER_QUOTA' });
   remote.refusal = undefined;

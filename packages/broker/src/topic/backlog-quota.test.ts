@@ -158,3 +158,24 @@ t.test('backlog quota: removed while sizes are read → nothing is evicted', asy
   await world.advance(1000);
   t.equal(backlogOf(world), 20);
 });
+
+t.test('backlog quota: appends are confirmed during an eviction → they count once', async (t) => {
+  const world = await TopicWorld.open();
+  world.setPolicies(bySize(10_000, 'consumer_backlog_eviction'));
+  await world.complete(world.topic.createSubscription('s', 'earliest'));
+  await world.publish(...padded(names('m', 60)));
+  const measure = world.log.measureBytesAfter.bind(world.log);
+  world.log.measureBytesAfter = (position) => (position.entryId < 0 ? measure(position) : world.clock.sleep(1).then(() => measure(position)));
+  await world.publish(...padded(names('n', 45)));
+  await world.advance(1000);
+  t.equal(backlogOf(world), 90);
+});
+
+t.test('backlog quota: many small consumed entries → do not hide a backlog of large ones', async (t) => {
+  const world = await TopicWorld.open();
+  world.setPolicies(bySize(10_000, 'consumer_backlog_eviction'));
+  await world.publish(...names('m', 500));
+  await world.complete(world.topic.createSubscription('s', 'latest'));
+  for (let count = 0; count < 20; count++) await world.publish('x'.repeat(2000));
+  t.ok(backlogOf(world) <= 5, `${backlogOf(world)}`);
+});

@@ -1,5 +1,5 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import type { Clock } from '@daybook/runtime';
+import type { Clock, Logger } from '@daybook/runtime';
 import type { Excess } from '../contract/explanation.js';
 import { blankStamp } from '../managed-ledger/entry-stamp.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
@@ -17,6 +17,7 @@ const leftByEviction = 0.9;
 
 export interface BacklogQuotaParts {
   readonly clock: Clock;
+  readonly logger: Pick<Logger, 'info'>;
   readonly log: ManagedLedger;
   readonly oldest: OldestMessages;
   readonly agePauseMs: number;
@@ -53,6 +54,7 @@ export class BacklogQuota {
   #isTooLarge = false;
   #nextVerificationMs = 0;
   #oldestMs: number | undefined;
+  #hasLogged = false;
   #isClosed = false;
 
   constructor(parts: BacklogQuotaParts, limits: BacklogLimits) {
@@ -60,6 +62,7 @@ export class BacklogQuota {
     this.limits = limits;
     this.#timer = new DueTimer(parts.clock, () => void this.#look());
     this.#measure();
+    if (Number.isFinite(limits.bytes)) void this.#verifySize();
     this.#timer.arm(parts.clock.monoMs());
   }
 
@@ -79,7 +82,9 @@ export class BacklogQuota {
 
   /** Before each publish: {@link excess} is true then. */
   publishing(): void {
-    if (this.#roomBytes <= 0) this.#measure();
+    if (this.#roomBytes > 0) return;
+    this.#measure();
+    void this.#verifySize();
   }
 
   /** So much went to the log. */
@@ -102,17 +107,14 @@ export class BacklogQuota {
       this.#roomBytes = bytes;
       return;
     }
-    const wasTooLarge = this.#isTooLarge;
     this.#roomBytes = bytes - this.backlogBytes;
     this.#isTooLarge = this.#roomBytes <= 0;
-    if (!this.#isTooLarge) return;
-    this.#timer.arm(this.#parts.clock.monoMs() + excessPauseMs);
-    if (!wasTooLarge) void this.#verifySize();
+    if (this.#isTooLarge) this.#timer.arm(this.#parts.clock.monoMs() + excessPauseMs);
   }
 
   /** {@link backlogBytes} is far off if entry sizes vary. This corrects it, and evicts by exact sizes. */
   async #verifySize(): Promise<void> {
-    const { clock, log, cursors } = this.#parts;
+    const { clock, logger, log, cursors } = this.#parts;
     const { bytes, bytesAction } = this.limits;
     const [slowest] = Array.from(cursors(), ({ markDelete }) => markDelete).sort(comparePositions);
     if (slowest === undefined || clock.monoMs() < this.#nextVerificationMs) return;
@@ -123,8 +125,10 @@ export class BacklogQuota {
       if (evicts && storedBytes > 0 && storedBytes + log.pendingBytes >= bytes)
         this.#evict(await lastEntryBeyond(log, slowest, Math.max(0, Math.floor(bytes * leftByEviction) - log.pendingBytes)));
       this.#nextVerificationMs = 0;
-    } catch {
-      // The ledger is offloaded or unreadable. The sizes of whole ledgers are known without reads.
+    } catch (error) {
+      if (!this.#hasLogged && !this.#isClosed) logger.info({ log: log.name, error }, 'cannot read the exact backlog size from the bookies');
+      this.#hasLogged = true;
+      // The sizes of whole ledgers are known without reads.
       if (evicts) this.#evict(lastLedgerBeyond(log, bytes));
       this.#nextVerificationMs = clock.monoMs() + readRetryMs;
     }
@@ -138,8 +142,9 @@ export class BacklogQuota {
 
   async #look(): Promise<void> {
     const { clock, oldest, lifted } = this.#parts;
+    const wasUsedUp = this.#roomBytes <= 0;
     this.#measure();
-    if (this.#isTooLarge) void this.#verifySize();
+    if (wasUsedUp || this.#isTooLarge) void this.#verifySize();
     if (this.limits.ageMs !== Number.POSITIVE_INFINITY && this.limits.ageAction !== 'consumer_backlog_eviction') {
       // What cannot be read right now is as old as it was.
       this.#oldestMs = await oldest.storedAtMs().catch(() => this.#oldestMs);

@@ -14,11 +14,17 @@ export function lastLedgerBeyond(log: ManagedLedger, bytesMax: number): Position
   return log.beforeFirst;
 }
 
-/** The first entry after `from` that at most `bytesMax` bytes follow. More than that must follow `from`. */
+/** The first entry after `from` that at most `bytesMax` bytes follow at the time of the call. More than that must follow `from`. */
 export async function lastEntryBeyond(log: ManagedLedger, from: Position, bytesMax: number): Promise<Position> {
   const { ledgerId } = log.next(lastLedgerBeyond(log, bytesMax + 1));
   const at = (entryId: number): Position => ({ ledgerId, entryId: entryId as EntryId });
   const first = from.ledgerId === ledgerId ? from.entryId + 1 : 0;
   const last = (log.ledger(ledgerId)?.entries ?? 0) - 1;
-  return at(await partitionPointAsync(first, last, async (entryId) => (await log.measureBytesAfter(at(entryId))) > bytesMax));
+  const startBytes = log.bytesAfter(at(-1));
+  const isBeyond = async (entryId: number): Promise<boolean> => {
+    const bytes = await log.measureBytesAfter(at(entryId));
+    const appendedBytes = log.bytesAfter(at(-1)) - startBytes;
+    return bytes - appendedBytes > bytesMax;
+  };
+  return at(await partitionPointAsync(first, last, isBeyond));
 }

@@ -138,6 +138,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     const before = this.#control;
     this.#control = publishControl(policies, {
       clock: this.#host.clock,
+      logger: this.#host.logger,
       topicName: this.#topic.name.full,
       log: this.#log,
       oldest: this.#topic.oldest,
