@@ -169,6 +169,7 @@ function encoded(producer: TopicProducer, letter: Letter, sender: Sender, publis
   const { deliverAtMs: _, highestSequenceId: __, transactionMostBits: _most, transactionLeastBits: _least, markerType: _marker, ...kept } = metadata;
   if (kept.chunkId !== undefined) kept.uuid = movedUuid(qualifiedUuid(kept), sender);
   // It is a new message of this cluster, which replicators would otherwise skip.
+  if (kept.replicatedFrom !== undefined && kept.replicateTo.length > 0) kept.replicateTo = [...new Set([...kept.replicateTo, kept.replicatedFrom])];
   delete kept.replicatedFrom;
   const properties = markedProperties(letter, sender).filter(({ key }) => key !== sourcePositionKey);
   const facts = { ...kept, properties, producerName: producer.producerName, sequenceId: producer.nextSequenceId(), publishTimeMs };

@@ -35,10 +35,10 @@ t.test('the dead letter of a replicated message is replicated, and so is its red
   const query = 'subscriptionType=Shared&maxRedeliverCount=1&negativeAckRedeliveryDelay=10';
   const consumer = await TestClient.open(a.server.base, `consumer/persistent/geo/shop/orders/s?${query}`);
   consumer.socket.on('message', (data) => consumer.send({ type: 'negativeAcknowledge', messageId: JSON.parse(data).messageId }));
-  await b.publish('orders', 'm');
-  await until(async () => (await b.texts('orders-s-DLQ')).length === 1, 'the dead letter');
+  await b.publish('orders', 'm', { payload: 'n', replicateTo: ['a'] });
+  await until(async () => (await b.texts('orders-s-DLQ')).length === 2, 'the dead letters');
   consumer.socket.close();
   await a.admin('POST', 'persistent/geo/shop/orders-s-DLQ/redrive', { subscription: 's' });
-  await until(async () => (await b.texts('orders')).length === 2, 'the redriven message');
-  t.match(await b.stored('orders'), [{}, { metadata: { replicatedFrom: 'a' } }]);
+  await until(async () => (await b.texts('orders')).length === 4, 'the redriven messages');
+  t.match(await b.stored('orders'), [{}, {}, { metadata: { replicatedFrom: 'a' } }]);
 });
