@@ -33,4 +33,4 @@ export { remoteErrors, serverErrorOf } from './replication/remote/errors.js';
 export { PulsarClient } from './replication/remote/pulsar-client.js';
 export type { ConnectionListener, PulsarConnection } from './replication/remote/pulsar-connection.js';
 export { type PayloadCodec, payloadCodecOf } from './schemas/payload-codec.js';
-export { replicatedMark } from './subscription/subscription-stats.js';
+export { replicatedMark } from './subscription/replication-role.js';

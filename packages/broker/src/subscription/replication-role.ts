@@ -7,6 +7,13 @@ const leadsKey = 'daybook.replicated.leads';
 const rewoundLedgerKey = 'daybook.replicated.rewound.ledger';
 const rewoundEntryKey = 'daybook.replicated.rewound.entry';
 
+/** Under the name that Pulsar's brokers give it. */
+export const replicatedMark = 'pulsar.replicated.subscription';
+
+export function isReplicated({ properties }: Pick<Cursor, 'properties'>): boolean {
+  return properties.get(replicatedMark) === 1n;
+}
+
 /** Decides whether a replicated subscription sends its position to other clusters, and which of theirs it accepts. */
 export class ReplicationRole {
   readonly #cursor: Cursor;
@@ -31,7 +38,7 @@ export class ReplicationRole {
 
   /** Other clusters repeat their positions, which must not undo a backward seek from `from`. */
   rewound(from: Position): void {
-    if (comparePositions(this.#cursor.markDelete, from) >= 0 || !this.accepts(from)) return;
+    if (!isReplicated(this.#cursor) || comparePositions(this.#cursor.markDelete, from) >= 0 || !this.accepts(from)) return;
     const properties = new Map(this.#cursor.properties);
     this.#cursor.setProperties(properties.set(rewoundLedgerKey, BigInt(from.ledgerId)).set(rewoundEntryKey, BigInt(from.entryId)));
   }

@@ -1,8 +1,8 @@
 import { isoTime } from '@daybook/runtime';
 import { type ConsumerStats, noConsumerStats, noSubscriptionStats, type SubscriptionStats } from '../contract/topic-stats.js';
-import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
 import type { Consumer } from './consumer.js';
 import { reasonOf } from './reasons.js';
+import { isReplicated } from './replication-role.js';
 import type { Subscription } from './subscription.js';
 import type { Traffic } from './traffic.js';
 
@@ -52,13 +52,6 @@ export function subscriptionStats(subscription: Subscription, monoMs: number, { 
     lastExpireTimestamp: subscription.lastExpiredMs,
     nonContiguousDeletedMessagesRanges: cursor.stats().individuallyDeletedRangesCount,
   };
-}
-
-/** Under the name that Pulsar's brokers give it. */
-export const replicatedMark = 'pulsar.replicated.subscription';
-
-export function isReplicated({ properties }: Pick<Cursor, 'properties'>): boolean {
-  return properties.get(replicatedMark) === 1n;
 }
 
 function keySharedMode(consumers: readonly Consumer[]): 'AUTO_SPLIT' | 'STICKY' {

@@ -27,7 +27,6 @@ import { ReplicationRole } from './replication-role.js';
 import { SeekTargets } from './seek-targets.js';
 import { Settlement } from './settlement.js';
 import type { SubscriptionParts } from './subscription-parts.js';
-import { isReplicated } from './subscription-stats.js';
 import type { Throttle } from './throttle.js';
 import { countAcknowledged, RateWindow, Traffic } from './traffic.js';
 import { TrimmedAcks } from './trimmed-acks.js';
@@ -287,7 +286,7 @@ export class Subscription implements ConsumerOwner {
     const from = this.cursor.markDelete;
     this.replicationRole.resign();
     const isDurable = move(this.cursor);
-    if (isReplicated(this.cursor)) this.replicationRole.rewound(from);
+    this.replicationRole.rewound(from);
     this.#loop.rewind();
     this.#loop.reader.retry(Number.POSITIVE_INFINITY);
     for (const { session, heldCount } of sessions) session.repositioned?.(start, heldCount);

@@ -9,7 +9,7 @@ import { isBrokersCursor } from '../managed-ledger/managed-ledger-api.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { commonPolicies } from '../policies/topic-policies.js';
 import type { TenantAccount } from '../quotas/tenant-account.js';
-import { isReplicated, replicatedMark } from '../subscription/subscription-stats.js';
+import { isReplicated, replicatedMark } from '../subscription/replication-role.js';
 import { policiesIn, policiesKey } from './log-properties.js';
 
 export interface NewPartitions {

@@ -18,9 +18,9 @@ import type { Offload, OffloadRequest } from '../managed-ledger/offload/offload-
 import { isAborted, isPassed, lastReadable, lastStable } from '../managed-ledger/visibility.js';
 import type { TopicReplication } from '../replication/topic-replication.js';
 import { EntryDelivery } from '../subscription/consumer.js';
+import { isReplicated, replicatedMark } from '../subscription/replication-role.js';
 import { indexesExcept } from '../subscription/split-batches.js';
 import type { Subscription } from '../subscription/subscription.js';
-import { isReplicated, replicatedMark } from '../subscription/subscription-stats.js';
 import type { DeduplicationLog } from './deduplication-log.js';
 import { beforeFirstPublished, lastStoredBefore } from './entry-times.js';
 import { resolvedStart, startOf, withBatchSize } from './start-position.js';
