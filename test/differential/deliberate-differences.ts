@@ -107,6 +107,17 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
     },
   },
   {
+    situation: 'A Java consumer seeks on several partitions of one broker',
+    pulsar: "The client can discard a partition's first message",
+    daybook: 'Waits for the other seeks before it delivers',
+    reason: 'A seek must not lose messages.',
+    // With any other target, an extra first message could also mean that Daybook starts too early.
+    onlyFromDaybook: ({ message, receiver, history: { step, messages, difference } }) => {
+      const rewinds = step.op === 'seek' && step.name === receiver.name && step.to === 'earliest';
+      return rewinds && (difference.program.partitions ?? 1) > 1 && messages.find(({ partition }) => partition === message.partition) === message;
+    },
+  },
+  {
     situation: 'Redelivery counts after the last consumer disconnects, or of a partly acknowledged batch',
     pulsar: 'Start again at 0, or can miss a redelivery',
     daybook: 'Keep counting',

@@ -3,8 +3,8 @@ import { explain } from './explain.js';
 import type { Observation, Step } from './program.js';
 
 /** Returns the situations that excuse a difference in the last step. */
-function excuses(earlier: [Step, Observation?][], step: Step, pulsar: Observation, daybook: Observation): string | undefined {
-  const program = { steps: [...earlier.map(([one]) => one), step] };
+function excuses(earlier: [Step, Observation?][], step: Step, pulsar: Observation, daybook: Observation, partitions?: number): string | undefined {
+  const program = { partitions, steps: [...earlier.map(([one]) => one), step] };
   const rows = explain({ program, step, agreed: earlier.map(([, observation = {}]) => observation), pulsar, daybook });
   return rows?.map(({ situation }) => situation).join();
 }
@@ -39,4 +39,15 @@ t.test('no row excuses keys that a compacted subscription loses', async (t) => {
   earlier.push([{ op: 'ack', name: 's', pick: 'all' }, { acknowledged: view.s }]);
   t.match(excuses(earlier, { op: 'reopen', name: 's' }, view, {}), /reconnects/, 'they were acknowledged');
   t.equal(excuses(earlier, { op: 'seek', name: 's', to: 'earliest' }, view, {}), undefined, 'a seek makes them due again');
+});
+
+t.test('the row for seeks on partitions excuses only the first message that Pulsar loses', async (t) => {
+  const earlier: [Step][] = [[{ op: 'publish', first: 0, count: 3 }], [{ op: 'subscribe', name: 's', latest: true }]];
+  const seek: Step = { op: 'seek', name: 's', to: 'earliest' };
+  const [all, rest, last] = ['0 1 2', '1 2', '2'].map((text) => ({ 's partition 0': labels(text) }));
+  t.match(excuses(earlier, seek, rest, all, 3), /several partitions/);
+  t.equal(excuses(earlier, seek, rest, all, 1), undefined, 'one partition');
+  t.equal(excuses(earlier, seek, all, rest, 3), undefined, 'Daybook loses it');
+  t.equal(excuses(earlier, seek, last, all, 3), undefined, 'two are missing');
+  t.equal(excuses(earlier, { ...seek, to: 1 }, rest, all, 3), undefined, 'Daybook starts too early');
 });
