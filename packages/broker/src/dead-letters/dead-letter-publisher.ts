@@ -168,7 +168,7 @@ function encoded(producer: TopicProducer, letter: Letter, sender: Sender, publis
   const { metadata, payload } = letter.message;
   const { deliverAtMs: _, highestSequenceId: __, transactionMostBits: _most, transactionLeastBits: _least, markerType: _marker, ...kept } = metadata;
   if (kept.chunkId !== undefined) kept.uuid = movedUuid(qualifiedUuid(kept), sender);
-  // It is a new message of this cluster, which replicators would otherwise skip.
+  // Replicators skip entries with `replicatedFrom`, and the letter must also reach the original message's cluster.
   if (kept.replicatedFrom !== undefined && kept.replicateTo.length > 0) kept.replicateTo = [...new Set([...kept.replicateTo, kept.replicatedFrom])];
   delete kept.replicatedFrom;
   const properties = markedProperties(letter, sender).filter(({ key }) => key !== sourcePositionKey);

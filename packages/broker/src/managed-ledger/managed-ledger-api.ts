@@ -195,7 +195,7 @@ export interface ManagedLedger {
   next(position: Position): Position;
   /** How many confirmed entries lie in (after, upTo]. */
   countBetween(after: Position, upTo: Position): number;
-  /** About how many bytes the confirmed entries after `position` have: of a ledger it is in the middle of, a part by count. */
+  /** Estimates the bytes of the confirmed entries after `position`, by interpolation inside its ledger. */
   bytesAfter(position: Position): number;
   /** The exact {@link bytesAfter}, which also corrects that estimate. Inside a ledger, it reads the entry from the bookies. */
   measureBytesAfter(position: Position): Promise<number>;

@@ -25,13 +25,13 @@ export class ReplicationRole {
     this.#traffic = traffic;
   }
 
-  /** True from a local consumer's acknowledgement until {@link resign}. */
+  /** Takes the lead after a new local acknowledgement. Returns whether this cluster sends its position. */
   updateLead(): boolean {
     if (this.#traffic.lastAckedMs !== this.#seenAckMs) this.#setLead(1n);
     return this.#cursor.properties.get(leadsKey) === 1n;
   }
 
-  /** Something other than a local consumer's acknowledgement moves the cursor. */
+  /** Gives up the lead. Call when anything other than a local consumer's acknowledgement moves the cursor. */
   resign(): void {
     this.#setLead(0n);
   }

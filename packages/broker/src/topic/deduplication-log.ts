@@ -123,7 +123,7 @@ export class DeduplicationLog {
   }
 
   isDuplicate(facts: SequenceFacts): boolean {
-    // Its producer may have the name of a local one.
+    // A producer in another cluster may have the same name as a local producer.
     if (facts.replicatedFrom !== undefined) return false;
     return this.#incomplete?.isDuplicate(facts) ?? this.#known?.isDuplicate(facts.producerName, highestOf(facts)) ?? false;
   }

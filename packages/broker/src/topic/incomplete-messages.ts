@@ -55,7 +55,7 @@ export class IncompleteMessages {
     this.#submittedCount += count;
   }
 
-  /** Records the next append. True if its sequence id counts: it is a whole message or completes one. Another cluster's never does. */
+  /** Records the next append. True if its sequence id counts: the entry is a whole local message, or completes one. */
   submit(facts: ChunkFacts): boolean {
     const serial = this.#submittedCount++;
     const { chunkId } = facts;
