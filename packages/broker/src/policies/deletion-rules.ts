@@ -9,6 +9,8 @@ import { resolvedPolicies } from './topic-policies.js';
 export interface DeletionFacts {
   /** Effective policies; undefined until the namespace's policies have loaded. */
   readonly effective: Readonly<Policies> | undefined;
+  /** The policies have changed, and the change could not be read. */
+  readonly isOutdated?: boolean;
   /** The policies set on the topic itself. */
   readonly own: Readonly<Policies>;
   readonly isDeadLetterTopic: boolean;
@@ -40,10 +42,11 @@ const keepEverything: DeletionRules = {
   isCaughtUpInactive: false,
 };
 
-/** The one decision behind every automatic deletion that docs/retention.md lists. Unknown policies keep everything. */
+/** The one decision behind every automatic deletion that docs/retention.md lists. Unknown or outdated policies keep everything. */
 export function deletionRules(facts: DeletionFacts): DeletionRules {
   const { effective } = facts;
   if (effective === undefined) return keepEverything;
+  if (facts.isOutdated) return { ...keepEverything, backlog: backlogLimits(withoutInheritedExpiry(effective, {})) };
   const own = resolvedPolicies(facts.own);
   const policies = facts.isDeadLetterTopic ? withoutInheritedExpiry(effective, own) : effective;
   const { ttlMs, retention } = ageLimits(policies);

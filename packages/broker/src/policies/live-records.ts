@@ -1,5 +1,6 @@
 import type { MetadataStore, Watch } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
+import { asOutdated, isOutdated } from './outdated.js';
 
 const retryMs = 1000;
 
@@ -31,7 +32,7 @@ export class LiveRecords {
     this.#parts = parts;
   }
 
-  /** Calls the listener with what holds now, soon, and after each change. */
+  /** Calls the listener with the current record, after each change, and with an outdated copy if a change cannot be read. */
   follow(name: string, listener: (record: Fields) => void): Watch {
     let followed = this.#records.get(name);
     if (followed === undefined) {
@@ -84,10 +85,12 @@ export class LiveRecords {
     while (followed.isChanged && this.#records.get(name) === followed) {
       followed.isChanged = false;
       try {
-        // What is not there says nothing, as the namespaces of brokers' own topics.
-        const record = (await read(name)) ?? {};
-        followed.record = record;
-        for (const listener of [...followed.listeners]) listener(record);
+        const record = await read(name).catch((error: unknown) => {
+          if (followed.record !== undefined && !isOutdated(followed.record)) publish(followed, asOutdated(followed.record));
+          throw error;
+        });
+        // The namespaces of the brokers' own topics have no record.
+        publish(followed, record ?? {});
       } catch (error) {
         logger.info({ name, error }, 'cannot read the policies: using the last known values');
         followed.isChanged = true;
@@ -96,4 +99,9 @@ export class LiveRecords {
     }
     followed.reading = undefined;
   }
+}
+
+function publish(followed: Followed, record: Fields): void {
+  followed.record = record;
+  for (const listener of [...followed.listeners]) listener(record);
 }

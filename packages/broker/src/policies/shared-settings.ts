@@ -5,6 +5,7 @@ import type { SharedSettings } from '../contract/broker.js';
 import { type ClusterMigration, clusterMigrationKey } from '../contract/cluster-migration.js';
 import { directoryErrors } from './errors.js';
 import type { Policies } from './namespace-policies.js';
+import { asOutdated, isOutdated } from './outdated.js';
 import { brokerPolicies, brokerSettingNames } from './policy-table.js';
 import { changeRecord, readRecord } from './records.js';
 
@@ -47,12 +48,19 @@ export class StoredSettings implements SharedSettings {
 
   /** Reads the stored values. The broker awaits this before it serves topics, because the values may forbid deletions. */
   async load(): Promise<void> {
-    const { values, migration } = await this.#stored();
+    const { values, migration } = await this.#stored().catch((error: unknown) => {
+      if (!isOutdated(this.#policies)) this.#apply(asOutdated(this.#policies));
+      throw error;
+    });
     const hadValues = this.#hasValues;
     this.#hasValues = Object.keys(values).length > 0 || migration !== undefined;
-    if (!this.#hasValues && !hadValues) return;
+    if (!this.#hasValues && !hadValues && !isOutdated(this.#policies)) return;
     const known = Object.fromEntries(Object.entries(values).flatMap(([name, text]) => this.#known(name, text)));
-    this.#policies = { ...brokerPolicies({ ...this.#parts.config, ...known }), ...(migration && { [clusterMigrationKey]: migration }) };
+    this.#apply({ ...brokerPolicies({ ...this.#parts.config, ...known }), ...(migration && { [clusterMigrationKey]: migration }) });
+  }
+
+  #apply(policies: Readonly<Policies>): void {
+    this.#policies = policies;
     this.#parts.changed();
   }
 

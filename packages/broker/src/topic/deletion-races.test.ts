@@ -118,3 +118,34 @@ t.test("another broker adds the partitions first → a stalled attempt leaves th
   await stalled.broker.partitionedTopics.grow(name, 2);
   t.equal(await cluster.admin('GET', `${route}-partition-1/messageTTL`), 500);
 });
+
+const policyLevels = {
+  broker: paths.brokerSettings,
+  namespace: paths.namespace('geo/shop'),
+  'partitioned topic': recordPath,
+};
+for (const [level, path] of Object.entries(policyLevels)) {
+  t.test(`a change of the ${level}'s policies cannot be read → deletion waits for the read`, async (t) => {
+    const cluster = await started(t);
+    await cluster.admin('PUT', `${route}/partitions`, 1);
+    await cluster.admin('POST', 'namespaces/geo/shop/messageTTL', 500);
+    await cluster.admin('POST', 'namespaces/geo/shop/backlogQuota', { limitSize: 9000, policy: 'producer_exception' });
+    await cluster.publish('t-partition-0', 'x');
+    const topic = await cluster.topic('t-partition-0');
+    const trimmed = async () => {
+      await topic.checkAges();
+      await topic.log.trimIfConsumed();
+      return topic.storageBytes === 0;
+    };
+    const { store } = cluster.server;
+    const get = store.get.bind(store);
+    store.get = (asked) => (asked === path ? unavailable() : get(asked));
+    await store.put(path, (await get(path))?.value ?? Buffer.from('{}'), 'any');
+    await until(() => topic.deletionRules.ttlMs === undefined, 'expiry to be suspended');
+    t.equal(await trimmed(), false);
+    t.equal(topic.deletionRules.backlog.bytes, 9000, 'a quota that deletes nothing still applies');
+    store.get = get;
+    await until(() => topic.deletionRules.ttlMs === 500_000, 'expiry to resume');
+    t.equal(await trimmed(), true);
+  });
+}

@@ -10,11 +10,13 @@ import { policiesIn, policiesKey, policyRevisionsKey } from './log-properties.js
 export interface SharedPolicies {
   readonly initial: RevisedPolicies;
   readonly isScalable?: boolean;
-  follow(listener: (shared: RevisedPolicies) => void): Watch;
+  follow(listener: (shared: RevisedPolicies, isOutdated?: boolean) => void): Watch;
 }
 
 /** The topic-level policies of a loaded topic: those in its log, over those of its partitioned topic if it has one. */
 export class OwnPolicies {
+  /** A change of the partitioned topic's record could not be read. */
+  isOutdated = false;
   readonly #log: ManagedLedger;
   readonly #watch: Watch | undefined;
   #shared: RevisedPolicies;
@@ -22,7 +24,8 @@ export class OwnPolicies {
   constructor(log: ManagedLedger, shared: SharedPolicies | undefined, changed: () => void) {
     this.#log = log;
     this.#shared = shared?.initial ?? noPolicies;
-    this.#watch = shared?.follow((next) => {
+    this.#watch = shared?.follow((next, isOutdated = false) => {
+      this.isOutdated = isOutdated;
       this.#shared = next;
       changed();
     });

@@ -22,6 +22,7 @@ import { isCoordinatorTopic, transactionErrors } from '../contract/transactions.
 import type { ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import { LiveRecords } from '../policies/live-records.js';
 import type { Policies } from '../policies/namespace-policies.js';
+import { isOutdated } from '../policies/outdated.js';
 import { changeRecord, createRecord, readRecord } from '../policies/records.js';
 import { noPolicies, type RevisedPolicies, revised } from '../policies/topic-policies.js';
 import { KeyedSlots } from '../quotas/keyed-slots.js';
@@ -228,7 +229,7 @@ export class StoredPartitions implements PartitionedTopics {
       follow: (listener) =>
         this.#followed.follow(name.full, (record) => {
           // A partition that outlives its topic's record keeps the last policies.
-          if (record.partitions !== undefined) listener(policiesOfRecord(record));
+          if (record.partitions !== undefined) listener(policiesOfRecord(record), isOutdated(record));
           if (record.layout !== undefined) this.#parts.sawLayout?.(name, record.layout as Layout);
         }),
     };

@@ -34,6 +34,7 @@ import { isSubscriptionCreated } from '../policies/auto-creation.js';
 import type { DeletionRules } from '../policies/deletion-rules.js';
 import { deletionRules } from '../policies/deletion-rules.js';
 import type { Policies } from '../policies/namespace-policies.js';
+import { isOutdated } from '../policies/outdated.js';
 import { effectivePolicies } from '../policies/policy-table.js';
 import { replicatorDispatchRate } from '../policies/rates.js';
 import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
@@ -235,6 +236,7 @@ export class PersistentTopic implements Topic {
     const hasWork = this.#updatesCount > 0 || this.deadLetters.pendingCount > 0 || this.replication?.hasBacklog === true;
     return deletionRules({
       effective,
+      isOutdated: this.#ownPolicies.isOutdated || isOutdated(this.#namespacePolicies) || isOutdated(this.#host.brokerPolicies),
       own: this.policies,
       isHeld: this.isHeld,
       isDeadLetterTopic: this.deadLetters.isExemptFromExpiry,
