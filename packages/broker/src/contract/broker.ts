@@ -192,6 +192,8 @@ export interface PartitionedTopics {
   create(name: TopicName, partitions: number, properties: ReadonlyMap<string, string>, caller: Caller): Promise<void>;
   /** To so many partitions, which is nothing when there are as many. `TOPIC_NOT_PARTITIONED`, `TOPIC_FEWER_PARTITIONS`, `TOPIC_PARTITIONS_INVALID`. */
   grow(name: TopicName, partitions: number, caller: Caller, lastSequenceIds?: LastSequenceIds): Promise<void>;
+  /** Makes a {@link grow} that is in flight on any broker read the partitions' subscriptions again. */
+  fenceGrowth(name: TopicName): Promise<void>;
   setProperties(name: TopicName, change: (properties: Map<string, string>) => void): Promise<void>;
   /**
    * Changes a policy in the topic's record; `check` may refuse the result. Does nothing while the policies are stored only

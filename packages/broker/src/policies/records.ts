@@ -36,15 +36,16 @@ export async function createRecord(store: MetadataStore, path: string, record: u
   return updateKey(store, path, (found) => (found?.value.length ? undefined : encodeRecord(record)));
 }
 
-/** Changes a record by compare-and-set. A missing record starts as `initial`; without `initial` the result is then false. */
+/** Changes a record by compare-and-set. A missing record starts as `initial`. False if there is neither, or if `change` returns nothing. */
 export function changeRecord(
   store: MetadataStore,
   path: string,
-  change: (record: Record<string, unknown>) => Record<string, unknown>,
+  change: (record: Record<string, unknown>, version?: number) => Record<string, unknown> | undefined,
   initial?: Record<string, unknown>,
 ): Promise<boolean> {
   return updateKey(store, path, (found) => {
     const record = found?.value.length ? decodeRecord(path, found) : initial;
-    return record && encodeRecord(change(record));
+    const changed = record && change(record, found?.version);
+    return changed && encodeRecord(changed);
   });
 }

@@ -119,6 +119,20 @@ t.test("another broker adds the partitions first → a stalled attempt leaves th
   t.equal(await cluster.admin('GET', `${route}-partition-1/messageTTL`), 500);
 });
 
+for (const stalled of ['growth', 'subscription']) {
+  t.test(`a subscription is created while partitions are added, and the ${stalled} stalls → the new partition has it`, async (t) => {
+    const cluster = await started(t);
+    await cluster.admin('PUT', `${route}/partitions`, 1);
+    const grow = () => cluster.admin('POST', `${route}/partitions`, 2);
+    const subscribe = () => cluster.admin('PUT', `${route}/subscription/s`);
+    const [first, second, suffix] = stalled === 'growth' ? [grow, subscribe, recordPath] : [subscribe, grow, '/t-partition-0/s'];
+    const isStalled = (path) => path.endsWith(suffix);
+    intercept(cluster.server, 'put', isStalled, (send) => second().then(send));
+    await first();
+    t.same(await cluster.admin('GET', `${route}-partition-1/subscriptions`), ['s']);
+  });
+}
+
 const policyLevels = {
   broker: paths.brokerSettings,
   namespace: paths.namespace('geo/shop'),

@@ -34,6 +34,8 @@ import type { Tombstones } from './tombstones.js';
 /** Each one is a topic with a log and sessions of its own, and all are in every list. */
 const partitionsMax = 10_000;
 
+const growthAttemptsMax = 5;
+
 export interface StoredPartitionsParts {
   readonly store: MetadataStore;
   readonly clock: Clock;
@@ -122,19 +124,29 @@ export class StoredPartitions implements PartitionedTopics {
   grow(name: TopicName, partitions: number, caller?: Caller, lastSequenceIds?: LastSequenceIds): Promise<void> {
     return this.#turns.run(name.tenant, async () => {
       checkCount(partitions);
-      const topic = await this.find(name);
-      if (topic === undefined || topic.isDeleting) throw topicErrors.NOT_PARTITIONED(name.full);
-      if (topic.layout !== undefined) throw scalableErrors.NOT_APPLICABLE('Adding partitions', name.full);
+      const topic = checkGrowable(name, await this.find(name));
       if (partitions < topic.partitions) throw topicErrors.FEWER_PARTITIONS(partitions, topic.partitions);
       if (partitions === topic.partitions) return;
-      await this.#parts.admit(name, partitions - topic.partitions, () => this.#grow(name, topic, partitions, lastSequenceIds));
+      await this.#parts.admit(name, partitions - topic.partitions, async () => {
+        for (let attempt = 0; attempt < growthAttemptsMax; attempt++) if (await this.#tryGrow(name, partitions, lastSequenceIds)) return;
+        throw topicErrors.UNAVAILABLE(name.full, 'its subscriptions or policies kept changing while partitions were being added');
+      });
       this.#parts.logger.info({ topic: name.full, partitions, before: topic.partitions, caller: caller?.address }, 'partitions added');
     });
   }
 
-  async #grow(name: TopicName, topic: PartitionedTopic, partitions: number, lastSequenceIds: LastSequenceIds | undefined): Promise<void> {
-    const { ledgers, ledgerOptions, policies, features } = this.#parts;
+  async fenceGrowth(name: TopicName): Promise<void> {
+    await changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) => (record.deleted || record.layout ? undefined : record));
+  }
+
+  /** False if the record was written meanwhile: the new partitions may lack a subscription. */
+  async #tryGrow(name: TopicName, partitions: number, lastSequenceIds: LastSequenceIds | undefined): Promise<boolean> {
+    const { store, ledgers, ledgerOptions, policies, features } = this.#parts;
+    const path = paths.partitionedTopic(name);
     const sharedPolicies = await this.migratePolicies(name);
+    const before = await readRecord(store, path);
+    const topic = checkGrowable(name, before && topicOfRecord(before.record));
+    if (topic.partitions >= partitions) return true;
     await preparePartitions(ledgers, {
       name,
       from: topic.partitions,
@@ -146,11 +158,9 @@ export class StoredPartitions implements PartitionedTopics {
       needsPolicyCopies: sharedPolicies === undefined || !features.supports('sharedTopicPolicies'),
     });
     const growths = withGrowth(topic.growths ?? [], topic.partitions, (await lastSequenceIds?.()) ?? new Map());
-    const change = (record: Record<string, unknown>) => {
-      if (record.layout !== undefined) throw scalableErrors.NOT_APPLICABLE('Adding partitions', name.full);
-      return { ...record, ...(growths.length > 0 && { growths }), partitions: Math.max(Number(record.partitions), partitions) };
-    };
-    if (!(await changeRecord(this.#parts.store, paths.partitionedTopic(name), change))) throw topicErrors.NOT_PARTITIONED(name.full);
+    return changeRecord(store, path, (record, version) =>
+      version === before?.version ? { ...record, ...(growths.length > 0 && { growths }), partitions } : undefined,
+    );
   }
 
   /** Changes a scalable topic's layout by compare-and-set, and returns the result. `change` may run more than once. */
@@ -349,6 +359,12 @@ function partitionsNamed(name: TopicName, count: number): TopicName[] {
 
 function isAtLimit(error: unknown): boolean {
   return topicErrors.TOO_MANY_TOPICS.is(error) || quotaErrors.QUOTA_REACHED.is(error);
+}
+
+function checkGrowable(name: TopicName, topic: PartitionedTopic | undefined): PartitionedTopic {
+  if (topic === undefined || topic.isDeleting) throw topicErrors.NOT_PARTITIONED(name.full);
+  if (topic.layout !== undefined) throw scalableErrors.NOT_APPLICABLE('Adding partitions', name.full);
+  return topic;
 }
 
 function checkCount(partitions: number): void {

@@ -1,12 +1,12 @@
 import { entryId, ledgerId, type Position, type TopicName } from '@daybook/proto';
 import { topicErrors } from '../../contract/errors.js';
 import type { BacklogAnalysis, InitialPosition } from '../../contract/topic.js';
-import { Refused } from '../../front-end/error-mapping.js';
+import { Refused, statusOf } from '../../front-end/error-mapping.js';
 import { type Answer, jsonAnswer, noContent, notSupported, Unreadable } from '../answer.js';
 import type { Call } from '../call.js';
 import { isJsonObject, type JsonValue } from '../json-body.js';
 import { does, flag, force, type JsonSchema, names, notYet, object, type Routes, tells } from '../route.js';
-import { onOneTopic, onOwners, onTopic, type RouteContext } from './route-context.js';
+import { onOneTopic, onOwners, onTopic, partitionsOf, type RouteContext } from './route-context.js';
 import { propertiesSchema, textsOf } from './topic-properties.js';
 
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
@@ -215,9 +215,13 @@ function createSubscription(call: Call, context: RouteContext): Promise<Answer> 
     }
     return noContent;
   };
-  return onOwners(context, call, name, create, (partitions, onAll) =>
-    context.broker.quotas.admitToPartitions({ name, partitions }, subscription, onAll),
-  );
+  return onOwners(context, call, name, create, async (partitions, onAll) => {
+    const answer = await context.broker.quotas.admitToPartitions({ name, partitions }, subscription, onAll);
+    // Partitions added after the fence inherit the subscription. Those added before it get it here, unless they have it.
+    await context.broker.partitionedTopics.fenceGrowth(name);
+    if ((await partitionsOf(context, name)).length <= partitions.length) return answer;
+    return createSubscription(call, context).catch((error: unknown) => (statusOf(error) === 409 ? answer : Promise.reject(error)));
+  });
 }
 
 /** Nothing, `"latest"`, `"earliest"`, or a message id; `excluded` begins after the message instead of with it. */
