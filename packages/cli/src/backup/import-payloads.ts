@@ -71,7 +71,12 @@ export class PayloadSchemas {
     if (isExported && (codec?.isEncoded(payload) ?? !isJsonObject(payload))) return message;
     let fault = `the payload is not a value of the ${schema.type} schema`;
     try {
-      if (isText) return withEncoding(message, typed);
+      if (isText) {
+        const encoded = withEncoding(message, typed);
+        if (isExported)
+          note('encoded', `the exported text is not in the ${schema.type} encoding, so it was encoded: give "base64" to keep its bytes`);
+        return encoded;
+      }
     } catch (error) {
       fault = (error as Error).message;
     }

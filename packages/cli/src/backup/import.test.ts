@@ -165,6 +165,8 @@ t.test('text is encoded with the schema of the file or the topic', async (t) => 
   t.match(typed, { warnings: /line 2: .*cannot decode/, messages: [{ schemaVersion: 0, text: '\x0e' }, { schemaVersion: undefined }] });
   const numbers = await imported(lines(schema('INT32'), { schemaVersion: 3, text: '1234' }, { id: '1:0', schemaVersion: 3, text: '1234' }));
   t.match(numbers.messages, [{ base64: 'AAAE0g==' }, { text: '1234' }]);
+  const edited = await imported(lines(avro, { id: '1:0', schemaVersion: 3, text: '{"id":7}' }));
+  t.match(edited, { warnings: /line 2: .*so it was encoded/, messages: [{ text: '\x0e' }] });
   const inline = schema('KEY_VALUE', { data: '{"key":"","value":""}', properties: { 'kv.encoding.type': 'INLINE' } });
   for (const [first, payload, message] of [
     [avro, { text: '{"id":"x"}' }, /line 2: .*value.id must be/],
