@@ -112,7 +112,8 @@ export class ClusterBackups implements Backups {
   }
 
   async loadStatus(name: TopicName): Promise<LoadStatus> {
-    return statusOf((await this.#topic(name)).log);
+    const topic = await this.#topic(name);
+    return { ...statusOf(topic.log), hasMessages: await hasMessages(topic) };
   }
 
   beginLoad(name: TopicName, id: string, restored?: TextPairs): Promise<LoadStatus> {
@@ -224,6 +225,7 @@ export class ClusterBackups implements Backups {
         throw backupErrors.TOPIC_NOT_EMPTY(name.full);
       }
       await topic.compaction.truncate(origin);
+      await topic.transactions.forgetAborted();
     }
     const { log } = topic;
     await log.setProperties((all) => {

@@ -1,4 +1,4 @@
-import { comparePositions, type Position } from '@daybook/proto';
+import { comparePositions } from '@daybook/proto';
 import type { CompactedEntry } from '../compaction/compacted-entry.js';
 import { backupErrors, type EntryPage, type EntryRange } from '../contract/backups.js';
 import { topicErrors } from '../contract/errors.js';
@@ -15,7 +15,7 @@ const pageLimits = { entriesMax: 10_000, bytesMax: 2 * 1024 * 1024 };
 export async function readPage(work: Work, topic: PersistentTopic, range: EntryRange): Promise<EntryPage> {
   const { log, name } = topic;
   if (createdOf(log) !== range.created) throw topicErrors.NOT_FOUND(name.full);
-  const found = await (range.isCompacted ? readCompacted(work, topic, range.after) : readLog(topic, range));
+  const found = await (range.isCompacted ? readCompacted(work, topic, range) : readLog(topic, range));
   const entries = found.filter(({ position }) => comparePositions(position, range.upTo) <= 0);
   const viewMs = range.isCompacted ? await storedByMsOfView(topic) : undefined;
   return {
@@ -44,10 +44,12 @@ async function readLog({ log, name, isLoading }: PersistentTopic, { after, upTo 
 }
 
 /** Searches by original position, so the pages of one copy may come from successive compactions. */
-async function readCompacted(work: Work, { compaction }: PersistentTopic, after: Position): Promise<StoredEntry[]> {
+async function readCompacted(work: Work, { compaction, name }: PersistentTopic, { after, upTo }: EntryRange): Promise<StoredEntry[]> {
+  const page = await compaction.withView((view) => view.read(after, pageLimits));
+  // Only truncation removes a view.
+  if (page === undefined && comparePositions(after, upTo) < 0) throw backupErrors.TRIMMED(name.full);
   const entries: StoredEntry[] = [];
-  for (const entry of (await compaction.withView((view) => view.read(after, pageLimits)))?.entries ?? [])
-    entries.push(await withoutDropped(work, entry));
+  for (const entry of page?.entries ?? []) entries.push(await withoutDropped(work, entry));
   return entries;
 }
 

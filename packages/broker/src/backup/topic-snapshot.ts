@@ -13,6 +13,7 @@ import { baselineOf } from '../subscription/view-position.js';
 import { createdKey, epochKey, policiesKey } from '../topic/log-properties.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
 import { portablePolicies } from './portable-policies.js';
+import { markOf } from './topic-load.js';
 
 const commitWaitMaxMs = 5000;
 
@@ -22,12 +23,14 @@ export function createdOf(log: ManagedLedger): string {
 
 export function startOfTopic({ log, compaction, isLoading }: PersistentTopic): TopicStart {
   const cursors = [...log.cursors.values()].filter(({ name }) => !isBrokersCursor(name) || name === deadLetterCursor);
+  const mark = markOf(log);
   return {
     created: createdOf(log),
     start: log.beforeFirst,
     lastTrimmed: log.lastTrimmed,
     isCompacted: compaction.last !== undefined,
     ...(isLoading && { isLoading }),
+    ...(mark?.keepsIds && { restoreId: mark.id }),
     cursors: cursors.map((cursor) => stateOf(cursor as LogCursor)),
   };
 }

@@ -74,6 +74,8 @@ export interface TopicStart {
   readonly lastTrimmed?: Position | undefined;
   readonly isCompacted: boolean;
   readonly cursors: readonly CursorState[];
+  /** The id of an unfinished restore or migration into the topic. */
+  readonly restoreId?: string | undefined;
   /** Set while an import into the topic is unfinished. */
   readonly isLoading?: true;
 }
@@ -111,6 +113,8 @@ export interface LoadStatus {
   readonly startedMs: number;
   /** What the unfinished load has stored; without one, the size of the topic. */
   readonly entriesCount: number;
+  /** Includes the compacted view. Only from {@link Backups.loadStatus}. */
+  readonly hasMessages?: boolean;
   /** See {@link Backups.setLoadNote}. */
   readonly note?: string;
 }

@@ -181,7 +181,8 @@ export class StoredMessages implements TopicStorage {
 
   async truncate(caller: Caller): Promise<void> {
     const log = this.#log;
-    const { name, subscriptions, compaction, publishing, replication } = this.#topic;
+    const { name, subscriptions, compaction, publishing, replication, isLoading } = this.#topic;
+    if (isLoading) throw topicErrors.BEING_LOADED(name.full);
     log.cursors.get(deadLetterCursor)?.acknowledgeUpTo(log.lastConfirmed);
     await compaction.truncate(log.lastConfirmed);
     await publishing.takeSnapshots();

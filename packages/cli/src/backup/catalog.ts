@@ -14,7 +14,7 @@ export interface Source {
 export interface Summary extends Source {
   readonly id: string;
   readonly clusterName: string;
-  readonly topics: readonly Pick<TopicBackup, 'name' | 'created' | 'start' | 'segments'>[];
+  readonly topics: readonly Pick<TopicBackup, 'name' | 'created' | 'start' | 'segments' | 'restoreId'>[];
 }
 
 /** The backups in a location, newest first. */
@@ -26,7 +26,12 @@ export interface Catalog {
 }
 
 export function summaryOf({ id, definitions: { clusterId, clusterName }, topics }: Manifest): Summary {
-  return { id, clusterId, clusterName, topics: topics.map(({ name, created, start, segments }) => ({ name, created, start, segments })) };
+  return {
+    id,
+    clusterId,
+    clusterName,
+    topics: topics.map(({ name, created, start, segments, restoreId }) => ({ name, created, start, segments, restoreId })),
+  };
 }
 
 export function bytesOf({ topics }: Pick<Summary, 'topics'>): number {

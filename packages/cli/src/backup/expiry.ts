@@ -19,7 +19,9 @@ export async function expireBackups(repository: Repository, newest: Summary, kee
   // A backup without topics never displaces one with topics.
   const withTopics = own.filter(({ topics }) => topics.length > 0);
   const kept = new Set([...own.slice(0, keepCount), ...withTopics.slice(0, keepCount)]);
-  const dropped = own.filter((backup) => !kept.has(backup)).map(({ id }) => id);
+  // A backup taken during a restore has only part of what the restored backup has.
+  const restoredIds = new Set([...kept].flatMap(({ topics }) => topics.map(({ restoreId }) => restoreId)));
+  const dropped = own.filter((backup) => !kept.has(backup) && !restoredIds.has(backup.id)).map(({ id }) => id);
   const ownIds = new Set(own.flatMap((backup) => [backup.id, ...segmentKeysOf(backup).map(backupIdOf)]));
   await remove(repository, catalog, dropped, async (key, bytes) => {
     const id = backupIdOf(key);

@@ -109,12 +109,12 @@ async function prepareTopic(
 async function isImported({ calls, append }: ImportParts, topics: readonly string[], importId: string): Promise<boolean> {
   let isDone = true;
   for (const topic of topics) {
-    const { id, isLoading, entriesCount } = await calls.onTopic<LoadStatus>('GET', topic, 'load');
+    const { id, isLoading, entriesCount, hasMessages = entriesCount > 0 } = await calls.onTopic<LoadStatus>('GET', topic, 'load');
     isDone &&= id === importId && !isLoading;
     if (id === importId) continue;
     if (isLoading)
       throw cliErrors.NOT_DONE(`${topic} has an unfinished restore or import of another file: finish it, or end an import with --cancel`);
-    if (entriesCount > 0 && !append) throw cliErrors.NOT_DONE(`${topic} already has messages: add --append, or import into a new topic`);
+    if (hasMessages && !append) throw cliErrors.NOT_DONE(`${topic} already has messages: add --append, or import into a new topic`);
   }
   return isDone;
 }

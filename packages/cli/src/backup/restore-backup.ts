@@ -48,6 +48,8 @@ export async function verifyBackup(parts: Omit<RestoreParts, 'calls'>, target?: 
     const whole = await repository.manifest(id);
     const manifest = { ...whole, topics: whole.topics.filter(({ name }) => isIn(scope, name)) };
     if (scope !== undefined && manifest.topics.length === 0) throw backupErrors.NOT_FOUND(`backup ${id}`, wanted);
+    for (const { name, restoreId } of manifest.topics)
+      if (restoreId !== undefined) progress.warn(`${name} is incomplete in backup ${id}: it was still being restored from ${restoreId}`);
     const count = counter(progress, 'verifying', manifest);
     await forEachOf(segmentsOf(manifest), topicsAtOnceMax, async (segment) => (await repository.read(segment)).verify(undefined, count));
     return { ...manifest, definitions: { ...whole.definitions, nextLedgerId: nextLedgerIdOf(whole) } };
@@ -110,13 +112,13 @@ async function compact({ calls, progress }: RestoreParts, topic: string): Promis
 /** Removes the TTL from the policies of namespaces and topics, and from the dynamic broker settings. */
 function withoutTtl({ id, definitions, topics }: Manifest): Manifest {
   const strip = ([key, json]: TextPairs[number]): TextPairs[number] => {
-    const {
-      message_ttl_in_seconds: _policy,
-      'global:message_ttl_in_seconds': _global,
-      ttlDurationDefaultInSeconds: _setting,
-      ...rest
-    } = parseJson(json) as Record<string, unknown>;
-    return [key, stringifyJson(rest)];
+    const record = parseJson(json) as Record<string, Record<string, unknown> | undefined>;
+    for (const field of ['message_ttl_in_seconds', 'global:message_ttl_in_seconds', 'ttlDurationDefaultInSeconds']) {
+      delete record[field];
+      // A scalable topic's record contains its policies.
+      delete record.policies?.[field];
+    }
+    return [key, stringifyJson(record)];
   };
   return {
     id,

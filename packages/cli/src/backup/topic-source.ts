@@ -35,7 +35,8 @@ export class TopicSource {
     await this.#calls.onTopic('PUT', topic, this.#hold);
     this.#held.add(topic);
     const { isLoading, ...start } = await this.#calls.onTopic<TopicStart>('GET', topic, 'start');
-    if (isLoading) this.#progress.warn(`an import into ${topic} is unfinished: the copy has only the messages imported so far`);
+    const [load, loaded] = start.restoreId === undefined ? ['an import', 'imported'] : ['a restore', 'restored'];
+    if (isLoading) this.#progress.warn(`${load} into ${topic} is unfinished: the copy has only the messages ${loaded} so far`);
     return start;
   }
 
