@@ -206,7 +206,7 @@ export class Connection {
   }
 
   /** Whether another try may do better. */
-  #isPassing({ code, status = 0 }: ClientError): boolean {
+  #isPassing({ code, message, status = 0 }: ClientError): boolean {
     const hadPlaceLately = performance.now() - this.#brokeMs < placeTakenMs;
     const hasNewToken = this.#hasWorked && this.#brokers.hasNewTokens;
     return (
@@ -214,7 +214,7 @@ export class Connection {
       code === 'TIMEOUT' ||
       status === 429 ||
       status >= 500 ||
-      (status === 409 && hadPlaceLately) ||
+      (status === 409 && hadPlaceLately && !message.includes(producerReplaced)) ||
       (status === 401 && hasNewToken)
     );
   }
@@ -238,6 +238,8 @@ export class Connection {
 }
 
 const normalEnd = 1000;
+/** Pulsar's text for an exclusive producer that another has replaced. */
+const producerReplaced = 'Topic epoch has already moved';
 
 export function randomName(): string {
   return Array.from(crypto.getRandomValues(new Uint8Array(12)), (byte) => byte.toString(16).padStart(2, '0')).join('');

@@ -76,20 +76,26 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#options = options;
     this.#isPulling = given.parameters.pullMode !== 'false';
     this.#permits = new Permits(options.prefetchCount ?? 1_000, options.ackTimeoutMs);
-    const query = queryText({
+    const isDurable = options.isDurable !== false;
+    const parameters = {
       ...{ binary: true, pullMode: true, subscriptionType: options.type, consumerName: options.name, ackTimeoutMillis: options.ackTimeoutMs },
       subscriptionInitialPosition: options.start === 'earliest' ? 'Earliest' : 'Latest',
-      subscriptionMode: options.isDurable === false ? 'NonDurable' : 'Durable',
+      subscriptionMode: isDurable ? 'Durable' : 'NonDurable',
+      resetNotices: isDurable,
       negativeAckRedeliveryDelay: retryDelayMs,
       negativeAckRedeliveryDelayMax: Math.max(retryDelayMs, options.retryDelayMaxMs ?? 60_000),
       maxRedeliverCount: deadLetters?.maxRetries,
       deadLetterTopic: deadLetters?.topic,
       ...given.parameters,
-    });
+    };
     this.#connection = new Connection(brokers, {
       name: given.name,
-      path: () => given.path + query,
-      opened: (socket) => this.#opened(socket),
+      path: () => given.path + queryText(parameters),
+      opened: (socket) => {
+        // Matching topics that are created between two connections must be read from their start.
+        if (isDurable && 'topicsPattern' in given.parameters) parameters.subscriptionInitialPosition = 'Earliest';
+        this.#opened(socket);
+      },
       message: (data) => (typeof data === 'string' ? this.#answered(data) : this.#arrived(messagesIn(data, this.#owner), data.length)),
       lost: (error) => this.#lost(error),
       unreachable: (error) => this.#inbox.failTakers(error),
@@ -176,15 +182,17 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   /** Resets the subscription, for all its consumers, to a message, a time or either end of the topic. */
   async seek(to: 'earliest' | 'latest' | Date | { id: string }, options: CallOptions = {}): Promise<void> {
-    const { id, getTime } = Object(to) as { id?: string; getTime?: () => number };
+    const { id, topic, getTime } = Object(to) as { id?: string; topic?: string; getTime?: () => number };
     const place = getTime?.call(to) ?? id ?? (typeof to === 'string' ? to : '');
     if (place === '' || Number.isNaN(place)) throw badArgument(`seek to 'earliest', 'latest', a valid Date or a message, not to ${to}`);
     await this.ready(options);
     if (this.#seek !== undefined) throw badArgument('a seek is already in progress: wait for it to finish');
-    const target = typeof place === 'number' ? { publishTime: place } : { messageId: place };
+    const target = typeof place === 'number' ? { publishTime: place } : { messageId: place, topic };
     const done = new Promise<void>((resolve, reject) => {
       this.#seek = { text: JSON.stringify({ type: 'seek', ...target }), resolve, reject };
     });
+    // A seek to a message leaves the other partitions where they are.
+    this.#acknowledgements.flush();
     // On a new connection no message from before can be under way.
     this.#connection.restart();
     const text = () => `the seek on ${this.subscription} timed out and may or may not take effect${this.#connection.trouble}`;
@@ -233,14 +241,29 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       this.#ask();
       return;
     }
+    this.#forgetReceived();
+    socket.send(this.#seek.text);
+  }
+
+  /** Acknowledgements of messages from before a seek would undo it. */
+  #forgetReceived(): void {
     this.#acknowledgements.clear();
     this.#inbox.clear();
     this.#inWork.clear();
     this.#owner = this.#newOwner();
-    socket.send(this.#seek.text);
+  }
+
+  /** Another client has reset the subscription. A new connection redelivers what is dropped from unaffected partitions. */
+  #reset(): void {
+    if (this.#seek !== undefined || this.#unsubscribe !== undefined || this.#connection.socket === undefined) return;
+    this.#forgetReceived();
+    this.#commands.lost(staleMessage());
+    this.#connection.restart();
   }
 
   #arrived(messages: readonly ReceivedMessage[], frameBytes: number): void {
+    // The socket is being replaced, and the next one gets these messages again.
+    if (this.#connection.socket === undefined) return;
     for (const message of messages) {
       this.#permits.used(frameBytes / messages.length);
       if (!this.#inWork.has(this.#keyOf(message))) this.#inbox.put(message);
@@ -248,8 +271,9 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#ask();
   }
 
-  /** A text frame is the response to a seek, or a message from a broker without binary frames. */
+  /** A text frame is a response, a reset notice, or a message from a broker without binary frames. */
   #answered(text: string): void {
+    if (text === '{"reset":true}') return void this.#reset();
     if (this.#commands.received(text)) return;
     const message = messageInText(text, this.#owner);
     if (message !== undefined) {
@@ -310,7 +334,10 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         this.#acknowledgements.addUpTo(message);
         this.#settled(message);
       },
-      reserve: ({ id }, txnId) => this.#commands.send({ type: 'acknowledge', messageId: id, txnId }, this.#brokers.timeoutMs),
+      reserve: ({ id }, txnId) =>
+        owner === this.#owner
+          ? this.#commands.send({ type: 'acknowledge', messageId: id, txnId }, this.#brokers.timeoutMs)
+          : Promise.reject(staleMessage()),
       giveBack: (message, delayMs) => {
         if (owner !== this.#owner) return;
         // In the order of the calls.
@@ -337,6 +364,10 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     if (this.#inWork.get(key) === message) this.#inWork.delete(key);
     if (this.#inWork.size === 0) for (const wake of this.#idle.splice(0)) wake();
   }
+}
+
+function staleMessage(): ClientError {
+  return new ClientError('REFUSED', 'the subscription was reset after the message was received');
 }
 
 function printError(error: unknown, message: ConsumerMessage): void {

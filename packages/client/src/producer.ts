@@ -24,6 +24,7 @@ const storedBefore = 'CP///////////wEQ////////////';
 interface Frame {
   readonly bytes: Uint8Array;
   readonly queuedBytes: number;
+  readonly timeoutMs: number;
   readonly deadlineMs: number;
   /** Empty once the time was up. */
   senders: readonly Sender[];
@@ -50,11 +51,13 @@ export class Producer<T = Payload> {
   #batch = new MessageBatch();
   /** Of the batch's first message. */
   #batchDeadlineMs = 0;
+  #batchTimeoutMs = 0;
   #isFlushDue = false;
   #queuedBytes = 0;
   /** By the clock, so that a producer that takes over a name counts on from there. */
   #nextSequenceId = Date.now() * 1_000;
   #hasOwnSequence = false;
+  #highestAutomaticId = -1;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isClosing = false;
   #end: ClientError | undefined;
@@ -80,6 +83,8 @@ export class Producer<T = Payload> {
     const parameters = {
       producerName: this.name,
       accessMode: options.accessMode,
+      // With the epochs of its last connection, a producer that was replaced meanwhile is refused.
+      topicEpochs: (options.accessMode ?? 'Shared') === 'Shared' ? undefined : 'new',
       messageRoutingMode: options.routing ?? 'RoundRobinPartition',
       // Calls have limits of their own.
       sendTimeoutMillis: 0,
@@ -94,7 +99,11 @@ export class Producer<T = Payload> {
         if (record !== undefined) this.#schemaVersion ??= await schemaVersionOf(brokers, topic, record);
       },
       opened: () => this.#sendAgain(),
-      message: (data) => this.#received(JSON.parse(String(data)) as Answer | Answer[]),
+      message: (data) => {
+        const frame = JSON.parse(String(data)) as Answer | Answer[] | { topicEpochs: string };
+        if ('topicEpochs' in frame) parameters.topicEpochs = frame.topicEpochs;
+        else this.#received(frame);
+      },
       lost: () => {
         this.#textPublisher = undefined;
         this.#sentCount = 0;
@@ -126,9 +135,10 @@ export class Producer<T = Payload> {
     try {
       options.signal?.throwIfAborted();
       const bytes = this.#bytesOf(payload);
-      const stored = new Promise<string>((resolve, reject) =>
+      let stored = new Promise<string>((resolve, reject) =>
         this.#add(bytes, options, options.txnId === undefined ? resolve : { resolve, reject, isTransactional: true }),
       );
+      if (options.sequenceId !== undefined && options.sequenceId <= this.#highestAutomaticId) stored = stored.then(unlessDeduplicated);
       if (options.timeoutMs === undefined && options.signal === undefined) return stored;
       return within(stored, options, () => this.#timeoutText(options.timeoutMs));
     } catch (error) {
@@ -217,9 +227,12 @@ export class Producer<T = Payload> {
       throw new ClientError('QUEUE_FULL', text + this.#connection.trouble);
     }
     const sequenceId = this.#sequenceIdFor(options.sequenceId);
-    if (this.#batch.senders.length > 0 && !(this.#isBatching && this.#batch.hasRoomFor(bytes))) this.#seal();
+    // A shorter limit applies to the call only.
+    const timeoutMs = Math.max(this.#brokers.timeoutMs, options.timeoutMs || 0);
+    if (this.#batch.senders.length > 0 && !(this.#isBatching && timeoutMs === this.#batchTimeoutMs && this.#batch.hasRoomFor(bytes))) this.#seal();
+    this.#batchTimeoutMs = timeoutMs;
     this.#queuedBytes += bytes;
-    if (this.#batch.senders.length === 0) this.#batchDeadlineMs = performance.now() + this.#brokers.timeoutMs;
+    if (this.#batch.senders.length === 0) this.#batchDeadlineMs = performance.now() + timeoutMs;
     this.#batch.add({ payload, members, sequenceId, isOwnSequence: this.#hasOwnSequence }, sender);
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
@@ -246,7 +259,8 @@ export class Producer<T = Payload> {
     const sequenceId = own ?? this.#nextSequenceId;
     if (!Number.isSafeInteger(sequenceId) || sequenceId < 0)
       throw badArgument(`a sequence id must be a non-negative whole number, not ${sequenceId}`);
-    this.#hasOwnSequence ||= own !== undefined;
+    if (own === undefined) this.#highestAutomaticId = Math.max(this.#highestAutomaticId, sequenceId);
+    else this.#hasOwnSequence = true;
     this.#nextSequenceId = sequenceId + 1;
     return sequenceId;
   }
@@ -260,7 +274,14 @@ export class Producer<T = Payload> {
 
   #seal(): void {
     const { senders, bytes } = this.#batch;
-    this.#frames.push({ bytes: this.#batch.toFrame(), queuedBytes: bytes, deadlineMs: this.#batchDeadlineMs, senders, sentCount: 0 });
+    this.#frames.push({
+      bytes: this.#batch.toFrame(),
+      queuedBytes: bytes,
+      timeoutMs: this.#batchTimeoutMs,
+      deadlineMs: this.#batchDeadlineMs,
+      senders,
+      sentCount: 0,
+    });
     this.#batch = new MessageBatch();
   }
 
@@ -353,27 +374,29 @@ export class Producer<T = Payload> {
     this.#timer = undefined;
   }
 
-  /** One timer, for what waits longest. */
+  /** One timer, for the earliest deadline. No later send can have a deadline before it fires. */
   #armTimer(): void {
     if (this.#timer !== undefined) return;
-    const inBatch = this.#batch.senders.length > 0 ? this.#batchDeadlineMs : undefined;
-    const oldestMs = this.#frames.find(({ senders }) => senders.length > 0)?.deadlineMs ?? inBatch;
-    if (oldestMs === undefined) return;
+    const waiting = [...this.#frames, { senders: this.#batch.senders, deadlineMs: this.#batchDeadlineMs }].filter(
+      ({ senders }) => senders.length > 0,
+    );
+    if (waiting.length === 0) return;
+    const dueMs = waiting.reduce((min, { deadlineMs }) => Math.min(min, deadlineMs), performance.now() + this.#brokers.timeoutMs);
     this.#timer = setTimeout(
       () => {
         this.#timer = undefined;
         this.#expire();
         this.#armTimer();
       },
-      Math.min(timerMsMax, Math.max(1, oldestMs - performance.now())),
+      Math.min(timerMsMax, Math.max(1, dueMs - performance.now())),
     );
   }
 
   #expire(): void {
     const nowMs = performance.now();
     if (this.#batch.senders.length > 0 && this.#batchDeadlineMs <= nowMs) this.#seal();
-    const error = new ClientError('TIMEOUT', this.#timeoutText(this.#brokers.timeoutMs));
     for (const frame of this.#frames.filter(({ deadlineMs, senders }) => deadlineMs <= nowMs && senders.length > 0)) {
+      const error = new ClientError('TIMEOUT', this.#timeoutText(frame.timeoutMs));
       for (const sender of frame.senders) rejectSender(sender, error);
       frame.senders = [];
       // On the socket it keeps its place until the answer comes.
@@ -386,4 +409,11 @@ export class Producer<T = Payload> {
   #timeoutText(timeoutMs: number | undefined): string {
     return `no receipt within ${timeoutMs} ms: the message may or may not be stored${this.#connection.trouble}`;
   }
+}
+
+/** For a sequence id that an automatic one has passed: the broker's "stored before" may refer to that other message. */
+function unlessDeduplicated(id: string): string {
+  if (!id.startsWith(storedBefore)) return id;
+  const text = 'deduplication dropped the message, because a send without a sequenceId has used that id or a higher one';
+  throw new ClientError('SEND_FAILED', `${text}. Give every message a sequenceId, or use another producer name for the others`);
 }

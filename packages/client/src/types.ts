@@ -140,6 +140,8 @@ export interface ProducerOptions {
    * - `Exclusive`: sole producer; refused while others are connected.
    * - `WaitForExclusive`: sole producer; waits until the others have disconnected.
    * - `ExclusiveWithFencing`: sole producer; disconnects all others.
+   *
+   * A sole producer that another has replaced fails permanently, even if it was disconnected at the time.
    */
   accessMode?: 'Shared' | 'Exclusive' | 'WaitForExclusive' | 'ExclusiveWithFencing';
   /** Routing of messages without a key on a partitioned topic: round-robin (default), or all to one partition. */
@@ -184,7 +186,10 @@ export interface ConsumerOptions<T = unknown> {
   type?: 'Exclusive' | 'Failover' | 'Shared' | 'Key_Shared';
   /** Initial position of a new subscription: the next published message (default), or the oldest stored one. */
   start?: 'latest' | 'earliest';
-  /** If false, the subscription is kept in memory and removed when its last consumer disconnects. */
+  /**
+   * If false, the subscription is kept in memory and removed when its last consumer disconnects. A reconnect then begins
+   * at `start` again, and a move of the topic drops unacknowledged messages. A reader keeps its position in both cases.
+   */
   isDurable?: boolean;
   /** The consumer name, shown in statistics. */
   name?: string;

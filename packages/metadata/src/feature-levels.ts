@@ -28,6 +28,7 @@ export const featureLevels = {
   exclusiveKeyRanges: 4,
   geoReplication: 4,
   restoredIds: 4,
+  webSocketNotices: 4,
   scalableTopics: 4,
   sharedTopicPolicies: 4,
   tenantQuotas: 4,

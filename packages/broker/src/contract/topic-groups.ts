@@ -3,6 +3,9 @@ import { eachInSteps } from '@daybook/runtime/internal';
 import { topicErrors } from './errors.js';
 import type { Layout } from './scalable-topics.js';
 
+/** Each partition has its own log and sessions, and appears in every listing. */
+export const partitionsMax = 10_000;
+
 /** A partitioned topic with all its partitions, or one topic with `partitions` 0. Partitions cost nothing until they are named. */
 export interface TopicGroup {
   readonly name: TopicName;

@@ -17,7 +17,7 @@ export interface RouteParent {
   started(): void;
   attached(consumer: PartitionConsumer): void;
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void;
-  discard(route: ConsumerRoute): void;
+  discard(route: ConsumerRoute, isReset: boolean): void;
   /** Opens the account for a route's incomplete chunked messages. */
   chunkMemory(route: ConsumerRoute, movedBytes: () => number): MemoryAccount;
   chunksLost(route: ConsumerRoute, ids: readonly Position[]): void;
@@ -88,8 +88,8 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     this.#parent.deliver(this, deliveries);
   }
 
-  discard(): void {
-    this.#parent.discard(this);
+  discard(isReset = false): void {
+    this.#parent.discard(this, isReset);
   }
 
   ended(ending: Ending): void {

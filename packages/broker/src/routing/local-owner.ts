@@ -49,7 +49,7 @@ export class LocalOwner implements TopicOwner {
         return listener.isWritable;
       },
       deliver: (deliveries) => listener.deliver(deliveries),
-      repositioned: () => listener.discard(),
+      repositioned: () => listener.discard(true),
       ended: (reason) => {
         isEnded = true;
         listener.ended(endingOf(reason, name, options.subscription));

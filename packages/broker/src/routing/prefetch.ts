@@ -40,8 +40,8 @@ export class Prefetch {
     }
   }
 
-  discard(): void {
+  discard(isReset = false): void {
     for (const { messagesCount } of this.#kept.splice(0)) this.#permit(messagesCount);
-    this.#listener.discard();
+    this.#listener.discard(isReset);
   }
 }

@@ -1,4 +1,4 @@
-import type { Position, TopicName } from '@daybook/proto';
+import { type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { topicErrors } from '../contract/errors.js';
 import type { MemoryAccount } from '../contract/fair-budget.js';
 import { evictionReasons } from '../contract/message-memory.js';
@@ -40,7 +40,7 @@ export interface ConsumerClient {
   started(starts: readonly TopicStart[]): void;
   deliver(topic: TopicName, deliveries: readonly Delivery[]): void;
   /** Drops what it has not passed on from this topic, and returns the number of messages. */
-  discard(topic: TopicName): number;
+  discard(topic: TopicName, isReset: boolean): number;
   /** {@link RoutedConsumer.isReady} may have turned true. */
   resume(): void;
   ended(ending: Ending): void;
@@ -173,12 +173,13 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     clock.endOfTurn(() => this.permit(permitsCount));
   }
 
-  /** A seek to a message moves only that message's topic. */
-  async seek(to: SeekTarget): Promise<Position | undefined> {
+  /** A seek to a message moves only that message's topic. `topicName` identifies it if this consumer did not deliver the message. */
+  async seek(to: SeekTarget, topicName?: string): Promise<Position | undefined> {
     this.#refuseOnSegments('A seek over WebSocket');
     let routes = this.#routes.all;
     if (typeof to === 'object' && 'position' in to) {
       routes = this.#origins?.candidates(to.position, routes) ?? routes;
+      if (routes.length > 1) routes = routes.filter(({ topic }) => partitionedTopicOf(topic).full === topicName);
       if (routes.length !== 1) throw new Refused(400, 'the message id does not identify its topic: seek to a time, or on one topic');
     }
     const positions = await this.#pending(routes.length, Promise.all(routes.map((route) => route.seek(to))));
@@ -249,8 +250,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     this.#shares?.delivered(route, count);
   }
 
-  discard(route: ConsumerRoute): void {
-    this.permit(this.#client.discard(route.topic));
+  discard(route: ConsumerRoute, isReset: boolean): void {
+    this.permit(this.#client.discard(route.topic, isReset));
   }
 
   chunkMemory(route: ConsumerRoute, movedBytes: () => number): MemoryAccount {

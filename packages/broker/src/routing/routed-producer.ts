@@ -7,6 +7,10 @@ export interface ProducerClient<Tag> extends Pick<ProducerListener<Tag>, 'needsO
   stored(tag: Tag, ledgerId: LedgerId, entryId: EntryId, partition: number): void;
   /** {@link RoutedProducer.isReady} may have turned true. */
   resume(): void;
+  /** The epoch that an exclusive producer had on a partition before it reconnected. */
+  previousEpoch?(index: number): number | undefined;
+  /** All partitions are attached, with these epochs. */
+  attached?(epochs: readonly (number | undefined)[]): void;
 }
 
 /** A partition that is ready for publishing. */
@@ -32,7 +36,10 @@ export class RoutedProducer<Tag> {
   readonly #used: ProducerRoute<Tag>[] = [];
 
   constructor(options: RoutesOptions, request: ProducerRequest, client: ProducerClient<Tag>) {
-    const routeTo = (topic: TopicName): ProducerRoute<Tag> => new ProducerRoute(topic, request, this.#shared);
+    const routeTo = (topic: TopicName): ProducerRoute<Tag> => {
+      const topicEpoch = client.previousEpoch?.(options.spread === undefined ? 0 : (topic.partition ?? 0));
+      return new ProducerRoute(topic, topicEpoch === undefined ? request : { ...request, topicEpoch }, this.#shared);
+    };
     const routes = new Routes(options, { needsEveryTopic: true, routeTo, ended: (ending) => client.ended(ending) });
     this.#shared = { client, routes, detached: new Set() };
   }
@@ -104,8 +111,10 @@ class ProducerRoute<Tag> implements Route, Partition<Tag>, ProducerListener<Tag>
     this.producer = producer;
     this.encoder = new MessageEncoder(producerName);
     this.#isDrainAwaited = false;
-    this.#shared.detached.delete(this);
-    this.#shared.client.resume();
+    const { client, routes, detached } = this.#shared;
+    detached.delete(this);
+    if (topicEpoch !== undefined && detached.size === 0) client.attached?.(routes.all.map((route) => route.producer.topicEpoch));
+    client.resume();
   }
 
   /** If false, the client is resumed later. */

@@ -89,7 +89,7 @@ export interface ConsumerListener {
   starting(start: InitialPosition): void;
   attached(consumer: PartitionConsumer, consumerName?: string): void;
   deliver(deliveries: readonly Delivery[]): void;
-  /** Deliveries that have not reached the client are obsolete. */
-  discard(): void;
+  /** Deliveries that have not reached the client are obsolete. `isReset`: because of a seek, not a move of the topic. */
+  discard(isReset?: boolean): void;
   ended(ending: Ending): void;
 }

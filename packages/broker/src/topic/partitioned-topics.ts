@@ -17,7 +17,7 @@ import { topicErrors } from '../contract/errors.js';
 import { quotaErrors } from '../contract/quotas.js';
 import { type Layout, scalableErrors } from '../contract/scalable-topics.js';
 import type { Caller } from '../contract/topic.js';
-import type { TopicGroup } from '../contract/topic-groups.js';
+import { partitionsMax, type TopicGroup } from '../contract/topic-groups.js';
 import { isCoordinatorTopic, transactionErrors } from '../contract/transactions.js';
 import type { ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import { LiveRecords } from '../policies/live-records.js';
@@ -30,9 +30,6 @@ import type { TenantAccount } from '../quotas/tenant-account.js';
 import { copiedPolicies, describePartitions, preparePartitions, withGrowth } from './new-partitions.js';
 import type { SharedPolicies } from './own-policies.js';
 import type { Tombstones } from './tombstones.js';
-
-/** Each one is a topic with a log and sessions of its own, and all are in every list. */
-const partitionsMax = 10_000;
 
 const growthAttemptsMax = 5;
 

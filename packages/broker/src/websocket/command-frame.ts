@@ -10,7 +10,7 @@ export type Command =
   /** Without a delay: that of the consumer. */
   | { kind: 'negative-acknowledge'; ids: readonly ClientMessageId[]; delayMs?: number }
   | { kind: 'acknowledge-in-transaction'; id: string; ids: readonly ClientMessageId[]; isCumulative: boolean; context: string | undefined }
-  | { kind: 'seek'; to: SeekTarget }
+  | { kind: 'seek'; to: SeekTarget; topic?: string }
   /** An id that no message of this cluster can have: nothing to do. */
   | { kind: 'nothing' }
   | { kind: 'permit'; count: number }
@@ -134,7 +134,9 @@ function seek(members: Map<string, LiteralJson>): Command {
   if (value === 'earliest' || value === 'latest') return { kind: 'seek', to: value };
   const id = messageId(value);
   if (id.kind === 'malformed') return id;
-  return { kind: 'seek', to: id.kind === 'position' ? { position: id.position, isInclusive: true } : id.kind };
+  const topic = members.get('topic');
+  const to = id.kind === 'position' ? { position: id.position, isInclusive: true } : id.kind;
+  return { kind: 'seek', to, ...(typeof topic === 'string' && { topic }) };
 }
 
 function messageId(value: LiteralJson | undefined): ParsedMessageId | (Command & { kind: 'malformed' }) {

@@ -13,7 +13,7 @@ import { type Command, scanAcknowledgement } from './command-frame.js';
 import { DeliveryQueue, type DeliveryQueueParts } from './delivery-queue.js';
 import { DeliveryWriter } from './delivery-writer.js';
 import { Responder } from './responder.js';
-import { closeWith, type SessionParts } from './session-parts.js';
+import { closeWith, type SessionParts, sendNotice } from './session-parts.js';
 import { type ClientSession, holds, type SessionHandler } from './session-socket.js';
 
 const unreadable = 'it is corrupt, or larger than 64 MiB when decompressed';
@@ -24,6 +24,7 @@ export interface ConsumerSocketOptions extends SessionParts, RoutedConsumerOptio
   isTopicNamed: boolean;
   /** A frame says where the reader starts, so that it can reconnect there before it has received anything. */
   isStartTold?: boolean | undefined;
+  hasResetNotices?: boolean | undefined;
   /** Reads what is not a plain acknowledgement. */
   readCommand(frame: Buffer): Command;
 }
@@ -112,7 +113,8 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     this.#unsent.add(topic, deliveries);
   }
 
-  discard(from: TopicName): number {
+  discard(from: TopicName, isReset: boolean): number {
+    if (isReset && this.#options.hasResetNotices) sendNotice(this.#options, { reset: true });
     return this.#unsent.discard(from);
   }
 
@@ -133,7 +135,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         consumer.negativeAcknowledge(command.ids, command.delayMs);
         break;
       case 'seek':
-        consumer.seek(command.to).then(
+        consumer.seek(command.to, command.topic).then(
           () => this.#session.send(seekAnswer),
           (error: unknown) => this.#commandFailed('seek', error),
         );

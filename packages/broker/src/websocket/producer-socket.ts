@@ -15,9 +15,10 @@ import { isMessageList, type ListedMessage, readBinaryList, readTextList } from 
 import { type PlainList, scanPlainList } from './plain-list.js';
 import { type Echo, ListAnswer, ProducerAnswers } from './producer-answers.js';
 import { contextAtEnd, type PublishRefusal, readProducerFrame } from './producer-frame.js';
-import { closeWith, type SessionParts } from './session-parts.js';
+import { closeWith, type SessionParts, sendNotice } from './session-parts.js';
 import type { ProducerParameters } from './session-request.js';
 import { type ClientSession, holds, type SessionHandler, type TooLargeMessage } from './session-socket.js';
+import { topicEpochsText } from './topic-epochs.js';
 
 export interface ProducerSocketOptions extends SessionParts {
   parameters: ProducerParameters;
@@ -68,6 +69,14 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
 
   resume(): void {
     this.#session.release(holds.topic);
+  }
+
+  previousEpoch(index: number): number | undefined {
+    return this.#options.parameters.topicEpochs?.(index);
+  }
+
+  attached(epochs: readonly (number | undefined)[]): void {
+    if (this.#options.parameters.topicEpochs !== undefined) sendNotice(this.#options, { topicEpochs: topicEpochsText(epochs) });
   }
 
   binaryMessage(data: Buffer): void {

@@ -17,6 +17,7 @@ import { readEncryptionKeys } from '../front-end/encryption.js';
 import { Refused } from '../front-end/error-mapping.js';
 import { parseMessageId } from '../front-end/message-id-text.js';
 import { parseRequestTarget, type RequestTarget } from '../front-end/request-target.js';
+import { parseTopicEpochs, type TopicEpochs } from './topic-epochs.js';
 
 /** A path or parameter that cannot be taken, in Pulsar's words. */
 export class InvalidParameter extends Refused {
@@ -29,6 +30,8 @@ export interface ProducerParameters {
   producerName: string | undefined;
   initialSequenceId: bigint | undefined;
   accessMode: AccessMode;
+  /** Set if the client keeps the epochs of its exclusive access across connections. */
+  topicEpochs?: TopicEpochs;
   /** The client encrypts its messages with them. */
   encryptionKeys: EncryptionKey[] | undefined;
   /** 0: none. */
@@ -54,6 +57,8 @@ export interface ConsumerParameters {
   priorityLevel: number;
   keyRanges?: readonly KeyRange[] | undefined;
   deadLetters?: SubscribeOptions['deadLetters'];
+  /** The client is told when the subscription is reset. */
+  hasResetNotices?: boolean;
   /** Readers alone. */
   isStartTold?: boolean;
   isCompacted?: boolean;
@@ -186,6 +191,7 @@ function producerParameters(query: Query): ProducerParameters {
     producerName: producerName === '' ? undefined : producerName,
     initialSequenceId,
     accessMode,
+    ...(query.has('topicEpochs') && { topicEpochs: topicEpochs(query, accessMode) }),
     encryptionKeys,
     sendTimeoutMs,
     schemaVersion: query.has('schemaVersion') ? schemaVersionBytes(long(query, 'schemaVersion')) : undefined,
@@ -193,6 +199,13 @@ function producerParameters(query: Query): ProducerParameters {
     hashingScheme,
     isRoundRobin: routing === 'RoundRobinPartition',
   };
+}
+
+function topicEpochs(query: Query, accessMode: AccessMode): TopicEpochs {
+  if (accessMode === 'Shared') throw new InvalidParameter('topicEpochs requires an exclusive accessMode');
+  const epochs = parseTopicEpochs(query.get('topicEpochs') as string);
+  if (epochs === undefined) throw new InvalidParameter('topicEpochs must be "new", or the last value that the broker sent');
+  return epochs;
 }
 
 function consumerParameters(query: Query, source: Source): ConsumerParameters {
@@ -218,6 +231,7 @@ function consumerParameters(query: Query, source: Source): ConsumerParameters {
   return {
     isBinary: bool(query, 'binary'),
     isTopicNamed: bool(query, 'topicNames'),
+    ...(bool(query, 'resetNotices') && { hasResetNotices: true }),
     isCompacted,
     type,
     isDurable,

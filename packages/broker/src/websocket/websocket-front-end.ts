@@ -277,7 +277,7 @@ export class WebSocketFrontEnd implements SessionHost {
 
   #handlerOf(parts: SessionParts, asked: SessionRequest): ProducerSocket | ConsumerSocket {
     if (asked.kind === 'producer') return new ProducerSocket({ ...parts, parameters: asked.parameters });
-    const { isBinary, isTopicNamed, isStartTold, partitionStarts, ...given } = asked.parameters;
+    const { isBinary, isTopicNamed, isStartTold, hasResetNotices, partitionStarts, ...given } = asked.parameters;
     const isReader = asked.kind === 'reader';
     if (isReader && parts.spread !== undefined && typeof given.initial === 'object') {
       throw new InvalidParameter(
@@ -291,7 +291,7 @@ export class WebSocketFrontEnd implements SessionHost {
       consumerName: given.consumerName ?? (parts.spread && this.#randomName()),
       caller: parts.session.caller,
     };
-    const frames = { isBinary, isTopicNamed, isStartTold, readCommand: isReader ? readReaderCommand : readCommand };
+    const frames = { isBinary, isTopicNamed, isStartTold, hasResetNotices, readCommand: isReader ? readReaderCommand : readCommand };
     return new ConsumerSocket({ ...parts, ...frames, subscribe, partitionStarts });
   }
 

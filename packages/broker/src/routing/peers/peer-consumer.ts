@@ -29,8 +29,8 @@ export class PeerConsumer implements PartitionConsumer {
         listener.attached(this);
       },
       deliver: (deliveries, entries) => this.#received(deliveries, entries),
-      discard: () => {
-        this.#prefetch.discard();
+      discard: (isReset) => {
+        this.#prefetch.discard(isReset === true);
         this.writable();
       },
     };

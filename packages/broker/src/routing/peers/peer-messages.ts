@@ -56,7 +56,8 @@ export interface PeerMessages {
   consumerAttached(body: null): void;
   /** With one entry per delivery. */
   deliver(deliveries: readonly WireDelivery[]): void;
-  discard(body: null): void;
+  /** Null from brokers of release 6913115. */
+  discard(isReset: boolean | null): void;
   ended(ending: Ending): void;
 }
 

@@ -69,8 +69,8 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
   }
 
   /** The other broker returns the permits of what it drops. */
-  discard(): number {
-    this.#channel.send('discard', null);
+  discard(_topic: unknown, isReset: boolean): number {
+    this.#channel.send('discard', isReset);
     return 0;
   }
 
