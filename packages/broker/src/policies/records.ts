@@ -40,12 +40,12 @@ export async function createRecord(store: MetadataStore, path: string, record: u
 export function changeRecord(
   store: MetadataStore,
   path: string,
-  change: (record: Record<string, unknown>, version?: number) => Record<string, unknown> | undefined,
+  change: (record: Record<string, unknown>) => Record<string, unknown> | undefined,
   initial?: Record<string, unknown>,
 ): Promise<boolean> {
   return updateKey(store, path, (found) => {
     const record = found?.value.length ? decodeRecord(path, found) : initial;
-    const changed = record && change(record, found?.version);
+    const changed = record && change(record);
     return changed && encodeRecord(changed);
   });
 }

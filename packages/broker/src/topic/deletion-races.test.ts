@@ -133,6 +133,16 @@ for (const stalled of ['growth', 'subscription']) {
   });
 }
 
+t.test('partition growth starts over → its subscriptions count once against the quota', async (t) => {
+  const cluster = await started(t);
+  await cluster.admin('PUT', 'tenants/geo/quotas', { maxSubscriptions: 4 });
+  await cluster.admin('PUT', `${route}/partitions`, 1);
+  await cluster.admin('PUT', `${route}/subscription/s`);
+  const isRecord = (path) => path === recordPath;
+  intercept(cluster.server, 'put', isRecord, (send) => cluster.server.broker.partitionedTopics.fenceGrowth(name).then(send));
+  t.equal((await cluster.call('POST', `${route}/partitions`, 4)).status, 204);
+});
+
 const policyLevels = {
   broker: paths.brokerSettings,
   namespace: paths.namespace('geo/shop'),

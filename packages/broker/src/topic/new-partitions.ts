@@ -84,7 +84,11 @@ export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPart
   };
   const indexes = Array.from({ length: to - from }, (_, offset) => from + offset);
   const prepare = (): Promise<void> => forEachOf(indexes, logsAtOnceMax, prepareOne);
-  await (account?.addSubscriptions(() => subscriptions.size * (to - from), prepare) ?? prepare());
+  if (account === undefined) return prepare();
+  // The subscriptions that an earlier attempt has copied count against the quota already.
+  const added = (await describePartitions(ledgers, name, to)).slice(from);
+  const names = [...subscriptions.keys()];
+  await account.addSubscriptions(() => added.reduce((sum, log) => sum + names.filter((one) => !log?.cursors.has(one)).length, 0), prepare);
 }
 
 /** The subscriptions of partition 0, as in Pulsar, and those of half the partitions or more: partition 0 may have been deleted. */

@@ -126,17 +126,19 @@ export class StoredPartitions implements PartitionedTopics {
       if (partitions === topic.partitions) return;
       await this.#parts.admit(name, partitions - topic.partitions, async () => {
         for (let attempt = 0; attempt < growthAttemptsMax; attempt++) if (await this.#tryGrow(name, partitions, lastSequenceIds)) return;
-        throw topicErrors.UNAVAILABLE(name.full, 'its subscriptions or policies kept changing while partitions were being added');
+        throw topicErrors.UNAVAILABLE(name.full, 'subscriptions kept being created while partitions were being added');
       });
       this.#parts.logger.info({ topic: name.full, partitions, before: topic.partitions, caller: caller?.address }, 'partitions added');
     });
   }
 
   async fenceGrowth(name: TopicName): Promise<void> {
-    await changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) => (record.deleted || record.layout ? undefined : record));
+    await changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) =>
+      record.deleted || record.layout ? undefined : { ...record, growthFence: Number(record.growthFence ?? 0) + 1 },
+    );
   }
 
-  /** False if the record was written meanwhile: the new partitions may lack a subscription. */
+  /** False if it was fenced meanwhile: the new partitions may lack a subscription. */
   async #tryGrow(name: TopicName, partitions: number, lastSequenceIds: LastSequenceIds | undefined): Promise<boolean> {
     const { store, ledgers, ledgerOptions, policies, features } = this.#parts;
     const path = paths.partitionedTopic(name);
@@ -155,9 +157,11 @@ export class StoredPartitions implements PartitionedTopics {
       needsPolicyCopies: sharedPolicies === undefined || !features.supports('sharedTopicPolicies'),
     });
     const growths = withGrowth(topic.growths ?? [], topic.partitions, (await lastSequenceIds?.()) ?? new Map());
-    return changeRecord(store, path, (record, version) =>
-      version === before?.version ? { ...record, ...(growths.length > 0 && { growths }), partitions } : undefined,
-    );
+    return changeRecord(store, path, (record) => {
+      const isCurrent =
+        checkGrowable(name, topicOfRecord(record)).partitions === topic.partitions && record.growthFence === before?.record.growthFence;
+      return isCurrent ? { ...record, ...(growths.length > 0 && { growths }), partitions } : undefined;
+    });
   }
 
   /** Changes a scalable topic's layout by compare-and-set, and returns the result. `change` may run more than once. */
