@@ -1,4 +1,5 @@
-import { Client } from '@daybook/client';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Client, type ConsumerMessage } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { TcpProxy } from '../chaos/tcp-proxy.js';
@@ -21,7 +22,7 @@ async function setUp(t, partitions = 0, options = {}) {
     await until(() => events.includes('lost'));
     return work().finally(() => proxy.set('none'));
   };
-  return { ...cluster, proxied, events, duringOutage };
+  return { ...cluster, proxy, proxied, duringOutage };
 }
 
 for (const partitions of [0, 3]) {
@@ -46,7 +47,7 @@ for (const partitions of [0, 3]) {
   }
 
   t.test(`${partitions} partitions: acknowledgements from before an administrator's reset do not cancel the replay`, async (t) => {
-    const { client, admin, proxied, events, duringOutage } = await setUp(t, partitions);
+    const { client, admin, proxied, duringOutage } = await setUp(t, partitions);
     const consumer = proxied.consumer('t', 's');
     await consumer.ready();
     await client.producer('t', { isBatching: false }).sendAll(numbers(4), { key: 'k' });
@@ -54,23 +55,49 @@ for (const partitions of [0, 3]) {
     first.ack();
     await until(async () => (await admin.get(`${topics}/t/${partitions ? 'partitioned-' : ''}stats`)).subscriptions.s.msgBacklog === 3);
     await admin.post(`${topics}/t/subscription/s/resetcursor/1`);
-    await until(() => events.length > 1, 'the consumer to reconnect');
+    await until(async () => (await consumer.receive()).text === '0', 'the replay');
     second.ackUpToHere();
     const transaction = proxied.transaction((tx) => tx.ack(second));
     await t.rejects(transaction, { message: /subscription was reset/ });
-    await consumer.ready();
     await duringOutage(async () => {});
     t.same(textsOf(await take(4, consumer)), numbers(4));
   });
 }
 
-t.test('a move of a remote partition is not taken for a reset', async (t) => {
-  const { client, proxied, events, moveTo, first } = await setUp(t, 2);
-  const consumer = proxied.consumer('t', 's');
-  await consumer.ready();
+t.test('a move, and a reset of another partition → a received message can still be acknowledged', async (t) => {
+  const { client, admin, moveTo, first } = await setUp(t, 2);
+  const consumer = client.consumer('t', 'keep');
+  await client.producer('t-partition-1').send('x');
+  const message = await consumer.receive();
+  await admin.post(`${topics}/t-partition-0/subscription/keep/resetcursor/1`);
   await moveTo(first);
-  await client.producer('t').send('x');
-  t.same([textsOf(await take(1, consumer)), events], [['x'], ['connected']]);
+  t.equal((await consumer.receive()).id, message.id, 'the move redelivers it');
+  await t.resolves(client.transaction((tx) => tx.ack(message)));
+});
+
+t.test('a reset during a handler → the message is replayed, and close waits for the handler', async (t) => {
+  const { client, admin } = await setUp(t);
+  const consumer = client.consumer(['t', '注文'], 'keep', { start: 'earliest' });
+  await client.producer('注文').send('x');
+  const inProgress = (await consumer[Symbol.asyncIterator]().next()).value as ConsumerMessage;
+  await admin.post(`${topics}/${encodeURIComponent('注文')}/subscription/keep/resetcursor/1`);
+  t.equal((await consumer.receive()).text, 'x');
+  const closed = consumer.close({ timeoutMs: 100_000 });
+  t.equal(await Promise.race([closed, sleep(100, 'waiting')]), 'waiting');
+  inProgress.ack();
+  await closed;
+  t.equal((await admin.get(`${topics}/${encodeURIComponent('注文')}/stats`)).subscriptions.keep.msgBacklog, 1);
+});
+
+t.test('an exclusive producer misses the epoch of an added partition → it does not fence itself', async (t) => {
+  const { admin, proxy, proxied, duringOutage } = await setUp(t, 1);
+  const producer = proxied.producer('t', { accessMode: 'Exclusive' });
+  await producer.send('0');
+  proxy.set('to-client');
+  await admin.post(`${topics}/t/partitions`, 2);
+  await until(async () => (await admin.get(`${topics}/t-partition-1/stats`)).publishers.length === 1);
+  await duringOutage(async () => {});
+  await t.resolves(producer.send('1'));
 });
 
 t.test('a topic is created while a pattern consumer is disconnected → its messages are delivered', async (t) => {
@@ -111,6 +138,7 @@ t.test('an automatic sequence id takes the next explicit one → that send fails
   const mix = async (topic) => {
     const producer = client.producer(topic);
     await Promise.all([producer.send('row 1', { sequenceId: 1 }), producer.send('other')]);
+    await t.resolves(producer.send('row 1', { sequenceId: 1 }));
     return producer.send('row 2', { sequenceId: 2 });
   };
   await t.resolves(mix('plain'));

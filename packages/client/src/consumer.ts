@@ -9,6 +9,7 @@ import { Inbox } from './inbox.js';
 import { type MessageOwner, messagesIn, type ReceivedMessage, type Settled } from './message.js';
 import { checkOptions } from './options.js';
 import { Permits } from './permits.js';
+import { type ResetNotice, Resets } from './resets.js';
 import type { Socket } from './socket.js';
 import { messageInText } from './text-frames.js';
 import { within } from './time-limit.js';
@@ -60,7 +61,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   #idle: (() => void)[] = [];
   #seek: Asked | undefined;
   #unsubscribe: Asked | undefined;
-  /** Messages from before a seek are nobody's any more. */
+  readonly #resets: Resets;
+  /** Replaced at each reset, so a message's owner knows which resets followed its arrival. */
   #owner: MessageOwner;
 
   /** @internal Made by `client.consumer()`. */
@@ -71,6 +73,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     if (deadLetters !== undefined) checkOptions('deadLetters', { ...deadLetters, maxRetries: deadLetters.maxRetries ?? 0 });
     this.subscription = given.subscription;
     this.#topic = given.topic;
+    this.#resets = new Resets(given.topic === '');
     this.#hasOwnIds = !/non-persistent/.test(`${given.path} ${Object.values(given.parameters)}`);
     this.#brokers = brokers;
     this.#options = options;
@@ -81,7 +84,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       ...{ binary: true, pullMode: true, subscriptionType: options.type, consumerName: options.name, ackTimeoutMillis: options.ackTimeoutMs },
       subscriptionInitialPosition: options.start === 'earliest' ? 'Earliest' : 'Latest',
       subscriptionMode: isDurable ? 'Durable' : 'NonDurable',
-      resetNotices: isDurable,
+      resetNotices: true,
       negativeAckRedeliveryDelay: retryDelayMs,
       negativeAckRedeliveryDelayMax: Math.max(retryDelayMs, options.retryDelayMaxMs ?? 60_000),
       maxRedeliverCount: deadLetters?.maxRetries,
@@ -241,29 +244,32 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       this.#ask();
       return;
     }
-    this.#forgetReceived();
-    socket.send(this.#seek.text);
-  }
-
-  /** Acknowledgements of messages from before a seek would undo it. */
-  #forgetReceived(): void {
     this.#acknowledgements.clear();
     this.#inbox.clear();
     this.#inWork.clear();
+    this.#resets.addAll();
     this.#owner = this.#newOwner();
+    socket.send(this.#seek.text);
   }
 
-  /** Another client has reset the subscription. A new connection redelivers what is dropped from unaffected partitions. */
-  #reset(): void {
-    if (this.#seek !== undefined || this.#unsubscribe !== undefined || this.#connection.socket === undefined) return;
-    this.#forgetReceived();
-    this.#commands.lost(staleMessage());
-    this.#connection.restart();
+  #reset(notice: ResetNotice): void {
+    const { count } = this.#resets;
+    this.#resets.add(notice);
+    this.#owner = this.#newOwner();
+    // Other partitions need the queued acknowledgements, but none may be resent after a reconnect.
+    this.#acknowledgements.flush();
+    this.#acknowledgements.clear();
+    this.#inbox.discard((message) => this.#resets.affects(message, count));
+    for (const [key, message] of [...this.#inWork]) {
+      if (!this.#resets.affects(message, count)) continue;
+      // `close` still waits for it, but its id no longer suppresses the replay.
+      this.#inWork.delete(key);
+      this.#inWork.set(message, message);
+    }
+    this.#ask();
   }
 
   #arrived(messages: readonly ReceivedMessage[], frameBytes: number): void {
-    // The socket is being replaced, and the next one gets these messages again.
-    if (this.#connection.socket === undefined) return;
     for (const message of messages) {
       this.#permits.used(frameBytes / messages.length);
       if (!this.#inWork.has(this.#keyOf(message))) this.#inbox.put(message);
@@ -273,7 +279,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   /** A text frame is a response, a reset notice, or a message from a broker without binary frames. */
   #answered(text: string): void {
-    if (text === '{"reset":true}') return void this.#reset();
+    if (text.startsWith('{"reset"')) return void this.#reset((JSON.parse(text) as { reset: ResetNotice }).reset);
     if (this.#commands.received(text)) return;
     const message = messageInText(text, this.#owner);
     if (message !== undefined) {
@@ -318,11 +324,13 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   }
 
   #newOwner(): MessageOwner {
-    const owner: MessageOwner = {
+    const { count } = this.#resets;
+    const isStale = (message: Settled): boolean => this.#resets.affects(message, count);
+    return {
       topic: this.#topic,
       schema: this.#options.schema,
       acknowledge: (message) => {
-        if (owner !== this.#owner) return;
+        if (isStale(message)) return void this.#done(message);
         this.#acknowledgements.add(message.id);
         this.#settled(message);
       },
@@ -330,16 +338,16 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         const { type = 'Exclusive' } = this.#options;
         if (type === 'Shared' || type === 'Key_Shared')
           throw badArgument(`ackUpToHere is not supported on ${type} subscriptions: other consumers may hold earlier messages`);
-        if (owner !== this.#owner) return;
+        if (isStale(message)) return void this.#done(message);
         this.#acknowledgements.addUpTo(message);
         this.#settled(message);
       },
-      reserve: ({ id }, txnId) =>
-        owner === this.#owner
-          ? this.#commands.send({ type: 'acknowledge', messageId: id, txnId }, this.#brokers.timeoutMs)
-          : Promise.reject(staleMessage()),
+      reserve: async (message, txnId) => {
+        if (isStale(message)) throw new ClientError('REFUSED', 'the subscription was reset after the message was received');
+        return await this.#commands.send({ type: 'acknowledge', messageId: message.id, txnId }, this.#brokers.timeoutMs);
+      },
       giveBack: (message, delayMs) => {
-        if (owner !== this.#owner) return;
+        if (isStale(message)) return void this.#done(message);
         // In the order of the calls.
         this.#acknowledgements.flush();
         // Without a connection it comes again anyway.
@@ -347,7 +355,6 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         this.#settled(message);
       },
     };
-    return owner;
   }
 
   #keyOf(message: Settled): string | Settled {
@@ -361,13 +368,9 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   #done(message: Settled): void {
     const key = this.#keyOf(message);
-    if (this.#inWork.get(key) === message) this.#inWork.delete(key);
+    this.#inWork.delete(this.#inWork.get(key) === message ? key : message);
     if (this.#inWork.size === 0) for (const wake of this.#idle.splice(0)) wake();
   }
-}
-
-function staleMessage(): ClientError {
-  return new ClientError('REFUSED', 'the subscription was reset after the message was received');
 }
 
 function printError(error: unknown, message: ConsumerMessage): void {

@@ -94,6 +94,11 @@ export class Inbox {
     this.#head = 0;
   }
 
+  discard(matches: (message: ReceivedMessage) => boolean): void {
+    this.#messages = this.#messages.filter((message) => message !== undefined && !matches(message));
+    this.#head = 0;
+  }
+
   /** Calls that wait now fail; later ones wait again. */
   failTakers(error: ClientError): void {
     for (const taker of [...this.#takers]) taker.fail(error);

@@ -57,7 +57,8 @@ export class Producer<T = Payload> {
   /** By the clock, so that a producer that takes over a name counts on from there. */
   #nextSequenceId = Date.now() * 1_000;
   #hasOwnSequence = false;
-  #highestAutomaticId = -1;
+  /** The explicit sequence ids that automatic ones have used or skipped. */
+  readonly #shadowed = { after: -1, upTo: -1 };
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isClosing = false;
   #end: ClientError | undefined;
@@ -138,7 +139,8 @@ export class Producer<T = Payload> {
       let stored = new Promise<string>((resolve, reject) =>
         this.#add(bytes, options, options.txnId === undefined ? resolve : { resolve, reject, isTransactional: true }),
       );
-      if (options.sequenceId !== undefined && options.sequenceId <= this.#highestAutomaticId) stored = stored.then(unlessDeduplicated);
+      const { sequenceId = -1 } = options;
+      if (sequenceId > this.#shadowed.after && sequenceId <= this.#shadowed.upTo) stored = stored.then(unlessDeduplicated);
       if (options.timeoutMs === undefined && options.signal === undefined) return stored;
       return within(stored, options, () => this.#timeoutText(options.timeoutMs));
     } catch (error) {
@@ -259,8 +261,9 @@ export class Producer<T = Payload> {
     const sequenceId = own ?? this.#nextSequenceId;
     if (!Number.isSafeInteger(sequenceId) || sequenceId < 0)
       throw badArgument(`a sequence id must be a non-negative whole number, not ${sequenceId}`);
-    if (own === undefined) this.#highestAutomaticId = Math.max(this.#highestAutomaticId, sequenceId);
-    else this.#hasOwnSequence = true;
+    this.#hasOwnSequence ||= own !== undefined;
+    if (own === undefined) this.#shadowed.upTo = Math.max(this.#shadowed.upTo, sequenceId);
+    else if (this.#shadowed.upTo < 0) this.#shadowed.after = Math.max(this.#shadowed.after, own);
     this.#nextSequenceId = sequenceId + 1;
     return sequenceId;
   }

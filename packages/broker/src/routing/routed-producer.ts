@@ -40,7 +40,9 @@ export class RoutedProducer<Tag> {
       const topicEpoch = client.previousEpoch?.(options.spread === undefined ? 0 : (topic.partition ?? 0));
       return new ProducerRoute(topic, topicEpoch === undefined ? request : { ...request, topicEpoch }, this.#shared);
     };
-    const routes = new Routes(options, { needsEveryTopic: true, routeTo, ended: (ending) => client.ended(ending) });
+    // A replaced producer has no epoch for added partitions, and would fence its successor there.
+    const waitsForFirstTopic = client.previousEpoch?.(0) !== undefined;
+    const routes = new Routes(options, { needsEveryTopic: true, waitsForFirstTopic, routeTo, ended: (ending) => client.ended(ending) });
     this.#shared = { client, routes, detached: new Set() };
   }
 

@@ -36,6 +36,8 @@ export interface Route {
 export interface RoutesUser<R> {
   /** Whether losing one topic ends all. */
   readonly needsEveryTopic: boolean;
+  /** The other topics are attached only after the first has accepted the client. */
+  readonly waitsForFirstTopic?: boolean;
   /** `isLate`: the topic has appeared after the client connected. */
   routeTo(topic: TopicName, isLate: boolean): R;
   ended(ending: Ending): void;
@@ -74,9 +76,11 @@ export class Routes<R extends Route> {
     try {
       const names = spread === undefined ? [topic] : await spread.topics.list();
       const create = how.create && spread?.topics.isOpen !== true;
-      await forEachOf(this.#add(names, false), Math.min(names.length, attachingAtOnceMax), async (route) => {
-        elsewhere = await this.#attach(route, { ...how, create });
-      });
+      const routes = this.#add(names, false);
+      for (const group of this.#user.waitsForFirstTopic ? [routes.slice(0, 1), routes.slice(1)] : [routes])
+        await forEachOf(group, Math.min(names.length, attachingAtOnceMax), async (route) => {
+          elsewhere = await this.#attach(route, { ...how, create });
+        });
     } catch (error) {
       this.close(true);
       throw error;

@@ -1,4 +1,4 @@
-import { type EntryId, type KeyValue, type LedgerId, type MessageMetadata, messageIdText } from '@daybook/proto';
+import { type EntryId, type KeyValue, type LedgerId, type MessageMetadata, messageIdText, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { encryptionContext } from '../front-end/encryption.js';
 import { isoTime } from '../front-end/iso-time.js';
 import type { PublishRefusal } from './producer-frame.js';
@@ -102,4 +102,8 @@ export function deliveryText(message: DeliveredMessage, payload: string): string
 function propertiesText(properties: readonly KeyValue[]): string {
   if (properties.length === 0) return '{}';
   return `{${properties.map(({ key, value }) => `${jsonText(key)}:${jsonText(value)}`).join(',')}}`;
+}
+
+export function resetNotice(topic: TopicName): string {
+  return `{"reset":{"topic":${jsonText(partitionedTopicOf(topic).full)},"partition":${topic.partition ?? -1}}}`;
 }

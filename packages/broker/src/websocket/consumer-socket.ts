@@ -8,7 +8,7 @@ import { startText } from '../front-end/message-id-text.js';
 import { type ConsumerClient, RoutedConsumer, type RoutedConsumerOptions, type TopicStart } from '../routing/routed-consumer.js';
 import type { Opening } from '../routing/routes.js';
 import type { Ending, Question } from '../routing/topic-owner.js';
-import { caughtUpAnswer, endOfTopicAnswer, seekAnswer, startAnswer } from './answer-frames.js';
+import { caughtUpAnswer, endOfTopicAnswer, resetNotice, seekAnswer, startAnswer } from './answer-frames.js';
 import { type Command, scanAcknowledgement } from './command-frame.js';
 import { DeliveryQueue, type DeliveryQueueParts } from './delivery-queue.js';
 import { DeliveryWriter } from './delivery-writer.js';
@@ -114,7 +114,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   }
 
   discard(from: TopicName, isReset: boolean): number {
-    if (isReset && this.#options.hasResetNotices) sendNotice(this.#options, { reset: true });
+    if (isReset && this.#options.hasResetNotices) sendNotice(this.#options, resetNotice(from));
     return this.#unsent.discard(from);
   }
 

@@ -76,7 +76,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   }
 
   attached(epochs: readonly (number | undefined)[]): void {
-    if (this.#options.parameters.topicEpochs !== undefined) sendNotice(this.#options, { topicEpochs: topicEpochsText(epochs) });
+    if (this.#options.parameters.topicEpochs !== undefined) sendNotice(this.#options, `{"topicEpochs":"${topicEpochsText(epochs)}"}`);
   }
 
   binaryMessage(data: Buffer): void {

@@ -17,6 +17,6 @@ export function closeWith(session: ClientSession, { kind, reason }: Ending): voi
 }
 
 /** Sends an unsolicited frame, unless an older broker may be in between, which would mistake it for a receipt or message. */
-export function sendNotice({ broker, session }: SessionParts, notice: object): void {
-  if (broker.features.supports('webSocketNotices')) session.send(JSON.stringify(notice));
+export function sendNotice({ broker, session }: SessionParts, notice: string): void {
+  if (broker.features.supports('webSocketNotices')) session.send(notice);
 }

@@ -4,7 +4,7 @@ import { parseTopicEpochs, topicEpochsText } from './topic-epochs.js';
 t.test('the text keeps the epoch of each partition, and stays short', async (t) => {
   const text = topicEpochsText([7, ...Array(9997).fill(2), -1]);
   t.equal(text, '7x1_2x9997_-1x1');
-  t.same([0, 1, 9997, 9998, 9999].map(parseTopicEpochs(text)), [7, 2, 2, -1, -1]);
+  t.same([0, 1, 9997, 9998, 9999].map(parseTopicEpochs(text)), [7, 2, 2, -1, undefined]);
   t.equal(parseTopicEpochs('new')(0), undefined);
 });
 

@@ -2,7 +2,7 @@ import { partitionsMax } from '../contract/topic-groups.js';
 
 /* The epochs of an exclusive producer's partitions as URL text. Runs of `EPOCHxCOUNT` keep it short for any number of partitions. */
 
-/** The epoch that a reconnecting producer had on a partition; undefined on its first connection. */
+/** The epoch that a reconnecting producer had on a partition; undefined if it had none. */
 export type TopicEpochs = (index: number) => number | undefined;
 
 /** The epoch of a topic that never had an exclusive producer. */
@@ -18,7 +18,7 @@ export function topicEpochsText(epochs: readonly (number | undefined)[]): string
   return runs.map((run) => run.join('x')).join('_');
 }
 
-/** Undefined for invalid text. A partition beyond the list can be taken only if no other producer has taken it. */
+/** Undefined for invalid text. */
 export function parseTopicEpochs(text: string): TopicEpochs | undefined {
   if (text === 'new') return () => undefined;
   const epochs: number[] = [];
@@ -27,5 +27,5 @@ export function parseTopicEpochs(text: string): TopicEpochs | undefined {
     if (epoch === undefined || epochs.length + Number(count) > partitionsMax) return undefined;
     epochs.push(...new Array<number>(Number(count)).fill(Number(epoch)));
   }
-  return (index) => epochs[index] ?? untaken;
+  return (index) => epochs[index];
 }
