@@ -143,6 +143,15 @@ t.test('partition growth starts over → its subscriptions count once against th
   t.equal((await cluster.call('POST', `${route}/partitions`, 4)).status, 204);
 });
 
+t.test('many subscriptions are created at once → they do not contend for the record', async (t) => {
+  const cluster = await started(t);
+  const { store, broker } = cluster.server;
+  await cluster.admin('PUT', `${route}/partitions`, 1);
+  const { version } = await store.get(recordPath);
+  await Promise.all(Array.from({ length: 200 }, () => broker.partitionedTopics.fenceGrowth(name)));
+  t.equal((await store.get(recordPath)).version, version + 1);
+});
+
 const policyLevels = {
   broker: paths.brokerSettings,
   namespace: paths.namespace('geo/shop'),

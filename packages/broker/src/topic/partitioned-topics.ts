@@ -133,9 +133,13 @@ export class StoredPartitions implements PartitionedTopics {
   }
 
   async fenceGrowth(name: TopicName): Promise<void> {
-    await changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) =>
-      record.deleted || record.layout ? undefined : { ...record, growthFence: Number(record.growthFence ?? 0) + 1 },
-    );
+    let growthFence: number | undefined;
+    await changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) => {
+      const stored = Number(record.growthFence ?? 0);
+      // Concurrent callers share one write.
+      growthFence ??= stored + 1;
+      return record.deleted || record.layout || stored >= growthFence ? undefined : { ...record, growthFence };
+    });
   }
 
   /** False if it was fenced meanwhile: the new partitions may lack a subscription. */
