@@ -52,7 +52,8 @@ export function copiedPolicies(logs: Logs): Policies {
  */
 export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPartitions): Promise<void> {
   const { name, from, to, options, sharedPolicies, needsPolicyCopies, account } = growth;
-  const existing = await describePartitions(ledgers, name, from);
+  const logs = await describePartitions(ledgers, name, account === undefined ? from : to);
+  const existing = logs.slice(0, from);
   const copies = needsPolicyCopies ? (sharedPolicies ?? copiedPolicies(existing)) : {};
   if (existing.every((log) => log === undefined) && Object.keys(copies).length === 0) return;
   const properties = new Map([[policiesKey, JSON.stringify(copies)]]);
@@ -86,7 +87,7 @@ export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPart
   const prepare = (): Promise<void> => forEachOf(indexes, logsAtOnceMax, prepareOne);
   if (account === undefined) return prepare();
   // The subscriptions that an earlier attempt has copied count against the quota already.
-  const added = (await describePartitions(ledgers, name, to)).slice(from);
+  const added = logs.slice(from);
   const names = [...subscriptions.keys()];
   await account.addSubscriptions(() => added.reduce((sum, log) => sum + names.filter((one) => !log?.cursors.has(one)).length, 0), prepare);
 }
