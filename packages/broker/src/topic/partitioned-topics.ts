@@ -142,7 +142,7 @@ export class StoredPartitions implements PartitionedTopics {
     });
   }
 
-  /** False if it was fenced meanwhile: the new partitions may lack a subscription. */
+  /** False if the growth fence or partition count has changed meanwhile. The caller must then prepare the partitions again. */
   async #tryGrow(name: TopicName, partitions: number, lastSequenceIds: LastSequenceIds | undefined): Promise<boolean> {
     const { store, ledgers, ledgerOptions, policies, features } = this.#parts;
     const path = paths.partitionedTopic(name);

@@ -217,7 +217,7 @@ function createSubscription(call: Call, context: RouteContext): Promise<Answer> 
   };
   return onOwners(context, call, name, create, async (partitions, onAll) => {
     const answer = await context.broker.quotas.admitToPartitions({ name, partitions }, subscription, onAll);
-    // Partitions added after the fence inherit the subscription. Those added before it get it here, unless they have it.
+    // Partitions added after the fence inherit the subscription. Repeating the request covers those added before the fence.
     await context.broker.partitionedTopics.fenceGrowth(name);
     if ((await partitionsOf(context, name)).length <= partitions.length) return answer;
     return createSubscription(call, context).catch((error: unknown) => (statusOf(error) === 409 ? answer : Promise.reject(error)));
