@@ -83,7 +83,9 @@ t.test('heap headroom: the collection after a burst → optimized code stays, al
     console.log(wasOptimized, %ActiveTierIsTurbofan(create));
   `;
   const module = fileURLToPath(new URL('./heap-headroom.js', import.meta.url));
-  const words = ['--no-memory-reducer', '--expose-gc', '--allow-natives-syntax', '--input-type=module', '-e', program, module];
+  // V8 retains a hidden class only if its constructor is marked by the final pause, which a preempted background thread can miss.
+  const flags = ['--no-concurrent-marking', '--no-memory-reducer', '--expose-gc', '--allow-natives-syntax'];
+  const words = [...flags, '--input-type=module', '-e', program, module];
   const { stdout, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8', timeout: 20_000 });
   t.same([stdout, stderr], ['true true\n', '']);
 });
