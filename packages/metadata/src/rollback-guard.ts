@@ -1,7 +1,7 @@
 import { type Clock, DaybookError, type Timer } from '@daybook/runtime';
 import { clusterErrors, metadataErrors } from './errors.js';
 import { blockOfLedgerId, LedgerIds, ledgerIdOfDraw, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
-import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch } from './metadata-store.js';
+import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from './metadata-store.js';
 import { ledgerIdOfPath, paths } from './paths.js';
 import { callRoll } from './roll-call.js';
 import { declareRollback, readRollback } from './rollback.js';
@@ -84,8 +84,8 @@ export class RollbackGuard implements MetadataStore {
     return this.#guarded(() => this.#store.children(path));
   }
 
-  delete(path: string, expected: number | 'any'): Promise<void> {
-    return this.#write(path, (beforeAttempt) => this.#store.delete(path, expected, { beforeAttempt }));
+  delete(path: string, expected: number | 'any', options?: WriteOptions): Promise<void> {
+    return this.#write(path, options, (beforeAttempt) => this.#store.delete(path, expected, { beforeAttempt }));
   }
 
   async confirmQuorum(): Promise<void> {
@@ -93,7 +93,7 @@ export class RollbackGuard implements MetadataStore {
   }
 
   put(path: string, value: Uint8Array, expected: Expected, options?: PutOptions): Promise<PutResult> {
-    return this.#write(path, async (beforeAttempt) => {
+    return this.#write(path, options, async (beforeAttempt) => {
       const floor = this.#nextLedgerId;
       const result = await this.#store.put(path, value, expected, { ...options, beforeAttempt });
       const id = options?.sequential === true ? ledgerIdOfDraw(result.path) : undefined;
@@ -109,12 +109,12 @@ export class RollbackGuard implements MetadataStore {
   }
 
   /** A version from the lost history can match by chance, so no write goes out on a connection that has not been checked. */
-  #write<T>(path: string, write: (beforeAttempt: () => Promise<void> | undefined) => Promise<T>): Promise<T> {
+  #write<T>(path: string, options: WriteOptions | undefined, write: (beforeAttempt: () => Promise<void> | undefined) => Promise<T>): Promise<T> {
     const needsBookie = (): boolean => this.#confirmedDoubts !== this.#doubts && locatesMessages(path);
     const beforeAttempt = (): Promise<void> | undefined => {
       if (this.#halt !== undefined) throw this.#halt;
       if (this.#isInDoubt) return this.#settleDoubts();
-      return needsBookie() ? this.#requireBookie() : undefined;
+      return needsBookie() ? this.#requireBookie() : options?.beforeAttempt?.();
     };
     return this.#guarded(async () => {
       while (needsBookie()) await beforeAttempt();

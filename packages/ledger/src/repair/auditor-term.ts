@@ -111,6 +111,7 @@ export class AuditorTerm {
       this.#returnedWake.call();
       this.#checksWake.call();
       this.#departuresWake.call();
+      this.#rebalanceWake.call();
     };
     const wakeBookies = () => this.#bookiesWake.call();
     this.#watches.push(registry.onChange(wakeBookies), settings.watchDelay(wakeBookies));
@@ -239,7 +240,7 @@ export class AuditorTerm {
 
   /** Moves old ledgers to bookies that have less, until all have about the same, or an operator wants it to stop. */
   async #evenOut(): Promise<number> {
-    const { rebalancing, clock, logger } = this.#d;
+    const { rebalancing, settings, clock, logger } = this.#d;
     const asked = await rebalancing.read();
     if (asked?.state !== 'running') return lookAgainMs;
     const over = new AbortController();
@@ -258,7 +259,10 @@ export class AuditorTerm {
       toldMs = clock.monoMs();
     };
     try {
-      const onProgress = async (now: RebalanceProgress) => (clock.monoMs() - toldMs >= tellMs ? tell('running', now) : undefined);
+      const onProgress = async (now: RebalanceProgress): Promise<void> => {
+        if (clock.monoMs() - toldMs >= tellMs) await tell('running', now);
+        if (!(await settings.isEnabled())) over.abort();
+      };
       const progress = await rebalance(this.#d, { bytesPerSecond: asked.bytesPerSecond, stop: end.signal, onProgress });
       watch.stop();
       await tell('done', progress);
@@ -266,7 +270,7 @@ export class AuditorTerm {
       return lookAgainMs;
     } catch (error) {
       if (!over.signal.aborted) throw error;
-      // Asked for anew with another speed: it begins again at once.
+      // The next round decides whether to resume, and at what speed.
       return 1;
     } finally {
       watch.stop();

@@ -1,7 +1,8 @@
 import type { BookieRegistry, Departure, DepartureProgress, Departures, LedgerRecords, VersionedLedger } from '@daybook/metadata';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
-import { bookiesOf, forEachLedger } from './for-each-ledger.js';
+import { repairErrors } from './errors.js';
+import { bookiesOf, type EachLedgerOptions, forEachLedger } from './for-each-ledger.js';
 import { fragmentsOf } from './ledger-check.js';
 import type { RepairPlacement } from './repair-placement.js';
 import type { UnderReplication } from './under-replication.js';
@@ -42,6 +43,8 @@ export class DepartureAudit {
   readonly #d: DepartureAuditDependencies;
   readonly #leaving = new Map<BookieId, Leaving>();
   readonly #quietSinceMs = new Map<BookieId, number>();
+  /** Ledgers whose record could not be decoded in this round. They may reference any bookie. */
+  readonly #unreadable = new Set<LedgerId>();
 
   constructor(dependencies: DepartureAuditDependencies) {
     this.#d = dependencies;
@@ -51,6 +54,7 @@ export class DepartureAudit {
   async look(stop: AbortSignal): Promise<number | undefined> {
     const departures = (await this.#d.departures.list()).filter(({ state }) => state === 'leaving');
     const quiet = this.#quiet(departures);
+    this.#unreadable.clear();
     this.#forgetOthers(new Set(quiet.map(({ bookieId }) => bookieId)));
     const unlisted = quiet.filter(({ bookieId }) => (this.#leaving.get(bookieId)?.left.size ?? 0) === 0);
     if (unlisted.length > 0) await this.#list(unlisted, stop);
@@ -92,17 +96,21 @@ export class DepartureAudit {
     for (const bookieId of this.#leaving.keys()) if (!wanted.has(bookieId)) this.#leaving.delete(bookieId);
   }
 
+  #scanOptions(stop: AbortSignal): EachLedgerOptions {
+    return { records: this.#d.records, logger: this.#d.logger, stop, onUnreadable: (ledgerId) => this.#unreadable.add(ledgerId) };
+  }
+
   /** Reads every record, once for all of them; whoever is named nowhere has left. */
   async #list(departures: readonly Departure[], stop: AbortSignal): Promise<void> {
-    const { records, logger, clock, departures: wishes } = this.#d;
+    const { logger, clock, departures: wishes } = this.#d;
     const named = new Map<BookieId, Set<LedgerId>>(departures.map(({ bookieId }) => [bookieId, new Set()]));
-    await forEachLedger({ records, logger, stop }, (ledgerId, stored) => {
+    await forEachLedger(this.#scanOptions(stop), (ledgerId, stored) => {
       for (const bookieId of bookiesOf(stored)) named.get(bookieId)?.add(ledgerId);
     });
     const nowMs = clock.monoMs();
     for (const departure of departures) {
       const { bookieId } = departure;
-      const left = named.get(bookieId) ?? new Set();
+      const left = new Set([...(named.get(bookieId) ?? []), ...this.#unreadable]);
       const before = this.#leaving.get(bookieId);
       if (left.size === 0) {
         const progress = this.#progressOf({ total: before?.total ?? 0, left, startedMs: nowMs, movedMs: nowMs, markedMs: nowMs });
@@ -120,15 +128,15 @@ export class DepartureAudit {
 
   /** Which of the ledgers have lost the bookie, or are gone altogether. */
   async #lookAtLeft(stop: AbortSignal): Promise<void> {
-    const { records, logger, clock, underReplication } = this.#d;
+    const { clock, underReplication } = this.#d;
     const ledgerIds = new Set([...this.#leaving.values()].flatMap(({ left }) => [...left]));
     if (ledgerIds.size === 0) return;
     const still = new Map<LedgerId, ReadonlySet<BookieId>>();
-    await forEachLedger({ records, logger, ledgerIds, stop }, (ledgerId, stored) => void still.set(ledgerId, bookiesOf(stored)));
+    await forEachLedger({ ...this.#scanOptions(stop), ledgerIds }, (ledgerId, stored) => void still.set(ledgerId, bookiesOf(stored)));
     const nowMs = clock.monoMs();
     for (const [bookieId, leaving] of this.#leaving) {
       const before = leaving.left.size;
-      for (const ledgerId of leaving.left) if (still.get(ledgerId)?.has(bookieId) !== true) leaving.left.delete(ledgerId);
+      for (const ledgerId of leaving.left) if (!still.get(ledgerId)?.has(bookieId) && !this.#unreadable.has(ledgerId)) leaving.left.delete(ledgerId);
       if (leaving.left.size < before) leaving.movedMs = nowMs;
       // Again after a while: a mark may have been taken away by somebody who saw the bookie writable for a moment.
       if (nowMs - Math.max(leaving.markedMs, leaving.movedMs) < remarkMs && leaving.markedMs > Number.NEGATIVE_INFINITY) continue;
@@ -165,6 +173,8 @@ export class DepartureAudit {
 
   /** Looked for in one of the ledgers that are left: they mostly wait for the same. */
   async #obstacle(bookieId: BookieId, { left }: Leaving, all: readonly Departure[]): Promise<string | undefined> {
+    const [unreadable] = this.#unreadable;
+    if (unreadable !== undefined) return repairErrors.RECORD_UNREADABLE(unreadable, bookieId).message;
     const [ledgerId] = left;
     const stored = ledgerId === undefined ? undefined : await this.#d.records.read(ledgerId);
     if (stored === undefined) return undefined;

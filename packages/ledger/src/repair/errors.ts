@@ -59,6 +59,11 @@ export const repairErrors = defineErrors('REPAIR', {
     text: (bookie: string, count: number, example: number) =>
       `bookie ${bookie} is still referenced by ${count} ledgers, including ledger ${example}: its cookie is kept`,
   },
+  RECORD_UNREADABLE: {
+    retry: 'later',
+    text: (ledger: number, bookie: string) =>
+      `the metadata of ledger ${ledger} is corrupt and may reference bookie ${bookie}: restore the metadata, or delete the ledger`,
+  },
   TOO_MANY_LOST: {
     retry: 'later',
     text: (lost: number, known: number, names: string) =>

@@ -11,11 +11,13 @@ export interface EachLedgerOptions {
   stop?: AbortSignal | undefined;
   /** In place of all ledgers. */
   ledgerIds?: Iterable<LedgerId> | undefined;
+  /** Called instead of `visit` for a record that cannot be decoded. By default, it is logged and skipped. */
+  onUnreadable?: ((ledgerId: LedgerId) => void) | undefined;
 }
 
 /**
  * Calls `visit` for every ledger there is, several at a time. Resolves only when all were visited: the first failure of a listing, a reading or a visit ends it
- * with that error, after what was begun has ended. A single record that cannot be decoded is told and left out.
+ * with that error, after what was begun has ended.
  */
 export async function forEachLedger(
   options: EachLedgerOptions,
@@ -46,7 +48,7 @@ export async function forEachLedger(
 }
 
 async function visitOne(
-  { records, logger }: EachLedgerOptions,
+  { records, logger, onUnreadable }: EachLedgerOptions,
   ledgerId: LedgerId,
   visit: (ledgerId: LedgerId, stored: VersionedLedger) => Promise<void> | void,
 ): Promise<void> {
@@ -55,6 +57,7 @@ async function visitOne(
     stored = await records.read(ledgerId);
   } catch (error) {
     if (!metadataErrors.CORRUPT.is(error)) throw error;
+    if (onUnreadable !== undefined) return onUnreadable(ledgerId);
     logger.error({ ledgerId, error, code: errorCode(error) }, 'the metadata of a ledger cannot be read: the check skips it');
   }
   if (stored !== undefined) await visit(ledgerId, stored);

@@ -29,6 +29,7 @@ export interface MemberHealth {
   readonly state: MemberState;
   /** Runs in which the entries it should have and lacks lie (entries of others may lie between them: see {@link OwnEntries}). */
   readonly missing: readonly EntryRun[];
+  /** The error that ended the check early. */
   readonly code: BookieCode | undefined;
   /** It says so itself: of this ledger it may have lost entries. It takes copies where it is, also while it takes nothing else. */
   readonly isInLimbo: boolean;
@@ -84,6 +85,18 @@ export async function checkLedger(
   return { ...ledger, fragments: await Promise.all(fragmentsOf(ledger.stored.metadata).map((fragment) => check.fragment(fragment))) };
 }
 
+/** The entries that a spare needs in order to join a closed fragment. Copies that it already has count only if they verify. */
+export async function missingOnSpare(
+  dependencies: CheckDependencies,
+  ledger: Pick<LedgerHealth, 'ledgerId' | 'stored'>,
+  fragment: Fragment,
+  spare: Pick<MemberHealth, 'index' | 'bookieId'>,
+): Promise<readonly EntryRun[]> {
+  const check = new LedgerCheck(dependencies, ledger, { presence: () => 'up', readPercent: 100 });
+  const { code, missing } = await check.member(fragment, spare.index, spare.bookieId);
+  return code === undefined ? missing : [{ first: fragment.firstEntryId, last: fragment.lastEntryId }];
+}
+
 type Fragment = Omit<FragmentHealth, 'members'>;
 
 /** The runs of entries of a ledger; that of the last segment of an open one has no end yet, and is shown as empty. */
@@ -118,11 +131,11 @@ class LedgerCheck {
   }
 
   async fragment(fragment: Fragment): Promise<FragmentHealth> {
-    const members = await Promise.all(fragment.ensemble.map((bookieId, index) => this.#member(fragment, index, bookieId)));
+    const members = await Promise.all(fragment.ensemble.map((bookieId, index) => this.member(fragment, index, bookieId)));
     return { ...fragment, members };
   }
 
-  async #member(fragment: Fragment, index: number, bookieId: BookieId): Promise<MemberHealth> {
+  async member(fragment: Fragment, index: number, bookieId: BookieId): Promise<MemberHealth> {
     const whole = { first: fragment.firstEntryId, last: fragment.lastEntryId };
     let isInLimbo = false;
     const health = (state: MemberState, missing: readonly EntryRun[] = [], code?: BookieCode): MemberHealth => {
@@ -135,7 +148,7 @@ class LedgerCheck {
     const { code, runs } = await this.#listed(bookieId);
     // It lists what it has; of the rest it says nothing, and nobody asks whether it ever had it: it is copied.
     isInLimbo = code === 'UNKNOWN_LEDGER_STATE';
-    if (!fragment.isClosed) return isInLimbo ? health('in-limbo') : this.#verifiedOpen(fragment, runs, health('whole'));
+    if (!fragment.isClosed) return isInLimbo ? health('in-limbo') : this.#verifiedOpen(fragment, { code, runs }, health('whole'));
     if (code === 'BAD_REQUEST') return this.#probed(whole, health('whole'));
     if (code !== 'OK' && !isNegative(code) && !isInLimbo) return health('unknown', [], code);
     const gaps = runsWithout(whole, runs).filter((gap) => ownCount(this.#metadata, index, gap) > 0);
@@ -177,12 +190,15 @@ class LedgerCheck {
   }
 
   /** An entry that is not listed may still be on its way, so only listed ones can be bad. */
-  async #verifiedOpen({ firstEntryId: first }: Fragment, runs: readonly EntryRun[], member: MemberHealth): Promise<MemberHealth> {
+  async #verifiedOpen({ firstEntryId: first }: Fragment, { code, runs }: Held, member: MemberHealth): Promise<MemberHealth> {
+    if (this.#options.readsOpen !== true || code === 'BAD_REQUEST' || isNegative(code)) return member;
+    if (code !== 'OK') return { ...member, state: 'unknown', code };
     const written = { first, last: runs.at(-1)?.last ?? -1 };
-    if (this.#options.readsOpen !== true || written.last < first) return member;
+    if (written.last < first) return member;
     const unlisted = runsWithout(written, runs);
-    const { state, missing } = await this.#verified(written, { ...member, missing: unlisted });
-    return state === 'damaged' ? { ...member, state, missing: missing.flatMap((run) => runsWithout(run, unlisted)) } : member;
+    const found = await this.#verified(written, { ...member, missing: unlisted });
+    if (found.state === 'damaged') return { ...found, missing: found.missing.flatMap((run) => runsWithout(run, unlisted)) };
+    return found.code === undefined ? member : { ...member, state: 'unknown', code: found.code };
   }
 
   /** Reads some of what the bookie lists. */
@@ -203,8 +219,8 @@ class LedgerCheck {
         bad.push(ids[place++] as number);
       }
     }
-    if (bad.length === 0) return silence === undefined || listed.state === 'lacking' ? listed : { ...listed, state: 'unknown', code: silence };
-    return { ...listed, state: isDamaged ? 'damaged' : 'lacking', missing: runsWith(listed.missing, bad) };
+    if (bad.length === 0) return { ...listed, state: silence === undefined || listed.state === 'lacking' ? listed.state : 'unknown', code: silence };
+    return { ...listed, state: isDamaged ? 'damaged' : 'lacking', missing: runsWith(listed.missing, bad), code: silence };
   }
 
   async #read(bookieId: BookieId, entryIds: readonly EntryId[]): Promise<{ code: BookieCode; goodCount: number }> {

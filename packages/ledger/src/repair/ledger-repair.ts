@@ -4,10 +4,10 @@ import { type Clock, DaybookError, type Logger, type Random } from '@daybook/run
 import type { RateLimit } from '@daybook/runtime/internal';
 import type { BookiePool } from '../bookie-pool.js';
 import type { LedgerClient } from '../ledger-api.js';
-import { type EntryRun, OwnEntries, runsWithout } from './entry-runs.js';
+import { type EntryRun, OwnEntries } from './entry-runs.js';
 import { repairErrors } from './errors.js';
 import { copyEntries } from './fragment-copy.js';
-import { badMembers, checkLedger, type FragmentHealth, type LedgerHealth, type MemberHealth, type Presence } from './ledger-check.js';
+import { badMembers, checkLedger, type FragmentHealth, type LedgerHealth, type MemberHealth, missingOnSpare, type Presence } from './ledger-check.js';
 import type { RepairPlacement } from './repair-placement.js';
 import { ReplicaReader } from './replica-reader.js';
 import { storeMemberSwap } from './swap-member.js';
@@ -110,7 +110,7 @@ class LedgerRepair {
   /** The closed parts have no hole that is known of. */
   async #restOf(health: LedgerHealth): Promise<RepairOutcome | 'again'> {
     const { ledgerId, closesOpen } = this.#request;
-    const unknown = health.fragments.flatMap(({ members, isClosed }) => (isClosed ? members.filter(({ state }) => state === 'unknown') : []));
+    const unknown = health.fragments.flatMap(({ members }) => members.filter(({ state }) => state === 'unknown'));
     const open = health.fragments.find(({ isClosed }) => !isClosed);
     const bad = open === undefined ? [] : badMembers(open);
     const [first] = bad;
@@ -238,25 +238,23 @@ class LedgerRepair {
     if (bookie === undefined) throw repairErrors.TARGET_FAILED(ledgerId, target, 'it is gone');
     if (isInPlace) this.#filledUp.add(place);
     else this.#targets.set(place, target);
-    const whole = { first: fragment.firstEntryId, last: fragment.lastEntryId };
-    const missing = isInPlace ? member.missing : await this.#missingOn(target, whole);
+    const missing = isInPlace
+      ? member.missing
+      : await missingOnSpare(this.#d, { ledgerId, stored }, fragment, { index: member.index, bookieId: target });
     await this.#copy(bookie, stored, fragment, member, missing);
     this.#checkStopped();
     if (isInPlace) return;
-    // The copies lie on these disks; were they exchanged meanwhile, the record must not name them.
-    if (this.#d.registry.get(target)?.incarnation !== bookie.incarnation) throw repairErrors.TARGET_FAILED(ledgerId, target, 'it was replaced');
     const swap = { ledgerId, firstEntryId: fragment.firstEntryId, index: member.index, from: member.bookieId, to: target };
-    const outcome = await storeMemberSwap(this.#d.records, swap);
+    const outcome = await storeMemberSwap(this.#d.records, swap, () => {
+      this.#checkStopped();
+      // A new incarnation has other disks, without the copies.
+      if (this.#d.registry.get(target)?.incarnation !== bookie.incarnation) throw repairErrors.TARGET_FAILED(ledgerId, target, 'it was replaced');
+      // A decommission does not wait for copies that no record lists yet.
+      if (!this.#isUsable(target)) throw repairErrors.TARGET_FAILED(ledgerId, target, 'it is no longer writable');
+    });
     if (outcome !== 'stored') return;
     this.#isChanged = true;
     this.#d.logger.info({ ...swap }, 'ledger re-replicated to another bookie');
-  }
-
-  /** What a spare does not have yet. */
-  async #missingOn(target: BookieId, whole: EntryRun): Promise<readonly EntryRun[]> {
-    if (whole.last < whole.first) return [];
-    const reply = await this.#d.bookies.get(target)?.service.listEntries(this.#request.ledgerId);
-    return reply?.code === 'OK' ? runsWithout(whole, reply.runs) : [whole];
   }
 
   async #copy(

@@ -5,7 +5,7 @@ import { DaybookError } from '@daybook/runtime';
 import { abortAny } from './abort-any.js';
 import { ownCount } from './entry-runs.js';
 import { repairErrors } from './errors.js';
-import { bookiesOf, forEachLedger } from './for-each-ledger.js';
+import { bookiesOf, type EachLedgerOptions, forEachLedger } from './for-each-ledger.js';
 import { fragmentsOf, type Presence } from './ledger-check.js';
 import { type LedgerRepairDependencies, repairLedger } from './ledger-repair.js';
 import { waitForLock } from './wait-for-lock.js';
@@ -226,12 +226,12 @@ class Recovery {
 
 /** Ids of all ledgers that name one of these bookies, ascending. */
 export async function ledgersNaming(
-  { records, logger }: Pick<LedgerRepairDependencies, 'records' | 'logger'>,
+  { records, logger, onUnreadable }: Pick<EachLedgerOptions, 'records' | 'logger' | 'onUnreadable'>,
   bookies: ReadonlySet<BookieId>,
   stop?: AbortSignal,
 ): Promise<LedgerId[]> {
   const found: LedgerId[] = [];
-  await forEachLedger({ records, logger, stop }, (ledgerId, stored) => {
+  await forEachLedger({ records, logger, stop, onUnreadable }, (ledgerId, stored) => {
     if ([...bookiesOf(stored)].some((bookieId) => bookies.has(bookieId))) found.push(ledgerId);
   });
   return found.sort((a, b) => a - b);
@@ -239,7 +239,7 @@ export async function ledgersNaming(
 
 /**
  * Ends a bookie's membership. A bookie that starts meanwhile notices, or is noticed: it looks for its cookie after it has registered, and here the registration is
- * looked for after the cookie was deleted. Rejects with `REPAIR_BOOKIE_UP`, `REPAIR_STILL_NAMED`; a cookie that is gone already is fine.
+ * looked for after the cookie was deleted. Rejects with `REPAIR_BOOKIE_UP`, `REPAIR_STILL_NAMED`, `REPAIR_RECORD_UNREADABLE`; a cookie that is gone already is fine.
  */
 export async function deleteCookieOf(
   { records, logger, registry, cookies }: Pick<RecoverDependencies, 'records' | 'logger' | 'registry' | 'cookies'>,
@@ -247,7 +247,10 @@ export async function deleteCookieOf(
   stop?: AbortSignal,
 ): Promise<void> {
   const cookie = await cookies.read(bookieId);
-  const [example, ...others] = await ledgersNaming({ records, logger }, new Set([bookieId]), stop);
+  const onUnreadable = (ledgerId: LedgerId): never => {
+    throw repairErrors.RECORD_UNREADABLE(ledgerId, bookieId);
+  };
+  const [example, ...others] = await ledgersNaming({ records, logger, onUnreadable }, new Set([bookieId]), stop);
   if (example !== undefined) throw repairErrors.STILL_NAMED(bookieId, others.length + 1, example);
   const isUp = async () => registry.get(bookieId) !== undefined || (await registry.isRegistered?.(bookieId)) === true;
   if (await isUp()) throw repairErrors.BOOKIE_UP(bookieId);

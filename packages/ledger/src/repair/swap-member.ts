@@ -17,14 +17,22 @@ export type SwapOutcome = 'stored' | 'changed' | 'deleted';
 /**
  * Puts `to` at one place of one segment, if `from` is still there; everything else stays as it is. Only after all entries of that place are durable on `to`.
  * The last segment of a ledger that is not closed belongs to its writer and is never touched.
+ * `checkAllowed` throws to cancel the swap. It runs again if the write has to wait for a connection or is repeated.
  */
-export async function storeMemberSwap(records: LedgerRecords, swap: MemberSwap): Promise<SwapOutcome> {
+export async function storeMemberSwap(
+  records: LedgerRecords,
+  swap: MemberSwap,
+  checkAllowed: () => undefined = () => undefined,
+): Promise<SwapOutcome> {
   const { ledgerId, firstEntryId, index, from, to } = swap;
   const { value, isChanged } = await casLoop<LedgerMetadata | undefined, number>({
     target: {
       name: `ledger ${ledgerId}`,
       read: () => records.read(ledgerId).then((stored) => ({ value: stored?.metadata, version: stored?.version ?? 0 })),
-      write: async (metadata, version) => (await records.write(ledgerId, metadata as LedgerMetadata, version)).version,
+      write: async (metadata, version) => {
+        checkAllowed();
+        return (await records.write(ledgerId, metadata as LedgerMetadata, version, { beforeAttempt: checkAllowed })).version;
+      },
       isConflict: metadataErrors.BAD_VERSION.is,
     },
     transform: (metadata) => {
