@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { listLocalLedgers } from '@daybook/bookie/shell';
 import { ledgerErrors } from '@daybook/ledger';
-import { readInstanceId } from '@daybook/metadata';
+import { metadataErrors, paths, readInstanceId } from '@daybook/metadata';
 import { type BookieId, decodeLedgerMetadata, encodeLedgerMetadata, type LedgerId, type LedgerMetadata, ledgerId } from '@daybook/proto';
 import { readInputFile } from '@daybook/runtime/text';
 import { cliErrors } from '../errors.js';
@@ -86,15 +86,17 @@ function printLedger(id: LedgerId, metadata: LedgerMetadata | undefined, { json 
 
 export async function ledgerMetadata(id: number, options: LedgerMetadataOptions): Promise<void> {
   const { dumptofile, restorefromfile } = options;
-  await inCluster(options, async ({ records }) => {
-    const found = await records.read(ledgerId(id));
+  await inCluster(options, async ({ records, store }) => {
     if (restorefromfile === undefined) {
+      const found = await records.read(ledgerId(id));
       if (found === undefined) throw ledgerErrors.NOT_FOUND(id);
       if (dumptofile !== undefined) writeFileSync(dumptofile, encodeLedgerMetadata(found.metadata));
       printResult(options, metadataFacts(ledgerId(id), found.metadata), factsText);
       return;
     }
     const metadata: LedgerMetadata = decodeLedgerMetadata(readInputFile(restorefromfile));
+    // Not decoded, so that a corrupt record can be replaced.
+    const found = await store.get(paths.ledger(ledgerId(id)));
     if (found !== undefined && options.update !== true) throw cliErrors.USAGE(`ledger ${id} already has metadata; add --update to replace it`);
     if (options.force !== true) {
       const what = `${found === undefined ? 'create' : 'replace'} the metadata of ledger ${id}; incorrect metadata makes its entries unreadable`;
@@ -107,14 +109,12 @@ export async function ledgerMetadata(id: number, options: LedgerMetadataOptions)
 }
 
 export async function deleteLedger(id: number, options: DeleteLedgerOptions): Promise<void> {
-  await inCluster(options, async ({ records, ledgers }) => {
-    const found = await records.read(ledgerId(id));
-    if (found === undefined) throw ledgerErrors.NOT_FOUND(id);
-    const { state, length } = found.metadata;
-    if (options.force !== true) {
-      const size = state === 'CLOSED' ? `${bytesText(length)}` : 'still being written';
-      throw shellErrors.NOT_CONFIRMED(`delete ledger ${id} (${state}, ${size}) permanently`, '--force');
-    }
+  await inCluster(options, async ({ ledgers }) => {
+    const summary = await ledgers.metadata(ledgerId(id)).then(
+      ({ state, length }) => `${state}, ${state === 'CLOSED' ? bytesText(length) : 'still being written'}`,
+      (error: unknown) => (metadataErrors.CORRUPT.is(error) ? 'corrupt metadata' : Promise.reject(error)),
+    );
+    if (options.force !== true) throw shellErrors.NOT_CONFIRMED(`delete ledger ${id} (${summary}) permanently`, '--force');
     await ledgers.delete(ledgerId(id));
     printResult(options, { ledgerId: id, deleted: true }, () => `ledger ${id} is deleted`);
   });

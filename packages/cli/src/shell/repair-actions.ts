@@ -60,7 +60,9 @@ export async function triggerAudit(options: PlainClusterOptions): Promise<void> 
   await inCluster(options, async (session) => {
     await (await session.repair()).settings.triggerAudit();
     const auditor = await readAuditor(session.store);
-    printResult(options, { triggered: true, auditor: auditor ?? null }, () => `asked ${auditor ?? 'the next auditor: none is running'}`);
+    printResult(options, { triggered: true, auditor: auditor ?? null }, () =>
+      auditor === undefined ? 'no auditor is running: start daybook autorecovery, then repeat this command' : `asked ${auditor}`,
+    );
   });
 }
 

@@ -1,9 +1,12 @@
 import { closeSync, openSync, renameSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
+import { paths } from '@daybook/metadata';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
+import { ledgerId } from '@daybook/proto';
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
 import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.js';
+import { inMetadata } from './cluster-session.js';
 import { type CommandResult, CommandRunner } from './testing/command-runner.js';
 
 t.test('daybook shell: on a bookie that runs, then stopped', { skip: withoutZooKeeper, timeout: 180_000 }, async (t) => {
@@ -186,6 +189,19 @@ t.test('daybook shell: on a bookie that runs, then stopped', { skip: withoutZooK
     await again.end();
     t.match((await runDaybook(['ledger', 'append', ...one, '-m', 'x', '--close'], { DAYBOOK_METADATA })).code, 1, 'there is no bookie');
     t.match(await shell('journal', 'endlimbo', ...folder, '--force'), { code: 0 });
+  });
+
+  await t.test('a corrupt ledger record can be replaced or deleted', async (t) => {
+    const file = join(temporaryFolder(t), 'record');
+    const corrupt = () => inMetadata({ metadata: DAYBOOK_METADATA }, (store) => store.put(paths.ledger(ledgerId(4242)), Buffer.from('?'), 'any'));
+    await json('ledgermetadata', String(id), '--dumptofile', file);
+    await corrupt();
+    await json('ledgermetadata', '4242', '--restorefromfile', file, '--update', '--force');
+    t.match(await json('ledgermetadata', '4242'), { state: 'CLOSED' });
+    await corrupt();
+    t.match((await shell('deleteledger', '4242')).errors, /nothing was done.*corrupt metadata/);
+    await json('deleteledger', '4242', '--force');
+    t.match((await shell('deleteledger', '4242', '--force')).errors, /no ledger 4242/);
   });
 
   await t.test('identity: cookie to a file and back, a new bookie, a wiped one', async (t) => {
