@@ -67,3 +67,12 @@ t.test('leaving: stalled → outlasts an API outage, but shuts down once its acc
   await queue.runFor(15_000);
   t.ok(state.hasEnded);
 });
+
+t.test("leaving: the scale-down is cancelled → an operator's departure stays", async (t) => {
+  const { queue, departures, state, run } = ending({ is: 'unwanted' });
+  await run(departures.begin(b3, 'operator'));
+  state.place = { is: 'wanted' };
+  await queue.runFor(15_000);
+  t.ok(state.hasEnded);
+  t.match(await run(departures.read(b3)), { reason: 'operator' });
+});

@@ -62,8 +62,8 @@ class Leaving {
         return;
       }
       if (answer.is !== 'wanted') continue;
-      // A start takes the wish back as well, should this fail.
-      await this.#ignoringTheStore(() => this.#o.departures.cancel(this.#o.bookieId));
+      // If this fails, the next start cancels it. An operator's departure stays.
+      if ((await this.#look())?.reason === 'scale-down') await this.#ignoringTheStore(() => this.#o.departures.cancel(this.#o.bookieId));
       logger.info({}, 'scale-down was cancelled; shutting down to restart with the remaining data');
       return;
     }
