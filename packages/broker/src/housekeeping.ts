@@ -48,6 +48,7 @@ export class Housekeeping {
     const chores: Chore[] = [
       { name: 'deletions of topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => topics.finishDeletions() },
       { name: 'deletions of namespaces', isLeaders: true, everyRounds: 10, dueRound: 0, run: () => directory.finishDeletions() },
+      { name: 'split bundles', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => topics.unloadSplitBundles() },
       { name: 'compaction', isLeaders: false, everyRounds: 1, dueRound: 1, run: async () => topics.compactDue() },
       { name: 'unused subscriptions', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => topics.removeUnusedSubscriptions() },
       { name: 'space of idle topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: (stop) => idle.trim(stop) },

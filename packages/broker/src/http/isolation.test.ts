@@ -1,5 +1,8 @@
+import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
 import { frontEndUnderTest, rest, TestClient } from '../front-end/testing/front-end-under-test.js';
+import { bundlesOf, splitBundle } from '../policies/bundles.js';
+import { bundleLoads } from '../topic/topic-metrics.js';
 
 t.test(
   'isolation policies over REST: a namespace is served by the brokers that are named; none of them is up → 503 that says so; others go on',
@@ -59,4 +62,27 @@ t.test('anti-affinity groups over REST: the namespaces that have one → listed;
   await rest(base, 'DELETE', '/admin/v2/namespaces/public/a/antiAffinity');
   await rest(base, 'DELETE', '/admin/v2/namespaces/public/b');
   t.same(await listed(), ['public/c']);
+});
+
+t.test('a bundle with only a non-persistent topic → the load balancer sees it', async (t) => {
+  const { broker } = await frontEndUnderTest(t);
+  const { name } = await broker.topics.load(parseTopicName('non-persistent://public/default/t'), { create: true });
+  t.same(bundleLoads(broker.topics, 0), { [`public/default/${broker.bundleOf(name)}`]: 0 });
+});
+
+t.test('a split is interrupted before its unload → the owner unloads that bundle, and no other', async (t) => {
+  const { topics, directory } = (await frontEndUnderTest(t)).broker;
+  const names = Array.from({ length: 20 }, (_, index) => parseTopicName(`t${index}`));
+  for (const name of names) await topics.load(name, { create: true });
+  const range = topics.bundleOf(names[0]);
+  const others = names.filter((name) => topics.bundleOf(name) !== range);
+  const at = Number.parseInt(range, 16) + 1;
+  await directory.updateNamespace('public/default', (before) => ({ ...before, bundles: splitBundle(bundlesOf(before, 1), range, [at]) }));
+  await topics.refreshPolicies('public/default');
+  await topics.unloadSplitBundles();
+  t.not(others.length, 0);
+  t.same(
+    names.filter((name) => topics.isLoaded(name)),
+    others,
+  );
 });

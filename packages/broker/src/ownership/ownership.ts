@@ -3,7 +3,7 @@ import type { TopicName } from '@daybook/proto';
 import { type Clock, errorCode, type Logger } from '@daybook/runtime';
 import type { Owner } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
-import { type Bundles, bundleOf, bundlesOf, evenBundles } from '../policies/bundles.js';
+import { type Bundles, bundleOf, bundleRanges, bundlesOf, evenBundles } from '../policies/bundles.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { claimEphemeral } from './claim-ephemeral.js';
 import { chooseBroker, heartbeatBroker } from './lookup.js';
@@ -25,6 +25,11 @@ export interface OwnershipParts {
   refusal: () => Error | undefined;
   /** Another broker has a bundle of ours, as somebody had removed its key. */
   taken: (bundle: string) => void;
+}
+
+interface BundleName {
+  readonly namespaceName: string;
+  readonly range: string;
 }
 
 type BundleState = { at: 'claiming'; done: Promise<void> } | { at: 'owned' } | { at: 'releasing'; done: Promise<void> };
@@ -153,7 +158,7 @@ export class Ownership {
    * between: connected clients would load their topics again at once and keep the bundle here.
    */
   async handOver(namespaceName: string, range: string | undefined, closeTopics: (path: string) => Promise<void>): Promise<void> {
-    const isMeant = (path: string): boolean => path === paths.bundleOwner(namespaceName, range ?? path.slice(path.lastIndexOf('/') + 1));
+    const isMeant = (path: string): boolean => path === paths.bundleOwner(namespaceName, range ?? bundleNameOf(path).range);
     const move = async (path: string): Promise<void> => {
       try {
         await closeTopics(path);
@@ -165,6 +170,18 @@ export class Ownership {
     const meant = [...this.#bundles.keys()].filter(isMeant);
     for (const path of meant) if (!this.#handovers.has(path)) this.#handovers.set(path, Promise.resolve(path).then(move));
     await Promise.all(meant.map((path) => this.#handovers.get(path)));
+  }
+
+  /** The bundles held here that their namespace no longer has. Skips namespaces whose policies are unknown. */
+  obsoleteBundles(policiesOf: (namespaceName: string) => Policies | undefined): BundleName[] {
+    const current = new Map<Policies, Set<string>>();
+    return Array.from(this.#bundles.keys(), bundleNameOf).filter(({ namespaceName, range }) => {
+      const policies = policiesOf(namespaceName);
+      if (policies === undefined) return false;
+      const ranges = current.get(policies) ?? new Set(bundleRanges(bundlesOf(policies, this.#parts.bundlesCountDefault)));
+      current.set(policies, ranges);
+      return !ranges.has(range);
+    });
   }
 
   /** A lookup from before a move must not bring the bundle back. */
@@ -279,6 +296,12 @@ export class Ownership {
         watchOwnKey(this.#parts.store, path, () => void this.#keyRemoved(path)),
       );
   }
+}
+
+/** The inverse of `paths.bundleOwner`. */
+function bundleNameOf(path: string): BundleName {
+  const [tenant, namespace, range = ''] = path.split('/').slice(-3).map(decodeURIComponent);
+  return { namespaceName: `${tenant}/${namespace}`, range };
 }
 
 /** The broker id in an ownership record. */

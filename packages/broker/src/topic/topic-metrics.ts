@@ -54,12 +54,13 @@ export function addTopicMetrics(metrics: Metrics, topics: ServedTopics, clock: C
 /** What the topics of each bundle have moved per second in the last minute: messages in and out, and KiB in. */
 export function bundleLoads(topics: ServedTopics, nowMs: number): Record<string, number> {
   const loads: Record<string, number> = {};
-  for (const { name, inflow, subscriptions } of topics.loaded()) {
+  for (const topic of topics.served()) {
+    const { name, inflow } = topic;
     // The topics of a broker's own health check stay with it.
     if (heartbeatBroker(name) !== undefined) continue;
     const { countPerSecond, bytesPerSecond } = inflow.rate(nowMs);
     let load = countPerSecond + bytesPerSecond / 1024;
-    for (const { traffic } of subscriptions.list()) load += traffic.outRate.read(nowMs).countPerSecond;
+    for (const { traffic } of topic.listSubscriptions()) load += traffic.outRate.read(nowMs).countPerSecond;
     const bundle = `${name.namespaceName}/${topics.bundleOf(name)}`;
     loads[bundle] = (loads[bundle] ?? 0) + Math.round(load);
   }

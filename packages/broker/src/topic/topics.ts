@@ -356,6 +356,12 @@ export class ServedTopics implements Topics {
     });
   }
 
+  /** Completes splits whose unload did not arrive. Other brokers can already claim the new bundles. */
+  async unloadSplitBundles(): Promise<void> {
+    const obsolete = this.#parts.ownership.obsoleteBundles((namespaceName) => this.#live.known(namespaceName));
+    await attemptEach(obsolete, ({ namespaceName, range }) => this.unloadAll(namespaceName, range));
+  }
+
   async own(namespaceName: string, bundle?: string): Promise<TopicName[]> {
     const { ownership, clock } = this.#parts;
     const all = await this.list(namespaceName);
