@@ -9,6 +9,7 @@ import { schemaStrategy } from '../policies/schema-strategy.js';
 import { isPolicyEventsTopic } from '../replication/policies/policy-events.js';
 import { partsOf } from '../schemas/compatibility.js';
 import { schemaErrors } from '../schemas/errors.js';
+import { encodeInlinePair } from '../schemas/inline-pair.js';
 import type { Peer } from './peer.js';
 import { authorized, ownTopic, recordOf } from './peer.js';
 import { Rejection } from './server-errors.js';
@@ -36,15 +37,11 @@ function storedForm(wire: WireSchema | undefined): Schema | undefined {
 }
 
 export function wireForm(name: TopicName, schema: Schema): WireSchema {
-  const sized = ({ data }: Schema): Buffer => {
-    const bytes = Buffer.concat([Buffer.alloc(4), Buffer.from(data)]);
-    bytes.writeInt32BE(bytes.length - 4);
-    return bytes;
-  };
+  const parts = schema.type === 'KEY_VALUE' ? partsOf(schema) : undefined;
   return {
     name: `${name.namespaceName}/${partitionedTopicOf(name).local}`,
     type: schema.type === 'BYTES' ? 'NONE' : (schema.type as WireSchema['type']),
-    schemaData: schema.type === 'KEY_VALUE' ? Buffer.concat(Object.values(partsOf(schema)).map(sized)) : Buffer.from(schema.data),
+    schemaData: parts ? encodeInlinePair(Buffer.from(parts.key.data), Buffer.from(parts.value.data)) : Buffer.from(schema.data),
     properties: Object.entries(schema.properties).map(([key, value]) => ({ key, value })),
   };
 }

@@ -1,3 +1,4 @@
+import type { Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 
 /** What the messages of a topic look like, as a client or an operator says it. */
@@ -35,6 +36,8 @@ export interface Schemas {
   versionOf(topic: TopicName, schema: Schema): Promise<number | undefined>;
   /** The topic has no schema any more; older versions can still be found by their number, unless forced. Resolves with the version that says so; undefined when there was none. */
   delete(topic: TopicName, options: { readonly force: boolean }): Promise<number | undefined>;
+  /** Calls `changed` after versions were added or removed. A forced deletion frees their numbers for other schemas. */
+  watch(topic: TopicName, changed: () => void): Watch;
 }
 
 /** As Pulsar's schema registry numbers them. */

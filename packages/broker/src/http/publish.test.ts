@@ -1,3 +1,4 @@
+import { parseTopicName } from '@daybook/proto';
 import t from 'tap';
 import { frontEndUnderTest, rest, TestClient, TestCluster } from '../front-end/testing/front-end-under-test.js';
 
@@ -121,4 +122,23 @@ t.test('HTTP: a transaction id is refused', async (t) => {
   const { base } = await frontEndUnderTest(t);
   for (const body of [{ txnId: '0:1', messages: [{ payload: 'a' }] }, { messages: [{ payload: 'a', txnId: '0:1' }] }])
     t.match(await publish(base, 'persistent/public/default/t', body), { status: 400, json: { reason: /transactions/ } });
+});
+
+t.test('HTTP: an inline key-value schema, named or by default → the payload has both parts', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  for (const encoding of ['INLINE', undefined]) {
+    const post = (path, body) => rest(base, 'POST', `/admin/v2/schemas/public/default/${encoding}/${path}`, JSON.stringify(body));
+    await post('schema', { type: 'KEY_VALUE', schema: '{"key":"","value":""}', properties: { 'kv.encoding.type': encoding } });
+    await publish(base, `persistent/public/default/${encoding}`, { messages: [{ key: 'k', payload: 'v' }, { payload: 'w' }] });
+    const stored = (await read(t, base, `${encoding}`, 2)).map(({ payload }) => payload);
+    t.same(stored, ['\0\0\0\x01k\0\0\0\x01v', '\xff\xff\xff\xff\0\0\0\x01w'].map(btoa));
+    t.same((await post('schema/0/decode', [...stored, btoa('value alone')])).json, [{ text: 'v' }, { text: 'w' }, { text: 'value alone' }]);
+  }
+});
+
+t.test('HTTP: schema properties of other JSON types → they are served as strings', async (t) => {
+  const { base, broker } = await frontEndUnderTest(t);
+  const valueSchema = JSON.stringify({ type: 'STRING', properties: { flag: true, list: [1], text: 'x' } });
+  await publish(base, 'persistent/public/default/t', { valueSchema, messages: [{ payload: 'v' }] });
+  t.strictSame((await broker.schemas.find(parseTopicName('t'))).properties, { flag: 'true', list: '[1]', text: 'x' });
 });

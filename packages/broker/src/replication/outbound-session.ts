@@ -1,3 +1,4 @@
+import type { Watch } from '@daybook/metadata';
 import { encodeMessage, type Position, type TopicName } from '@daybook/proto';
 import type { Marker } from '../contract/replication.js';
 import { positionText } from '../managed-ledger/managed-ledger-api.js';
@@ -38,7 +39,8 @@ export class OutboundSession implements RemoteListener {
   readonly #cluster: string;
   readonly #owner: SessionOwner;
   /** Remote schema versions by local version. Empty: the entry goes without one. */
-  readonly #schemaVersions = new Map<number, Uint8Array>();
+  #schemaVersions = new Map<number, Uint8Array>();
+  #schemasWatch: Watch | undefined;
   #waitingMarkers: { readonly marker: Marker; readonly after: Position; readonly done: MarkerDone }[] = [];
   /** Each with the number of entries that were sent before it. */
   readonly #sentMarkers: { readonly entriesBefore: number; readonly done: MarkerDone }[] = [];
@@ -76,13 +78,18 @@ export class OutboundSession implements RemoteListener {
 
   /** A version that this cluster does not have describes nothing, and the remote's version of that number is another schema. */
   async registerSchema(localVersion: number): Promise<void> {
+    this.#schemasWatch ??= this.#host.schemas.watch(this.#topic, () => {
+      this.#schemaVersions = new Map();
+    });
+    // A change during the registration discards its result with this map.
+    const versions = this.#schemaVersions;
     const schema = await this.#host.schemas.find(this.#topic, localVersion);
     const isPlain = schema === undefined || schema.type === 'NONE' || schema.type === 'BYTES';
     try {
       const version = isPlain ? new Uint8Array(0) : await this.producer?.schemaVersion(schema);
       // Clients can name any version, so the map would grow without a bound.
-      if (this.#schemaVersions.size >= 1000) this.#schemaVersions.clear();
-      if (version !== undefined) this.#schemaVersions.set(localVersion, version);
+      if (versions.size >= 1000) versions.clear();
+      if (version !== undefined) versions.set(localVersion, version);
     } catch (error) {
       throw serverErrorOf(error) === undefined ? error : replicationErrors.SCHEMA_REFUSED(localVersion, (error as Error).message);
     }
@@ -133,6 +140,7 @@ export class OutboundSession implements RemoteListener {
 
   close(): void {
     this.#isClosed = true;
+    this.#schemasWatch?.stop();
     this.producer?.close();
     this.producer = undefined;
     this.entries.length = 0;

@@ -156,3 +156,19 @@ t.test('a non-persistent topic says that it is not replicated', async (t) => {
   await until(() => topic.effectivePolicies);
   t.equal(topic.explain().publishing.at(-1).code, 'not-replicated');
 });
+
+t.test('a forced deletion gives a version number to another schema → the remote gets that schema', async (t) => {
+  const { a, b } = await testClusters(t, ['a', 'b']);
+  await b.admin('PUT', 'namespaces/geo/shop/schemaCompatibilityStrategy', 'ALWAYS_COMPATIBLE');
+  await a.replicateTo('b');
+  for (const type of ['INT32', 'STRING']) {
+    await a.admin('POST', 'schemas/geo/shop/typed/schema', { type });
+    await a.publish('typed', { payload: 'text', schemaVersion: schemaVersionBytes(0n) });
+    await a.reaches('typed', 'b');
+    await a.admin('DELETE', 'schemas/geo/shop/typed/schema?force=true');
+  }
+  t.same(
+    (await b.stored('typed')).map(({ metadata }) => metadata.schemaVersion.at(-1)),
+    [0, 1],
+  );
+});

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { deleteKey, type MetadataStore, paths } from '@daybook/metadata';
+import { deleteKey, type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { formDecode, partitionedTopicOf, type TopicName, topicNameOf } from '@daybook/proto';
 import { type Clock, forEachOf } from '@daybook/runtime';
@@ -118,6 +118,10 @@ export class StoredSchemas implements Schemas {
       const record = { type: 'NONE', data: '', properties: {}, timestamp: this.#clock.wallMs(), isDeleted: true };
       if (await this.#write(topic, last + 1, record)) return last + 1;
     }
+  }
+
+  watch(topic: TopicName, changed: () => void): Watch {
+    return this.#store.watch(pathOf(topic), changed);
   }
 
   /** With its topic, or before it: the oldest first, so that what is left of an interrupted deletion has the newest one. */
@@ -247,5 +251,7 @@ function textDigest({ type, data, properties }: Schema): string {
 }
 
 function shown({ timestamp, version, type, data, properties }: Version): StoredSchema {
-  return { version, type, data, properties, timestampMs: timestamp };
+  // A REST publish can register properties of any JSON type, but the binary protocol and backups need strings.
+  const texts = Object.entries(properties).map(([name, value]) => [name, typeof value === 'string' ? value : JSON.stringify(value)]);
+  return { version, type, data, properties: Object.fromEntries(texts), timestampMs: timestamp };
 }

@@ -1,7 +1,7 @@
 import avro from 'avsc';
 import t from 'tap';
 import { decodeValues } from './value-decoder.js';
-import { encodersOf } from './value-encoder.js';
+import { messageEncoderOf } from './value-encoder.js';
 
 const schemaOf = (type, definition = undefined) => ({ type, data: JSON.stringify(definition) ?? '', properties: {} });
 
@@ -45,6 +45,6 @@ t.test('published texts come back unchanged', async (t) => {
     ['STRING', 'é'],
   ]) {
     const schema = schemaOf(type, definition);
-    t.same(decodeValues(schema, [(await encodersOf(schema)).value(text)]), [{ text }]);
+    t.same(decodeValues(schema, [(await messageEncoderOf(schema))(text, undefined).payload]), [{ text }]);
   }
 });

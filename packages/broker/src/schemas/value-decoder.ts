@@ -2,6 +2,7 @@ import type { Schema } from '../contract/schemas.js';
 import { decodeAvro, shortestFloat, type TextBudget } from './avro/decoding.js';
 import { parseAvro } from './avro/definition.js';
 import { partsOf } from './compatibility.js';
+import { inlineValueOf, isInline } from './inline-pair.js';
 
 export type DecodedValue = { readonly text: string } | { readonly error: string };
 
@@ -47,11 +48,10 @@ export function decoderOf(schema: Schema): Decode {
   };
 }
 
-/** Decodes the value. Inline, the key and the value each follow their 4-byte length, which is -1 for null. */
+/** Decodes the value. Earlier releases stored it alone when it was published over REST, even under an inline schema. */
 function keyValueDecoder(schema: Schema): Decode {
   const decode = decoderOf(partsOf(schema).value);
-  if (schema.properties['kv.encoding.type'] !== 'INLINE') return decode;
-  return (bytes, budget) => decode(bytes.subarray(8 + Math.max(0, bytes.readInt32BE())), budget);
+  return isInline(schema) ? (bytes, budget) => decode(inlineValueOf(bytes) ?? bytes, budget) : decode;
 }
 
 const fixedSizeTypes = new Map<string, readonly [bytes: number, read: (bytes: Buffer) => unknown]>([

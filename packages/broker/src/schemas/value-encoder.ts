@@ -4,33 +4,34 @@ import { parseAvro } from './avro/definition.js';
 import { encodeAvro } from './avro/encoding.js';
 import { partsOf } from './compatibility.js';
 import { schemaErrors } from './errors.js';
+import { encodeInlinePair, isInline } from './inline-pair.js';
 
 /** Makes the bytes of a value that somebody wrote as text. `SCHEMA_VALUE_INVALID`. */
 export type ValueEncoder = (text: string) => Buffer;
 
-export interface MessageEncoders {
-  readonly value: ValueEncoder;
-  /** Undefined: keys are plain text. */
-  readonly key: ValueEncoder | undefined;
-}
+/** A key given as bytes is already encoded. Without `base64Key`, the message keeps its key. */
+export type MessageEncoder = (
+  text: string,
+  key: string | Buffer | undefined,
+) => { readonly payload: Buffer; readonly base64Key?: string | undefined };
 
 /** Defaults let a short text stand for a huge value. */
 const requestBytesMax = 128 * 1024 * 1024;
 
 /** `fault` is the text of a `SCHEMA_VALUE_INVALID`. */
-export type EncodedTexts = { readonly payload: Uint8Array; readonly base64Key: string | undefined } | { readonly fault: string };
+export type EncodedTexts = { readonly payload: Uint8Array; readonly base64Key?: string | undefined } | { readonly fault: string };
 
 /** Encodes the messages of one request, and their keys if the schema covers those. `SCHEMA_UNWRITABLE`. For `inWorker`. */
 export async function encodeMessages(
   schema: Schema,
   messages: readonly (readonly [payload: string, key?: string | undefined])[],
 ): Promise<EncodedTexts[]> {
-  const { value: encodeValue, key: encodeKey } = await encodersOf(schema);
+  const encode = await messageEncoderOf(schema);
   let bytes = 0;
   return messages.map(([text, key]) => {
     try {
       if (bytes > requestBytesMax) throw schemaErrors.VALUE_INVALID(schema.type, `the request's values exceed ${requestBytesMax} bytes`);
-      const encoded = { payload: encodeValue(text), base64Key: key === undefined ? undefined : encodeKey?.(key).toString('base64') };
+      const encoded = encode(text, key);
       bytes += encoded.payload.length + (encoded.base64Key?.length ?? 0);
       return encoded;
     } catch (error) {
@@ -41,10 +42,16 @@ export async function encodeMessages(
 }
 
 /** For messages of a topic with this schema. `SCHEMA_UNWRITABLE`. */
-export async function encodersOf(schema: Schema): Promise<MessageEncoders> {
-  if (schema.type !== 'KEY_VALUE') return { value: await encoderOf(schema), key: undefined };
-  const { key, value } = partsOf(schema);
-  return { value: await encoderOf(value), key: await encoderOf(key) };
+export async function messageEncoderOf(schema: Schema): Promise<MessageEncoder> {
+  const parts = schema.type === 'KEY_VALUE' ? partsOf(schema) : undefined;
+  const encodeValue = await encoderOf(parts?.value ?? schema);
+  if (parts === undefined) return (text) => ({ payload: encodeValue(text) });
+  const encodeKey = await encoderOf(parts.key);
+  return (text, givenKey) => {
+    const value = encodeValue(text);
+    const key = typeof givenKey === 'string' ? encodeKey(givenKey) : givenKey;
+    return { payload: isInline(schema) ? encodeInlinePair(key, value) : value, base64Key: key?.toString('base64') };
+  };
 }
 
 async function encoderOf({ type, data }: Schema): Promise<ValueEncoder> {

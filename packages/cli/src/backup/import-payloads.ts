@@ -88,19 +88,19 @@ export class PayloadSchemas {
 }
 
 function withEncoding(message: GivenMessage, { schema, codec }: Typed): GivenMessage {
-  const isInline = schema.properties['kv.encoding.type'] === 'INLINE';
-  if (codec === undefined || isInline) throw new Error(`${schema.type} values cannot be encoded from text: give the encoded bytes as "base64"`);
+  if (codec === undefined) throw new Error(`${schema.type} values cannot be encoded from text: give the encoded bytes as "base64"`);
   const { partitionKey, isPartitionKeyBase64 } = message.metadata;
-  const key = partitionKey === undefined || isPartitionKeyBase64 ? undefined : codec.key?.(partitionKey).toString('base64');
+  const key = partitionKey !== undefined && isPartitionKeyBase64 ? Buffer.from(partitionKey, 'base64') : partitionKey;
+  const { payload, base64Key } = codec.encode(message.payload.toString(), key);
   const { uncompressedBytes, ...metadata } = message.metadata;
   return {
     ...message,
     metadata: {
       ...metadata,
       schemaVersion: versionBytes(schema.version),
-      ...(key !== undefined && { partitionKey: key, isPartitionKeyBase64: true }),
+      ...(base64Key !== undefined && { partitionKey: base64Key, isPartitionKeyBase64: true }),
     },
-    payload: codec.value(message.payload.toString()),
+    payload,
   };
 }
 
