@@ -1,10 +1,11 @@
 import type { BookieRegistry, Departure, DepartureProgress, Departures, LedgerRecords, VersionedLedger } from '@daybook/metadata';
-import type { BookieId, LedgerId } from '@daybook/proto';
+import { type BookieId, type LedgerId, ledgerId as toLedgerId } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import { repairErrors } from './errors.js';
 import { bookiesOf, type EachLedgerOptions, forEachLedger } from './for-each-ledger.js';
 import { fragmentsOf } from './ledger-check.js';
 import type { RepairPlacement } from './repair-placement.js';
+import { fenceSwaps } from './swap-member.js';
 import type { UnderReplication } from './under-replication.js';
 
 export interface DepartureAuditDependencies {
@@ -100,9 +101,17 @@ export class DepartureAudit {
     return { records: this.#d.records, logger: this.#d.logger, stop, onUnreadable: (ledgerId) => this.#unreadable.add(ledgerId) };
   }
 
+  /** A repair that chose a bookie while it was writable must not add it to a record after the listing. */
+  async #fenceRepairs(stop: AbortSignal): Promise<void> {
+    const { records, underReplication } = this.#d;
+    const ledgerIds = Array.from(await underReplication.locks.lockedLedgers(), (id) => toLedgerId(id));
+    await forEachLedger({ ...this.#scanOptions(stop), ledgerIds }, (ledgerId, stored) => fenceSwaps(records, ledgerId, stored));
+  }
+
   /** Reads every record, once for all of them; whoever is named nowhere has left. */
   async #list(departures: readonly Departure[], stop: AbortSignal): Promise<void> {
     const { logger, clock, departures: wishes } = this.#d;
+    await this.#fenceRepairs(stop);
     const named = new Map<BookieId, Set<LedgerId>>(departures.map(({ bookieId }) => [bookieId, new Set()]));
     await forEachLedger(this.#scanOptions(stop), (ledgerId, stored) => {
       for (const bookieId of bookiesOf(stored)) named.get(bookieId)?.add(ledgerId);
@@ -140,7 +149,7 @@ export class DepartureAudit {
       if (leaving.left.size < before) leaving.movedMs = nowMs;
       // Again after a while: a mark may have been taken away by somebody who saw the bookie writable for a moment.
       if (nowMs - Math.max(leaving.markedMs, leaving.movedMs) < remarkMs && leaving.markedMs > Number.NEGATIVE_INFINITY) continue;
-      for (const ledgerId of leaving.left) await underReplication.mark(ledgerId, [bookieId]);
+      for (const ledgerId of leaving.left) if (!this.#unreadable.has(ledgerId)) await underReplication.mark(ledgerId, [bookieId]);
       leaving.markedMs = nowMs;
     }
   }

@@ -35,19 +35,27 @@ t.test('the target is decommissioned during the copy → the replica goes to ano
   t.ok(await world.isReadable(id, 3000));
 });
 
-t.test('the target is decommissioned while the swap is in flight → the replica moves again', async (t) => {
-  const { world, id, leave, hasLeft } = await ledgerAndSpare();
-  const { records } = (await world.autoRecovery()).tools;
-  const write = records.write.bind(records);
-  records.write = (ledgerId, metadata, version) => world.clock.sleep(20_000).then(() => write(ledgerId, metadata, version));
-  await leave(b1);
-  await world.runFor(10_000);
-  await leave(b2);
-  t.ok(await hasLeft(b2));
-  world.cluster.addBookie(b3);
-  await world.runFor(120_000);
-  t.same(await world.ensemble(id), [b3]);
-});
+for (const mover of ['a worker', 'recover']) {
+  t.test(`the target is decommissioned while a swap by ${mover} is in flight → the swap fails`, async (t) => {
+    const { world, id, tools, leave, hasLeft } = await ledgerAndSpare();
+    const recovery = await world.autoRecovery();
+    const { records } = mover === 'recover' ? tools : recovery.tools;
+    const write = records.write.bind(records);
+    let isSent = false;
+    records.write = (ledgerId, metadata, version) => {
+      records.write = write;
+      isSent = true;
+      return world.clock.sleep(20_000).then(() => write(ledgerId, metadata, version));
+    };
+    const moved = mover === 'recover' ? recoverBookies(tools, { bookies: [b1], skipUnrecoverableLedgers: true }) : await leave(b1);
+    t.ok(await world.until(() => isSent, 20_000));
+    await leave(b2);
+    t.ok(await hasLeft(b2));
+    await world.runFor(60_000);
+    await moved;
+    t.same(await world.ensemble(id), [b1]);
+  });
+}
 
 for (const moment of ['reread', 'reconnect']) {
   t.test(`the lock is lost after the copy, at a ${moment} → the record is unchanged`, async (t) => {
@@ -77,6 +85,8 @@ for (const remedy of ['restored', 'deleted']) {
     t.notOk(await hasLeft(b1));
     t.match(await world.run(tools.departures.read(b1)), { progress: { heldUpBy: `ledger ${id} is corrupt` } });
     t.match(await world.rejection(deleteCookieOf(tools, b1)), { code: 'REPAIR_RECORD_UNREADABLE' });
+    t.match(await world.run(recoverBookies(tools, { bookies: [b1] })), { reports: { failed: 1 } });
+    await world.runFor(1_800_000);
     await world.run(remedy === 'deleted' ? tools.records.delete(id) : node.session.put(paths.ledger(id), value, 'any'));
     t.ok(await hasLeft(b1));
     if (remedy === 'restored') t.same(await world.ensemble(id), [b2]);

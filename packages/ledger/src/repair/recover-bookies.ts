@@ -103,7 +103,9 @@ class Recovery {
     this.#total = ledgerIds.length;
     this.#tell();
     const { records, logger } = this.#d;
-    await forEachLedger({ records, logger, ledgerIds, stop: this.#stop, concurrentMax: concurrentLedgersMax }, async (ledgerId, stored) => {
+    const onUnreadable = (ledgerId: LedgerId): void => this.#reportUnreadable(ledgerId);
+    const scan = { records, logger, ledgerIds, onUnreadable, stop: this.#stop, concurrentMax: concurrentLedgersMax };
+    await forEachLedger(scan, async (ledgerId, stored) => {
       this.#report(await this.#ledger(ledgerId, stored));
     });
     const cookiesDeleted: BookieId[] = [];
@@ -118,7 +120,15 @@ class Recovery {
 
   async #ledgersNaming(): Promise<LedgerId[]> {
     const { ledgerId } = this.#request;
-    return ledgerId === undefined ? await ledgersNaming(this.#d, this.#sources, this.#stop) : [ledgerId];
+    if (ledgerId !== undefined) return [ledgerId];
+    const unreadable: LedgerId[] = [];
+    const named = await ledgersNaming({ ...this.#d, onUnreadable: (id) => unreadable.push(id) }, this.#sources, this.#stop);
+    return [...named, ...unreadable];
+  }
+
+  #reportUnreadable(ledgerId: LedgerId): void {
+    const reason = repairErrors.RECORD_UNREADABLE(ledgerId, [...this.#sources].join(' or ')).message;
+    this.#report({ ledgerId, outcome: 'failed', isOpen: false, fragmentsCount: 0, entriesCount: 0, reason });
   }
 
   async #ledger(ledgerId: LedgerId, stored: VersionedLedger): Promise<LedgerReport> {

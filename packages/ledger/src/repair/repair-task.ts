@@ -64,13 +64,13 @@ export class RepairTask {
   }
 
   async #attempt({ ledgerId, mark }: MarkedLedger, closesOpen: boolean): Promise<RepairOutcome> {
-    const { clock, metrics, departures, underReplication } = this.#d;
+    const { clock, metrics, departures } = this.#d;
     const { lost } = this.#work.lock;
     const startMs = clock.monoMs();
     const end = abortAny([lost, this.#options.stop]);
     try {
       const leaving = new Set((await departures.list()).map(({ bookieId }) => bookieId));
-      const outcome = await repairLedger(this.#d, {
+      return await repairLedger(this.#d, {
         ledgerId,
         presence: (bookieId) => this.#presence(bookieId, mark.replicas, leaving),
         isAvoided: (bookieId) => leaving.has(bookieId),
@@ -84,10 +84,6 @@ export class RepairTask {
           metrics.bytesReplicated.add(bytes);
         },
       });
-      const hasNewDeparture = (await departures.list()).some(({ bookieId }) => !leaving.has(bookieId));
-      // A delayed swap may list that bookie although the auditor found it empty. Renewing the mark causes another check.
-      if (hasNewDeparture) await underReplication.mark(ledgerId, []);
-      return outcome;
     } catch (error) {
       if (!(error instanceof DaybookError)) throw error;
       // Says nothing about the ledger.

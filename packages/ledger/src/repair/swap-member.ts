@@ -1,4 +1,4 @@
-import { type LedgerRecords, metadataErrors } from '@daybook/metadata';
+import { type LedgerRecords, metadataErrors, type VersionedLedger } from '@daybook/metadata';
 import type { BookieId, EntryId, LedgerId, LedgerMetadata } from '@daybook/proto';
 import { casLoop } from '@daybook/runtime';
 
@@ -46,4 +46,16 @@ export async function storeMemberSwap(
   });
   if (value === undefined) return 'deleted';
   return isChanged ? 'stored' : 'changed';
+}
+
+/** Raises the record's version, so that a swap in flight fails and has to check its target again. */
+export async function fenceSwaps(records: LedgerRecords, ledgerId: LedgerId, { metadata, version }: VersionedLedger): Promise<void> {
+  const hasClosedSegment = metadata.state === 'CLOSED' || metadata.segments.length > 1;
+  if (!hasClosedSegment || metadata.namesNoDigest === true) return;
+  try {
+    await records.write(ledgerId, metadata, version);
+  } catch (error) {
+    // Another write has raised it.
+    if (!metadataErrors.BAD_VERSION.is(error)) throw error;
+  }
 }
