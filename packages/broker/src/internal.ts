@@ -32,5 +32,6 @@ export { type ClusterAccess, clusterAccess } from './replication/remote/cluster-
 export { remoteErrors, serverErrorOf } from './replication/remote/errors.js';
 export { PulsarClient } from './replication/remote/pulsar-client.js';
 export type { ConnectionListener, PulsarConnection } from './replication/remote/pulsar-connection.js';
+export { isInline } from './schemas/inline-pair.js';
 export { type PayloadCodec, payloadCodecOf } from './schemas/payload-codec.js';
 export { replicatedMark } from './subscription/replication-role.js';

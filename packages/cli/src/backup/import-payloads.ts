@@ -1,6 +1,15 @@
 import { isUtf8 } from 'node:buffer';
 import { decompressed, readableBatch } from '@daybook/broker/backup';
-import { LineFault, type LineMessage, type PayloadCodec, payloadCodecOf, plainBytesMax, versionBytes, versionNumber } from '@daybook/broker/internal';
+import {
+  isInline,
+  LineFault,
+  type LineMessage,
+  type PayloadCodec,
+  payloadCodecOf,
+  plainBytesMax,
+  versionBytes,
+  versionNumber,
+} from '@daybook/broker/internal';
 import { type ExportedSchema, storedOf } from './export-file.js';
 import type { GivenMessage, Note } from './message-forms.js';
 
@@ -68,7 +77,8 @@ export class PayloadSchemas {
     const isOpaque = isPacked(message) || metadata.chunkId !== undefined || metadata.encryptionKeys?.length || metadata.isNullValue;
     if (typed === undefined || isOpaque || (isExported && !isText)) return message;
     const { schema, codec } = typed;
-    if (isExported && (codec?.isEncoded(payload) ?? !isJsonObject(payload))) return message;
+    // The length prefixes of an inline pair do not occur by chance.
+    if ((isExported || isInline(schema)) && (codec?.isEncoded(payload) ?? !isJsonObject(payload))) return message;
     let fault = `the payload is not a value of the ${schema.type} schema`;
     try {
       if (isText) {

@@ -168,7 +168,8 @@ t.test('text is encoded with the schema of the file or the topic', async (t) => 
   const edited = await imported(lines(avro, { id: '1:0', schemaVersion: 3, text: '{"id":7}' }));
   t.match(edited, { warnings: /line 2: .*so it was encoded/, messages: [{ text: '\x0e' }] });
   const inline = schema('KEY_VALUE', { data: '{"key":"","value":""}', properties: { 'kv.encoding.type': 'INLINE' } });
-  t.equal((await imported(lines(inline, { schemaVersion: 3, key: 'k', text: 'value' }))).messages[0].base64, btoa('\0\0\0\x01k\0\0\0\x05value'));
+  const pair = '\0\0\0\x01k\0\0\0\x05value';
+  for (const text of ['value', pair]) t.equal((await imported(lines(inline, { schemaVersion: 3, key: 'k', text }))).messages[0].base64, btoa(pair));
   for (const [first, payload, message] of [
     [avro, { text: '{"id":"x"}' }, /line 2: .*value.id must be/],
     [avro, { base64: btoa('{"id":7}') }, /line 2: .*not a value of the AVRO/],
