@@ -1,7 +1,7 @@
 import { decodeLedgerMetadata, encodeLedgerMetadata, type LedgerId, type LedgerMetadata, ledgerId, protoErrors } from '@daybook/proto';
 import { metadataErrors } from './errors.js';
 import { LedgerIds } from './ledger-ids.js';
-import type { MetadataStore, WriteOptions } from './metadata-store.js';
+import type { MetadataStore, PutOptions } from './metadata-store.js';
 import { ledgerIdOfPath, paths } from './paths.js';
 
 export interface VersionedLedger {
@@ -18,7 +18,7 @@ export interface LedgerRecords {
   /** Undefined only when the store says that there is no such ledger. */
   read(ledgerId: LedgerId): Promise<VersionedLedger | undefined>;
   /** Rejects with `METADATA_BAD_VERSION` when it changed or is gone. An unknown outcome (`METADATA_UNAVAILABLE`) was re-read and settled where possible. */
-  write(ledgerId: LedgerId, metadata: LedgerMetadata, version: number, options?: WriteOptions): Promise<VersionedLedger>;
+  write(ledgerId: LedgerId, metadata: LedgerMetadata, version: number, options?: Pick<PutOptions, 'beforeAttempt'>): Promise<VersionedLedger>;
   /** Removes the record whatever its version; a missing one is fine. */
   delete(ledgerId: LedgerId): Promise<void>;
   /** All ledger ids, ascending. Complete, or it throws. */
@@ -76,7 +76,7 @@ class StoredLedgerRecords implements LedgerRecords {
     }
   }
 
-  async write(id: LedgerId, changed: LedgerMetadata, version: number, options?: WriteOptions): Promise<VersionedLedger> {
+  async write(id: LedgerId, changed: LedgerMetadata, version: number, options?: Pick<PutOptions, 'beforeAttempt'>): Promise<VersionedLedger> {
     const path = paths.ledger(id);
     // The token is for the creation alone; BookKeeper writes 0 from the first change on.
     const metadata: LedgerMetadata = { ...changed, creationToken: 0n };

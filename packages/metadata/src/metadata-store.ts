@@ -22,7 +22,7 @@ export interface MetadataStore {
    */
   put(path: string, value: Uint8Array, expected: Expected, options?: PutOptions): Promise<PutResult>;
   /** Removes a value without children. Rejects with `METADATA_NOT_FOUND`, `METADATA_BAD_VERSION`, `METADATA_NOT_EMPTY`. */
-  delete(path: string, expected: number | 'any', options?: WriteOptions): Promise<void>;
+  delete(path: string, expected: number | 'any', options?: Pick<PutOptions, 'beforeAttempt'>): Promise<void>;
   /** Names (not paths) of the direct children, sorted; empty when the path has none or does not exist. Complete, or it rejects. */
   children(path: string): Promise<string[]>;
   /**
@@ -71,8 +71,6 @@ export interface Versioned {
 
 /** `absent`: must not exist; a number: must have that version; `any`: replace whatever is there or create it. */
 export type Expected = number | 'absent' | 'any';
-
-export type WriteOptions = Pick<PutOptions, 'beforeAttempt'>;
 
 export interface PutOptions {
   /** Removed when the session that made it ends. Only with `absent`. */

@@ -1,7 +1,7 @@
 import { type Clock, DaybookError, type Timer } from '@daybook/runtime';
 import { clusterErrors, metadataErrors } from './errors.js';
 import { blockOfLedgerId, LedgerIds, ledgerIdOfDraw, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
-import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from './metadata-store.js';
+import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch } from './metadata-store.js';
 import { ledgerIdOfPath, paths } from './paths.js';
 import { callRoll } from './roll-call.js';
 import { declareRollback, readRollback } from './rollback.js';
@@ -84,7 +84,7 @@ export class RollbackGuard implements MetadataStore {
     return this.#guarded(() => this.#store.children(path));
   }
 
-  delete(path: string, expected: number | 'any', options?: WriteOptions): Promise<void> {
+  delete(path: string, expected: number | 'any', options?: Pick<PutOptions, 'beforeAttempt'>): Promise<void> {
     return this.#write(path, options, (beforeAttempt) => this.#store.delete(path, expected, { beforeAttempt }));
   }
 
@@ -109,7 +109,7 @@ export class RollbackGuard implements MetadataStore {
   }
 
   /** A version from the lost history can match by chance, so no write goes out on a connection that has not been checked. */
-  #write<T>(path: string, options: WriteOptions | undefined, write: (beforeAttempt: () => Promise<void> | undefined) => Promise<T>): Promise<T> {
+  #write<T>(path: string, options: PutOptions | undefined, write: (beforeAttempt: () => Promise<void> | undefined) => Promise<T>): Promise<T> {
     const needsBookie = (): boolean => this.#confirmedDoubts !== this.#doubts && locatesMessages(path);
     const beforeAttempt = (): Promise<void> | undefined => {
       if (this.#halt !== undefined) throw this.#halt;

@@ -3,7 +3,7 @@ import { within } from '@daybook/runtime/internal';
 import type { CertificateFiles } from '@daybook/runtime/real';
 import { clusterErrors, metadataErrors } from './errors.js';
 import { checkPath, checkWritablePath, underEphemeral } from './metadata-path.js';
-import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from './metadata-store.js';
+import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch } from './metadata-store.js';
 import { paths } from './paths.js';
 import { checkPut } from './put-checks.js';
 import { SessionListeners } from './session-listeners.js';
@@ -25,6 +25,8 @@ export interface ZooKeeperOptions {
   /** Called when a connection is rejected because it does not lead to the original cluster. */
   onRefused?: (error: Error) => void;
 }
+
+type WriteOptions = Pick<PutOptions, 'beforeAttempt'>;
 
 /** Connects; rejects with `METADATA_UNAVAILABLE` when no server answers within the session time-out. */
 export async function openZooKeeperStore(options: ZooKeeperOptions): Promise<ZooKeeperStore> {
