@@ -1,4 +1,4 @@
-import { Client, type ClientOptions } from '@daybook/client';
+import { Client, ClientError, type ClientOptions } from '@daybook/client';
 import { type Command, Option } from 'commander';
 import { contextNamed, readContexts } from './contexts.js';
 import { cliErrors } from './errors.js';
@@ -51,4 +51,22 @@ export function clientOf(options: ConnectionOptions, overrides: Pick<ClientOptio
     ...(token === undefined ? {} : { token }),
     ...overrides,
   });
+}
+
+const connectAttemptsMax = 5;
+
+/**
+ * Waits for a producer or consumer to connect, or to be closed. A broker responds with 503 while a topic loads slowly or
+ * moves. The client then retries with a backoff, and each `ready` reports its next attempt.
+ */
+export async function untilConnected(handle: { ready(): Promise<void> }): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await handle.ready();
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error;
+      if (error.code === 'CLOSED') return;
+      if (error.status !== 503 || attempt === connectAttemptsMax) throw error;
+    }
+  }
 }

@@ -1,6 +1,9 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
+import { WebSocketServer } from 'ws';
 import { Daybook, plainEnvironment, runDaybook, temporaryFolder } from './testing/run-daybook.js';
 
 const daybook = fileURLToPath(new URL('../bin/daybook.js', import.meta.url));
@@ -77,4 +80,20 @@ t.test('daybook shell: nobody reads what it prints → it ends quietly', async (
   });
   const code = await new Promise<number | null>((resolve) => void printing.once('close', resolve));
   t.same([code, errors], [0, '']);
+});
+
+t.test('daybook produce and consume: the handshake is refused → only 503 is retried, up to five attempts', async (t) => {
+  let refusals = [];
+  const server = createServer((_, response) => response.writeHead(404).end()).listen(0, '127.0.0.1');
+  const sockets = new WebSocketServer({ server, verifyClient: (_, done) => done(false, refusals.shift() ?? 500) });
+  t.teardown(() => sockets.close(() => server.close()));
+  await once(server, 'listening');
+  const url = `http://127.0.0.1:${server.address().port}`;
+  for (const command of ['produce orders -m x', 'consume orders -s s']) {
+    for (const statuses of [[503, 503, 403], Array(5).fill(503)]) {
+      refusals = [...statuses];
+      t.match(await runDaybook([...command.split(' '), '-u', url]), { code: 1, errors: `refused with ${statuses.at(-1)}` });
+      t.same(refusals, []);
+    }
+  }
 });

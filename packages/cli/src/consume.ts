@@ -1,7 +1,7 @@
 import { type Client, ClientError, type ConsumerOptions, type Message, topicPath } from '@daybook/client';
 import { printable } from '@daybook/runtime/text';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { type ConnectionOptions, clientOf, withConnection } from './connection.js';
+import { type ConnectionOptions, clientOf, untilConnected, withConnection } from './connection.js';
 import { messageLine } from './message-output.js';
 import { wholeNumber } from './option-values.js';
 import { physicalTopics } from './partitions.js';
@@ -50,7 +50,7 @@ async function consume(topic: string, options: ConsumeOptions): Promise<void> {
     onConnection: ({ kind }) => {
       if (kind === 'lost') process.stderr.write('connection to the broker lost; reconnecting (Ctrl-C to quit)\n');
       if (kind === 'connected' && isLost) process.stderr.write('reconnected\n');
-      isLost = kind !== 'connected';
+      if (kind !== 'failed') isLost = kind === 'lost';
     },
   });
   const isBehind = options.position === 'latest' && (await beginsBehindMessages(client, topic, options.subscription));
@@ -67,6 +67,7 @@ async function consume(topic: string, options: ConsumeOptions): Promise<void> {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, stop);
   let received = 0;
   try {
+    await untilConnected(consumer);
     for await (const message of consumer) {
       // What could not be printed is not acknowledged, and comes again.
       if (!(await print(line(message, options.json)))) break;

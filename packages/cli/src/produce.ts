@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { readInputFile } from '@daybook/runtime/text';
 import { Command, Option } from 'commander';
-import { type ConnectionOptions, clientOf, withConnection } from './connection.js';
+import { type ConnectionOptions, clientOf, untilConnected, withConnection } from './connection.js';
 import { inputLines } from './input-lines.js';
 import { property } from './option-values.js';
 import { storeAll } from './store-all.js';
@@ -53,7 +53,7 @@ async function produce(topic: string, options: ProduceOptions): Promise<void> {
     if (!options.quiet) process.stdout.write(`${id}\n`);
   };
   try {
-    await producer.ready();
+    await untilConnected(producer);
     await storeAll(given ?? inputLines(), {
       store,
       nameOf: (number) => options.file?.[number - 1] ?? `${given === undefined ? 'line' : 'message'} ${number}`,
