@@ -1,10 +1,12 @@
+import { setTimeout } from 'node:timers/promises';
 import { paths } from '@daybook/metadata';
 import { encodeMarker } from '@daybook/proto/internal';
-import { until } from '@daybook/runtime/testing';
+import { freePort, until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
 import { names, TestConsumer, testSubscription } from '../subscription/testing/topic-world.js';
 import { type GeoCluster, testClusters } from './testing/test-clusters.js';
 
+t.setTimeout(120_000);
 const status = 'persistent/geo/shop/orders/subscription/s/replicatedSubscriptionStatus';
 
 async function mesh<const Name extends string>(t: Test, all: readonly Name[]) {
@@ -146,4 +148,24 @@ t.test('a subscription is also replicated on added partitions', async (t) => {
   await a.admin('POST', `${topic}/partitions`, 2);
   t.same(Object.values(await a.admin('GET', `${topic}/subscription/s/replicatedSubscriptionStatus`)), [true, true]);
   t.same(Object.values(await a.admin('GET', `${topic}/subscription/local/replicatedSubscriptionStatus`)), [false, false]);
+});
+
+t.test('messages of a third cluster reach a standby after the last snapshot → its subscription still passes them', async (t) => {
+  const { a, b, c } = await mesh(t, ['a', 'b', 'c']);
+  await publishStep(a, b, ['early']);
+  await hasBacklog(c, 1);
+  await b.admin('POST', 'clusters/c', { ...c.record, brokerServiceUrl: `pulsar://127.0.0.1:${await freePort()}` });
+  await b.admin('PUT', 'persistent/geo/shop/orders/unload');
+  await publishStep(a, b, ['late']);
+  (await consumerOn(a, 2)).ack('early', 'late');
+  for (const standby of [b, c]) await hasBacklog(standby, 0);
+  t.same(await c.texts('orders'), ['early']);
+  await b.admin('POST', 'clusters/c', c.record);
+  await until(async () => (await c.texts('orders')).length === 2, 'the late message arrives');
+  await hasBacklog(c, 0);
+  const { subscriptions } = (await a.topic('orders')).replication;
+  const markers = t.capture(subscriptions, 'markerReceived', subscriptions.markerReceived);
+  await a.publish('orders', 'last');
+  await until(() => markers().length > 0, 'markers arrive');
+  await until(() => setTimeout(200).then(() => markers().length === 0), 'the idle topic stops sending markers');
 });

@@ -21,6 +21,8 @@ const firstRetryMs = 2_000;
 /** Pulsar stores each request, so an idle topic must stop asking a cluster that never responds. */
 const retriesMax = 6;
 const responsesWaitingMax = 256;
+/** Marks a request whose cluster has no new messages. It causes no other snapshot, so an idle topic stops sending markers. */
+const repeatPrefix = 'repeat-';
 
 /** Both sides of the exchange that pairs a position of this cluster's log with positions in the remote ones. */
 export class SnapshotTaker {
@@ -33,6 +35,8 @@ export class SnapshotTaker {
   /** The newest request. `progress` describes the log and the replicators at that time. */
   #last: { readonly id: string; readonly progress: string; readonly atMs: number; readonly retriesCount: number; isComplete: boolean } | undefined;
   #responsesWaitingCount = 0;
+  /** A remote log may have grown since the newest request, with messages from a third cluster that are already here. */
+  #hasRemoteProgress = false;
 
   constructor(parts: SnapshotParts) {
     this.#parts = parts;
@@ -59,19 +63,21 @@ export class SnapshotTaker {
     return [log.lastConfirmed, ...Array.from(replicators.values(), ({ confirmedUpTo }) => confirmedUpTo)].map(positionText).join();
   }
 
-  /** Starts a snapshot if a message was stored or replicated since the last one, or that one seems lost. */
+  /** Starts a snapshot if a message was stored or replicated since the last one, here or remotely, or that one seems lost. */
   request(intervalMs: number): void {
     const { clock, random, replicators } = this.#parts;
     if (![...replicators.values()].every(({ isConnected }) => isConnected)) return void this.reset();
     const nowMs = clock.monoMs();
     const progress = this.#progress;
     const last = this.#last;
-    const isRetry = last?.progress === progress;
+    const isRepeat = last?.progress === progress;
+    const isRetry = isRepeat && !this.#hasRemoteProgress;
     if (isRetry && (last.isComplete || last.retriesCount >= retriesMax)) return;
     if (last !== undefined && nowMs - last.atMs < (isRetry ? firstRetryMs * 2 ** last.retriesCount : intervalMs)) return;
-    const id = Buffer.from(random.bytes(12)).toString('hex');
+    const id = (isRepeat ? repeatPrefix : '') + Buffer.from(random.bytes(12)).toString('hex');
     if (!this.#requests.start(id, [...replicators.keys()], { nowMs, timeoutMs })) return;
     this.#last = { id, progress, atMs: nowMs, retriesCount: isRetry ? last.retriesCount + 1 : 0, isComplete: false };
+    this.#hasRemoteProgress = false;
     this.#sendRequests(id);
   }
 
@@ -100,6 +106,7 @@ export class SnapshotTaker {
     this.#unanswered.delete(cluster);
     if (replicator === undefined) return;
     if (!replicator.isConnected || this.#responsesWaitingCount >= responsesWaitingMax) return void this.#unanswered.set(cluster, snapshotId);
+    if (replicators.size > 1 && !snapshotId.startsWith(repeatPrefix)) this.#hasRemoteProgress = true;
     const position = lastStable(log);
     const response: SubscriptionMarker = {
       kind: 'response',
