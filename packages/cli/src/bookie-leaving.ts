@@ -62,7 +62,7 @@ class Leaving {
         return;
       }
       if (answer.is !== 'wanted') continue;
-      // If this fails, the next start cancels it. An operator's departure stays.
+      // If the cancellation fails, the bookie repeats it at startup. An operator's departure stays.
       if ((await this.#look())?.reason === 'scale-down') await this.#ignoringTheStore(() => this.#o.departures.cancel(this.#o.bookieId));
       logger.info({}, 'scale-down was cancelled; shutting down to restart with the remaining data');
       return;

@@ -81,7 +81,7 @@ export class OutboundSession implements RemoteListener {
     this.#schemasWatch ??= this.#host.schemas.watch(this.#topic, () => {
       this.#schemaVersions = new Map();
     });
-    // A change during the registration discards its result with this map.
+    // If the schemas change meanwhile, the watch replaces this map, so a stale result is not cached.
     const versions = this.#schemaVersions;
     const schema = await this.#host.schemas.find(this.#topic, localVersion);
     const isPlain = schema === undefined || schema.type === 'NONE' || schema.type === 'BYTES';

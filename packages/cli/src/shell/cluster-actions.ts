@@ -95,7 +95,7 @@ export async function ledgerMetadata(id: number, options: LedgerMetadataOptions)
       return;
     }
     const metadata: LedgerMetadata = decodeLedgerMetadata(readInputFile(restorefromfile));
-    // Not decoded, so that a corrupt record can be replaced.
+    // A restore needs only the version, and must not fail on a corrupt record.
     const found = await store.get(paths.ledger(ledgerId(id)));
     if (found !== undefined && options.update !== true) throw cliErrors.USAGE(`ledger ${id} already has metadata; add --update to replace it`);
     if (options.force !== true) {

@@ -71,6 +71,7 @@ export interface RecoverDependencies extends LedgerRepairDependencies {
 /**
  * Moves the copies of bookies to others, by hand and right now: ledger by ledger under the same lock that workers take (rule "repair and collectors share a lock"). Rejects with the first ledger's
  * error, unless unrecoverable ones are skipped; what is done by then stays done, and doing it again goes on from there.
+ * A ledger with a corrupt record is reported as `failed`, and the other ledgers are still recovered.
  */
 export function recoverBookies(dependencies: RecoverDependencies, request: RecoverBookiesRequest): Promise<RecoverResult> {
   return new Recovery(dependencies, request).run();

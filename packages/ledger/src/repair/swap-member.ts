@@ -55,7 +55,7 @@ export async function fenceSwaps(records: LedgerRecords, ledgerId: LedgerId, { m
   try {
     await records.write(ledgerId, metadata, version);
   } catch (error) {
-    // Another write has raised it.
+    // Another write has raised the version, or deleted the record.
     if (!metadataErrors.BAD_VERSION.is(error)) throw error;
   }
 }
