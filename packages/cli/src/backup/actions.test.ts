@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { lstatSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { temporaryFolder } from '../testing/run-daybook.js';
@@ -13,6 +13,11 @@ t.test('a failed export leaves the previous file, and bad paths are named', asyn
   await publish('a', [entry('kept')]);
   await exportTo('a', file, options);
   await t.rejects(exportTo('missing', file, options), { status: 404 });
+  const link = join(temporaryFolder(t), 'link');
+  symlinkSync(file, link);
+  await exportTo('a', link, options);
+  await t.rejects(exportTo('missing', link, options), { status: 404 });
+  t.ok(lstatSync(link).isSymbolicLink());
   t.same(readdirSync(folder), ['a.jsonl']);
   t.match(readFileSync(file, 'utf8'), '"text":"kept"');
   await t.rejects(exportTo('a', join(folder, 'no/file'), options), /cannot write/);

@@ -1,5 +1,5 @@
 import { createReadStream, createWriteStream, existsSync, rmSync } from 'node:fs';
-import { lstat, mkdtemp, open, rename, stat } from 'node:fs/promises';
+import { lstat, mkdtemp, open, realpath, rename, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
@@ -106,9 +106,12 @@ export async function exportTo(topic: string, file: string, options: Options): P
   if (isComplete && !options.quiet) process.stderr.write(`Exported ${counted(messagesCount, 'message')}.\n`);
 }
 
-/** A regular file is replaced only by a complete export. */
-async function writeOutput(file: string, chunks: AsyncIterable<string>): Promise<void> {
-  if (file === '-') return pipeline(chunks, process.stdout, { end: false });
+/** A regular file is replaced only by a complete export, also through a symbolic link. */
+async function writeOutput(path: string, chunks: AsyncIterable<string>): Promise<void> {
+  if (path === '-') return pipeline(chunks, process.stdout, { end: false });
+  // Whoever passed the descriptor would keep the replaced file open.
+  const isDescriptor = /^\/(dev\/(std|fd\/)|proc\/)/.test(path);
+  const file = isDescriptor ? path : await realpath(path).catch(() => path);
   const existing = await lstat(file).catch(() => undefined);
   if (existing?.isFile() === false) return pipeline(chunks, createWriteStream(file));
   const partial = `${file}.${process.pid}.part`;
