@@ -112,7 +112,7 @@ export class MetadataAge {
     if (next < seen.nextLedgerId) return whyIdsAreOlder(next, seen.nextLedgerId);
     this.#isAccepted = await this.wasAccepted(next);
     if (this.#isAccepted) return undefined;
-    if (position < seen.position) return `its last ${seen.position - position} changes are missing`;
+    if (position < seen.position) return 'its last changes are missing';
     // Made since the last checkpoint. The highest ones: they are the latest.
     const later = held.filter((id) => id >= next && blockOfLedgerId(id) === blockOfLedgerId(next)).slice(-lookedUpMax);
     for (const id of later.reverse()) {

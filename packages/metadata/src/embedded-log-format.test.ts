@@ -102,7 +102,7 @@ t.test('embedded log format: snapshot of many values -> several records, ephemer
   const tree = new MetadataTree();
   for (let i = 0; i < 30; i++) tree.put(`/large/${i}`, Buffer.alloc(100_000), 'absent', { owner: 1 }, []);
   tree.put('/live', Buffer.from('x'), 'absent', { ephemeral: true, owner: 1 }, []);
-  const file = encodeSnapshot(tree, 1);
+  const file = Buffer.concat([...encodeSnapshot(tree, 1)]);
   let position = headerBytes;
   const paths: string[] = [];
   for (let number = 1; position < file.length; number++) {

@@ -40,7 +40,7 @@ const recordMagic = Buffer.from('DBMR');
 const magics = { log: 'DBML', snapshot: 'DBMS' } as const;
 const tags = { put: 1, delete: 2, sequence: 3, end: 4 } as const;
 /** Snapshots are cut into records of about so many bytes. */
-const snapshotRecordBytes = 1024 * 1024;
+const snapshotRecordBytes = 256 * 1024;
 
 export type FileKind = keyof typeof magics;
 
@@ -112,17 +112,12 @@ export function hasRecordAfter(file: Buffer, generation: number, position: numbe
   return false;
 }
 
-/** A whole snapshot file. Ephemeral values are left out: they end with the process. */
-export function encodeSnapshot(tree: MetadataTree, generation: number): Buffer {
-  const parts = [encodeHeader('snapshot', generation)];
-  let position = headerBytes;
-  let number = 1;
-  const add = (changes: StoredChange[]) => {
-    const record = encodeRecord({ generation, position, number }, changes);
-    parts.push(record);
-    position += record.length;
-    number += 1;
-  };
+/**
+ * The parts of a snapshot file, without ephemeral values. The tree is captured at once, and each part is encoded on demand,
+ * so that a large tree does not block the event loop.
+ */
+export function encodeSnapshot(tree: MetadataTree, generation: number): Iterable<Buffer> {
+  const records: StoredChange[][] = [];
   let changes: StoredChange[] = [];
   let bytes = 0;
   let valuesCount = 0;
@@ -133,13 +128,22 @@ export function encodeSnapshot(tree: MetadataTree, generation: number): Buffer {
     bytes += path.length + node.value.length;
     valuesCount += 1;
     if (bytes < snapshotRecordBytes) continue;
-    add(changes);
+    records.push(changes);
     changes = [];
     bytes = 0;
   }
   changes.push({ kind: 'end', valuesCount });
-  add(changes);
-  return Buffer.concat(parts, position);
+  return snapshotParts([...records, changes], generation);
+}
+
+function* snapshotParts(records: readonly StoredChange[][], generation: number): Generator<Buffer> {
+  yield encodeHeader('snapshot', generation);
+  let position = headerBytes;
+  for (const [index, changes] of records.entries()) {
+    const record = encodeRecord({ generation, position, number: index + 1 }, changes);
+    position += record.length;
+    yield record;
+  }
 }
 
 /** What of a write outlives the process. */

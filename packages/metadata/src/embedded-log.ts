@@ -45,6 +45,9 @@ export class EmbeddedLog {
     const tree = new MetadataTree();
     const names = await disk.list(directory);
     if (names.includes(snapshotName)) await log.#readSnapshot(tree);
+    await log.#refuseNewerLogs(names);
+    // The previous process may have been killed between renaming the snapshot and syncing.
+    await disk.syncDirectory(directory);
     await log.#readLog(tree, names);
     const leftovers = names.filter((name) => name === temporaryName || (/^log-\d+$/.test(name) && name !== logName(log.#generation)));
     for (const name of leftovers) await disk.remove(log.#path(name));
@@ -72,8 +75,8 @@ export class EmbeddedLog {
       await file.writeAt(this.#position, record);
     } catch (error) {
       if (diskErrors.FULL.is(error)) {
-        await file.truncate(this.#position);
-        await file.sync();
+        await file.truncate(this.#position).catch(this.#fatal);
+        await file.sync().catch(this.#fatal);
       }
       throw error;
     }
@@ -82,29 +85,30 @@ export class EmbeddedLog {
   }
 
   /** `snapshot` made by {@link encodeNext} of exactly what has been appended. Rejects with `DISK_FULL` when nothing has changed. */
-  async startGeneration(snapshot: Buffer): Promise<void> {
+  async startGeneration(snapshot: Iterable<Buffer>): Promise<void> {
     const generation = this.#generation + 1;
     const next = await this.#makeLog(generation);
+    let snapshotBytes: number;
     try {
-      await this.#write(temporaryName, snapshot);
+      snapshotBytes = await this.#write(temporaryName, snapshot);
+      await this.#disk.rename(this.#path(temporaryName), this.#path(snapshotName)).catch(this.#fatal);
+      await this.#disk.syncDirectory(this.#directory).catch(this.#fatal);
     } catch (error) {
       await next.close();
       if (diskErrors.FULL.is(error)) await this.#disk.remove(this.#path(temporaryName));
       throw error;
     }
-    await this.#disk.rename(this.#path(temporaryName), this.#path(snapshotName));
-    await this.#disk.syncDirectory(this.#directory);
     const old = { file: this.#file as DiskFile, name: logName(this.#generation) };
     this.#file = next;
     this.#generation = generation;
     this.#position = headerBytes;
     this.#recordNumber = 1;
-    this.#snapshotBytes = snapshot.length;
+    this.#snapshotBytes = snapshotBytes;
     await old.file.close();
     await this.#disk.remove(this.#path(old.name));
   }
 
-  encodeNext(tree: MetadataTree): Buffer {
+  encodeNext(tree: MetadataTree): Iterable<Buffer> {
     return encodeSnapshot(tree, this.#generation + 1);
   }
 
@@ -114,6 +118,20 @@ export class EmbeddedLog {
 
   #path(name: string): string {
     return `${this.#directory}/${name}`;
+  }
+
+  /** For steps whose failure leaves the files in an unknown state, even if the cause is a full disk. */
+  readonly #fatal = (cause: Error): never => {
+    throw diskErrors.IO(this.#directory, cause.message, { cause });
+  };
+
+  /** A crash leaves only an empty one. One with records means that the snapshot was replaced or removed. */
+  async #refuseNewerLogs(names: readonly string[]): Promise<void> {
+    for (const name of names.filter((each) => Number(/^log-(\d+)$/.exec(each)?.[1]) > this.#generation)) {
+      const path = this.#path(name);
+      if ((await this.#read(path)).length > headerBytes)
+        throw metadataErrors.CORRUPT(path, 'its snapshot is missing or older. Move the directory aside, and restore a backup into an empty one');
+    }
   }
 
   async #readSnapshot(tree: MetadataTree): Promise<void> {
@@ -148,27 +166,28 @@ export class EmbeddedLog {
     this.#file = await this.#disk.open(path, { syncEachWrite: true });
     this.#position = position;
     this.#recordNumber = number;
-    if (position < file.length) {
-      await this.#file.truncate(position);
-      await this.#file.sync();
-    }
+    if (position < file.length) await this.#file.truncate(position);
+    await this.#file.sync();
   }
 
   async #makeLog(generation: number): Promise<DiskFile> {
-    const file = await this.#disk.open(this.#path(logName(generation)), { syncEachWrite: true });
-    await file.truncate(0);
-    await file.writeAt(0, encodeHeader('log', generation));
-    await file.sync();
+    await this.#write(logName(generation), [encodeHeader('log', generation)]);
     await this.#disk.syncDirectory(this.#directory);
-    return file;
+    return this.#disk.open(this.#path(logName(generation)), { syncEachWrite: true });
   }
 
-  async #write(name: string, content: Buffer): Promise<void> {
+  /** Returns the size of the file. */
+  async #write(name: string, parts: Iterable<Buffer>): Promise<number> {
     const file = await this.#disk.open(this.#path(name));
     try {
       await file.truncate(0);
-      await file.writeAt(0, content);
+      let bytes = 0;
+      for (const part of parts) {
+        await file.writeAt(bytes, part);
+        bytes += part.length;
+      }
       await file.sync();
+      return bytes;
     } finally {
       await file.close();
     }

@@ -1,3 +1,4 @@
+import { diskErrors } from '@daybook/runtime';
 import { EventQueue, SimClock, SimDisk } from '@daybook/runtime/sim';
 import t from 'tap';
 import { testMetadataStore } from './conformance.js';
@@ -291,6 +292,60 @@ t.test('embedded store: disk full -> METADATA_UNAVAILABLE, nothing changed, work
   const again = await queue.complete(openEmbeddedStore({ disk, directory }));
   tt.strictSame((await queue.complete(again.get('/a')))?.value, bytes('1'));
   await queue.complete(again.close());
+});
+
+t.test('embedded store: disk full -> neither a counter nor a conflict reveals a refused write', async (tt) => {
+  const { queue, disk } = world();
+  const store = await queue.complete(openEmbeddedStore({ disk, directory }));
+  await queue.complete(store.put('/a', bytes('0'), 'absent'));
+  disk.setCapacityBytes(500);
+  const calls = [
+    store.put('/a/n-', Buffer.alloc(1000), 'absent', { sequential: true }),
+    store.put('/b', bytes('first'), 'absent'),
+    store.put('/b', bytes('second'), 'absent'),
+    store.put('/a', bytes('1'), 'absent'),
+  ];
+  const codes = (await queue.complete(Promise.allSettled(calls))).map(({ reason }) => reason?.code);
+  tt.strictSame(codes, ['METADATA_UNAVAILABLE', 'METADATA_UNAVAILABLE', undefined, 'METADATA_EXISTS']);
+  tt.equal((await queue.complete(store.get('/a'))).nextSequence, 0);
+});
+
+/** Starts a snapshot, and calls `renamed` between its rename and the directory sync. */
+async function afterSnapshotRename(renamed: (disk: SimDisk) => void) {
+  const { queue, disk } = world();
+  const failures: Error[] = [];
+  const store = await queue.complete(openEmbeddedStore({ disk, directory, logBytesMax: 500, onFailure: (error) => failures.push(error) }));
+  const rename = disk.rename.bind(disk);
+  disk.rename = (from, to) => rename(from, to).then(() => renamed(disk));
+  for (const size of [600, 1]) await queue.complete(store.put('/a', Buffer.alloc(size), 'any'));
+  await queue.runFor(1000);
+  return { queue, disk, store, failures };
+}
+
+t.test('embedded store: disk full after the snapshot was renamed -> fatal, and no write goes to the old log', async (tt) => {
+  const { queue, store, failures } = await afterSnapshotRename((disk) => {
+    disk.syncDirectory = () => Promise.reject(diskErrors.FULL(directory));
+  });
+  await tt.rejects(queue.complete(store.put('/b', bytes('1'), 'any')), { code: 'METADATA_UNAVAILABLE' });
+  tt.match(failures, [{ code: 'DISK_IO' }]);
+});
+
+t.test('embedded store: killed after the snapshot was renamed -> later writes survive a power loss', async (tt) => {
+  const { queue, disk: killed } = await afterSnapshotRename((disk) => disk.kill());
+  const disk = killed.boot(new SimClock(queue));
+  await queue.complete(openEmbeddedStore({ disk, directory }).then((store) => store.put('/b', bytes('1'), 'any')));
+  disk.crash({ keep: 'none' });
+  tt.ok(await queue.complete(openEmbeddedStore({ disk: disk.boot(new SimClock(queue)), directory }).then((store) => store.get('/b'))));
+});
+
+t.test('embedded store: a backup copied over the directory -> refused, and the newer log stays', async (tt) => {
+  const { queue, disk, store } = await afterSnapshotRename(() => undefined);
+  const backup = ['snapshot', 'log-1'].map((name) => [name, Buffer.from(disk.peek(`${directory}/${name}`))]);
+  for (const size of [600, 1, 1]) await queue.complete(store.put('/a', Buffer.alloc(size), 'any'));
+  await queue.complete(store.close());
+  for (const [name, content] of backup) await queue.complete(disk.open(`${directory}/${name}`).then((file) => file.writeAt(0, content)));
+  await tt.rejects(queue.complete(openEmbeddedStore({ disk, directory })), { code: 'METADATA_CORRUPT', message: /log-2.*snapshot/ });
+  tt.ok(disk.peek(`${directory}/log-2`));
 });
 
 t.test('embedded store: failing disk -> the write and all later calls reject, onFailure is told, the session is lost', async (tt) => {

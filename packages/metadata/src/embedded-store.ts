@@ -116,21 +116,13 @@ export class EmbeddedStore implements MetadataStore {
 
   async put(path: string, value: Uint8Array, expected: Expected, options: PutOptions = {}): Promise<PutResult> {
     checkPut(path, value, expected, options);
-    this.#checkOpen();
-    this.#checkRoom(value.length);
-    const changes: TreeChange[] = [];
-    const result = this.#tree.put(path, Buffer.from(value), expected, { ...options, owner: thisProcess }, changes);
-    await this.#commit(changes);
-    return result;
+    const copy = Buffer.from(value);
+    return this.#write(copy.length, (changes) => this.#tree.put(path, copy, expected, { ...options, owner: thisProcess }, changes));
   }
 
   async delete(path: string, expected: number | 'any'): Promise<void> {
     checkWritablePath(path);
-    this.#checkOpen();
-    this.#checkRoom(0);
-    const changes: TreeChange[] = [];
-    this.#tree.delete(path, expected, changes);
-    await this.#commit(changes);
+    return this.#write(0, (changes) => this.#tree.delete(path, expected, changes));
   }
 
   watch(path: string, listener: () => void): Watch {
@@ -163,19 +155,36 @@ export class EmbeddedStore implements MetadataStore {
       throw metadataErrors.UNAVAILABLE(`${this.#pendingBytes} bytes are already waiting for the disk`);
   }
 
-  /** Answers when all that was seen is safe. When the disk is full, some of it is undone instead: then it looks again, as reading needs no space. */
+  /** Resolves when the state that it saw is durable. If a full disk reverts that state, it reads again. */
   async #read<T>(look: () => T): Promise<T> {
     for (;;) {
       this.#checkOpen();
       const found = look();
-      if (this.#committing === undefined) return found;
+      if (this.#committing === undefined || (await this.#becomesDurable())) return found;
+    }
+  }
+
+  /** A conflict reveals state, so it waits like a read. */
+  async #write<T>(bytes: number, apply: (changes: TreeChange[]) => T): Promise<T> {
+    for (;;) {
+      this.#checkOpen();
+      this.#checkRoom(bytes);
+      const changes: TreeChange[] = [];
       try {
-        await this.#commit([]);
-        return found;
-      } catch (error) {
-        if (this.#failure !== undefined) throw error;
+        const result = apply(changes);
+        return this.#commit(changes).then(() => result);
+      } catch (conflict) {
+        if (this.#committing === undefined || (await this.#becomesDurable())) throw conflict;
       }
     }
+  }
+
+  /** Waits for the queued writes. False if they were reverted. */
+  #becomesDurable(): Promise<boolean> {
+    return this.#commit([]).then(
+      () => true,
+      () => false,
+    );
   }
 
   #commit(changes: TreeChange[]): Promise<void> {
@@ -258,7 +267,7 @@ export class EmbeddedStore implements MetadataStore {
     return this.#log.logBytes > Math.max(this.#logBytesMax, this.#log.snapshotBytes, this.#snapshotAtBytes);
   }
 
-  async #startGeneration(snapshot: Buffer): Promise<void> {
+  async #startGeneration(snapshot: Iterable<Buffer>): Promise<void> {
     try {
       await this.#log.startGeneration(snapshot);
       this.#snapshotAtBytes = 0;

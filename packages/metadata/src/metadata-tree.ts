@@ -21,7 +21,7 @@ export interface TreeNode {
 export type TreeChange =
   | { kind: 'put'; path: string; node: TreeNode; before: { value: Buffer; version: number } | undefined }
   | { kind: 'delete'; path: string; node: TreeNode }
-  | { kind: 'sequence'; path: string; next: number };
+  | { kind: 'sequence'; path: string; next: number; before: number };
 
 /**
  * The tree of values in memory, with the rules of `MetadataStore` and nothing else: synchronous, no sessions, no durability. Memory and embedded
@@ -57,10 +57,11 @@ export class MetadataTree {
       const parent = parentOf(path);
       this.#makeParents(path, changes);
       const parentNode = this.#nodes.get(parent) as TreeNode;
+      const before = parentNode.nextSequence;
       while (this.#nodes.has(path + sequenceDigits(parentNode.nextSequence))) parentNode.nextSequence += 1;
       const numbered = path + sequenceDigits(parentNode.nextSequence);
       parentNode.nextSequence += 1;
-      changes.push({ kind: 'sequence', path: parent, next: parentNode.nextSequence });
+      changes.push({ kind: 'sequence', path: parent, next: parentNode.nextSequence, before });
       return this.#add(numbered, value, owner, changes);
     }
     const node = this.#nodes.get(path);
@@ -95,12 +96,13 @@ export class MetadataTree {
     }
   }
 
-  /** Takes changes back, last one first. Sequence numbers stay used. */
+  /** Reverts changes that no caller has seen, last one first. */
   undo(changes: readonly TreeChange[]): void {
     for (const change of [...changes].reverse()) {
       if (change.kind === 'delete') this.#attach(change.path, change.node);
-      else if (change.kind === 'put' && change.before === undefined) this.#drop(change.path);
-      else if (change.kind === 'put' && change.before !== undefined) Object.assign(change.node, change.before);
+      else if (change.kind === 'sequence') this.restoreSequence(change.path, change.before);
+      else if (change.before === undefined) this.#drop(change.path);
+      else Object.assign(change.node, change.before);
     }
   }
 
