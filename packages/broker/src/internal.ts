@@ -15,6 +15,7 @@ export {
 } from './backup/message-line-format.js';
 export { encodePage } from './backup/page-format.js';
 export { loadable } from './backup/topic-load.js';
+export { encodeCompactedEntry } from './compaction/compacted-entry.js';
 export { compactionWantedKey } from './compaction/compaction.js';
 export type { CompletedBackup, RestorePlan, RestoreRequest } from './contract/backups.js';
 export type { Problem, ProblemReport } from './contract/diagnosis.js';

@@ -2,7 +2,7 @@
 
 export { deleteEmptyKey } from './delete-key.js';
 export type { Features } from './feature-levels.js';
-export { advanceLedgerIds, blockStartOf, counterPathOf, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
+export { advanceLedgerIds, blockStartOf, counterPathOf, leaveBlockOf, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
 export { callRoll } from './roll-call.js';
 export {
   acceptRollback,

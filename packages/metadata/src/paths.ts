@@ -65,6 +65,8 @@ export const paths = {
     marker: '/daybook/rollback/marker',
     /** Ephemeral: held during a reconciliation. */
     lock: '/daybook/rollback/lock',
+    /** Children: what an interrupted reconciliation had decided. */
+    decisions: '/daybook/rollback/decisions',
     rollCall: '/daybook/rollback/roll-call',
     allProgress: '/daybook/rollback/progress',
     progress: (id: BookieId) => `/daybook/rollback/progress/${namePart(id)}`,

@@ -31,6 +31,8 @@ export interface BookieReport {
   /** The highest ledger id that the bookie has heard of. */
   readonly ledgerIdMax: number;
   readonly ledgers: readonly ReportedLedger[];
+  /** The bookies that had a cookie before the rollback. */
+  readonly members?: readonly BookieId[] | undefined;
 }
 
 const reportPartLengthMax = 256 * 1024;
@@ -79,7 +81,7 @@ export async function resolveRollback(store: MetadataStore, ledgerIdMax: number)
 }
 
 /** A report is ephemeral, so it never outlives the bookie that vouches for it. Part 0 is written last and counts the others. */
-export async function publishReport(store: MetadataStore, bookieId: BookieId, { ledgerIdMax, ledgers }: BookieReport): Promise<void> {
+export async function publishReport(store: MetadataStore, bookieId: BookieId, { ledgerIdMax, ledgers, members }: BookieReport): Promise<void> {
   await withdrawReport(store, bookieId);
   const parts: ReportedLedger[][] = [];
   let length = Number.POSITIVE_INFINITY;
@@ -94,7 +96,7 @@ export async function publishReport(store: MetadataStore, bookieId: BookieId, { 
   const put = (index: number, value: unknown) =>
     store.put(`${paths.rollback.report(bookieId)}/${index}`, encode(value), 'absent', { ephemeral: true });
   for (const [index, part] of parts.entries()) await put(index + 1, part);
-  await put(0, { ledgerIdMax, partsCount: parts.length });
+  await put(0, { ledgerIdMax, members, partsCount: parts.length });
 }
 
 export async function hasOwnReport(store: MetadataStore, bookieId: BookieId): Promise<boolean> {
@@ -113,7 +115,7 @@ export async function readReport(store: MetadataStore, bookieId: BookieId): Prom
     const found = await store.get(path);
     return found && parse<T>(path, found.value);
   };
-  const head = await read<{ ledgerIdMax: number; partsCount: number }>(0);
+  const head = await read<Omit<BookieReport, 'ledgers'> & { partsCount: number }>(0);
   if (head === undefined) return undefined;
   const ledgers: ReportedLedger[] = [];
   for (let index = 1; index <= head.partsCount; index++) {
@@ -121,7 +123,7 @@ export async function readReport(store: MetadataStore, bookieId: BookieId): Prom
     if (part === undefined) return undefined;
     ledgers.push(...part);
   }
-  return { ledgerIdMax: head.ledgerIdMax, ledgers };
+  return { ledgerIdMax: head.ledgerIdMax, ledgers, members: head.members };
 }
 
 function encode(value: unknown): Buffer {

@@ -1,3 +1,4 @@
+import type { BookieId } from '@daybook/proto';
 import { crc32c, type Disk } from '@daybook/runtime';
 import type { LedgerDirectories } from '../storage/ledger-directories.js';
 import { readWholeFile, replaceFile } from '../storage/replace-file.js';
@@ -8,6 +9,8 @@ export interface Progress {
   /** Of the bookie's progress key; -1 without one. */
   readonly version: number;
   readonly nextLedgerId: number;
+  /** The bookies that have a cookie. A line omits them if they are unchanged. */
+  readonly members?: readonly BookieId[] | undefined;
 }
 
 /** Ledger records in base64, by ledger id. An empty one stands for a collected ledger. */
@@ -31,6 +34,7 @@ export class RecordCopies {
   readonly #directories: LedgerDirectories;
   #bytes = 0;
   #compactedBytes = 0;
+  #appendedMembers: string | undefined;
 
   constructor(disk: Disk, directories: LedgerDirectories) {
     this.#disk = disk;
@@ -47,9 +51,12 @@ export class RecordCopies {
     await this.#directories.each(async (directory) => {
       const bytes = (await readWholeFile(this.#disk, `${directory}/${fileName}`)) ?? Buffer.alloc(0);
       this.#bytes = Math.max(this.#bytes, bytes.length);
-      for (const { version, nextLedgerId, records } of linesOf(bytes)) {
+      let members: Progress['members'];
+      for (const { version, nextLedgerId, records, members: changed } of linesOf(bytes)) {
+        members = changed ?? members;
         for (const [ledgerId, record] of records) copies.set(ledgerId, record);
-        if (progress === undefined || (nextLedgerId - progress.nextLedgerId || version - progress.version) > 0) progress = { version, nextLedgerId };
+        if (progress === undefined || (nextLedgerId - progress.nextLedgerId || version - progress.version) > 0)
+          progress = { version, nextLedgerId, members };
       }
     });
     return { progress, copies };
@@ -57,7 +64,8 @@ export class RecordCopies {
 
   /** Durable when it resolves. */
   async append(progress: Progress, copies: Copies): Promise<void> {
-    const bytes = encode(progress, copies);
+    const members = progress.members?.join();
+    const bytes = encode(members === this.#appendedMembers ? { ...progress, members: undefined } : progress, copies);
     await this.#directories.each(async (directory) => {
       const file = await this.#disk.open(`${directory}/${fileName}`);
       try {
@@ -70,6 +78,7 @@ export class RecordCopies {
       }
     });
     this.#bytes += bytes.length;
+    this.#appendedMembers = members;
   }
 
   async replace(progress: Progress, copies: Copies): Promise<void> {

@@ -5,6 +5,7 @@ import {
   counterPathOf,
   declareRollback,
   hasOwnReport,
+  leaveBlockOf,
   publishReport,
   type ReportedLedger,
   type Rollback,
@@ -13,7 +14,7 @@ import {
   whyIdsAreOlder,
   withdrawReport,
 } from '@daybook/metadata/internal';
-import { type BookieId, decodeLedgerMetadata, type LedgerId } from '@daybook/proto';
+import { asBookieId, type BookieId, decodeLedgerMetadata, type LedgerId } from '@daybook/proto';
 import { type Clock, DaybookError, diskErrors, forEachOf, type Logger, TaskSet } from '@daybook/runtime';
 import { WakeUp } from '@daybook/runtime/internal';
 import { bookieErrors } from '../errors.js';
@@ -98,6 +99,7 @@ export class RollbackWatch {
   start(): void {
     this.#watch(paths.rollback.marker);
     this.#watch(paths.rollback.rollCall);
+    this.#watch(paths.cookies);
     this.#tasks.run('rollback watch', (stop) => this.#run(stop));
   }
 
@@ -182,6 +184,8 @@ export class RollbackWatch {
       if (why !== undefined) rollback = await declareRollback(store, why);
     }
     const isChanged = rollback?.isAccepted !== this.#rollback?.isAccepted;
+    // Whoever accepted may not know of the blocks that were begun since the copy was taken.
+    if (isChanged && rollback?.isAccepted) await leaveBlockOf(store, this.#progress?.nextLedgerId ?? 0);
     this.#rollback = rollback;
     if (isChanged) this.#options.onChange(rollback);
     return rollback === undefined ? found : undefined;
@@ -189,8 +193,12 @@ export class RollbackWatch {
 
   async #readProgress(): Promise<Progress> {
     const { store, bookieId } = this.#options;
-    const [key, nextLedgerId] = await Promise.all([store.get(paths.rollback.progress(bookieId)), new LedgerIds(store).nextMin()]);
-    return { version: key?.version ?? -1, nextLedgerId };
+    const [cookies, key, nextLedgerId] = await Promise.all([
+      store.children(paths.cookies),
+      store.get(paths.rollback.progress(bookieId)),
+      new LedgerIds(store).nextMin(),
+    ]);
+    return { version: key?.version ?? -1, nextLedgerId, members: cookies.flatMap((name) => asBookieId(name) ?? []) };
   }
 
   async #whyOlder({ version, nextLedgerId }: Progress): Promise<string | undefined> {
@@ -201,7 +209,7 @@ export class RollbackWatch {
     return `it lacks the last ${known.version - version} progress updates of bookie ${this.#options.bookieId}`;
   }
 
-  async #advance({ version, nextLedgerId }: Progress): Promise<void> {
+  async #advance({ version, nextLedgerId, members }: Progress): Promise<void> {
     const { store, bookieId, file } = this.#options;
     const known = this.#progress;
     const firstNewId = Math.max(known?.nextLedgerId ?? nextLedgerId, nextLedgerId - catchUpIdsMax, blockStartOf(nextLedgerId));
@@ -210,7 +218,7 @@ export class RollbackWatch {
     if (this.hasProgressKey)
       ({ version } = await store.put(paths.rollback.progress(bookieId), Buffer.from(String(firstPendingId)), version < 0 ? 'absent' : version));
     for (let id = firstNewId; id < nextLedgerId; id++) this.#want(id, true);
-    const progress = { version, nextLedgerId };
+    const progress = { version, nextLedgerId, members };
     this.#progress = progress;
     const { copies, done } = await this.#copyDue();
     for (const ledgerId of this.#collected) copies.set(ledgerId, '');
@@ -292,7 +300,7 @@ export class RollbackWatch {
       else if (isLost) ledgers.push({ ledgerId, record: record || undefined });
     }
     const ledgerIdMax = ledgers.reduce((max, { ledgerId }) => Math.max(max, ledgerId), this.#progress?.nextLedgerId ?? 0);
-    await publishReport(store, bookieId, { ledgerIdMax, ledgers });
+    await publishReport(store, bookieId, { ledgerIdMax, ledgers, members: this.#progress?.members });
   }
 }
 

@@ -2,6 +2,7 @@ import type { LedgerSurvey } from '@daybook/ledger/internal';
 import type { MetadataStore } from '@daybook/metadata';
 import type { LedgerId, LedgerMetadata } from '@daybook/proto';
 import type { Clock, Random } from '@daybook/runtime';
+import type { Decisions } from './decisions.js';
 import type { Reconciliation } from './reconciliation.js';
 
 export interface FoundLedger {
@@ -24,6 +25,9 @@ export interface LedgerActions {
   /** From this id on, a ledger without a record may have been in creation when the copy was taken. */
   readonly firstPendingId: number;
   readonly result: Reconciliation;
+  readonly decisions: Decisions;
+  /** An id that no ledger has, or had in the lost history. */
+  unusedId(): Promise<LedgerId>;
   /** Undefined if the ledger cannot be checked. */
   survey(ledger: FoundLedger): Promise<LedgerSurvey | undefined>;
   /** Stores the record that the survey arrived at. */

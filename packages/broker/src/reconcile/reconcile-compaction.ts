@@ -5,7 +5,7 @@ import type { ViewRecord } from '../compaction/compacted-view.js';
 import { compactionKey } from '../compaction/compaction.js';
 import { type LedgerList, propertiesOf, withProperties } from '../managed-ledger/chain/ledger-list.js';
 import { unstamped } from '../managed-ledger/entry-stamp.js';
-import { beforeAll, compactedLogNames, logOfCompacted } from '../managed-ledger/managed-ledger-api.js';
+import { beforeAll, compactedLogNames } from '../managed-ledger/managed-ledger-api.js';
 import type { FoundLedger, LedgerActions, SurveyedLedger } from './ledger-actions.js';
 import { entriesCountOf, readList, replaceLedgers, surveyAll, updateList } from './reconcile-log.js';
 
@@ -17,21 +17,19 @@ interface View {
   upTo: Position;
 }
 
-/** Points each compacted topic at the view that reaches furthest, since the messages before its end may be trimmed. */
-export async function reconcileCompaction(run: LedgerActions, byLog: ReadonlyMap<string, readonly FoundLedger[]>): Promise<void> {
-  for (const log of new Set([...byLog.keys()].flatMap((name) => logOfCompacted(name) ?? []))) {
-    const list = await readList(run, log);
-    if (!list.exists && !run.result.createdTopics.includes(log)) continue;
-    const record = await attachView(run, list, byLog);
-    if (record !== null) await noteTrimmed(run, list, record.upTo);
-  }
+/** Points a compacted topic at the view that reaches furthest, since the messages before its end may be trimmed. */
+export async function reconcileCompaction(run: LedgerActions, log: string, byLog: ReadonlyMap<string, readonly FoundLedger[]>): Promise<void> {
+  const list = await readList(run, log);
+  if (!list.exists && !run.result.createdTopics.includes(log)) return;
+  const record = await attachView(run, list, byLog);
+  if (record !== null) await noteTrimmed(run, list, record.upTo);
 }
 
 /** Returns the record of the view that the topic has afterwards. */
 async function attachView(run: LedgerActions, list: LedgerList, byLog: ReadonlyMap<string, readonly FoundLedger[]>): Promise<ViewRecord | null> {
   const names = compactedLogNames(list.name);
   const stored = JSON.parse(propertiesOf(list.info).get(compactionKey) ?? 'null') as ViewRecord | null;
-  const isIntact = stored !== null && !run.result.gone.some((gone) => gone.log === names[stored.slot]);
+  const isIntact = stored !== null && !run.decisions.has(names[stored.slot] as string, 'damaged');
   const newer = names.map((name) => (byLog.get(name) ?? []).filter(({ ledgerId }) => ledgerId >= run.firstNewId));
   const view = await furthestView(run, newer);
   if (view === undefined || (isIntact && comparePositions(view.upTo, stored.upTo) <= 0)) return stored;

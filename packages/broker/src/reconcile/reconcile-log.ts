@@ -1,4 +1,4 @@
-import { deleteKey, LedgerIds, paths } from '@daybook/metadata';
+import { deleteKey, paths } from '@daybook/metadata';
 import {
   encodeManagedCursorInfo,
   type LedgerId,
@@ -85,24 +85,31 @@ export async function reconcileLog(
     data,
   );
   const old = await surveyData(({ ledgerId }) => listedIds.has(ledgerId) && !offloaded.has(ledgerId));
+  const isView = logOfCompacted(log) !== undefined;
   // A later compaction replaces a compacted log instead of extending it.
-  const later = logOfCompacted(log) === undefined ? await surveyData(isLater) : [];
+  const later = isView ? [] : await surveyData(isLater);
   const gone = old.filter(({ survey }) => survey.record === undefined);
   for (const ledger of gone) run.reportGone(ledger, ledger.survey.heldCount);
-  for (const { ledgerId, survey } of later.filter(({ survey }) => survey.heldCount > 0)) {
-    const whyUnusable = trimmed.has(ledgerId) ? 'it was trimmed, and may hold aborted messages' : 'some of its entries are missing';
-    const why = survey.record === undefined ? whyUnusable : list.info.isDeleting && 'its topic was being deleted';
-    if (why) run.result.unattached.push({ ledgerId, log, why });
-  }
+  reportUnattached(run, list, later, trimmed);
   if (list.info.isDeleting) return;
   const added = later.filter((ledger) => entriesCountOf(ledger) > 0);
   for (const ledger of [...old, ...added]) await run.keep(ledger, ledger.survey);
   const isCreated = list.isAbsent && (added.length > 0 || hasNewView);
+  if (isCreated || (listed.length === 0 && (added[0]?.ledgerId ?? -1) >= run.firstNewId)) await run.decisions.add(log, 'created');
+  if (isView && gone.length > 0) await run.decisions.add(log, 'damaged');
   if (gone.length > 0 || added.length > 0 || isCreated) await replaceLedgers(run, list, { listed, old, added });
   for (const ledger of gone) await run.forget(ledger);
   const cursorLedgers = all.filter(({ cursor }) => cursor !== undefined);
   if (!list.isAbsent || isCreated) await reconcileCursors(run, log, cursorLedgers);
-  if ((listed[0]?.ledgerId ?? added[0]?.ledgerId ?? -1) >= run.firstNewId || isCreated) await holdCreatedTopic(run, log);
+  if (run.decisions.has(log, 'created')) await holdCreatedTopic(run, log);
+}
+
+function reportUnattached(run: LedgerActions, list: LedgerList, later: readonly SurveyedLedger[], trimmed: ReadonlySet<LedgerId>): void {
+  for (const { ledgerId, survey } of later.filter(({ survey }) => survey.heldCount > 0)) {
+    const whyUnusable = trimmed.has(ledgerId) ? 'it was trimmed, and may hold aborted messages' : 'some of its entries are missing';
+    const why = survey.record === undefined ? whyUnusable : list.info.isDeleting && 'its topic was being deleted';
+    if (why) run.result.unattached.push({ ledgerId, log: list.name, why });
+  }
 }
 
 interface LedgerChanges {
@@ -128,17 +135,13 @@ export async function replaceLedgers(run: LedgerActions, list: LedgerList, { lis
   kept.sort((a, b) => (a.restoredId ?? a.ledgerId) - (b.restoredId ?? b.ledgerId));
   // A list must end with a ledger that was not restored, and an empty one would mean a deleted log. The next owner skips a missing last ledger.
   const last = kept.at(-1);
-  if (last === undefined || last.restoredId !== undefined) kept.push(newLedgerInfo(listed.at(-1)?.ledgerId ?? (await unusedId(run))));
+  if (last === undefined || last.restoredId !== undefined) kept.push(newLedgerInfo(listed.at(-1)?.ledgerId ?? (await run.unusedId())));
   if (!(await run.beforeWrite())) return;
   const keptIds = new Set(kept.map(({ ledgerId }) => ledgerId));
   // An upload that has finished since may be the only copy. Without its record, nobody deletes the object.
   for (const id of await store.children(paths.offloadedLog(list.name)))
     if (surveyed.has(ledgerOf(id)) && !keptIds.has(ledgerOf(id))) await deleteKey(store, paths.offloadRecord(list.name, id));
   await list.replaceLedgers(kept, neverStops);
-}
-
-async function unusedId({ store, result }: LedgerActions): Promise<LedgerId> {
-  return result.isDryRun ? (0 as LedgerId) : new LedgerIds(store).next();
 }
 
 /** Retention counts from the time of closing, so the present is the safe guess. */

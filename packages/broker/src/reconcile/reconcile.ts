@@ -5,13 +5,14 @@ import {
   type BookieRegistry,
   createLedgerRecords,
   deleteOwnKey,
+  LedgerIds,
   listBookieMembers,
   type MetadataStore,
   metadataErrors,
   paths,
   RepairLocks,
 } from '@daybook/metadata';
-import { type BookieReport, type Rollback, readReport, readRollback, resolveRollback } from '@daybook/metadata/internal';
+import { type BookieReport, leaveBlockOf, type Rollback, readReport, readRollback, resolveRollback } from '@daybook/metadata/internal';
 import {
   type BookieId,
   type BookieService,
@@ -24,8 +25,10 @@ import {
 import { type Clock, forEachOf, type Random } from '@daybook/runtime';
 import { isOwnLedger, ownerOfLedger } from '../managed-ledger/chain/next-ledger.js';
 import { logOfCompacted } from '../managed-ledger/managed-ledger-api.js';
+import { Decisions } from './decisions.js';
 import { reconcileErrors } from './errors.js';
 import type { FoundLedger, LedgerActions } from './ledger-actions.js';
+import { onOneConnection } from './one-connection.js';
 import { reconcileCompaction } from './reconcile-compaction.js';
 import { reconcileLog } from './reconcile-log.js';
 import { ledgersWithLostAborts, reconcileTransactions } from './reconcile-transactions.js';
@@ -54,27 +57,30 @@ const concurrency = 16;
  * last, so an interrupted run is completed by the next. Rejects with `RECONCILE_BOOKIES_MISSING` until every bookie has
  * reported, and with `RECONCILE_RUNNING` during another run.
  */
-export async function reconcile(
-  parts: ReconcileParts,
-  { isDryRun = false, without = [] }: ReconcileRequest = {},
-): Promise<Reconciliation | undefined> {
-  const { store } = parts;
-  if ((await readRollback(store)) === undefined) return undefined;
-  const reports = await collectReports(parts, without);
-  if (!isDryRun) await lock(store);
+export async function reconcile(parts: ReconcileParts, request: ReconcileRequest = {}): Promise<Reconciliation | undefined> {
+  if ((await readRollback(parts.store)) === undefined) return undefined;
   try {
-    const rollback = await readRollback(store);
-    if (rollback === undefined) return undefined;
-    const run = new Run(parts, { rollback, reports, isDryRun });
-    await run.reconcileLedgers();
-    if (isDryRun) return run.result;
-    await run.beforeWrite();
-    await resolveRollback(store, Math.max(...Array.from(reports.values(), ({ ledgerIdMax }) => ledgerIdMax), 0));
-    return run.result;
+    return await onOneConnection(parts.store, (store) => lockAndReconcile({ ...parts, store }, request));
   } finally {
     // The lock also ends with the session.
-    if (!isDryRun) await deleteOwnKey(store, paths.rollback.lock, Buffer.alloc(0)).catch(() => undefined);
+    if (!request.isDryRun) await deleteOwnKey(parts.store, paths.rollback.lock, Buffer.alloc(0)).catch(() => undefined);
   }
+}
+
+async function lockAndReconcile(parts: ReconcileParts, { isDryRun = false, without = [] }: ReconcileRequest): Promise<Reconciliation | undefined> {
+  const { store } = parts;
+  const reports = await collectReports(parts, without);
+  if (!isDryRun) await lock(store);
+  const rollback = await readRollback(store);
+  if (rollback === undefined) return undefined;
+  const run = new Run(parts, { rollback, reports, isDryRun });
+  await run.decisions.load();
+  await run.reconcileLedgers();
+  if (!(await run.beforeWrite())) return run.result;
+  await resolveRollback(store, run.ledgerIdMax);
+  // The next reconciliation removes any that remain.
+  await run.decisions.clear().catch(() => undefined);
+  return run.result;
 }
 
 async function lock(store: MetadataStore): Promise<void> {
@@ -86,7 +92,7 @@ async function lock(store: MetadataStore): Promise<void> {
   }
 }
 
-/** A ledger is only gone if no bookie has it, so all must answer: also those that only a lost record names. */
+/** A ledger is only gone if no bookie has it, so all must answer, including those that joined after the copy was taken. */
 async function collectReports(parts: ReconcileParts, without: readonly string[]): Promise<Map<BookieId, BookieReport>> {
   const { store, registry } = parts;
   const members = await listBookieMembers(parts);
@@ -100,7 +106,7 @@ async function collectReports(parts: ReconcileParts, without: readonly string[])
     const report = registered && (await readReport(store, bookieId));
     if (report !== undefined) reports.set(bookieId, report);
     else if (!without.includes(bookieId) && !hasLeft.has(bookieId)) missing.push(bookieId);
-    for (const { record } of report?.ledgers ?? []) for (const named of record === undefined ? [] : bookiesOf(decoded(record))) needed.add(named);
+    for (const named of report === undefined ? [] : bookiesIn(report)) needed.add(named);
   }
   const unknown = without.find((bookieId) => !needed.has(bookieId as BookieId) || reports.has(bookieId as BookieId));
   if (missing.length > 0) throw reconcileErrors.BOOKIES_MISSING(missing.join(', '));
@@ -111,6 +117,10 @@ async function collectReports(parts: ReconcileParts, without: readonly string[])
 
 const decoded = (record: string): LedgerMetadata => decodeLedgerMetadata(Buffer.from(record, 'base64'));
 const bookiesOf = ({ segments }: LedgerMetadata): BookieId[] => segments.flatMap(({ ensemble }) => ensemble);
+
+function bookiesIn({ members = [], ledgers }: BookieReport): BookieId[] {
+  return [...members, ...ledgers.flatMap(({ record }) => (record === undefined ? [] : bookiesOf(decoded(record))))];
+}
 
 interface Evidence {
   readonly rollback: Rollback;
@@ -125,6 +135,8 @@ class Run implements LedgerActions {
   readonly firstNewId: number;
   readonly firstPendingId: number;
   readonly result: Reconciliation;
+  readonly decisions: Decisions = new Decisions(this);
+  readonly ledgerIdMax: number;
   readonly #parts: ReconcileParts;
   readonly #reports: Evidence['reports'];
   /** Ledgers that were deleted in the lost history. */
@@ -137,6 +149,7 @@ class Run implements LedgerActions {
     ({ store: this.store, clock: this.clock, random: this.random } = parts);
     this.#parts = parts;
     this.#reports = reports;
+    this.ledgerIdMax = Math.max(...Array.from(reports.values(), ({ ledgerIdMax }) => ledgerIdMax), 0);
     this.#collected = new Set([...reports.values()].flatMap(({ ledgers }) => ledgers.flatMap((one) => (one.isCollected ? [one.ledgerId] : []))));
     this.#repair = new UnderReplication({ ...parts, locks: new RepairLocks({ ...parts, owner: 'reconcile' }) });
     this.firstNewId = rollback.nextLedgerId;
@@ -163,17 +176,19 @@ class Run implements LedgerActions {
     await forEachOf([...byLog.keys()], concurrency, async (log) => {
       for (const ledgerId of await ledgersWithLostAborts(this, log, byLog)) trimmed.add(ledgerId);
     });
-    await forEachOf([...byLog], concurrency, async ([log, ledgers]) => {
-      try {
-        await reconcileLog(this, log, ledgers, { hasNewView: compacted.has(log), trimmed });
-      } catch (error) {
-        // One unreadable record must not keep all other topics from serving.
+    // One unreadable record must not keep all other topics from serving.
+    const skipUnreadable =
+      (log: string) =>
+      (error: unknown): void => {
         if (!metadataErrors.CORRUPT.is(error) && !protoErrors.MANAGED_LEDGER_MALFORMED.is(error)) throw error;
-        for (const { ledgerId } of ledgers) this.result.unchecked.push({ ledgerId, log, why: error.message });
+        for (const { ledgerId } of byLog.get(log) ?? []) this.result.unchecked.push({ ledgerId, log, why: error.message });
         byLog.delete(log);
-      }
-    });
-    await reconcileCompaction(this, byLog);
+      };
+    await forEachOf([...byLog], concurrency, ([log, ledgers]) =>
+      reconcileLog(this, log, ledgers, { hasNewView: compacted.has(log), trimmed }).catch(skipUnreadable(log)),
+    );
+    for (const log of new Set([...byLog.keys()].flatMap((name) => logOfCompacted(name) ?? [])))
+      await reconcileCompaction(this, log, byLog).catch(skipUnreadable(log));
     await reconcileTransactions(this, [...byLog.keys()]);
     for (const [ledgerId, log] of this.#onApache) this.result.unchecked.push({ ledgerId, log, why: 'it is on Apache bookies' });
     for (const list of [this.result.reattached, this.result.gone, this.result.unattached, this.result.unchecked])
@@ -207,6 +222,12 @@ class Run implements LedgerActions {
 
   async forget({ ledgerId, version }: FoundLedger): Promise<void> {
     if (version !== undefined && (await this.beforeWrite())) await this.store.delete(paths.ledger(ledgerId), version);
+  }
+
+  async unusedId(): Promise<LedgerId> {
+    if (!(await this.beforeWrite())) return 0 as LedgerId;
+    await leaveBlockOf(this.store, this.ledgerIdMax);
+    return new LedgerIds(this.store).next();
   }
 
   async beforeWrite(): Promise<boolean> {
