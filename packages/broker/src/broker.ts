@@ -186,7 +186,7 @@ class RunningBroker implements Broker {
     this.rebalancing = new RebalancingRecord(store);
     this.bookieOperations = new ClusterBookies({ ...parts, stop: this.#stop.signal });
     this.racks = { read: () => readBookieRacks(store), update: (change) => updateBookieRacks(store, change) };
-    this.schemas = new StoredSchemas(store, clock);
+    this.schemas = new StoredSchemas(store, clock, (tenant, write) => this.quotas.admitSchemaVersion(tenant, write));
     this.directory = this.#newDirectory();
     this.gate = new BrokerGate({ ...this.#parts, audit: this.#audit, directory: this.directory });
     const policies = (namespaceName: string) => this.directory.storedPolicies(namespaceName);

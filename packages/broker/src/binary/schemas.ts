@@ -1,5 +1,6 @@
 import type { Command, TopicName, WireSchema } from '@daybook/proto';
 import { partitionedTopicOf } from '@daybook/proto';
+import { quotaErrors } from '../contract/quotas.js';
 import type { Schema } from '../contract/schemas.js';
 import { schemaVersionBytes } from '../contract/schemas.js';
 import type { Topic } from '../contract/topic.js';
@@ -57,7 +58,9 @@ export async function registerSchema(peer: Peer, topic: Topic, wire: WireSchema 
   const latest = await peer.parts.broker.schemas.find(topic.name);
   if (latest !== undefined) return latest.type === 'NONE' || latest.type === 'BYTES' ? schemaVersionBytes(BigInt(latest.version)) : noVersion;
   return register(peer, topic, plainBytes).catch((error: unknown) =>
-    schemaErrors.UPDATES_DISABLED.is(error) || schemaErrors.INCOMPATIBLE.is(error) ? noVersion : Promise.reject(error),
+    [schemaErrors.UPDATES_DISABLED, schemaErrors.INCOMPATIBLE, quotaErrors.QUOTA_REACHED].some((refusal) => refusal.is(error))
+      ? noVersion
+      : Promise.reject(error),
   );
 }
 

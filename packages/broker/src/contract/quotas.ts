@@ -9,6 +9,7 @@ export const quotaUnits = {
   maxSubscriptions: 'subscriptions and readers',
   maxConnections: 'connected producers, consumers and readers',
   maxOpenTransactions: 'open transactions',
+  maxSchemaVersions: 'schema versions',
   maxStoredBytes: 'stored bytes',
   publishRateInMsgs: 'published messages per second',
   publishRateInBytes: 'published bytes per second',

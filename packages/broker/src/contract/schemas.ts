@@ -25,7 +25,7 @@ export interface Schemas {
   find(topic: TopicName, version?: number): Promise<StoredSchema | undefined>;
   /** All versions since the last deletion, the oldest first. */
   list(topic: TopicName): Promise<StoredSchema[]>;
-  /** The version of a schema that is there already; else it becomes the next one. `SCHEMA_INVALID`, `SCHEMA_INCOMPATIBLE`, `SCHEMA_TOO_MANY_VERSIONS`. */
+  /** The version of a schema that is there already; else it becomes the next one. `SCHEMA_INVALID`, `SCHEMA_INCOMPATIBLE`, `SCHEMA_TOO_MANY_VERSIONS`, `TENANT_QUOTA_REACHED`. */
   add(topic: TopicName, schema: Schema, strategy: SchemaStrategy, onAdded?: (version: number) => void): Promise<number>;
   /** Adds another cluster's version under its own number, unchecked. `SCHEMA_INCOMPATIBLE` if that number has another schema. */
   adopt(topic: TopicName, schema: StoredSchema): Promise<void>;

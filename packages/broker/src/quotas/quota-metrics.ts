@@ -5,7 +5,7 @@ import type { TenantQuotas } from './tenant-quotas.js';
 
 const tenantsMax = 1000;
 const recountMs = 10_000;
-const countedQuotas: readonly string[] = ['maxNamespaces', 'maxTopics', 'maxSubscriptions', 'maxOpenTransactions'];
+const countedQuotas: readonly string[] = ['maxNamespaces', 'maxTopics', 'maxSubscriptions', 'maxOpenTransactions', 'maxSchemaVersions'];
 
 interface Counted {
   usage: QuotaValues | undefined;

@@ -87,6 +87,19 @@ export class StoredCounts {
     return count;
   }
 
+  /** Includes deletion markers, and the schemas of topics that do not exist. */
+  async schemaVersions(tenant: string): Promise<number> {
+    const { store } = this.#parts;
+    let count = 0;
+    for (const parent of (await this.namespaces(tenant)).map(paths.schemasOfNamespace)) {
+      await this.#each(tenant, await store.children(parent), async (part) => {
+        const { length } = await store.children(`${parent}/${part}`);
+        count += length;
+      });
+    }
+    return count;
+  }
+
   async partitionsWithout(subscription: string, { name, partitions }: { name: TopicName; partitions: readonly TopicName[] }): Promise<number> {
     let count = 0;
     await this.#each(name.tenant, partitions, async (partition) => {

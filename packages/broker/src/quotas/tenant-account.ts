@@ -111,6 +111,15 @@ export class TenantAccount {
     return this.#parts.limits.admit({ ...limit, key: `partitioned ${limit.key}`, revision: undefined }, amount, create);
   }
 
+  addSchemaVersion<T>(create: () => Promise<T>): Promise<T> {
+    const { limits, counts } = this.#parts;
+    return limits.admit(
+      { ...this.#baseLimit('maxSchemaVersions'), revision: this.quotas.changedAtMs, count: () => counts.schemaVersions(this.tenant) },
+      1,
+      create,
+    );
+  }
+
   /** Runs `join` if the tenant may have another producer or consumer. It can take long, so it runs outside the limit's lock. */
   async connect<T>(session: object, { isAdmitted }: SessionOrigin, join: () => Promise<T>): Promise<T> {
     const max = this.quotas.maxConnections;
@@ -150,11 +159,19 @@ export class TenantAccount {
     return this.#connectionsBound < count || this.#liveCounts().maxConnections < count;
   }
 
-  #limit(quota: LiveCount, countStored?: () => Promise<number>): CountLimit {
-    const { reports } = this.#parts;
+  #baseLimit(quota: QuotaName): Pick<CountLimit, 'key' | 'max' | 'refusal'> {
     return {
       key: `${quota} of ${this.tenant}`,
       max: this.quotas[quota] ?? 0,
+      refusal: (demand) => quotaErrors.QUOTA_REACHED(this.refuse(quota, demand)),
+    };
+  }
+
+  /** A limit whose count includes what brokers report. */
+  #limit(quota: LiveCount, countStored?: () => Promise<number>): CountLimit {
+    const { reports } = this.#parts;
+    return {
+      ...this.#baseLimit(quota),
       revision: countStored && this.quotas.changedAtMs,
       count: async () => {
         const storedCount = (await countStored?.()) ?? 0;
@@ -166,7 +183,6 @@ export class TenantAccount {
         await reports.write();
         this.#leasedCount = Math.min(report.usage.maxConnections ?? 0, reports.own.get(this.tenant)?.usage.maxConnections ?? 0);
       },
-      refusal: (demand) => quotaErrors.QUOTA_REACHED(this.refuse(quota, demand)),
     };
   }
 

@@ -244,6 +244,22 @@ t.test('the brokers that use a rate share it', async (t) => {
   }
 });
 
+t.test('maxSchemaVersions is exact across brokers, and spares known schemas and deletions', async (t) => {
+  const { tally, any, run, usage, restart } = await setUp({ maxSchemaVersions: 5 });
+  const add = (index: number, local: string, type = 'STRING') =>
+    any(index).schemas.add(nameOf(local), { type, data: '', properties: {} }, 'ALWAYS_COMPATIBLE');
+  await run(add(0, 'first'));
+  t.same(await tally(12, (index) => add(index, `t${index}`)), { done: 4, [reached]: 8 });
+  await restart();
+  t.equal(await run(add(1, 'first')), 0);
+  await t.rejects(run(add(1, 'first', 'INT32')), { code: reached });
+  await run(any().schemas.delete(nameOf('first'), { force: false }));
+  t.match(await usage(), { maxSchemaVersions: 6 });
+  await run(any().schemas.delete(nameOf('first'), { force: true }));
+  t.same(await tally(4, (index) => add(index, `wide-partition-${index}`)), { done: 4 }, 'partitions share the last version');
+  t.match(await usage(), { maxSchemaVersions: 5 });
+});
+
 t.test('maxOpenTransactions applies through any broker and after a restart', async (t) => {
   const { tally, any, run, load, usage, restart } = await setUp({ maxOpenTransactions: 3 });
   const coordinator = partitionOf(coordinatorsTopic, 0);

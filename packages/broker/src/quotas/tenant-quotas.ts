@@ -36,6 +36,7 @@ const waysOut: { readonly [Name in QuotaName]?: string } = {
   maxSubscriptions: 'delete unused subscriptions, close readers, or ask a superuser to raise the quota',
   maxConnections: 'close unused producers, consumers and readers, or ask a superuser to raise the quota',
   maxOpenTransactions: 'commit or abort open transactions, or ask a superuser to raise the quota',
+  maxSchemaVersions: 'delete unused topics, force the deletion of unused schemas, or ask a superuser to raise the quota',
   maxStoredBytes: storageWayOut,
 };
 const refusingQuotas = Object.keys(waysOut) as QuotaName[];
@@ -127,6 +128,11 @@ export class TenantQuotas implements Quotas {
     return amount === 0 ? create() : account.addPartitionedSubscription(amount, create);
   }
 
+  async admitSchemaVersion<T>(tenant: string, create: () => Promise<T>): Promise<T> {
+    const account = await this.currentAccount(tenant);
+    return account === undefined ? create() : account.addSchemaVersion(create);
+  }
+
   async #tenantLimit(): Promise<CountLimit> {
     const { directory, settings } = this.#parts.broker;
     const max = await settings.limit('maxTenants');
@@ -150,6 +156,7 @@ export class TenantQuotas implements Quotas {
       ...(wanted.includes('maxNamespaces') && { maxNamespaces: (await counts.namespaces(tenant)).length }),
       ...(wanted.includes('maxTopics') && { maxTopics: await counts.topics(tenant) }),
       ...(wanted.includes('maxSubscriptions') && { maxSubscriptions: await counts.subscriptions(tenant) }),
+      ...(wanted.includes('maxSchemaVersions') && { maxSchemaVersions: await counts.schemaVersions(tenant) }),
       ...(wanted.includes('maxOpenTransactions') && { maxOpenTransactions: await this.#openTransactionsCount(tenant) }),
     }));
   }

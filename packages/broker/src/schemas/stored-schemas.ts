@@ -4,6 +4,7 @@ import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { formDecode, partitionedTopicOf, type TopicName, topicNameOf } from '@daybook/proto';
 import { type Clock, forEachOf } from '@daybook/runtime';
 import { inOneSlice, OneAtATime, RecentValues } from '@daybook/runtime/internal';
+import { quotaErrors } from '../contract/quotas.js';
 import type { Schema, SchemaStrategy, Schemas, StoredSchema } from '../contract/schemas.js';
 import { createRecord, decodeRecord } from '../policies/records.js';
 import { inWorker, inWorkerIfLarge, type Work } from '../workers/in-worker.js';
@@ -27,10 +28,14 @@ interface Summary extends Pick<Version, 'version' | 'type' | 'timestamp' | 'isDe
   readonly digest: string;
 }
 
+/** Runs `write` if the tenant may store another version. */
+type Admit = (tenant: string, write: () => Promise<boolean>) => Promise<boolean>;
+
 /** Schemas of topics in the metadata. Any broker may change them, so what is cached is verified before each use. */
 export class StoredSchemas implements Schemas {
   readonly #store: MetadataStore;
   readonly #clock: Clock;
+  readonly #admit: Admit;
   /** The checks of one topic. Clients that bring the same new schema together need it checked only once. */
   readonly #checks = new OneAtATime();
   /** By the path of the topic, oldest first. */
@@ -38,9 +43,10 @@ export class StoredSchemas implements Schemas {
   /** The identity digest for each text digest. */
   readonly #identities = new RecentValues<string>(cachedVersionsMax);
 
-  constructor(store: MetadataStore, clock: Clock) {
+  constructor(store: MetadataStore, clock: Clock, admit: Admit = (_, write) => write()) {
     this.#store = store;
     this.#clock = clock;
+    this.#admit = admit;
   }
 
   async find(topic: TopicName, version?: number): Promise<StoredSchema | undefined> {
@@ -65,7 +71,7 @@ export class StoredSchemas implements Schemas {
         const objection = await this.#objection(topic, current, schema, strategy);
         if (objection !== undefined) throw schemaErrors.INCOMPATIBLE(objection);
         const next = (history.at(-1)?.version ?? -1) + 1;
-        if (!(await this.#write(topic, next, { ...schema, timestamp: this.#clock.wallMs() }))) continue;
+        if (!(await this.#writeWithinQuota(topic, next, schema))) continue;
         onAdded?.(next);
         return next;
       }
@@ -218,6 +224,16 @@ export class StoredSchemas implements Schemas {
       picked.set(version, await inOneSlice(this.#clock, topic.tenant, decode));
     });
     return numbers.flatMap((version) => picked.get(version) ?? []);
+  }
+
+  /** False if another broker has taken the number. It may have used the last of the quota for the same schema. */
+  async #writeWithinQuota(topic: TopicName, version: number, schema: Schema): Promise<boolean> {
+    try {
+      return await this.#admit(topic.tenant, () => this.#write(topic, version, { ...schema, timestamp: this.#clock.wallMs() }));
+    } catch (error) {
+      if (quotaErrors.QUOTA_REACHED.is(error) && (await this.#read(topic, version)) !== undefined) return false;
+      throw error;
+    }
   }
 
   async #write(topic: TopicName, version: number, record: VersionRecord): Promise<boolean> {

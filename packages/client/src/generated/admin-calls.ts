@@ -175,9 +175,9 @@ export interface AdminCalls {
     /** Returns a tenant's admin roles and allowed clusters */
     "tenants/{tenant}": { query: never; body: undefined; answer: { adminRoles?: string[] | null; allowedClusters?: string[] | null } | null };
     /** Returns a tenant's quotas */
-    "tenants/{tenant}/quotas": { query: never; body: undefined; answer: { maxNamespaces?: number; maxTopics?: number; maxSubscriptions?: number; maxConnections?: number; maxOpenTransactions?: number; maxStoredBytes?: number; publishRateInMsgs?: number; publishRateInBytes?: number; dispatchRateInMsgs?: number; dispatchRateInBytes?: number } };
+    "tenants/{tenant}/quotas": { query: never; body: undefined; answer: { maxNamespaces?: number; maxTopics?: number; maxSubscriptions?: number; maxConnections?: number; maxOpenTransactions?: number; maxSchemaVersions?: number; maxStoredBytes?: number; publishRateInMsgs?: number; publishRateInBytes?: number; dispatchRateInMsgs?: number; dispatchRateInBytes?: number } };
     /** Returns a tenant's usage and limit for each quota */
-    "tenants/{tenant}/usage": { query: never; body: undefined; answer: { maxNamespaces?: { used: number; limit: number }; maxTopics?: { used: number; limit: number }; maxSubscriptions?: { used: number; limit: number }; maxConnections?: { used: number; limit: number }; maxOpenTransactions?: { used: number; limit: number }; maxStoredBytes?: { used: number; limit: number }; publishRateInMsgs?: { used: number; limit: number }; publishRateInBytes?: { used: number; limit: number }; dispatchRateInMsgs?: { used: number; limit: number }; dispatchRateInBytes?: { used: number; limit: number } } };
+    "tenants/{tenant}/usage": { query: never; body: undefined; answer: { maxNamespaces?: { used: number; limit: number }; maxTopics?: { used: number; limit: number }; maxSubscriptions?: { used: number; limit: number }; maxConnections?: { used: number; limit: number }; maxOpenTransactions?: { used: number; limit: number }; maxSchemaVersions?: { used: number; limit: number }; maxStoredBytes?: { used: number; limit: number }; publishRateInMsgs?: { used: number; limit: number }; publishRateInBytes?: { used: number; limit: number }; dispatchRateInMsgs?: { used: number; limit: number }; dispatchRateInBytes?: { used: number; limit: number } } };
     /** Lists a tenant's namespaces */
     "namespaces/{tenant}": { query: never; body: undefined; answer: string[] };
     /** Returns all policies of a namespace */
@@ -377,7 +377,7 @@ export interface AdminCalls {
     /** Creates a tenant */
     "tenants/{tenant}": { query: never; body: { adminRoles?: string[] | null; allowedClusters?: string[] | null } | null; answer: undefined };
     /** Replaces a tenant's quotas */
-    "tenants/{tenant}/quotas": { query: never; body: { maxNamespaces?: number; maxTopics?: number; maxSubscriptions?: number; maxConnections?: number; maxOpenTransactions?: number; maxStoredBytes?: number; publishRateInMsgs?: number; publishRateInBytes?: number; dispatchRateInMsgs?: number; dispatchRateInBytes?: number }; answer: undefined };
+    "tenants/{tenant}/quotas": { query: never; body: { maxNamespaces?: number; maxTopics?: number; maxSubscriptions?: number; maxConnections?: number; maxOpenTransactions?: number; maxSchemaVersions?: number; maxStoredBytes?: number; publishRateInMsgs?: number; publishRateInBytes?: number; dispatchRateInMsgs?: number; dispatchRateInBytes?: number }; answer: undefined };
     /** Creates a namespace */
     "namespaces/{tenant}/{namespace}": { query: never; body: { bundles?: { numBundles?: number | null } | null; replication_clusters?: string[] | null; properties?: Record<string, string> | null } | null; answer: undefined };
     /** Adds or updates namespace properties */

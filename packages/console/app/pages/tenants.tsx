@@ -14,6 +14,7 @@ const quotas = [
   { name: 'maxSubscriptions', title: 'Subscriptions and readers', show: count },
   { name: 'maxConnections', title: 'Producers and consumers', show: count },
   { name: 'maxOpenTransactions', title: 'Open transactions', show: count },
+  { name: 'maxSchemaVersions', title: 'Schema versions', show: count },
   { name: 'maxStoredBytes', title: 'Stored bytes', show: bytes },
   { name: 'publishRateInMsgs', title: 'Messages in /s', show: count },
   { name: 'publishRateInBytes', title: 'Bytes in /s', show: bytes },

@@ -204,6 +204,26 @@ t.test('maxStoredBytes on each front end', async (t) => {
   await until(async () => (await publish('orders')).status === 200);
 });
 
+t.test('maxSchemaVersions on each front end', async (t) => {
+  const { call, ask } = await setUp(t, { maxSchemaVersions: 1 });
+  const text = refusal('maxSchemaVersions');
+  const upload = (topic: string) => call('POST', `schemas/acme/${topic}/schema`, { type: 'STRING', schema: '', properties: {} }, 'admin');
+  const schemaOf = (type: string) => ({ name: 's', type, schemaData: Buffer.alloc(0), properties: [] });
+  const produce = (type: string) => ask('PRODUCER', { topic: 'acme/shop/orders', producerId: 0n, schema: schemaOf(type) });
+  t.equal((await upload('missing/unused')).status, 404);
+  t.equal((await upload('shop/unused')).status, 200);
+  t.match(await upload('shop/orders'), { status: 412, text });
+  t.match(await produce('STRING'), { error: 'NotAllowedError', message: text });
+  t.match(await produce('NONE'), { producerName: String }, 'plain bytes need no version');
+  t.match(await ask('GET_OR_CREATE_SCHEMA', { topic: 'acme/shop/orders', schema: schemaOf('STRING') }), {
+    error: 'NotAllowedError',
+    message: text,
+  });
+  const valueSchema = JSON.stringify({ name: '', type: 'STRING', schema: '', properties: {} });
+  t.match(await call('POST', `/topics/${shop}/orders`, { valueSchema, messages: [{ payload: 'x' }] }, 'admin'), { status: 412, text });
+  t.match((await call('GET', 'tenants/acme/usage')).json, { maxSchemaVersions: { used: 1, limit: 1 } });
+});
+
 t.test('maxOpenTransactions on both protocols', async (t) => {
   const { open, ask } = await setUp(t, { maxOpenTransactions: 1 });
   const text = refusal('maxOpenTransactions');
