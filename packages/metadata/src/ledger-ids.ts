@@ -89,12 +89,6 @@ export async function advanceLedgerIds(store: MetadataStore, minimum: number): P
   await ensure(store, paths.longLedgerIdsFrom(Math.ceil(minimum / blockIds)), advancedMark);
 }
 
-/** During a rollback, moves ids past the block of `usedId`. Idempotent. */
-export async function leaveBlockOf(store: MetadataStore, usedId: number): Promise<void> {
-  const block = blockOfLedgerId(usedId);
-  if ((await blocksOf(store)).every((begun) => begun <= block)) await ensure(store, paths.longLedgerIdsFrom(block + 1), Buffer.alloc(0));
-}
-
 /** Whether older metadata was accepted after the counter stood at `before`. That begins a block, like {@link advanceLedgerIds}, but without its mark. */
 export async function wasAcceptedBetween(store: MetadataStore, before: number, now: number): Promise<boolean> {
   if (blockOfLedgerId(now) <= blockOfLedgerId(before)) return false;

@@ -7,7 +7,7 @@ import { withLedgerStore } from './ledger-store.js';
 import { MemoryTree } from './memory-store.js';
 import { paths } from './paths.js';
 import { callRoll } from './roll-call.js';
-import { declareRollback, publishReport, readReport, readRollback, resolveRollback } from './rollback.js';
+import { acceptRollback, declareRollback, leaveBlockOf, publishReport, readReport, readRollback, resolveRollback } from './rollback.js';
 import { RollbackGuard } from './rollback-guard.js';
 
 const noBytes = Buffer.alloc(0);
@@ -177,3 +177,19 @@ t.test('only a separate ledger store reconnects → a bookie decides whether it 
     t.equal((await other.get(paths.ledger(1))) !== undefined, isOlder);
   }
 });
+
+for (const moveIds of [acceptRollback, leaveBlockOf]) {
+  t.test(`${moveIds.name} begins no block in metadata that was replaced after it read the marker`, async (t) => {
+    const { queue, tree, other } = await setUp();
+    await declareRollback(other, 'a test');
+    const children = other.children.bind(other);
+    other.children = (path) => {
+      tree.goAway();
+      tree.tree.restoreDelete(paths.rollback.marker);
+      tree.comeBack();
+      return children(path);
+    };
+    await t.rejects(queue.complete(moveIds(other, 5)), { code: 'METADATA_UNAVAILABLE' });
+    t.same(tree.tree.children(paths.longLedgerIds), []);
+  });
+}

@@ -3,6 +3,7 @@ import { deleteKey } from './delete-key.js';
 import { metadataErrors } from './errors.js';
 import { blockStartOf, LedgerIds } from './ledger-ids.js';
 import type { MetadataStore } from './metadata-store.js';
+import { onOneConnection } from './one-connection.js';
 import { paths } from './paths.js';
 import { updateKey } from './update-key.js';
 
@@ -63,15 +64,28 @@ async function firstPendingIdOf(store: MetadataStore): Promise<number | undefine
   return ids.length === 0 ? undefined : Math.max(...ids);
 }
 
-/** Records the operator's decision. Ids first move to a new block above `ledgerIdMax`, because accepted bookies take writes again. */
-export async function acceptRollback(store: MetadataStore, ledgerIdMax = 0): Promise<void> {
-  if ((await readRollback(store))?.isAccepted !== false) return;
-  await new LedgerIds(store).goOnAbove(ledgerIdMax);
-  await updateKey(
-    store,
-    paths.rollback.marker,
-    (stored) => stored && encode({ ...parse<Rollback>(paths.rollback.marker, stored.value), isAccepted: true }),
-  );
+/**
+ * Records the operator's decision. Ids first move to a block above `ledgerIdMax`, because accepted bookies take writes again.
+ * Without the marker, that block would hide a rollback.
+ */
+export function acceptRollback(metadata: MetadataStore, ledgerIdMax = 0): Promise<void> {
+  return onOneConnection(metadata, async (store) => {
+    if ((await readRollback(store))?.isAccepted !== false) return;
+    await new LedgerIds(store).goOnAbove(ledgerIdMax);
+    await updateKey(
+      store,
+      paths.rollback.marker,
+      (stored) => stored && encode({ ...parse<Rollback>(paths.rollback.marker, stored.value), isAccepted: true }),
+    );
+  });
+}
+
+/** If a rollback is pending, moves ids past the block of `usedId`. Idempotent. */
+export function leaveBlockOf(metadata: MetadataStore, usedId: number): Promise<void> {
+  return onOneConnection(metadata, async (store) => {
+    const ids = new LedgerIds(store);
+    if ((await readRollback(store)) !== undefined && blockStartOf(await ids.nextMin()) <= usedId) await ids.goOnAbove(usedId);
+  });
 }
 
 /** Releases the cluster. The new block of ids tells bookies, including absent ones, that their evidence has been dealt with. */

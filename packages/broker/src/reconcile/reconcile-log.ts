@@ -90,13 +90,13 @@ export async function reconcileLog(
   const later = isView ? [] : await surveyData(isLater);
   const gone = old.filter(({ survey }) => survey.record === undefined);
   for (const ledger of gone) run.reportGone(ledger, ledger.survey.heldCount);
+  if (isView && gone.length > 0) await run.decisions.add(log, 'damaged');
   reportUnattached(run, list, later, trimmed);
   if (list.info.isDeleting) return;
   const added = later.filter((ledger) => entriesCountOf(ledger) > 0);
   for (const ledger of [...old, ...added]) await run.keep(ledger, ledger.survey);
   const isCreated = list.isAbsent && (added.length > 0 || hasNewView);
   if (isCreated || (listed.length === 0 && (added[0]?.ledgerId ?? -1) >= run.firstNewId)) await run.decisions.add(log, 'created');
-  if (isView && gone.length > 0) await run.decisions.add(log, 'damaged');
   if (gone.length > 0 || added.length > 0 || isCreated) await replaceLedgers(run, list, { listed, old, added });
   for (const ledger of gone) await run.forget(ledger);
   const cursorLedgers = all.filter(({ cursor }) => cursor !== undefined);

@@ -12,7 +12,15 @@ import {
   paths,
   RepairLocks,
 } from '@daybook/metadata';
-import { type BookieReport, leaveBlockOf, type Rollback, readReport, readRollback, resolveRollback } from '@daybook/metadata/internal';
+import {
+  type BookieReport,
+  leaveBlockOf,
+  onOneConnection,
+  type Rollback,
+  readReport,
+  readRollback,
+  resolveRollback,
+} from '@daybook/metadata/internal';
 import {
   type BookieId,
   type BookieService,
@@ -28,7 +36,6 @@ import { logOfCompacted } from '../managed-ledger/managed-ledger-api.js';
 import { Decisions } from './decisions.js';
 import { reconcileErrors } from './errors.js';
 import type { FoundLedger, LedgerActions } from './ledger-actions.js';
-import { onOneConnection } from './one-connection.js';
 import { reconcileCompaction } from './reconcile-compaction.js';
 import { reconcileLog } from './reconcile-log.js';
 import { ledgersWithLostAborts, reconcileTransactions } from './reconcile-transactions.js';

@@ -1,14 +1,20 @@
-import type { MetadataStore } from '@daybook/metadata';
-import { reconcileErrors } from './errors.js';
+import { metadataErrors } from './errors.js';
+import type { MetadataStore } from './metadata-store.js';
 
-/** Gives `work` a store that refuses writes after a disconnect, because the metadata may have been replaced again meanwhile. */
+/** Not a metadata error, so that no retry loop inside `work` repeats the write. */
+class Disconnected extends Error {}
+
+/**
+ * Gives `work` a store that refuses writes after a disconnect, because the metadata may have been replaced meanwhile.
+ * It then rejects with `METADATA_UNAVAILABLE`.
+ */
 export async function onOneConnection<T>(store: MetadataStore, work: (store: MetadataStore) => Promise<T>): Promise<T> {
   let isInterrupted = false;
   const interrupt = (): void => {
     isInterrupted = true;
   };
   const beforeAttempt = (): undefined => {
-    if (isInterrupted) throw reconcileErrors.INTERRUPTED();
+    if (isInterrupted) throw new Disconnected();
   };
   const watches = [store.onSession(interrupt), store.onLedgerSession?.(interrupt)];
   try {
@@ -27,6 +33,8 @@ export async function onOneConnection<T>(store: MetadataStore, work: (store: Met
       onSession: (listener) => store.onSession(listener),
       close: () => store.close(),
     });
+  } catch (error) {
+    throw error instanceof Disconnected ? metadataErrors.UNAVAILABLE('the connection was interrupted') : error;
   } finally {
     for (const watch of watches) watch?.stop();
   }
