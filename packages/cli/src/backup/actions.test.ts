@@ -1,4 +1,4 @@
-import { lstatSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { closeSync, fstatSync, lstatSync, openSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { temporaryFolder } from '../testing/run-daybook.js';
@@ -20,6 +20,11 @@ t.test('a failed export leaves the previous file, and bad paths are named', asyn
   t.ok(lstatSync(link).isSymbolicLink());
   t.same(readdirSync(folder), ['a.jsonl']);
   t.match(readFileSync(file, 'utf8'), '"text":"kept"');
+  const descriptor = openSync(file, 'r+');
+  t.teardown(() => closeSync(descriptor));
+  symlinkSync(`/dev/fd/${descriptor}`, `${link}2`);
+  await exportTo('a', `${link}2`, options);
+  t.equal(fstatSync(descriptor).nlink, 1, 'a descriptor is written in place');
   await t.rejects(exportTo('a', join(folder, 'no/file'), options), /cannot write/);
   await t.rejects(importFrom('b', folder, options), { code: 'TEXT_UNREADABLE' });
   await t.rejects(backup('gs://bucket', options), { code: 'CLI_USAGE' });

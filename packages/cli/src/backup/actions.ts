@@ -1,7 +1,7 @@
 import { createReadStream, createWriteStream, existsSync, rmSync } from 'node:fs';
-import { lstat, mkdtemp, open, realpath, rename, stat } from 'node:fs/promises';
+import { lstat, mkdtemp, open, readlink, realpath, rename, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { textErrors } from '@daybook/runtime/text';
 import { cliErrors } from '../errors.js';
@@ -109,9 +109,7 @@ export async function exportTo(topic: string, file: string, options: Options): P
 /** A regular file is replaced only by a complete export, also through a symbolic link. */
 async function writeOutput(path: string, chunks: AsyncIterable<string>): Promise<void> {
   if (path === '-') return pipeline(chunks, process.stdout, { end: false });
-  // Whoever passed the descriptor would keep the replaced file open.
-  const isDescriptor = /^\/(dev\/(std|fd\/)|proc\/)/.test(path);
-  const file = isDescriptor ? path : await realpath(path).catch(() => path);
+  const file = await followLinks(path);
   const existing = await lstat(file).catch(() => undefined);
   if (existing?.isFile() === false) return pipeline(chunks, createWriteStream(file));
   const partial = `${file}.${process.pid}.part`;
@@ -119,6 +117,14 @@ async function writeOutput(path: string, chunks: AsyncIterable<string>): Promise
     await pipeline(chunks, createWriteStream(partial, { flush: true, mode: existing?.mode }));
     await rename(partial, file);
   });
+}
+
+/** Stops at a descriptor such as `/dev/stdout`, whose owner would keep a replaced file open. */
+async function followLinks(path: string, linksLeft = 40): Promise<string> {
+  const target = await readlink(path).catch(() => undefined);
+  if (target === undefined || linksLeft === 0) return path;
+  const folder = await realpath(dirname(path));
+  return folder === '/dev' || folder.startsWith('/proc/') ? path : followLinks(resolve(folder, target), linksLeft - 1);
 }
 
 export async function importFrom(topic: string, path: string, options: ImportOptions): Promise<void> {
