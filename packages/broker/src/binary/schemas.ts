@@ -68,7 +68,7 @@ async function register({ parts, caller }: Peer, topic: Topic, schema: Schema): 
   return schemaVersionBytes(BigInt(await versionOfClientSchema(parts.broker, topic, schema, caller)));
 }
 
-/** A consumer must be able to read the topic's schema. An empty topic without a schema takes the consumer's. */
+/** A consumer must be able to read the topic's schema. An empty topic without a schema takes the consumer's, if the quota allows. */
 export async function checkConsumerSchema(peer: Peer, topic: Topic, wire: WireSchema | undefined): Promise<void> {
   const schema = storedForm(wire);
   if (schema === undefined) return;
@@ -77,7 +77,7 @@ export async function checkConsumerSchema(peer: Peer, topic: Topic, wire: WireSc
   // Before the schemas are read: a typed producer registers its schema before it publishes.
   const isEmpty = topic.bytesFrom('earliest') === 0;
   if (((await broker.schemas.find(topic.name)) ?? plainBytes).type === 'NONE') {
-    if (isEmpty) await register(peer, topic, schema);
+    if (isEmpty) await register(peer, topic, schema).catch((error: unknown) => quotaErrors.QUOTA_REACHED.is(error) || Promise.reject(error));
     // Earlier releases stored dead letters without their schema.
     else if (strategy !== 'ALWAYS_COMPATIBLE' && !hasDeadLetterName(topic.name))
       throw schemaErrors.INCOMPATIBLE(`${topic.name.full} has messages but no schema: upload their schema, or consume them as bytes`);

@@ -114,7 +114,11 @@ export class TenantAccount {
   addSchemaVersion<T>(create: () => Promise<T>): Promise<T> {
     const { limits, counts } = this.#parts;
     return limits.admit(
-      { ...this.#baseLimit('maxSchemaVersions'), revision: this.quotas.changedAtMs, count: () => counts.schemaVersions(this.tenant) },
+      {
+        ...this.#baseLimit('maxSchemaVersions', ', including those deleted without force'),
+        revision: this.quotas.changedAtMs,
+        count: () => counts.schemaVersions(this.tenant),
+      },
       1,
       create,
     );
@@ -159,11 +163,11 @@ export class TenantAccount {
     return this.#connectionsBound < count || this.#liveCounts().maxConnections < count;
   }
 
-  #baseLimit(quota: QuotaName): Pick<CountLimit, 'key' | 'max' | 'refusal'> {
+  #baseLimit(quota: QuotaName, hint = ''): Pick<CountLimit, 'key' | 'max' | 'refusal'> {
     return {
       key: `${quota} of ${this.tenant}`,
       max: this.quotas[quota] ?? 0,
-      refusal: (demand) => quotaErrors.QUOTA_REACHED(this.refuse(quota, demand)),
+      refusal: (demand) => quotaErrors.QUOTA_REACHED(this.refuse(quota, demand) + hint),
     };
   }
 

@@ -206,7 +206,7 @@ t.test('maxStoredBytes on each front end', async (t) => {
 
 t.test('maxSchemaVersions on each front end', async (t) => {
   const { call, ask } = await setUp(t, { maxSchemaVersions: 1 });
-  const text = refusal('maxSchemaVersions');
+  const text = /\(maxSchemaVersions\).*without force/;
   const upload = (topic: string) => call('POST', `schemas/acme/${topic}/schema`, { type: 'STRING', schema: '', properties: {} }, 'admin');
   const schemaOf = (type: string) => ({ name: 's', type, schemaData: Buffer.alloc(0), properties: [] });
   const produce = (type: string) => ask('PRODUCER', { topic: 'acme/shop/orders', producerId: 0n, schema: schemaOf(type) });
@@ -219,6 +219,8 @@ t.test('maxSchemaVersions on each front end', async (t) => {
     error: 'NotAllowedError',
     message: text,
   });
+  const consumer = { topic: 'acme/shop/orders', subscription: 's', subType: 'Shared', consumerId: 0n, schema: schemaOf('STRING') };
+  t.equal((await ask('SUBSCRIBE', consumer)).error, undefined);
   const valueSchema = JSON.stringify({ name: '', type: 'STRING', schema: '', properties: {} });
   t.match(await call('POST', `/topics/${shop}/orders`, { valueSchema, messages: [{ payload: 'x' }] }, 'admin'), { status: 412, text });
   t.match((await call('GET', 'tenants/acme/usage')).json, { maxSchemaVersions: { used: 1, limit: 1 } });
