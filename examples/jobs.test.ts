@@ -1,9 +1,9 @@
 import { Client } from '@daybook/client';
-import { withoutChromium } from '@daybook/runtime/testing';
+import { until, withoutChromium } from '@daybook/runtime/testing';
 import { startDaybook } from 'daybook/testing';
 import t, { type Test } from 'tap';
 import { startJobPage } from './jobs/job-page.js';
-import { type JobState, startWorker } from './jobs/job-queue.js';
+import { JobQueue, type JobState, startWorker } from './jobs/job-queue.js';
 import { listen } from './surroundings.js';
 import { brokenPost } from './testing/broken-post.js';
 import { openBrowser } from './testing/browser.js';
@@ -36,6 +36,22 @@ t.test('jobs: the broker refuses the job → 503 with the reason, and the page s
   t.equal(refused.status, 503);
   t.match(await refused.text(), /terminated/);
   t.equal((await fetch(url)).status, 200);
+});
+
+t.test('jobs: added before any worker has started → done after a restart', async (t) => {
+  const daybook = await startDaybook({ memory: true });
+  t.teardown(() => daybook.close());
+  const client = new Client(daybook.url);
+  t.teardown(() => client.close());
+  const queue = new JobQueue(client);
+  await queue.add('first');
+  await daybook.restart();
+  await queue.add('second');
+  await daybook.advance('1 minute');
+  const done: string[] = [];
+  void startWorker(client, async ({ name }) => void done.push(name), { concurrency: 1 });
+  await until(() => done.includes('second'));
+  t.same(done, ['first', 'second']);
 });
 
 t.test('jobs: what fails is tried again later, then given up, and can be tried again by hand', async (t) => {

@@ -1,8 +1,10 @@
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { Client } from '@daybook/client';
+import { until } from '@daybook/runtime/testing';
 import { startDaybook } from 'daybook/testing';
 import t, { type Test } from 'tap';
+import { createSubscriptions } from './shop/orders.js';
 import { startPayments } from './shop/payments.js';
 import { startShipping } from './shop/shipping.js';
 import { startWebShop } from './shop/web-shop.js';
@@ -16,6 +18,7 @@ async function shop(t: Test) {
     t.teardown(() => client.close());
     return client;
   };
+  await createSubscriptions(newClient());
   const server = startWebShop(newClient()).listen(0, '127.0.0.1');
   t.teardown(() => server.close());
   await once(server, 'listening');
@@ -25,13 +28,8 @@ async function shop(t: Test) {
     t.equal(answer.status, 202);
     return ((await answer.json()) as { id: string }).id;
   };
-  const becomes = async (id: string, state: string) => {
-    for (;;) {
-      const { state: now } = (await (await fetch(`${url}/${id}`)).json()) as { state: string };
-      if (now === state) return;
-      await new Promise((resolve) => setTimeout(resolve, 10));
-    }
-  };
+  const becomes = (id: string, state: string) =>
+    until(async () => (await (await fetch(`${url}/${id}`)).json()).state === state, `an order to be ${state}`);
   return { daybook, newClient, url, order, becomes };
 }
 
@@ -54,6 +52,9 @@ t.test('shop: orders are paid and shipped once each, whatever comes twice, fails
   await brokenPost(url);
   const early = await order('Ada', 1999);
   await becomes(early, 'ordered');
+  await daybook.restart();
+  await newClient().producer('orders').ready();
+  await daybook.advance('1 minute');
   const noise = t.capture(console, 'error', () => {});
   void startPayments(newClient(), bank);
   daybook.failNext('delivery', { times: 4 });

@@ -5,6 +5,7 @@
  *     DAYBOOK_URL=http://127.0.0.1:8080 npm run example shop
  */
 import { Client } from '@daybook/client';
+import { createSubscriptions } from './shop/orders.js';
 import { startPayments } from './shop/payments.js';
 import { startShipping } from './shop/shipping.js';
 import { startWebShop } from './shop/web-shop.js';
@@ -13,6 +14,7 @@ import { brokerUrl, closeAtEnd, listen } from './surroundings.js';
 // In production each service is a process of its own, with a client of its own.
 const client = new Client(await brokerUrl());
 closeAtEnd(client);
+await createSubscriptions(client);
 
 const bank = {
   charge: async (customer: string, cents: number) => {

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Client } from '@daybook/client';
+import { ensureSubscription } from '../ensure-subscription.js';
 
 export interface Job {
   readonly id: string;
@@ -16,6 +17,7 @@ export interface JobState extends Job {
 /** Times a job is tried again before it is given up. */
 const retriesMax = 3;
 const jobsTopic = 'jobs';
+const workersSubscription = 'workers';
 const givenUpTopic = 'jobs-given-up';
 /** Nobody keeps these: who looks on sees them, and without anybody they cost nothing. */
 const statesTopic = 'non-persistent://public/default/job-states';
@@ -24,8 +26,11 @@ const statesTopic = 'non-persistent://public/default/job-states';
 export class JobQueue {
   readonly #jobs;
   readonly #states;
+  readonly #client: Client;
+  #hasSubscription = false;
 
   constructor(client: Client) {
+    this.#client = client;
     // One by one, so that each goes to whichever worker has time.
     this.#jobs = client.producer(jobsTopic, { isBatching: false });
     this.#states = client.producer(statesTopic);
@@ -33,6 +38,8 @@ export class JobQueue {
 
   /** Resolves when the job is stored: it will be done, whatever happens to this process. */
   async add(name: string, id: string = randomUUID()): Promise<Job> {
+    if (!this.#hasSubscription) await ensureSubscription(this.#client, jobsTopic, workersSubscription);
+    this.#hasSubscription = true;
     const job = { id, name };
     await this.#states.send({ ...job, state: 'waiting', tries: 0 } satisfies JobState);
     await this.#jobs.send(job);
@@ -46,7 +53,7 @@ export class JobQueue {
  */
 export async function startWorker(client: Client, work: (job: Job) => Promise<void>, { concurrency = 4 } = {}): Promise<void> {
   const states = client.producer(statesTopic);
-  const jobs = client.consumer(jobsTopic, 'workers', {
+  const jobs = client.consumer(jobsTopic, workersSubscription, {
     type: 'Shared',
     start: 'earliest',
     prefetchCount: concurrency,

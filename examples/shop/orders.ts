@@ -1,4 +1,12 @@
 // What the services of the shop tell each other.
+import type { Client } from '@daybook/client';
+import { ensureSubscription } from '../ensure-subscription.js';
+
+/** Runs before the first order, so that a service that starts late misses nothing. */
+export async function createSubscriptions(client: Client): Promise<void> {
+  await ensureSubscription(client, 'orders', 'payments');
+  for (const service of ['shipping', 'web-shop']) await ensureSubscription(client, 'order-events', service);
+}
 
 /** On the topic `orders`: somebody wants something. */
 export interface Order {
