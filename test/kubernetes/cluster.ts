@@ -113,7 +113,10 @@ export class Cluster {
     const { metadata, spec, status } = await this.#workload(role);
     const counts = [status.replicas, status.updatedReplicas, status.readyReplicas].map((count) => count ?? 0);
     const isSeen = (status.observedGeneration ?? 0) >= metadata.generation && counts.every((count) => count === spec.replicas);
-    return isSeen && (await this.pods(role)).length === spec.replicas;
+    if (!isSeen) return false;
+    // A StatefulSet counts a deleted pod as ready until its container stops.
+    const pods = await this.pods(role);
+    return pods.length === spec.replicas && pods.every(({ isReady, isTerminating }) => isReady && !isTerminating);
   }
 
   async deletePod(pod: string): Promise<void> {
