@@ -114,7 +114,7 @@ export function hasRecordAfter(file: Buffer, generation: number, position: numbe
 
 /**
  * The parts of a snapshot file, without ephemeral values. The tree is captured at once, and each part is encoded on demand,
- * so that a large tree does not block the event loop.
+ * so that the event loop runs between the parts.
  */
 export function encodeSnapshot(tree: MetadataTree, generation: number): Iterable<Buffer> {
   const records: StoredChange[][] = [];

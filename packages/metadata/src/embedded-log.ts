@@ -125,7 +125,7 @@ export class EmbeddedLog {
     throw diskErrors.IO(this.#directory, cause.message, { cause });
   };
 
-  /** A crash leaves only an empty one. One with records means that the snapshot was replaced or removed. */
+  /** A crash leaves at most an empty log of the next generation. Records there mean that the snapshot was replaced or removed. */
   async #refuseNewerLogs(names: readonly string[]): Promise<void> {
     for (const name of names.filter((each) => Number(/^log-(\d+)$/.exec(each)?.[1]) > this.#generation)) {
       const path = this.#path(name);

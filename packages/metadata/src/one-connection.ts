@@ -6,7 +6,7 @@ class Disconnected extends Error {}
 
 /**
  * Gives `work` a store that refuses writes after a disconnect, because the metadata may have been replaced meanwhile.
- * It then rejects with `METADATA_UNAVAILABLE`.
+ * The call then rejects with `METADATA_UNAVAILABLE`. This check replaces a write's own `beforeAttempt`.
  */
 export async function onOneConnection<T>(store: MetadataStore, work: (store: MetadataStore) => Promise<T>): Promise<T> {
   let isInterrupted = false;

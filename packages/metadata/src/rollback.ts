@@ -66,7 +66,7 @@ async function firstPendingIdOf(store: MetadataStore): Promise<number | undefine
 
 /**
  * Records the operator's decision. Ids first move to a block above `ledgerIdMax`, because accepted bookies take writes again.
- * Without the marker, that block would hide a rollback.
+ * In metadata that was restored again meanwhile, the new block would hide the second rollback.
  */
 export function acceptRollback(metadata: MetadataStore, ledgerIdMax = 0): Promise<void> {
   return onOneConnection(metadata, async (store) => {

@@ -184,7 +184,7 @@ export class RollbackWatch {
       if (why !== undefined) rollback = await declareRollback(store, why);
     }
     const isChanged = rollback?.isAccepted !== this.#rollback?.isAccepted;
-    // Whoever accepted may not know of the blocks that were begun since the copy was taken.
+    // The process that accepted the rollback may not know the id blocks of the lost history.
     if (isChanged && rollback?.isAccepted) await leaveBlockOf(store, this.#progress?.nextLedgerId ?? 0);
     this.#rollback = rollback;
     if (isChanged) this.#options.onChange(rollback);

@@ -36,7 +36,7 @@ export class Decisions {
     for (const key of this.#keys) await deleteKey(this.#run.store, `${paths.rollback.decisions}/${key}`);
   }
 
-  /** Short, because one response lists all keys. Those that another rollback left behind do not match. */
+  /** Keys are short, because one response lists them all. The keys of another rollback do not match. */
   #keyOf(log: string, decision: Decision): string {
     return createHash('sha256').update(`${this.#run.firstNewId} ${decision} ${log}`).digest('base64url').slice(0, 16);
   }

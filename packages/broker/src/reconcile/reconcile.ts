@@ -85,7 +85,7 @@ async function lockAndReconcile(parts: ReconcileParts, { isDryRun = false, witho
   await run.reconcileLedgers();
   if (!(await run.beforeWrite())) return run.result;
   await resolveRollback(store, run.ledgerIdMax);
-  // The next reconciliation removes any that remain.
+  // The next reconciliation removes any decisions that remain.
   await run.decisions.clear().catch(() => undefined);
   return run.result;
 }

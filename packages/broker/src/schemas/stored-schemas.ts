@@ -226,7 +226,7 @@ export class StoredSchemas implements Schemas {
     return numbers.flatMap((version) => picked.get(version) ?? []);
   }
 
-  /** False if another broker has taken the number. It may have used the last of the quota for the same schema. */
+  /** False if another broker has taken the number. That broker may have used the last of the quota for the same schema. */
   async #writeWithinQuota(topic: TopicName, version: number, schema: Schema): Promise<boolean> {
     try {
       return await this.#admit(topic.tenant, () => this.#write(topic, version, { ...schema, timestamp: this.#clock.wallMs() }));
