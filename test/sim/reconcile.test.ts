@@ -84,7 +84,7 @@ async function setUp() {
         for (const method of ['put', 'delete']) {
           const write = run.store[method].bind(run.store);
           run.store[method] = async (path, ...rest) => {
-            if (path !== paths.rollback.lock) beforeWrite(path);
+            if (path !== paths.rollback.lock && path !== paths.rollback.rollCall) beforeWrite(path);
             // As the ZooKeeper store does for a write that has waited for a new connection.
             rest.at(-1).beforeAttempt?.();
             return write(path, ...rest);
@@ -182,6 +182,27 @@ t.test('accepting a second rollback skips the ids that followed the first', asyn
   await reconcile();
   t.same(await read(orders), ['a', 'b', 'c']);
 });
+
+for (const isConnected of [false, true]) {
+  t.test(
+    `the reports in a copy from an earlier rollback are not trusted; bookies ${isConnected ? 'keep their sessions' : 'are cut off'}`,
+    async (t) => {
+      const { world, reconcile, publish, wait, read } = await rolledBack();
+      const copy = world.tree.snapshot();
+      await reconcile();
+      await publish(orders, 'c');
+      const sessions = world.bookies.map(({ session }) => session.inner);
+      for (const session of sessions) session.suspend();
+      world.tree.goAway();
+      world.tree.rollBack(copy);
+      if (!isConnected) await t.rejects(reconcile(), { code: 'RECONCILE_BOOKIES_MISSING' });
+      for (const session of sessions) session.resume();
+      await wait(30_000);
+      await reconcile();
+      t.same(await read(orders), ['a', 'b', 'c']);
+    },
+  );
+}
 
 t.test('a bookie that joined after the copy is waited for, also by restarted bookies', async (t) => {
   const { reconcile, world, wait, inClient } = await rolledBack(async ({ world, wait }) => {

@@ -44,16 +44,16 @@ class ObservedTree extends MemoryTree {
     return (this.tree.get(path)?.version ?? -1) - (snapshot.get(path)?.version ?? -1);
   }
 
-  /** Comes back with older data. The ephemeral keys in it last until `whenExpired` calls its task. */
-  rollBack(snapshot: Snapshot, whenExpired: (task: () => void) => void): void {
+  /** Comes back with older data. The ephemeral keys in it last until `whenExpired` calls its task, or stay with their sessions. */
+  rollBack(snapshot: Snapshot, whenExpired?: (task: () => void) => void): void {
     for (const path of Array.from(this.tree.entries(), ([path]) => path).reverse()) this.tree.restoreDelete(path);
     const restoredOwner = this.nextOwner();
     for (const [path, { value, version, owner }] of snapshot) {
       if (owner === 0) this.tree.restore(path, value, version);
-      else this.tree.put(path, value, 'absent', { ephemeral: true, owner: restoredOwner }, []);
+      else this.tree.put(path, value, 'absent', { ephemeral: true, owner: whenExpired === undefined ? owner : restoredOwner }, []);
     }
     for (const [path, { nextSequence }] of snapshot) this.tree.restoreSequence(path, nextSequence);
-    whenExpired(() => this.endOwner(restoredOwner));
+    whenExpired?.(() => this.endOwner(restoredOwner));
     this.comeBack();
   }
 }

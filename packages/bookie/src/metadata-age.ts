@@ -1,5 +1,5 @@
 import { blockOfLedgerId, type LedgerIds, type LedgerRecords, type MetadataStore } from '@daybook/metadata';
-import { wasAcceptedBetween, whyIdsAreOlder } from '@daybook/metadata/internal';
+import { leaveBlockOf, wasAcceptedBetween, whyIdsAreOlder } from '@daybook/metadata/internal';
 import type { LedgerId } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import { bookieErrors } from './errors.js';
@@ -66,7 +66,8 @@ export class MetadataAge {
   async check(held: Float64Array, { watch, isOlderAccepted, isInspecting, logger }: AgeCheck): Promise<void> {
     if (this.#history === undefined) return;
     this.#watch = watch;
-    await this.#history.store?.confirmQuorum?.();
+    const { store, ids } = this.#history;
+    await store?.confirmQuorum?.();
     const ownWhy = await this.#whyOlder(held);
     const rollback = await watch?.open(ownWhy);
     const why = ownWhy ?? rollback?.why;
@@ -74,7 +75,8 @@ export class MetadataAge {
     if (!isOlderAccepted && rollback?.isAccepted !== true) throw bookieErrors.METADATA_OLDER(why);
     const ledgerIdMax = Math.max(this.#seen.nextLedgerId, held.at(-1) ?? 0);
     await watch?.accept(ledgerIdMax);
-    if (ownWhy !== undefined && (await this.#whyOlder(held)) !== undefined) await this.#history.ids.goOnAbove(ledgerIdMax);
+    if (ownWhy !== undefined && (await this.#whyOlder(held)) !== undefined)
+      await (store === undefined ? ids.goOnAbove(ledgerIdMax) : leaveBlockOf(store, ledgerIdMax));
     this.#isAccepted = true;
     logger.warn({ why }, 'accepted older metadata: nothing is deleted until `daybook shell reconcile` or a broker has reconciled it');
   }

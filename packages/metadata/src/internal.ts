@@ -4,18 +4,18 @@ export { deleteEmptyKey } from './delete-key.js';
 export type { Features } from './feature-levels.js';
 export { advanceLedgerIds, blockStartOf, counterPathOf, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
 export { onOneConnection } from './one-connection.js';
-export { callRoll } from './roll-call.js';
+export { callForReports, callRoll } from './roll-call.js';
 export {
   acceptRollback,
   type BookieReport,
   declareRollback,
-  hasOwnReport,
   leaveBlockOf,
   publishReport,
   type ReportedLedger,
   type Rollback,
   readReport,
   readRollback,
+  renewReport,
   resolveRollback,
   withdrawReport,
 } from './rollback.js';

@@ -1,11 +1,13 @@
+import type { BookieId } from '@daybook/proto';
 import { type Clock, DaybookError } from '@daybook/runtime';
 import { advertisesRollCall } from './bookie-record.js';
 import type { MetadataStore } from './metadata-store.js';
 import { paths } from './paths.js';
-import { readRollback } from './rollback.js';
+import { readReportVersion, readRollback } from './rollback.js';
 
 const pollMsMin = 25;
 const pollMsMax = 500;
+const reportWaitMs = 5_000;
 
 interface Registration {
   readonly name: string;
@@ -29,6 +31,23 @@ export async function callRoll(store: MetadataStore, clock: Clock): Promise<bool
     if ((await readRollback(store)) !== undefined || clock.monoMs() >= deadlineMs) return false;
     if (bookies.some(({ name }) => !before.has(name))) await store.put(paths.rollback.rollCall, Buffer.alloc(0), 'any');
     before = new Map(bookies.map(({ name, progressVersion }) => [name, progressVersion]));
+    await clock.sleep(pauseMs);
+  }
+}
+
+/**
+ * Returns the bookies that rewrite their report on request. A report that merely exists proves nothing:
+ * metadata copied during an earlier rollback holds the reports of that time. Bookies without a report are not waited for.
+ */
+export async function callForReports(store: MetadataStore, clock: Clock, bookieIds: readonly BookieId[]): Promise<BookieId[]> {
+  const deadlineMs = clock.monoMs() + reportWaitMs;
+  const readVersions = (): Promise<(number | undefined)[]> => Promise.all(bookieIds.map((bookieId) => readReportVersion(store, bookieId)));
+  const before = await readVersions();
+  for (let pauseMs = pollMsMin; ; pauseMs = Math.min(2 * pauseMs, pollMsMax)) {
+    const versions = await readVersions();
+    const isComplete = before.every((version, index) => version === undefined || version !== versions[index]);
+    if (isComplete || clock.monoMs() >= deadlineMs) return bookieIds.filter((_, index) => versions[index] !== before[index]);
+    await store.put(paths.rollback.rollCall, Buffer.alloc(0), 'any');
     await clock.sleep(pauseMs);
   }
 }

@@ -94,7 +94,7 @@ export async function resolveRollback(store: MetadataStore, ledgerIdMax: number)
   await deleteKey(store, paths.rollback.marker);
 }
 
-/** A report is ephemeral, so it never outlives the bookie that vouches for it. Part 0 is written last and counts the others. */
+/** A report is ephemeral. Part 0 is written last and counts the others. */
 export async function publishReport(store: MetadataStore, bookieId: BookieId, { ledgerIdMax, ledgers, members }: BookieReport): Promise<void> {
   await withdrawReport(store, bookieId);
   const parts: ReportedLedger[][] = [];
@@ -107,14 +107,21 @@ export async function publishReport(store: MetadataStore, bookieId: BookieId, { 
     parts.at(-1)?.push(ledger);
     length += 60 + (ledger.record?.length ?? 0);
   }
-  const put = (index: number, value: unknown) =>
-    store.put(`${paths.rollback.report(bookieId)}/${index}`, encode(value), 'absent', { ephemeral: true });
+  const put = (index: number, value: unknown) => store.put(partPath(bookieId, index), encode(value), 'absent', { ephemeral: true });
   for (const [index, part] of parts.entries()) await put(index + 1, part);
   await put(0, { ledgerIdMax, members, partsCount: parts.length });
 }
 
-export async function hasOwnReport(store: MetadataStore, bookieId: BookieId): Promise<boolean> {
-  return (await store.get(`${paths.rollback.report(bookieId)}/0`))?.ownEphemeral === true;
+/** Answers a roll call by raising the report's version. False if this session has no report. */
+export async function renewReport(store: MetadataStore, bookieId: BookieId): Promise<boolean> {
+  const head = await store.get(partPath(bookieId, 0));
+  if (head?.ownEphemeral !== true) return false;
+  await store.put(partPath(bookieId, 0), head.value, head.version);
+  return true;
+}
+
+export async function readReportVersion(store: MetadataStore, bookieId: BookieId): Promise<number | undefined> {
+  return (await store.get(partPath(bookieId, 0)))?.version;
 }
 
 export async function withdrawReport(store: MetadataStore, bookieId: BookieId): Promise<void> {
@@ -125,7 +132,7 @@ export async function withdrawReport(store: MetadataStore, bookieId: BookieId): 
 /** Undefined unless the report is complete. */
 export async function readReport(store: MetadataStore, bookieId: BookieId): Promise<BookieReport | undefined> {
   const read = async <T>(index: number): Promise<T | undefined> => {
-    const path = `${paths.rollback.report(bookieId)}/${index}`;
+    const path = partPath(bookieId, index);
     const found = await store.get(path);
     return found && parse<T>(path, found.value);
   };
@@ -138,6 +145,10 @@ export async function readReport(store: MetadataStore, bookieId: BookieId): Prom
     ledgers.push(...part);
   }
   return { ledgerIdMax: head.ledgerIdMax, ledgers, members: head.members };
+}
+
+function partPath(bookieId: BookieId, index: number): string {
+  return `${paths.rollback.report(bookieId)}/${index}`;
 }
 
 function encode(value: unknown): Buffer {

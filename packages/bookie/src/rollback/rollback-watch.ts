@@ -4,12 +4,13 @@ import {
   blockStartOf,
   counterPathOf,
   declareRollback,
-  hasOwnReport,
   leaveBlockOf,
+  onOneConnection,
   publishReport,
   type ReportedLedger,
   type Rollback,
   readRollback,
+  renewReport,
   wasAcceptedBetween,
   whyIdsAreOlder,
   withdrawReport,
@@ -62,6 +63,10 @@ export class RollbackWatch {
   readonly #collected = new Set<number>();
   #progress: Progress | undefined;
   #rollback: Rollback | undefined;
+  /** Counts the events after which the metadata may be another copy. */
+  #sessionChanges = 0;
+  /** The value of `#sessionChanges` when the report was published. */
+  #reportedAt: number | undefined;
   #hasReported = false;
   #turn: Promise<unknown> = Promise.resolve();
   #writing: Promise<unknown> = Promise.resolve();
@@ -97,6 +102,8 @@ export class RollbackWatch {
   }
 
   start(): void {
+    const sessionWatch = this.#options.store.onSession(() => this.#sessionChanges++);
+    this.#watches.set('session', sessionWatch);
     this.#watch(paths.rollback.marker);
     this.#watch(paths.rollback.rollCall);
     this.#watch(paths.cookies);
@@ -164,7 +171,7 @@ export class RollbackWatch {
   async #round(): Promise<void> {
     const { store, bookieId, file } = this.#options;
     const found = await this.#check();
-    if (found === undefined) return this.#report();
+    if (found === undefined) return onOneConnection(store, (connected) => this.#report(connected));
     if (this.#hasReported) await withdrawReport(store, bookieId);
     this.#hasReported = false;
     this.#watch(counterPathOf(found.nextLedgerId));
@@ -282,15 +289,20 @@ export class RollbackWatch {
     return listed;
   }
 
-  async #report(): Promise<void> {
-    const { store, bookieId, file, held } = this.#options;
+  async #report(store: MetadataStore): Promise<void> {
+    const { bookieId, file, held } = this.#options;
+    const sessionChanges = this.#sessionChanges;
     this.#hasReported = true;
-    if (await hasOwnReport(store, bookieId)) return;
+    // A session can survive a restore, and then owns whatever report the copy holds.
+    if (this.#reportedAt === sessionChanges && (await renewReport(store, bookieId))) return;
+    await withdrawReport(store, bookieId);
+    const rollback = await readRollback(store);
+    if (rollback === undefined) return;
     const { copies } = await file.read();
     const listed = await this.#listed();
     const heldIds = new Set(held());
     for (const ledgerId of this.#collected) copies.set(ledgerId, '');
-    const firstNewId = this.#rollback?.firstPendingId ?? this.#rollback?.nextLedgerId ?? 0;
+    const firstNewId = rollback.firstPendingId ?? rollback.nextLedgerId;
     const ledgers: ReportedLedger[] = [];
     for (const ledgerId of new Set([...heldIds, ...copies.keys()]) as Set<LedgerId>) {
       const record = copies.get(ledgerId);
@@ -301,6 +313,7 @@ export class RollbackWatch {
     }
     const ledgerIdMax = ledgers.reduce((max, { ledgerId }) => Math.max(max, ledgerId), this.#progress?.nextLedgerId ?? 0);
     await publishReport(store, bookieId, { ledgerIdMax, ledgers, members: this.#progress?.members });
+    this.#reportedAt = sessionChanges;
   }
 }
 

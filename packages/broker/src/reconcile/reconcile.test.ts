@@ -1,7 +1,7 @@
 import { BookiePool, createLedgerClient } from '@daybook/ledger';
 import { MemoryCluster } from '@daybook/ledger/testing';
 import { createLedgerRecords, MemoryTree, paths } from '@daybook/metadata';
-import { declareRollback, publishReport, readRollback } from '@daybook/metadata/internal';
+import { declareRollback, publishReport, readRollback, renewReport } from '@daybook/metadata/internal';
 import { type BookieId, type LedgerId, ledgerId, parseTopicName } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
@@ -47,6 +47,9 @@ async function rolledBack({ isUnlisted = false, name = orders } = {}) {
   if (!isUnlisted) await store.delete(paths.ledger(2), 'any');
   if (!isUnlisted) tree.tree.restoreSequence('/ledgers/idgen', 2);
   await declareRollback(store, 'a test');
+  store.watch(paths.rollback.rollCall, () => {
+    for (const { bookieId } of registry.list()) void renewReport(store, bookieId);
+  });
   const report = (bookieId: string, more: { ledgerId: LedgerId }[] = []) =>
     publishReport(store, bookieId as BookieId, { ledgerIdMax: 3, ledgers: [...(isUnlisted ? [] : [{ ledgerId: ledgerId(2), record }]), ...more] });
   return {

@@ -14,6 +14,7 @@ import {
 } from '@daybook/metadata';
 import {
   type BookieReport,
+  callForReports,
   leaveBlockOf,
   onOneConnection,
   type Rollback,
@@ -74,9 +75,10 @@ export async function reconcile(parts: ReconcileParts, request: ReconcileRequest
   }
 }
 
-async function lockAndReconcile(parts: ReconcileParts, { isDryRun = false, without = [] }: ReconcileRequest): Promise<Reconciliation | undefined> {
+async function lockAndReconcile(parts: ReconcileParts, request: ReconcileRequest): Promise<Reconciliation | undefined> {
   const { store } = parts;
-  const reports = await collectReports(parts, without);
+  const { isDryRun = false } = request;
+  const reports = await collectReports(parts, request);
   if (!isDryRun) await lock(store);
   const rollback = await readRollback(store);
   if (rollback === undefined) return undefined;
@@ -100,17 +102,18 @@ async function lock(store: MetadataStore): Promise<void> {
 }
 
 /** A ledger is only gone if no bookie has it, so all must answer, including those that joined after the copy was taken. */
-async function collectReports(parts: ReconcileParts, without: readonly string[]): Promise<Map<BookieId, BookieReport>> {
-  const { store, registry } = parts;
+async function collectReports(parts: ReconcileParts, { isDryRun, without = [] }: ReconcileRequest): Promise<Map<BookieId, BookieReport>> {
+  const { store, registry, clock } = parts;
+  const registered = registry.list().map(({ bookieId }) => bookieId);
+  const reporting = new Set(isDryRun ? registered : await callForReports(store, clock, registered));
   const members = await listBookieMembers(parts);
   const hasLeft = new Set(members.filter(({ state }) => state === 'left').map(({ bookieId }) => bookieId as string));
   const needed = new Set(members.map(({ bookieId }) => bookieId as BookieId));
   const reports = new Map<BookieId, BookieReport>();
   const missing: BookieId[] = [];
   for (const bookieId of needed) {
-    const registered = registry.get(bookieId);
-    if (registered?.isApache) continue;
-    const report = registered && (await readReport(store, bookieId));
+    if (registry.get(bookieId)?.isApache) continue;
+    const report = reporting.has(bookieId) ? await readReport(store, bookieId) : undefined;
     if (report !== undefined) reports.set(bookieId, report);
     else if (!without.includes(bookieId) && !hasLeft.has(bookieId)) missing.push(bookieId);
     for (const named of report === undefined ? [] : bookiesIn(report)) needed.add(named);
