@@ -10,7 +10,7 @@ import {
   whileStopped,
   wipeFolder,
 } from '@daybook/bookie/shell';
-import { deleteCookieOf, ledgersNaming } from '@daybook/ledger/repair';
+import { deleteCookieOf, ledgersNaming, repairErrors } from '@daybook/ledger/repair';
 import { createCookieRecords } from '@daybook/metadata';
 import { type BookieId, type Cookie, decodeCookie, encodeCookie } from '@daybook/proto';
 import { RealDisk } from '@daybook/runtime/real';
@@ -203,13 +203,16 @@ export async function initBookie(options: InitOptions): Promise<void> {
   const { journalDirectories, ledgerDirectories } = usualDirectories(options);
   const directories = [...new Set([...journalDirectories, ...ledgerDirectories])];
   if (directories.length === 0) throw cliErrors.USAGE('specify the data directory: --data FOLDER');
+  const onUnreadable = (ledgerId: number): never => {
+    throw repairErrors.RECORD_UNREADABLE(ledgerId, id);
+  };
   await inCluster(options, async ({ store, records, parts }) => {
     await checkFirstUse({
       disk: new RealDisk(),
       directories,
       bookieId: id,
       cookies: createCookieRecords(store),
-      ledgerNaming: async () => (await ledgersNaming({ records, logger: parts.logger }, new Set([id])))[0],
+      ledgerNaming: async () => (await ledgersNaming({ records, logger: parts.logger, onUnreadable }, new Set([id])))[0],
     });
     printResult(
       options,

@@ -199,6 +199,7 @@ t.test('daybook shell: on a bookie that runs, then stopped', { skip: withoutZooK
     await json('ledgermetadata', '4242', '--restorefromfile', file, '--update', '--force');
     t.match(await json('ledgermetadata', '4242'), { state: 'CLOSED' });
     await corrupt();
+    t.match((await shell('initbookie', '--bookieid', 'b2', '--data', temporaryFolder(t))).errors, /4242 is corrupt and may reference bookie b2/);
     t.match((await shell('deleteledger', '4242')).errors, /nothing was done.*corrupt metadata/);
     await json('deleteledger', '4242', '--force');
     t.match((await shell('deleteledger', '4242', '--force')).errors, /no ledger 4242/);
