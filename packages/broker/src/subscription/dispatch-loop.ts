@@ -224,6 +224,7 @@ export class DispatchLoop {
 
   #received(entries: readonly StoredEntry[], run: RedeliveryRun | undefined): void {
     if (this.followActiveConsumer()) return;
+    if (this.#wouldOvertake(run)) return void this.#flush([]);
     const touched: Consumer[] = [];
     this.#deliveries.splitCount = 0;
     if (run === undefined) this.#handOutNew(entries, touched);
@@ -231,11 +232,15 @@ export class DispatchLoop {
     this.#flush(touched);
   }
 
+  /** True if earlier messages became ready during the read. A cumulative acknowledgement would skip them. */
+  #wouldOvertake(run: RedeliveryRun | undefined): boolean {
+    const ready = this.#dispatcher?.isOrdered ? this.#books.redelivery.firstRun(1) : undefined;
+    return ready !== undefined && (run === undefined || comparePositions(ready.first, run.first) < 0);
+  }
+
   /** What finds no room is forgotten: the position stays before it, and it is read again. */
   #handOutNew(entries: readonly StoredEntry[], touched: Consumer[]): void {
     const isSecondTime = comparePositions(this.reader.position, this.#readUpTo) < 0;
-    // While this was being read, a consumer left or gave something back.
-    if (this.#dispatcher?.isOrdered && this.#books.redelivery.readyCount > 0) return;
     for (const entry of entries) {
       if (isHeld(this.#parts.log, entry.position) || this.#deliveries.splitCount >= splitMessagesMax) break;
       const isKnown = isSecondTime && this.#books.has(entry.position);

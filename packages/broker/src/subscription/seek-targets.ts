@@ -2,10 +2,11 @@ import { type Position, parseTopicName } from '@daybook/proto';
 import { MessageReader } from '../scan/scanned-messages.js';
 import type { SubscriptionParts } from './subscription-parts.js';
 
-/** Resolves the seeks of consumers that know a chunked message by the id of its last chunk. The newest seek wins. */
+/** Orders a subscription's seeks, whose targets take reads to resolve. The newest seek wins. */
 export class SeekTargets {
   readonly #parts: SubscriptionParts;
   #seeksCount = 0;
+  #lastApplied = 0;
   /** Searches read the log, so they run one at a time. */
   #lastSearch: Promise<Position | undefined> = Promise.resolve(undefined);
 
@@ -13,16 +14,23 @@ export class SeekTargets {
     this.#parts = parts;
   }
 
-  /** Undefined if a later seek has replaced this one. */
+  /** The first chunk of the message that ends at `position`. Undefined if a later seek has replaced this one. */
   async startOf(position: Position): Promise<Position | undefined> {
-    const number = ++this.#seeksCount;
+    const number = this.begin();
     this.#lastSearch = this.#lastSearch.then(() => (number === this.#seeksCount ? this.#search(position) : undefined));
     const first = await this.#lastSearch;
     return number === this.#seeksCount ? (first ?? position) : undefined;
   }
 
-  supersede(): void {
-    this.#seeksCount++;
+  /** Returns the number of a new seek. */
+  begin(): number {
+    return ++this.#seeksCount;
+  }
+
+  /** False if a later seek has already moved the cursor. */
+  tryApply(number: number): boolean {
+    this.#lastApplied = Math.max(this.#lastApplied, number);
+    return number === this.#lastApplied;
   }
 
   /** A failed read must not fail the seek, which may be meant to get past damaged entries. */

@@ -275,9 +275,11 @@ export class Subscription implements ConsumerOwner {
 
   /** Begins there again, whatever was acknowledged. Nobody holds anything then; the consumers stay. Durable when it resolves. */
   async seek(to: SeekTarget): Promise<void> {
-    this.#seekTargets?.supersede();
+    this.#seekTargets ??= new SeekTargets(this.#parts);
+    const number = this.#seekTargets.begin();
     const { start, move } = await this.#parts.host.placeOf(to);
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
+    if (!this.#seekTargets.tryApply(number)) return this.cursor.flush();
     const sessions = this.consumers.map(({ session, heldCount }) => ({ session, heldCount }));
     this.#books.forgetUpTo(undefined);
     this.#loop.delayed.clear();
