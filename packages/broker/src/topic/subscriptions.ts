@@ -18,6 +18,7 @@ import { subscriptionDispatchRate, topicDispatchRate } from '../policies/rates.j
 import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
 import type { TenantAccount } from '../quotas/tenant-account.js';
 import { type Consumer, readsView } from '../subscription/consumer.js';
+import { isReplicated } from '../subscription/replication-role.js';
 import { Subscription } from '../subscription/subscription.js';
 import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../subscription/subscription-parts.js';
 import type { Inflow } from '../subscription/traffic.js';
@@ -315,6 +316,8 @@ export class Subscriptions implements SubscriptionHost {
     await attemptEach(this.list(), async ({ name, cursor, unusedMs, isClosed }) => {
       // If it was closed during an earlier deletion, its name may already belong to a new subscription.
       if (isClosed || !cursor.isDurable || unusedMs < unusedSubscriptionMaxMs) return;
+      // Its consumers may be connected to another cluster.
+      if (isReplicated(cursor)) return;
       await this.remove(name);
       this.#host.logger.info({ topic: this.#topic.full, subscription: name, unusedMs }, 'deleted an inactive subscription');
     });

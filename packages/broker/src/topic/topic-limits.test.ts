@@ -84,6 +84,16 @@ t.test('limits: a subscription that nobody uses for too long → deleted; one wi
   t.same(await namesAfter(2), []);
 });
 
+t.test('limits: a replicated subscription without consumers does not expire', async (t) => {
+  const world = await TopicWorld.open();
+  for (const subscription of ['local', 'standby']) (await world.consumer({ subscription })).consumer.close();
+  await world.complete(world.topic.storage.setNotes('standby', { isReplicated: true }));
+  world.setPolicies({ subscription_expiration_time_minutes: 1 });
+  await world.advance(120_000);
+  await world.complete(world.topic.subscriptions.removeUnused(world.topic.deletionRules));
+  t.same(world.topic.subscriptionNames, ['standby']);
+});
+
 /** Expires the subscriptions `first` and `second`, and runs `during` before the cursor of `first` is deleted. */
 async function expireTwo(world: TopicWorld, during: () => Promise<unknown>) {
   for (const subscription of ['first', 'second']) (await world.consumer({ subscription })).consumer.close();
