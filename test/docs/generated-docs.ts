@@ -39,7 +39,7 @@ POST or PUT sets it, GET reads it and DELETE removes it.
 
 A topic policy overrides the namespace policy, which overrides the [broker setting](configuration.md). \`?applied=true\`
 returns a topic's effective value. Changes apply immediately, including to connected clients. A limit of 0 means
-unlimited. Policies without effect are validated and stored.
+unlimited, except in retention and in the size of a backlog quota, where -1 does. Policies without effect are validated and stored.
 
 A policy of a partitioned topic applies to all its partitions, including those added later. A policy set on one
 partition overrides it there, until the same policy is set or removed on the topic. While partitions differ, GET on the

@@ -72,6 +72,10 @@ export const topicErrors = defineErrors('TOPIC', {
     retry: 'never',
     text: () => 'Cumulative acknowledgement is not allowed on a Shared or Key_Shared subscription: other consumers may hold earlier messages',
   },
+  FOREIGN_MESSAGE_ID: {
+    retry: 'never',
+    text: (id: string, topic: string) => `Message id ${id} does not belong to ${topic}: check the topic and the partition`,
+  },
   NOTHING_TO_EXPIRE: {
     retry: 'later',
     text: (subscription: string, topic: string) =>

@@ -52,7 +52,7 @@ export interface TopicAdministration {
   skip(subscription: string, what: SkipTarget, caller: Caller): Promise<void>;
   /** Moves a subscription, see {@link TopicConsumer.seek}. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
   seek(subscription: string, to: SeekTarget, caller: Caller): Promise<void>;
-  /** Acknowledges everything up to a message, or that the broker stored until then. `TOPIC_SUBSCRIPTION_NOT_FOUND`, `TOPIC_NOTHING_TO_EXPIRE`. */
+  /** Acknowledges everything up to a message, or that the broker stored until then. `TOPIC_SUBSCRIPTION_NOT_FOUND`, `TOPIC_NOTHING_TO_EXPIRE`, `TOPIC_FOREIGN_MESSAGE_ID`. */
   expire(subscription: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller: Caller): Promise<void>;
   readonly properties: ReadonlyMap<string, string>;
   /** Durable when it resolves. */

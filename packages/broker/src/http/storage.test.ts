@@ -106,3 +106,49 @@ t.test('REST: what operators keep with a subscription is durable, and gone with 
     'persistent://public/default/p-partition-1': false,
   });
 });
+
+t.test('REST: a missing, mistyped or foreign message id skips nothing', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  await rest(base, 'PUT', `${one}/subscription/s`);
+  for (const topic of ['t', 'other']) {
+    const producer = await TestClient.open(base, `producer/persistent/public/default/${topic}`);
+    producer.send({ payload: 'YQ==' });
+    await producer.take(1);
+  }
+  const foreign = (await rest(base, 'GET', '/admin/v2/persistent/public/default/other/lastMessageId')).text;
+  const own = (await rest(base, 'GET', `${one}/lastMessageId`)).text;
+  for (const [action, body, ...expected] of [
+    ['expireMessages', undefined, 400, 1],
+    ['expireMessages', '{"messageId":"1:0"}', 400, 1],
+    ['resetcursor', '{"messageId":"earliest"}', 400, 1],
+    ['expireMessages', foreign, 409, 1],
+    ['expireMessages', own, 204, 0],
+  ]) {
+    const { status } = await rest(base, 'POST', `${one}/subscription/s/${action}`, body);
+    t.same([status, (await rest(base, 'GET', `${one}/stats`)).json.subscriptions.s.msgBacklog], expected, `${action} ${body}`);
+  }
+});
+
+t.test('REST: a subscription with a consumer on one partition is deleted from none', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  await rest(base, 'PUT', `${one}/partitions`, '2');
+  await rest(base, 'PUT', `${one}/subscription/s`);
+  await TestClient.open(base, 'consumer/persistent/public/default/t-partition-0/s');
+  t.equal((await rest(base, 'DELETE', `${one}/subscription/s`)).status, 412);
+  t.same((await rest(base, 'GET', `${one}-partition-1/subscriptions`)).json, ['s']);
+});
+
+t.test('REST: a policy whose missing limit would delete every message is refused', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  await rest(base, 'PUT', one);
+  const byAge = { limitTime: 86_400, policy: 'consumer_backlog_eviction' };
+  for (const [policy, body, status] of [
+    ['backlogQuota', byAge, 400],
+    ['backlogQuotaMap', { destination_storage: byAge }, 400],
+    ['backlogQuota?backlogQuotaType=message_age', byAge, 204],
+    ['backlogQuota', { ...byAge, limit: 9000 }, 204],
+    ['retention', { retentionTimeInMinutes: null, retentionSizeInMB: null }, 400],
+  ])
+    for (const path of [one, '/admin/v2/namespaces/public/default'])
+      t.equal((await rest(base, 'POST', `${path}/${policy}`, JSON.stringify(body))).status, status, `${path}/${policy}`);
+});

@@ -47,13 +47,14 @@ export function checkedTtl(value: unknown): number {
   return Math.trunc(seconds);
 }
 
-/** `DIRECTORY_POLICY_MALFORMED`. A limit that is not given is 0. */
+/** `DIRECTORY_POLICY_MALFORMED`. An empty object turns retention off, as in Pulsar. */
 export function checkedRetention(value: unknown): RetentionPolicies {
   const given =
     typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Partial<Record<keyof RetentionPolicies, unknown>>) : undefined;
   const minutes = unquotedScalar(given?.retentionTimeInMinutes ?? 0);
   const megabytes = unquotedScalar(given?.retentionSizeInMB ?? 0);
-  if (given === undefined || !isLimit(minutes) || !isLimit(megabytes)) {
+  const isMistyped = Object.keys(given ?? {}).length > 0 && (given?.retentionTimeInMinutes ?? given?.retentionSizeInMB ?? null) === null;
+  if (given === undefined || isMistyped || !isLimit(minutes) || !isLimit(megabytes)) {
     throw directoryErrors.POLICY_MALFORMED(
       'Invalid retention policy: {"retentionTimeInMinutes":…,"retentionSizeInMB":…} must be whole numbers, -1 for no limit',
     );

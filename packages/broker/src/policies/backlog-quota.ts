@@ -38,9 +38,10 @@ export function backlogLimits(policies: Readonly<Record<string, unknown>>): Back
 }
 
 /** `DIRECTORY_POLICY_MALFORMED`. `where` stands in the texts. */
-export function checkedQuota(value: unknown, where: string): StoredQuota {
+export function checkedQuota(value: unknown, where: string, type?: string): StoredQuota {
   const given = Object.entries(typeof value === 'object' && value !== null ? value : {}).map(([name, one]) => [name, unquotedScalar(one)]);
-  const { limit, limitSize = limit ?? 0, limitTime = 0, policy } = Object.fromEntries(given) as Partial<StoredQuota>;
+  const fields = Object.fromEntries(given) as Partial<StoredQuota>;
+  const { limit, limitSize = limit ?? 0, limitTime = 0, policy } = fields;
   const fault = (detail: string) =>
     directoryErrors.POLICY_MALFORMED(`Set ${where} backlog quota failed because the data validation failed. ${detail}`);
   if (policy === undefined || !actions.includes(policy)) {
@@ -48,13 +49,18 @@ export function checkedQuota(value: unknown, where: string): StoredQuota {
   }
   if (!Number.isSafeInteger(limitSize) || !Number.isSafeInteger(limitTime))
     throw fault('limitSize (bytes) and limitTime (seconds) must be whole numbers');
+  // The default of 0 bytes would evict every message.
+  if (type === 'destination_storage' && policy === 'consumer_backlog_eviction' && !Number.isSafeInteger(fields.limitSize ?? limit))
+    throw fault('a destination_storage quota needs limitSize (bytes). To limit the age, use the quota type message_age');
   return { limit: limitSize, limitSize, limitTime, policy };
 }
 
 /** Both types at once, as a namespace is made with them. */
 export function checkedQuotas(value: unknown): Partial<Record<QuotaType, StoredQuota>> {
   const given = typeof value === 'object' && value !== null ? Object.entries(value) : [];
-  return Object.fromEntries(given.filter(([type]) => quotaTypes.includes(type as QuotaType)).map(([type, one]) => [type, checkedQuota(one, type)]));
+  return Object.fromEntries(
+    given.filter(([type]) => quotaTypes.includes(type as QuotaType)).map(([type, one]) => [type, checkedQuota(one, type, type)]),
+  );
 }
 
 /**

@@ -143,6 +143,26 @@ t.test('partition growth starts over → its subscriptions count once against th
   t.equal((await cluster.call('POST', `${route}/partitions`, 4)).status, 204);
 });
 
+t.test('a topic is terminated during partition growth → so are the new partitions', async (t) => {
+  const cluster = await started(t);
+  await cluster.admin('PUT', `${route}/partitions`, 1);
+  const isRecord = (path) => path === recordPath;
+  intercept(cluster.server, 'put', isRecord, (send) => cluster.admin('POST', `${route}/terminate/partitions`).then(send));
+  await cluster.admin('POST', `${route}/partitions`, 2);
+  t.ok((await cluster.topic('t-partition-1')).log.terminatedAt);
+});
+
+t.test('a publish during a truncation → the earlier messages are still deleted', async (t) => {
+  const { a: cluster } = await testClusters(t, ['a']);
+  await cluster.admin('PUT', `${route}/subscription/s`);
+  await cluster.publish('t', 'old');
+  const subscription = (await cluster.topic('t')).subscriptions.get('s');
+  const skip = subscription.skip.bind(subscription);
+  subscription.skip = (what) => skip(what).finally(() => cluster.publish('t', 'new'));
+  await cluster.admin('DELETE', `${route}/truncate`);
+  t.same(await cluster.texts('t'), ['new']);
+});
+
 t.test('many subscriptions are created at once → they do not contend for the record', async (t) => {
   const cluster = await started(t);
   const { store, broker } = cluster.server;

@@ -13,7 +13,7 @@ import type {
   TopicStorage,
 } from '../contract/topic.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
-import { deadLetterCursor } from '../managed-ledger/managed-ledger-api.js';
+import { deadLetterCursor, positionText } from '../managed-ledger/managed-ledger-api.js';
 import type { Offload, OffloadRequest } from '../managed-ledger/offload/offload-api.js';
 import { isAborted, isPassed, lastReadable, lastStable } from '../managed-ledger/visibility.js';
 import type { TopicReplication } from '../replication/topic-replication.js';
@@ -97,6 +97,7 @@ export class StoredMessages implements TopicStorage {
     const topic = this.#topic.name.full;
     const subscription = this.#topic.backlogOf(name);
     if (subscription.cursor.backlog === 0) throw topicErrors.NOTHING_TO_EXPIRE(name, topic);
+    if ('ledgerId' in upTo && isOfAnotherLog(this.#log, upTo)) throw topicErrors.FOREIGN_MESSAGE_ID(positionText(upTo), topic);
     const mark = 'publishTimeMs' in upTo ? await lastStoredBefore(this.#log, upTo.publishTimeMs + 1) : await withBatchSize(this.#log, upTo);
     const expiredCount = await subscription.expire(mark);
     this.#host.logger.info({ topic, subscription: name, expiredCount, caller: caller?.address }, 'messages expired on request');
@@ -183,12 +184,15 @@ export class StoredMessages implements TopicStorage {
     const log = this.#log;
     const { name, subscriptions, compaction, publishing, replication, isLoading } = this.#topic;
     if (isLoading) throw topicErrors.BEING_LOADED(name.full);
+    // Rolls first, or a concurrent publish would keep the last ledger. On full disks that fails, and the rest still frees space.
+    const rolled = log.entriesCount > 0 && log.terminatedAt === undefined ? log.roll() : undefined;
+    await Promise.allSettled([rolled]);
     log.cursors.get(deadLetterCursor)?.acknowledgeUpTo(log.lastConfirmed);
     await compaction.truncate(log.lastConfirmed);
     await publishing.takeSnapshots();
     for (const backlog of [...subscriptions.list(), ...(replication?.backlogs() ?? [])]) await backlog.skip('all');
-    if (log.entriesCount > 0 && log.terminatedAt === undefined) await log.roll();
     await log.trim({ isForced: true });
+    await rolled;
     this.#host.logger.info({ topic: name.full, caller: caller.address }, 'topic truncated on request');
   }
 
@@ -228,6 +232,11 @@ export class StoredMessages implements TopicStorage {
     this.#topic.replication?.subscriptions.wake();
     await (notes.properties === undefined ? cursor.flush() : cursor.setNotes(notes.properties));
   }
+}
+
+/** False for an id before the first ledger, which may have been trimmed. */
+function isOfAnotherLog(log: ManagedLedger, id: Position): boolean {
+  return isAfter(id, log.beforeFirst) && !log.internalStats().ledgers.some(({ ledgerId }) => ledgerId === id.ledgerId);
 }
 
 function isAfter(entry: Position, position: Position): boolean {

@@ -15,7 +15,7 @@ import { slicedJsonAnswer } from '../sliced-json.js';
 import { eachPartition, forPartition, type PartitionResult } from './each-partition.js';
 import { forceDeleteTopic } from './forced-deletion.js';
 import { togetherOf } from './partitioned-stats.js';
-import { onOwner, partitionsOf, type RouteContext, requireNamespace, requireUnreplicated } from './route-context.js';
+import { fenceAndCheckGrowth, onOwner, partitionsOf, type RouteContext, requireNamespace, requireUnreplicated } from './route-context.js';
 import { topicActs } from './topic-acts.js';
 import { statsFlags } from './topic-stats-options.js';
 
@@ -100,13 +100,16 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
     `${one}/terminate/partitions`,
     'topic admin',
     tells('Terminates all partitions of a topic', object('the last MessageId, by partition')),
-    async (call) => {
-      await refuseOnScalable(broker, call.topic(), 'Termination');
-      const refusal = 'Termination of a non-partitioned topic is not allowed using partitioned-terminate, please use terminate commands';
-      const answers = await askEach(context, call, 'terminate', new Refused(405, refusal));
-      return jsonAnswer(Object.fromEntries(answers.map(({ partition, answer }) => [partition.partition, answer])));
-    },
+    (call) => terminatePartitioned(call, context),
   );
+}
+
+async function terminatePartitioned(call: Call, context: RouteContext): Promise<Answer> {
+  await refuseOnScalable(context.broker, call.topic(), 'Termination');
+  const refusal = 'Termination of a non-partitioned topic is not allowed using partitioned-terminate, please use terminate commands';
+  const answers = await askEach(context, call, 'terminate', new Refused(405, refusal));
+  if (await fenceAndCheckGrowth(context, call.topic(), answers.length)) return terminatePartitioned(call, context);
+  return jsonAnswer(Object.fromEntries(answers.map(({ partition, answer }) => [partition.partition, answer])));
 }
 
 function addPartitionedStats(routes: Routes, context: RouteContext): void {

@@ -38,7 +38,7 @@ export function addBacklogQuota(routes: Routes, context: RouteContext): void {
     const check = value === undefined ? undefined : (after: Policies) => checkQuotaBelowRetention(after, quotaField, 'topic');
     return changeTopicPolicy(context, call, { key: entryKey(quotaField, type), value, check });
   };
-  const given = (where: (call: Call) => string) => (call: Call) => checkedQuota(call.json(), where(call));
+  const given = (where: (call: Call) => string) => (call: Call) => checkedQuota(call.json(), where(call), quotaType(call));
   const none = () => undefined;
   const sets = (querystring: JsonSchema) =>
     does('Sets a backlog quota and the action when it is exceeded', { querystring, body: { description: '{limitSize, limitTime, policy}' } });

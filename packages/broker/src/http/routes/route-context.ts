@@ -87,6 +87,12 @@ export async function partitionsOf({ broker }: RouteContext, name: TopicName): P
   return topic === undefined || topic.isDeleting ? [] : partitionIndexes(topic).map((index) => partitionOf(name, index));
 }
 
+/** After a change to `count` partitions. Those added from now on inherit it. True if some were added meanwhile: repeat the change. */
+export async function fenceAndCheckGrowth(context: RouteContext, name: TopicName, count: number): Promise<boolean> {
+  await context.broker.partitionedTopics.fenceGrowth(name);
+  return (await partitionsOf(context, name)).length > count;
+}
+
 export async function requireNamespace(broker: Pick<BrokerApi, 'directory'>, namespaceName: string): Promise<Record<string, unknown>> {
   const policies = await broker.directory.namespace(namespaceName);
   if (policies === undefined) throw new Refused(404, 'Namespace does not exist');

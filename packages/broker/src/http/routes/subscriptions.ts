@@ -1,12 +1,14 @@
 import { entryId, ledgerId, type Position, type TopicName } from '@daybook/proto';
 import { topicErrors } from '../../contract/errors.js';
 import type { BacklogAnalysis, InitialPosition } from '../../contract/topic.js';
+import type { TopicStats } from '../../contract/topic-stats.js';
 import { Refused, statusOf } from '../../front-end/error-mapping.js';
 import { type Answer, jsonAnswer, noContent, notSupported, Unreadable } from '../answer.js';
 import type { Call } from '../call.js';
 import { isJsonObject, type JsonValue } from '../json-body.js';
 import { does, flag, force, type JsonSchema, names, notYet, object, type Routes, tells } from '../route.js';
-import { onOneTopic, onOwners, onTopic, partitionsOf, type RouteContext } from './route-context.js';
+import { askPartitions } from './partitioned-topics.js';
+import { fenceAndCheckGrowth, onOneTopic, onOwners, onTopic, partitionsOf, type RouteContext } from './route-context.js';
 import { propertiesSchema, textsOf } from './topic-properties.js';
 
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
@@ -43,10 +45,7 @@ export function addSubscriptionRoutes(routes: Routes, context: RouteContext): vo
       (call) => createSubscription(call, context),
     )
     .add('DELETE', one, 'consumer', does('Deletes a subscription; requires force if it has consumers', { querystring: force }), (call) =>
-      onTopic(context, call, call.topic(), async (topic) => {
-        await topic.deleteSubscription(call.subscription(), call.flag('force'), call.caller);
-        return noContent;
-      }),
+      deleteSubscription(call, context),
     );
   addPlaceRoutes(routes, context);
   addSkipRoute(routes, context);
@@ -86,9 +85,7 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
       },
     )
     .add('POST', `${one}/resetcursor`, 'consumer', does('Resets a subscription to a message, or to just after it', { body: startSchema }), (call) => {
-      const body = call.json();
-      if (body === undefined) throw new Refused(400, 'The request entity cannot be empty: expected a message id {"ledgerId":...,"entryId":...}');
-      const to = initialPosition(body);
+      const to = requiredPosition(call.json());
       return onOneTopic(context, call, call.topic(), async (topic) => {
         await topic.seek(call.subscription(), to, call.caller);
         return noContent;
@@ -108,7 +105,7 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
       },
     )
     .add('POST', `${one}/expireMessages`, 'consumer', does("Expires a subscription's messages up to a message id", { body: startSchema }), (call) => {
-      const to = initialPosition(call.json());
+      const to = requiredPosition(call.json());
       return onOneTopic(context, call, call.topic(), async (topic) => {
         if (to !== 'earliest') await topic.expire(call.subscription(), to === 'latest' ? topic.lastPosition : to.position, call.caller);
         return noContent;
@@ -217,10 +214,22 @@ function createSubscription(call: Call, context: RouteContext): Promise<Answer> 
   };
   return onOwners(context, call, name, create, async (partitions, onAll) => {
     const answer = await context.broker.quotas.admitToPartitions({ name, partitions }, subscription, onAll);
-    // Partitions added after the fence inherit the subscription. Repeating the request covers those added before the fence.
-    await context.broker.partitionedTopics.fenceGrowth(name);
-    if ((await partitionsOf(context, name)).length <= partitions.length) return answer;
+    if (!(await fenceAndCheckGrowth(context, name, partitions.length))) return answer;
     return createSubscription(call, context).catch((error: unknown) => (statusOf(error) === 409 ? answer : Promise.reject(error)));
+  });
+}
+
+/** Checks all partitions for consumers first, so that a refused request drops no backlog. */
+async function deleteSubscription(call: Call, context: RouteContext): Promise<Answer> {
+  const [name, subscription, isForced] = [call.topic(), call.subscription(), call.flag('force')];
+  const partitions = isForced || name.domain === 'non-persistent' ? [] : await partitionsOf(context, name);
+  for (const { answer } of await askPartitions(context, call, 'stats', partitions)) {
+    const subscriptions = new Map(Object.entries(answer.subscriptions as TopicStats['subscriptions']));
+    if (subscriptions.get(subscription)?.consumers.length) throw topicErrors.SUBSCRIPTION_IN_USE();
+  }
+  return onTopic(context, call, name, async (topic) => {
+    await topic.deleteSubscription(subscription, isForced, call.caller);
+    return noContent;
   });
 }
 
@@ -237,6 +246,13 @@ function initialPosition(body: JsonValue | undefined): InitialPosition {
   const position = { ledgerId: ledgerId(ledger), entryId: entryId(entry < 0n ? -1n : entry) };
   const batchIndex = Number(long(body.batchIndex ?? -1, 'batchIndex'));
   return { position: batchIndex < 0 ? position : { ...position, batchIndexes: [batchIndex] }, isInclusive: body.excluded !== true };
+}
+
+/** For requests that skip messages, where a missing or mistyped id must not mean `"latest"`. An empty object does. */
+function requiredPosition(body: JsonValue | undefined): InitialPosition {
+  if (body === undefined) throw new Refused(400, 'The request entity cannot be empty: expected a message id {"ledgerId":...,"entryId":...}');
+  if (isJsonObject(body) && body.ledgerId === undefined && Object.keys(body).length > 0) throw new Unreadable(String(startSchema.description));
+  return initialPosition(body);
 }
 
 function secondsAgo(call: Call, { clock }: RouteContext): number {
