@@ -100,12 +100,13 @@ const sample = readSample();
 const cases = chosenCases();
 if (cases.length === 0) throw new Error('no program was selected');
 const counts = { same: 0, deliberate: 0, intermittent: 0, inconclusive: 0, different: 0, broken: 0 };
+// Compiling blocks the event loop, so it precedes all HTTP requests: an idle connection would close unnoticed.
+const interpreter = new Interpreter(Number(options.jobs));
 const folder = temporaryFolder();
 const words = ['standalone', '--port', '0', '--data', folder.path, '--set', 'brokerServicePort=0'];
 const server = options.daybook === undefined ? new DaybookProcess(words) : new ChildProgram(options.daybook, words);
 const needsPulsar = options.pulsar === undefined && cases.some(({ recorded }) => recorded === undefined);
 const ownPulsar = needsPulsar ? await startPulsar(pulsarSettings) : undefined;
-const interpreter = new Interpreter(Number(options.jobs));
 try {
   const url = (): string | undefined => /is ready: (http:\S+)/.exec(server.output)?.[1];
   await until('Daybook is ready', 60_000, () => url() !== undefined);
