@@ -4,7 +4,7 @@ import { type Cursor, positionText } from '../managed-ledger/managed-ledger-api.
 import { chunkedMessageKey, isLeadingChunk } from '../payloads/chunks.js';
 
 /** Above this many chunks of complete or of incomplete messages, the oldest are forgotten until they are read again. */
-const chunksMax = 100_000;
+export const chunksMax = 100_000;
 /** Finding the oldest key of a Map with many deletions is slow, so eviction runs once for this many chunks. */
 const evictionInterval = 1000;
 
@@ -24,7 +24,7 @@ export class ChunkGroups {
   /** By the position of each chunk, oldest first. */
   readonly #complete = new Map<string, ChunkGroup>();
   /** A client that repeats an id must not cause the work for all chunks again. */
-  readonly #expanded = new WeakSet<ChunkGroup>();
+  readonly #expanded = { ack: new WeakSet<ChunkGroup>(), nack: new WeakSet<ChunkGroup>() };
 
   constructor(cursor: Pick<Cursor, 'isAcknowledged'>) {
     this.#cursor = cursor;
@@ -34,7 +34,7 @@ export class ChunkGroups {
   add(position: Position, facts: MessageFacts): ChunkGroup | undefined {
     if (++this.#addedCount % evictionInterval === 0) this.#evict();
     const known = this.#complete.get(positionText(position));
-    if (known !== undefined) this.#expanded.delete(known);
+    if (known !== undefined) for (const groups of Object.values(this.#expanded)) groups.delete(known);
     const isLeading = isLeadingChunk(facts);
     if (known !== undefined && (isLeading || known.leading.length >= (facts.chunkId ?? 0))) return known;
     const key = chunkedMessageKey(facts);
@@ -50,14 +50,19 @@ export class ChunkGroups {
     return group;
   }
 
-  /** Adds the leading chunks to the ids of last chunks, once per delivery. */
-  expand(ids: readonly MessageIds[]): readonly MessageIds[] {
+  /** The earliest delivered chunk of this chunk's message. */
+  firstOf(position: Position, facts: MessageFacts): Position | undefined {
+    return this.#complete.get(positionText(position))?.leading[0] ?? this.#incomplete.get(chunkedMessageKey(facts))?.values().next().value;
+  }
+
+  /** Adds the leading chunks to the ids of last chunks, once per delivery and purpose. */
+  expand(ids: readonly MessageIds[], purpose: 'ack' | 'nack'): readonly MessageIds[] {
     if (this.#complete.size < evictionInterval) this.#evict();
     if (this.#complete.size === 0) return ids;
     return ids.flatMap((id) => {
       const group = this.#complete.get(positionText(id));
-      if (group === undefined || comparePositions(group.last, id) !== 0 || this.#expanded.has(group)) return id;
-      this.#expanded.add(group);
+      if (group === undefined || comparePositions(group.last, id) !== 0 || this.#expanded[purpose].has(group)) return id;
+      this.#expanded[purpose].add(group);
       return [...group.leading, id];
     });
   }

@@ -105,3 +105,42 @@ t.test('a seek to a reassembled message → starts at its first chunk, and a lat
   await world.complete(Promise.all([slow, world.topic.seek('s', 'earliest')]));
   t.equal(world.topic.stats().subscriptions.s.msgBacklog, 9, 'a reset during the search wins');
 });
+
+t.test('Failover: the active consumer changes in the middle of a message → the new one gets all of it', async (t) => {
+  const world = await TopicWorld.open();
+  const [first, last] = chunks('u', ['a', 'b']);
+  await world.consumer({ type: 'Failover', joinsChunks: true, priorityLevel: 1 });
+  await world.publishEntries(first);
+  const next = await world.consumer({ type: 'Failover', joinsChunks: true, priorityLevel: 0 });
+  await world.publishEntries(last);
+  t.same(next.texts, ['a', 'b']);
+});
+
+t.test('Shared: a consumer leaves while its next chunk is being read → another gets the chunks in order', async (t) => {
+  const world = await TopicWorld.open();
+  const [first, last] = chunks('u', ['a', 'b']);
+  const leaving = await world.consumer({ type: 'Shared', joinsChunks: true });
+  await world.publishEntries(first);
+  const next = await world.consumer({ type: 'Shared', joinsChunks: true });
+  const read = world.log.read.bind(world.log);
+  world.log.read = (...parameters) => read(...parameters).finally(() => leaving.consumer.close());
+  await world.publishEntries(last);
+  t.same([leaving.texts, next.texts], [['a'], ['a', 'b']]);
+});
+
+t.test('a message is acknowledged while it awaits redelivery → so are its leading chunks', async (t) => {
+  const world = await TopicWorld.open();
+  await world.publishEntries(...chunks('u', ['a', 'b']));
+  const session = await world.consumer({ joinsChunks: true, negativeAckDelayMs: 1000 });
+  session.nack('b');
+  session.ack('b');
+  t.equal(world.topic.stats().subscriptions.s.msgBacklog, 0);
+});
+
+t.test("a message has more chunks than the subscription's limit → it arrives whole, and the next one waits", async (t) => {
+  for (const type of ['Shared', 'Key_Shared']) {
+    const world = await TopicWorld.open({ unackedPerSubscriptionMax: 3 });
+    await world.publishEntries(...chunks('one', names('a', 5)), ...chunks('two', names('b', 2)));
+    t.same((await world.consumer({ type, joinsChunks: true })).texts, names('a', 5), type);
+  }
+});

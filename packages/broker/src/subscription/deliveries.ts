@@ -1,4 +1,4 @@
-import { batchIn, type Position, parseTopicName } from '@daybook/proto';
+import { batchIn, comparePositions, type Position, parseTopicName } from '@daybook/proto';
 import type { MessageRef } from '../contract/dead-letters.js';
 import type { Delivery } from '../contract/topic.js';
 import { idsOf } from '../dead-letters/letter-format.js';
@@ -6,7 +6,7 @@ import { isLeadingChunk } from '../payloads/chunks.js';
 import { codecOf, isPlainBatch } from '../payloads/decompress.js';
 import { isSmall } from '../payloads/unpack.js';
 import type { Books } from './books.js';
-import { type ChunkGroup, ChunkGroups } from './chunk-groups.js';
+import { type ChunkGroup, ChunkGroups, chunksMax } from './chunk-groups.js';
 import { type Consumer, EntryDelivery } from './consumer.js';
 import { DeadLetters } from './dead-letters.js';
 import type { Settlement } from './settlement.js';
@@ -88,6 +88,21 @@ export class Deliveries {
     turn.handout ??= this.#books.pending.open(consumer, this.#deadlineMs(consumer));
     this.#books.give(delivery, turn.handout);
     if (group !== undefined) this.#books.alignChunks(group);
+  }
+
+  /** How many new entries may be read under {@link unackedMax}. Incomplete messages cannot be acknowledged, so they alone do not stop reading. */
+  get newEntriesMax(): number {
+    const { count, pending, dispatcher } = this.#books;
+    const leftCount = this.unackedMax - count;
+    if (leftCount > 0 || this.chunks === undefined || -leftCount >= chunksMax) return leftCount;
+    return count === pending.count && dispatcher?.consumers.every(({ heldCount }) => heldCount === 0) ? 1 : 0;
+  }
+
+  /** True on Shared if earlier chunks of the message came back while this one was being read. The other types keep order by themselves. */
+  awaitsEarlierChunks({ entry: { position }, message }: EntryDelivery): boolean {
+    if (this.#books.dispatcher?.type !== 'Shared' || !message?.metadata.chunkId) return false;
+    const first = this.chunks?.firstOf(position, message.metadata);
+    return first !== undefined && comparePositions(first, position) < 0 && this.#books.redelivery.isReady(first);
   }
 
   /** Delivers the ready messages of a split batch: one delivery for each run with the same redelivery count. */

@@ -123,6 +123,8 @@ export class DispatchLoop {
     this.#served = active;
     const mustRewind = active !== before && (active.readsView || before?.needsRewind === true);
     if (mustRewind) this.rewind();
+    // A handover does not wait for entries without a slot, such as the chunks of an incomplete message.
+    else if (before !== undefined && active !== before && this.#dispatcher?.isOrdered) this.#books.takeBack(before, { isFailure: false });
     return mustRewind;
   }
 
@@ -209,7 +211,7 @@ export class DispatchLoop {
       this.reader.readRun(run);
       return;
     }
-    const newCount = Math.min(roomCount, this.#deliveries.unackedMax - this.#books.count);
+    const newCount = Math.min(roomCount, this.#deliveries.newEntriesMax);
     if (newCount > 0) this.reader.readNew(newCount);
   }
 
@@ -247,7 +249,7 @@ export class DispatchLoop {
       if (!isKnown && !isPassed(this.#parts.log, this.#parts.cursor, entry.position)) {
         const delivery = new EntryDelivery(entry);
         if (!this.#isDelayed(delivery, this.reader.position)) {
-          const consumer = this.#dispatcher?.next(delivery);
+          const consumer = this.#consumerFor(delivery);
           if (consumer === undefined) break;
           if (consumer === 'later') this.#books.redelivery.putAside(entry.position);
           else this.#give(consumer, delivery, touched);
@@ -280,12 +282,16 @@ export class DispatchLoop {
         this.#books.redelivery.take(entry.position);
         continue;
       }
-      const consumer = this.#dispatcher?.next(delivery);
+      const consumer = this.#consumerFor(delivery);
       if (consumer === undefined) return;
       if (consumer === 'later') continue;
       this.#books.redelivery.take(entry.position);
       this.#give(consumer, delivery, touched);
     }
+  }
+
+  #consumerFor(delivery: EntryDelivery): Consumer | 'later' | undefined {
+    return this.#deliveries.awaitsEarlierChunks(delivery) ? undefined : this.#dispatcher?.next(delivery);
   }
 
   /** An entry outside the key ranges of an Exclusive consumer stays in a durable backlog for the next consumer. */

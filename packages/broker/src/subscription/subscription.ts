@@ -195,8 +195,8 @@ export class Subscription implements ConsumerOwner {
   }
 
   /** Adds the leading chunks to the ids of delivered last chunks. */
-  withChunks(ids: readonly MessageIds[]): readonly MessageIds[] {
-    return this.#deliveries.chunks?.expand(ids) ?? ids;
+  withChunks(ids: readonly MessageIds[], purpose: 'ack' | 'nack' = 'ack'): readonly MessageIds[] {
+    return this.#deliveries.chunks?.expand(ids, purpose) ?? ids;
   }
 
   /** Everything up to and including this message. An id that is none here has no effect. */
@@ -322,7 +322,7 @@ export class Subscription implements ConsumerOwner {
     if (this.#isClosed) return;
     const nowMs = this.#parts.clock.monoMs();
     if (ids !== 'all') {
-      for (const id of this.withChunks(ids)) {
+      for (const id of this.withChunks(ids, 'nack')) {
         this.#track(id);
         this.#books.giveBack(id, consumer, nowMs, askedMs);
       }
