@@ -4,26 +4,44 @@ import fc from 'fast-check';
 import t from 'tap';
 import { TopicWorld } from './testing/topic-world.js';
 
-const metadata = { producerName: 'p', publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [] };
+const metadata = { publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [] };
 
 /** Consumers come and go while reads are slow. Each checks the order of what it gets, as a client that joins chunks needs it. */
 class Scenario {
   clients = [];
-  messages = [];
+  sending = [];
+  startedCount = 0;
+  /** The keys of complete messages, in the order of their last chunks. */
+  unacknowledged = new Map();
   violations = [];
 
   constructor(world, type, isCredit) {
     Object.assign(this, { world, type, isCredit });
   }
 
-  async publish(number) {
-    const index = this.messages.push({ key: `k${number % 2}`, isAcknowledged: false }) - 1;
-    const chunksCount = 1 + (number % 3);
-    for (let chunkId = 0; chunkId < chunksCount; chunkId++) {
-      const chunk = chunksCount > 1 && { uuid: `u${index}`, chunkId, chunksCount };
-      const own = { sequenceId: BigInt(index), partitionKey: this.messages[index].key, ...chunk };
-      await this.world.publishEntries(encodeMessage({ metadata: { ...metadata, ...own }, payload: Buffer.from(String(index)) }));
+  /** One of two producers sends its next chunk, or starts a message. */
+  async sendChunk(number) {
+    const producer = number % 2;
+    this.sending[producer] ??= { index: this.startedCount++, key: `k${(number % 5) % 2}`, chunksCount: 1 + (number % 3), sentCount: 0 };
+    const message = this.sending[producer];
+    const { index, key, chunksCount } = message;
+    const chunkId = message.sentCount++;
+    if (message.sentCount === chunksCount) {
+      this.unacknowledged.set(index, key);
+      this.sending[producer] = undefined;
     }
+    const own = {
+      producerName: `p${producer}`,
+      sequenceId: BigInt(index),
+      partitionKey: key,
+      ...(chunksCount > 1 && { uuid: `u${index}`, chunkId, chunksCount }),
+    };
+    await this.world.publishEntries(encodeMessage({ metadata: { ...metadata, ...own }, payload: Buffer.from('x') }));
+  }
+
+  async publish(number) {
+    do await this.sendChunk(number);
+    while (this.sending[number % 2] !== undefined);
   }
 
   async join(number) {
@@ -55,7 +73,7 @@ class Scenario {
     const index = client && [...client.held][number % client.held.size];
     if (index === undefined) return;
     client.held.delete(index);
-    this.messages[index].isAcknowledged = true;
+    this.unacknowledged.delete(index);
     client.consumer.acknowledge([
       client.deliveries.findLast(({ message: { metadata: one } }) => Number(one.sequenceId) === index && isLast(one)).entry.position,
     ]);
@@ -77,14 +95,16 @@ class Scenario {
     client.nextChunks[index] = isLast(facts) ? 0 : chunkId + 1;
     if (!isLast(facts)) return;
     const isOrderedWith = (key) => (this.type === 'Key_Shared' ? key === facts.partitionKey : this.type !== 'Shared');
-    for (const [earlier, { key, isAcknowledged }] of this.messages.slice(0, index).entries())
-      if (isOrderedWith(key) && !isAcknowledged && !client.held.has(earlier)) this.violations.push(`message ${index} overtook ${earlier}`);
+    for (const [earlier, key] of this.unacknowledged) {
+      if (earlier === index) break;
+      if (isOrderedWith(key) && !client.held.has(earlier)) this.violations.push(`message ${index} overtook ${earlier}`);
+    }
     client.held.add(index);
   }
 }
 
 const isLast = ({ chunkId = 0, chunksCount = 1 }) => chunkId === chunksCount - 1;
-const action = fc.constantFrom('publish', 'join', 'leave', 'permit', 'acknowledge', 'redeliver', 'wait', 'wait');
+const action = fc.constantFrom('publish', 'sendChunk', 'join', 'leave', 'permit', 'acknowledge', 'redeliver', 'wait', 'wait');
 const steps = fc.array(fc.tuple(action, fc.nat(59), fc.nat(11)), { maxLength: 80, size: 'max' });
 
 for (const type of ['Exclusive', 'Failover', 'Shared', 'Key_Shared']) {
@@ -96,13 +116,14 @@ for (const type of ['Exclusive', 'Failover', 'Shared', 'Key_Shared']) {
       const scenario = new Scenario(world, type, isCredit);
       await scenario.join(1);
       for (const [name, number, who] of program) await scenario[name](number, scenario.clients[who % scenario.clients.length]);
+      for (const producer of [0, 1]) await scenario.publish(producer);
       await scenario.join(0);
       const { cursor } = world.topic.subscriptions.get('s');
       for (let round = 0; round < 200 && cursor.backlog > 0; round++) {
         for (const client of scenario.clients) for (const name of ['acknowledge', 'permit']) scenario[name](2, client);
         await world.advance(100);
       }
-      assert.deepEqual([scenario.violations, cursor.backlog, scenario.messages.filter((one) => !one.isAcknowledged)], [[], 0, []]);
+      assert.deepEqual([scenario.violations, cursor.backlog, [...scenario.unacknowledged]], [[], 0, []]);
     });
     await fc.assert(property);
   });
