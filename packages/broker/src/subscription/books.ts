@@ -297,12 +297,12 @@ export class Books {
     for (const position of positions) this.forget(position);
   }
 
-  /** Everything that is held or awaits redelivery counts as unread again. Dead letters and reserved messages stay. */
+  /** Everything but dead letters counts as unread again. The next read parks what is still reserved. */
   forgetDelivered(): void {
     const positions: Position[] = [];
-    for (const tracked of [this.pending, this.redelivery, this.#split?.batches])
+    for (const tracked of [this.pending, this.redelivery, this.#parked, this.#split?.batches])
       tracked?.forEach((position: Position) => void positions.push(position));
-    for (const position of positions) if (!this.#leaving.has(position) && !this.#parked?.has(position)) this.forget(position);
+    for (const position of positions) if (!this.#leaving.has(position)) this.forget(position);
   }
 
   #splitBatches(): SplitBatches {

@@ -33,8 +33,7 @@ export class ChunkGroups {
   /** Returns the chunk's group, or undefined until the last chunk has been added. */
   add(position: Position, facts: MessageFacts): ChunkGroup | undefined {
     if (++this.#addedCount % evictionInterval === 0) this.#evict();
-    const known = this.#complete.get(positionText(position));
-    if (known !== undefined) for (const groups of Object.values(this.#expanded)) groups.delete(known);
+    const known = this.reopen(position);
     const isLeading = isLeadingChunk(facts);
     if (known !== undefined && (isLeading || known.leading.length >= (facts.chunkId ?? 0))) return known;
     const key = chunkedMessageKey(facts);
@@ -47,6 +46,13 @@ export class ChunkGroups {
     const leading = [...(known?.leading ?? []), ...chunks.values()].filter((chunk) => comparePositions(chunk, position) < 0);
     const group = { leading: leading.sort(comparePositions), last: position };
     for (const chunk of [...leading, position]) this.#complete.set(positionText(chunk), group);
+    return group;
+  }
+
+  /** Lets {@link expand} apply to the chunk's group again, and returns that group. */
+  reopen(position: Position): ChunkGroup | undefined {
+    const group = this.#complete.get(positionText(position));
+    if (group !== undefined) for (const groups of Object.values(this.#expanded)) groups.delete(group);
     return group;
   }
 

@@ -144,3 +144,15 @@ t.test("a message has more chunks than the subscription's limit → it arrives w
     t.same((await world.consumer({ type, joinsChunks: true })).texts, names('a', 5), type);
   }
 });
+
+t.test('the type changes to Shared, and a returned message becomes due between two reads → its chunks stay in order', async (t) => {
+  const world = await TopicWorld.open();
+  await world.publishEntries(...chunks('u', [...'abc'], 3, { deliverAtMs: world.clock.wallMs() + 500 }));
+  (await world.consumer({ type: 'Exclusive' })).consumer.close();
+  const read = world.log.read.bind(world.log);
+  world.log.read = (...parameters) => world.clock.sleep(80).then(() => read(...parameters));
+  await world.advance(400);
+  const shared = await world.consumer({ flow: { kind: 'window', size: 1 }, joinsChunks: true });
+  await world.advance(3000);
+  t.same(shared.texts, [...'abc']);
+});

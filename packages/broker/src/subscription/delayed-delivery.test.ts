@@ -109,3 +109,11 @@ t.test('delayed: 100,000 to one instant → all out at once', async (t) => {
   t.comment(`${Number((process.hrtime.bigint() - began) / 1_000_000n)} ms`);
   t.same(world.topic.stats().subscriptions.s!.msgBacklog, 0);
 });
+
+t.test('the type changes to Exclusive → a returned message does not overtake a delayed one', async (t) => {
+  const world = await TopicWorld.open();
+  const shared = await world.consumer();
+  await world.publishMessages({ text: 'delayed', deliverAtMs: world.clock.wallMs() + 5000 }, { text: 'plain' });
+  shared.consumer.close();
+  t.same((await world.consumer({ type: 'Exclusive' })).texts, ['delayed', 'plain']);
+});

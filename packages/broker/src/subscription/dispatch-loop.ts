@@ -114,6 +114,18 @@ export class DispatchLoop {
     this.readAgainFrom(this.#parts.cursor.markDelete);
   }
 
+  /** A consumer has joined `dispatcher`, which may be of another type than the last one. */
+  serve(dispatcher: Dispatcher): void {
+    const changesOrder = this.#dispatcher?.isOrdered === !dispatcher.isOrdered;
+    this.#books.serve(dispatcher);
+    // Ordered types ignore delays. Without a rewind, returned entries would overtake delayed messages or their earlier chunks.
+    if (changesOrder && (this.delayed.nextDueMs !== undefined || this.#deliveries.chunks !== undefined)) {
+      this.delayed.clear();
+      this.rewind();
+    }
+    this.followActiveConsumer();
+  }
+
   /** Rewinds if the active consumer has changed and the books do not tell what it has to get. Returns whether it did. */
   followActiveConsumer(): boolean {
     const active = this.#dispatcher?.activeConsumer ?? this.#consumers[0];

@@ -155,13 +155,7 @@ export class Subscription implements ConsumerOwner {
       connectedSinceMs: nowMs,
     });
     dispatcher.add(consumer);
-    this.#books.serve(dispatcher);
-    // They know no delays: everything goes out in the order of the log.
-    if (dispatcher.isOrdered && this.#loop.delayed.nextDueMs !== undefined) {
-      this.#loop.delayed.clear();
-      this.#loop.readAgainFrom(this.cursor.markDelete);
-    }
-    this.#loop.followActiveConsumer();
+    this.#loop.serve(dispatcher);
     if (options.flow.kind === 'window') this.traffic.lastFlowMs = nowMs;
     this.#loop.arm();
     this.wake();
@@ -234,6 +228,7 @@ export class Subscription implements ConsumerOwner {
     for (const id of ids) {
       this.#track(id);
       this.#books.restore(id);
+      this.#deliveries.chunks?.reopen(id);
     }
     this.wake();
   }

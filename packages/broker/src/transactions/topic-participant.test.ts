@@ -99,3 +99,39 @@ for (const [outcome, deliveredCount, backlog] of [
     });
   }
 }
+
+const plainFacts = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [] };
+const entryWith = (facts) => Buffer.from(encodeMessage({ metadata: { ...plainFacts, ...facts }, payload: Buffer.from('x') }));
+
+t.test('an abort after a rewind → its message does not overtake earlier ones', async (t) => {
+  const { world, broker, call, producer, id } = await setUp();
+  const topic = await world.complete(broker.topics.load(name, { create: false }));
+  await world.publish(producer, entryWith({ partitionKey: 'a' }), entryWith({ partitionKey: 'b' }));
+  await call(name, 'acknowledge', { id, subscription: 's', ids: [producer.positions[1]] });
+  const options = { type: 'Exclusive', isCompacted: true };
+  const first = await world.consumer(topic, options);
+  await world.settle();
+  first.consumer.close();
+  const { consumer, deliveries } = await world.consumer(topic, { ...options, flow: { kind: 'credit' } });
+  await call(coordinator, 'end', { id, outcome: 'aborted' });
+  consumer.permit(9);
+  await world.settle();
+  t.same(
+    deliveries.map(({ entry }) => entry.position),
+    producer.positions,
+  );
+});
+
+t.test('a chunked message is acknowledged between an abort and its redelivery → so are its leading chunks', async (t) => {
+  const { world, broker, call, producer, id } = await setUp();
+  const topic = await world.complete(broker.topics.load(name, { create: false }));
+  await world.publish(producer, ...[0, 1].map((chunkId) => entryWith({ uuid: 'u', chunkId, chunksCount: 2 })));
+  const { consumer } = await world.consumer(topic, { flow: { kind: 'credit' } });
+  consumer.permit(2);
+  await world.settle();
+  const ids = [producer.positions[1]];
+  await call(name, 'acknowledge', { id, subscription: 's', ids });
+  await call(coordinator, 'end', { id, outcome: 'aborted' });
+  consumer.acknowledge(ids);
+  t.equal(topic.stats().subscriptions.s.msgBacklog, 0);
+});
