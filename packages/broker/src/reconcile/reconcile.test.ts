@@ -165,6 +165,7 @@ t.test('an unreadable log is reported and does not stop the run', async (t) => {
 t.test('every bookie must report, unless the operator gives it up', async (t) => {
   const world = await rolledBack();
   for (const bookieId of ['b1', 'b2']) await world.report(bookieId);
+  await t.rejects(world.run({ without: ['b3'] }), { code: 'RECONCILE_NOT_LOST' }, 'a slow bookie is not lost');
   world.cluster.kill('b3');
   await t.rejects(world.run(), { code: 'RECONCILE_BOOKIES_MISSING', message: /reported: b3\./ });
   await t.rejects(world.run({ without: ['b3', 'b1'] }), { code: 'RECONCILE_NOT_LOST' });

@@ -118,9 +118,9 @@ async function collectReports(parts: ReconcileParts, { isDryRun, without = [] }:
     else if (!without.includes(bookieId) && !hasLeft.has(bookieId)) missing.push(bookieId);
     for (const named of report === undefined ? [] : bookiesIn(report)) needed.add(named);
   }
-  const unknown = without.find((bookieId) => !needed.has(bookieId as BookieId) || reports.has(bookieId as BookieId));
+  const notLost = (without as readonly BookieId[]).find((bookieId) => !needed.has(bookieId) || registered.includes(bookieId));
   if (missing.length > 0) throw reconcileErrors.BOOKIES_MISSING(missing.join(', '));
-  if (unknown !== undefined) throw reconcileErrors.NOT_LOST(unknown);
+  if (notLost !== undefined) throw reconcileErrors.NOT_LOST(notLost);
   if (reports.size === 0 && !registry.list().some(({ isApache }) => isApache)) throw reconcileErrors.NO_BOOKIES();
   return reports;
 }
