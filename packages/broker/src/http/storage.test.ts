@@ -122,6 +122,7 @@ t.test('REST: a missing, mistyped or foreign message id skips nothing', async (t
     ['expireMessages', '{"messageId":"1:0"}', 400, 1],
     ['resetcursor', '{"messageId":"earliest"}', 400, 1],
     ['expireMessages', foreign, 409, 1],
+    ['expireMessages', JSON.stringify({ ...JSON.parse(foreign), entryId: -1 }), 409, 1],
     ['expireMessages', own, 204, 0],
   ]) {
     const { status } = await rest(base, 'POST', `${one}/subscription/s/${action}`, body);
@@ -148,6 +149,8 @@ t.test('REST: a policy whose missing limit would delete every message is refused
     ['backlogQuota?backlogQuotaType=message_age', byAge, 204],
     ['backlogQuota', { ...byAge, limit: 9000 }, 204],
     ['retention', { retentionTimeInMinutes: null, retentionSizeInMB: null }, 400],
+    ['inactiveTopicPolicies', { deleteWhileInactive: true, maxInactiveDuration: 600 }, 400],
+    ['inactiveTopicPolicies', { deleteWhileInactive: true, maxInactiveDurationSeconds: 600, comment: 'a' }, 204],
   ])
     for (const path of [one, '/admin/v2/namespaces/public/default'])
       t.equal((await rest(base, 'POST', `${path}/${policy}`, JSON.stringify(body))).status, status, `${path}/${policy}`);

@@ -38,7 +38,7 @@ export function backlogLimits(policies: Readonly<Record<string, unknown>>): Back
 }
 
 /** `DIRECTORY_POLICY_MALFORMED`. `where` stands in the texts. */
-export function checkedQuota(value: unknown, where: string, type?: string): StoredQuota {
+export function checkedQuota(value: unknown, where: string, type: string | undefined): StoredQuota {
   const given = Object.entries(typeof value === 'object' && value !== null ? value : {}).map(([name, one]) => [name, unquotedScalar(one)]);
   const fields = Object.fromEntries(given) as Partial<StoredQuota>;
   const { limit, limitSize = limit ?? 0, limitTime = 0, policy } = fields;

@@ -221,7 +221,19 @@ const updates = [
   'FullTransitive',
 ];
 const deletion = oneOf('delete_when_no_subscriptions', 'delete_when_subscriptions_caught_up');
-const inactivity = fields({ inactiveTopicDeleteMode: [deletion], maxInactiveDurationSeconds: [count, 0], deleteWhileInactive: [flag, false] });
+const inactivityFields = fields({ inactiveTopicDeleteMode: [deletion], maxInactiveDurationSeconds: [count, 0], deleteWhileInactive: [flag, false] });
+/** A missing duration is 0, as in Pulsar, so a misspelt one would delete topics at once. */
+const inactivity: Kind = {
+  ...inactivityFields,
+  check(value, name) {
+    const checked = inactivityFields.check(value, name) as Policies;
+    const given = value as Policies;
+    const unknown = Object.keys(given).find((key) => !inactivityFields.fields?.includes(key));
+    if (checked.deleteWhileInactive && given.maxInactiveDurationSeconds === undefined && unknown !== undefined)
+      throw directoryErrors.POLICY_MALFORMED(`${name} has no field ${unknown.slice(0, 60)}, and maxInactiveDurationSeconds is missing`);
+    return checked;
+  },
+};
 const delays = fields({ tickTime: [count, 0], active: [flag, false], maxDeliveryDelayInMillis: [count, 0] });
 
 const backlogQuotaSettings: Settings = {

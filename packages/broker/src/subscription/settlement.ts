@@ -23,6 +23,7 @@ export class Settlement {
   readonly #parts: SubscriptionParts;
   readonly #books: Books;
   readonly #owner: SettlementOwner;
+  #skipEpoch = 0;
 
   constructor(parts: SubscriptionParts, books: Books, owner: SettlementOwner) {
     this.#parts = parts;
@@ -60,15 +61,24 @@ export class Settlement {
   /** Acknowledges the first `count` unacknowledged entries or messages. Skipping entries needs no reads, so it passes damaged ones. */
   async skip(count: number, unit: 'entries' | 'messages'): Promise<number> {
     const { log, clock, cursor } = this.#parts;
+    const epoch = this.#skipEpoch;
     let skippedCount = 0;
     let next = log.next(cursor.markDelete);
     for (let passed = 1; skippedCount < count && comparePositions(next, log.lastConfirmed) <= 0 && !this.#owner.isClosed; passed++) {
-      if (!cursor.isAcknowledged(next))
-        skippedCount += this.settle(unit === 'entries' ? next : await this.#firstMessages(next, count - skippedCount));
+      if (!cursor.isAcknowledged(next)) {
+        const id = unit === 'entries' ? next : await this.#firstMessages(next, count - skippedCount);
+        if (epoch !== this.#skipEpoch) break;
+        skippedCount += this.settle(id);
+      }
       next = log.next(next);
       if (passed % 10_000 === 0) await clock.sleep(0);
     }
     return skippedCount;
+  }
+
+  /** Stops the skips in progress, which would otherwise acknowledge messages that a seek has restored. */
+  cancelSkips(): void {
+    this.#skipEpoch++;
   }
 
   async #firstMessages(position: Position, count: number): Promise<MessageIds> {

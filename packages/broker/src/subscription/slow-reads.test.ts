@@ -41,3 +41,10 @@ t.test('a seek that needs a read does not undo a later seek', async (t) => {
   await world.complete(Promise.all([consumer.seek(last), consumer.seek('earliest')]));
   t.equal(world.topic.stats().subscriptions.s.msgBacklog, 6);
 });
+
+t.test('a skip that needs reads does not undo a later seek', async (t) => {
+  const world = await slowWorld();
+  const { consumer } = await world.consumer({ flow: { kind: 'credit' } });
+  await world.complete(Promise.all([world.topic.subscriptions.get('s').skip({ messagesCount: 3 }), consumer.seek('earliest')]));
+  t.equal(world.topic.stats().subscriptions.s.msgBacklog, 6);
+});

@@ -276,6 +276,7 @@ export class Subscription implements ConsumerOwner {
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
     if (!this.#seekTargets.tryApply(number)) return this.cursor.flush();
     const sessions = this.consumers.map(({ session, heldCount }) => ({ session, heldCount }));
+    this.settlement.cancelSkips();
     this.#books.forgetUpTo(undefined);
     this.#loop.delayed.clear();
     this.#deliveries.deadLetters?.forget();

@@ -184,7 +184,7 @@ export class StoredMessages implements TopicStorage {
     const log = this.#log;
     const { name, subscriptions, compaction, publishing, replication, isLoading } = this.#topic;
     if (isLoading) throw topicErrors.BEING_LOADED(name.full);
-    // Rolls first, or a concurrent publish would keep the last ledger. On full disks that fails, and the rest still frees space.
+    // The log rolls first, or a concurrent publish would keep the last ledger. If the roll fails on full disks, trimming still frees space.
     const rolled = log.entriesCount > 0 && log.terminatedAt === undefined ? log.roll() : undefined;
     await Promise.allSettled([rolled]);
     log.cursors.get(deadLetterCursor)?.acknowledgeUpTo(log.lastConfirmed);
@@ -236,7 +236,7 @@ export class StoredMessages implements TopicStorage {
 
 /** False for an id before the first ledger, which may have been trimmed. */
 function isOfAnotherLog(log: ManagedLedger, id: Position): boolean {
-  return isAfter(id, log.beforeFirst) && !log.internalStats().ledgers.some(({ ledgerId }) => ledgerId === id.ledgerId);
+  return comparePositions(id, log.beforeFirst) > 0 && !log.internalStats().ledgers.some(({ ledgerId }) => ledgerId === id.ledgerId);
 }
 
 function isAfter(entry: Position, position: Position): boolean {

@@ -87,7 +87,10 @@ export async function partitionsOf({ broker }: RouteContext, name: TopicName): P
   return topic === undefined || topic.isDeleting ? [] : partitionIndexes(topic).map((index) => partitionOf(name, index));
 }
 
-/** After a change to `count` partitions. Those added from now on inherit it. True if some were added meanwhile: repeat the change. */
+/**
+ * Makes future partitions inherit a change that the caller has applied to `count` partitions.
+ * Returns true if the topic has grown meanwhile, in which case the caller must repeat the change.
+ */
 export async function fenceAndCheckGrowth(context: RouteContext, name: TopicName, count: number): Promise<boolean> {
   await context.broker.partitionedTopics.fenceGrowth(name);
   return (await partitionsOf(context, name)).length > count;

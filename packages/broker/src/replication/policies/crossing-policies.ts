@@ -62,10 +62,10 @@ export function requestFor(name: TopicName, key: string, value: unknown): Remote
 
 /** The value as this cluster stores it. Throws what the policy's route would. */
 export function checkedValue(key: string, value: unknown): unknown {
-  const { field } = splitKey(key);
+  const { field, entry } = splitKey(key);
   if (value === undefined) return undefined;
   return field === quotaField
-    ? checkedQuota(value, 'topic')
+    ? checkedQuota(value, 'topic', entry)
     : policyOf(field === ownRatesField ? 'topicDispatchRate' : field).kind?.check(value, key);
 }
 
