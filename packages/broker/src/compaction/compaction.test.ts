@@ -184,3 +184,25 @@ t.test('compaction over REST and WebSocket, also of batches → readers with rea
   t.equal((await rest(base, 'DELETE', `/admin/v2/${topic}?force=true`)).status, 204);
   t.equal((await compacted.end()).code, 4404);
 });
+
+t.test('a ledger is trimmed between the two passes of a compaction → the other keys remain', async (t) => {
+  const world = await TopicWorld.open();
+  const { log } = world;
+  log.keepAfter = log.beforeFirst;
+  const [trimmed] = await publish(world, ['x', 'x1']);
+  await world.complete(log.roll());
+  await publish(world, ['a', 'a1'], ['b', 'b1']);
+  const { read } = log;
+  log.read = (...parameters) =>
+    read(...parameters).then(async (entries) => {
+      log.read = read;
+      log.keepAfter = undefined;
+      world.topic.compaction.cursor.acknowledgeUpTo(trimmed);
+      await log.trim({ isForced: true });
+      return entries;
+    });
+  await compact(world);
+  const client = await reader(world);
+  await world.advance(10);
+  t.same(client.texts, ['a1', 'b1']);
+});

@@ -226,19 +226,27 @@ export class Compaction {
     const upTo = lastStable(log);
     const cursor = this.cursor ?? (await log.openCursor(compactionCursor, before?.upTo ?? log.beforeFirst));
     const slot = before?.record.slot === 0 ? 1 : 0;
-    await ledgers.delete(this.#nameOf(slot));
     const tombstones = this.#tombstonesKept(upTo);
-    const last = new LastOfKeys({ clock, owner: topicName.tenant }, keyBytesMax, tombstones.tombstonesAfter ?? upTo);
-    for await (const entry of this.#entries(before, upTo)) await last.note(entry);
-    const written = await this.#write(slot, this.#entries(before, upTo), last);
-    const { removedCount } = last;
+    const written = await this.#buildView(slot, upTo, tombstones.tombstonesAfter ?? upTo);
     const tookMs = Math.round(clock.monoMs() - startMs);
-    const record: ViewRecord = { slot, upTo, ...tombstones, ...written, removedCount, endedMs: clock.wallMs(), tookMs };
+    const record: ViewRecord = { slot, upTo, ...tombstones, ...written, endedMs: clock.wallMs(), tookMs };
     await log.setProperties((properties) => properties.set(compactionKey, JSON.stringify(record)));
     await this.#replaceView(record);
     cursor.acknowledgeUpTo(upTo);
     if (before !== undefined) await ledgers.delete(this.#nameOf(before.record.slot));
-    logger.info({ topic: topicName.full, removedCount, tookMs }, 'topic compacted');
+    logger.info({ topic: topicName.full, removedCount: written.removedCount, tookMs }, 'topic compacted');
+  }
+
+  /** Starts over if entries vanish between the two passes: the cursor stops neither a truncation nor a trim that began before it existed. */
+  async #buildView(slot: 0 | 1, upTo: Position, tombstonesAfter: Position): Promise<Pick<ViewRecord, 'lastLiveNumber' | 'bytes' | 'removedCount'>> {
+    const { clock, topicName, ledgers } = this.#parts;
+    for (;;) {
+      await ledgers.delete(this.#nameOf(slot));
+      const last = new LastOfKeys({ clock, owner: topicName.tenant }, keyBytesMax, tombstonesAfter);
+      for await (const entry of this.#entries(this.#view, upTo)) await last.note(entry);
+      const written = await this.#write(slot, this.#entries(this.#view, upTo), last);
+      if (last.passesMatch) return { ...written, removedCount: last.removedCount };
+    }
   }
 
   /** A tombstone stays until its grace period is over and no subscription needs it. */

@@ -48,6 +48,11 @@ export class LastOfKeys {
     this.#tombstonesAfter = tombstonesAfter;
   }
 
+  /** False if the passes saw different entries. Their message numbers then disagree, and the result is invalid. */
+  get passesMatch(): boolean {
+    return this.#noting.entriesCount === this.#keeping.entriesCount;
+  }
+
   async note(entry: CompactedEntry): Promise<void> {
     const isOld = maskOf(entry.tombstoneIndexes);
     await this.#noting.visit(this.#work, entry, ({ index, key, number, isLeadingChunk }) => {
@@ -98,6 +103,7 @@ export class LastOfKeys {
 
 /** Numbers the messages of one pass. A uuid alone does not identify a chunked message: a restarted producer reuses it. */
 class Numbering {
+  entriesCount = 0;
   #count = 0;
   /** The chunked messages whose last chunk has not been seen, by uuid. */
   readonly #open = new Map<string, { readonly number: number; nextChunkId: number }>();
@@ -115,6 +121,7 @@ class Numbering {
     { entry, droppedIndexes }: CompactedEntry,
     visit: (message: KeyedMessage) => void,
   ): Promise<{ message: StoredMessage | undefined; isReadable: boolean }> {
+    this.entriesCount++;
     const { message } = new EntryDelivery(entry);
     const isSingle = message !== undefined && message.metadata.messagesInBatch === undefined;
     if (isSingle) visit(this.#single(message));
