@@ -114,6 +114,8 @@ export function chunkFactsOf(letter: StoredMessage): MessageFacts {
 
 /** The {@link refText} that a stored message had at this sender; undefined if it comes from elsewhere. */
 export function originIn(message: StoredMessage, { topicName, subscription }: Sender): string | undefined {
+  // Another cluster has the same topic names, but different messages at these positions.
+  if (message.metadata.replicatedFrom !== undefined) return undefined;
   if (subscription === undefined) {
     const from = propertyOf(message, property.redriven);
     return from?.startsWith(`${topicName}@`) ? from.slice(topicName.length + 1) : undefined;

@@ -55,6 +55,7 @@ export class MessageMover {
   readonly #parts: MessageMoverParts;
   /** False while none of the noted messages can be in the target. */
   #isInDoubt = true;
+  #generation = 0;
 
   constructor(parts: MessageMoverParts) {
     // Each owner opens a new ledger, and ledger ids only rise.
@@ -90,16 +91,18 @@ export class MessageMover {
   async #move(moves: readonly Move[]): Promise<number> {
     const { letterbox, sender, cursor, moved, isWanted, stop } = this.#parts;
     const { target } = moves[0] as Move;
+    const generation = this.#generation;
+    const isCancelled = (): boolean => stop.aborted || generation !== this.#generation;
     const inDoubt = new Set(this.#isInDoubt ? this.inFlight.map(({ position }) => refText(position)) : []);
     const arrived = inDoubt.size > 0 ? await letterbox.arrived(target, sender, inDoubt) : inDoubt;
     const { letters, done } = await this.#read(moves.slice(0, lettersAtOnceMax), arrived);
-    if (stop.aborted) return 0;
+    if (isCancelled()) return 0;
     const rest = restOfMessage(moves, done.length);
     if (letters.length > 0) {
       this.#isInDoubt = true;
       this.#note([...done, ...rest]);
       await cursor.flush();
-      if (stop.aborted) return 0;
+      if (isCancelled()) return 0;
       await letterbox.send(target, sender, letters);
       if (stop.aborted) return 0;
     }
@@ -110,8 +113,9 @@ export class MessageMover {
     return done.length;
   }
 
-  /** Clears the note of the messages in flight. */
+  /** Clears the note of the messages in flight, and cancels a move that has not sent them yet. */
   forget(): void {
+    this.#generation++;
     this.#note([]);
   }
 

@@ -142,6 +142,11 @@ export class Redrive {
       } catch (error) {
         // If only storing the result failed, the next owner repeats a pass that finds nothing to move.
         if (stop.aborted || job.status !== 'RUNNING') return;
+        if (topicErrors.SUBSCRIPTION_NOT_FOUND.is(error)) {
+          job.lastError = error.message;
+          // If the cancellation cannot be stored, the next owner repeats it.
+          return this.cancel().catch(() => undefined);
+        }
         if (this.#failure === undefined) host.logger.warn({ topic: name.full, error }, 'redrive interrupted: retrying');
         this.#failure = (error as Error).message;
         await host.clock.sleep(backoff.nextDelayMs(), stop);

@@ -43,6 +43,8 @@ export class ClusterWorld {
   conditions = { hasCreepingClocks: false, metadataLagMaxMs: 0 };
   /** Brokers that start from now on probe each other and the bookies, which takes many events. */
   detectsPartitions = false;
+  /** Brokers that start from now on wait for bookies as long as in production. */
+  hasDefaultTimeouts = false;
   /** Gives the brokers that start from now on tiered storage. They all suffer its faults. */
   bucket: MemoryObjectStore | undefined;
   /** How the brokers that start from now on reach other clusters. */
@@ -80,7 +82,7 @@ export class ClusterWorld {
     const { registry } = this.bookies;
     const links = new Links(clock);
     const bookies = new BookiePool({ clock, registry, connect: ({ bookieId }) => links.toBookie(this.bookies.bookie(bookieId).connect()) });
-    const options = { addEntryQuorumTimeoutMs: 3_000, addEntryTimeoutMs: 1_000 };
+    const options = this.hasDefaultTimeouts ? {} : { addEntryQuorumTimeoutMs: 3_000, addEntryTimeoutMs: 1_000 };
     const ledgers = createLedgerClient({ clock, random, records: createLedgerRecords(metadata), registry, bookies, options });
     const letterboxAt = (ownerId: string) => this.#letterboxAt(ownerId);
     const parts = { clock, random, store: metadata, ledgers, registry, logger: this.#logger(brokerId), letterboxAt, ...(metrics && { metrics }) };
