@@ -51,6 +51,8 @@ export class LegacyConsumer implements PartitionConsumer, LegacySession {
 
   async seek(to: SeekTarget): Promise<undefined> {
     const target = typeof to === 'object' && 'publishTimeMs' in to ? { publishTime: to.publishTimeMs } : { messageId: startText(to, this.#topic) };
+    // These brokers do not report when a seek takes effect.
+    this.#prefetch.discard();
     await this.#call({ type: 'seek', ...target }, 'seek');
   }
 

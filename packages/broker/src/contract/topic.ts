@@ -81,6 +81,8 @@ export interface TopicAdministration {
   readonly lastPosition: Position;
   /** The last entry that consumers can receive now; undefined if transactions hide none. */
   readonly lastReadablePosition?: Position | undefined;
+  /** Undefined if there is no such subscription. */
+  markDeleteOf?(subscription: string): Position | undefined;
   /** Undefined when there is no such entry (any more). */
   read(position: Position): Promise<ReadEntry | undefined>;
   /** The `number`th message that a subscription has not acknowledged, from 1 on; it stays there. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
@@ -336,6 +338,11 @@ export interface SubscribeOptions extends SessionOrigin {
   hasSought?: boolean | undefined;
   /** The session reassembles chunked messages, so only the last chunk takes a slot or permit. */
   joinsChunks?: boolean | undefined;
+  /**
+   * Another broker fetches one message ahead for the client, and sends the next permit when it passes that message on. The
+   * permit restarts the message's acknowledgement timeout. A timeout before the permit does not count as a redelivery.
+   */
+  isPrefetching?: boolean | undefined;
 }
 
 /**

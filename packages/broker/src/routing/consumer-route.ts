@@ -15,6 +15,7 @@ export interface RouteParent {
   /** The options for one topic. */
   readonly subscribeOptions: SubscribeOptions;
   started(): void;
+  repositioned(start: InitialPosition): void;
   attached(consumer: PartitionConsumer): void;
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void;
   discard(route: ConsumerRoute, isReset: boolean): void;
@@ -68,6 +69,13 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     this.#parent.started();
   }
 
+  repositioned(start: InitialPosition): void {
+    this.discard(true);
+    if (this.#isDurable) return;
+    this.#initial = start;
+    this.#parent.repositioned(start);
+  }
+
   attached(consumer: PartitionConsumer, consumerName?: string): void {
     if (this.#leaving.signal.aborted) return void consumer.close({ isClean: true });
     this.consumer = consumer;
@@ -81,7 +89,8 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   deliver(entries: readonly Delivery[]): void {
-    const deliveries = this.#parent.joinsChunks ? this.#joinChunks(entries) : entries;
+    const deliveries = this.#parent.joinsChunks ? this.#chunks.join(entries) : entries;
+    this.#chargeChunks();
     const last = deliveries.at(-1);
     if (last === undefined) return;
     if (!this.#isDurable) this.#initial = { position: last.entry.position, isInclusive: false };
@@ -89,6 +98,8 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   discard(isReset = false): void {
+    this.#chunks.clear();
+    this.#chargeChunks();
     this.#parent.discard(this, isReset);
   }
 
@@ -120,9 +131,9 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   async seek(to: SeekTarget): Promise<Position | undefined> {
-    this.discard();
     const before = this.#initial;
     const position = await this.call((consumer) => consumer.seek(to));
+    // Owners of release 6913115 do not report the new start.
     if (position !== undefined && !this.#isDurable && this.#initial === before) this.#initial = { position, isInclusive: false };
     return position;
   }
@@ -151,17 +162,15 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     for (const task of this.#waiting.splice(0)) task(undefined);
   }
 
-  #joinChunks(entries: readonly Delivery[]): readonly Delivery[] {
+  #chargeChunks(): void {
     const chunks = this.#chunks;
-    const deliveries = chunks.join(entries);
     // Evicting a consumer with a few small chunks would free nothing.
     const change = (chunks.bytes > smallMessageBytes ? chunks.bytes : 0) - this.#chargedBytes;
-    if (change === 0 || this.#leaving.signal.aborted) return deliveries;
+    if (change === 0 || this.#leaving.signal.aborted) return;
     this.#chargedBytes += change;
     this.#chunkMemory ??= this.#parent.chunkMemory(this, () => chunks.receivedBytes);
     if (change > 0) this.#chunkMemory.take(change);
     else this.#chunkMemory.release(-change);
-    return deliveries;
   }
 
   #whenAttached(task: (consumer: PartitionConsumer | undefined) => void): void {

@@ -38,10 +38,11 @@ export class LocalOwner implements TopicOwner {
   async subscribe({ topic: name, create, signal }: Attachment, options: SubscribeOptions, listener: ConsumerListener): Promise<void> {
     const topic = await this.#parts.broker.topics.load(name, { create }, options.caller);
     if (signal.aborted) return;
-    const end = topic.lastPosition;
-    const readableEnd = topic.lastReadablePosition ?? end;
+    const readableEnd = topic.lastReadablePosition ?? topic.lastPosition;
+    // Any consumer may be the one that recreates a non-durable subscription, so each starts where the subscription is.
+    const current = (): InitialPosition => ({ position: topic.markDeleteOf?.(options.subscription) ?? topic.lastPosition, isInclusive: false });
     // "Latest" is fixed now. Resolving it again after a move would skip what was published in between.
-    const initial: InitialPosition = !options.isDurable && options.initial === 'latest' ? { position: end, isInclusive: false } : options.initial;
+    const initial = !options.isDurable && options.initial === 'latest' ? current() : options.initial;
     listener.starting(initial);
     let isEnded = false;
     const session: ConsumerSession = {
@@ -49,7 +50,7 @@ export class LocalOwner implements TopicOwner {
         return listener.isWritable;
       },
       deliver: (deliveries) => listener.deliver(deliveries),
-      repositioned: () => listener.discard(true),
+      repositioned: () => listener.repositioned(current()),
       ended: (reason) => {
         isEnded = true;
         listener.ended(endingOf(reason, name, options.subscription));

@@ -200,3 +200,64 @@ t.test('one busy partition → it borrows the window of the idle one, which gets
   await consumer.take(30);
   t.same([await heldCount(0), await heldCount(1)], [16, 16]);
 });
+
+async function pullTexts(consumer: TestClient, permitMessages: number) {
+  consumer.send({ type: 'permit', permitMessages });
+  return (await consumer.take(permitMessages)).map(textOf);
+}
+
+/** Each text becomes an entry of partition 0. */
+async function publishEach(producer: TestClient, ...texts: string[]) {
+  for (const message of messages(...texts)) producer.send(message);
+  await producer.take(texts.length);
+}
+
+t.test('peer: a prefetched message times out → that is no redelivery', async (t) => {
+  const { open, stats } = await twoBrokers(t, 'peer');
+  const path = `consumer/${topic}/s?subscriptionType=Shared`;
+  await open(`${path}&pullMode=true&ackTimeoutMillis=1000`);
+  await publishEach(await open(`producer/${topic}`), '0');
+  await until(async () => (await stats()).subscriptions.s?.msgOutCounter === 1);
+  t.match(await (await open(path)).take(1), [{ redeliveryCount: 0 }]);
+});
+
+t.test('peer: a permit follows a seek → no message is skipped', async (t) => {
+  const { open, stats } = await twoBrokers(t, 'peer');
+  const consumer = await open(`consumer/${topic}/s?pullMode=true`);
+  const producer = await open(`producer/${topic}`);
+  for (const batch of [messages('0', '1', '2'), messages('3')]) producer.send(batch);
+  await pullTexts(consumer, 1);
+  await until(async () => (await stats()).subscriptions.s?.msgOutCounter === 4);
+  consumer.send({ type: 'seek', messageId: 'earliest' });
+  consumer.send({ type: 'permit', permitMessages: 1 });
+  t.match(textOf((await consumer.take(2)).find(({ payload }) => payload)), /^[01]$/);
+});
+
+t.test('peer: a non-durable subscription is reset, and the connection breaks → it resumes at the new position', async (t) => {
+  const { admin, open, sockets } = await twoBrokers(t, 'peer');
+  await admin('PUT', `${topic}/subscription/keep`);
+  const consumer = await open(`consumer/${topic}/s?pullMode=true&subscriptionMode=NonDurable`);
+  await publishEach(await open(`producer/${topic}`), '0', '1', '2');
+  await pullTexts(consumer, 2);
+  await admin('POST', `${topic}/subscription/s/resetcursor/1`);
+  // The response follows the owner's report of the reset.
+  consumer.send({ type: 'isEndOfTopic' });
+  await consumer.take(1);
+  for (const socket of sockets) socket.destroy();
+  await until(() => sockets.length > 1);
+  t.same(await pullTexts(consumer, 1), ['0']);
+});
+
+t.test('peer: a consumer joins a non-durable subscription, and recreates it after a broken connection → the backlog remains', async (t) => {
+  const { admin, open, stats, sockets } = await twoBrokers(t, 'peer');
+  await admin('PUT', `${topic}/subscription/keep`);
+  const path = `consumer/${topic}/s?pullMode=true&subscriptionMode=NonDurable&subscriptionType=Failover`;
+  const first = await open(path);
+  await publishEach(await open(`producer/${topic}`), '0', '1', '2');
+  const second = await open(`${path}&priorityLevel=1`);
+  first.socket.close();
+  await until(async () => (await stats()).subscriptions.s?.consumers.length === 1);
+  for (const socket of sockets) socket.destroy();
+  await until(() => sockets.length > 1);
+  t.same(await pullTexts(second, 3), ['0', '1', '2']);
+});

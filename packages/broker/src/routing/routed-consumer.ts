@@ -41,6 +41,8 @@ export interface ConsumerClient {
   deliver(topic: TopicName, deliveries: readonly Delivery[]): void;
   /** Drops what it has not passed on from this topic, and returns the number of messages. */
   discard(topic: TopicName, isReset: boolean): number;
+  /** A seek or reset has moved a non-durable subscription to `start`. */
+  repositioned?(start: InitialPosition): void;
   /** {@link RoutedConsumer.isReady} may have turned true. */
   resume(): void;
   ended(ending: Ending): void;
@@ -65,6 +67,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   #isStarted = false;
   #pendingCount = 0;
   #unprobedCount = 0;
+  /** The acknowledgements since the last probe, by route. */
+  #unprobed: Map<ConsumerRoute, number> | undefined;
   /** The topic that is woken first. It rotates, because that one can take all the room. */
   #firstIndex = 0;
 
@@ -115,7 +119,9 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   writable(): void {
     const { all } = this.#routes;
-    const first = this.#firstIndex++;
+    const first = this.#firstIndex;
+    // A topic that must fetch its message again keeps its turn.
+    if (!all[first % all.length]?.consumer?.isPrefetchExpired) this.#firstIndex++;
     for (let i = 0; i < all.length; i++) all[(first + i) % all.length]?.consumer?.writable();
   }
 
@@ -254,6 +260,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     this.permit(this.#client.discard(route.topic, isReset));
   }
 
+  repositioned(start: InitialPosition): void {
+    this.#client.repositioned?.(start);
+  }
+
   chunkMemory(route: ConsumerRoute, movedBytes: () => number): MemoryAccount {
     const { broker, subscribe } = this.#options;
     const { tenant, full: topic } = route.topic;
@@ -285,14 +295,19 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     for (const id of ids) {
       for (const route of this.#origins.settle(id, all)) {
         act(route, [id]);
-        if (++this.#unprobedCount === acknowledgementsPerProbe) this.#probe(route);
+        this.#probeWhenDue(route);
       }
     }
   }
 
-  #probe(route: ConsumerRoute): void {
+  #probeWhenDue(used: ConsumerRoute): void {
+    this.#unprobed ??= new Map();
+    this.#unprobed.set(used, (this.#unprobed.get(used) ?? 0) + 1);
+    if (++this.#unprobedCount < acknowledgementsPerProbe) return;
+    for (const [route, count] of this.#unprobed)
+      void this.#pending(count, Promise.allSettled([route.call((consumer) => consumer.query('isEndOfTopic'))]));
+    this.#unprobed.clear();
     this.#unprobedCount = 0;
-    void this.#pending(acknowledgementsPerProbe, Promise.allSettled([route.call((consumer) => consumer.query('isEndOfTopic'))]));
   }
 
   #pending<T>(count: number, work: Promise<T>): Promise<T> {

@@ -71,6 +71,8 @@ export interface ProducerListener<Tag> {
 
 /** A `TopicConsumer` that may be on another broker. There, queries return promises. */
 export interface PartitionConsumer extends Pick<TopicConsumer, 'permit' | 'writable' | 'reportUndeliverable' | 'unsubscribe' | 'close'> {
+  /** The owner has taken back the message that was prefetched from it. */
+  readonly isPrefetchExpired?: boolean;
   acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number): void;
   /** Resolves with the new mark-delete position, if the owner reports it. */
@@ -91,5 +93,7 @@ export interface ConsumerListener {
   deliver(deliveries: readonly Delivery[]): void;
   /** Deliveries that have not reached the client are obsolete. `isReset`: because of a seek, not a move of the topic. */
   discard(isReset?: boolean): void;
+  /** A seek or reset has moved the subscription to `start`. Implies `discard(true)`. */
+  repositioned(start: InitialPosition): void;
   ended(ending: Ending): void;
 }

@@ -275,6 +275,12 @@ export class Books {
     for (const level of this.#levels) level.tick(nowMs);
   }
 
+  /** The consumer's prefetched message has reached the client, unless it had timed out before. */
+  restartAckTimeout(consumer: Consumer, nowMs: number): void {
+    this.tick(nowMs);
+    for (const { pending } of this.#levels) pending.renew(consumer, nowMs + consumer.ackTimeoutMs);
+  }
+
   /** The entry is acknowledged, or counts as unread again. */
   forget(position: Position): void {
     this.#split?.forget(position);

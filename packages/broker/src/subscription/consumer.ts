@@ -100,6 +100,7 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   /** The consumer has no window, ack timeout or dead-letter policy, so its deliveries need no tracking. */
   readonly mayBeUntracked: boolean;
   readonly joinsChunks: boolean;
+  readonly isPrefetching: boolean;
   readonly caller: Caller;
   readonly connectedSinceMs: number;
   readonly permits: Permits;
@@ -138,6 +139,7 @@ export class Consumer implements TopicConsumer, ResizableWindow {
     this.allowsOutOfOrder = options.allowsOutOfOrder === true;
     this.mayBeUntracked = this.#isInOrder && options.flow.kind === 'credit' && options.ackTimeoutMs === 0 && options.deadLetters === undefined;
     this.joinsChunks = options.joinsChunks === true;
+    this.isPrefetching = options.isPrefetching === true;
     this.caller = callerIn(options);
     this.connectedSinceMs = parts.connectedSinceMs;
     if (options.flow.kind === 'window') this.traffic.lastFlowMs = parts.connectedSinceMs;

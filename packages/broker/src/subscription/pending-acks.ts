@@ -6,7 +6,9 @@ import { PositionMap } from './position-map.js';
 export interface Handout<Holder> {
   readonly holder: Holder;
   /** When what is not acknowledged by then is taken back; undefined: never. */
-  readonly deadlineMs: number | undefined;
+  deadlineMs: number | undefined;
+  /** The deadline was renewed, which happens at most once. */
+  isRenewed: boolean;
   /** Kept only with a deadline; at most half of them are no longer outstanding. */
   positions: Position[];
   outstandingCount: number;
@@ -52,7 +54,7 @@ export class PendingAcks<Holder> {
 
   /** Begins a handout; then {@link add} each of its messages (at least one). */
   open(holder: Holder, deadlineMs: number | undefined): Handout<Holder> {
-    const handout: Handout<Holder> = { holder, deadlineMs, positions: [], outstandingCount: 0 };
+    const handout: Handout<Holder> = { holder, deadlineMs, isRenewed: false, positions: [], outstandingCount: 0 };
     if (deadlineMs !== undefined) {
       const own = this.#deadlines.get(holder);
       if (own === undefined) this.#deadlines.set(holder, { handouts: [handout], emptyCount: 0 });
@@ -115,8 +117,17 @@ export class PendingAcks<Holder> {
     return positions;
   }
 
+  /** Postpones the deadline of what the holder has got since the last call. */
+  renew(holder: Holder, deadlineMs: number): void {
+    const handouts = this.#deadlines.get(holder)?.handouts ?? [];
+    for (const handout of handouts.slice(handouts.findLastIndex(({ isRenewed }) => isRenewed) + 1)) {
+      handout.deadlineMs = deadlineMs;
+      handout.isRenewed = true;
+    }
+  }
+
   /** Takes back what passed its deadline; `timedOut` is called per message and must not call back into this. */
-  removeDue(nowMs: number, timedOut: (position: Position, holder: Holder) => void): void {
+  removeDue(nowMs: number, timedOut: (position: Position, holder: Holder, isRenewed: boolean) => void): void {
     for (const [holder, own] of this.#deadlines) {
       let done = 0;
       while (done < own.handouts.length && isOver(own.handouts[done]!, nowMs)) {
@@ -126,7 +137,7 @@ export class PendingAcks<Holder> {
           // It may have been given back and handed out again since: then the later deadline counts.
           if (this.#held.get(position) !== handout) continue;
           this.#held.delete(position);
-          timedOut(position, holder);
+          timedOut(position, holder, handout.isRenewed);
         }
       }
       if (done === own.handouts.length) this.#deadlines.delete(holder);

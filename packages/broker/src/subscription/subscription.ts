@@ -172,6 +172,7 @@ export class Subscription implements ConsumerOwner {
   }
 
   permitted(consumer: Consumer): void {
+    if (consumer.isPrefetching && consumer.ackTimeoutMs > 0) this.#books.restartAckTimeout(consumer, this.#parts.clock.monoMs());
     consumer.traffic.lastFlowMs = this.#parts.clock.wallMs();
     this.traffic.lastFlowMs = consumer.traffic.lastFlowMs;
     this.wake();

@@ -49,9 +49,11 @@ export class Unacked {
     this.redelivery.release(nowMs, (owner) => {
       owner.waitingCount--;
     });
-    this.pending.removeDue(nowMs, (position, holder) => {
+    this.pending.removeDue(nowMs, (position, holder, isRenewed) => {
       this.#released(position, holder);
-      this.redelivery.returnNow(position);
+      const isUnseen = holder.isPrefetching && !isRenewed;
+      if (isUnseen) this.redelivery.putAside(position);
+      else this.redelivery.returnNow(position);
     });
   }
 

@@ -170,6 +170,10 @@ export class PersistentTopic implements Topic {
     return this.#log.visibility && lastReadable(this.#log);
   }
 
+  markDeleteOf(subscription: string): Position | undefined {
+    return this.subscriptions.find(subscription)?.cursor.markDelete;
+  }
+
   get storageBytes(): number {
     return this.#log.totalBytes;
   }

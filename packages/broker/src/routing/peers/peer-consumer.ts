@@ -1,7 +1,7 @@
 import type { Position } from '@daybook/proto';
 import type { Flow, MessageIds, SeekTarget, UndeliverableReport } from '../../contract/topic.js';
 import { EntryDelivery } from '../../subscription/consumer.js';
-import { Prefetch } from '../prefetch.js';
+import { Prefetch, type PrefetchExpiry } from '../prefetch.js';
 import type { ConsumerListener, PartitionConsumer, Question } from '../topic-owner.js';
 import type { ClientChannel } from './client-channel.js';
 import { FrameBatch } from './frame-batch.js';
@@ -17,10 +17,10 @@ export class PeerConsumer implements PartitionConsumer {
   /** Received, and not yet returned to the owner's window. */
   #receivedBytes = 0;
 
-  constructor(channel: ClientChannel, flow: Flow, listener: ConsumerListener) {
+  constructor(channel: ClientChannel, flow: Flow, listener: ConsumerListener, expiry: PrefetchExpiry) {
     this.#channel = channel;
     this.#listener = listener;
-    this.#prefetch = new Prefetch(flow, listener, (count) => this.permit(count));
+    this.#prefetch = new Prefetch(flow, listener, (count) => this.permit(count), expiry);
     this.handlers = {
       starting: (start) => listener.starting(start),
       consumerAttached: () => {
@@ -34,6 +34,10 @@ export class PeerConsumer implements PartitionConsumer {
         this.writable();
       },
     };
+  }
+
+  get isPrefetchExpired(): boolean {
+    return this.#prefetch.isExpired;
   }
 
   permit(count: number): void {

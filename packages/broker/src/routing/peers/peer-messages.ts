@@ -52,6 +52,7 @@ export interface PeerMessages {
   // From the owner.
   producerAttached(body: { producerName: string; topicEpoch: number | undefined; lastSequenceId: string; payloadBytesMax: number }): void;
   published(body: { outcomes: readonly Outcome[]; isBlocked: boolean; payloadBytesMax: number }): void;
+  /** Repeated when a seek or reset moves a non-durable subscription. */
   starting(start: InitialPosition): void;
   consumerAttached(body: null): void;
   /** With one entry per delivery. */

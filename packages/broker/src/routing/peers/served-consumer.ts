@@ -1,5 +1,5 @@
 import type { TopicName } from '@daybook/proto';
-import type { Delivery, SubscribeOptions } from '../../contract/topic.js';
+import type { Delivery, InitialPosition, SubscribeOptions } from '../../contract/topic.js';
 import { type ConsumerClient, RoutedConsumer, type TopicStart } from '../routed-consumer.js';
 import type { Opening, RoutesOptions } from '../routes.js';
 import type { Ending } from '../topic-owner.js';
@@ -72,6 +72,10 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
   discard(_topic: unknown, isReset: boolean): number {
     this.#channel.send('discard', isReset);
     return 0;
+  }
+
+  repositioned(start: InitialPosition): void {
+    this.#channel.send('starting', start);
   }
 
   /** The other broker bounds the commands in flight. */

@@ -1,0 +1,63 @@
+import { encodeMessage, parseTopicName } from '@daybook/proto';
+import { silentLogger } from '@daybook/runtime';
+import t from 'tap';
+import { ClusterWorld } from '../ownership/testing/cluster-world.js';
+import { EntryDelivery } from '../subscription/consumer.js';
+import { testSubscription } from '../subscription/testing/topic-world.js';
+import { RoutedConsumer } from './routed-consumer.js';
+
+/** A consumer of two partitions whose owner is a stub. */
+async function routed() {
+  const world = new ClusterWorld();
+  const names = [0, 1].map((index) => parseTopicName(`t-partition-${index}`));
+  const far = await world.broker('far:1');
+  await world.complete(far.broker.partitionedTopics.create(parseTopicName('t'), 2, new Map(), { address: '' }));
+  for (const name of names) await world.complete(far.broker.topics.load(name, { create: true }));
+  const { broker, clock } = await world.broker('near:1');
+  const owners = names.map(() => ({ acknowledge() {}, writable() {}, query: () => false }));
+  const subscribe = async ({ topic }, _options, listener) => listener.attached(Object.assign(owners[topic.partition], { listener }));
+  const spread = { topics: { isOpen: false, list: async () => names, watch: () => ({ stop() {} }) }, ownerAt: async () => ({ subscribe }) };
+  const consumer = new RoutedConsumer(
+    { broker, clock, logger: silentLogger, topic: parseTopicName('t'), spread, subscribe: { ...testSubscription, flow: { kind: 'credit' } } },
+    { isWritable: true, deliver() {}, discard: () => 0, resume() {} },
+  );
+  await world.complete(consumer.open({ create: true, patienceMs: 5000 }));
+  return { world, consumer, owners };
+}
+
+for (const stalled of [0, 1]) {
+  t.test(`acknowledgements alternate between partitions, and owner ${stalled} stalls → the client is paused`, async (t) => {
+    const { world, consumer, owners } = await routed();
+    owners[stalled].query = () => new Promise(() => {});
+    for (let entryId = 0; entryId < 20_000; entryId++) consumer.acknowledge([0, 1].map((partition) => ({ ledgerId: partition, entryId, partition })));
+    await world.settle();
+    t.equal(consumer.isReady, false);
+  });
+}
+
+t.test('a partition whose prefetched message has expired keeps its turn', async (t) => {
+  const { consumer, owners } = await routed();
+  const woken = [];
+  for (const [index, owner] of owners.entries()) owner.writable = () => woken.push(index);
+  for (const isExpired of [true, false, false]) {
+    owners[0].isPrefetchExpired = isExpired;
+    consumer.permit(1);
+  }
+  t.same(woken, [0, 1, 0, 1, 1, 0]);
+});
+
+t.test('a chunk that the owner has taken back is not acknowledged with a later message of the same uuid', async (t) => {
+  const { consumer, owners } = await routed();
+  const [owner] = owners;
+  const chunk = (entryId) => {
+    const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], uuid: 'u', chunkId: entryId % 2, chunksCount: 2 };
+    return new EntryDelivery({ position: { ledgerId: 0, entryId }, payload: encodeMessage({ metadata, payload: Buffer.from('x') }) });
+  };
+  const acknowledged = [];
+  owner.acknowledge = (ids) => acknowledged.push(...ids.map(({ entryId }) => entryId));
+  owner.listener.deliver([chunk(0)]);
+  owner.listener.discard();
+  owner.listener.deliver([chunk(2), chunk(3)]);
+  consumer.acknowledge([{ ledgerId: 0, entryId: 3, partition: 0 }]);
+  t.same(acknowledged, [2, 3]);
+});
