@@ -11,7 +11,7 @@ import {
   type ManagedLedgers,
 } from '../managed-ledger/managed-ledger-api.js';
 import { entriesOf } from '../managed-ledger/read/entries-of.js';
-import { isAborted, lastStable } from '../managed-ledger/visibility.js';
+import { isAbortedOrTrimmed, lastStable } from '../managed-ledger/visibility.js';
 import { type CompactedEntry, decodeCompactedEntry } from './compacted-entry.js';
 import { CompactedView, type ViewRecord } from './compacted-view.js';
 import { LastOfKeys } from './last-of-keys.js';
@@ -273,7 +273,7 @@ export class Compaction {
     }
     for await (const entry of entriesOf(log, view?.upTo ?? log.beforeFirst, upTo)) {
       this.#assertOpen();
-      if (!isAborted(log, entry.position)) yield { entry, droppedIndexes: [], tombstoneIndexes: [] };
+      if (!isAbortedOrTrimmed(log, entry.position)) yield { entry, droppedIndexes: [], tombstoneIndexes: [] };
     }
   }
 

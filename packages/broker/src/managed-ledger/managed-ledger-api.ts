@@ -227,6 +227,8 @@ export interface ManagedLedger {
   readonly terminatedAt: Position | undefined;
   /** Durable when it resolves, with the last entry. Whoever calls it appends nothing from then on, and everything appended was answered. */
   terminate(): Promise<Position>;
+  /** A trim that has chosen its ledgers ignores cursors that move back meanwhile. Never rejects. */
+  readonly trimInFlight?: Promise<void> | undefined;
   /** What `internalStats` shows (pulsar-api.md 2.7.6), without the topic-level parts. */
   internalStats(): ManagedLedgerStats;
   /** Cursors' states are made durable and written into the metadata, the current ledger is closed. Idempotent. */

@@ -209,7 +209,8 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
 
   async openCursor(name: string, initial: Position, properties: ReadonlyMap<string, bigint> = new Map()): Promise<Cursor> {
     this.#assertOpen();
-    return this.#cursors.open(name, initial, properties);
+    const [cursor] = await Promise.all([this.#cursors.open(name, initial, properties), this.trimInFlight]);
+    return cursor;
   }
 
   openTransientCursor(name: string, initial: Position, properties: ReadonlyMap<string, bigint> = new Map()): Cursor {
@@ -246,6 +247,10 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
       this.#trimming = undefined;
     });
     await this.#trimming;
+  }
+
+  get trimInFlight(): Promise<void> | undefined {
+    return this.#trimming?.catch(() => undefined);
   }
 
   async trimIfConsumed(): Promise<void> {
@@ -316,7 +321,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   async #close(): Promise<void> {
     this.offload.close();
     await this.#appender.close();
-    await this.#trimming?.catch(() => undefined);
+    await this.trimInFlight;
     // Fenced meanwhile: the cursors are somebody else's.
     if (this.#stop.signal.aborted) return;
     await this.#cursors.close();
@@ -328,7 +333,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   async #delete(): Promise<void> {
     this.offload.close();
     await this.#appender.close();
-    await this.#trimming?.catch(() => undefined);
+    await this.trimInFlight;
     this.#cursors.abandon(managedLedgerErrors.CLOSED(this.name));
     this.#stop.abort();
     this.#release();

@@ -14,6 +14,11 @@ export function isAborted({ visibility }: ManagedLedger, position: Position): bo
   return visibility?.aborted.has(position) === true;
 }
 
+/** For an entry that was read in an earlier turn. If its ledger has been trimmed since, its abort is forgotten. */
+export function isAbortedOrTrimmed(log: ManagedLedger, position: Position): boolean {
+  return isAborted(log, position) || comparePositions(position, log.beforeFirst) <= 0;
+}
+
 /** Up to here, every entry is either visible or aborted, permanently. */
 export function lastStable(log: ManagedLedger): Position {
   const heldFrom = log.visibility?.heldFrom;

@@ -4,7 +4,7 @@ import { batchedMetadata, plainMetadata } from '../backup/message-line-format.js
 import { type ScanCursor, type ScanDirection, scanLimits } from '../contract/scan.js';
 import type { Delivery } from '../contract/topic.js';
 import { justBefore, type ManagedLedger, type StoredEntry } from '../managed-ledger/managed-ledger-api.js';
-import { isAborted } from '../managed-ledger/visibility.js';
+import { isAbortedOrTrimmed } from '../managed-ledger/visibility.js';
 import { ChunkJoiner, isLeadingChunk, qualifiedUuid } from '../payloads/chunks.js';
 import { isPlainBatch } from '../payloads/decompress.js';
 import { readUnpacked, type Unpacked, type UnpackWork } from '../payloads/unpack.js';
@@ -124,7 +124,7 @@ export class MessageReader {
     this.cost.messages++;
     this.cost.bytes += entry.payload.length;
     return inOneSlice(this.#work.clock, this.#work.owner, () => {
-      const delivery = isAborted(this.#log, entry.position) ? undefined : new EntryDelivery(entry);
+      const delivery = isAbortedOrTrimmed(this.#log, entry.position) ? undefined : new EntryDelivery(entry);
       return delivery?.message && delivery;
     });
   }

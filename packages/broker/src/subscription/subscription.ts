@@ -274,6 +274,8 @@ export class Subscription implements ConsumerOwner {
     this.#seekTargets ??= new SeekTargets(this.#parts);
     const number = this.#seekTargets.begin();
     const { start, move } = await this.#parts.host.placeOf(to);
+    const { log } = this.#parts;
+    while (this.cursor.isDurable && log.trimInFlight !== undefined) await log.trimInFlight;
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
     if (!this.#seekTargets.tryApply(number)) return this.cursor.flush();
     const sessions = this.consumers.map(({ session, heldCount }) => ({ session, heldCount }));

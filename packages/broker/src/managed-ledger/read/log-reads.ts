@@ -48,9 +48,9 @@ export class LogReads {
       const first = this.#chain.next(after);
       if (!this.#chain.has(first)) return [];
       try {
-        return (this.#cached(first, limits) ?? (await this.#pacer.read(limits, (slice) => this.#stored(first, slice, { readsAhead: true })))).map(
-          unstamped,
-        );
+        const entries = this.#cached(first, limits) ?? (await this.#pacer.read(limits, (slice) => this.#stored(first, slice, { readsAhead: true })));
+        // The log forgets the ordinals and aborts of a trimmed ledger, so callers could not interpret its entries.
+        if (this.#chain.has(first)) return entries.map(unstamped);
       } catch (error) {
         // Trimmed meanwhile: then what follows is next.
         if (this.#chain.get(first.ledgerId) !== undefined) throw error;
