@@ -53,6 +53,7 @@ export class LocalDeadLetterPublisher implements DeadLetterPublisher {
     const topic = await this.#existing(target);
     const found = new Set<string>();
     if (topic === undefined) return found;
+    if (topic.storage.log.hasAppendsInDoubt) throw topicErrors.UNAVAILABLE(target.full, 'messages that timed out may still be stored');
     for (const position of newestPositions(topic, letterEntriesLookedAtMax)) {
       const message = (await topic.storage.readUncommitted(position))?.message;
       const origin = message && originIn(message, sender);
@@ -82,7 +83,7 @@ export class LocalDeadLetterPublisher implements DeadLetterPublisher {
     if (this.#parts.isAuthorizing) await checkNotTaken(this.#parts.clock, topic, sender);
     const encodeAll = (producer: TopicProducer): EncodedMessage[] =>
       letters.map((letter) => encoded(producer, letter, sender, this.#parts.clock.wallMs()));
-    // There is no timeout: a retry searches the topic, and must find every letter that will ever arrive.
+    // Only the log's own timeout applies: a retry searches the topic, and must find every letter that will ever arrive.
     const outcomes = await publishAll(topic, {
       options: { producerName: undefined, forwards: isDeadLetter ? 'dead-letters' : 'redrive', caller: itself },
       messages: (producer) => allAccepted(producer, encodeAll(producer)),

@@ -178,6 +178,8 @@ export interface ManagedLedger {
   listen(listener: ManagedAppendListener): void;
   /** True at the byte bound: stop appending (stop reading sockets) until `onDrain`. */
   readonly isFull: boolean;
+  /** Appends have timed out, but the current ledger may still store them. */
+  readonly hasAppendsInDoubt?: boolean;
   onDrain(task: () => void): void;
   /** Holds for ledgers from now on; the present one makes room for such a one within seconds, when there are bookies for it. */
   options: ManagedLedgerOptions;

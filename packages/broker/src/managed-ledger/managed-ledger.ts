@@ -143,6 +143,10 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     return this.#appender.isFull;
   }
 
+  get hasAppendsInDoubt(): boolean {
+    return this.#queue.failedCount > 0;
+  }
+
   get lastTrimmed(): Position | undefined {
     return this.list.info.lastTrimmed;
   }

@@ -247,10 +247,8 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   failed(count: number, error: Error): void {
     if (this.#topic.state === 'closed') return;
-    const isDeduplicating = this.deduplication.isEnabled || this.#sources !== undefined;
-    const hasForwarder = this.producers.list().some(({ claims }) => claims.forwards !== undefined);
-    if (isDeduplicating || hasForwarder || this.#topic.transactions.participant?.hasAppendsInFlight) {
-      // These need to know whether the failed appends were stored, which only reopening the log decides.
+    if (this.deduplication.isEnabled || this.#sources !== undefined || this.#topic.transactions.participant?.hasAppendsInFlight) {
+      // They may be stored all the same, and only who opens the log again can tell.
       this.#topic.lose(error);
       return;
     }

@@ -41,6 +41,10 @@ export class PayloadQueue {
     return this.#payloads.length - this.#failedCount;
   }
 
+  get failedCount(): number {
+    return this.#failedCount;
+  }
+
   get pushedCount(): number {
     return this.#pushedCount;
   }
