@@ -71,6 +71,11 @@ export class ChunkJoiner {
     this.#bytes = 0;
   }
 
+  /** Drops the incomplete message that this chunk belongs to. */
+  abandon(chunk: ChunkIdentity): void {
+    this.#remove(qualifiedUuid(chunk));
+  }
+
   join(deliveries: readonly Delivery[]): readonly Delivery[] {
     if (deliveries.every(({ message }) => message?.metadata.chunkId === undefined)) return deliveries;
     return deliveries.flatMap((delivery) =>

@@ -97,6 +97,12 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     this.#parent.deliver(this, deliveries);
   }
 
+  expired({ message }: Delivery): void {
+    if (message?.metadata.chunkId === undefined) return;
+    this.#chunks.abandon(message.metadata);
+    this.#chargeChunks();
+  }
+
   discard(isReset = false): void {
     this.#chunks.clear();
     this.#chargeChunks();

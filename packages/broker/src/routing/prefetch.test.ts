@@ -10,10 +10,10 @@ async function prefetching(type) {
   const owner = await world.consumer({ type, flow: { kind: 'credit' }, ackTimeoutMs, isPrefetching: true });
   const pool = { available: 0, take: (count) => (pool.available -= count) };
   const received = [];
-  const listener = { deliver: (deliveries) => received.push(...deliveries) };
-  const prefetch = new Prefetch({ kind: 'credit', pool }, listener, (count) => owner.consumer.permit(count), { clock: world.clock, ackTimeoutMs });
+  const listener = { deliver: (deliveries) => received.push(...deliveries), expired() {} };
+  const prefetch = new Prefetch({ kind: 'credit', pool }, listener, (count) => owner.consumer.permit(count));
   owner.onDeliver = (deliveries) => prefetch.add(deliveries);
-  prefetch.start();
+  prefetch.start({ clock: world.clock, ackTimeoutMs });
   await world.publish('a', 'b');
   const pull = async (count) => {
     pool.available += count;

@@ -17,11 +17,10 @@ export class Prefetch {
   readonly #listener: ConsumerListener;
   readonly #permit: (count: number) => void;
   readonly #kept: Delivery[] = [];
-  readonly #expiry: PrefetchExpiry | undefined;
+  #expiry: PrefetchExpiry | undefined;
   #receivedMs = 0;
 
-  constructor(flow: Flow, listener: ConsumerListener, permit: (count: number) => void, expiry?: PrefetchExpiry) {
-    this.#expiry = expiry?.ackTimeoutMs ? expiry : undefined;
+  constructor(flow: Flow, listener: ConsumerListener, permit: (count: number) => void) {
     this.#pool = flow.kind === 'credit' ? flow.pool : undefined;
     this.#listener = listener;
     this.#permit = permit;
@@ -35,7 +34,8 @@ export class Prefetch {
     return !this.isEmpty && this.#expiry !== undefined && this.#expiry.clock.monoMs() - this.#receivedMs >= this.#expiry.ackTimeoutMs;
   }
 
-  start(): void {
+  start(expiry?: PrefetchExpiry): void {
+    if (expiry?.ackTimeoutMs) this.#expiry = expiry;
     if (this.#pool !== undefined) this.#permit(1);
   }
 
@@ -52,9 +52,11 @@ export class Prefetch {
       const delivery = this.#kept.shift() as Delivery;
       this.#permit(delivery.messagesCount);
       // Leading chunks count as 0 messages, and have no timeout until their message is complete.
-      if (isExpired && delivery.messagesCount > 0) continue;
-      this.#pool.take(delivery.messagesCount);
-      this.#listener.deliver([delivery]);
+      if (isExpired && delivery.messagesCount > 0) this.#listener.expired(delivery);
+      else {
+        this.#pool.take(delivery.messagesCount);
+        this.#listener.deliver([delivery]);
+      }
     }
   }
 

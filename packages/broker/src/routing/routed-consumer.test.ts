@@ -35,14 +35,12 @@ for (const stalled of [0, 1]) {
   });
 }
 
-t.test('a partition whose prefetched message has expired keeps its turn', async (t) => {
+t.test('a partition whose prefetched message has expired gets one more turn', async (t) => {
   const { consumer, owners } = await routed();
   const woken = [];
   for (const [index, owner] of owners.entries()) owner.writable = () => woken.push(index);
-  for (const isExpired of [true, false, false]) {
-    owners[0].isPrefetchExpired = isExpired;
-    consumer.permit(1);
-  }
+  owners[0].isPrefetchExpired = true;
+  for (let i = 0; i < 3; i++) consumer.permit(1);
   t.same(woken, [0, 1, 0, 1, 1, 0]);
 });
 
@@ -55,9 +53,11 @@ t.test('a chunk that the owner has taken back is not acknowledged with a later m
   };
   const acknowledged = [];
   owner.acknowledge = (ids) => acknowledged.push(...ids.map(({ entryId }) => entryId));
-  owner.listener.deliver([chunk(0)]);
-  owner.listener.discard();
-  owner.listener.deliver([chunk(2), chunk(3)]);
-  consumer.acknowledge([{ ledgerId: 0, entryId: 3, partition: 0 }]);
-  t.same(acknowledged, [2, 3]);
+  for (const takeBack of [() => owner.listener.discard(), () => owner.listener.expired(chunk(1))]) {
+    owner.listener.deliver([chunk(0)]);
+    takeBack();
+    owner.listener.deliver([chunk(2), chunk(3)]);
+    consumer.acknowledge([{ ledgerId: 0, entryId: 3, partition: 0 }]);
+    t.same(acknowledged.splice(0), [2, 3]);
+  }
 });

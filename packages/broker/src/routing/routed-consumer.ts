@@ -71,6 +71,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   #unprobed: Map<ConsumerRoute, number> | undefined;
   /** The topic that is woken first. It rotates, because that one can take all the room. */
   #firstIndex = 0;
+  #isTurnRepeated = false;
 
   constructor(options: RoutedConsumerOptions, client: ConsumerClient) {
     this.#options = options;
@@ -120,8 +121,9 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   writable(): void {
     const { all } = this.#routes;
     const first = this.#firstIndex;
-    // A topic that must fetch its message again keeps its turn.
-    if (!all[first % all.length]?.consumer?.isPrefetchExpired) this.#firstIndex++;
+    // A topic that must fetch its message again gets one more turn.
+    this.#isTurnRepeated = !this.#isTurnRepeated && all[first % all.length]?.consumer?.isPrefetchExpired === true;
+    if (!this.#isTurnRepeated) this.#firstIndex++;
     for (let i = 0; i < all.length; i++) all[(first + i) % all.length]?.consumer?.writable();
   }
 

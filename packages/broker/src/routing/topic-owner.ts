@@ -91,6 +91,8 @@ export interface ConsumerListener {
   starting(start: InitialPosition): void;
   attached(consumer: PartitionConsumer, consumerName?: string): void;
   deliver(deliveries: readonly Delivery[]): void;
+  /** The owner has taken this message back instead, along with any leading chunks that were delivered. */
+  expired(delivery: Delivery): void;
   /** Deliveries that have not reached the client are obsolete. `isReset`: because of a seek, not a move of the topic. */
   discard(isReset?: boolean): void;
   /** A seek or reset has moved the subscription to `start`. Implies `discard(true)`. */

@@ -20,12 +20,12 @@ export class PeerConsumer implements PartitionConsumer {
   constructor(channel: ClientChannel, flow: Flow, listener: ConsumerListener, expiry: PrefetchExpiry) {
     this.#channel = channel;
     this.#listener = listener;
-    this.#prefetch = new Prefetch(flow, listener, (count) => this.permit(count), expiry);
+    this.#prefetch = new Prefetch(flow, listener, (count) => this.permit(count));
     this.handlers = {
       starting: (start) => listener.starting(start),
-      consumerAttached: () => {
+      consumerAttached: (owner) => {
         channel.confirm();
-        this.#prefetch.start();
+        this.#prefetch.start(owner?.supportsPrefetch ? expiry : undefined);
         listener.attached(this);
       },
       deliver: (deliveries, entries) => this.#received(deliveries, entries),

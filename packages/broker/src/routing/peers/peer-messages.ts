@@ -54,7 +54,8 @@ export interface PeerMessages {
   published(body: { outcomes: readonly Outcome[]; isBlocked: boolean; payloadBytesMax: number }): void;
   /** Repeated when a seek or reset moves a non-durable subscription. */
   starting(start: InitialPosition): void;
-  consumerAttached(body: null): void;
+  /** Null from brokers of release 6913115, which ignore `isPrefetching`. */
+  consumerAttached(body: { supportsPrefetch: boolean } | null): void;
   /** With one entry per delivery. */
   deliver(deliveries: readonly WireDelivery[]): void;
   /** Null from brokers of release 6913115. */

@@ -43,7 +43,7 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
 
   async open(how: Opening): Promise<string | undefined> {
     const elsewhere = await this.#consumer.open(how);
-    if (elsewhere === undefined) this.#channel.send('consumerAttached', null);
+    if (elsewhere === undefined) this.#channel.send('consumerAttached', { supportsPrefetch: true });
     return elsewhere;
   }
 
