@@ -52,7 +52,7 @@ export class LocalDeadLetterPublisher implements DeadLetterPublisher {
     this.#epochs.set(key, sender.epoch ?? 0);
     const topic = await this.#existing(target);
     const found = new Set<string>();
-    if (topic === undefined) return found;
+    if (topic === undefined || target.domain === 'non-persistent') return found;
     if (topic.storage.log.hasAppendsInDoubt) throw topicErrors.UNAVAILABLE(target.full, 'messages that timed out may still be stored');
     for (const position of newestPositions(topic, letterEntriesLookedAtMax)) {
       const message = (await topic.storage.readUncommitted(position))?.message;

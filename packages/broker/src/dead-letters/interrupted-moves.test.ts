@@ -68,3 +68,9 @@ t.test('the subscription of a retrying redrive is deleted → the redrive is can
   await world.settle(10_000);
   t.match(dead.deadLetters.status, { status: 'CANCELLED', pending: 1, lastError: /Subscription i not found/ });
 });
+
+t.test('a retry searches a non-persistent target → it finds nothing', async (t) => {
+  const { world, topics, load } = await setUp();
+  const { name } = await load('non-persistent://public/default/dead');
+  t.same(await world.complete(topics.letterbox.arrived(name, { topicName: 't' }, new Set(['0:0']))), new Set());
+});
