@@ -51,9 +51,10 @@ export class LegacyConsumer implements PartitionConsumer, LegacySession {
 
   async seek(to: SeekTarget): Promise<undefined> {
     const target = typeof to === 'object' && 'publishTimeMs' in to ? { publishTime: to.publishTimeMs } : { messageId: startText(to, this.#topic) };
-    // These brokers do not report when a seek takes effect.
+    const seeking = this.#call({ type: 'seek', ...target }, 'seek');
+    // These brokers do not report when a seek takes effect. The permits of the discarded messages must follow the seek.
     this.#prefetch.discard();
-    await this.#call({ type: 'seek', ...target }, 'seek');
+    await seeking;
   }
 
   async query(type: Question): Promise<boolean> {

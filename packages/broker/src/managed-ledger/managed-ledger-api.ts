@@ -229,7 +229,7 @@ export interface ManagedLedger {
   readonly terminatedAt: Position | undefined;
   /** Durable when it resolves, with the last entry. Whoever calls it appends nothing from then on, and everything appended was answered. */
   terminate(): Promise<Position>;
-  /** A trim that has chosen its ledgers ignores cursors that move back meanwhile. Never rejects. */
+  /** Resolves when the current trim ends, even in failure. That trim ignores cursors that open or move back meanwhile. */
   readonly trimInFlight?: Promise<void> | undefined;
   /** What `internalStats` shows (pulsar-api.md 2.7.6), without the topic-level parts. */
   internalStats(): ManagedLedgerStats;

@@ -14,7 +14,7 @@ export function isAborted({ visibility }: ManagedLedger, position: Position): bo
   return visibility?.aborted.has(position) === true;
 }
 
-/** For an entry that was read in an earlier turn. If its ledger has been trimmed since, its abort is forgotten. */
+/** Checks an entry that was read in an earlier turn. The log forgets the aborts of a ledger that was trimmed since. */
 export function isAbortedOrTrimmed(log: ManagedLedger, position: Position): boolean {
   return isAborted(log, position) || comparePositions(position, log.beforeFirst) <= 0;
 }

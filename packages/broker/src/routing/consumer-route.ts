@@ -33,6 +33,8 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   consumer: PartitionConsumer | undefined;
   /** 0 in credit flow, and before the first attempt to attach. */
   windowSize = 0;
+  /** Acknowledgements since the parent last checked that the owner keeps up. */
+  unprobedCount = 0;
   readonly #parent: RouteParent;
   readonly #isDurable: boolean;
   readonly #chunks = new ChunkJoiner((ids) => this.#parent.chunksLost(this, ids));

@@ -17,8 +17,9 @@ import { WindowShares } from './window-shares.js';
 
 /** The client is paused while so many of its commands wait for an owner. */
 const pendingMax = 20_000;
-/** Acknowledgements have no response. After so many, a query shows whether the owner keeps up. */
+/** Acknowledgements have no response. After a topic's share of this many, a query shows whether its owner keeps up. */
 const acknowledgementsPerProbe = 2000;
+const acknowledgementsPerProbeMin = 50;
 
 export interface RoutedConsumerOptions extends RoutesOptions {
   readonly subscribe: SubscribeOptions;
@@ -66,9 +67,6 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   };
   #isStarted = false;
   #pendingCount = 0;
-  #unprobedCount = 0;
-  /** The acknowledgements since the last probe, by route. */
-  #unprobed: Map<ConsumerRoute, number> | undefined;
   /** The topic that is woken first. It rotates, because that one can take all the room. */
   #firstIndex = 0;
   #isTurnRepeated = false;
@@ -297,19 +295,14 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     for (const id of ids) {
       for (const route of this.#origins.settle(id, all)) {
         act(route, [id]);
-        this.#probeWhenDue(route);
+        if (++route.unprobedCount >= Math.max(acknowledgementsPerProbe / all.length, acknowledgementsPerProbeMin)) this.#probe(route);
       }
     }
   }
 
-  #probeWhenDue(used: ConsumerRoute): void {
-    this.#unprobed ??= new Map();
-    this.#unprobed.set(used, (this.#unprobed.get(used) ?? 0) + 1);
-    if (++this.#unprobedCount < acknowledgementsPerProbe) return;
-    for (const [route, count] of this.#unprobed)
-      void this.#pending(count, Promise.allSettled([route.call((consumer) => consumer.query('isEndOfTopic'))]));
-    this.#unprobed.clear();
-    this.#unprobedCount = 0;
+  #probe(route: ConsumerRoute): void {
+    void this.#pending(route.unprobedCount, Promise.allSettled([route.call((consumer) => consumer.query('isEndOfTopic'))]));
+    route.unprobedCount = 0;
   }
 
   #pending<T>(count: number, work: Promise<T>): Promise<T> {
