@@ -185,24 +185,28 @@ t.test('compaction over REST and WebSocket, also of batches → readers with rea
   t.equal((await compacted.end()).code, 4404);
 });
 
-t.test('a ledger is trimmed between the two passes of a compaction → the other keys remain', async (t) => {
-  const world = await TopicWorld.open();
-  const { log } = world;
-  log.keepAfter = log.beforeFirst;
-  const [trimmed] = await publish(world, ['x', 'x1']);
-  await world.complete(log.roll());
-  await publish(world, ['a', 'a1'], ['b', 'b1']);
-  const { read } = log;
-  log.read = (...parameters) =>
-    read(...parameters).then(async (entries) => {
-      log.read = read;
-      log.keepAfter = undefined;
-      world.topic.compaction.cursor.acknowledgeUpTo(trimmed);
-      await log.trim({ isForced: true });
-      return entries;
-    });
-  await compact(world);
-  const client = await reader(world);
-  await world.advance(10);
-  t.same(client.texts, ['a1', 'b1']);
-});
+// Each pass reads twice, once per ledger.
+for (const readNumber of [1, 2, 3]) {
+  t.test(`a ledger is trimmed during read ${readNumber} of a compaction → the other keys remain`, async (t) => {
+    const world = await TopicWorld.open();
+    const { log } = world;
+    log.keepAfter = log.beforeFirst;
+    const [trimmed] = await publish(world, ['x', 'x1']);
+    await world.complete(log.roll());
+    await publish(world, ['a', 'a1'], ['b', 'b1']);
+    const { read } = log;
+    let readsCount = 0;
+    log.read = (...parameters) =>
+      read(...parameters).then(async (entries) => {
+        if (++readsCount !== readNumber) return entries;
+        log.keepAfter = undefined;
+        world.topic.compaction.cursor.acknowledgeUpTo(trimmed);
+        await log.trim({ isForced: true });
+        return entries;
+      });
+    await compact(world);
+    const client = await reader(world);
+    await world.advance(10);
+    t.same(client.texts, ['a1', 'b1']);
+  });
+}

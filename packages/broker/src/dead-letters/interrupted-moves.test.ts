@@ -69,6 +69,20 @@ t.test('the subscription of a retrying redrive is deleted → the redrive is can
   t.match(dead.deadLetters.status, { status: 'CANCELLED', pending: 1, lastError: /Subscription i not found/ });
 });
 
+t.test('the topic of a retrying redrive is reloaded → its subscription does not count as deleted', async (t) => {
+  const { world, topics, load, dead, session } = await setUp();
+  await world.complete(dead.createSubscription('i', 'earliest'));
+  session.nack('m');
+  await world.settle(1000);
+  topics.letterbox.send = fail;
+  await world.complete(dead.deadLetters.redrive({ subscription: 'i' }));
+  await world.complete(topics.unload(dead.name, testCaller));
+  delete topics.letterbox.send;
+  const reloaded = await load('source-s-DLQ');
+  await world.settle(10_000);
+  t.match(reloaded.deadLetters.status, { status: 'SUCCESS', moved: 1 });
+});
+
 t.test('a retry searches a non-persistent target → it finds nothing', async (t) => {
   const { world, topics, load } = await setUp();
   const { name } = await load('non-persistent://public/default/dead');

@@ -174,7 +174,7 @@ export class EntryReader {
     for (let passed = 0; passed < passedAtOnceMax; passed++) {
       const next = log.next(this.position);
       if (comparePositions(this.position, log.lastConfirmed) >= 0 || !isAcknowledged(next)) return true;
-      if (this.removedCount > 0) this.#parts.missed(this.removedCount);
+      if (passed === 0 && this.removedCount > 0) this.#parts.missed(this.removedCount);
       this.position = next;
       this.#ordinal = log.ordinal(next);
     }
