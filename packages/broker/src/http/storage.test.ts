@@ -150,6 +150,7 @@ t.test('REST: a policy whose missing limit would delete every message is refused
     ['backlogQuota', { ...byAge, limit: 9000 }, 204],
     ['retention', { retentionTimeInMinutes: null, retentionSizeInMB: null }, 400],
     ['inactiveTopicPolicies', { deleteWhileInactive: true, maxInactiveDuration: 600 }, 400],
+    ['inactiveTopicPolicies', { deleteWhileInactive: true, maxInactiveDurationSeconds: null }, 400],
     ['inactiveTopicPolicies', { deleteWhileInactive: true, maxInactiveDurationSeconds: 600, comment: 'a' }, 204],
   ])
     for (const path of [one, '/admin/v2/namespaces/public/default'])

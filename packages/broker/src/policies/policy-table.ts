@@ -231,6 +231,9 @@ const inactivity: Kind = {
     const unknown = Object.keys(given).find((key) => !inactivityFields.fields?.includes(key));
     if (checked.deleteWhileInactive && given.maxInactiveDurationSeconds === undefined && unknown !== undefined)
       throw directoryErrors.POLICY_MALFORMED(`${name} has no field ${unknown.slice(0, 60)}, and maxInactiveDurationSeconds is missing`);
+    // JSON encoders write null for infinity and NaN.
+    if (checked.deleteWhileInactive && given.maxInactiveDurationSeconds === null)
+      throw directoryErrors.POLICY_MALFORMED(`${name}.maxInactiveDurationSeconds must be a number, not null`);
     return checked;
   },
 };
