@@ -32,6 +32,10 @@ export class LegacyConsumer implements PartitionConsumer, LegacySession {
     listener.attached(this);
   }
 
+  get hasBacklog(): boolean {
+    return !this.#prefetch.isEmpty;
+  }
+
   permit(permitMessages: number): void {
     this.#send({ type: 'permit', permitMessages });
   }

@@ -369,6 +369,8 @@ export interface ConsumerSession {
   activeChanged?(isActive: boolean): void;
   /** The subscription was moved by a seek or reset. `heldCount`: the unacknowledged messages that this session had. */
   repositioned?(start: InitialPosition, heldCount: number): void;
+  /** With `isPrefetching`: this message has timed out before its permit. Must not call back into the consumer. */
+  prefetchExpired?(position: Position): void;
   /** The topic is terminated and fully acknowledged. May be called repeatedly. */
   reachedEnd?(): void;
   /** The topic has moved to another cluster, and nothing is left to consume here. May be called repeatedly. */
@@ -412,6 +414,8 @@ export interface TopicConsumer {
   readonly consumerName: string;
   /** Everything up to here is acknowledged. */
   readonly markDelete: Position;
+  /** A hint that a permit would bring a message. */
+  readonly hasBacklog?: boolean | undefined;
   /** Credit flow: `count` more messages may come; kept for messages to come. */
   permit(count: number): void;
   /** The session takes messages again. */

@@ -12,10 +12,10 @@ import type { WindowHolder } from './window-shares.js';
 export interface RouteParent {
   readonly isWritable: boolean;
   readonly joinsChunks: boolean;
-  /** The options for one topic. */
-  readonly subscribeOptions: SubscribeOptions;
+  subscribeOptionsOf(route: ConsumerRoute): SubscribeOptions;
   started(): void;
   repositioned(start: InitialPosition): void;
+  prefetchExpired(position: Position): void;
   attached(consumer: PartitionConsumer): void;
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void;
   discard(route: ConsumerRoute, isReset: boolean): void;
@@ -51,11 +51,11 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     this.topic = topic;
     this.#initial = initial;
     this.#parent = parent;
-    ({ isDurable: this.#isDurable, consumerName: this.#consumerName } = parent.subscribeOptions);
+    ({ isDurable: this.#isDurable, consumerName: this.#consumerName } = parent.subscribeOptionsOf(this));
   }
 
   attach(owner: TopicOwner, create: boolean, isAdmitted: boolean): Promise<void> {
-    const options = { ...this.#parent.subscribeOptions, initial: this.#initial, consumerName: this.#consumerName };
+    const options = { ...this.#parent.subscribeOptionsOf(this), initial: this.#initial, consumerName: this.#consumerName };
     options.isAdmitted ||= isAdmitted;
     if (options.flow.kind === 'window') {
       this.windowSize ||= options.flow.size;
@@ -97,6 +97,10 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     if (last === undefined) return;
     if (!this.#isDurable) this.#initial = { position: last.entry.position, isInclusive: false };
     this.#parent.deliver(this, deliveries);
+  }
+
+  prefetchExpired(position: Position): void {
+    this.#parent.prefetchExpired(position);
   }
 
   expired({ message }: Delivery): void {

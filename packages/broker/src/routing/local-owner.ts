@@ -50,6 +50,7 @@ export class LocalOwner implements TopicOwner {
         return listener.isWritable;
       },
       deliver: (deliveries) => listener.deliver(deliveries),
+      prefetchExpired: (position) => listener.prefetchExpired(position),
       repositioned: () => listener.repositioned(current()),
       ended: (reason) => {
         isEnded = true;
@@ -66,6 +67,9 @@ export class LocalOwner implements TopicOwner {
           )
         : work;
     const attached: PartitionConsumer = {
+      get hasBacklog() {
+        return consumer.hasBacklog;
+      },
       permit: (count) => consumer.permit(count),
       writable: () => consumer.writable(),
       acknowledge: (ids, how) => consumer.acknowledge(ids, how),

@@ -13,7 +13,8 @@ async function prefetching(type) {
   const listener = { deliver: (deliveries) => received.push(...deliveries), expired() {} };
   const prefetch = new Prefetch({ kind: 'credit', pool }, listener, (count) => owner.consumer.permit(count));
   owner.onDeliver = (deliveries) => prefetch.add(deliveries);
-  prefetch.start({ clock: world.clock, ackTimeoutMs });
+  owner.prefetchExpired = (position) => prefetch.expire(position);
+  prefetch.start();
   await world.publish('a', 'b');
   const pull = async (count) => {
     pool.available += count;
@@ -21,7 +22,7 @@ async function prefetching(type) {
     await world.advance(10);
     return received.splice(0).map((delivery) => `${textOf(delivery)}${delivery.redeliveryCount}`);
   };
-  return { world, pull };
+  return { world, owner, pull };
 }
 
 for (const type of ['Exclusive', 'Failover', 'Shared', 'Key_Shared']) {
@@ -29,6 +30,13 @@ for (const type of ['Exclusive', 'Failover', 'Shared', 'Key_Shared']) {
     const { world, pull } = await prefetching(type);
     await world.advance(3000);
     t.same(await pull(9), ['a0', 'b0']);
+  });
+
+  t.test(`${type}: a permit crosses the report of a timeout → a duplicate, but no message is overtaken`, async (t) => {
+    const { world, owner, pull } = await prefetching(type);
+    owner.prefetchExpired = () => {};
+    await world.advance(3000);
+    t.same(await pull(9), ['a0', 'a0', 'b0']);
   });
 
   t.test(`${type}: a prefetched message is requested late → the client has the whole timeout`, async (t) => {

@@ -1,12 +1,6 @@
-import type { Clock } from '@daybook/runtime';
+import { comparePositions, type Position } from '@daybook/proto';
 import type { CreditPool, Delivery, Flow } from '../contract/topic.js';
 import type { ConsumerListener } from './topic-owner.js';
-
-/** The owner takes a message back after its acknowledgement timeout. 0: never. */
-export interface PrefetchExpiry {
-  readonly clock: Clock;
-  readonly ackTimeoutMs: number;
-}
 
 /**
  * Passes on deliveries from another broker. That broker cannot draw on a shared pool of permits, so it gets one permit at a
@@ -17,8 +11,7 @@ export class Prefetch {
   readonly #listener: ConsumerListener;
   readonly #permit: (count: number) => void;
   readonly #kept: Delivery[] = [];
-  #expiry: PrefetchExpiry | undefined;
-  #receivedMs = 0;
+  readonly #expired = new WeakSet<Delivery>();
 
   constructor(flow: Flow, listener: ConsumerListener, permit: (count: number) => void) {
     this.#pool = flow.kind === 'credit' ? flow.pool : undefined;
@@ -30,29 +23,28 @@ export class Prefetch {
     return this.#kept.length === 0;
   }
 
-  get isExpired(): boolean {
-    return !this.isEmpty && this.#expiry !== undefined && this.#expiry.clock.monoMs() - this.#receivedMs >= this.#expiry.ackTimeoutMs;
-  }
-
-  start(expiry?: PrefetchExpiry): void {
-    if (expiry?.ackTimeoutMs) this.#expiry = expiry;
+  start(): void {
     if (this.#pool !== undefined) this.#permit(1);
   }
 
   add(deliveries: readonly Delivery[]): void {
     if (this.#pool === undefined) return void this.#listener.deliver(deliveries);
-    this.#receivedMs = this.#expiry?.clock.monoMs() ?? 0;
     this.#kept.push(...deliveries);
     this.release();
   }
 
+  /** The owner has taken this message back. It is fetched again only when the client has a permit for it. */
+  expire(position: Position): void {
+    // Only leading chunks can precede it.
+    const last = this.#kept.at(-1);
+    if (last !== undefined && comparePositions(last.entry.position, position) === 0) this.#expired.add(last);
+  }
+
   release(): void {
     while (this.#pool !== undefined && this.#pool.available > 0 && !this.isEmpty) {
-      const { isExpired } = this;
       const delivery = this.#kept.shift() as Delivery;
       this.#permit(delivery.messagesCount);
-      // Leading chunks count as 0 messages, and have no timeout until their message is complete.
-      if (isExpired && delivery.messagesCount > 0) this.#listener.expired(delivery);
+      if (this.#expired.has(delivery)) this.#listener.expired(delivery);
       else {
         this.#pool.take(delivery.messagesCount);
         this.#listener.deliver([delivery]);

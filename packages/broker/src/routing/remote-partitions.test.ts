@@ -212,13 +212,19 @@ async function publishEach(producer: TestClient, ...texts: string[]) {
   await producer.take(texts.length);
 }
 
-t.test('peer: a prefetched message times out → that is no redelivery', async (t) => {
+t.test('peer: a prefetched message of a batch times out → it goes only to another consumer, as a first delivery', async (t) => {
   const { open, stats } = await twoBrokers(t, 'peer');
   const path = `consumer/${topic}/s?subscriptionType=Shared`;
-  await open(`${path}&pullMode=true&ackTimeoutMillis=1000`);
-  await publishEach(await open(`producer/${topic}`), '0');
+  const producer = await open(`producer/${topic}`);
+  await publishEach(producer, 'before the subscription');
+  const idle = await open(`${path}&pullMode=true&ackTimeoutMillis=1000`);
+  producer.send(messages('0', '1'));
   await until(async () => (await stats()).subscriptions.s?.msgOutCounter === 1);
-  t.match(await (await open(path)).take(1), [{ redeliveryCount: 0 }]);
+  const other = await open(`${path}&pullMode=true`);
+  other.send({ type: 'permit', permitMessages: 2 });
+  t.match(await other.take(2), [{ redeliveryCount: 0 }, { redeliveryCount: 0 }]);
+  await publishEach(await open(`producer/${topic}`), 'later', 'later');
+  t.same(await pullTexts(idle, 1), ['later']);
 });
 
 t.test('peer: a permit follows a seek → no message is skipped', async (t) => {

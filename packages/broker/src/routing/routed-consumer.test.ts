@@ -35,13 +35,24 @@ for (const stalled of [0, 1]) {
   });
 }
 
-t.test('a partition whose prefetched message has expired gets one more turn', async (t) => {
-  const { consumer, owners } = await routed();
-  const woken = [];
-  for (const [index, owner] of owners.entries()) owner.writable = () => woken.push(index);
-  owners[0].isPrefetchExpired = true;
-  for (let i = 0; i < 3; i++) consumer.permit(1);
-  t.same(woken, [0, 1, 0, 1, 1, 0]);
+t.test('one permit follows each acknowledgement → local partitions take turns', async (t) => {
+  const world = new ClusterWorld();
+  const { broker, clock } = await world.broker('one:1');
+  const names = ['a', 'b', 'c'].map((name) => parseTopicName(name));
+  const received = [];
+  const spread = { topics: { isOpen: false, list: async () => names, watch: () => ({ stop() {} }) } };
+  const consumer = new RoutedConsumer(
+    { broker, clock, logger: silentLogger, topic: names[0], spread, subscribe: { ...testSubscription, flow: { kind: 'credit' } } },
+    { isWritable: true, started() {}, resume() {}, deliver: (topic, [{ entry }]) => received.push([topic.full.at(-1), entry.position]) },
+  );
+  await world.complete(consumer.open({ create: true, patienceMs: 5000 }));
+  for (const name of names) await world.publish(await world.producer(await world.complete(broker.topics.load(name, { create: false }))), ...'123456');
+  for (let i = 0; i < 6; i++) {
+    if (i > 0) consumer.acknowledge([received.at(-1)[1]]);
+    consumer.permit(1);
+    await world.settle(10);
+  }
+  t.equal(received.map(([name]) => name).join(''), 'abcabc');
 });
 
 t.test('a chunk that the owner has taken back is not acknowledged with a later message of the same uuid', async (t) => {

@@ -11,6 +11,7 @@ import type { ClientMessageId } from '../front-end/message-id-text.js';
 import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import { ConsumerRoute, type RouteParent } from './consumer-route.js';
 import { MessageOrigins } from './message-origins.js';
+import { PermitPool } from './permit-pool.js';
 import { type Opening, Routes, type RoutesOptions } from './routes.js';
 import { type Ending, type PartitionConsumer, type Question, subscriptionDeleted } from './topic-owner.js';
 import { WindowShares } from './window-shares.js';
@@ -44,6 +45,7 @@ export interface ConsumerClient {
   discard(topic: TopicName, isReset: boolean): number;
   /** A seek or reset has moved a non-durable subscription to `start`. */
   repositioned?(start: InitialPosition): void;
+  prefetchExpired?(position: Position): void;
   /** {@link RoutedConsumer.isReady} may have turned true. */
   resume(): void;
   ended(ending: Ending): void;
@@ -58,23 +60,18 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   readonly #origins: MessageOrigins<ConsumerRoute> | undefined;
   /** For several topics in window flow. */
   readonly #shares: WindowShares | undefined;
-  /** Unused permits in credit flow, shared by all topics. */
-  readonly #pool = {
-    available: 0,
-    take(count: number): void {
-      this.available -= count;
-    },
-  };
+  /** For credit flow. */
+  readonly #pool: PermitPool;
   #isStarted = false;
   #pendingCount = 0;
   /** The topic that is woken first. It rotates, because that one can take all the room. */
   #firstIndex = 0;
-  #isTurnRepeated = false;
 
   constructor(options: RoutedConsumerOptions, client: ConsumerClient) {
     this.#options = options;
     this.#client = client;
     this.#origins = options.spread && new MessageOrigins();
+    this.#pool = new PermitPool(options.clock, () => this.writable());
     const { flow } = options.subscribe;
     if (options.spread !== undefined && flow.kind === 'window') this.#shares = new WindowShares(flow.size, options.clock, () => this.#routes.all);
     const routeTo = (topic: TopicName, isLate: boolean): ConsumerRoute =>
@@ -111,17 +108,15 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   permit(count: number): void {
     if (this.#options.subscribe.flow.kind !== 'credit' || count === 0) return;
-    this.#pool.available = Math.min(this.#pool.available + count, Number.MAX_SAFE_INTEGER);
-    if (this.#origins === undefined) this.#routes.all[0]?.consumer?.permit(count);
-    else this.writable();
+    this.#pool.add(count);
+    if (this.#origins === undefined) return void this.#routes.all[0]?.consumer?.permit(count);
+    this.#pool.reserveForNext(this.#routes.all);
+    this.writable();
   }
 
   writable(): void {
     const { all } = this.#routes;
-    const first = this.#firstIndex;
-    // A topic that must fetch its message again gets one more turn.
-    this.#isTurnRepeated = !this.#isTurnRepeated && all[first % all.length]?.consumer?.isPrefetchExpired === true;
-    if (!this.#isTurnRepeated) this.#firstIndex++;
+    const first = this.#firstIndex++;
     for (let i = 0; i < all.length; i++) all[(first + i) % all.length]?.consumer?.writable();
   }
 
@@ -216,6 +211,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   close(how?: { readonly isClean: boolean }): void {
     this.#shares?.close();
+    this.#pool.cancelReservation();
     this.#routes.close(how?.isClean === true);
   }
 
@@ -228,11 +224,11 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     return this.#options.isForPeer !== true;
   }
 
-  get subscribeOptions(): SubscribeOptions {
+  subscribeOptionsOf(route: ConsumerRoute): SubscribeOptions {
     const { subscribe, spread } = this.#options;
     let { flow } = subscribe;
     if (this.#shares !== undefined) flow = { kind: 'window', size: this.#shares.equalShare };
-    else if (spread !== undefined) flow = { kind: 'credit', pool: this.#pool };
+    else if (spread !== undefined) flow = { kind: 'credit', pool: this.#pool.viewOf(route) };
     return { ...subscribe, flow, joinsChunks: true };
   }
 
@@ -262,6 +258,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   repositioned(start: InitialPosition): void {
     this.#client.repositioned?.(start);
+  }
+
+  prefetchExpired(position: Position): void {
+    this.#client.prefetchExpired?.(position);
   }
 
   chunkMemory(route: ConsumerRoute, movedBytes: () => number): MemoryAccount {

@@ -70,9 +70,8 @@ export interface ProducerListener<Tag> {
 }
 
 /** A `TopicConsumer` that may be on another broker. There, queries return promises. */
-export interface PartitionConsumer extends Pick<TopicConsumer, 'permit' | 'writable' | 'reportUndeliverable' | 'unsubscribe' | 'close'> {
-  /** The owner has taken back the message that was prefetched from it. */
-  readonly isPrefetchExpired?: boolean;
+export interface PartitionConsumer
+  extends Pick<TopicConsumer, 'hasBacklog' | 'permit' | 'writable' | 'reportUndeliverable' | 'unsubscribe' | 'close'> {
   acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number): void;
   /** Resolves with the new mark-delete position, if the owner reports it. */
@@ -91,6 +90,8 @@ export interface ConsumerListener {
   starting(start: InitialPosition): void;
   attached(consumer: PartitionConsumer, consumerName?: string): void;
   deliver(deliveries: readonly Delivery[]): void;
+  /** On the owner: see `ConsumerSession`. */
+  prefetchExpired(position: Position): void;
   /** The owner has taken this message back instead, along with any leading chunks that were delivered. */
   expired(delivery: Delivery): void;
   /** Deliveries that have not reached the client are obsolete. `isReset`: because of a seek, not a move of the topic. */

@@ -277,7 +277,6 @@ export class Books {
 
   /** The consumer's prefetched message has reached the client, unless it had timed out before. */
   restartAckTimeout(consumer: Consumer, nowMs: number): void {
-    this.tick(nowMs);
     for (const { pending } of this.#levels) pending.renew(consumer, nowMs + consumer.ackTimeoutMs);
   }
 

@@ -36,6 +36,7 @@ export interface ConsumerOwner {
   unsubscribe(consumer: Consumer): Promise<void>;
   /** The topic was terminated, and nobody else has what this consumer could still get. */
   isAtEnd(consumer: Consumer): boolean;
+  hasBacklogFor(consumer: Consumer): boolean;
   persistAcknowledgements(): Promise<void>;
   reportUndeliverable(report: UndeliverableReport): void;
   hasPassed(position: Position): boolean;
@@ -165,6 +166,10 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   /** A batch normally goes out whole. But messages that wait for permits would run into the acknowledgement timeout unseen. */
   get batchRoomCount(): number {
     return this.ackTimeoutMs > 0 && this.permits.flow.kind === 'credit' ? this.roomCount : Number.POSITIVE_INFINITY;
+  }
+
+  get hasBacklog(): boolean {
+    return this.heldCount < this.unackedMax && this.#owner.hasBacklogFor(this);
   }
 
   get markDelete(): Position {

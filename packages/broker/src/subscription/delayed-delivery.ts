@@ -48,11 +48,15 @@ export class DelayedDelivery {
     return dueMs === Number.POSITIVE_INFINITY ? undefined : dueMs;
   }
 
+  get isDue(): boolean {
+    return (this.nextDueMs ?? Number.POSITIVE_INFINITY) <= this.#checkedMs;
+  }
+
   /** When to call {@link release} next, on the monotonic clock. */
   get nextCheckMs(): number | undefined {
     const { clock } = this.#parts;
     const { nextDueMs } = this;
-    if (nextDueMs === undefined || nextDueMs <= this.#checkedMs) return undefined;
+    if (nextDueMs === undefined || this.isDue) return undefined;
     return clock.monoMs() + Math.min(nextDueMs - clock.wallMs(), checkEveryMaxMs);
   }
 

@@ -2,7 +2,7 @@ import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
 import type { StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import { justBefore, positionText } from '../managed-ledger/managed-ledger-api.js';
-import { isHeld, isPassed } from '../managed-ledger/visibility.js';
+import { isHeld, isPassed, lastStable } from '../managed-ledger/visibility.js';
 import type { Books } from './books.js';
 import { CompactedReads } from './compacted-reads.js';
 import { type Consumer, EntryDelivery } from './consumer.js';
@@ -85,6 +85,13 @@ export class DispatchLoop {
   /** Messages that were removed before anybody got them. Nothing is removed that a durable subscription has not passed. */
   get missedCount(): number {
     return this.#parts.cursor.isDurable ? 0 : this.#missedCount + this.reader.removedCount;
+  }
+
+  /** True if there are entries to redeliver or to read, and no rate limit or failed read delays them. */
+  get hasWork(): boolean {
+    const { log } = this.#parts;
+    if (this.throttle.untilMs !== undefined || this.reader.retryAtMs !== undefined) return false;
+    return this.#books.redelivery.readyCount > 0 || this.delayed.isDue || comparePositions(this.reader.position, lastStable(log)) < 0;
   }
 
   wake(): void {

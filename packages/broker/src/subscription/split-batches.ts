@@ -51,7 +51,7 @@ export class SplitBatches {
     this.messages = new Unacked((key, holder) => {
       holder.release(1);
       owner.released(entryOf(key));
-    });
+    }, entryOf);
     this.messages.redelivery.serveFrom(new ReadyKeys(owner));
   }
 

@@ -347,6 +347,10 @@ export class Subscription implements ConsumerOwner {
     return !compacted?.covers(position) && log.countBetween(position, log.lastConfirmed) + this.#books.redelivery.count === 0;
   }
 
+  hasBacklogFor(consumer: Consumer): boolean {
+    return (this.#books.dispatcher?.activeConsumer ?? consumer) === consumer && this.#loop.hasWork;
+  }
+
   hasPassed(position: Position): boolean {
     const { markDelete } = this.cursor;
     return this.#loop.isInView ? comparePositions(markDelete, position) >= 0 : comparePositions(this.#parts.log.next(markDelete), position) > 0;

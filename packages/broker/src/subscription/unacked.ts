@@ -11,9 +11,11 @@ export class Unacked {
   readonly pending = new PendingAcks<Consumer>();
   readonly redelivery = new Redelivery<Consumer>(redeliveryTickMs);
   readonly #released: (position: Position, holder: Consumer) => void;
+  readonly #entryOf: (position: Position) => Position;
 
-  /** `released` is called whenever a consumer stops holding a position. */
-  constructor(released: (position: Position, holder: Consumer) => void) {
+  /** `released` is called whenever a consumer stops holding a position. `entryOf` is for positions that name messages of a batch. */
+  constructor(released: (position: Position, holder: Consumer) => void, entryOf = (position: Position): Position => position) {
+    this.#entryOf = entryOf;
     this.#released = released;
   }
 
@@ -51,9 +53,9 @@ export class Unacked {
     });
     this.pending.removeDue(nowMs, (position, holder, isRenewed) => {
       this.#released(position, holder);
-      const isUnseen = holder.isPrefetching && !isRenewed;
-      if (isUnseen) this.redelivery.putAside(position);
-      else this.redelivery.returnNow(position);
+      if (!holder.isPrefetching || isRenewed) return void this.redelivery.returnNow(position);
+      this.redelivery.putAside(position);
+      holder.session.prefetchExpired?.(this.#entryOf(position));
     });
   }
 

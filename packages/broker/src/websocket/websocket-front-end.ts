@@ -262,7 +262,7 @@ export class WebSocketFrontEnd implements SessionHost {
 
   async #ownerAt(brokerId: string, admitted: Admitted, caller: Caller): Promise<TopicOwner> {
     const connection = await this.#options.peers.connectionTo(brokerId);
-    if (connection !== undefined) return new PeerOwner(connection, admitted.turn, this.#options.clock);
+    if (connection !== undefined) return new PeerOwner(connection, admitted.turn);
     const { LegacyOwner } = await import('../compatibility/legacy-owner.js');
     admitted.legacySockets ??= new Set();
     const client = { ...this.#options, caller, sockets: admitted.legacySockets, token: () => this.#credentialsOf(admitted) };

@@ -1,7 +1,7 @@
 import type { Position } from '@daybook/proto';
 import type { Flow, MessageIds, SeekTarget, UndeliverableReport } from '../../contract/topic.js';
 import { EntryDelivery } from '../../subscription/consumer.js';
-import { Prefetch, type PrefetchExpiry } from '../prefetch.js';
+import { Prefetch } from '../prefetch.js';
 import type { ConsumerListener, PartitionConsumer, Question } from '../topic-owner.js';
 import type { ClientChannel } from './client-channel.js';
 import { FrameBatch } from './frame-batch.js';
@@ -17,18 +17,19 @@ export class PeerConsumer implements PartitionConsumer {
   /** Received, and not yet returned to the owner's window. */
   #receivedBytes = 0;
 
-  constructor(channel: ClientChannel, flow: Flow, listener: ConsumerListener, expiry: PrefetchExpiry) {
+  constructor(channel: ClientChannel, flow: Flow, listener: ConsumerListener) {
     this.#channel = channel;
     this.#listener = listener;
     this.#prefetch = new Prefetch(flow, listener, (count) => this.permit(count));
     this.handlers = {
       starting: (start) => listener.starting(start),
-      consumerAttached: (owner) => {
+      consumerAttached: () => {
         channel.confirm();
-        this.#prefetch.start(owner?.supportsPrefetch ? expiry : undefined);
+        this.#prefetch.start();
         listener.attached(this);
       },
       deliver: (deliveries, entries) => this.#received(deliveries, entries),
+      prefetchExpired: (position) => this.#prefetch.expire(position),
       discard: (isReset) => {
         this.#prefetch.discard(isReset === true);
         this.writable();
@@ -36,8 +37,8 @@ export class PeerConsumer implements PartitionConsumer {
     };
   }
 
-  get isPrefetchExpired(): boolean {
-    return this.#prefetch.isExpired;
+  get hasBacklog(): boolean {
+    return !this.#prefetch.isEmpty;
   }
 
   permit(count: number): void {

@@ -54,8 +54,9 @@ export interface PeerMessages {
   published(body: { outcomes: readonly Outcome[]; isBlocked: boolean; payloadBytesMax: number }): void;
   /** Repeated when a seek or reset moves a non-durable subscription. */
   starting(start: InitialPosition): void;
-  /** Null from brokers of release 6913115, which ignore `isPrefetching`. */
-  consumerAttached(body: { supportsPrefetch: boolean } | null): void;
+  consumerAttached(body: null): void;
+  /** Never sent by brokers of release 6913115, which ignore `isPrefetching`. */
+  prefetchExpired(position: Position): void;
   /** With one entry per delivery. */
   deliver(deliveries: readonly WireDelivery[]): void;
   /** Null from brokers of release 6913115. */

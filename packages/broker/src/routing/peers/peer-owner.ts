@@ -1,4 +1,3 @@
-import type { Clock } from '@daybook/runtime';
 import type { SubscribeOptions } from '../../contract/topic.js';
 import type { Turn } from '../../front-end/earlier-sessions.js';
 import { type PublishTransport, RemoteProducer } from '../remote-producer.js';
@@ -13,12 +12,10 @@ import { fromWireError } from './peer-messages.js';
 export class PeerOwner implements TopicOwner {
   readonly #connection: PeerConnection;
   readonly #turn: Turn | undefined;
-  readonly #clock: Clock;
 
-  constructor(connection: PeerConnection, turn: Turn | undefined, clock: Clock) {
+  constructor(connection: PeerConnection, turn: Turn | undefined) {
     this.#connection = connection;
     this.#turn = turn;
-    this.#clock = clock;
   }
 
   addProducer<Tag>(target: Attachment, { initialSequenceId, ...request }: ProducerRequest, listener: ProducerListener<Tag>): Promise<void> {
@@ -57,8 +54,8 @@ export class PeerOwner implements TopicOwner {
 
   subscribe(target: Attachment, options: SubscribeOptions, listener: ConsumerListener): Promise<void> {
     const channel = new ClientChannel(this.#connection, target, this.#turn, (ending) => listener.ended(ending));
-    const { flow, ackTimeoutMs } = options;
-    const { handlers } = new PeerConsumer(channel, flow, listener, { clock: this.#clock, ackTimeoutMs });
+    const { flow } = options;
+    const { handlers } = new PeerConsumer(channel, flow, listener);
     const isPrefetching = flow.kind === 'credit' && flow.pool !== undefined;
     return channel.open(
       'openConsumer',

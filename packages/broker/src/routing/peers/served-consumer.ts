@@ -1,4 +1,4 @@
-import type { TopicName } from '@daybook/proto';
+import type { Position, TopicName } from '@daybook/proto';
 import type { Delivery, InitialPosition, SubscribeOptions } from '../../contract/topic.js';
 import { type ConsumerClient, RoutedConsumer, type TopicStart } from '../routed-consumer.js';
 import type { Opening, RoutesOptions } from '../routes.js';
@@ -43,7 +43,7 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
 
   async open(how: Opening): Promise<string | undefined> {
     const elsewhere = await this.#consumer.open(how);
-    if (elsewhere === undefined) this.#channel.send('consumerAttached', { supportsPrefetch: true });
+    if (elsewhere === undefined) this.#channel.send('consumerAttached', null);
     return elsewhere;
   }
 
@@ -72,6 +72,10 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
   discard(_topic: unknown, isReset: boolean): number {
     this.#channel.send('discard', isReset);
     return 0;
+  }
+
+  prefetchExpired(position: Position): void {
+    this.#channel.send('prefetchExpired', position);
   }
 
   repositioned(start: InitialPosition): void {
