@@ -1,4 +1,4 @@
-import type { TopicName } from '@daybook/proto';
+import type { Position, TopicName } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import { callerIn } from '../compatibility/call-forms.js';
 import type { BrokerApi } from '../contract/broker.js';
@@ -38,7 +38,8 @@ export class LocalOwner implements TopicOwner {
   async subscribe({ topic: name, create, signal }: Attachment, options: SubscribeOptions, listener: ConsumerListener): Promise<void> {
     const topic = await this.#parts.broker.topics.load(name, { create }, options.caller);
     if (signal.aborted) return;
-    const readableEnd = topic.lastReadablePosition ?? topic.lastPosition;
+    const readableEnd = (): Position => topic.lastReadablePosition ?? topic.lastPosition;
+    const initialEnd = readableEnd();
     // Any consumer may be the one that recreates a non-durable subscription, so each starts where the subscription is.
     const current = (): InitialPosition => ({ position: topic.markDeleteOf?.(options.subscription) ?? topic.lastPosition, isInclusive: false });
     // "Latest" is fixed now. Resolving it again after a move would skip what was published in between.
@@ -76,7 +77,9 @@ export class LocalOwner implements TopicOwner {
       negativeAcknowledge: (ids, delayMs) => consumer.negativeAcknowledge(ids, delayMs),
       reportUndeliverable: (report) => consumer.reportUndeliverable?.(report),
       seek: (to) => audited('seek', consumer.seek(to)).then(() => consumer.markDelete),
-      query: (question) => (question === 'isEndOfTopic' ? consumer.isEndOfTopic() : consumer.hasPassed(readableEnd)),
+      query: (question) =>
+        question === 'isEndOfTopic' ? consumer.isEndOfTopic() : consumer.hasPassed(question === 'isDrained' ? readableEnd() : initialEnd),
+      hasOtherConsumers: () => (topic.stats().subscriptions[options.subscription]?.consumers.length ?? 0) > 1,
       resizeWindow: (size) => consumer.resizeWindow?.(size),
       unsubscribe: () => audited('unsubscribe', consumer.unsubscribe()),
       close: (how) => consumer.close(how),

@@ -1,4 +1,4 @@
-import { type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { type Position, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { topicErrors } from '../contract/errors.js';
 import type { MemoryAccount } from '../contract/fair-budget.js';
 import { evictionReasons } from '../contract/message-memory.js';
@@ -26,6 +26,7 @@ export interface RoutedConsumerOptions extends RoutesOptions {
   readonly subscribe: SubscribeOptions;
   /** For partitions that do not start at `subscribe.initial`. */
   readonly partitionStarts?: ReadonlyMap<number, InitialPosition> | undefined;
+  readonly isReader?: boolean;
   /** Entries go on to another broker as they are, which reassembles chunked messages. */
   readonly isForPeer?: boolean;
 }
@@ -63,6 +64,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   /** For credit flow. */
   readonly #pool: PermitPool;
   #isStarted = false;
+  #isUnsubscribing = false;
   #pendingCount = 0;
   /** The topic that is woken first. It rotates, because that one can take all the room. */
   #firstIndex = 0;
@@ -80,7 +82,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     this.#routes = new Routes(options, { needsEveryTopic: false, routeTo, removed, ended: (ending) => client.ended(ending) });
     const hasRead = async ({ full }: TopicName): Promise<boolean> => {
       const { consumer } = this.#routes.all.find(({ topic }) => topic.full === full) ?? {};
-      return (await Promise.resolve(consumer?.query('isEndOfTopic')).catch(() => false)) === true;
+      const holds = async (question: Question): Promise<boolean> => (await Promise.resolve(consumer?.query(question)).catch(() => false)) === true;
+      return (await holds('isEndOfTopic')) && (options.isReader === true || holds('isDrained'));
     };
     options.spread?.topics.segments?.readBy({ ...options.subscribe, startedIds: options.partitionStarts?.keys() ?? [], hasRead });
   }
@@ -180,7 +183,11 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     let routes = this.#routes.all;
     if (typeof to === 'object' && 'position' in to) {
       routes = this.#origins?.candidates(to.position, routes) ?? routes;
-      if (routes.length > 1) routes = routes.filter(({ topic }) => partitionedTopicOf(topic).full === topicName);
+      // Also for a single candidate: the message's topic may have been deleted.
+      if (topicName !== undefined && this.#options.spread?.topics.isMultiTopic) {
+        const named = parseTopicName(topicName).full;
+        routes = routes.filter(({ topic }) => topic.full === named || partitionedTopicOf(topic).full === named);
+      }
       if (routes.length !== 1) throw new Refused(400, 'the message id does not identify its topic: seek to a time, or on one topic');
     }
     const positions = await this.#pending(routes.length, Promise.all(routes.map((route) => route.seek(to))));
@@ -202,11 +209,18 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   async unsubscribe(): Promise<void> {
     this.#refuseOnSegments('Unsubscribing over WebSocket');
-    const leaving = this.#routes.all.map(async (route) => {
-      await route.call((consumer) => consumer.unsubscribe());
-      this.lost(route, subscriptionDeleted(this.#options.subscribe.subscription));
+    // A refusal by one topic must not drop the backlog of the others.
+    if (this.#routes.all.length > 1 && (await this.hasOtherConsumers())) throw topicErrors.SUBSCRIPTION_IN_USE();
+    const { all } = this.#routes;
+    this.#isUnsubscribing = true;
+    await this.#onAll((consumer) => consumer.unsubscribe()).finally(() => {
+      this.#isUnsubscribing = false;
     });
-    await this.#pending(leaving.length, Promise.all(leaving));
+    for (const route of all) this.lost(route, subscriptionDeleted(this.#options.subscribe.subscription));
+  }
+
+  async hasOtherConsumers(): Promise<boolean> {
+    return (await this.#onAll((consumer) => consumer.hasOtherConsumers?.())).includes(true);
   }
 
   close(how?: { readonly isClean: boolean }): void {
@@ -281,7 +295,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   }
 
   lost(route: ConsumerRoute, ending: Ending): void {
-    this.#routes.lost(route, ending);
+    if (!(this.#isUnsubscribing && ending.kind === 'subscriptionDeleted')) this.#routes.lost(route, ending);
   }
 
   /** The consumer is attached to only some of the segments. */
@@ -303,6 +317,11 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   #probe(route: ConsumerRoute): void {
     void this.#pending(route.unprobedCount, Promise.allSettled([route.call((consumer) => consumer.query('isEndOfTopic'))]));
     route.unprobedCount = 0;
+  }
+
+  #onAll<T>(request: (consumer: PartitionConsumer) => T | Promise<T>): Promise<T[]> {
+    const { all } = this.#routes;
+    return this.#pending(all.length, Promise.all(all.map((route) => route.call(request))));
   }
 
   #pending<T>(count: number, work: Promise<T>): Promise<T> {

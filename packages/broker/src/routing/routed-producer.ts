@@ -27,6 +27,7 @@ interface Shared<Tag> {
   readonly client: ProducerClient<Tag>;
   readonly routes: Routes<ProducerRoute<Tag>>;
   readonly detached: Set<Route>;
+  granted(): void;
 }
 
 /** A producer on one topic, or on all partitions of one. */
@@ -40,10 +41,23 @@ export class RoutedProducer<Tag> {
       const topicEpoch = client.previousEpoch?.(options.spread === undefined ? 0 : (topic.partition ?? 0));
       return new ProducerRoute(topic, topicEpoch === undefined ? request : { ...request, topicEpoch }, this.#shared);
     };
-    // A replaced producer has no epoch for added partitions, and would fence its successor there.
-    const waitsForFirstTopic = client.previousEpoch?.(0) !== undefined;
-    const routes = new Routes(options, { needsEveryTopic: true, waitsForFirstTopic, routeTo, ended: (ending) => client.ended(ending) });
-    this.#shared = { client, routes, detached: new Set() };
+    // Partition 0 is the lock. Otherwise, exclusive producers could each get some partitions, and block or fence each other.
+    const waitsForFirstTopic = (request.accessMode ?? 'Shared') !== 'Shared';
+    let granted = (): void => {};
+    const firstTopicGranted =
+      request.accessMode === 'WaitForExclusive'
+        ? new Promise<void>((resolve) => {
+            granted = resolve;
+          })
+        : undefined;
+    const routes = new Routes(options, {
+      needsEveryTopic: true,
+      waitsForFirstTopic,
+      firstTopicGranted,
+      routeTo,
+      ended: (ending) => client.ended(ending),
+    });
+    this.#shared = { client, routes, detached: new Set(), granted };
   }
 
   /** See {@link Routes.open}. */
@@ -115,6 +129,7 @@ class ProducerRoute<Tag> implements Route, Partition<Tag>, ProducerListener<Tag>
     this.#isDrainAwaited = false;
     const { client, routes, detached } = this.#shared;
     detached.delete(this);
+    this.#shared.granted();
     if (topicEpoch !== undefined && detached.size === 0) client.attached?.(routes.all.map((route) => route.producer.topicEpoch));
     client.resume();
   }

@@ -38,6 +38,8 @@ export interface RoutesUser<R> {
   readonly needsEveryTopic: boolean;
   /** The other topics are attached only after the first has accepted the client. */
   readonly waitsForFirstTopic?: boolean;
+  /** For a client that queues for the first topic: resolves when it has access. Opening does not wait for that. */
+  readonly firstTopicGranted?: Promise<void> | undefined;
   /** `isLate`: the topic has appeared after the client connected. */
   routeTo(topic: TopicName, isLate: boolean): R;
   ended(ending: Ending): void;
@@ -70,29 +72,32 @@ export class Routes<R extends Route> {
 
   /** Attaches every route or none. Without a spread, resolves with the owner's id if that is another broker. */
   async open(how: Opening): Promise<string | undefined> {
-    const { spread, topic } = this.#options;
+    const { spread } = this.#options;
+    const { waitsForFirstTopic, firstTopicGranted } = this.#user;
+    const create = how.create && spread?.topics.isOpen !== true;
     this.#watch = spread?.topics.watch(() => this.#changed());
-    let elsewhere: string | undefined;
     try {
-      const names = spread === undefined ? [topic] : await spread.topics.list();
-      const create = how.create && spread?.topics.isOpen !== true;
-      const routes = this.#add(names, false);
-      for (const group of this.#user.waitsForFirstTopic ? [routes.slice(0, 1), routes.slice(1)] : [routes])
-        await forEachOf(group, Math.min(names.length, attachingAtOnceMax), async (route) => {
-          elsewhere = await this.#attach(route, { ...how, create });
-        });
+      const routes = this.#add(spread === undefined ? [this.#options.topic] : await spread.topics.list(), false);
+      const elsewhere = await this.#attachAll(waitsForFirstTopic ? routes.slice(0, 1) : routes, { ...how, create });
+      if (firstTopicGranted !== undefined) firstTopicGranted.then(() => this.#attachAfterGrant(create)).catch((error: unknown) => this.#fail(error));
+      else {
+        if (waitsForFirstTopic) await this.#attachAll(routes.slice(1), { ...how, create });
+        void this.#refresh();
+      }
+      return elsewhere;
     } catch (error) {
       this.close(true);
       throw error;
     }
-    void this.#refresh();
-    return elsewhere;
   }
 
   /** A route has lost its producer or consumer. */
   lost(route: R, ending: Ending): void {
     if (this.#isClosed || !this.all.includes(route)) return;
-    const isDeleted = ending.kind === 'topicDeleted' || ending.kind === 'subscriptionDeleted';
+    // A consumer of a partitioned topic would never rejoin the partition, so it ends when any of them loses the subscription.
+    const topics = this.#options.spread?.topics;
+    const isDeleted =
+      ending.kind === 'topicDeleted' || (ending.kind === 'subscriptionDeleted' && (topics?.isMultiTopic || topics?.segments !== undefined));
     if (ending.kind === 'moved') this.#reattach(route).catch((error: unknown) => this.#fail(error));
     else if (isDeleted && !this.#user.needsEveryTopic) this.#drop(route, ending);
     else this.#end(ending);
@@ -202,6 +207,21 @@ export class Routes<R extends Route> {
       if (replacement?.isDeleting === false) this.#end({ kind: 'moved', reason: `Topic ${route.topic.full} is partitioned now: connect again` });
       else this.lost(route, topicDeleted(route.topic));
     }
+  }
+
+  /** Partitions may have been added during the wait. */
+  async #attachAfterGrant(create: boolean): Promise<void> {
+    if (this.#isChanged) this.#add((await this.#options.spread?.topics.list()) ?? [], true);
+    await this.#attachAll(this.all.slice(1), { create, patienceMs: movePatienceMs });
+    await this.#refresh();
+  }
+
+  async #attachAll(routes: readonly R[], how: Opening): Promise<string | undefined> {
+    let elsewhere: string | undefined;
+    await forEachOf(routes, Math.min(routes.length, attachingAtOnceMax), async (route) => {
+      elsewhere = await this.#attach(route, how);
+    });
+    return elsewhere;
   }
 
   /** A new client is refused at once if its name or place is taken. One that moves waits for it. */

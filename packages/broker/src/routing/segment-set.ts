@@ -11,7 +11,7 @@ import { readableSegments } from '../scalable/layout.js';
 export interface SegmentConsumer extends Pick<SubscribeOptions, 'subscription' | 'type' | 'isDurable' | 'initial'> {
   /** The segments in which a reader that reconnects has a position. */
   readonly startedIds: Iterable<number>;
-  /** For a reader: whether it has been given all of this sealed segment. */
+  /** Whether a reader has received, or a non-durable consumer has acknowledged, all of this sealed segment. */
   hasRead(segment: TopicName): Promise<boolean>;
 }
 
@@ -85,13 +85,15 @@ export class SegmentSet {
     };
   }
 
-  /** A reader has finished the ancestors of every segment that it has begun. */
+  /** A reader has finished the ancestors of every segment that it has begun, and needs all of their descendants. */
   #begin(layout: Layout): void {
     const { initial, startedIds } = this.#consumer;
     const begun = new Set(startedIds);
     this.#first = layout;
+    const following = new Set(begun);
+    for (const { segmentId, parentIds } of layout.segments) if (parentIds.some((id) => following.has(id))) following.add(segmentId);
     for (const { segmentId, parentIds, state } of layout.segments.toReversed()) {
-      if (initial === 'latest' && state === 'SEALED') this.#read.add(segmentId);
+      if (initial === 'latest' && state === 'SEALED' && !following.has(segmentId)) this.#read.add(segmentId);
       if (begun.has(segmentId) || this.#read.has(segmentId)) for (const id of parentIds) this.#read.add(id);
     }
   }

@@ -79,10 +79,15 @@ export interface PartitionConsumer
   /** Undefined, or absent, where the window cannot be resized. */
   resizeWindow?(size: number): number | undefined | Promise<number | undefined>;
   query(question: Question): boolean | Promise<boolean>;
+  /** False, or absent, if the owner does not tell. */
+  hasOtherConsumers?(): boolean | Promise<boolean>;
 }
 
-/** `isCaughtUp`: whether everything that the topic had when the consumer attached is acknowledged. */
-export type Question = 'isEndOfTopic' | 'isCaughtUp';
+/**
+ * `isCaughtUp`: whether everything that the topic had when the consumer attached is acknowledged. `isDrained`: the same for
+ * what it has now; owners of release 6913115 take it for `isCaughtUp`.
+ */
+export type Question = 'isEndOfTopic' | 'isCaughtUp' | 'isDrained';
 
 export interface ConsumerListener {
   readonly isWritable: boolean;

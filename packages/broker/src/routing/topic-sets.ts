@@ -19,6 +19,8 @@ type Source = Pick<BrokerApi, 'partitionedTopics' | 'topics'>;
 export interface TopicSet {
   /** It consists of whatever exists, which may be nothing. */
   readonly isOpen: boolean;
+  /** From a list or pattern, as opposed to the partitions or segments of one topic. */
+  readonly isMultiTopic?: boolean;
   /** For one partitioned topic, as of the last `list`. */
   growths?: readonly Growth[];
   /** For a scalable topic. A topic that its list no longer has is left. */
@@ -47,7 +49,11 @@ export async function topicSetOf(broker: Source, { topic, several, deadLetterTop
   const set = named(broker, several);
   // One of the topics may be deleted and created again.
   const namespaces = [...new Set(several.map(({ namespaceName }) => namespaceName))];
-  return { ...set, watch: (changed) => allOf([set.watch(changed), ...namespaces.map((name) => broker.topics.watch(name, changed))]) };
+  return {
+    ...set,
+    isMultiTopic: true,
+    watch: (changed) => allOf([set.watch(changed), ...namespaces.map((name) => broker.topics.watch(name, changed))]),
+  };
 }
 
 /** The partitions of a topic, also those that it gets later; undefined when it is not partitioned. */
@@ -109,6 +115,7 @@ function matching({ topics, partitionedTopics }: Source, { namespaceName, local 
   };
   return {
     isOpen: true,
+    isMultiTopic: true,
     list,
     watch(changed) {
       listener = changed;

@@ -292,7 +292,7 @@ export class WebSocketFrontEnd implements SessionHost {
       caller: parts.session.caller,
     };
     const frames = { isBinary, isTopicNamed, isStartTold, hasResetNotices, readCommand: isReader ? readReaderCommand : readCommand };
-    return new ConsumerSocket({ ...parts, ...frames, subscribe, partitionStarts });
+    return new ConsumerSocket({ ...parts, ...frames, subscribe, partitionStarts, isReader });
   }
 
   #randomName(): string {

@@ -77,6 +77,12 @@ export class PeerConsumer implements PartitionConsumer {
     return (await this.#inOrder().call('query', question)) && this.#prefetch.isEmpty;
   }
 
+  hasOtherConsumers(): Promise<boolean> {
+    return this.#inOrder()
+      .call('hasOtherConsumers', null)
+      .catch(() => false);
+  }
+
   unsubscribe(): Promise<void> {
     return this.#inOrder().call('unsubscribe', null);
   }

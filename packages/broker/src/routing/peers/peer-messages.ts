@@ -46,6 +46,8 @@ export interface PeerMessages {
   undeliverable(report: UndeliverableReport): void;
   seek(to: SeekTarget): Position | null;
   query(question: Question): boolean;
+  /** Brokers of release 6913115 respond with an error. */
+  hasOtherConsumers(body: null): boolean;
   unsubscribe(body: null): void;
   close(body: { isClean: boolean }): void;
 

@@ -33,6 +33,7 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
     seek: async (to) => (await this.#consumer.seek(to)) ?? null,
     resizeWindow: async (size) => (await this.#consumer.resizeWindow(size)) ?? null,
     query: (question) => this.#consumer.query(question),
+    hasOtherConsumers: () => this.#consumer.hasOtherConsumers(),
     unsubscribe: () => this.#consumer.unsubscribe(),
   };
 
