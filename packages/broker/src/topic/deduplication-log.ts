@@ -225,7 +225,7 @@ export class DeduplicationLog {
     this.#timer.arm(Math.max(this.#parts.clock.monoMs(), this.#lastSnapshotMs + pauseMs));
   }
 
-  /** Takes a snapshot now, so that the log can be trimmed up to its end. */
+  /** Takes a snapshot now, even if an older one is in flight, so that the log can be trimmed up to its end. */
   release(): Promise<void> {
     return this.#snapshot();
   }
@@ -234,7 +234,7 @@ export class DeduplicationLog {
   async #snapshot(): Promise<void> {
     const { log, clock, logger, topicName } = this.#parts;
     const cursor = this.#cursor;
-    if (this.#known === undefined || cursor === undefined || this.#isWriting || this.#isClosed) return;
+    if (this.#known === undefined || cursor === undefined || this.#isClosed) return;
     this.#isWriting = true;
     this.#newCount = 0;
     this.#lastSnapshotMs = clock.monoMs();

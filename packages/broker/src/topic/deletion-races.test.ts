@@ -163,6 +163,20 @@ t.test('a publish during a truncation → the earlier messages are still deleted
   t.same(await cluster.texts('t'), ['new']);
 });
 
+t.test('a truncation during a deduplication snapshot → the messages are deleted', async (t) => {
+  const { a: cluster } = await testClusters(t, ['a']);
+  await cluster.admin('POST', 'namespaces/geo/shop/deduplication', true);
+  await cluster.publish('t', 'old');
+  const { log, publishing } = await cluster.topic('t');
+  const cursor = log.cursors.get('pulsar.dedup');
+  const { flush } = cursor;
+  cursor.flush = () => new Promise(() => {});
+  void publishing.takeSnapshots();
+  cursor.flush = flush;
+  await cluster.admin('DELETE', `${route}/truncate`);
+  t.same(await cluster.texts('t'), []);
+});
+
 t.test('many subscriptions are created at once → they do not contend for the record', async (t) => {
   const cluster = await started(t);
   const { store, broker } = cluster.server;
