@@ -7,7 +7,7 @@ export const managedLedgerErrors = defineErrors('MANAGED_LEDGER', {
   APPEND_TIMED_OUT: {
     retry: 'later',
     text: (name: string, waitedMs: number, why: string) =>
-      `the message could not be stored in ${name} within ${waitedMs} ms (it may still have been written): ${why}`,
+      `the message, or an earlier one, could not be stored in ${name} within ${waitedMs} ms (it may still have been written): ${why}`,
   },
   CURSOR_TIMED_OUT: {
     retry: 'later',

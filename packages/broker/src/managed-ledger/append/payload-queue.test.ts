@@ -64,8 +64,8 @@ t.test('payload queue: any mix of pushes, confirmations, ends of ledgers and tim
         } else if (one.kind === 'age') {
           nowMs += one.count;
           const { count } = queue.failOlder(nowMs, 8);
-          for (let i = 0; i < count; i++) t.ok(nowMs - (ageOf[answered++] as number) >= 8, 'never failed early');
-          t.ok(nowMs - (ageOf[answered] ?? nowMs) < 8, 'nor late');
+          t.equal(count, nowMs - (ageOf[answered] ?? nowMs) >= 8 ? ageOf.length - answered : 0, 'all fail with the oldest, so there is no gap');
+          answered += count;
         } else {
           queue.requeue();
           pushed = [];

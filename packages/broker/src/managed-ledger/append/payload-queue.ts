@@ -126,15 +126,14 @@ export class PayloadQueue {
   }
 
   /**
-   * Fails the payloads that were added at least `waitMaxMs` ago. Waiting ones are dropped. Pushed ones stay, because their ledger may
-   * still confirm them. Returns how many publishers to tell, and the bytes dropped.
+   * Fails all payloads once the oldest has waited for `waitMaxMs`, so that none is stored after a gap. Waiting ones are dropped.
+   * Pushed ones stay, because their ledger may still confirm them. Returns how many publishers to tell, and the bytes dropped.
    */
   failOlder(nowMs: number, waitMaxMs: number): { count: number; bytes: number } {
-    const before = this.#failedCount;
-    let oldCount = before;
-    while (oldCount < this.#payloads.length && this.#at(oldCount).addedAtMonoMs <= nowMs - waitMaxMs) oldCount++;
-    this.#failedCount = Math.min(oldCount, this.#pushedCount);
-    return { count: oldCount - before, bytes: this.#drop(this.#pushedCount, oldCount - this.#failedCount) };
+    const count = this.unansweredCount;
+    if (count === 0 || this.#at(this.#failedCount).addedAtMonoMs > nowMs - waitMaxMs) return { count: 0, bytes: 0 };
+    this.#failedCount = this.#pushedCount;
+    return { count, bytes: this.#drop(this.#pushedCount, this.waitingCount) };
   }
 
   /** Copies payloads out of evicted slabs. Otherwise a stalled log would retain the traffic of all other logs, outside any limit. */
