@@ -1,4 +1,4 @@
-import { deleteKey, metadataErrors, paths } from '@daybook/metadata';
+import { deleteKey, metadataErrors, paths, type Versioned } from '@daybook/metadata';
 import {
   decodeManagedLedgerInfo,
   emptyManagedLedgerInfo,
@@ -75,14 +75,11 @@ export class LedgerList {
     return range !== undefined && (await this.#readOlder(range)).some((ledger) => ledger.ledgerId === ledgerId);
   }
 
-  /** Whether nobody has written since we did. The value is compared as well: a log that was deleted and made again starts its versions anew. */
+  /** Whether nobody has written since we did. */
   async isOwned(): Promise<boolean> {
     const version = this.#version;
     const now = await this.#context.store.get(paths.managedLedger(this.name));
-    const isSame =
-      now === undefined
-        ? this.#version === 'absent'
-        : now.version === this.#version && now.value.equals(this.#found ?? encodeManagedLedgerInfo(this.#info));
+    const isSame = this.#isLastKnown(now);
     if (isSame || (this.#turn === undefined && version === this.#version)) return isSame;
     // A write of our own overlapped the read, and looks like somebody else's.
     await this.#turn;
@@ -113,7 +110,8 @@ export class LedgerList {
       const ledgers = info.ledgers.filter((ledger) => ledger.ledgerId >= ledgerId);
       return { ...info, ledgers, older, firstLedgerId: older.length > 0 ? ledgerId : undefined, lastTrimmed: last ?? info.lastTrimmed };
     }, stop);
-    for (const range of dropped) await this.#context.store.delete(paths.olderLedgers(this.name, range), 'any');
+    // The caller must learn that the list has changed. A record that remains is deleted with the log.
+    await Promise.allSettled(dropped.map((range) => deleteKey(this.#context.store, paths.olderLedgers(this.name, range))));
   }
 
   /** Replaces all ledgers, including those in records of older ones. */
@@ -155,8 +153,8 @@ export class LedgerList {
     for (;;) {
       if (stop.aborted) throw managedLedgerErrors.CLOSED(this.name);
       try {
+        if (await this.#checkBeforeWrite(isUnknown ? value : undefined)) break;
         for (const ledgers of moved) await this.#writeOlder(ledgers);
-        if (isUnknown && (await this.#happened(value))) break;
         const { version } = await this.#context.store.put(path, value, this.#version);
         this.#version = version;
         break;
@@ -185,11 +183,22 @@ export class LedgerList {
     }
   }
 
-  /** After an unanswered write: did it happen? Nobody else writes the same bytes, as each owner's list names a ledger of its own. */
-  async #happened(value: Buffer): Promise<boolean> {
+  /** Compares the value too, because the versions of a deleted and recreated log restart at 0. */
+  #isLastKnown(stored: Versioned | undefined): boolean {
+    if (stored === undefined) return this.#version === 'absent';
+    return stored.version === this.#version && stored.value.equals(this.#found ?? encodeManagedLedgerInfo(this.#info));
+  }
+
+  /**
+   * Throws `MANAGED_LEDGER_FENCED` if a recreated log has reached our version. Returns whether the `unanswered` write was
+   * applied. No other broker writes the same bytes, because each owner's list names a ledger of its own.
+   */
+  async #checkBeforeWrite(unanswered: Buffer | undefined): Promise<boolean> {
+    if (this.#version === 'absent' && unanswered === undefined) return false;
     const now = await this.#context.store.get(paths.managedLedger(this.name));
+    if (now?.version === this.#version && !this.#isLastKnown(now)) throw managedLedgerErrors.FENCED(this.name);
     const expected = this.#version === 'absent' ? 0 : this.#version + 1;
-    if (now === undefined || now.version !== expected || !now.value.equals(value)) return false;
+    if (now?.version !== expected || !unanswered?.equals(now.value)) return false;
     this.#version = now.version;
     return true;
   }

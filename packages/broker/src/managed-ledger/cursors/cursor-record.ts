@@ -99,7 +99,8 @@ export class CursorRecord {
             this.#version = now.version;
             break;
           }
-          if (now.version !== this.#version) replaced = await this.#takeOver(now);
+          // The cursor of a recreated log may have reached the same version.
+          if (now.version !== this.#version || !now.value.equals(encodeManagedCursorInfo(replaced))) replaced = await this.#takeOver(now);
         }
         this.#version = (await this.#context.store.put(this.#path, value, this.#version)).version;
         break;
