@@ -20,7 +20,7 @@ function test(title, body) {
 
 async function createLog(context, ...ledgerIds) {
   const list = await LedgerList.read(context, name);
-  await list.update((info) => ({ ...info, ledgers: ledgerIds.map(newLedgerInfo) }), signal);
+  await list.replaceLedgers(ledgerIds.map(newLedgerInfo), signal);
   return list;
 }
 
@@ -47,8 +47,11 @@ test('a cursor is recreated while a former owner retries a write → the retry i
   await t.rejects(former.write(infoAt(2), signal), { code: 'MANAGED_LEDGER_FENCED' });
 });
 
+test('a log is created with more ledgers than one record takes → it does not fence itself', async (t, context) => {
+  t.equal((await (await createLog(context, 1, 2, 3, 4, 5)).ledgers()).length, 5);
+});
+
 test('a record of older ledgers cannot be deleted → the trim still succeeds', async (t, context) => {
-  await createLog(context, 1);
   const list = await createLog(context, 1, 2, 3, 4, 5);
   context.store.delete = unavailable;
   await list.dropBefore(5, undefined, signal);

@@ -116,6 +116,8 @@ export class LedgerList {
 
   /** Replaces all ledgers, including those in records of older ones. */
   async replaceLedgers(ledgers: readonly LedgerInfo[], stop: AbortSignal): Promise<void> {
+    // A record of older ledgers would create the log's own record as its parent, and the write would then conflict.
+    if (this.isAbsent && ledgers.length > this.#context.settings.ledgersPerRecord) await this.update((info) => info, stop);
     const { older } = this.#info;
     const { older: now } = await this.update((info) => ({ ...info, ledgers, older: [], firstLedgerId: undefined, isDeleting: false }), stop);
     for (const range of older)
