@@ -260,7 +260,13 @@ class RunningBroker implements Broker {
 
   #newManagedLedgers({ tailCacheBytesMax, backlogYieldMaxMs, memory }: ReturnType<typeof brokerLimits>): ManagedLedgers {
     const settings = { tailCacheBytesMax, backlogYieldMaxMs, totalAppendBytesMax: memory.appendBytesMax };
-    return createManagedLedgers({ ...this.#parts, settings, features: this.features, onDeleting: (log) => this.#logDeleted(log) });
+    return createManagedLedgers({
+      ...this.#parts,
+      settings,
+      isSessionBound: true,
+      features: this.features,
+      onDeleting: (log) => this.#logDeleted(log),
+    });
   }
 
   #newDirectory(): StoredDirectory {

@@ -18,24 +18,47 @@ export async function onOneConnection<T>(store: MetadataStore, work: (store: Met
   };
   const watches = [store.onSession(interrupt), store.onLedgerSession?.(interrupt)];
   try {
-    return await work({
-      get session() {
-        return store.session;
-      },
-      sessionTimeoutMs: store.sessionTimeoutMs,
-      ...(store.ledgerOwnerId !== undefined && { ledgerOwnerId: store.ledgerOwnerId }),
-      get: (path) => store.get(path),
-      children: (path) => store.children(path),
-      put: async (path, value, expected, options) => beforeAttempt() ?? store.put(path, value, expected, { ...options, beforeAttempt }),
-      delete: async (path, expected) => beforeAttempt() ?? store.delete(path, expected, { beforeAttempt }),
-      confirmQuorum: async () => store.confirmQuorum?.(),
-      watch: (path, listener) => store.watch(path, listener),
-      onSession: (listener) => store.onSession(listener),
-      close: () => store.close(),
-    });
+    return await work(withWriteCheck(store, beforeAttempt));
   } catch (error) {
     throw error instanceof Disconnected ? metadataErrors.UNAVAILABLE('the connection was interrupted') : error;
   } finally {
     for (const watch of watches) watch?.stop();
   }
+}
+
+/**
+ * A view of `store` for work that must end with one session. Once `isLost`, every call rejects with `lostError`, including
+ * those that were waiting for a connection. A write that rejects may have been applied.
+ */
+export function sessionView(store: MetadataStore, isLost: () => boolean, lostError: (path: string) => Error): MetadataStore {
+  const check = (path: string): undefined => {
+    if (isLost()) throw lostError(path);
+  };
+  return {
+    ...withWriteCheck(store, check),
+    get session() {
+      return isLost() ? 'lost' : store.session;
+    },
+    get: async (path) => check(path) ?? store.get(path).finally(() => check(path)),
+    children: async (path) => check(path) ?? store.children(path).finally(() => check(path)),
+  };
+}
+
+/** `check` replaces a write's own `beforeAttempt`. */
+function withWriteCheck(store: MetadataStore, check: (path: string) => undefined): MetadataStore {
+  return {
+    get session() {
+      return store.session;
+    },
+    sessionTimeoutMs: store.sessionTimeoutMs,
+    ...(store.ledgerOwnerId !== undefined && { ledgerOwnerId: store.ledgerOwnerId }),
+    get: (path) => store.get(path),
+    children: (path) => store.children(path),
+    put: async (path, value, expected, options) => check(path) ?? store.put(path, value, expected, { ...options, beforeAttempt: () => check(path) }),
+    delete: async (path, expected) => check(path) ?? store.delete(path, expected, { beforeAttempt: () => check(path) }),
+    confirmQuorum: async () => store.confirmQuorum?.(),
+    watch: (path, listener) => store.watch(path, listener),
+    onSession: (listener) => store.onSession(listener),
+    close: () => store.close(),
+  };
 }

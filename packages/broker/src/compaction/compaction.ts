@@ -194,7 +194,13 @@ export class Compaction {
   }
 
   async #deleteUnused(): Promise<void> {
-    for (const slot of [0, 1] as const) if (slot !== this.last?.slot) await this.#parts.ledgers.delete(this.#nameOf(slot));
+    for (const slot of [0, 1] as const) if (slot !== this.last?.slot) await this.#deleteLog(slot);
+  }
+
+  /** Once the topic is closed, its next owner may be using the slot. */
+  #deleteLog(slot: 0 | 1): Promise<void> {
+    this.#assertOpen();
+    return this.#parts.ledgers.delete(this.#nameOf(slot));
   }
 
   #nameOf(slot: 0 | 1): string {
@@ -203,6 +209,7 @@ export class Compaction {
 
   async #openLog(slot: 0 | 1): Promise<ManagedLedger> {
     const { ledgers, log: own } = this.#parts;
+    this.#assertOpen();
     const log = await ledgers.open(this.#nameOf(slot), own.options);
     // It has no subscriptions, and all of it is needed.
     log.keepAfter = log.beforeFirst;
@@ -220,7 +227,7 @@ export class Compaction {
   }
 
   async #run(): Promise<void> {
-    const { log, clock, logger, topicName, ledgers } = this.#parts;
+    const { log, clock, logger, topicName } = this.#parts;
     const startMs = clock.monoMs();
     const before = this.#view;
     const upTo = lastStable(log);
@@ -233,15 +240,15 @@ export class Compaction {
     await log.setProperties((properties) => properties.set(compactionKey, JSON.stringify(record)));
     await this.#replaceView(record);
     cursor.acknowledgeUpTo(upTo);
-    if (before !== undefined) await ledgers.delete(this.#nameOf(before.record.slot));
+    if (before !== undefined) await this.#deleteLog(before.record.slot);
     logger.info({ topic: topicName.full, removedCount: written.removedCount, tookMs }, 'topic compacted');
   }
 
   /** Starts over if entries vanish between the two passes: the cursor stops neither a truncation nor a trim that began before it existed. */
   async #buildView(slot: 0 | 1, upTo: Position, tombstonesAfter: Position): Promise<Pick<ViewRecord, 'lastLiveNumber' | 'bytes' | 'removedCount'>> {
-    const { clock, topicName, ledgers } = this.#parts;
+    const { clock, topicName } = this.#parts;
     for (;;) {
-      await ledgers.delete(this.#nameOf(slot));
+      await this.#deleteLog(slot);
       const last = new LastOfKeys({ clock, owner: topicName.tenant }, keyBytesMax, tombstonesAfter);
       for await (const entry of this.#entries(this.#view, upTo)) await last.note(entry);
       const written = await this.#write(slot, this.#entries(this.#view, upTo), last);

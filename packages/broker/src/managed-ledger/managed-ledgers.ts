@@ -1,6 +1,6 @@
 import { type LedgerClient, type LedgerWriter, ledgerErrors } from '@daybook/ledger';
-import { type BookieRegistry, type MetadataStore, metadataErrors, nameOfPart, paths } from '@daybook/metadata';
-import type { Features } from '@daybook/metadata/internal';
+import { type BookieRegistry, type MetadataStore, metadataErrors, nameOfPart, paths, type Watch } from '@daybook/metadata';
+import { type Features, sessionView } from '@daybook/metadata/internal';
 import type { LedgerId } from '@daybook/proto';
 import { type Clock, type Logger, type Random, TaskSet, type Timer } from '@daybook/runtime';
 import { AppendBudget } from './append/append-budget.js';
@@ -33,6 +33,8 @@ export interface ManagedLedgersParts {
   logger: Pick<Logger, 'info' | 'warn'>;
   /** What differs from {@link defaultSettings}. */
   settings?: Partial<ManagedLedgersSettings>;
+  /** Losing the metadata session fences all open logs and all calls in flight. For a caller whose ownership ends with its session. */
+  isSessionBound?: boolean;
   tier?: LogContext['tier'];
   onDeleting?: LogContext['onDeleting'];
 }
@@ -51,14 +53,16 @@ export interface ManagedLedgersMetrics {
 }
 
 export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKeeper {
-  readonly #context: LogContext;
+  /** Open logs and calls in flight keep the context of the session in which they began. */
+  #context: LogContext;
+  readonly #sessionWatch: Watch | undefined;
   readonly #tasks: TaskSet;
   readonly #logs = new Map<string, Promise<OpenManagedLedger>>();
   readonly #serving = new Map<OpenManagedLedger, Promise<OpenManagedLedger>>();
   #timer: Timer | undefined;
   #isClosed = false;
 
-  constructor({ clock, random, store, ledgers, registry, logger, settings: given, onDeleting, features, tier }: ManagedLedgersParts) {
+  constructor({ clock, random, store, ledgers, registry, logger, settings: given, onDeleting, features, tier, isSessionBound }: ManagedLedgersParts) {
     const settings = { ...defaultSettings, ...given };
     this.#tasks = new TaskSet((error, name) => logger.warn({ error }, `${name} failed`));
     const background = (task: Promise<unknown>) => {
@@ -72,6 +76,9 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
 
     const { stop } = this.#tasks;
     this.#context = { clock, random, store, ledgers, registry, logger, settings, ...reading, budget, background, stop, features, onDeleting, tier };
+    if (!isSessionBound) return;
+    this.#beginSession(store);
+    this.#sessionWatch = store.onSession((state) => state === 'lost' && this.#beginSession(store));
   }
 
   get openCount(): number {
@@ -193,6 +200,7 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     await Promise.all(logs.map((log) => (log.status === 'fulfilled' ? log.value.close() : undefined)));
     this.#context.readers.close();
     await this.#tasks.close();
+    this.#sessionWatch?.stop();
   }
 
   logEnded(log: OpenManagedLedger): void {
@@ -216,6 +224,11 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
       },
     );
     return opening;
+  }
+
+  #beginSession(store: MetadataStore): void {
+    const view: MetadataStore = sessionView(store, () => this.#context.store !== view, managedLedgerErrors.FENCED);
+    this.#context = { ...this.#context, store: view };
   }
 
   #forget(name: string, opening: Promise<OpenManagedLedger>): void {

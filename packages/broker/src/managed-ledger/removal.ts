@@ -84,7 +84,7 @@ async function namedLedgers(context: LogContext): Promise<ReadonlySet<LedgerId>>
     try {
       await addNamed(context, log, named);
     } catch (error) {
-      if (metadataErrors.UNAVAILABLE.is(error)) throw error;
+      if (metadataErrors.UNAVAILABLE.is(error) || context.store.session === 'lost') throw error;
       // Its ledgers stay: for each of them the record would have to be read.
       context.logger.warn({ log, error }, 'the records of a log cannot be read');
     }
@@ -116,7 +116,7 @@ async function removeUnnamed(context: LogContext, ledgerId: LedgerId): Promise<b
     await context.ledgers.delete(ledgerId);
     return true;
   } catch (error) {
-    if (metadataErrors.UNAVAILABLE.is(error)) throw error;
+    if (metadataErrors.UNAVAILABLE.is(error) || context.store.session === 'lost') throw error;
     context.logger.info({ ledgerId, code: errorCode(error), error }, 'an orphaned ledger cannot be removed yet');
     return false;
   }

@@ -112,7 +112,8 @@ export class CursorStore {
       if (this.#state === 'closing' && (this.#changes > this.#durable || this.#record.info.cursorLedgerId !== undefined)) await this.#persistLast();
     } catch (error) {
       // Its ledger takes them without any metadata.
-      if (this.#changes > this.#durable && !managedLedgerErrors.FENCED.is(error)) await this.#write();
+      const isReplaced = managedLedgerErrors.FENCED.is(error) && this.#context.store.session !== 'lost';
+      if (this.#changes > this.#durable && !isReplaced) await this.#write();
       if (this.#changes > this.#durable)
         this.#context.logger.warn(
           { ...this.#names, error },

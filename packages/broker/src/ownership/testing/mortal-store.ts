@@ -43,9 +43,9 @@ export class MortalStore implements MetadataStore {
     return this.#perform(() => this.#store.put(path, value, expected, options));
   }
 
-  delete(path: string, expected: number | 'any'): Promise<void> {
+  delete(path: string, expected: number | 'any', options?: Pick<PutOptions, 'beforeAttempt'>): Promise<void> {
     this.#step();
-    return this.#perform(() => this.#store.delete(path, expected));
+    return this.#perform(() => this.#store.delete(path, expected, options));
   }
 
   watch(path: string, listener: () => void): Watch {
