@@ -80,12 +80,15 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
       new ConsumerRoute(topic, options.partitionStarts?.get(topic.partition ?? -1) ?? (isLate ? 'earliest' : options.subscribe.initial), this);
     const removed = (): void => this.#origins?.retain(this.#routes.all);
     this.#routes = new Routes(options, { needsEveryTopic: false, routeTo, removed, ended: (ending) => client.ended(ending) });
-    const hasRead = async ({ full }: TopicName): Promise<boolean> => {
-      const { consumer } = this.#routes.all.find(({ topic }) => topic.full === full) ?? {};
-      const holds = async (question: Question): Promise<boolean> => (await Promise.resolve(consumer?.query(question)).catch(() => false)) === true;
-      return (await holds('isEndOfTopic')) && (options.isReader === true || holds('isDrained'));
-    };
-    options.spread?.topics.segments?.readBy({ ...options.subscribe, startedIds: options.partitionStarts?.keys() ?? [], hasRead });
+    const routeOf = ({ full }: TopicName): ConsumerRoute | undefined => this.#routes.all.find(({ topic }) => topic.full === full);
+    const confirms = async (segment: TopicName, question: Question): Promise<boolean> =>
+      (await Promise.resolve(routeOf(segment)?.consumer?.query(question)).catch(() => false)) === true;
+    options.spread?.topics.segments?.readBy({
+      ...options.subscribe,
+      startedIds: options.partitionStarts?.keys() ?? [],
+      hasRead: (segment) => confirms(segment, 'isEndOfTopic'),
+      hasUnacknowledged: async (segment) => !options.isReader && routeOf(segment) !== undefined && !(await confirms(segment, 'isDrained')),
+    });
   }
 
   /** See {@link Routes.open}. */
@@ -113,7 +116,9 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     if (this.#options.subscribe.flow.kind !== 'credit' || count === 0) return;
     this.#pool.add(count);
     if (this.#origins === undefined) return void this.#routes.all[0]?.consumer?.permit(count);
-    this.#pool.reserveForNext(this.#routes.all);
+    const { all } = this.#routes;
+    // A non-persistent topic drops a message that finds no permit.
+    if (all.every(({ topic }) => topic.domain === 'persistent')) this.#pool.reserveForNext(all);
     this.writable();
   }
 

@@ -10,6 +10,7 @@ import type { TopicSet } from './topic-sets.js';
 
 const attachingAtOnceMax = 32;
 const refreshAgainMs = 1000;
+const deletionGapMaxMs = 2000;
 /** How long a route waits for a topic that was unloaded or added. */
 const movePatienceMs = 30_000;
 
@@ -79,11 +80,9 @@ export class Routes<R extends Route> {
     try {
       const routes = this.#add(spread === undefined ? [this.#options.topic] : await spread.topics.list(), false);
       const elsewhere = await this.#attachAll(waitsForFirstTopic ? routes.slice(0, 1) : routes, { ...how, create });
-      if (firstTopicGranted !== undefined) firstTopicGranted.then(() => this.#attachAfterGrant(create)).catch((error: unknown) => this.#fail(error));
-      else {
-        if (waitsForFirstTopic) await this.#attachAll(routes.slice(1), { ...how, create });
-        void this.#refresh();
-      }
+      if (firstTopicGranted !== undefined) this.#afterGrant(() => this.#attachAll(routes.slice(1), { create, patienceMs: movePatienceMs }));
+      else if (waitsForFirstTopic) await this.#attachAll(routes.slice(1), { ...how, create });
+      void this.#refresh();
       return elsewhere;
     } catch (error) {
       this.close(true);
@@ -94,10 +93,7 @@ export class Routes<R extends Route> {
   /** A route has lost its producer or consumer. */
   lost(route: R, ending: Ending): void {
     if (this.#isClosed || !this.all.includes(route)) return;
-    // A consumer of a partitioned topic would never rejoin the partition, so it ends when any of them loses the subscription.
-    const topics = this.#options.spread?.topics;
-    const isDeleted =
-      ending.kind === 'topicDeleted' || (ending.kind === 'subscriptionDeleted' && (topics?.isMultiTopic || topics?.segments !== undefined));
+    const isDeleted = ending.kind === 'topicDeleted' || ending.kind === 'subscriptionDeleted';
     if (ending.kind === 'moved') this.#reattach(route).catch((error: unknown) => this.#fail(error));
     else if (isDeleted && !this.#user.needsEveryTopic) this.#drop(route, ending);
     else this.#end(ending);
@@ -133,15 +129,27 @@ export class Routes<R extends Route> {
 
   #drop(route: R, ending: Ending): void {
     const isTopicDeleted = ending.kind === 'topicDeleted';
+    const topics = this.#options.spread?.topics;
     // The layout tells whether the segment was pruned or the topic deleted.
-    if (isTopicDeleted && this.#options.spread?.topics.segments !== undefined) {
+    if (isTopicDeleted && topics?.segments !== undefined) {
       this.#remove(route);
       return void this.#changed();
     }
-    if (this.all.length === 1 && !(isTopicDeleted && this.#options.spread?.topics.isOpen)) return void this.#end(ending);
+    if (this.all.length === 1 && !(isTopicDeleted && topics?.isOpen)) return void this.#end(ending);
     this.#remove(route);
     // The topic may exist again by now, or its broker may not have heard of it yet.
     if (isTopicDeleted) void this.#refreshLater();
+    else if (!topics?.isMultiTopic && topics?.segments === undefined) void this.#endAfterDeletions(ending);
+  }
+
+  /**
+   * A consumer never rejoins a partition that has lost its subscription. It stays while the deletion spreads to the others,
+   * because only a partition that disconnects a consumer refuses to recreate the subscription.
+   */
+  async #endAfterDeletions(ending: Ending): Promise<void> {
+    const { length } = this.all;
+    await this.#options.clock.sleep(deletionGapMaxMs);
+    if (this.all.length >= length) this.#end(ending);
   }
 
   #end(ending: Ending): void {
@@ -170,7 +178,10 @@ export class Routes<R extends Route> {
         const names = (await this.#options.spread?.topics.list()) ?? [];
         const added = this.#add(names, true);
         if (this.#options.spread?.topics.segments !== undefined) this.#keepOnly(names);
-        await Promise.all(added.map((route) => this.#reattach(route).catch((error: unknown) => this.#notAdded(route, error))));
+        const attach = (): Promise<unknown> =>
+          Promise.all(added.map((route) => this.#reattach(route).catch((error: unknown) => this.#notAdded(route, error))));
+        if (this.#user.firstTopicGranted === undefined) await attach();
+        else this.#afterGrant(attach);
       } catch (error) {
         // The routes of a deleted topic report that themselves.
         if (!topicErrors.NOT_FOUND.is(error)) this.#refreshFailed(error);
@@ -209,11 +220,8 @@ export class Routes<R extends Route> {
     }
   }
 
-  /** Partitions may have been added during the wait. */
-  async #attachAfterGrant(create: boolean): Promise<void> {
-    if (this.#isChanged) this.#add((await this.#options.spread?.topics.list()) ?? [], true);
-    await this.#attachAll(this.all.slice(1), { create, patienceMs: movePatienceMs });
-    await this.#refresh();
+  #afterGrant(attach: () => Promise<unknown>): void {
+    this.#user.firstTopicGranted?.then(attach).catch((error: unknown) => this.#fail(error));
   }
 
   async #attachAll(routes: readonly R[], how: Opening): Promise<string | undefined> {

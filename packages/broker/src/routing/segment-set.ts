@@ -11,8 +11,10 @@ import { readableSegments } from '../scalable/layout.js';
 export interface SegmentConsumer extends Pick<SubscribeOptions, 'subscription' | 'type' | 'isDurable' | 'initial'> {
   /** The segments in which a reader that reconnects has a position. */
   readonly startedIds: Iterable<number>;
-  /** Whether a reader has received, or a non-durable consumer has acknowledged, all of this sealed segment. */
+  /** For a non-durable subscription: whether it has been given all of this sealed segment. */
   hasRead(segment: TopicName): Promise<boolean>;
+  /** If true, the consumer stays on a segment that it has read, for redeliveries. */
+  hasUnacknowledged(segment: TopicName): Promise<boolean>;
 }
 
 const callsAtOnceMax = 16;
@@ -62,15 +64,16 @@ export class SegmentSet {
     const { type, isDurable } = this.#consumer;
     if (this.#first === undefined) this.#begin(layout);
     const drained = isDurable ? await this.#drainedIn(layout) : await this.#readIn(layout);
+    const kept = isDurable ? [] : await this.#unacknowledgedOf(drained);
     const undrained = layout.segments.filter(({ segmentId }) => !drained.has(segmentId));
     const readable = type === 'Shared' && isDurable ? undrained : readableSegments(layout, (id) => drained.has(id));
     this.isPartial = readable.length < undrained.length;
     this.#waitMs = layout.epoch === this.#epoch ? Math.min(waitingMs.max, 2 * this.#waitMs) : waitingMs.min;
     this.#epoch = layout.epoch;
     this.#timer?.cancel();
-    if (this.#changed !== undefined && (this.isPartial || (isDurable && layout.segments.some(({ state }) => state === 'SEALED'))))
+    if (this.#changed !== undefined && (this.isPartial || kept.length > 0 || (isDurable && layout.segments.some(({ state }) => state === 'SEALED'))))
       this.#timer = this.#clock.after(this.isPartial ? this.#waitMs : drainedCheckMs, () => this.#changed?.());
-    return readable.map(({ segmentId }) => partitionOf(this.#name, segmentId));
+    return [...kept, ...readable.map(({ segmentId }) => partitionOf(this.#name, segmentId))];
   }
 
   watch(changed: () => void): Watch {
@@ -105,6 +108,15 @@ export class SegmentSet {
       if (await this.#consumer.hasRead(partitionOf(this.#name, segmentId))) this.#read.add(segmentId);
     });
     return this.#read;
+  }
+
+  async #unacknowledgedOf(segmentIds: Iterable<number>): Promise<TopicName[]> {
+    const segments: TopicName[] = [];
+    await forEachOf(segmentIds, callsAtOnceMax, async (id) => {
+      const segment = partitionOf(this.#name, id);
+      if (await this.#consumer.hasUnacknowledged(segment)) segments.push(segment);
+    });
+    return segments;
   }
 
   /** A segment without the subscription counts as drained only if the subscription starts behind it. */

@@ -1,5 +1,4 @@
-import { parseTopicName } from '@daybook/proto';
-import { until } from '@daybook/runtime/testing';
+import { decodeMessageIdText, parseTopicName } from '@daybook/proto';
 import t from 'tap';
 import { frontEndUnderTest, rest, TestClient } from '../front-end/testing/front-end-under-test.js';
 
@@ -42,6 +41,19 @@ for (const isRemote of [false, true]) {
     for (const { socket } of [leader, ...others]) socket.close();
     t.match(await standby.take(1), [{ result: 'ok' }]);
     t.match((await stats(`${topic}-partition-3`)).publishers, [{ accessMode: 'WaitForExclusive' }]);
+  });
+
+  t.test(`${where}: a topic of one partition grows while a producer waits → its queued messages use the new count`, async (t) => {
+    const { admin, open } = await cluster(t, isRemote);
+    const name = `${namespace}/single`;
+    await admin('PUT', `${name}/partitions`, 1);
+    const leader = await open(`producer/${name}?accessMode=Exclusive&topicEpochs=new`);
+    const standby = await open(`producer/${name}?accessMode=WaitForExclusive`);
+    standby.send({ payload: '', key: 'a' });
+    await admin('POST', `${name}/partitions`, 2);
+    await leader.take(2);
+    leader.socket.close();
+    t.equal(decodeMessageIdText((await standby.take(1))[0].messageId).partition, 1);
   });
 
   t.test(`${where}: a seek names a deleted topic → refused, and the remaining topic keeps its backlog`, async (t) => {
@@ -107,14 +119,11 @@ for (const isRemote of [false, true]) {
     const { admin, open, publish } = await cluster(t, isRemote, { isScalable: true });
     await open(`consumer/${topic}/keep`);
     const consumer = await open(`consumer/${topic}/s?subscriptionMode=NonDurable`);
-    const reader = await open(`reader/${topic}`);
     const messageId = await publish(topic, 'a');
     await admin('POST', `${scalable}/split/0`);
     await publish(topic, 'b');
-    await until(() => reader.frames.length === 2);
+    t.same(await texts(consumer, 2), ['a', 'b']);
     consumer.send({ type: 'negativeAcknowledge', messageId, delayMs: 0 });
-    t.same(await texts(consumer, 2), ['a', 'a']);
-    consumer.send({ messageId });
-    t.same(await texts(consumer, 1), ['b']);
+    t.same(await texts(consumer, 1), ['a']);
   });
 }
