@@ -202,7 +202,7 @@ class RunningBroker implements Broker {
     this.#countLimits = new CountLimits({ ...this.#parts, stop: this.#stop.signal, liveBrokers: () => this.liveBrokers() });
     this.quotas = this.#newQuotas(counts);
     const tombstones = new Tombstones(clock);
-    const forget = (name: TopicName): Promise<void> => this.#forget(name);
+    const forget = this.#forget.bind(this);
     const ledgerOptions = parts.hasOneBookie ? () => limits.ledgers : ledgerOptionsBy(limits.ledgers);
     this.partitionedTopics = new StoredPartitions({
       ...{ store, clock, features: this.features, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
@@ -265,7 +265,7 @@ class RunningBroker implements Broker {
       settings,
       isSessionBound: true,
       features: this.features,
-      onDeleting: (log) => this.#logDeleted(log),
+      onDeleting: (log, store) => this.#logDeleted(log, store),
     });
   }
 
@@ -278,9 +278,9 @@ class RunningBroker implements Broker {
         ...(await this.partitionedTopics.list(namespaceName, 'non-persistent')),
       ],
       policiesOf: (name: TopicName) => readOwnPolicies(this.#managedLedgers, this.partitionedTopics, name),
-      finishDeletionsIn: async (namespaceName: string) => {
+      finishDeletionsIn: async (namespaceName: string, view: MetadataStore) => {
         await this.topics.finishDeletionsIn(namespaceName);
-        await this.schemas.forgetAllIn(namespaceName);
+        await this.schemas.forgetAllIn(namespaceName, view);
       },
     };
     return new StoredDirectory(store, {
@@ -350,19 +350,19 @@ class RunningBroker implements Broker {
     });
   }
 
-  async #logDeleted(log: string): Promise<void> {
+  async #logDeleted(log: string, store: MetadataStore): Promise<void> {
     const name = topicNameOfManagedLedger(log);
     if (name !== undefined) this.quotas.account(name.tenant)?.storage?.deleted(name);
     // A log that lost the race for its name must leave the partitioned topic's state alone.
-    if (name !== undefined && (await this.partitionedTopics.find(name)) === undefined) await this.#forget(name);
+    if (name !== undefined && (await this.partitionedTopics.find(name)) === undefined) await this.#forget(name, store);
   }
 
   /** Removes the grants and the schema of a deleted topic. Those of a partition last as long as its topic. */
-  async #forget(name: TopicName): Promise<void> {
+  async #forget(name: TopicName, store = this.#parts.store): Promise<void> {
     if (name.partition !== undefined || heartbeatBroker(name) !== undefined) return;
-    await this.directory.revokeTopicGrants(name);
+    await this.directory.revokeTopicGrants(name, store);
     // A non-persistent topic shares the schema of the persistent topic with its name.
-    if (name.domain === 'persistent') await Promise.all([this.schemas.forget(name), this.scalableTopics.forget(name)]);
+    if (name.domain === 'persistent') await Promise.all([this.schemas.forget(name, store), this.scalableTopics.forget(name, store)]);
   }
 
   #peersFor(ownerId: string): PeerServices {

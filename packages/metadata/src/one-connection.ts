@@ -26,6 +26,25 @@ export async function onOneConnection<T>(store: MetadataStore, work: (store: Met
   }
 }
 
+/** Gives `work` a {@link sessionView} of the current session. If that is lost, the call rejects with `METADATA_UNAVAILABLE`. */
+export async function inOneSession<T>(store: MetadataStore, work: (store: MetadataStore) => Promise<T>): Promise<T> {
+  let isLost = false;
+  const watch = store.onSession((state) => {
+    isLost ||= state === 'lost';
+  });
+  try {
+    return await work(
+      sessionView(
+        store,
+        () => isLost,
+        () => metadataErrors.UNAVAILABLE('the session was lost'),
+      ),
+    );
+  } finally {
+    watch.stop();
+  }
+}
+
 /**
  * A view of `store` for work that must end with one session. Once `isLost`, every call rejects with `lostError`, including
  * those that were waiting for a connection. A write that rejects may have been applied.

@@ -35,7 +35,7 @@ export async function finishDeletion(context: LogContext, name: string): Promise
 }
 
 async function removeRest(context: LogContext, list: LedgerList): Promise<void> {
-  if (!list.isAbsent) await context.onDeleting?.(list.name);
+  if (!list.isAbsent) await context.onDeleting?.(list.name, context.store);
   for (const name of [...compactedLogNames(list.name), transactionLogName(list.name), snapshotLogName(list.name)])
     if (name !== undefined) await deleteLog(context, await LedgerList.read(context, name));
   const ledgers = await list.ledgers();

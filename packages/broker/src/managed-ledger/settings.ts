@@ -31,7 +31,7 @@ export interface LogContext {
   /** Aborts when the broker's logs are closed. */
   readonly stop: AbortSignal;
   /** Removes state that belongs to a log but is stored elsewhere. Part of every deletion, and repeated if that is interrupted. */
-  readonly onDeleting?: ((name: string) => Promise<void>) | undefined;
+  readonly onDeleting?: ((name: string, store: MetadataStore) => Promise<void>) | undefined;
 }
 
 export function retryDelay(context: Pick<LogContext, 'random' | 'settings'>): Backoff {

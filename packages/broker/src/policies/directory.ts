@@ -1,5 +1,5 @@
 import { deleteKey, type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
-import { deleteEmptyKey } from '@daybook/metadata/internal';
+import { deleteEmptyKey, inOneSession } from '@daybook/metadata/internal';
 import { parseTopicName, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { attemptEach } from '../attempt-each.js';
@@ -28,7 +28,7 @@ export interface NamespaceTopics {
   /** The topic-level policies, as stored. */
   policiesOf(name: TopicName): Promise<Readonly<Policies>>;
   /** Ends deletions that something has stopped. No topic can be made in the namespace meanwhile. */
-  finishDeletionsIn(namespaceName: string): Promise<void>;
+  finishDeletionsIn(namespaceName: string, store: MetadataStore): Promise<void>;
 }
 
 const topicsAtOnceMax = 16;
@@ -155,19 +155,21 @@ export class StoredDirectory implements Directory {
       throw directoryErrors.TENANT_NOT_FOUND(name);
   }
 
-  async deleteTenant(name: string): Promise<void> {
-    if ((await this.tenant(name)) === undefined) throw directoryErrors.TENANT_NOT_FOUND(name);
-    await this.#finishDeletionsOf(name);
-    for (const parent of paths.parentsOfTenant(name)) await deleteEmptyKey(this.#store, parent);
-    try {
-      // Its namespaces are children of the record: the store itself refuses while there is one, also one made this moment.
-      await this.#store.delete(paths.tenant(name), 'any');
-    } catch (error) {
-      if (metadataErrors.NOT_EMPTY.is(error)) throw directoryErrors.TENANT_NOT_EMPTY(name, { cause: error });
-      if (metadataErrors.NOT_FOUND.is(error)) throw directoryErrors.TENANT_NOT_FOUND(name, { cause: error });
-      throw error;
-    }
-    await deleteKey(this.#store, paths.tenantQuota(name));
+  deleteTenant(name: string): Promise<void> {
+    return inOneSession(this.#store, async (store) => {
+      if ((await this.tenant(name)) === undefined) throw directoryErrors.TENANT_NOT_FOUND(name);
+      await this.#finishDeletionsOf(name);
+      for (const parent of paths.parentsOfTenant(name)) await deleteEmptyKey(store, parent);
+      try {
+        // Its namespaces are children of the record: the store itself refuses while there is one, also one made this moment.
+        await store.delete(paths.tenant(name), 'any');
+      } catch (error) {
+        if (metadataErrors.NOT_EMPTY.is(error)) throw directoryErrors.TENANT_NOT_EMPTY(name, { cause: error });
+        if (metadataErrors.NOT_FOUND.is(error)) throw directoryErrors.TENANT_NOT_FOUND(name, { cause: error });
+        throw error;
+      }
+      await deleteKey(store, paths.tenantQuota(name));
+    });
   }
 
   async namespaces(tenant: string): Promise<string[]> {
@@ -208,7 +210,7 @@ export class StoredDirectory implements Directory {
     const info = await this.tenant(tenant);
     if (info === undefined) throw directoryErrors.TENANT_NOT_FOUND(tenant);
     const policies = newPolicies(asked, { ...this.#options, tenant, allowedClusters: info.allowedClusters });
-    if ((await this.storedPolicies(namespaceName))?.deleted === true) await this.#finishDeletion(namespaceName);
+    await this.#finishIfMarked(namespaceName);
     const group = inheritsGroup ? await this.#inheritedGroup(tenant) : undefined;
     if (group !== undefined) policies.resource_group_name = group;
     if (!(await this.#create(tenant, paths.namespace(namespaceName), policies))) throw directoryErrors.NAMESPACE_EXISTS();
@@ -254,19 +256,21 @@ export class StoredDirectory implements Directory {
     if (groupIn(changed) !== undefined) await this.#grouped.set(namespaceName, {});
   }
 
-  async revokeTopicGrants({ namespaceName, full }: TopicName): Promise<void> {
+  async revokeTopicGrants({ namespaceName, full }: TopicName, store = this.#store): Promise<void> {
     if (new Grants((await this.storedPolicies(namespaceName)) ?? {}).withoutTopic(full) === undefined) return;
-    await changeRecord(this.#store, paths.namespace(namespaceName), (policies) => new Grants(policies).withoutTopic(full) ?? policies);
+    await changeRecord(store, paths.namespace(namespaceName), (policies) => new Grants(policies).withoutTopic(full) ?? policies);
   }
 
-  async deleteNamespace(namespaceName: string): Promise<void> {
-    const before = await this.namespace(namespaceName);
-    if (before === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND();
-    await this.#checkNoTopics(namespaceName);
-    await this.#rememberGroup(namespaceName, before);
-    const mark = (policies: Policies) => ({ ...policies, deleted: true });
-    if (!(await changeRecord(this.#store, paths.namespace(namespaceName), mark))) throw directoryErrors.NAMESPACE_NOT_FOUND();
-    await this.#finishDeletion(namespaceName);
+  deleteNamespace(namespaceName: string): Promise<void> {
+    return inOneSession(this.#store, async (store) => {
+      const before = await this.namespace(namespaceName);
+      if (before === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND();
+      await this.#checkNoTopics(namespaceName);
+      await this.#rememberGroup(namespaceName, before);
+      const mark = (policies: Policies) => ({ ...policies, deleted: true });
+      if (!(await changeRecord(store, paths.namespace(namespaceName), mark))) throw directoryErrors.NAMESPACE_NOT_FOUND();
+      await this.#finishDeletion(namespaceName, store);
+    });
   }
 
   /** Goes on with deletions of namespaces that something has stopped. To be called now and then, by one broker of a cluster. */
@@ -275,25 +279,28 @@ export class StoredDirectory implements Directory {
   }
 
   async #finishDeletionsOf(tenant: string): Promise<void> {
-    await attemptEach(await this.#store.children(paths.tenant(tenant)), async (namespace) => {
-      const name = `${tenant}/${namespace}`;
-      if ((await this.storedPolicies(name))?.deleted === true) await this.#finishDeletion(name);
+    await attemptEach(await this.#store.children(paths.tenant(tenant)), (namespace) => this.#finishIfMarked(`${tenant}/${namespace}`));
+  }
+
+  #finishIfMarked(namespaceName: string): Promise<void> {
+    return inOneSession(this.#store, async (store) => {
+      if ((await this.storedPolicies(namespaceName))?.deleted === true) await this.#finishDeletion(namespaceName, store);
     });
   }
 
   /** The namespace is marked, so that no topic is made in it any more. One that was being made at that moment is seen now, and the namespace stays. */
-  async #finishDeletion(namespaceName: string): Promise<void> {
+  async #finishDeletion(namespaceName: string, store: MetadataStore): Promise<void> {
     const path = paths.namespace(namespaceName);
     try {
       await this.#checkNoTopics(namespaceName);
     } catch (error) {
-      await changeRecord(this.#store, path, (policies) => ({ ...policies, deleted: false }));
+      await changeRecord(store, path, (policies) => ({ ...policies, deleted: false }));
       throw error;
     }
-    await this.#options.topics.finishDeletionsIn(namespaceName);
-    for (const parent of paths.parentsOfNamespace(namespaceName)) await deleteEmptyKey(this.#store, parent);
-    const found = await readRecord(this.#store, path);
-    if (found?.record.deleted === true) await deleteEmptyKey(this.#store, path, found.version);
+    await this.#options.topics.finishDeletionsIn(namespaceName, store);
+    for (const parent of paths.parentsOfNamespace(namespaceName)) await deleteEmptyKey(store, parent);
+    const found = await readRecord(store, path);
+    if (found?.record.deleted === true) await deleteEmptyKey(store, path, found.version);
   }
 
   async #checkNoTopics(namespaceName: string): Promise<void> {

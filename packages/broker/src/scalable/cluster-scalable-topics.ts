@@ -137,8 +137,7 @@ export class ClusterScalableTopics implements ScalableTopics {
   }
 
   /** Removes the consumer groups of a deleted topic. */
-  async forget(name: TopicName): Promise<void> {
-    const { store } = this.#parts;
+  async forget(name: TopicName, store = this.#parts.store): Promise<void> {
     if ((await store.get(paths.consumerGroups(name))) !== undefined) await deleteKey(store, paths.consumerGroups(name));
   }
 

@@ -131,18 +131,18 @@ export class StoredSchemas implements Schemas {
   }
 
   /** With its topic, or before it: the oldest first, so that what is left of an interrupted deletion has the newest one. */
-  async forget(topic: TopicName): Promise<void> {
-    for (const version of await this.#numbers(topic)) await deleteKey(this.#store, pathOf(topic, version));
+  async forget(topic: TopicName, store = this.#store): Promise<void> {
+    for (const version of await this.#numbers(topic)) await deleteKey(store, pathOf(topic, version));
     this.#histories.delete(pathOf(topic));
-    await deleteEmptyKey(this.#store, pathOf(topic));
+    await deleteEmptyKey(store, pathOf(topic));
   }
 
   /** Also those of topics that never were. */
-  async forgetAllIn(namespaceName: string): Promise<void> {
+  async forgetAllIn(namespaceName: string, store = this.#store): Promise<void> {
     const [tenant = '', namespace = ''] = namespaceName.split('/');
-    for (const part of await this.#store.children(paths.schemasOfNamespace(namespaceName))) {
+    for (const part of await store.children(paths.schemasOfNamespace(namespaceName))) {
       const local = formDecode(part);
-      if (local !== undefined) await this.forget(topicNameOf('persistent', tenant, namespace, local));
+      if (local !== undefined) await this.forget(topicNameOf('persistent', tenant, namespace, local), store);
     }
   }
 

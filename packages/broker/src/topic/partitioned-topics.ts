@@ -1,5 +1,5 @@
 import { deleteKey, type MetadataStore, paths, type Watch } from '@daybook/metadata';
-import type { Features } from '@daybook/metadata/internal';
+import { type Features, inOneSession } from '@daybook/metadata/internal';
 import {
   checkNewTopicName,
   formDecode,
@@ -38,7 +38,7 @@ export interface StoredPartitionsParts {
   readonly clock: Clock;
   readonly features: Features;
   /** Removes the grants and the schema of a deleted topic. */
-  forget(topic: TopicName): Promise<void>;
+  forget(topic: TopicName, store: MetadataStore): Promise<void>;
   readonly ledgers: ManagedLedgers;
   readonly ledgerOptions: (policies: Readonly<Policies>) => ManagedLedgerOptions;
   /** Names that clients do not make again by connecting, for a while. */
@@ -251,27 +251,32 @@ export class StoredPartitions implements PartitionedTopics {
   }
 
   delete(name: TopicName, { force }: { force: boolean }, deletePartition: DeletePartition, caller?: Caller): Promise<void> {
-    return this.#turns.run(name.tenant, async () => {
+    return this.#deleting(name, async (store) => {
       if (isCoordinatorTopic(name)) throw transactionErrors.COORDINATOR_TOPIC();
-      const { store, tombstones, logger } = this.#parts;
+      const { tombstones, logger } = this.#parts;
       // A note for housekeeping first; with the mark nobody finds the topic any more. Whatever stops this then, somebody goes on.
       await store.put(paths.deletedLog(managedLedgerName(name)), new Uint8Array(0), 'any');
       const isMarked = await changeRecord(store, paths.partitionedTopic(name), (record) => ({ ...record, deleted: true }));
       if (!isMarked) throw topicErrors.NOT_FOUND(name.full);
       if (force) tombstones.add(name.full);
-      await this.#deleteMarked(name, deletePartition);
+      await this.#deleteMarked(name, deletePartition, store);
       logger.info({ topic: name.full, caller: caller?.address }, 'partitioned topic deleted');
     });
   }
 
   /** Goes on with a deletion that something has stopped, if there is one. To be called by the broker that would serve a topic of this name. */
   finishDeletion(name: TopicName, deletePartition: DeletePartition): Promise<void> {
-    return this.#turns.run(name.tenant, () => this.#deleteMarked(name, deletePartition));
+    return this.#deleting(name, (store) => this.#deleteMarked(name, deletePartition, store));
+  }
+
+  /** In a later session, the name may belong to a new topic. */
+  #deleting(name: TopicName, work: (store: MetadataStore) => Promise<void>): Promise<void> {
+    return inOneSession(this.#parts.store, (store) => this.#turns.run(name.tenant, () => work(store)));
   }
 
   /** Stops if the record is unmarked or has changed: another broker has finished, and the name may belong to a new topic. */
-  async #deleteMarked(name: TopicName, deletePartition: DeletePartition): Promise<void> {
-    const { store, ledgers } = this.#parts;
+  async #deleteMarked(name: TopicName, deletePartition: DeletePartition, store: MetadataStore): Promise<void> {
+    const { ledgers } = this.#parts;
     const path = paths.partitionedTopic(name);
     const markedVersion = async (): Promise<number | undefined> => {
       const found = await readRecord(store, path);
@@ -287,7 +292,7 @@ export class StoredPartitions implements PartitionedTopics {
       });
     }
     if ((await markedVersion()) !== version) return;
-    await this.#parts.forget(name);
+    await this.#parts.forget(name, store);
     await deleteKey(store, path, version);
     await deleteKey(store, paths.deletedLog(managedLedgerName(name)));
   }

@@ -500,11 +500,10 @@ export class ServedTopics implements Topics {
       auditCreation();
       return new NonPersistentTopic(this.#host, name, properties);
     }
-    const log = await ledgers.open(
-      managedLedgerName(name),
-      await this.#ledgerOptions(name.namespaceName),
-      new Map(properties).set(createdKey, String(clock.wallMs())),
-    );
+    const options = await this.#ledgerOptions(name.namespaceName);
+    // Opening would fence the next owner, or recreate a topic that it has deleted.
+    if (epoch !== this.#epoch) throw topicErrors.UNAVAILABLE(name.full, 'the metadata session was lost');
+    const log = await ledgers.open(managedLedgerName(name), options, new Map(properties).set(createdKey, String(clock.wallMs())));
     if (isNew && (await this.#creation.isPartitioned(name))) {
       await log.delete();
       throw topicErrors.IS_PARTITIONED(name.full);

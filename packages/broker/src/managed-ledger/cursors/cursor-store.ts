@@ -112,8 +112,7 @@ export class CursorStore {
       if (this.#state === 'closing' && (this.#changes > this.#durable || this.#record.info.cursorLedgerId !== undefined)) await this.#persistLast();
     } catch (error) {
       // Its ledger takes them without any metadata.
-      const isReplaced = managedLedgerErrors.FENCED.is(error) && this.#context.store.session !== 'lost';
-      if (this.#changes > this.#durable && !isReplaced) await this.#write();
+      if (this.#changes > this.#durable && !this.#isReplaced(error)) await this.#write();
       if (this.#changes > this.#durable)
         this.#context.logger.warn(
           { ...this.#names, error },
@@ -189,7 +188,7 @@ export class CursorStore {
         this.#isOwnershipOpen = false;
       }
     } catch (error) {
-      if (managedLedgerErrors.FENCED.is(error)) this.#log.fenced(error);
+      if (this.#isReplaced(error)) this.#log.fenced(error as Error);
       else if (this.#state === 'open') {
         this.#context.logger.warn({ ...this.#names, error }, 'acknowledgements cannot be stored yet');
       }
@@ -202,6 +201,11 @@ export class CursorStore {
     this.#waiters = this.#waiters.filter((waiter) => waiter.changes > changes);
     for (const waiter of done) waiter.resolve();
     return undefined;
+  }
+
+  /** After a session loss the broker closes the log, and its cursors can still write to their ledgers. */
+  #isReplaced(error: unknown): boolean {
+    return managedLedgerErrors.FENCED.is(error) && this.#context.store.session !== 'lost';
   }
 
   async #persist(): Promise<void> {
