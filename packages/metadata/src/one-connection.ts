@@ -49,22 +49,22 @@ export async function inOneSession<T>(store: MetadataStore, work: (store: Metada
  * A view of `store` for work that must end with one session. Once `isLost`, every call rejects with `lostError`, including
  * those that were waiting for a connection. A write that rejects may have been applied.
  */
-export function sessionView(store: MetadataStore, isLost: () => boolean, lostError: (path: string) => Error): MetadataStore {
-  const check = (path: string): undefined => {
-    if (isLost()) throw lostError(path);
+export function sessionView(store: MetadataStore, isLost: () => boolean, lostError: () => Error): MetadataStore {
+  const check = (): undefined => {
+    if (isLost()) throw lostError();
   };
   return {
     ...withWriteCheck(store, check),
     get session() {
       return isLost() ? 'lost' : store.session;
     },
-    get: async (path) => check(path) ?? store.get(path).finally(() => check(path)),
-    children: async (path) => check(path) ?? store.children(path).finally(() => check(path)),
+    get: async (path) => check() ?? store.get(path).finally(check),
+    children: async (path) => check() ?? store.children(path).finally(check),
   };
 }
 
 /** `check` replaces a write's own `beforeAttempt`. */
-function withWriteCheck(store: MetadataStore, check: (path: string) => undefined): MetadataStore {
+function withWriteCheck(store: MetadataStore, check: () => undefined): MetadataStore {
   return {
     get session() {
       return store.session;
@@ -73,8 +73,8 @@ function withWriteCheck(store: MetadataStore, check: (path: string) => undefined
     ...(store.ledgerOwnerId !== undefined && { ledgerOwnerId: store.ledgerOwnerId }),
     get: (path) => store.get(path),
     children: (path) => store.children(path),
-    put: async (path, value, expected, options) => check(path) ?? store.put(path, value, expected, { ...options, beforeAttempt: () => check(path) }),
-    delete: async (path, expected) => check(path) ?? store.delete(path, expected, { beforeAttempt: () => check(path) }),
+    put: async (path, value, expected, options) => check() ?? store.put(path, value, expected, { ...options, beforeAttempt: check }),
+    delete: async (path, expected) => check() ?? store.delete(path, expected, { beforeAttempt: check }),
     confirmQuorum: async () => store.confirmQuorum?.(),
     watch: (path, listener) => store.watch(path, listener),
     onSession: (listener) => store.onSession(listener),

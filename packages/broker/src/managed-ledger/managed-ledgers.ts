@@ -2,7 +2,7 @@ import { type LedgerClient, type LedgerWriter, ledgerErrors } from '@daybook/led
 import { type BookieRegistry, type MetadataStore, metadataErrors, nameOfPart, paths, type Watch } from '@daybook/metadata';
 import { type Features, sessionView } from '@daybook/metadata/internal';
 import type { LedgerId } from '@daybook/proto';
-import { type Clock, type Logger, type Random, TaskSet, type Timer } from '@daybook/runtime';
+import { type Clock, DaybookError, type Logger, type Random, TaskSet, type Timer } from '@daybook/runtime';
 import { AppendBudget } from './append/append-budget.js';
 import { type ChainLedger, LedgerChain } from './chain/ledger-chain.js';
 import { chainLedger, isUnfinished, LedgerList, logNames, propertiesOf, withEnd, without, withProperties } from './chain/ledger-list.js';
@@ -227,7 +227,8 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
   }
 
   #beginSession(store: MetadataStore): void {
-    const view: MetadataStore = sessionView(store, () => this.#context.store !== view, managedLedgerErrors.FENCED);
+    const lost = (): Error => new DaybookError(managedLedgerErrors.FENCED.code, 'later', 'this broker lost its metadata session: try again');
+    const view: MetadataStore = sessionView(store, () => this.#context.store !== view, lost);
     this.#context = { ...this.#context, store: view };
   }
 

@@ -35,24 +35,43 @@ for (const stalled of [0, 1]) {
   });
 }
 
-t.test('one permit follows each acknowledgement → local partitions take turns', async (t) => {
+/** A pull-mode consumer of topics on its own broker. It records the last letter of each message's topic, and its position. */
+async function local(texts, options) {
   const world = new ClusterWorld();
   const { broker, clock } = await world.broker('one:1');
-  const names = ['a', 'b', 'c'].map((name) => parseTopicName(name));
+  const names = texts.map((name) => parseTopicName(name));
   const received = [];
   const spread = { topics: { isOpen: false, list: async () => names, watch: () => ({ stop() {} }) } };
   const consumer = new RoutedConsumer(
-    { broker, clock, logger: silentLogger, topic: names[0], spread, subscribe: { ...testSubscription, flow: { kind: 'credit' } } },
+    { broker, clock, logger: silentLogger, topic: names[0], spread, subscribe: { ...testSubscription, ...options, flow: { kind: 'credit' } } },
     { isWritable: true, started() {}, resume() {}, deliver: (topic, [{ entry }]) => received.push([topic.full.at(-1), entry.position]) },
   );
   await world.complete(consumer.open({ create: true, patienceMs: 5000 }));
-  for (const name of names) await world.publish(await world.producer(await world.complete(broker.topics.load(name, { create: false }))), ...'123456');
+  const topics = await world.complete(Promise.all(names.map((name) => broker.topics.load(name, { create: false }))));
+  return { world, consumer, topics, received };
+}
+
+t.test('one permit follows each acknowledgement → local partitions take turns', async (t) => {
+  const { world, consumer, topics, received } = await local(['a', 'b', 'c']);
+  for (const topic of topics) await world.publish(await world.producer(topic), ...'123456');
   for (let i = 0; i < 6; i++) {
     if (i > 0) consumer.acknowledge([received.at(-1)[1]]);
     consumer.permit(1);
     await world.settle(10);
   }
   t.equal(received.map(([name]) => name).join(''), 'abcabc');
+});
+
+t.test('a persistent topic has only a delayed message → a non-persistent one can use the permit', async (t) => {
+  const { world, consumer, topics, received } = await local(['a', 'non-persistent://public/default/n'], { type: 'Shared' });
+  const [delaying, transient] = [await world.producer(topics[0]), await world.producer(topics[1])];
+  const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], deliverAtMs: world.clock.wallMs() + 60_000 };
+  delaying.producer.publish(encodeMessage({ metadata, payload: Buffer.from('x') }));
+  await world.settle();
+  consumer.permit(1);
+  transient.publish('now');
+  await world.settle();
+  t.match(received, [['n']]);
 });
 
 t.test('a chunk that the owner has taken back is not acknowledged with a later message of the same uuid', async (t) => {
