@@ -97,7 +97,7 @@ t.test('unloaded topics while their bookies are down → the survey says what it
   t.same([await kindsOf(world, broker), (await surveyOf(world, broker)).gaps], [['no-consumers'], []]);
 });
 
-t.test('a message that no bookie stores → a problem while it waits', async (t) => {
+t.test('a message that no bookie stores → a problem until the bookies return', async (t) => {
   const { world, producer, after } = await started();
   for (const name of ['b1', 'b2', 'b3']) world.bookies.kill(name);
   const seen = new Set<string>();
@@ -106,6 +106,8 @@ t.test('a message that no bookie stores → a problem while it waits', async (t)
     for (const kind of await after(2000)) seen.add(kind);
   }
   t.same([...seen], ['failing-writes']);
+  for (const name of ['b1', 'b2', 'b3']) world.bookies.restart(name);
+  t.notOk((await after(20_000)).includes('failing-writes'));
 });
 
 t.test('a bucket that keeps failing → a problem, until it works again', async (t) => {

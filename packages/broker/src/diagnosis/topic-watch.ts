@@ -89,7 +89,8 @@ export class TopicWatch {
   conditions(topic: PersistentTopic): TopicCondition[] {
     const { name, log, publishing } = topic;
     const excess = publishing.control?.quota?.excess;
-    const isWriting = log.pendingBytes > 0;
+    // A timeout fails all pending messages, but the problem lasts until the log can be written again.
+    const isWriting = log.pendingBytes > 0 || this.#ofTopics.get(topic)?.writes !== undefined;
     const writes = isWriting
       ? explainPublishing(log, undefined, { count: 0, migration: undefined }).find(({ code }) => code === 'storage')
       : undefined;
