@@ -1,14 +1,12 @@
-import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
+import { paths, type Watch } from '@daybook/metadata';
 import { managedLedgerName, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
-import { type Clock, DaybookError, type Logger, type Random } from '@daybook/runtime';
+import { DaybookError } from '@daybook/runtime';
 import { inSlices, takeTurn } from '@daybook/runtime/internal';
 import { attemptEach } from '../attempt-each.js';
 import { callerIn } from '../compatibility/call-forms.js';
-import type { NamedRecords, Topics } from '../contract/broker.js';
+import type { Topics } from '../contract/broker.js';
 import type { DeadLetterPublisher } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
-import type { FairBudget } from '../contract/fair-budget.js';
-import type { Schemas } from '../contract/schemas.js';
 import type { Caller, InitialPosition } from '../contract/topic.js';
 import { partitionIndexes, sortedNames, type TopicGroup } from '../contract/topic-groups.js';
 import { isCoordinatorTopic, transactionErrors } from '../contract/transactions.js';
@@ -16,60 +14,26 @@ import { allOf } from '../contract/watches.js';
 import { ClusterDeadLetterPublisher, LocalDeadLetterPublisher } from '../dead-letters/dead-letter-publisher.js';
 import { holdDeadLetters } from '../dead-letters/dead-letter-topic.js';
 import { hasDeadLetterName, possibleSourcesOf } from '../dead-letters/letter-format.js';
-import type { ManagedLedger, ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
+import type { ManagedLedger, ManagedLedgerOptions } from '../managed-ledger/managed-ledger-api.js';
 import { heartbeatBroker } from '../ownership/lookup.js';
-import type { Ownership } from '../ownership/ownership.js';
 import { LiveRecords } from '../policies/live-records.js';
-import { MessageRate, type RateLimit } from '../policies/message-rate.js';
+import { MessageRate } from '../policies/message-rate.js';
 import { KeyedSlots } from '../quotas/keyed-slots.js';
-import type { DispatchLimits } from '../subscription/subscription-parts.js';
 import type { RecoveredParticipant } from '../transactions/participant-recovery.js';
 import { recoverParticipant, transactionsKey } from '../transactions/participant-recovery.js';
 import type { Work } from '../workers/in-worker.js';
 import { BundledTopics } from './bundled-topics.js';
-import { type Creation, type CreationParts, CreationRules } from './creation-rules.js';
-import { GroupRates, type GroupRatesParts } from './group-rates.js';
+import { type Creation, CreationRules } from './creation-rules.js';
+import { GroupRates } from './group-rates.js';
 import { IdleBacklogs } from './idle-backlogs.js';
 import { InterruptedDeletions } from './interrupted-deletions.js';
 import { createdKey, userProperties } from './log-properties.js';
 import { NonPersistentTopic } from './non-persistent-topic.js';
 import type { SharedPolicies } from './own-policies.js';
 import { PersistentTopic } from './persistent-topic.js';
+import type { ServedTopicsParts } from './served-topics-parts.js';
 import type { LosableTopic, TopicHost } from './topic-host.js';
 import { TopicListing } from './topic-listing.js';
-
-export interface ServedTopicsParts extends CreationParts {
-  brokerId: string;
-  clock: Clock;
-  random: Random;
-  logger: Logger;
-  store: MetadataStore;
-  ledgers: ManagedLedgers;
-  ledgerOptions: TopicHost['ledgerOptions'];
-  ownership: Ownership;
-  resourceGroup: GroupRatesParts['resourceGroup'];
-  liveBrokers: GroupRatesParts['liveBrokers'];
-  /** Of all topics together; undefined: not limited. */
-  publishRate: RateLimit | undefined;
-  dispatchRate: RateLimit | undefined;
-  schemas: Schemas;
-  /** Removes the grants and the schema of a deleted topic. */
-  forget(topic: TopicName): Promise<void>;
-  redrives: NamedRecords;
-  transactions: TopicHost['transactions'];
-  replication: TopicHost['replication'];
-  limits: DispatchLimits;
-  /** How long a producer may be away before deduplication forgets it. */
-  producerInactiveMs: number;
-  memory: FairBudget;
-  makeProducerName: () => string;
-  /** Clients need permissions. */
-  isAuthorizing?: boolean;
-  /** Whether a role may consume any topic of a namespace. */
-  consumesIn?(namespaceName: string, role: string): Promise<boolean>;
-  /** For dead letters that go to a topic of another broker. */
-  letterboxAt: (brokerId: string) => DeadLetterPublisher;
-}
 
 interface OpenRequest {
   name: TopicName;
@@ -81,6 +45,7 @@ interface OpenRequest {
 }
 
 type CheckedRequest = OpenRequest & { isNew: boolean; epoch: number };
+type RecoveredTopic = { recovered: RecoveredParticipant | undefined; shared: SharedPolicies | undefined };
 
 export type ServedTopic = PersistentTopic | NonPersistentTopic;
 type OpeningEntry = { at: 'opening'; opened: Promise<ServedTopic>; bundle: string | undefined };
@@ -504,12 +469,16 @@ export class ServedTopics implements Topics {
     // Opening would fence the next owner, or recreate a topic that it has deleted.
     if (epoch !== this.#epoch) throw topicErrors.UNAVAILABLE(name.full, 'the metadata session was lost');
     const log = await ledgers.open(managedLedgerName(name), options, new Map(properties).set(createdKey, String(clock.wallMs())));
-    if (isNew && (await this.#creation.isPartitioned(name))) {
-      await log.delete();
-      throw topicErrors.IS_PARTITIONED(name.full);
-    }
-    auditCreation();
-    const { recovered, shared } = await this.#recover(name, log).catch(async (error: unknown) => {
+    const prepare = async (): Promise<RecoveredTopic> => {
+      if (isNew && (await this.#creation.isPartitioned(name))) {
+        await log.delete();
+        throw topicErrors.IS_PARTITIONED(name.full);
+      }
+      auditCreation();
+      return this.#recover(name, log);
+    };
+    const { recovered, shared } = await prepare().catch(async (error: unknown) => {
+      // The next load would reuse an open log, even in a later metadata session.
       await log.close();
       throw error;
     });
@@ -521,7 +490,7 @@ export class ServedTopics implements Topics {
     return new PersistentTopic(this.#host, name, log, recovered, shared);
   }
 
-  async #recover(name: TopicName, log: ManagedLedger): Promise<{ recovered: RecoveredParticipant | undefined; shared: SharedPolicies | undefined }> {
+  async #recover(name: TopicName, log: ManagedLedger): Promise<RecoveredTopic> {
     // The retention policy is not known yet.
     log.keepAfter = log.beforeFirst;
     if (hasDeadLetterName(name)) await holdDeadLetters(log);
