@@ -1,11 +1,16 @@
 import t from 'tap';
+import { forwardedHeader } from '../front-end/forward.js';
+import { forceDeleteNamespace, forceDeleteTenant, forceDeleteTopic } from '../http/routes/forced-deletion.js';
 import { ClusterWorld, topicName } from './testing/cluster-world.js';
 
 const namespace = 'public/shop';
 const name = topicName(`${namespace}/orders`);
+const partition = topicName(`${namespace}/orders-partition-0`);
+const call = { url: '', headers: { [forwardedHeader]: 'test' }, caller: { address: '' } };
 const force = { force: true };
 const ignore = () => {};
 const addSchema = ({ schemas }) => schemas.add(name, { type: 'STRING', data: '', properties: {} }, 'ALWAYS_COMPATIBLE');
+const memberOf = (world, brokerId) => world.brokers.find(({ broker }) => broker.brokerId === brokerId);
 const hasSchema = async ({ schemas }) => (await schemas.list(name)).length === 1;
 
 /** Pauses a broker after the `step`th metadata request of `work`, until another has run `meanwhile`. Undefined if there is no such step. */
@@ -15,7 +20,7 @@ async function pauseAt(world, step, { prepare, work, meanwhile, isIntact }) {
   world.tree.openSession = (options) => openSession({ ...options, clock: world.clock });
   const { broker, store, clock } = await world.start('a:8080');
   await broker.directory.createNamespace(namespace, {});
-  await prepare(broker);
+  await prepare(broker, world);
   await world.clock.sleep(300);
   let [stepsLeft, paused, resume] = [step];
   const afterRequest = () => {
@@ -29,32 +34,74 @@ async function pauseAt(world, step, { prepare, work, meanwhile, isIntact }) {
     const send = store[method].bind(store);
     store[method] = (...parameters) => send(...parameters).finally(afterRequest);
   }
-  work(broker).then(() => (stepsLeft = 0), ignore);
+  work(broker, world).then(() => (stepsLeft = 0), ignore);
   await world.clock.sleep(12_000);
   if (paused === undefined) return undefined;
   const { broker: next } = await world.start('b:8080');
-  await meanwhile(next);
+  await meanwhile(next, world);
   clock.resume();
   store.resume();
   await world.clock.sleep(200);
   resume();
   await world.clock.sleep(2000);
-  return isIntact(next);
+  return isIntact(next, world);
 }
 
 function recreated(create, work, isIntact) {
   return {
     prepare: create,
     work,
-    meanwhile: (broker) =>
-      work(broker)
+    meanwhile: (broker, world) =>
+      work(broker, world)
         .catch(ignore)
-        .then(() => create(broker)),
+        .then(() => create(broker, world)),
     isIntact,
   };
 }
 
+/** What the REST routes of `broker` work with. A forwarded request deletes the topic on the other broker. */
+function routeContext(broker, world) {
+  const rest = async ({ url }, brokerId) => {
+    const owner = memberOf(world, brokerId).broker;
+    if (url.includes('/partitions?')) await deletePartitioned(owner, world);
+    else await owner.topics.delete(url.includes(partition.local) ? partition : name, force);
+    return { status: 204 };
+  };
+  return { broker, clock: memberOf(world, broker.brokerId).clock, forwarder: { rest } };
+}
+
+function deletePartitioned(broker, world) {
+  return broker.partitionedTopics.delete(name, force, (...target) => forceDeleteTopic(routeContext(broker, world), call, ...target));
+}
+
+/** `topic` is recreated with a message, and then stays loaded or has no owner. */
+function refilled(topic, work, { isUnloaded }) {
+  const create = async ({ directory, partitionedTopics, topics }, world) => {
+    await directory.createNamespace(namespace, {}).catch(ignore);
+    await (topic === partition ? partitionedTopics.create(name, 1, new Map()) : topics.create(name, new Map()));
+    const loaded = await topics.load(topic, { create: false });
+    await loaded.createSubscription('s', 'earliest');
+    (await world.attachProducer(loaded)).publish('kept');
+    await world.clock.sleep(100);
+    if (isUnloaded) await topics.unload(topic);
+  };
+  const hasMessage = async (broker, world) => {
+    // The paused broker may have claimed the bundle in its new session.
+    const { topics } = memberOf(world, (await broker.owner(topic)).brokerId).broker;
+    return (await topics.exists(topic)) && (await topics.load(topic, { create: false })).log.cursors.get('s')?.backlog === 1;
+  };
+  // The paused broker must look the owner up.
+  const prepare = (broker, world) => create(broker, world).then(() => broker.topics.unload(topic));
+  return { ...recreated(create, work, hasMessage), prepare };
+}
+
+const deleteNamespace = (broker, world) => forceDeleteNamespace(routeContext(broker, world), call, namespace);
+
 const scenarios = {
+  'deletes a partition that is then refilled': refilled(partition, deletePartitioned, { isUnloaded: false }),
+  'deletes a partition that is then refilled and unloaded': refilled(partition, deletePartitioned, { isUnloaded: true }),
+  'deletes a namespace with a topic': refilled(name, deleteNamespace, { isUnloaded: false }),
+  'deletes a namespace with a partitioned topic': refilled(partition, deleteNamespace, { isUnloaded: false }),
   'deletes a topic': recreated(
     (broker) => broker.topics.create(name, new Map()).then(() => addSchema(broker)),
     ({ topics }) => topics.delete(name, force),
@@ -62,7 +109,7 @@ const scenarios = {
   ),
   'deletes a partitioned topic': recreated(
     (broker) => broker.partitionedTopics.create(name, 1, new Map()).then(() => addSchema(broker)),
-    ({ partitionedTopics, topics }) => partitionedTopics.delete(name, force, (partition) => topics.delete(partition, force)),
+    ({ partitionedTopics, topics }) => partitionedTopics.delete(name, force, (one) => topics.delete(one, force)),
     async (broker) => (await broker.partitionedTopics.find(name))?.isDeleting === false && hasSchema(broker),
   ),
   'deletes a namespace': recreated(
@@ -79,6 +126,12 @@ const scenarios = {
     ({ directory }) => directory.deleteTenant('x'),
     async ({ directory }) => (await directory.tenant('x')) !== undefined,
   ),
+  'deletes a tenant with a namespace': recreated(
+    ({ directory, clusterName }) =>
+      directory.createTenant('x', { adminRoles: [], allowedClusters: [clusterName] }).then(() => directory.createNamespace('x/y', {})),
+    (broker, world) => forceDeleteTenant(routeContext(broker, world), call, 'x'),
+    async ({ directory }) => (await directory.namespace('x/y')) !== undefined,
+  ),
   'loads a topic that is then deleted': {
     prepare: ({ topics }) => topics.create(name, new Map()).then(() => topics.unload(name)),
     work: ({ topics }) => topics.load(name, { create: false }),
@@ -91,6 +144,7 @@ for (const [what, scenario] of Object.entries(scenarios)) {
   t.test(`a broker ${what}, and pauses beyond its session at any step → it undoes nothing that followed`, async (t) => {
     for (let step = 1; ; step++) {
       const world = new ClusterWorld();
+      world.config = { forceDeleteNamespaceAllowed: true };
       const isIntact = await world.complete(pauseAt(world, step, scenario));
       if (isIntact === undefined) return void t.ok(step > 3);
       t.ok(isIntact, `step ${step}`);

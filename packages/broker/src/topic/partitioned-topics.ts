@@ -287,7 +287,7 @@ export class StoredPartitions implements PartitionedTopics {
     for (const partition of await this.#logsOf(name)) {
       if (name.domain === 'persistent' && !(await ledgers.exists(managedLedgerName(partition)))) continue;
       if ((await markedVersion()) !== version) return;
-      await deletePartition(partition).catch((error: unknown) => {
+      await deletePartition(partition, store).catch((error: unknown) => {
         if (!topicErrors.NOT_FOUND.is(error)) throw error;
       });
     }

@@ -203,14 +203,17 @@ export class ServedTopics implements Topics {
     const { ledgers, ownership } = this.#parts;
     if (isCoordinatorTopic(name)) throw transactionErrors.COORDINATOR_TOPIC();
     const log = managedLedgerName(name);
+    const epoch = this.#epoch;
     if (name.partition !== undefined) await this.#parts.partitioned.migratePolicies(partitionedTopicOf(name));
     for (;;) {
       while (this.#underWay(name) !== undefined) await this.#underWay(name);
+      this.#checkSession(name, epoch);
       const entry = this.#entries.get(name.full);
       if (entry?.at === 'served') return this.#deleteServed(entry, force, caller);
       // Before the claim, as in `#checkOpening`.
       if (!(await ledgers.exists(log))) throw topicErrors.NOT_FOUND(name.full);
       const bundle = await ownership.claim(name);
+      this.#checkSession(name, epoch);
       if (this.#entries.has(name.full)) continue;
       return this.#end(name.full, bundle, async () => {
         // Until here somebody else may have deleted it.
@@ -437,6 +440,11 @@ export class ServedTopics implements Topics {
     }
   }
 
+  /** After a session loss, another broker may have served, deleted or recreated the topic. */
+  #checkSession(name: TopicName, epoch: number): void {
+    if (epoch !== this.#epoch) throw topicErrors.UNAVAILABLE(name.full, 'the metadata session was lost');
+  }
+
   #inSlot<T>(name: TopicName, work: () => Promise<T>): Promise<T> {
     const refuse = (): Promise<T> => Promise.reject(topicErrors.UNAVAILABLE(name.full, 'this broker is shutting down'));
     return this.#opening.run(name.tenant, async () => {
@@ -467,7 +475,7 @@ export class ServedTopics implements Topics {
     }
     const options = await this.#ledgerOptions(name.namespaceName);
     // Opening would fence the next owner, or recreate a topic that it has deleted.
-    if (epoch !== this.#epoch) throw topicErrors.UNAVAILABLE(name.full, 'the metadata session was lost');
+    this.#checkSession(name, epoch);
     const log = await ledgers.open(managedLedgerName(name), options, new Map(properties).set(createdKey, String(clock.wallMs())));
     const prepare = async (): Promise<RecoveredTopic> => {
       if (isNew && (await this.#creation.isPartitioned(name))) {

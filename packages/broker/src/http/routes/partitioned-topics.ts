@@ -216,7 +216,7 @@ async function createPartitioned(call: Call, context: RouteContext): Promise<Ans
   return onOwner(context, call, name, async () => {
     const { partitionedTopics } = context.broker;
     // Something had stopped its deletion.
-    await partitionedTopics.finishDeletion(name, (partition) => forceDeleteTopic(context, call, partition));
+    await partitionedTopics.finishDeletion(name, (partition, scope) => forceDeleteTopic(context, call, partition, scope));
     await (name.isScalable ? context.broker.scalableTopics : partitionedTopics).create(name, partitions, properties, call.caller);
     if (!call.flag('createLocalTopicOnly')) await context.broker.replication.remoteTopics.spread(name);
     return noContent;
@@ -238,7 +238,7 @@ export async function deletePartitioned(call: Call, context: RouteContext): Prom
     if (stats.some(({ answer }) => isInUse(answer))) throw new Refused(412, 'Topic has active producers/subscriptions');
   }
   return onOwner(context, call, name, async () => {
-    await broker.partitionedTopics.delete(name, { force }, (partition) => forceDeleteTopic(context, call, partition), call.caller);
+    await broker.partitionedTopics.delete(name, { force }, (partition, scope) => forceDeleteTopic(context, call, partition, scope), call.caller);
     return noContent;
   });
 }

@@ -32,11 +32,22 @@ export interface RouteContext {
 
 export const patienceMs = 5000;
 
-/** Runs `act` on the broker that serves the topic: here, or by forwarding the call. A topic that is changing hands is waited for a little. */
-export function onOwner(context: RouteContext, call: ForwardedCall, name: TopicName, act: () => Promise<Answer>): Promise<Answer> {
+/**
+ * Runs `act` on the broker that serves the topic: here, or by forwarding the call. A topic that is changing hands is waited for a little.
+ * `beforeAttempt` runs after each lookup, and throws to prevent the local or forwarded attempt.
+ */
+export function onOwner(
+  context: RouteContext,
+  call: ForwardedCall,
+  name: TopicName,
+  act: () => Promise<Answer>,
+  beforeAttempt?: () => undefined,
+): Promise<Answer> {
   return onceMoreWithoutOwner(async () => {
-    const done = await atOwner({ ...context, topic: name, patienceMs, passes: isChangingHands }, act);
-    return done.kind === 'here' ? done.result : await context.forwarder.rest(call, done.brokerId);
+    const done = await atOwner({ ...context, topic: name, patienceMs, passes: isChangingHands }, () => beforeAttempt?.() ?? act());
+    if (done.kind === 'here') return done.result;
+    beforeAttempt?.();
+    return await context.forwarder.rest(call, done.brokerId);
   });
 }
 

@@ -42,7 +42,7 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
       if (isSystemTopic(name)) throw topicErrors.SYSTEM_TOPIC(name.full);
       const segmentsCount = wholeNumber('numInitialSegments', call.query.numInitialSegments ?? '1');
       return onOwner(context, call, name, async () => {
-        await broker.partitionedTopics.finishDeletion(name, (partition) => forceDeleteTopic(context, call, partition));
+        await broker.partitionedTopics.finishDeletion(name, (partition, scope) => forceDeleteTopic(context, call, partition, scope));
         await scalableTopics.create(name, segmentsCount, propertiesOf(call), call.caller);
         return noContent;
       });

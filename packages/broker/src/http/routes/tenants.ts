@@ -4,7 +4,7 @@ import { checkClustersExist } from '../../policies/directory.js';
 import { jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
 import { does, force, type JsonSchema, names, type Routes, tells } from '../route.js';
-import { checkForceAllowed, forceDeleteNamespace } from './forced-deletion.js';
+import { checkForceAllowed, forceDeleteTenant } from './forced-deletion.js';
 import type { RouteContext } from './route-context.js';
 
 const tenantSchema: JsonSchema = {
@@ -55,13 +55,8 @@ export function addTenantRoutes(routes: Routes, context: RouteContext): void {
       async (call) => {
         const name = call.tenant();
         if ((await directory.tenant(name)) === undefined) throw new Refused(404, "Tenant doesn't exist");
-        if (call.flag('force')) {
-          await checkForceAllowed(context, 'Tenant');
-          const namespaces = await directory.namespaces(name);
-          if (namespaces.length > 0) await checkForceAllowed(context, 'Namespace');
-          for (const namespaceName of namespaces) await forceDeleteNamespace(context, call, namespaceName);
-        }
-        await directory.deleteTenant(name);
+        if (call.flag('force')) await checkForceAllowed(context, 'Tenant');
+        await (call.flag('force') ? forceDeleteTenant(context, call, name) : directory.deleteTenant(name));
         return noContent;
       },
     );
