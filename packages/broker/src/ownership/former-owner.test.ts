@@ -81,3 +81,24 @@ t.test('the creation of a subscription outlasts the session → it leaves no rec
   );
   t.notOk(log.cursors.has('late'));
 });
+
+for (const isLostFirst of [true, false]) {
+  t.test(`the session is lost ${isLostFirst ? 'before' : 'while'} a cursor creates its ledger → no writer stays open`, async (t) => {
+    const { world, former, topic } = await twoOwners();
+    const consumer = await world.consumer(topic);
+    await world.settle();
+    const { ledgers, store } = former;
+    const create = ledgers.create.bind(ledgers);
+    const created = [];
+    ledgers.create = async (options) => {
+      const writer = await create(options);
+      if (created.push(writer.ledgerId) === 1 && !isLostFirst) store.expire();
+      return writer;
+    };
+    consumer.ack('a');
+    if (isLostFirst) store.expire();
+    await world.settle(30_000);
+    const states = await world.complete(Promise.all(created.map(async (ledgerId) => (await ledgers.metadata(ledgerId)).state)));
+    t.same(states, isLostFirst ? [] : ['CLOSED']);
+  });
+}

@@ -43,7 +43,7 @@ export class CursorStore {
   /** The record was written, and nobody has looked since whether the log was still ours. */
   #isOwnershipOpen = false;
   /** A new ledger of which nobody knows whether the record names it. */
-  #unlinked: LedgerWriter | undefined;
+  #unlinkedId: LedgerId | undefined;
   #timer: { cancel(): void } | undefined;
   #writing: Promise<void> | undefined;
   #waiters: Waiter[] = [];
@@ -137,8 +137,7 @@ export class CursorStore {
     await this.#writing;
     if (!(await this.#log.list.isOwned())) throw managedLedgerErrors.FENCED(this.#log.name);
     await this.#record.remove();
-    const ids = new Set([this.#record.info.cursorLedgerId, this.ledgerId, this.#unlinked?.ledgerId]);
-    await this.#unlinked?.close().catch(() => undefined);
+    const ids = new Set([this.#record.info.cursorLedgerId, this.ledgerId, this.#unlinkedId]);
     await this.#ledger?.writer.close().catch(() => undefined);
     for (const ledgerId of ids) if (ledgerId !== undefined) this.#deleteLedger(ledgerId);
   }
@@ -227,6 +226,8 @@ export class CursorStore {
 
   /** New ledger, state into it, record to it, old ledger away: in this order nothing is ever lost. */
   async #moveOn(entries: readonly Buffer[]): Promise<void> {
+    // The ledger client works in the next session too, but the record could never name the ledger.
+    if (this.#context.store.session === 'lost') throw managedLedgerErrors.FENCED(this.#log.name);
     const snapshot = this.#inlineInfo();
     let writer: LedgerWriter;
     try {
@@ -237,10 +238,16 @@ export class CursorStore {
       await this.#leaveLedger();
       return;
     }
-    this.#unlinked = writer;
-    await this.#replaceRecord({ ...snapshot, cursorLedgerId: writer.ledgerId, individuallyDeleted: [], properties: [], batchDeletions: [] });
-    this.#unlinked = undefined;
-    await checkNotSwept(this.#context, { log: this.#log.name, ledgerId: writer.ledgerId }, this.#stop.signal);
+    try {
+      this.#unlinkedId = writer.ledgerId;
+      await this.#replaceRecord({ ...snapshot, cursorLedgerId: writer.ledgerId, individuallyDeleted: [], properties: [], batchDeletions: [] });
+      this.#unlinkedId = undefined;
+      await checkNotSwept(this.#context, { log: this.#log.name, ledgerId: writer.ledgerId }, this.#stop.signal);
+    } catch (error) {
+      // The record may name the ledger, so only the orphan sweep may delete it.
+      this.#context.background(writer.close().catch(() => undefined));
+      throw error;
+    }
     await this.#leaveLedger();
     this.#ledger = { writer, createdMonoMs: this.#context.clock.monoMs() };
     this.lastSwitchMs = this.#context.clock.wallMs();
