@@ -35,6 +35,18 @@ for (const stalled of [0, 1]) {
   });
 }
 
+t.test('an owner never answers during an unsubscribe → the closed consumer takes no messages, and detaches after 5 s', async (t) => {
+  const { world, consumer, owners } = await routed();
+  let closedCount = 0;
+  for (const owner of owners) Object.assign(owner, { hasOtherConsumers: () => new Promise(() => {}), close: () => closedCount++ });
+  void consumer.unsubscribe();
+  consumer.close();
+  await world.settle();
+  t.same([closedCount, owners[0].listener.isWritable], [0, false]);
+  await world.settle(5000);
+  t.equal(closedCount, 2);
+});
+
 /** A pull-mode consumer of topics on its own broker. It records the last letter of each message's topic, and its position. */
 async function local(texts, options) {
   const world = new ClusterWorld();

@@ -1,4 +1,5 @@
 import { type Position, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { within } from '@daybook/runtime/internal';
 import { topicErrors } from '../contract/errors.js';
 import type { MemoryAccount } from '../contract/fair-budget.js';
 import { evictionReasons } from '../contract/message-memory.js';
@@ -21,6 +22,8 @@ const pendingMax = 20_000;
 /** Acknowledgements have no response. After a topic's share of this many, a query shows whether its owner keeps up. */
 const acknowledgementsPerProbe = 2000;
 const acknowledgementsPerProbeMin = 50;
+/** How long a closed consumer stays attached to finish an unsubscribe. */
+const unsubscribeWaitMaxMs = 5000;
 
 export interface RoutedConsumerOptions extends RoutesOptions {
   readonly subscribe: SubscribeOptions;
@@ -64,6 +67,9 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   /** For credit flow. */
   readonly #pool: PermitPool;
   #isStarted = false;
+  #isClosed = false;
+  /** Includes the check for other consumers. */
+  #pendingUnsubscribe: Promise<void> | undefined;
   #isUnsubscribing = false;
   #pendingCount = 0;
   /** The topic that is woken first. It rotates, because that one can take all the room. */
@@ -212,7 +218,14 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     return this.#pending(answers.length, Promise.allSettled(answers)).then((all) => all.every((one) => one.status === 'fulfilled' && one.value));
   }
 
-  async unsubscribe(): Promise<void> {
+  unsubscribe(): Promise<void> {
+    this.#pendingUnsubscribe ??= this.#unsubscribe().finally(() => {
+      this.#pendingUnsubscribe = undefined;
+    });
+    return this.#pendingUnsubscribe;
+  }
+
+  async #unsubscribe(): Promise<void> {
     this.#refuseOnSegments('Unsubscribing over WebSocket');
     // A refusal by one topic must not drop the backlog of the others.
     if (this.#routes.all.length > 1 && (await this.hasOtherConsumers())) throw topicErrors.SUBSCRIPTION_IN_USE();
@@ -229,14 +242,18 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   }
 
   close(how?: { readonly isClean: boolean }): void {
+    this.#isClosed = true;
     this.#shares?.close();
     this.#pool.cancelReservation();
-    this.#routes.close(how?.isClean === true);
+    const closeRoutes = (): void => this.#routes.close(how?.isClean === true);
+    // An unsubscribe has no response, so a client may close right after sending it.
+    if (this.#pendingUnsubscribe === undefined) closeRoutes();
+    else within(this.#options.clock, unsubscribeWaitMaxMs, this.#pendingUnsubscribe).then(closeRoutes, closeRoutes);
   }
 
   /** @internal For the routes, as are the public members below. */
   get isWritable(): boolean {
-    return this.#client.isWritable;
+    return !this.#isClosed && this.#client.isWritable;
   }
 
   get joinsChunks(): boolean {
@@ -264,6 +281,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   }
 
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void {
+    if (this.#isClosed) return;
     const count = deliveries.reduce((sum, { messagesCount }) => sum + messagesCount, 0);
     if (this.#origins !== undefined) this.#origins.delivered(route, deliveries);
     else if (this.#options.subscribe.flow.kind === 'credit') this.#pool.take(count);

@@ -1,4 +1,5 @@
 import { decodeMessageIdText, parseTopicName } from '@daybook/proto';
+import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { frontEndUnderTest, rest, TestClient } from '../front-end/testing/front-end-under-test.js';
 
@@ -96,6 +97,16 @@ for (const isRemote of [false, true]) {
     consumer.send({ type: 'unsubscribe' });
     t.match(await consumer.end(), { code: 4008, reason: /active connected consumers/ });
     t.equal((await stats(`${topic}-partition-0`)).subscriptions.s?.msgBacklog, 1);
+  });
+
+  t.test(`${where}: a consumer unsubscribes and closes at once → the subscription is deleted`, async (t) => {
+    const { open, stats } = await cluster(t, isRemote);
+    const consumer = await open(`consumer/${topic}/s`);
+    consumer.send({ type: 'unsubscribe' });
+    consumer.socket.close();
+    const subscriptions = () => Promise.all([0, 1].map(async (index) => (await stats(`${topic}-partition-${index}`)).subscriptions));
+    await until(async () => (await subscriptions()).every(({ s }) => !s?.consumers.length));
+    t.same(await subscriptions(), [{}, {}]);
   });
 
   t.test(`${where}: the subscription is deleted on one partition → the consumer is closed`, async (t) => {
