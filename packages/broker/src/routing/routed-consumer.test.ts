@@ -5,6 +5,7 @@ import { ClusterWorld } from '../ownership/testing/cluster-world.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { testSubscription } from '../subscription/testing/topic-world.js';
 import { RoutedConsumer } from './routed-consumer.js';
+import { topicSetOf } from './topic-sets.js';
 
 /** A consumer of two partitions whose owner is a stub. */
 async function routed() {
@@ -102,4 +103,24 @@ t.test('a chunk that the owner has taken back is not acknowledged with a later m
     consumer.acknowledge([{ ledgerId: 0, entryId: 3, partition: 0 }]);
     t.same(acknowledged.splice(0), [2, 3]);
   }
+});
+
+t.test('the subscription is deleted on one listed topic → the consumer recreates it when the namespace gains a topic', async (t) => {
+  const world = new ClusterWorld();
+  const { broker, clock } = await world.broker('one:1');
+  const several = ['a', 'b'].map((name) => parseTopicName(name));
+  const spread = { topics: await topicSetOf(broker, { several }) };
+  const consumer = new RoutedConsumer(
+    { broker, clock, logger: silentLogger, topic: several[0], spread, subscribe: testSubscription },
+    { isWritable: true, started() {}, resume() {}, discard: () => 0 },
+  );
+  await world.complete(consumer.open({ create: true, patienceMs: 5000 }));
+  await world.settle();
+  const topic = broker.topics.loadedAs(several[0]);
+  await world.complete(topic.deleteSubscription(testSubscription.subscription, true));
+  await world.settle(10_000);
+  t.notOk(topic.log.cursors.has(testSubscription.subscription));
+  await world.complete(broker.topics.create(parseTopicName('unrelated'), new Map()));
+  await world.settle();
+  t.ok(topic.log.cursors.has(testSubscription.subscription));
 });
