@@ -251,6 +251,8 @@ export class CursorStore {
     await this.#leaveLedger();
     this.#ledger = { writer, createdMonoMs: this.#context.clock.monoMs() };
     this.lastSwitchMs = this.#context.clock.wallMs();
+    // `abandon` may have run meanwhile, when it could not see this writer.
+    if (this.#state === 'closed') this.#context.background(writer.close().catch(() => undefined));
   }
 
   async #newLedger(entries: readonly Buffer[]): Promise<LedgerWriter> {

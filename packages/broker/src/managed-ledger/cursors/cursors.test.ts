@@ -159,6 +159,32 @@ t.test('cursor: its ledger has enough entries → a new one, the old one is dele
   await world.end();
 });
 
+t.test('cursor: the log is fenced while the cursor closes its old ledger → the new ledger is closed too', async () => {
+  const world = new LogWorld();
+  const opened = await open(world, { cursorEntriesPerLedgerMax: 1 });
+  const [first, second] = await append(world, opened, 3);
+  const { client } = opened.broker.cluster;
+  const create = client.create.bind(client);
+  const writers = [];
+  client.create = async (options) => writers[writers.push(await create(options)) - 1];
+  opened.cursor.acknowledge(first);
+  await world.settle(opened.cursor.flush());
+  const [old] = writers;
+  const close = old.close.bind(old);
+  old.close = () => {
+    opened.log.fenced(new Error('another owner'));
+    return close();
+  };
+  opened.cursor.acknowledge(second);
+  await world.runFor(10_000);
+  t.same(
+    writers.map(({ metadata }) => metadata.state),
+    ['CLOSED', 'CLOSED'],
+  );
+  t.same((await open(world)).cursor.markDelete, second);
+  await world.end();
+});
+
 t.test('cursor: cumulative, reset back and forth, beyond both ends → the mark is where entries are', async () => {
   const world = new LogWorld();
   const opened = await open(world);
