@@ -82,6 +82,6 @@ async function deleteAtOwner(
 }
 
 /** In a later session, another broker may have finished the deletion, and the name may be in use again. */
-function checkSession({ session }: SessionScope): undefined {
+function checkSession({ session }: SessionScope): void {
   if (session === 'lost') throw metadataErrors.UNAVAILABLE('the session was lost');
 }

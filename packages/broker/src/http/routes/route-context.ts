@@ -41,10 +41,14 @@ export function onOwner(
   call: ForwardedCall,
   name: TopicName,
   act: () => Promise<Answer>,
-  beforeAttempt?: () => undefined,
+  beforeAttempt?: () => void,
 ): Promise<Answer> {
+  const actHere = (): Promise<Answer> => {
+    beforeAttempt?.();
+    return act();
+  };
   return onceMoreWithoutOwner(async () => {
-    const done = await atOwner({ ...context, topic: name, patienceMs, passes: isChangingHands }, () => beforeAttempt?.() ?? act());
+    const done = await atOwner({ ...context, topic: name, patienceMs, passes: isChangingHands }, actHere);
     if (done.kind === 'here') return done.result;
     beforeAttempt?.();
     return await context.forwarder.rest(call, done.brokerId);
