@@ -42,7 +42,7 @@ export class CursorStore {
   #durable = 0;
   /** The record was written, and nobody has looked since whether the log was still ours. */
   #isOwnershipOpen = false;
-  /** A new ledger of which nobody knows whether the record names it. */
+  /** The record may or may not name this new ledger, because its write is in flight or has failed. */
   #unlinkedId: LedgerId | undefined;
   #timer: { cancel(): void } | undefined;
   #writing: Promise<void> | undefined;
@@ -128,7 +128,7 @@ export class CursorStore {
   abandon(error: Error): void {
     if (this.#state === 'closed') return;
     this.#end(error);
-    if (this.#ledger !== undefined) this.#context.background(this.#ledger.writer.close().catch(() => undefined));
+    if (this.#ledger !== undefined) this.#closeInBackground(this.#ledger.writer);
   }
 
   /** Deletes the record and the ledger. */
@@ -144,7 +144,7 @@ export class CursorStore {
 
   /** Replaces this store after {@link remove} has failed. If the record is gone nevertheless, the first write fences the log. */
   reopened(): CursorStore {
-    if (this.#ledger !== undefined) this.#context.background(this.#ledger.writer.close().catch(() => undefined));
+    if (this.#ledger !== undefined) this.#closeInBackground(this.#ledger.writer);
     const store = new CursorStore(this.#context, this.#log, this.#cursor, this.#record);
     store.changed();
     return store;
@@ -245,14 +245,14 @@ export class CursorStore {
       await checkNotSwept(this.#context, { log: this.#log.name, ledgerId: writer.ledgerId }, this.#stop.signal);
     } catch (error) {
       // The record may name the ledger, so only the orphan sweep may delete it.
-      this.#context.background(writer.close().catch(() => undefined));
+      this.#closeInBackground(writer);
       throw error;
     }
     await this.#leaveLedger();
     this.#ledger = { writer, createdMonoMs: this.#context.clock.monoMs() };
     this.lastSwitchMs = this.#context.clock.wallMs();
     // `abandon` may have run meanwhile, when it could not see this writer.
-    if (this.#state === 'closed') this.#context.background(writer.close().catch(() => undefined));
+    if (this.#state === 'closed') this.#closeInBackground(writer);
   }
 
   async #newLedger(entries: readonly Buffer[]): Promise<LedgerWriter> {
@@ -294,6 +294,10 @@ export class CursorStore {
     if (left === undefined) return;
     await left.writer.close().catch(() => undefined);
     this.#deleteLedger(left.writer.ledgerId);
+  }
+
+  #closeInBackground(writer: LedgerWriter): void {
+    this.#context.background(writer.close().catch(() => undefined));
   }
 
   #deleteLedger(ledgerId: LedgerId): void {
