@@ -78,7 +78,7 @@ export interface BrokerApi {
   leaderBroker(): Promise<string | undefined>;
   /** Which broker serves a topic; when nobody does, one is chosen. `claim` false: only says who would, without loading anything. */
   owner(name: TopicName): Promise<Owner>;
-  /** For work that must stop when the current metadata session is lost. */
+  /** Runs `work` with the scope of the current metadata session. `work` must check the scope, and stop once it is lost. */
   inOneSession<T>(work: (scope: SessionScope) => Promise<T>): Promise<T>;
   /** The namespace bundle a topic hashes to, `0x40000000_0x80000000`. */
   bundleOf(name: TopicName): string;

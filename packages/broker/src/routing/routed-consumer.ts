@@ -68,7 +68,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   readonly #pool: PermitPool;
   #isStarted = false;
   #isClosed = false;
-  /** Includes the check for other consumers. */
+  /** The unsubscribe in flight. Unlike `#isUnsubscribing`, this also covers the check for other consumers. */
   #pendingUnsubscribe: Promise<void> | undefined;
   #isUnsubscribing = false;
   #pendingCount = 0;
