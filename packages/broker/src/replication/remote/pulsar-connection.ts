@@ -80,6 +80,7 @@ export class PulsarConnection {
   #failure: DaybookError | undefined;
   #timer: Timer | undefined;
   #silentTicks = 0;
+  #bytesAtTick = 0;
   #unusedTicks = 0;
   #isRefreshing = false;
 
@@ -98,6 +99,11 @@ export class PulsarConnection {
   /** False while much waits to be written. Senders of messages then wait for {@link ConnectionListener.writable}. */
   get isWritable(): boolean {
     return this.#failure === undefined && this.#frames?.isWritable === true;
+  }
+
+  /** Also counts a frame that is still arriving. */
+  get receivedBytes(): number {
+    return this.#socket?.bytesRead ?? 0;
   }
 
   /** Returns the id to use as `producerId` or `consumerId`. Throws if the connection has ended. */
@@ -189,11 +195,10 @@ export class PulsarConnection {
   }
 
   #received(bytes: Buffer): void {
-    this.#silentTicks = 0;
     try {
       const frame = decodePulsarFrame(bytes);
-      const { producerId, consumerId } = frame.command as { producerId?: bigint; consumerId?: bigint };
-      const listenerId = producerId ?? consumerId;
+      const { producerId, consumerId, resourceId } = frame.command as { producerId?: bigint; consumerId?: bigint; resourceId?: bigint };
+      const listenerId = producerId ?? consumerId ?? resourceId;
       if (listenerId !== undefined) this.#listeners.get(listenerId)?.frame(frame);
       else if (responses.has(frame.type)) this.#responded(frame);
       else if (frame.type === 'PING') this.#frames?.send(encodePulsarFrame('PONG', {}), 'response');
@@ -225,6 +230,9 @@ export class PulsarConnection {
   }
 
   #tick(): void {
+    // On a slow link, one frame can take longer than the limit.
+    if (this.receivedBytes > this.#bytesAtTick) this.#silentTicks = 0;
+    this.#bytesAtTick = this.receivedBytes;
     this.#unusedTicks = this.#listeners.size + this.#pending.size > 0 ? 0 : this.#unusedTicks + 1;
     if (this.#unusedTicks >= unusedTicksMax) this.close();
     else if (this.#silentTicks++ >= silentTicksMax) this.close(`it was silent for ${(silentTicksMax * tickMs) / 1000} s`);
