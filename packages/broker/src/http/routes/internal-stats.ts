@@ -72,12 +72,17 @@ function positionText({ ledgerId, entryId }: Position): string {
 }
 
 /** The same log as its record in the metadata, as Pulsar's ManagedLedgerInfo. Nobody keeps when a record was written: it is when its ledgers were made. */
-export function internalInfoJson({ log }: TopicInternalStats, records: ReadonlyMap<LedgerId, LedgerMetadata>): Record<string, unknown> {
+/** `createdMs` is 0 if the topic's creation time is not stored. */
+export function internalInfoJson(
+  { log }: TopicInternalStats,
+  records: ReadonlyMap<LedgerId, LedgerMetadata>,
+  createdMs: number,
+): Record<string, unknown> {
   const madeMs = (ledgerId: LedgerId) => records.get(ledgerId)?.createdAtMs ?? log.lastLedgerCreatedMs;
   const modificationDate = isoTime(log.lastLedgerCreatedMs);
   return {
     version: 0,
-    creationDate: log.ledgers[0] === undefined ? modificationDate : isoTime(madeMs(log.ledgers[0].ledgerId)),
+    creationDate: isoTime(createdMs || (log.ledgers[0] === undefined ? log.lastLedgerCreatedMs : madeMs(log.ledgers[0].ledgerId))),
     modificationDate,
     ledgers: log.ledgers.map(({ ledgerId, entries, bytes, offloaded }) => ({
       ledgerId,

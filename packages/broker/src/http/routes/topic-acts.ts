@@ -21,7 +21,7 @@ export const topicActs = {
   async 'internal-info'(topic: Topic, _call: Call, broker: BrokerApi): Promise<Answer> {
     const stats = topic.internalStats();
     const properties = Object.fromEntries(topic.properties);
-    return jsonAnswer({ ...internalInfoJson(stats, await ledgerRecords(broker, stats)), properties });
+    return jsonAnswer({ ...internalInfoJson(stats, await ledgerRecords(broker, stats), topic.stats().topicCreationTimeStamp), properties });
   },
   async 'internal/sequenceIds'(topic: Topic): Promise<Answer> {
     return jsonAnswer(Object.fromEntries(Array.from(await topic.storage.lastSequenceIds(), ([name, id]) => [name, String(id)])));
