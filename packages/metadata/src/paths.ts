@@ -125,6 +125,8 @@ export const paths = {
   restore: '/daybook/restore',
   /** The cluster's id in its backups, and its last backup. */
   backups: '/daybook/backups',
+  /** The plan and progress of `daybook migrate`, by source cluster. */
+  migrations: '/daybook/migrations',
   antiAffinity: '/daybook/anti-affinity',
   record: (parent: string, name: string) => `${parent}/${freePart(name)}`,
   /** Children: tenants; their children: namespaces. */

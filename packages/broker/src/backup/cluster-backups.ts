@@ -28,6 +28,7 @@ import type { TopicHost } from '../topic/topic-host.js';
 import { BackupHistory } from './backup-history.js';
 import { listTopics, readDefinitions } from './definitions.js';
 import { readPage } from './entry-pages.js';
+import { MigrationRecords } from './migration-records.js';
 import { withAllowedClusters } from './portable-policies.js';
 import { prepareTarget, skipSourceIds } from './restore-target.js';
 import { restoreEntries } from './restored-entries.js';
@@ -57,6 +58,7 @@ const graceMs = 60 * 60_000;
 
 export class ClusterBackups implements Backups {
   readonly history: BackupHistory;
+  readonly migrations: MigrationRecords;
   readonly #parts: BackupParts;
   /** Topics with a step of a load in progress. */
   readonly #busy = new Set<string>();
@@ -64,6 +66,7 @@ export class ClusterBackups implements Backups {
   constructor(parts: BackupParts) {
     this.#parts = parts;
     this.history = new BackupHistory(parts);
+    this.migrations = new MigrationRecords(parts);
   }
 
   async definitions(): ReturnType<Backups['definitions']> {

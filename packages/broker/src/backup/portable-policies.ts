@@ -1,4 +1,5 @@
 import type { TextPairs } from '../contract/backups.js';
+import { cuttingOverKey } from '../policies/auto-creation.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { withoutSecrets } from '../policies/offload.js';
 import { policyTable } from '../policies/policy-table.js';
@@ -7,8 +8,8 @@ import { policiesKey } from '../topic/log-properties.js';
 
 const listFields = ['allowedClusters', 'allowed_clusters', 'replication_clusters'];
 
-/** Removes what a backup must not contain: storage credentials, the names of this cluster's bookie groups, and the migration mark. */
-export function portablePolicies({ bookieAffinityGroup: _groups, ...given }: Readonly<Policies>): Policies {
+/** Removes what a backup must not contain: storage credentials, the names of this cluster's bookie groups, and the migration marks. */
+export function portablePolicies({ bookieAffinityGroup: _groups, [cuttingOverKey]: _cutOver, ...given }: Readonly<Policies>): Policies {
   const policies = given.migrated === true ? { ...given, migrated: false } : given;
   if (policies.offload_policies == null) return policies;
   return { ...policies, offload_policies: withoutSecrets(policies.offload_policies) };

@@ -150,6 +150,14 @@ export interface Backups {
     /** Returns the backup that was recorded before. */
     record(backup: CompletedBackup): Promise<CompletedBackup | undefined>;
   };
+  /** The record of `daybook migrate` for each source cluster. It consists of texts by key, where a missing text is empty. */
+  readonly migrations: {
+    read(id: string): Promise<Record<string, string>>;
+    /** Stores `text` if the key has the `expected` one. Returns the key's text afterwards. */
+    replace(id: string, key: string, change: { expected: string; text: string }): Promise<string>;
+    /** During a cut-over, clients that would create a topic in the namespace wait, because the source may have it. */
+    setCuttingOver(namespaceName: string, isCuttingOver: boolean): Promise<void>;
+  };
   definitions(): Promise<Definitions & { readonly topics: readonly string[] }>;
   /** `BACKUP_TARGET_NOT_EMPTY` or `BACKUP_TOPIC_NOT_EMPTY`, unless the messages are those of an interrupted restore of this backup. */
   beginRestore(id: string, request: RestoreRequest): Promise<RestorePlan>;
@@ -175,7 +183,7 @@ export interface Backups {
   beginTopicRestore(name: TopicName, id: string, topic: RestoredTopic): Promise<LoadStatus>;
   /** `page.reached` is the entry before the page. Returns the last entry that the topic has, after which the caller continues. */
   restoreEntries(name: TopicName, id: string, page: EntryPage, isLast: boolean): Promise<Position>;
-  /** Stores a text with an unfinished load, for the command that continues it. */
+  /** Stores a text with an unfinished load, for the command that continues it. Only `daybook migrate` of 0.4.0 does so. */
   setLoadNote(name: TopicName, id: string, note: string): Promise<void>;
   /** Deletes the topic, unless this load has finished. */
   deleteUnfinished(name: TopicName, id: string): Promise<void>;

@@ -3,6 +3,9 @@ import type { Policies } from './namespace-policies.js';
 /** What becomes of a topic that is not there when a client connects to it: refused, plain, or with so many partitions. */
 export type TopicCreation = 'refused' | 'plain' | { readonly partitions: number };
 
+/** A field of a namespace's record: `daybook migrate` is cutting it over, so clients cannot create topics. Persisted. */
+export const cuttingOverKey = 'isCuttingOver';
+
 /** Of the policies that hold for the topic. */
 export function topicCreation({ autoTopicCreationOverride }: Readonly<Policies>): TopicCreation {
   const { allowAutoTopicCreation, topicType, defaultNumPartitions } = autoTopicCreationOverride as Policies;

@@ -3,7 +3,7 @@ import type { Audit } from '../contract/audit.js';
 import { topicErrors } from '../contract/errors.js';
 import type { Caller } from '../contract/topic.js';
 import { heartbeatBroker } from '../ownership/lookup.js';
-import { type TopicCreation, topicCreation } from '../policies/auto-creation.js';
+import { cuttingOverKey, type TopicCreation, topicCreation } from '../policies/auto-creation.js';
 import { isSystemTopic } from '../policies/names.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { effectivePolicies } from '../policies/policy-table.js';
@@ -30,6 +30,12 @@ export interface CreationParts {
 }
 
 type ServedOf = (tenant: string) => readonly { readonly name: TopicName }[];
+
+/** The source of a migration may have this topic, with subscriptions that would miss the messages of a topic created here. */
+export function checkNotCuttingOver(name: TopicName, namespace: Readonly<Policies>): void {
+  if (namespace[cuttingOverKey] === true && name.domain === 'persistent')
+    throw topicErrors.UNAVAILABLE(name.full, 'its namespace is being cut over: finish or abort daybook migrate');
+}
 
 /** Decides whether a topic may be created. Where the namespace wants partitions, it creates the partitioned topic instead. */
 export class CreationRules {
@@ -67,6 +73,7 @@ export class CreationRules {
   }
 
   #ruleIn(name: TopicName, namespace: Policies): Exclude<TopicCreation, 'refused'> {
+    checkNotCuttingOver(name, namespace);
     const rule = topicCreation(effectivePolicies({ broker: this.#parts.brokerPolicies(), namespace, topic: {} }));
     if (rule === 'refused') throw topicErrors.NOT_CREATED(name.full);
     return rule;

@@ -14,8 +14,9 @@ import { allOf } from '../contract/watches.js';
 import { ClusterDeadLetterPublisher, LocalDeadLetterPublisher } from '../dead-letters/dead-letter-publisher.js';
 import { holdDeadLetters } from '../dead-letters/dead-letter-topic.js';
 import { hasDeadLetterName, possibleSourcesOf } from '../dead-letters/letter-format.js';
-import type { ManagedLedger, ManagedLedgerOptions } from '../managed-ledger/managed-ledger-api.js';
+import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { heartbeatBroker } from '../ownership/lookup.js';
+import { cuttingOverKey } from '../policies/auto-creation.js';
 import { LiveRecords } from '../policies/live-records.js';
 import { MessageRate } from '../policies/message-rate.js';
 import { KeyedSlots } from '../quotas/keyed-slots.js';
@@ -23,7 +24,7 @@ import type { RecoveredParticipant } from '../transactions/participant-recovery.
 import { recoverParticipant, transactionsKey } from '../transactions/participant-recovery.js';
 import type { Work } from '../workers/in-worker.js';
 import { BundledTopics } from './bundled-topics.js';
-import { type Creation, CreationRules } from './creation-rules.js';
+import { type Creation, CreationRules, checkNotCuttingOver } from './creation-rules.js';
 import { GroupRates } from './group-rates.js';
 import { IdleBacklogs } from './idle-backlogs.js';
 import { InterruptedDeletions } from './interrupted-deletions.js';
@@ -349,10 +350,6 @@ export class ServedTopics implements Topics {
   }
 
   /** As its policies say: already the first message has to lie where it should. */
-  async #ledgerOptions(namespaceName: string): Promise<ManagedLedgerOptions> {
-    return this.#parts.ledgerOptions(this.#live.known(namespaceName) ?? (await this.#parts.policies(namespaceName)) ?? {});
-  }
-
   /** Whether a partitioned topic says so: a log may be there or not. */
   async #isPartition(name: TopicName): Promise<boolean> {
     const topic = await this.#parts.partitioned.find(partitionedTopicOf(name));
@@ -462,7 +459,7 @@ export class ServedTopics implements Topics {
     return isNew;
   }
 
-  async #openTopic({ name, properties = new Map(), caller, isNew, epoch }: CheckedRequest, entry: OpeningEntry): Promise<ServedTopic> {
+  async #openTopic({ name, creation, properties = new Map(), caller, isNew, epoch }: CheckedRequest, entry: OpeningEntry): Promise<ServedTopic> {
     const { ledgers, ownership, clock, logger } = this.#parts;
     const startMs = clock.monoMs();
     this.#entries.assign(name.full, entry, await ownership.claim(name));
@@ -473,7 +470,10 @@ export class ServedTopics implements Topics {
       auditCreation();
       return new NonPersistentTopic(this.#host, name, properties);
     }
-    const options = await this.#ledgerOptions(name.namespaceName);
+    const policies = this.#live.known(name.namespaceName) ?? (await this.#parts.policies(name.namespaceName)) ?? {};
+    // A partition's log is created on first use.
+    if (policies[cuttingOverKey] && creation === 'automatic' && !(await ledgers.exists(managedLedgerName(name)))) checkNotCuttingOver(name, policies);
+    const options = this.#parts.ledgerOptions(policies);
     // Opening would fence the next owner, or recreate a topic that it has deleted.
     this.#checkSession(name, epoch);
     const log = await ledgers.open(managedLedgerName(name), options, new Map(properties).set(createdKey, String(clock.wallMs())));

@@ -39,6 +39,8 @@ function requestShapes() {
   return {
     ledgerId,
     note: z.string().max(noteLengthMax),
+    change: z.object({ expected: z.string(), text: z.string() }),
+    flag: z.boolean(),
     schema: z.object({ version: count, timestampMs: count, type: z.string().min(1), data: z.string(), properties: z.record(z.string(), z.string()) }),
     id: z.string().regex(/^[\w-]{1,80}$/),
     offset: z.coerce.number().pipe(count),
@@ -119,6 +121,13 @@ export function addBackupRoutes(routes: Routes, context: RouteContext): void {
   add('PUT', 'restore/:id', 'superuser', (call) => backups.beginRestore(id(call), bodyOf('definitions', call)).then(answerOf));
   add('DELETE', 'restore', 'superuser', () => backups.finishRestore().then(answerOf));
   add('PUT', 'ledger-ids', 'superuser', (call) => backups.skipLedgerIds(bodyOf('ledgerId', call)).then(answerOf));
+  add('GET', 'migrations/:id', 'superuser', (call) => backups.migrations.read(id(call)).then(answerOf));
+  add('PUT', 'migrations/:id/:key', 'superuser', (call) =>
+    backups.migrations.replace(id(call), checked('id', call.parameter('key')), bodyOf('change', call)).then(answerOf),
+  );
+  add('PUT', 'namespaces/:tenant/:namespace/cut-over', 'superuser', (call) =>
+    backups.migrations.setCuttingOver(call.namespaceName(), bodyOf('flag', call)).then(answerOf),
+  );
   add('PUT', 'persistent/:tenant/:namespace/:topic/schema', 'superuser', (call) =>
     broker.schemas.adopt(call.topic(), bodyOf('schema', call)).then(answerOf),
   );
