@@ -13,7 +13,7 @@ const slow = [
   /^packages\/broker\/dist\/(http\/console|interrupted-steps\.|(transactions|replication|scalable)\/simulation\.)/,
   /^packages\/broker\/dist\/(binary\/binary-front-end|websocket\/session-socket)\./,
   /^packages\/cli\/dist\/(broker-process|cluster-secret|encrypted-cluster|older-metadata|package)\./,
-  /^packages\/cli\/dist\/(admin\/real-broker|cluster\/run-cluster|ledger\/ledger-commands|migrate\/(migrate|sides)|shell\/shell-(live|repair))\./,
+  /^packages\/cli\/dist\/(admin\/real-broker|cluster\/run-cluster|ledger\/ledger-commands|migrate\/(hand-over|migrate|sides)|shell\/shell-(live|repair))\./,
   /^packages\/metadata\/dist\/zookeeper-(ensemble|store)\./,
 ];
 

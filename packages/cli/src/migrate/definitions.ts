@@ -3,44 +3,31 @@ import { topicPath } from '@daybook/client';
 import { parseTopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { ignoring } from '../backup/broker-calls.js';
+import { discardCopy, isInUse, isOnlyCopy, loadStatusesOf, recordTakeover } from './discard.js';
 import { type CopyParts, LogCopy } from './log-copy.js';
+import { noPolicies, PolicyRevisions } from './policy-revisions.js';
 import { compareSchemas, copySchemas } from './schemas.js';
-import { logsOf, requestsAtOnceMax, type Selection, type TopicList } from './selection.js';
-import { differences, namespaceSettings, type Request, Settings, topicSettings, topicsWithPolicies } from './settings.js';
+import { logsOf, requestsAtOnceMax, type Selection, wholeName } from './selection.js';
+import { differences, namespaceSettings, type Request, Settings, topicSettings } from './settings.js';
 import { pathOf } from './sides.js';
 import { inspectLog } from './source-log.js';
+import { type Step, Survey } from './survey.js';
 
-type Step = () => Promise<unknown>;
 type Json = Readonly<Record<string, unknown>>;
+/** By topic or partition. */
+type Statuses = Map<string, LoadStatus | undefined>;
 
-/** How the target differs from the source. Taking it changes nothing. */
-export class Survey {
-  readonly tenants = new Map<string, string[]>();
-  readonly topics = new Map<string, number>();
-  /** Namespaces that the source has marked as migrated. */
-  readonly marked = new Set<string>();
-  /** By namespace. */
-  readonly withPolicies = new Map<string, ReturnType<typeof topicsWithPolicies>>();
-  settingsCount = 0;
-  schemasCount = 0;
-  /** Lines for the plan: changes to what the target has, values that it keeps, what it cannot take over, and what prevents the copy. */
-  readonly changed: string[] = [];
-  readonly kept: string[] = [];
-  readonly leftOut: string[] = [];
-  readonly conflicts: string[] = [];
-  /** For tenants and namespaces, in order. */
-  readonly steps: Step[] = [];
-  /** One list for each topic. */
-  readonly topicSteps: Step[][] = [];
-  /** Of copies whose original is gone. */
-  readonly deletions: Step[] = [];
-
-  get lines(): string[] {
-    return [...this.leftOut, ...this.kept, ...this.changed, ...this.conflicts];
-  }
+interface SurveyedTopic {
+  readonly topic: string;
+  readonly partitions: number;
+  /** The partitions on the target; undefined if it lacks the topic. */
+  readonly existing: number | undefined;
+  readonly revision: string | undefined;
 }
 
 const valueText = (value: unknown): string => (value === undefined ? 'nothing' : JSON.stringify(value));
+/** The revision of a topic whose source does not tell when its policies change. */
+const unknownRevision = 'unknown';
 
 /** Keeps the target's tenants, namespaces, topics and their settings in step with the source's. */
 export class Definitions {
@@ -49,9 +36,9 @@ export class Definitions {
   readonly #parts: CopyParts;
   readonly #selection: Selection;
   readonly #overwrites: boolean;
-  /** The source's settings when they were last applied. */
-  readonly #applied = new Map<string, Settings>();
-  readonly #partitions = new Map<string, number>();
+  /** The partitions and policy revision of each topic when it was last applied. */
+  readonly #applied = new Map<string, Pick<SurveyedTopic, 'partitions' | 'revision'>>();
+  readonly #revisions = new Map<string, PolicyRevisions>();
   #hasSkippedIds = false;
 
   constructor(parts: CopyParts, selection: Selection, overwrites: boolean) {
@@ -60,44 +47,32 @@ export class Definitions {
     this.#overwrites = overwrites;
   }
 
-  /** Unless `isThorough`, topics that were seen before are checked only for new partitions. */
+  /** Unless `isThorough`, topics that were seen before are checked only for new partitions and policies. */
   async survey(isThorough: boolean, isClusterMarked: boolean): Promise<Survey> {
+    const { source, record } = this.#parts.sides;
     const survey = new Survey();
-    for (const [tenant, all] of await this.#selection.namespacesIn(this.#parts.sides.source.calls)) {
+    for (const [tenant, all] of await this.#selection.namespacesIn(source.calls)) {
       const namespaces = all.filter((name) => name.split('/').length === 2);
       for (const name of all) if (!namespaces.includes(name)) survey.leftOut.push(`${name}: Daybook has no namespaces with a cluster in their name`);
       survey.tenants.set(tenant, namespaces);
       if (isClusterMarked) for (const namespace of namespaces) survey.marked.add(namespace);
-      await this.#surveyTenant(survey, tenant);
-      for (const namespace of namespaces) await this.#surveyNamespace(survey, namespace, isThorough);
+      await survey.isolating(tenant, () => this.#surveyTenant(survey, tenant));
     }
+    const present = new Set(survey.namespaces);
+    const vanished = record.names('namespace').filter((name) => !present.has(name) && this.#selection.touches(name));
+    for (const namespace of [...present, ...vanished]) await survey.isolating(namespace, () => this.#surveyNamespace(survey, namespace, isThorough));
     return survey;
   }
 
-  async apply({ steps, topicSteps, deletions }: Survey): Promise<void> {
+  /** Adds its failures to those of the survey. */
+  async apply(survey: Survey): Promise<void> {
     if (!this.#hasSkippedIds) {
       const nextId = [...this.copies.values()].reduce((next, { log }) => Math.max(next, (log?.ledgers.at(-1)?.ledgerId ?? 0) + 1), 0);
       await this.#send(['PUT', 'backup/ledger-ids', nextId])();
       this.#hasSkippedIds = true;
     }
-    for (const step of [...deletions, ...steps]) await step();
-    await forEachOf(topicSteps, requestsAtOnceMax, async (ofTopic) => {
-      for (const step of ofTopic) await step();
-    });
-  }
-
-  /** Deletes a topic on the target, if all of it is an unfinished copy. */
-  async discard(topic: string, partitions: number): Promise<boolean> {
-    const { target, id } = this.#parts.sides;
-    const logs = logsOf(topic, partitions);
-    const statuses = await Promise.all(logs.map((log) => this.#statusOf(log)));
-    const isCopy = (status: LoadStatus | undefined): boolean => status?.id === id && status.isLoading;
-    if (!statuses.some(isCopy) || statuses.some((status) => !isCopy(status) && (status?.id !== undefined || status?.entriesCount))) return false;
-    const path = partitions > 0 ? `${topicPath(topic)}/partitions?force=true` : `backup/${topicPath(topic)}/restore/${id}`;
-    await target.calls.json('DELETE', path).catch(ignoring(404));
-    for (const log of logs) this.copies.delete(log);
-    this.#partitions.delete(topic);
-    return true;
+    for (const task of [...survey.deletions, ...survey.tasks]) await survey.run(task);
+    await forEachOf(survey.topicTasks, requestsAtOnceMax, (task) => survey.run(task));
   }
 
   #send([method, path, body]: Request): Step {
@@ -114,26 +89,28 @@ export class Definitions {
     return Promise.all([source, target].map(({ calls }) => calls.json<T>('GET', path).catch(ignoring(404))));
   }
 
-  #statusOf(log: string): Promise<LoadStatus | undefined> {
-    return this.#parts.sides.target.calls.onTopic<LoadStatus>('GET', log, 'load').catch(ignoring(404));
-  }
-
   /** `target` is undefined for something new. */
-  #merge(survey: Survey, owner: string, source: Settings, target: Settings | undefined): Step[] {
+  #merge(survey: Survey, [kind, owner]: ['tenant' | 'namespace' | 'topic', string], source: Settings, target: Settings | undefined): Step[] {
+    const { record } = this.#parts.sides;
     const steps: Step[] = [];
+    const applied = new Set(record.get(kind, owner).applied);
     survey.settingsCount += source.byName.size;
     survey.leftOut.push(...source.leftOut.map((line) => `${owner}: ${line}`));
-    for (const { name, request, ...values } of differences(source, target ?? new Settings(), this.#applied.get(owner), this.#overwrites)) {
+    for (const { name, request, ...values } of differences(source, target ?? new Settings(), applied, this.#overwrites)) {
       const [from, to] = [valueText(values.target), valueText(values.source)];
       if (request === undefined) survey.kept.push(`${owner}: ${name} is ${from} on Daybook, and ${to} on Pulsar`);
       else steps.push(this.#send(request));
       if (request !== undefined && target !== undefined) survey.changed.push(`${owner}: ${name} changes from ${from} to ${to}`);
     }
-    return [...steps, async () => this.#applied.set(owner, source)];
+    // If the run stops in between, both the old and the new values are known to be the source's.
+    const before: Step = () =>
+      record.update(kind, owner, (part) => ({ ...part, applied: [...new Set([...(part.applied ?? []), ...source.digests])].sort() }));
+    return [before, ...steps, () => record.set(kind, owner, { applied: source.digests })];
   }
 
   async #surveyTenant(survey: Survey, tenant: string): Promise<void> {
     const path = `tenants/${pathOf(tenant)}`;
+    await this.#parts.sides.record.refresh('tenant', tenant);
     const [wanted, present] = await this.#bothOf<{ adminRoles?: string[]; allowedClusters?: string[] }>(path);
     const allowedClusters = present?.allowedClusters ?? [this.#parts.sides.target.cluster];
     const settingsOf = ({ adminRoles = [] }: { adminRoles?: string[] } = {}): Settings => {
@@ -142,110 +119,151 @@ export class Definitions {
       if (adminRoles.length > 0) settings.add('adminRoles', [...adminRoles].sort(), set(adminRoles), set([]));
       return settings;
     };
-    if (present === undefined) survey.steps.push(this.#create(path, { adminRoles: [], allowedClusters }));
-    survey.steps.push(...this.#merge(survey, tenant, settingsOf(wanted), present && settingsOf(present)));
+    const steps = present === undefined ? [this.#create(path, { adminRoles: [], allowedClusters })] : [];
+    steps.push(...this.#merge(survey, ['tenant', tenant], settingsOf(wanted), present && settingsOf(present)));
+    survey.tasks.push({ owner: tenant, steps });
   }
 
   async #surveyNamespace(survey: Survey, namespace: string, isThorough: boolean): Promise<void> {
-    const { source, target } = this.#parts.sides;
-    const path = `namespaces/${pathOf(namespace)}`;
-    const [wanted = {}, present] = await this.#bothOf(path);
-    if (wanted.migrated === true) survey.marked.add(namespace);
-    const [topics, existing] = (await Promise.all([source, target].map(({ calls }) => this.#selection.topicsIn(calls, namespace)))) as [
-      TopicList,
-      TopicList,
-    ];
-    await this.#surveyDeleted(survey, { topics, existing, namespace, isThorough });
+    const { sides } = this.#parts;
+    const [wanted, present] = await this.#bothOf(`namespaces/${pathOf(namespace)}`);
+    const { topics, strays } = await this.#selection.topicsIn(sides.source.calls, namespace);
+    const { topics: existing } = await this.#selection.topicsIn(sides.target.calls, namespace);
+    // After the listing, so that it explains a topic that vanished under the mark of another run.
+    const { isCuttingOver, isMarked } = await sides.record.refresh('namespace', namespace);
+    if (wanted === undefined ? isMarked : wanted.migrated === true) survey.marked.add(namespace);
+    for (const [name, why] of strays) survey.conflicts.push(`${name} cannot be copied, because ${why}: drain and delete it on Pulsar`);
+    for (const [topic, partitions] of existing)
+      if (!topics.has(topic) && (isThorough || this.#applied.has(topic)))
+        await survey.isolating(topic, () => this.#surveyDeleted(survey, topic, partitions, isCuttingOver || survey.marked.has(namespace)));
+    if (wanted === undefined) return;
+
+    const revisions = this.#revisions.get(namespace) ?? new PolicyRevisions(sides, namespace);
+    this.#revisions.set(namespace, revisions);
+    if (topics.size > 0) await revisions.refresh();
     await forEachOf(topics, requestsAtOnceMax, async ([topic, partitions]) => {
       survey.topics.set(topic, partitions);
-      if (isThorough || this.#partitions.get(topic) !== partitions) await this.#surveyTopic(survey, topic, partitions, existing.get(topic));
+      const [applied, revision] = [this.#applied.get(topic), revisions.of(topic)];
+      if (isThorough || applied?.partitions !== partitions || (revision !== undefined && revision !== applied.revision))
+        await survey.isolating(topic, () => this.#surveyTopic(survey, { topic, partitions, existing: existing.get(topic), revision }));
     });
     // After the cut-over, the target's users decide.
     const copies = [...this.copies.values()].filter((copy) => copy.namespace === namespace);
-    if (copies.length > 0 && copies.every(({ isOpen }) => isOpen)) return;
-    if (present === undefined) survey.steps.push(this.#create(path, { bundles: { numBundles: (wanted.bundles as Json | undefined)?.numBundles } }));
+    if (copies.length === 0 || copies.some(({ isOpen }) => !isOpen))
+      survey.tasks.push({ owner: namespace, steps: await this.#namespaceSteps(survey, namespace, wanted, present) });
+  }
+
+  async #namespaceSteps(survey: Survey, namespace: string, wanted: Json, present: Json | undefined): Promise<Step[]> {
+    const { source, target } = this.#parts.sides;
+    const bundles = { numBundles: (wanted.bundles as Json | undefined)?.numBundles };
+    const steps = present === undefined ? [this.#create(`namespaces/${pathOf(namespace)}`, { bundles })] : [];
     if (typeof wanted.resource_group_name === 'string') {
       const group = `resourcegroups/${pathOf(wanted.resource_group_name)}`;
       const [limits, own] = await this.#bothOf(group);
-      if (own === undefined) survey.steps.push(this.#create(group, limits ?? {}));
+      if (own === undefined) steps.push(this.#create(group, limits ?? {}));
     }
     const settingsOf = (policies: Json, cluster: string): Settings =>
       namespaceSettings(namespace, policies, cluster, (topic) => this.#selection.has(topic));
-    survey.steps.push(...this.#merge(survey, namespace, settingsOf(wanted, source.cluster), present && settingsOf(present, target.cluster)));
+    return [
+      ...steps,
+      ...this.#merge(survey, ['namespace', namespace], settingsOf(wanted, source.cluster), present && settingsOf(present, target.cluster)),
+    ];
   }
 
-  /** Copies whose original is gone. Pulsar deletes a drained topic during a cut-over, and its clients then need the copy. */
-  async #surveyDeleted(survey: Survey, lists: { topics: TopicList; existing: TopicList; namespace: string; isThorough: boolean }): Promise<void> {
-    for (const [topic, partitions] of lists.existing) {
-      if (lists.topics.has(topic) || !(lists.isThorough || this.#partitions.has(topic))) continue;
-      for (const log of logsOf(topic, partitions)) {
-        const status = await this.#statusOf(log);
-        if (status?.id !== this.#parts.sides.id || !status.isLoading) continue;
-        if (!survey.marked.has(lists.namespace)) {
-          survey.changed.push(`${topic}: its unfinished copy is deleted, because Pulsar no longer has the topic`);
-          survey.deletions.push(() => this.discard(topic, partitions));
-          break;
-        }
-        if (!this.copies.has(log)) this.copies.set(log, new LogCopy(this.#parts, log, status, true));
-      }
+  /** A copy whose original is gone. Pulsar deletes a drained topic during a cut-over, and its clients then need the copy. */
+  async #surveyDeleted(survey: Survey, topic: string, partitions: number, isCuttingOver: boolean): Promise<void> {
+    const { sides } = this.#parts;
+    const statuses = await loadStatusesOf(sides, topic, partitions);
+    // A topic with an open partition is finished like any other.
+    if (!isCuttingOver && isOnlyCopy(sides, topic, statuses)) return this.#discard(survey, topic, partitions, 'Pulsar no longer has the topic');
+    for (const [log, status] of statuses) {
+      if (status?.id !== sides.id || !status.isLoading) continue;
+      const copy = this.copies.get(log) ?? new LogCopy(this.#parts, log, status, true);
+      copy.isPrepared = true;
+      this.copies.set(log, copy);
     }
   }
 
-  async #surveyTopic(survey: Survey, topic: string, partitions: number, existing: number | undefined): Promise<void> {
+  #discard(survey: Survey, topic: string, partitions: number, why: string): void {
+    survey.changed.push(`${topic}: its unfinished copy is deleted, because ${why}`);
+    for (const log of this.copies.keys()) if (wholeName(log) === topic) this.copies.delete(log);
+    const forget: Step = async () => this.#applied.delete(topic);
+    survey.deletions.push({ owner: topic, steps: [() => discardCopy(this.#parts.sides, topic, partitions), forget] });
+  }
+
+  async #surveyTopic(survey: Survey, surveyed: SurveyedTopic): Promise<void> {
+    const { topic, partitions, existing } = surveyed;
     const { sides } = this.#parts;
-    const isMarked = survey.marked.has(parseTopicName(topic).namespaceName);
-    const { copies, conflicts, isBegun } = await this.#copiesOf(topic, partitions, existing, isMarked);
+    const { namespaceName } = parseTopicName(topic);
+    const isMarked = survey.marked.has(namespaceName);
+    this.#applied.delete(topic);
+    const statuses = await loadStatusesOf(sides, topic, existing);
+    const copies = logsOf(topic, partitions).map((log) => this.copies.get(log) ?? new LogCopy(this.#parts, log, statuses.get(log), isMarked));
     const isOpen = copies.length > 0 && copies.every((copy) => copy.isOpen);
-    if (!isOpen && existing !== undefined && (existing > partitions || (existing === 0 && partitions > 0)))
-      conflicts.push(`${topic} has ${existing || 'no'} partitions on Daybook and ${partitions || 'none'} on Pulsar: delete it on Daybook`);
     const schemas = isOpen ? { missing: [], conflict: undefined } : await compareSchemas(sides, topic);
-    if (schemas.conflict !== undefined) conflicts.push(schemas.conflict);
+    const conflicts = [schemas.conflict ?? [], isOpen ? [] : shapeConflict(surveyed)].flat();
+    const { own } = await sides.record.refresh('topic', topic);
+    const isCuttingOver = isMarked || sides.record.get('namespace', namespaceName).isCuttingOver;
+    if (conflicts.length > 0 && own === undefined && !isCuttingOver && isOnlyCopy(sides, topic, statuses))
+      return this.#discard(survey, topic, existing as number, 'Pulsar has another topic or schema under that name now');
+    for (const [log, status] of statuses) if (status?.id !== sides.id && isInUse(sides, status)) conflicts.push(usageConflict(log, status));
     survey.conflicts.push(...conflicts);
-    if (conflicts.length > 0) return;
+    if (conflicts.length > 0) {
+      for (const copy of copies) if (!copy.isPrepared) this.copies.delete(copy.topic);
+      return;
+    }
     survey.schemasCount += schemas.missing.length;
-    for (const copy of copies) this.copies.set(copy.topic, copy);
-    const steps: Step[] = [];
-    if (!isOpen && partitions > (existing ?? 0)) {
-      const path = `${topicPath(topic)}/partitions`;
-      steps.push(existing === undefined ? this.#create(path, partitions) : this.#send(['POST', path, partitions]));
-    }
-    steps.push(...copies.map((copy) => () => copy.begin()));
+    const steps = isOpen ? [] : await this.#topicSteps(survey, surveyed, copies, statuses);
     if (schemas.missing.length > 0) steps.push(() => copySchemas(sides, topic));
-    // A cut-over begins only when the settings are complete.
-    if (copies.length > 0 && !isOpen && !(isMarked && isBegun)) steps.push(...(await this.#mergeTopic(survey, topic, existing !== undefined)));
-    survey.topicSteps.push([...steps, async () => this.#partitions.set(topic, partitions)]);
+    for (const copy of copies) if (!isMarked) copy.log ??= await inspectLog(sides.source.calls, copy.topic);
+    for (const copy of copies) this.copies.set(copy.topic, copy);
+    steps.push(async () => {
+      for (const copy of copies) copy.isPrepared = true;
+      this.#applied.set(topic, surveyed);
+    });
+    survey.topicTasks.push({ owner: topic, steps });
   }
 
-  async #mergeTopic(survey: Survey, topic: string, exists: boolean): Promise<Step[]> {
+  /** Creates the topic on the target, closed to clients, with its settings. */
+  async #topicSteps(survey: Survey, surveyed: SurveyedTopic, copies: readonly LogCopy[], statuses: Statuses): Promise<Step[]> {
+    const { topic, partitions, existing, revision } = surveyed;
     const { sides } = this.#parts;
-    const namespace = parseTopicName(topic).namespaceName;
-    if (!survey.withPolicies.has(namespace))
-      survey.withPolicies.set(
-        namespace,
-        topicsWithPolicies(sides, namespace).catch(() => undefined),
-      );
-    const hasPolicies = (await survey.withPolicies.get(namespace))?.has(topic) ?? true;
-    const listed =
-      hasPolicies && !survey.marked.has(namespace) ? sides.source.calls.json<string[]>('GET', `${topicPath(topic)}/subscriptions`) : undefined;
-    const subscriptions = (await listed?.catch(ignoring(404))) ?? [];
-    const mayDiffer = hasPolicies || this.#overwrites || Boolean(this.#applied.get(topic)?.byName.size);
-    const present = exists ? await topicSettings(sides.target, topic, subscriptions, mayDiffer) : undefined;
-    return this.#merge(survey, topic, await topicSettings(sides.source, topic, subscriptions, hasPolicies), present);
+    const path = `${topicPath(topic)}/partitions`;
+    const growth =
+      partitions <= (existing ?? 0) ? [] : [existing === undefined ? this.#create(path, partitions) : this.#send(['POST', path, partitions])];
+    if (copies.length === 0) return growth;
+    // Release 0.4.0 recorded no takeover.
+    const taken = [...statuses.values()].some((status) => status?.id === sides.id) ? undefined : existing;
+    const steps = [() => recordTakeover(sides, topic, taken), ...growth, ...copies.map((copy) => () => copy.begin())];
+    // Clients are waiting under the mark, so only a known change is worth reading all policies again.
+    const isMarked = survey.marked.has(parseTopicName(topic).namespaceName);
+    const recorded = sides.record.get('topic', topic).revision;
+    const isCurrent = isMarked && existing !== undefined && recorded !== undefined && (revision ?? recorded) === recorded;
+    return isCurrent ? steps : [...steps, ...(await this.#mergeTopic(survey, surveyed, isMarked))];
   }
 
-  async #copiesOf(topic: string, partitions: number, existing: number | undefined, isMarked: boolean) {
-    const { id, source } = this.#parts.sides;
-    const found = { copies: [] as LogCopy[], conflicts: [] as string[], isBegun: false };
-    for (const [index, log] of logsOf(topic, partitions).entries()) {
-      const status = existing !== undefined && (partitions === 0 ? existing === 0 : index < existing) ? await this.#statusOf(log) : undefined;
-      if (status?.id === id) found.isBegun = true;
-      else if (status?.isLoading) found.conflicts.push(`${log} has an unfinished restore, import or migration from another source on Daybook`);
-      else if (status?.entriesCount)
-        found.conflicts.push(`${log} already has messages on Daybook: export them if they are needed, and delete it there`);
-      const copy = this.copies.get(log) ?? new LogCopy(this.#parts, log, status, isMarked);
-      if (!isMarked) copy.log ??= await inspectLog(source.calls, log);
-      found.copies.push(copy);
-    }
-    return found;
+  async #mergeTopic(survey: Survey, { topic, partitions, existing, revision }: SurveyedTopic, isMarked: boolean): Promise<Step[]> {
+    const { source, target, record } = this.#parts.sides;
+    const hasPolicies = revision !== noPolicies;
+    const [first = topic] = logsOf(topic, partitions);
+    const listed = (): Promise<string[] | undefined> => source.calls.json<string[]>('GET', `${topicPath(topic)}/subscriptions`).catch(ignoring(404));
+    // Under the mark, Pulsar cannot load a topic to list them.
+    const recorded = record.get('log', first).subscriptions?.map(({ name }) => name);
+    const subscriptions = (hasPolicies && !isMarked ? await listed() : recorded) ?? [];
+    const mayDiffer = hasPolicies || this.#overwrites || Boolean(record.get('topic', topic).applied?.length);
+    const present = existing === undefined ? undefined : await topicSettings(target, topic, subscriptions, mayDiffer);
+    const steps = this.#merge(survey, ['topic', topic], await topicSettings(source, topic, subscriptions, hasPolicies), present);
+    return [...steps, () => record.set('topic', topic, { revision: revision ?? unknownRevision })];
   }
+}
+
+function shapeConflict({ topic, partitions, existing }: SurveyedTopic): string[] {
+  if (existing === undefined || existing === partitions || (existing > 0 && existing < partitions)) return [];
+  return [`${topic} has ${existing || 'no'} partitions on Daybook and ${partitions || 'none'} on Pulsar: delete it on Daybook`];
+}
+
+function usageConflict(log: string, status: LoadStatus | undefined): string {
+  return status?.isLoading
+    ? `${log} has an unfinished restore, import or migration from another source on Daybook`
+    : `${log} already has messages on Daybook: export them if they are needed, and delete it there`;
 }

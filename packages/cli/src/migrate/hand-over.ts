@@ -2,16 +2,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { topicPath } from '@daybook/client';
 import { forEachOf } from '@daybook/runtime';
 import { ignoring } from '../backup/broker-calls.js';
+import { cliErrors } from '../errors.js';
+import { unprovenBacklogs } from './backlogs.js';
 import type { LogCopy } from './log-copy.js';
 import { ProducerHold } from './producer-hold.js';
 import { isLockedOut, type Redirect } from './redirect.js';
 import type { Sides } from './sides.js';
-import { consumedIn, cutOverAtOnceMax, inspectLog, statsOf, subscriptionsIn, unloadLog } from './source-log.js';
+import { consumedIn, cutOverAtOnceMax, inspectLog, statsOf, unloadLog } from './source-log.js';
 
 export interface HandOverParts {
   readonly sides: Sides;
   readonly redirect: Redirect;
-  warn(text: string): void;
 }
 
 const pollMs = 200;
@@ -67,7 +68,8 @@ export class HandOver {
     const reload = async (one: LogCopy): Promise<void> => {
       await unloadLog(calls, one.topic);
       // The mark also closes a reader that has no backlog.
-      await (this.#reloaded.has(one) ? one.follow(true) : inspectLog(calls, one.topic));
+      if (!this.#reloaded.has(one)) await inspectLog(calls, one.topic);
+      else await (one.isOpen ? one.checkSource(true) : one.follow(true));
       this.#reloaded.add(one);
     };
     for (const one of topics) this.noteTerminated(one);
@@ -80,42 +82,39 @@ export class HandOver {
   }
 
   /**
-   * Pulsar redirects consumers that have no backlog, so this clears the backlogs that the target holds too. The consumers of a
-   * subscription that is newer than the copy drain theirs on the source. False if no consumer is connected.
+   * Pulsar redirects consumers that have no backlog, so this clears the backlogs that the target provably holds. It throws if others
+   * remain: their consumers drain them on the source. False if no consumer is connected.
    */
-  async redirectConsumers(copy: LogCopy): Promise<boolean> {
-    const { source, target } = this.#parts.sides;
-    const path = topicPath(copy.topic);
-    const hasEnded = await copy.hasSourceEnded();
-    const stats = await statsOf(source.calls, copy.topic);
-    const names = consumedIn(stats);
-    if (names.length === 0 || !hasEnded) return names.length > 0;
-    const copied = new Set(await target.calls.json<string[]>('GET', `${path}/subscriptions`));
-    const uncopied = subscriptionsIn(stats).flatMap(({ name }) => (copied.has(name) ? [] : name));
-    for (const name of uncopied) this.#parts.warn(`subscription ${name} of ${copy.topic} is not on Daybook, so its backlog stays on Pulsar`);
-    await forEachOf(
-      names.filter((name) => !uncopied.includes(name)),
-      cutOverAtOnceMax,
-      (name) => source.calls.json('POST', `${path}/subscription/${encodeURIComponent(name)}/skip_all`).catch(ignoring(404)),
+  async redirectConsumers({ topic }: LogCopy): Promise<boolean> {
+    const { sides } = this.#parts;
+    const stats = await statsOf(sides.source.calls, topic);
+    const unproven = await unprovenBacklogs(sides, topic, stats);
+    const names = consumedIn(stats).filter((name) => !unproven.includes(name));
+    await forEachOf(names, cutOverAtOnceMax, (name) =>
+      sides.source.calls.json('POST', `${topicPath(topic)}/subscription/${encodeURIComponent(name)}/skip_all`).catch(ignoring(404)),
     );
-    return true;
+    if (unproven.length > 0)
+      throw cliErrors.NOT_DONE(
+        `subscription ${unproven[0]} of ${topic} has a backlog on Pulsar that it lacks on Daybook. Consume it on Pulsar, and run the command again`,
+      );
+    return names.length > 0;
   }
 
-  /** Unloads topics that are open on the target, once their clients have left. Pulsar then redirects every later client. */
-  async release(topics: readonly LogCopy[]): Promise<void> {
-    const deadlineMs = performance.now() + leaveWaitMaxMs;
-    await forEachOf(topics, cutOverAtOnceMax, async (one) => {
-      if (this.#released.has(one)) return;
-      try {
-        this.noteTerminated(one);
-        while (((await this.redirectConsumers(one)) || performance.now() < this.#retriedMs(one)) && performance.now() < deadlineMs)
-          await sleep(pollMs);
-        await unloadLog(this.#parts.sides.source.calls, one.topic);
-      } catch (error) {
-        if (!isLockedOut(error)) return this.#parts.warn(`${(error as Error).message}; consumers may stay on Pulsar until you run the command again`);
-      }
-      this.#released.add(one);
-    });
+  isReleased(copy: LogCopy): boolean {
+    return this.#released.has(copy);
+  }
+
+  /** Unloads a final topic once its clients have left, or the time for that has passed. Pulsar then redirects every later client. */
+  async release(copy: LogCopy, sinceMs: number): Promise<void> {
+    try {
+      this.noteTerminated(copy);
+      while (((await this.redirectConsumers(copy)) || performance.now() < this.#retriedMs(copy)) && performance.now() < sinceMs + leaveWaitMaxMs)
+        await sleep(pollMs);
+      await unloadLog(this.#parts.sides.source.calls, copy.topic);
+    } catch (error) {
+      if (!isLockedOut(error)) throw error;
+    }
+    this.#released.add(copy);
   }
 
   /** Pulsar does not list the producers that it has refused. They double their delays, so all of them have asked again by then. */

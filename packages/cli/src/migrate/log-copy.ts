@@ -1,24 +1,29 @@
-import { type LoadStatus, origin, type TopicStart } from '@daybook/broker/backup';
-import { compactionWantedKey, encodePage, stampOfTime } from '@daybook/broker/internal';
+import { isDeepStrictEqual } from 'node:util';
+import { type CursorState, type LoadStatus, origin, type TopicStart } from '@daybook/broker/backup';
+import { compactionWantedKey, deduplicationCursor, encodePage, stampOfTime } from '@daybook/broker/internal';
 import { ClientError, topicPath } from '@daybook/client';
-import { type Position, parseTopicName, partitionedTopicOf } from '@daybook/proto';
+import { type Position, parseTopicName } from '@daybook/proto';
 import { ignoring } from '../backup/broker-calls.js';
-import { positionText } from '../backup/topic-source.js';
 import { cliErrors } from '../errors.js';
+import { isUnfinishedCopy, loadStatusOf } from './discard.js';
+import { checkLateMessages } from './late-messages.js';
+import type { LogPart } from './record.js';
 import { copySchemas } from './schemas.js';
-import { keepingSettings } from './settings.js';
+import { wholeName } from './selection.js';
+import { settingRequests } from './settings.js';
 import type { Sides } from './sides.js';
 import {
+  createdMsOf,
   cursorOf,
   cursorsOf,
   earlier,
   entriesAfter,
+  finalPositionOf,
   inspectLog,
   isAfter,
   isMigrated,
   later,
   type SourceLog,
-  type Subscription,
   statsOf,
   storedLog,
   subscriptionsIn,
@@ -26,18 +31,11 @@ import {
 import { readSource, type SourceEntry, type SourceRange } from './source-reader.js';
 import { type Tally, verifyRange } from './verify.js';
 
-/** What the source forgets during a cut-over. The target stores it with the unfinished copy. Persisted. */
-interface Note {
-  readonly subscriptions: readonly Subscription[];
-  /** By its users, and not by the cut-over. */
-  readonly isTerminated: boolean;
-  /** Of a compacted topic: the copy up to `reached` lacks nothing from the ledgers before this one. */
-  readonly complete?: { readonly reached: Position; readonly beforeLedgerId: number } | undefined;
-}
-
 export interface CopyParts {
   readonly sides: Sides;
   readonly tally: Tally;
+  /** The copies of all partitions of a topic. */
+  partitionsOf(topic: string): LogCopy[];
   /** Called after each page. */
   advanced(): void;
   warn(text: string): void;
@@ -51,28 +49,34 @@ export class LogCopy {
   isOpen: boolean;
   /** The source takes no more messages, and sends its clients to the target. */
   isSealed = false;
-  /** Entries from before this run are not verified again, because clients are waiting. */
+  /** The topic is open, the source is sealed, and the target has got all its messages. */
+  isFinal = false;
+  /** The topic's schemas and settings are on the target. */
+  isPrepared = false;
+  /** Clients are waiting, so of an earlier run's entries only those that a subscription needs are verified again. */
   readonly wasSkipped: boolean;
   log: SourceLog | undefined;
   readonly #parts: CopyParts;
-  #note: Note;
+  readonly #wasMarked: boolean;
   #cursorNames: string | undefined;
+  /** The start of the source's log when its creation time was last compared. A recreated topic has another. */
+  #identifiedAt: Position | undefined;
   #reached: Position | undefined;
   #verified: Position = origin;
+  /** This run has verified nothing up to here. */
+  #skipped: Position = origin;
   /** The end of the compacted view on the target. */
   #viewEnd: Position | undefined;
   #isViewVerified = false;
-  /** It was open on the target while the source could still take messages. */
-  #mayHaveLateMessages = false;
 
   constructor(parts: CopyParts, topic: string, status: LoadStatus | undefined, isMarked: boolean) {
     const isOurs = status?.id === parts.sides.id;
     this.#parts = parts;
+    this.#wasMarked = isMarked;
     this.topic = topic;
     this.namespace = parseTopicName(topic).namespaceName;
     this.wasSkipped = isOurs && isMarked;
     this.isOpen = isOurs && !status.isLoading;
-    this.#note = isOurs && status.note !== undefined ? (JSON.parse(status.note) as Note) : { subscriptions: [], isTerminated: false };
   }
 
   /** Of the entries that the source retains. */
@@ -88,33 +92,49 @@ export class LogCopy {
   }
 
   get subscriptionsCount(): number {
-    return this.#note.subscriptions.length;
+    return this.#part.subscriptions?.length ?? 0;
+  }
+
+  /** The partitions whose subscriptions this one gets, because its copy began during the cut-over. */
+  get lateSiblings(): LogCopy[] {
+    return this.#part.isLate ? this.#parts.partitionsOf(wholeName(this.topic)) : [];
+  }
+
+  get hasRecordedSubscriptions(): boolean {
+    return this.#part.subscriptions !== undefined;
   }
 
   /** Creates the topic on the target, closed to clients. */
   async begin(): Promise<void> {
     if (this.isOpen || this.#reached !== undefined) return;
-    const { calls } = this.#parts.sides.target;
-    const start = await calls.onTopic<TopicStart>('GET', this.topic, 'start').catch(ignoring(404));
-    this.#viewEnd = start?.isLoading ? start.lastTrimmed : undefined;
+    const { sides } = this.#parts;
+    const status = await this.#refreshStatus();
+    if (this.isOpen) return;
+    const isBegun = isUnfinishedCopy(sides, status);
+    this.#viewEnd = isBegun ? (await sides.target.calls.onTopic<TopicStart>('GET', this.topic, 'start')).lastTrimmed : undefined;
+    // Release 0.4.0 kept its progress in a note.
+    const noted = isBegun ? (JSON.parse(status?.note ?? '{}') as LogPart) : {};
+    const fresh: LogPart = isBegun ? {} : { complete: undefined, end: undefined, marks: undefined, isLate: this.#isCuttingOver || undefined };
+    await this.#update((part) => ({ ...noted, ...part, ...fresh }));
     await this.#start();
+    for (const request of this.#part.restore ?? []) await sides.target.calls.json(...request);
+    await this.#set({ restore: undefined });
     this.#reached = await this.#send([], origin);
-    if (this.wasSkipped) [this.#verified, this.#isViewVerified] = [this.#reached, this.#viewEnd !== undefined];
+    if (this.wasSkipped) [this.#skipped, this.#verified, this.#isViewVerified] = [this.#reached, this.#reached, this.#viewEnd !== undefined];
   }
 
   /** Copies and verifies what the source has now. `isMarked`: its namespace is marked as migrated. */
-  async follow(isMarked: boolean): Promise<void> {
-    try {
-      await this.begin();
+  follow(isMarked: boolean): Promise<void> {
+    return this.#unlessOpened(async () => {
       await this.#inspect(isMarked);
       await this.#copy();
-      await this.#verify();
-    } catch (error) {
-      // Another run may have done the cut-over.
-      const status = await this.#parts.sides.target.calls.onTopic<LoadStatus>('GET', this.topic, 'load').catch(() => undefined);
-      this.isOpen = status?.id === this.#parts.sides.id && !status.isLoading;
-      if (!this.isOpen) throw error;
-    }
+      await this.#verify(this.#reached as Position);
+    });
+  }
+
+  /** Records the subscriptions, before the mark lets the source delete the drained ones. */
+  recordSubscriptions(): Promise<void> {
+    return this.#unlessOpened(() => this.#inspect(false));
   }
 
   /** Copies the rest, the schemas and the subscriptions, and opens the topic. The source must not take messages any more. */
@@ -133,31 +153,90 @@ export class LogCopy {
       const reached = this.#reached as Position;
       isStored = !isAfter(reached, await this.#send([], reached, true));
     }
-    await copySchemas(sides, partitionedTopicOf(parseTopicName(this.topic)).full);
-    // Consumers go on acknowledging, and receive again what they acknowledge after this.
-    if (redirects) await this.#inspect(true);
-    const log = this.log as SourceLog;
-    const cursors = cursorsOf(this.#note.subscriptions, log);
-    await target.calls.onTopic('PUT', this.topic, `restore/${id}/end`, { cursors, sequenceIds: [], isTerminated: this.#note.isTerminated });
-    this.isOpen = true;
-    if (log.isCompacted) await target.calls.json('PUT', `${topicPath(this.topic)}/compaction`).catch(ignoring(409));
+    const reached = this.#reached as Position;
+    const end = later(reached, (this.log as SourceLog).last);
+    await this.#unlessOpened(async () => {
+      await this.#verify(end);
+      await copySchemas(sides, wholeName(this.topic));
+      // Consumers go on acknowledging, and receive again what they acknowledge after this.
+      await this.#inspect(redirects);
+      const log = this.log as SourceLog;
+      const cursors = await this.#finalCursors(log, end);
+      if (this.#reached !== reached || isAfter(log.last, end) || (redirects && !this.isSealed) || isAfter(reached, await this.#send([], origin)))
+        throw new ClientError('UNREACHABLE', `${this.topic} changed while it was being opened`);
+      await this.#set({ end, marks: cursors.map(({ name, markDelete }) => [name, markDelete]) });
+      await target.calls.onTopic('PUT', this.topic, `restore/${id}/end`, {
+        cursors,
+        sequenceIds: [],
+        isTerminated: this.#part.isTerminated === true,
+      });
+      // A client can create a missing topic on the source while the mark is lifted.
+      [this.isOpen, this.isFinal] = [true, redirects && !log.isAbsent];
+    });
+    if (this.log?.isCompacted) await target.calls.json('PUT', `${topicPath(this.topic)}/compaction`).catch(ignoring(409));
   }
 
-  /** After a manual cut-over, a producer may have returned to the source. */
-  async verifyOpen(): Promise<void> {
+  /** Throws if the source of an open topic has messages that the target never got. */
+  async checkSource(isMarked: boolean): Promise<void> {
     const { sides, tally } = this.#parts;
-    const log = await inspectLog(sides.source.calls, this.topic);
-    this.log = log;
-    await verifyRange(sides, { topic: this.topic, log, after: this.#verified, upTo: log.last, isCompacted: false }, tally, this.#noteVerified);
-    this.#mayHaveLateMessages = true;
+    const verify = (upTo: Position): Promise<void> =>
+      verifyRange(sides, { topic: this.topic, after: this.#verified, upTo, isCompacted: false }, tally, this.#noteVerified);
+    this.isFinal = await checkLateMessages(sides, this.topic, { isMarked, verify });
   }
 
-  /** Whether the source of an open topic has ended. Throws if it has taken messages since {@link verifyOpen}. */
-  async hasSourceEnded(): Promise<boolean> {
-    if (!this.#mayHaveLateMessages) return true;
-    const { last, isTerminated } = await inspectLog(this.#parts.sides.source.calls, this.topic);
-    if (isAfter(last, this.#verified)) throw cliErrors.COPY_DIFFERS(this.topic, `entry ${positionText(last)} is on Pulsar, but not on Daybook`);
-    return isTerminated;
+  get #part(): LogPart {
+    return this.#parts.sides.record.get('log', this.topic);
+  }
+
+  #update(change: (part: LogPart) => LogPart): Promise<void> {
+    return this.#parts.sides.record.update('log', this.topic, change);
+  }
+
+  #set(fields: LogPart): Promise<void> {
+    return this.#parts.sides.record.set('log', this.topic, fields);
+  }
+
+  get #isCuttingOver(): boolean {
+    return this.#wasMarked || this.#parts.sides.record.get('namespace', this.namespace).isCuttingOver === true;
+  }
+
+  async #refreshStatus(): Promise<LoadStatus | undefined> {
+    const { sides } = this.#parts;
+    const status = await loadStatusOf(sides, this.topic);
+    if (status?.id === sides.id && !status.isLoading) {
+      await sides.record.refresh('log', this.topic);
+      this.isOpen = true;
+    }
+    return status;
+  }
+
+  /** Another run may do the cut-over at any time. */
+  async #unlessOpened(work: () => Promise<void>): Promise<void> {
+    try {
+      await this.begin();
+      if (!this.isOpen) await work();
+    } catch (error) {
+      await this.#refreshStatus().catch(() => undefined);
+      if (!this.isOpen) throw error;
+    }
+  }
+
+  /** Subscriptions that only the target had get all messages. So do those of other partitions, on a partition that came late. */
+  #cursors(log: SourceLog, end: Position): CursorState[] {
+    const own = this.#parts.sides.record.get('topic', wholeName(this.topic)).own?.subscriptions ?? [];
+    const assumed = [...own, ...this.lateSiblings.flatMap((copy) => copy.#part.subscriptions ?? [])];
+    const all = [...assumed.map((one) => ({ ...one, isAtStart: true as const })), ...(this.#part.subscriptions ?? [])];
+    return cursorsOf([...new Map(all.map((one) => [one.name, one])).values()], log, end);
+  }
+
+  /** A subscription without a cursor counts as drained only if the source does not list it either. */
+  async #finalCursors(log: SourceLog, end: Position): Promise<CursorState[]> {
+    const { source, record } = this.#parts.sides;
+    const { subscriptions = [] } = await record.refresh('log', this.topic);
+    const missing = new Set(subscriptions.flatMap(({ name }) => (cursorOf(log, name) === undefined ? name : [])));
+    const listed = missing.size === 0 ? undefined : subscriptionsIn(await statsOf(source.calls, this.topic)).find(({ name }) => missing.has(name));
+    if (listed !== undefined) throw new ClientError('UNREACHABLE', `Pulsar has no position for subscription ${listed.name} of ${this.topic}`);
+    return this.#cursors(log, end);
   }
 
   async #start(): Promise<void> {
@@ -179,37 +258,55 @@ export class LogCopy {
 
   async #inspect(isMarked: boolean): Promise<void> {
     const { source } = this.#parts.sides;
+    const { subscriptions: known = [], createdMs } = this.#part;
     const log = await inspectLog(source.calls, this.topic);
-    const stored = log.isTerminated ? await storedLog(source.calls, this.topic) : {};
-    // Writes can complete until the termination is stored.
-    const hasEnded = stored.terminatedPosition !== undefined;
+    const isIdentified = !log.isAbsent && isDeepStrictEqual(log.start, this.#identifiedAt);
+    const stored = log.isTerminated || !isIdentified ? await storedLog(source.calls, this.topic) : undefined;
+    const final = finalPositionOf(stored);
+    if (log.isAbsent ? stored?.ledgers?.length : final !== undefined && isAfter(final, log.last))
+      throw new ClientError('UNREACHABLE', `${this.topic} changed on Pulsar while it was being inspected`);
     this.log = log;
-    this.isSealed = isMigrated(stored) || (isMarked && (hasEnded || log.ledgers.length === 0));
-    const isTerminated = this.#note.isTerminated || (hasEnded && !isMigrated(stored));
-    const cursorNames = JSON.stringify([isTerminated, ...log.cursors.keys()]);
+    const storedMs = createdMsOf(stored);
+    if (storedMs !== undefined && storedMs !== (createdMs ?? storedMs)) {
+      await this.#replaceTopic(storedMs, isMarked);
+      return this.#inspect(isMarked);
+    }
+    this.isSealed = isMigrated(stored) || (isMarked && (final !== undefined || log.isAbsent));
+    const isTerminated = this.#part.isTerminated || (final !== undefined && !isMigrated(stored));
+    if (storedMs !== undefined) await this.#set({ createdMs: storedMs, isTerminated });
+    this.#identifiedAt = log.start;
+    const cursorNames = JSON.stringify([...log.cursors.keys()]);
     if (cursorNames === this.#cursorNames) return;
-    const kept = this.#note.subscriptions.filter(({ name }) => log.isTerminated || cursorOf(log, name) !== undefined);
+    // Pulsar itself deletes subscriptions only on a terminated topic.
+    const deleted = known.filter(({ name, isAtStart }) => !(log.isTerminated || log.isAbsent || isAtStart || cursorOf(log, name)));
     const current = subscriptionsIn(await statsOf(source.calls, this.topic));
-    // One that is newer than the positions must not count as deleted.
+    // One that is newer than the positions must not count as drained.
     if (current.some(({ name }) => cursorOf(log, name) === undefined)) this.log = await inspectLog(source.calls, this.topic);
-    await this.#setNote({ subscriptions: [...new Map([...kept, ...current].map((one) => [one.name, one])).values()], isTerminated });
+    await this.#update((part) => {
+      const byName = new Map(part.subscriptions?.map((one) => [one.name, one]));
+      for (const { name } of deleted) byName.delete(name);
+      for (const one of current) byName.set(one.name, one);
+      return { ...part, subscriptions: [...byName.values()] };
+    });
     this.#cursorNames = cursorNames;
   }
 
-  async #setNote(change: Partial<Note>): Promise<void> {
-    const { target, id } = this.#parts.sides;
-    this.#note = { ...this.#note, ...change };
-    await target.calls.onTopic('PUT', this.topic, `restore/${id}/note`, JSON.stringify(this.#note));
+  /** The source has another topic under this name. During a cut-over, Pulsar deleted the old one as drained, so its subscriptions go on. */
+  async #replaceTopic(createdMs: number, isMarked: boolean): Promise<void> {
+    await this.#restart();
+    const kept = isMarked || this.#isCuttingOver ? this.#part.subscriptions : [];
+    await this.#set({ createdMs, isTerminated: false, subscriptions: kept?.map((one) => ({ ...one, isAtStart: true })) });
+    this.#cursorNames = undefined;
   }
 
   async #copy(): Promise<void> {
     const log = this.log as SourceLog;
     this.#reached = await this.#send([], origin);
     this.#verified = earlier(this.#verified, this.#reached);
-    const { complete } = this.#note;
+    const { complete } = this.#part;
     const completeBefore = Math.max(this.#reached.ledgerId, complete && !isAfter(complete.reached, this.#reached) ? complete.beforeLedgerId : -1);
     if (log.isCompacted && log.start.ledgerId > completeBefore) await this.#copyView(log);
-    if (!(await this.#copyRange({ topic: this.topic, log, after: this.#reached, upTo: log.last, isCompacted: false }))) return this.#copy();
+    if (!(await this.#copyRange({ topic: this.topic, after: this.#reached, upTo: log.last, isCompacted: false }))) return this.#copy();
     if (!log.isCompacted) return;
     const now = await inspectLog(this.#parts.sides.source.calls, this.topic);
     if (isAfter(now.start, log.start)) {
@@ -219,27 +316,28 @@ export class LogCopy {
       return this.#copy();
     }
     const beforeLedgerId = (isAfter(log.last, this.#reached) ? log.start : log.ledgers.at(-1))?.ledgerId ?? -1;
-    if (beforeLedgerId !== this.#note.complete?.beforeLedgerId) await this.#setNote({ complete: { reached: this.#reached, beforeLedgerId } });
+    if (beforeLedgerId !== this.#part.complete?.beforeLedgerId) await this.#set({ complete: { reached: this.#reached, beforeLedgerId } });
   }
 
   /** Copies the keys of trimmed ledgers. If these have overtaken the copy, their tombstones are gone, so it begins again. */
   async #copyView(log: SourceLog): Promise<void> {
     if ((this.#reached as Position).ledgerId >= 0) await this.#restart();
-    if (!(await this.#copyRange({ topic: this.topic, log, after: origin, upTo: log.start, isCompacted: true })))
+    if (!(await this.#copyRange({ topic: this.topic, after: origin, upTo: log.start, isCompacted: true })))
       throw new ClientError('UNREACHABLE', `Daybook reopened ${this.topic} while its compacted view was copied`);
     await this.#send([], this.#reached as Position, true);
-    await this.#setNote({ complete: { reached: this.#reached as Position, beforeLedgerId: log.start.ledgerId } });
+    await this.#set({ complete: { reached: this.#reached as Position, beforeLedgerId: log.start.ledgerId } });
   }
 
   async #restart(): Promise<void> {
     const { target, id } = this.#parts.sides;
-    const subscriptions = this.#note.subscriptions.map(({ name }) => name);
-    await keepingSettings(target, this.topic, subscriptions, async () => {
-      await target.calls.onTopic('DELETE', this.topic, `restore/${id}`);
-      [this.#reached, this.#verified, this.#isViewVerified] = [undefined, origin, false];
-      await this.begin();
-    });
-    await this.#setNote({ complete: undefined });
+    const subscriptions = this.#part.subscriptions?.map(({ name }) => name) ?? [];
+    // A partition's settings are stored with its topic.
+    const restore = this.topic === wholeName(this.topic) ? await settingRequests(target, this.topic, subscriptions) : undefined;
+    await this.#set({ restore });
+    [this.#reached, this.#verified, this.#skipped, this.#isViewVerified] = [undefined, origin, origin, false];
+    await target.calls.onTopic('DELETE', this.topic, `restore/${id}`);
+    await this.begin();
+    if (this.isOpen) throw cliErrors.NOT_DONE(`another run has opened ${this.topic}`);
   }
 
   /** False if the target has fallen back. */
@@ -260,15 +358,21 @@ export class LogCopy {
     return true;
   }
 
-  async #verify(): Promise<void> {
+  async #verify(upTo: Position): Promise<void> {
     const { sides, tally } = this.#parts;
-    const [topic, log, upTo, viewEnd] = [this.topic, this.log as SourceLog, this.#reached as Position, this.#viewEnd ?? origin];
+    const [topic, reached, viewEnd] = [this.topic, this.#reached as Position, this.#viewEnd ?? origin];
+    const subscriptions = this.#cursors(this.log as SourceLog, reached).filter(({ name }) => name !== deduplicationCursor);
+    const needed = subscriptions.reduce((first, { markDelete }) => earlier(first, markDelete), this.#skipped);
+    if (isAfter(this.#skipped, needed)) {
+      [this.#skipped, this.#verified] = [needed, needed];
+      this.#isViewVerified &&= !isAfter(viewEnd, needed);
+    }
     try {
-      if (!this.#isViewVerified) await verifyRange(sides, { topic, log, after: origin, upTo: viewEnd, isCompacted: true }, tally, () => {});
+      if (!this.#isViewVerified) await verifyRange(sides, { topic, after: origin, upTo: viewEnd, isCompacted: true }, tally, () => {});
       this.#isViewVerified = this.#viewEnd !== undefined;
-      await verifyRange(sides, { topic, log, after: later(this.#verified, viewEnd), upTo, isCompacted: false }, tally, this.#noteVerified);
+      await verifyRange(sides, { topic, after: later(this.#verified, viewEnd), upTo, isCompacted: false }, tally, this.#noteVerified);
     } catch (error) {
-      if (!cliErrors.COPY_DIFFERS.is(error) || !isAfter(upTo, await this.#send([], origin))) throw error;
+      if (!cliErrors.COPY_DIFFERS.is(error) || !isAfter(reached, await this.#send([], origin))) throw error;
       throw new ClientError('UNREACHABLE', `Daybook reopened ${topic} during its verification`);
     }
   }

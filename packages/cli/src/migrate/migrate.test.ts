@@ -14,6 +14,7 @@ import { batch, entry, namespace, openTransaction, site, take, topics, variedEnt
 import { runDaybook, temporaryFolder } from '../testing/run-daybook.js';
 import { runMigration } from './migrate.js';
 import { missingProducers, producerCounts } from './producers.js';
+import { digestOf } from './record.js';
 
 /* The source is a Daybook here. test/pulsar-clients/migration-main.ts has a real Pulsar, and redirects its clients. */
 
@@ -32,6 +33,17 @@ async function setUp(t) {
     return printed.slice(count).join('\n');
   };
   return { from, to, migrate, printed };
+}
+
+/** An admin API in front of a cluster. `respond` returns whether it has responded itself. */
+async function frontOf(t, cluster, respond) {
+  const front = createServer(async (request, response) => {
+    const reply = (body, status = 200) => response.writeHead(status).end(typeof body === 'string' ? body : JSON.stringify(body));
+    if (!(await respond(`${request.method} ${request.url}`, reply))) response.writeHead(307, { location: cluster.url + request.url }).end();
+  });
+  await once(front.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => front.close().closeAllConnections());
+  return `http://127.0.0.1:${front.address().port}`;
 }
 
 /** As `TEXT@ID`. */
@@ -73,7 +85,7 @@ t.test('entries keep their bytes and ids, and subscriptions their acknowledgemen
 
   await t.rejects(migrate({ abort: true }), /too late to abort/);
   await from.publish('jobs', [entry('late')]);
-  await t.rejects(migrate({ cutOver: true }), /jobs failed: entry \d+:\d+ is on Pulsar, but not on Daybook/);
+  await t.rejects(migrate({ cutOver: true }), /entry \d+:\d+ of \S+jobs is on Pulsar, but not on Daybook/);
 });
 
 t.test('definitions are copied, and a plan changes nothing', async (t) => {
@@ -217,30 +229,22 @@ t.test('a ledger that an interrupted cut-over has closed is copied again when th
 t.test("the source's redirects are followed, and its functions are listed as text", async (t) => {
   const { from, migrate } = await setUp(t);
   await from.publish('orders', numbered(0, 1));
-  const front = createServer(({ url = '' }, response) => {
-    if (url === '/admin/v3/functions/public/default') response.end(JSON.stringify(['enrich\u001b[2J\nConflicts']));
-    else response.writeHead(307, { location: from.url + url }).end();
-  });
-  await once(front.listen(0, '127.0.0.1'), 'listening');
-  t.teardown(() => front.close().closeAllConnections());
-  const printed = await migrate({ from: `http://127.0.0.1:${front.address().port}`, once: true });
+  const front = await frontOf(t, from, (request, reply) => request.endsWith('/v3/functions/public/default') && reply(['enrich\u001b[2J\nConflicts']));
+  const printed = await migrate({ from: front, once: true });
   t.match(printed, /Cannot be taken over\n {2}function public\/default\/enrich[ -~]+Conflicts: run it.*Verified: 1 message/s);
 });
 
 t.test('the plan warns of equal cluster names and of C++ producers', async (t) => {
   const { from, migrate } = await setUp(t);
   await from.publish('orders', numbered(0, 1));
-  const front = createServer(({ url = '' }, response) => {
-    if (url.includes('/orders/stats')) response.end(JSON.stringify({ publishers: [{ clientVersion: 'Pulsar-CPP-v4.0.0' }] }));
-    else if (url.endsWith('configuration/runtime')) response.end(JSON.stringify({ clusterMigrationCheckDurationSeconds: '1' }));
-    else response.writeHead(307, { location: from.url + url }).end();
+  const front = await frontOf(t, from, (request, reply) => {
+    if (request.includes('/orders/stats')) return reply({ publishers: [{ clientVersion: 'Pulsar-CPP-v4.0.0' }] });
+    return request.endsWith('configuration/runtime') && reply({ clusterMigrationCheckDurationSeconds: '1' });
   });
-  await once(front.listen(0, '127.0.0.1'), 'listening');
-  t.teardown(() => front.close().closeAllConnections());
   const options = { dryRun: true, manual: false, serviceUrl: ['pulsar://127.0.0.1:1'] };
   t.notMatch(await migrate(options), /Both clusters|C\+\+/);
   const { url } = await site(t, { clusterName: 'old' });
-  const printed = await migrate({ ...options, url, from: `http://127.0.0.1:${front.address().port}` });
+  const printed = await migrate({ ...options, url, from: front });
   t.match(printed, /Both clusters are named old.*C\+\+ client .* use \S+orders\./s);
 });
 
@@ -292,6 +296,124 @@ t.test('a cut-over holds producers off, and never unloads a marked topic under i
   );
   t.same(await to.backlog(3, 'busy', 'slow/1'), ['0', '2', 'new']);
   t.same(await to.backlog(4, 'busy', 'idle'), ['0', '1', '2', 'new']);
+});
+
+t.test('a later run needs no flags, and follows changes to what an earlier one copied', async (t) => {
+  const { from, to, migrate } = await setUp(t);
+  await from.calls.json('PUT', 'namespaces/public/other');
+  for (const topic of ['orders', 'unselected']) await from.publish(topic, numbered(0, 2));
+  for (const path of [`${namespace}/maxProducersPerTopic`, `${topics}/orders/maxProducers`]) await from.calls.json('POST', path, 5);
+  await migrate({ topic: ['orders'], once: true });
+  await from.calls.json('POST', `${namespace}/maxProducersPerTopic`, 6);
+  await from.calls.json('DELETE', `${topics}/orders/maxProducers`);
+  const printed = await migrate({ fromServiceUrl: undefined, manual: undefined, cutOver: true });
+  t.match(printed, /this run continues\n {2}--topic orders --manual\n.*Not selected.*topic \S+unselected.*namespace public\/other.*serves 1 topic/s);
+  t.same(
+    [await to.calls.json('GET', `${namespace}/maxProducersPerTopic`), await to.calls.json('GET', `${topics}/orders/maxProducers`)],
+    [6, undefined],
+  );
+  t.notMatch(await migrate({ dryRun: true }), /this run continues/, 'a finished plan is not continued');
+});
+
+t.test('a topic that the source has recreated is copied afresh, whatever its shape', async (t) => {
+  const { from, to, migrate } = await setUp(t);
+  for (const topic of ['same', 'split']) {
+    await from.calls.json('PUT', `${topics}/${topic}/subscription/old`);
+    await from.publish(topic, numbered(0, 2));
+  }
+  await migrate({ once: true });
+  for (const topic of ['same', 'split']) await from.calls.json('DELETE', `${topics}/${topic}?force=true`);
+  await from.calls.json('PUT', `${topics}/same`);
+  await from.calls.json('PUT', `${topics}/split/partitions`, 1);
+  for (const topic of ['same', 'split-partition-0']) await from.publish(topic, numbered(2, 3));
+  await migrate({ cutOver: true });
+  for (const topic of ['same', 'split'])
+    t.same([await to.read(1, topic), await to.calls.json('GET', `${topics}/${topic}/subscriptions`)], [['2'], []]);
+});
+
+t.test('an abort gives back the empty topics that the target had, and also finds copies that the source has deleted', async (t) => {
+  const { from, to, migrate } = await setUp(t);
+  await from.calls.json('PUT', `${topics}/own/partitions`, 2);
+  for (const topic of ['own-partition-1', 'gone']) await from.publish(topic, numbered(0, 1));
+  await to.calls.json('PUT', `${topics}/own/partitions`, 1);
+  await to.calls.json('PUT', `${topics}/own/subscription/waiting`);
+  await to.calls.json('POST', `${topics}/own/maxConsumers`, 3);
+  await migrate({ once: true });
+  await from.calls.json('DELETE', `${topics}/gone?force=true`);
+  t.match(await migrate({ abort: true }), /copies of 2 topics/);
+  t.same(await to.calls.json('GET', topics), ['persistent://public/default/own-partition-0']);
+  t.equal(await to.calls.json('GET', `${topics}/own/maxConsumers`), 3);
+  await to.publish('own-partition-0', [entry('new')]);
+  t.same(await to.backlog(1, 'own', 'waiting'), ['new']);
+});
+
+t.test('a late message is reported even after the target has trimmed beyond it', async (t) => {
+  const { from, to, migrate } = await setUp(t);
+  await from.publish('orders', numbered(0, 1));
+  await migrate({ cutOver: true });
+  await to.publish('orders', [entry('new')]);
+  await to.calls.json('DELETE', `${namespace}/retention`);
+  await to.calls.onTopic('DELETE', 'orders', 'holds/loaded');
+  await to.moveAndTrim('orders');
+  t.match(await migrate({ once: true }), /Not verified: 1 entry that Daybook has deleted/);
+  await from.publish('orders', [entry('late')]);
+  await t.rejects(migrate({ once: true }), /entry \d+:1 of \S+orders is on Pulsar, but not on Daybook/);
+});
+
+t.test('a topic that fails while it opens keeps no other closed, and fails the run', async (t) => {
+  const { from, to, migrate } = await setUp(t);
+  for (const topic of ['bad', 'good']) await from.publish(topic, numbered(0, 1));
+  const url = await frontOf(t, to, (request, reply) => /\/bad\/restore\/.*\/end/.test(request) && reply({ reason: 'broken' }, 412));
+  await t.rejects(migrate({ url, cutOver: true }), /incomplete \(1 problem\).*bad.*broken/);
+  t.same(await to.read(1, 'good'), ['0']);
+  t.match(await migrate({ cutOver: true }), /serves 2 topics/);
+});
+
+t.test("a proxy's 404 does not mean that a topic is gone", async (t) => {
+  const { from, to, migrate } = await setUp(t);
+  await from.publish('orders', numbered(0, 1));
+  await migrate({ once: true });
+  const front = await frontOf(t, from, (request, reply) => request.includes('/default/topics') && reply('no such route', 404));
+  await t.rejects(migrate({ from: front, cutOver: true }), /probably from a proxy/);
+  t.match(await to.calls.onTopic('GET', 'orders', 'load'), { isLoading: true });
+});
+
+t.test('the plan has a conflict for each topic that cannot be read or named', async (t) => {
+  const { from, migrate, printed } = await setUp(t);
+  await from.publish('orders', numbered(0, 1));
+  await from.calls.json('POST', `${namespace}/subscriptionTypesEnabled`, ['Shared']);
+  const listed = ['orders', 'orders-partition-0'].map((name) => `persistent://public/default/${name}`);
+  const front = await frontOf(t, from, (request, reply) => request.endsWith('topics?mode=PERSISTENT') && reply(listed));
+  await t.rejects(migrate({ from: front, dryRun: true }), /resolve 2 conflicts/);
+  t.match(printed.join('\n'), /orders cannot be read.*orders-partition-0 cannot be copied/s);
+});
+
+t.test('a copy of release 0.4.0 continues with the subscriptions in its note', async (t) => {
+  const { from, to, migrate } = await setUp(t);
+  await from.publish('orders', numbered(0, 1));
+  await from.calls.json('POST', `${topics}/orders/terminate`);
+  const { clusterId } = await from.calls.json('GET', 'backup/target');
+  const path = `restore/migrate-${digestOf(clusterId)}`;
+  await to.calls.json('PUT', 'backup/ledger-ids', 1000);
+  await to.calls.onTopic('PUT', 'orders', `${path}/start`, { properties: [] });
+  await to.calls.onTopic(
+    'PUT',
+    'orders',
+    `${path}/note`,
+    JSON.stringify({ subscriptions: [{ name: 'drained', properties: [], notes: [] }], isTerminated: false }),
+  );
+  await migrate({ cutOver: true });
+  t.match(await to.calls.json('GET', `${topics}/orders/stats`), { subscriptions: { drained: { msgBacklog: 0 } } });
+});
+
+t.test('clients cannot create a topic or partition while its namespace is cut over', async (t) => {
+  const to = await site(t);
+  const setCuttingOver = (isSet) => to.calls.json('PUT', `backup/${namespace}/cut-over`, isSet);
+  await to.calls.json('PUT', `${topics}/parts/partitions`, 1);
+  await setCuttingOver(true);
+  for (const topic of ['new', 'parts-partition-0']) await t.rejects(to.load(topic), { code: 'TOPIC_UNAVAILABLE', retry: 'later' });
+  await setCuttingOver(false);
+  for (const topic of ['new', 'parts-partition-0']) await t.resolves(to.load(topic));
 });
 
 t.test('producers that have not followed a cut-over are reported', async (t) => {

@@ -1,16 +1,20 @@
+import { forEachOf } from '@daybook/runtime';
 import { type Progress, withProgress } from '../backup/progress.js';
 import { cliErrors } from '../errors.js';
 import { printLine } from '../shell/output.js';
+import { abortMigration } from './abort.js';
 import { Migration, type MigrationOptions } from './migration.js';
-import { counted, countedLogs, planText } from './plan.js';
+import { counted, countedLogs, type PlanParts, planText } from './plan.js';
 import { Redirect, type RedirectOptions } from './redirect.js';
-import { Selection, type SelectionOptions } from './selection.js';
+import { endPlan, optionsText, resumedOptions, savePlan } from './resume.js';
+import { requestsAtOnceMax, Selection, type SelectionOptions } from './selection.js';
 import { connectSides, type SideOptions } from './sides.js';
+import { readRefusal } from './source-reader.js';
 
 export interface MigrateOptions extends SideOptions, SelectionOptions, RedirectOptions, MigrationOptions {
   dryRun?: boolean;
   once?: boolean;
-  cutOver?: boolean;
+  cutOver?: boolean | undefined;
   abort?: boolean;
   quiet?: boolean;
 }
@@ -29,55 +33,87 @@ export function migrate(options: MigrateOptions): Promise<void> {
   });
 }
 
-export async function runMigration(options: MigrateOptions, output: Output): Promise<void> {
-  const selection = new Selection(options);
-  const sides = await connectSides(options, output.warn);
+export async function runMigration(given: MigrateOptions, output: Output): Promise<void> {
+  // A malformed name is reported before any request.
+  new Selection(given);
+  const sides = await connectSides(given, output.warn);
   try {
-    const redirect = new Redirect(sides, options);
+    const resumed = resumedOptions(sides.record, given);
+    const options = { ...given, ...resumed };
+    const [selection, redirect] = [new Selection(options), new Redirect(sides, options)];
+    if (options.abort)
+      return output.print(
+        `Deleted the unfinished copies of ${counted(await abortMigration(sides, selection, redirect), 'topic')}. Tenants, namespaces and their policies stay on Daybook.`,
+      );
     const whyManual = await redirect.whyNot(selection);
     const migration = new Migration({ sides, selection, redirect, progress: output, options, redirects: whyManual === undefined });
     output.tell('planning');
     const survey = await migration.survey(true);
-    const missing = selection.missingFrom(survey.tenants, survey.topics);
-    if (missing !== undefined && migration.copies.length === 0) throw cliErrors.NOT_DONE(`Pulsar has no ${missing}`);
-    if (missing !== undefined) survey.leftOut.push(`${missing}: Pulsar does not have it`);
-    if (options.abort)
-      return output.print(
-        `Deleted the unfinished copies of ${counted(await migration.abort(survey), 'topic')}. Tenants, namespaces and their policies stay on Daybook.`,
-      );
-
-    const [marked] = survey.marked;
-    // A wrong binary URL shows before anything is written. During a cut-over, Pulsar can be slow to answer, and the copy retries.
-    if (marked === undefined)
-      await sides.client
-        .serviceConnection()
-        .catch((error: Error) => Promise.reject(cliErrors.NOT_DONE(`${error.message}. Check --from-service-url`)));
-    if (whyManual !== undefined && marked !== undefined && migration.pending.length > 0)
-      survey.conflicts.push(`Pulsar has marked ${marked} as migrated, and the command cannot continue that cut-over, because ${whyManual}`);
-    output.print(await planText({ sides, survey, copies: migration.copies, redirect, whyManual }));
+    const plan = { sides, survey, selection, copies: migration.copies, redirect, whyManual, resumed: optionsText(resumed) };
+    const isBegun = await checkPlan(plan);
+    output.print(await planText(plan));
     // Clients of the other topics are waiting during a cut-over.
-    if (survey.conflicts.length > 0 && (marked === undefined || whyManual !== undefined || options.dryRun))
+    if (survey.conflicts.length > 0 && (!isBegun || options.dryRun))
       throw cliErrors.NOT_DONE(`nothing was changed: resolve ${counted(survey.conflicts.length, 'conflict')} first`);
-    if (!options.dryRun) await carryOut(migration, () => migration.start(survey), options, output);
+    if (options.dryRun) return;
+    output.print('');
+    await savePlan(sides.record, options);
+    await migration.start(survey);
+    if (await carryOut(migration, options, output)) await endPlan(sides.record, selection);
   } finally {
     sides.client.close();
   }
 }
 
-async function carryOut(migration: Migration, start: () => Promise<void>, options: MigrateOptions, output: Output): Promise<void> {
-  output.print('');
-  await start();
+/** Adds what would prevent the copy to the survey's conflicts. Returns whether this run can continue a cut-over. */
+async function checkPlan({ sides, survey, selection, copies, whyManual }: PlanParts): Promise<boolean> {
+  const [marked] = survey.marked;
+  const isBegun = marked !== undefined || survey.namespaces.some((namespace) => sides.record.get('namespace', namespace).isCuttingOver);
+  const [error] = survey.errors.values();
+  if (error !== undefined && !isBegun) throw error;
+  const missing = selection.missingFrom(survey.tenants, survey.topics);
+  const isKnown =
+    copies.length + survey.deletions.length > 0 || (sides.record.get('source').plans ?? []).some((plan) => selection.covers(new Selection(plan)));
+  if (missing !== undefined && !isKnown) throw cliErrors.NOT_DONE(`Pulsar has no ${missing}`);
+  if (missing !== undefined) survey.leftOut.push(`${missing}: Pulsar does not have it`);
+  const pending = copies.filter(({ isOpen }) => !isOpen);
+  if (whyManual !== undefined && pending.some(({ namespace }) => survey.marked.has(namespace))) {
+    survey.conflicts.push(`Pulsar has marked ${marked} as migrated, and the command cannot continue that cut-over, because ${whyManual}`);
+    return false;
+  }
+  // During a cut-over, Pulsar can be slow to answer, and the copy retries.
+  if (isBegun) return true;
+  await sides.client.serviceConnection().catch((cause: Error) => Promise.reject(cliErrors.NOT_DONE(`${cause.message}. Check --from-service-url`)));
+  await forEachOf(pending, requestsAtOnceMax, async ({ topic, log }) => {
+    const refusal = log?.isAbsent ? undefined : await readRefusal(sides, topic);
+    if (refusal !== undefined) survey.conflicts.push(`${topic} cannot be read: ${refusal}. Allow one more Exclusive subscription on Pulsar`);
+  });
+  return false;
+}
+
+/** Returns whether the migration is complete. */
+async function carryOut(migration: Migration, options: MigrateOptions, output: Output): Promise<boolean> {
   if (options.cutOver) await migration.cutOver();
-  else if (!options.once && (migration.pending.length > 0 || migration.copies.length === 0)) {
+  else if (!options.once && migration.problems.length === 0 && (migration.pending.length > 0 || migration.copies.length === 0)) {
     output.print(`${verifiedText(migration)}\nFollowing Pulsar. Run the command with --cut-over to move the clients; it is safe to stop this one.`);
     await migration.follow();
   }
-  await migration.verifyOpen();
+  await migration.checkOpen();
   output.print(verifiedText(migration));
-  if (migration.conflicts.length > 0)
-    throw cliErrors.NOT_DONE(`${counted(migration.conflicts.length, 'topic was', 'topics were')} not copied: ${migration.conflicts[0]}`);
-  if (migration.pending.length > 0) output.print('The topics stay closed on Daybook. Run the command with --cut-over to move the clients.');
-  else output.print(`The cut-over is complete: Daybook serves ${countedLogs(migration.copies.length)}.`);
+  const { problems, pending, copies } = migration;
+  const [stillClosed] = pending;
+  if (options.cutOver && problems.length === 0 && stillClosed !== undefined)
+    problems.push(`${stillClosed.topic} is still closed: run the command again`);
+  for (const problem of problems.slice(1)) output.warn(problem);
+  if (problems.length > 0) throw cliErrors.NOT_DONE(`the migration is incomplete (${counted(problems.length, 'problem')}): ${problems[0]}`);
+  const isComplete = pending.length === 0 && (options.cutOver === true || copies.length > 0);
+  if (isComplete) await migration.recordCompletion();
+  output.print(
+    isComplete
+      ? `The cut-over is complete: Daybook serves ${countedLogs(copies.length)}.`
+      : 'The topics stay closed on Daybook. Run the command with --cut-over to move the clients.',
+  );
+  return isComplete;
 }
 
 function verifiedText({ tally, copies }: Migration): string {
@@ -85,7 +121,7 @@ function verifiedText({ tally, copies }: Migration): string {
   const unverified = [
     tally.goneFromSourceCount > 0 && `${entries(tally.goneFromSourceCount)} that Pulsar has deleted since they were copied`,
     tally.goneFromTargetCount > 0 && `${entries(tally.goneFromTargetCount)} that Daybook has deleted since the cut-over`,
-    copies.some(({ wasSkipped }) => wasSkipped) && 'what an earlier run verified before it began the cut-over',
+    copies.some(({ wasSkipped }) => wasSkipped) && 'the entries of an earlier run that no subscription needs',
   ].filter((text) => text !== false);
   const verified = `Verified: ${counted(tally.messagesCount, 'message')} in ${entries(tally.entriesCount)}.`;
   return [verified, ...unverified.map((text) => `Not verified: ${text}.`)].join('\n');

@@ -1,25 +1,26 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { remoteErrors } from '@daybook/broker/internal';
-import { ClientError } from '@daybook/client';
 import { forEachOf } from '@daybook/runtime';
 import { topicsAtOnceMax } from '../backup/broker-calls.js';
 import type { Progress } from '../backup/progress.js';
 import { cliErrors } from '../errors.js';
-import { Definitions, type Survey } from './definitions.js';
+import { Attempts } from './attempts.js';
+import { Definitions } from './definitions.js';
 import { HandOver } from './hand-over.js';
 import type { LogCopy } from './log-copy.js';
 import { counted } from './plan.js';
 import { missingProducers, producerCounts } from './producers.js';
 import { isLockedOut, type Redirect } from './redirect.js';
-import type { Selection } from './selection.js';
+import { Rounds, roundEveryMs } from './rounds.js';
+import { type Selection, wholeName } from './selection.js';
 import type { Sides } from './sides.js';
-import { clientsCountIn, cutOverAtOnceMax, isMigrated, statsOf, storedLog } from './source-log.js';
+import { clientsCountIn, cutOverAtOnceMax, statsOf } from './source-log.js';
+import type { Survey } from './survey.js';
 import type { Tally } from './verify.js';
 
 export interface MigrationOptions {
   retryFor: number;
-  overwrite?: boolean;
-  abandonTransactions?: boolean;
+  overwrite?: boolean | undefined;
+  abandonTransactions?: boolean | undefined;
 }
 
 export interface MigrationParts {
@@ -34,45 +35,50 @@ export interface MigrationParts {
 
 const followEveryMs = 1000;
 const surveyEveryMs = 5000;
-const cutOverEveryMs = 100;
-/** A fence may be temporary. The clients of the other topics also need the mark for their first retry. */
-const reloadAfterMs = 200;
 /** A round that takes less has caught up. */
 const caughtUpMs = 1000;
 /** Redirected producers reconnect with a backoff. */
 const arrivalWaitMs = 10_000;
+/** A further pass moves the namespaces and topics that were created during the one before. */
+const cutOverPassesMax = 5;
 
-const isReaderError = (error: unknown): boolean => remoteErrors.UNREACHABLE.is(error) || remoteErrors.REFUSED.is(error);
-const isTemporary = (error: unknown): boolean =>
-  error instanceof ClientError ? error.code === 'UNREACHABLE' || (error.status ?? 0) >= 500 : isReaderError(error);
+/** Names the survey of a tenant, namespace or topic among the attempts. */
+const surveyOf = (owner: string): string => `survey ${owner}`;
 
-/** Copies in rounds, each of which brings every topic up to date. All state is on the two clusters, so any run can continue another. */
+/** Until a pass is quick, or hardly quicker than the one before. */
+async function repeatWhileSlow(pass: () => Promise<void>): Promise<void> {
+  for (let [tookMs, beforeMs] = [Number.MAX_VALUE, Number.POSITIVE_INFINITY]; tookMs > caughtUpMs && tookMs < beforeMs; ) {
+    const startMs = performance.now();
+    await pass();
+    [tookMs, beforeMs] = [performance.now() - startMs, tookMs * 0.8];
+  }
+}
+
+/** Copies, follows and cuts over. All state is on the two clusters, so any run can continue another. */
 export class Migration {
   readonly tally: Tally = { entriesCount: 0, messagesCount: 0, goneFromSourceCount: 0, goneFromTargetCount: 0 };
-  /** Why topics of the last survey cannot be copied. */
-  conflicts: readonly string[] = [];
   readonly #parts: MigrationParts;
   readonly #definitions: Definitions;
   readonly #handOver: HandOver;
-  /** Namespaces whose cut-over has begun. */
-  readonly #moving = new Set<string>();
-  /** Undefined stands for the survey. */
-  readonly #failingSinceMs = new Map<LogCopy | undefined, number>();
+  readonly #attempts: Attempts;
+  readonly #rounds: Rounds;
   readonly #warned = new Set<string>();
-  #namespaces: string[] = [];
+  /** Marked namespaces whose topics this run has opened, or given up. */
+  readonly #finished = new Set<string>();
+  #survey: Survey | undefined;
   #surveyedMs = 0;
   #phase = 'copying';
   #toldMs = 0;
 
   constructor(parts: MigrationParts) {
-    const { sides, selection, redirect, options, progress } = parts;
+    const { sides, selection, redirect, options } = parts;
+    const partitionsOf = (topic: string): LogCopy[] => this.#live.filter((copy) => wholeName(copy.topic) === topic);
+    const copyParts = { sides, partitionsOf, tally: this.tally, advanced: () => this.#tell(), warn: (text: string) => this.#warnOnce(text) };
     this.#parts = parts;
-    this.#handOver = new HandOver({ sides, redirect, warn: (text) => this.#warnOnce(text) });
-    this.#definitions = new Definitions(
-      { sides, tally: this.tally, advanced: () => this.#tell(), warn: progress.warn },
-      selection,
-      options.overwrite === true,
-    );
+    this.#handOver = new HandOver({ sides, redirect });
+    this.#attempts = new Attempts(options.retryFor * 1000, copyParts.warn);
+    this.#definitions = new Definitions(copyParts, selection, options.overwrite === true);
+    this.#rounds = new Rounds({ ...parts, handOver: this.#handOver, attempts: this.#attempts, copies: () => this.#live });
   }
 
   get copies(): LogCopy[] {
@@ -83,225 +89,230 @@ export class Migration {
     return this.copies.filter(({ isOpen }) => !isOpen);
   }
 
+  /** What this run has given up, and the conflicts of its last survey. */
+  get problems(): string[] {
+    return [...Array.from(this.#attempts.failures.values(), ({ message }) => message), ...(this.#survey?.conflicts ?? [])];
+  }
+
   async survey(isThorough: boolean): Promise<Survey> {
     return this.#definitions.survey(isThorough, await this.#parts.redirect.isClusterMarked());
   }
 
-  /** Applies the plan's survey, and copies and verifies what the source has now. */
+  /** Applies the plan's survey, finishes a cut-over that has begun, and copies and verifies what the source has now. */
   async start(survey: Survey): Promise<void> {
     for (const line of survey.lines) this.#warned.add(line);
-    await this.#apply(survey);
+    const isApplied = await this.#apply(survey);
     await this.#finishMoving();
-    await this.#completeRound();
-    await this.#finishMoving();
+    if (!isApplied) await this.#completeSurvey(false);
+    await this.#catchUp();
   }
 
-  /** Until another run, or a mark that somebody else sets on the source, has moved every topic. */
+  /** Until a topic fails for good, or until another run or a mark that somebody else sets on the source has moved every topic. */
   async follow(): Promise<void> {
     this.#phase = 'following';
-    while (this.pending.length > 0 || this.copies.length === 0) {
+    while ((this.pending.length > 0 || this.copies.length === 0) && this.#attempts.failures.size === 0) {
       await sleep(followEveryMs);
       if (performance.now() - this.#surveyedMs >= surveyEveryMs) await this.#resurvey(false);
-      await this.#round();
+      await this.#rounds.run();
       await this.#finishMoving();
+      this.#tell();
     }
   }
 
   async cutOver(): Promise<void> {
-    const { sides, redirect, redirects } = this.#parts;
-    // A redirect also clears backlogs on the topics of an earlier manual cut-over, so these must have no new messages.
-    await (redirects ? this.verifyOpen() : this.#awaitNoClients());
-    while (!(await this.#resurvey(true))) await sleep(followEveryMs);
-    for (let [tookMs, beforeMs] = [Number.MAX_VALUE, Number.POSITIVE_INFINITY]; tookMs > caughtUpMs && tookMs < beforeMs; ) {
-      const startMs = performance.now();
-      await this.#completeRound();
-      [tookMs, beforeMs] = [performance.now() - startMs, tookMs * 0.8];
+    const { redirects } = this.#parts;
+    const isLeft = (): boolean => this.pending.length > 0 || (redirects && this.#unmarked.length > 0);
+    for (let pass = 0; pass < cutOverPassesMax && isLeft() && (pass === 0 || this.problems.length === 0); pass++) {
+      // A redirect also clears backlogs on the topics of an earlier manual cut-over, so these must have no new messages.
+      await (redirects ? this.checkOpen() : this.#awaitNoClients());
+      await this.#completeSurvey(true);
+      await repeatWhileSlow(() => this.#catchUp());
+      this.#phase = 'cutting over';
+      await (redirects ? this.#redirect() : this.#openManually());
     }
-    this.#phase = 'cutting over';
-    if (!redirects) return this.#openManually();
+  }
+
+  /** Compares the topics that are open on the target with a source that may still take messages. */
+  async checkOpen(): Promise<void> {
+    const copies = this.#live.filter(({ isOpen, isFinal }) => isOpen && !isFinal);
+    const check = async (copy: LogCopy): Promise<void> => {
+      await copy.checkSource(false).catch((error: unknown) => {
+        throw isLockedOut(error) ? cliErrors.NOT_DONE(`${copy.topic} cannot be checked under Pulsar's mark: run --cut-over with redirection`) : error;
+      });
+    };
+    await this.#forEach(copies, topicsAtOnceMax, check);
+  }
+
+  /** Every topic is open, and nothing has failed. */
+  async recordCompletion(): Promise<void> {
+    const { sides, redirect, selection } = this.#parts;
+    for (const namespace of sides.record.names('namespace').filter((name) => selection.touches(name))) {
+      if (redirect.isBegun(namespace)) await redirect.allowCreation(namespace);
+      await sides.record.set('namespace', namespace, { isCuttingOver: undefined, isMarked: undefined });
+    }
+  }
+
+  /** The copies that have not failed for good. */
+  get #live(): LogCopy[] {
+    const { failures } = this.#attempts;
+    return this.copies.filter(({ topic, isPrepared }) => !failures.has(topic) && (isPrepared || !failures.has(surveyOf(wholeName(topic)))));
+  }
+
+  get #unmarked(): string[] {
+    return this.#survey?.namespaces.filter((namespace) => !this.#rounds.moving.has(namespace)) ?? [];
+  }
+
+  /** False if another survey must follow. */
+  async #apply(survey: Survey): Promise<boolean> {
+    for (const line of survey.lines) this.#warnOnce(line);
+    if (this.#parts.redirects) for (const namespace of survey.marked) this.#rounds.moving.add(namespace);
+    await this.#definitions.apply(survey);
+    for (const owner of this.#survey?.errors.keys() ?? []) if (!survey.errors.has(owner)) this.#attempts.succeeded(surveyOf(owner));
+    for (const [owner, error] of survey.errors) this.#attempts.failed(surveyOf(owner), error);
+    [this.#survey, this.#surveyedMs] = [survey, performance.now()];
+    const isGivenUp = (owner: string): boolean => this.#attempts.failures.has(surveyOf(owner));
+    // The source may have a successor of a deleted copy.
+    return [...survey.errors.keys(), ...survey.deletions.map(({ owner }) => owner)].every(isGivenUp);
+  }
+
+  async #resurvey(isThorough: boolean): Promise<boolean> {
+    let isComplete = false;
+    await this.#attempts.run(surveyOf(''), async () => {
+      isComplete = await this.#apply(await this.survey(isThorough));
+    });
+    const failure = this.#attempts.failures.get(surveyOf(''));
+    if (failure !== undefined) throw failure;
+    return isComplete;
+  }
+
+  async #completeSurvey(isThorough: boolean): Promise<void> {
+    for (const before = this.#survey; !(await this.#resurvey(isThorough && this.#survey === before)); ) await sleep(roundEveryMs);
+  }
+
+  async #catchUp(): Promise<void> {
+    do {
+      await this.#finishMoving();
+      await this.#rounds.complete();
+    } while (this.#rounds.waiting.length > 0);
+    this.#tell();
+  }
+
+  /** Retries each copy until it succeeds or fails for good. */
+  async #forEach(copies: readonly LogCopy[], atOnceMax: number, work: (copy: LogCopy) => Promise<void>): Promise<void> {
+    const attempt = (copy: LogCopy): Promise<boolean> =>
+      this.#attempts.run(
+        copy.topic,
+        () => work(copy),
+        () => copy.reached,
+      );
+    await forEachOf(copies, atOnceMax, async (copy) => {
+      while (!(await attempt(copy)) && !this.#attempts.failures.has(copy.topic)) await sleep(roundEveryMs);
+    });
+  }
+
+  #refuseIfProblems(): void {
+    const [problem] = this.problems;
+    if (problem !== undefined) throw cliErrors.NOT_DONE(`the cut-over has not begun: ${problem}`);
+  }
+
+  async #redirect(): Promise<void> {
+    const { sides, redirect } = this.#parts;
+    if (this.#unmarked.length === 0) return;
     await this.#checkTransactions();
+    this.#refuseIfProblems();
     const topics = this.pending.map(({ topic }) => topic);
     // The cut-over also works without the counts.
     const producers = await producerCounts(sides.source.calls, topics).catch(() => new Map<string, number>());
+    const namespaces = this.#unmarked;
+    for (const namespace of namespaces) await redirect.prepare(namespace);
     await this.#handOver.holding([...producers.keys()], async () => {
-      await redirect.mark(this.#namespaces);
-      for (const namespace of this.#namespaces) this.#moving.add(namespace);
+      await this.#recordLastChanges();
+      await forEachOf(namespaces, cutOverAtOnceMax, async (namespace) => {
+        await redirect.mark(namespace);
+        this.#rounds.moving.add(namespace);
+      });
       await this.#finishMoving();
     });
     const notCompared = ({ message }: Error): string[] => [`cannot check that the producers have arrived: ${message}`];
     for (const line of await missingProducers(sides.target.calls, producers, arrivalWaitMs).catch(notCompared)) this.#warnOnce(line);
   }
 
-  /** Compares the topics that are open on the target with a source that may still take messages. */
-  async verifyOpen(): Promise<void> {
-    const copies = this.copies.filter(({ isOpen, namespace }) => isOpen && !this.#moving.has(namespace));
-    await forEachOf(copies, topicsAtOnceMax, (copy) =>
-      copy.verifyOpen().catch((error: unknown) => (isLockedOut(error) ? undefined : Promise.reject(error))),
-    );
-  }
-
-  /** Returns the number of topics whose copies were deleted. */
-  async abort(survey: Survey): Promise<number> {
-    const { sides, redirect, redirects } = this.#parts;
-    if (this.copies.length > 0 && this.pending.length === 0 && survey.deletions.length === 0)
-      throw cliErrors.NOT_DONE(
-        'it is too late to abort: the cut-over is complete, and Daybook serves the topics. See "Going back" in docs/moving.md',
-      );
-    const refuseIfSealed = async (): Promise<void> =>
-      forEachOf(this.pending, cutOverAtOnceMax, async ({ topic }) => {
-        if (isMigrated(await storedLog(sides.source.calls, topic)))
-          throw cliErrors.NOT_DONE(`Pulsar has terminated ${topic}, which cannot be undone: finish with --cut-over`);
-      });
-    await refuseIfSealed();
-    const moved = new Set(this.copies.filter(({ isOpen }) => isOpen).map(({ namespace }) => namespace));
-    const marked = redirects ? [...survey.marked].filter((namespace) => !moved.has(namespace)) : [];
-    await redirect.unmark(marked);
-    // A topic may have seen the mark just before.
-    if (marked.length > 0) await sleep(followEveryMs);
-    await refuseIfSealed().catch((error: unknown) => redirect.mark(marked).then(() => Promise.reject(error)));
-    if (redirects) await redirect.clearUrls();
-    for (const step of survey.deletions) await step();
-    let count = 0;
-    for (const [topic, partitions] of survey.topics) if (await this.#definitions.discard(topic, partitions)) count++;
-    return count;
-  }
-
-  async #apply(survey: Survey): Promise<void> {
-    for (const line of survey.lines) this.#warnOnce(line);
-    this.conflicts = survey.conflicts;
-    await this.#definitions.apply(survey);
-    this.#namespaces = [...survey.tenants.values()].flat();
-    if (this.#parts.redirects) for (const namespace of survey.marked) this.#moving.add(namespace);
-    this.#surveyedMs = performance.now();
-  }
-
-  #resurvey(isThorough: boolean): Promise<boolean> {
-    return this.#attempt(undefined, async () => {
-      await this.#apply(await this.survey(isThorough));
-      if (isThorough && this.conflicts.length > 0) throw cliErrors.NOT_DONE(`the cut-over has not begun: ${this.conflicts[0]}`);
+  /** Under the mark, Pulsar deletes drained subscriptions, so they must be in the record by then. A slow pass may be outdated already. */
+  async #recordLastChanges(): Promise<void> {
+    await repeatWhileSlow(async () => {
+      await this.#completeSurvey(false);
+      await this.#forEach(this.#closed, cutOverAtOnceMax, (copy) => copy.recordSubscriptions());
     });
+    this.#refuseIfProblems();
   }
 
-  /** False after a failure that a later round may overcome. The time for retries starts again whenever a copy advances. */
-  async #attempt(copy: LogCopy | undefined, work: () => Promise<void>): Promise<boolean> {
-    const before = JSON.stringify(copy?.reached);
-    try {
-      await work();
-      this.#failingSinceMs.delete(copy);
-      return true;
-    } catch (error) {
-      const sinceMs = JSON.stringify(copy?.reached) === before ? this.#failingSinceMs.get(copy) : undefined;
-      if (!isTemporary(error) || performance.now() - (sinceMs ?? performance.now()) >= this.#parts.options.retryFor * 1000) throw error;
-      if (sinceMs === undefined) this.#failingSinceMs.set(copy, performance.now());
-      else if (!isLockedOut(error)) this.#warnOnce(`${(error as Error).message}; retrying`);
-      return false;
-    }
-  }
-
-  /** True if every topic is up to date. One that fails for good does not keep the clients of the others waiting. */
-  async #round(): Promise<boolean> {
-    let isComplete = true;
-    const failures: unknown[] = [];
-    const locked: LogCopy[] = [];
-    const isMoving = ({ namespace }: LogCopy): boolean => this.#moving.has(namespace);
-    const moving = this.pending.filter(isMoving);
-    await forEachOf(moving.length > 0 ? moving : this.pending, moving.length > 0 ? cutOverAtOnceMax : topicsAtOnceMax, async (copy) => {
-      const step = (): Promise<void> =>
-        this.#step(copy).catch((error: unknown) => {
-          if (copy.isSealed) this.#handOver.noteTerminated(copy);
-          if (isMoving(copy) && (isLockedOut(error) || (copy.isSealed && isReaderError(error)))) locked.push(copy);
-          else if (isLockedOut(error) && this.#parts.redirects) this.#moving.add(copy.namespace);
-          throw error;
-        });
-      if (!(await this.#attempt(copy, step).catch((error: unknown) => void failures.push(error)))) isComplete = false;
-    });
-    await this.#reload(locked);
-    this.#tell();
-    if (failures.length > 0 && this.pending.filter(isMoving).length <= failures.length) throw failures[0];
-    return isComplete && (moving.length === 0 || this.pending.every(isMoving));
-  }
-
-  async #reload(locked: readonly LogCopy[]): Promise<void> {
-    const overdue = locked.filter((copy) => performance.now() - (this.#failingSinceMs.get(copy) ?? 0) >= reloadAfterMs);
-    for (const namespace of new Set(overdue.map((copy) => copy.namespace)))
-      await this.#handOver.reload(
-        namespace,
-        locked.filter((copy) => copy.namespace === namespace),
-      );
-  }
-
-  async #completeRound(): Promise<void> {
-    while (!(await this.#round())) await sleep(cutOverEveryMs);
-  }
-
-  async #step(copy: LogCopy): Promise<void> {
-    const { redirect, redirects, options } = this.#parts;
-    await copy.follow(this.#moving.has(copy.namespace));
-    if (!copy.isSealed || copy.isOpen || !redirects) return;
-    // An earlier run may have been stopped while it had lifted the mark.
-    if (!this.#moving.has(copy.namespace)) await redirect.mark([copy.namespace]);
-    this.#moving.add(copy.namespace);
-    this.#handOver.noteTerminated(copy);
-    if (!this.#handOver.mayOpen(copy)) return;
-    await copy.open({ redirects, abandonsTransactions: options.abandonTransactions === true });
-    // The release tries again, and reports a failure.
-    await this.#handOver.redirectConsumers(copy).catch(() => {});
-  }
-
+  /** Opens the topics of marked namespaces as the source terminates them, and releases them there. */
   async #finishMoving(): Promise<void> {
-    await this.#openMoving();
-    await this.#handOver.release(this.copies.filter(({ isOpen, namespace }) => isOpen && this.#moving.has(namespace)));
-  }
-
-  /** Opens the topics of marked namespaces as the source terminates them. Topics from just before the mark are found by further surveys. */
-  async #openMoving(): Promise<void> {
-    const { redirect, options } = this.#parts;
-    const waiting = (): LogCopy[] => this.pending.filter(({ namespace }) => this.#moving.has(namespace));
-    if (waiting().length === 0) return;
-    const deadlineMs = performance.now() + (2 * redirect.checkSeconds + options.retryFor) * 1000;
+    const { redirect } = this.#parts;
+    const rounds = this.#rounds;
+    const isBegun = (namespace: string): boolean => redirect.isBegun(namespace) && !this.#finished.has(namespace);
+    const closed = rounds.waiting.flatMap(({ isOpen, namespace }) => (isOpen ? [] : namespace));
+    const namespaces = new Set([...closed, ...[...rounds.moving].filter(isBegun)]);
     const phase = this.#phase;
-    this.#phase = 'cutting over';
-    await this.#resurvey(false);
-    for (let isSurveyed = false; !isSurveyed || waiting().length > 0; ) {
-      await this.#round();
-      isSurveyed = waiting().length === 0 && (await this.#resurvey(false));
-      const late = waiting().find(({ isSealed }) => !isSealed);
-      if (late !== undefined && performance.now() > deadlineMs)
-        throw cliErrors.NOT_DONE(`Pulsar has not terminated ${late.topic}: see its log, then run the command again or with --abort`);
-      if (!isSurveyed) await sleep(cutOverEveryMs);
+    if (namespaces.size > 0) this.#phase = 'cutting over';
+    for (const namespace of namespaces) await redirect.beginCutOver(namespace);
+    // Topics from just before the mark, or from while it was lifted, are found by further surveys.
+    let isSurveyed = namespaces.size === 0 || (await this.#resurvey(false));
+    while (!isSurveyed || rounds.waiting.length > 0) {
+      if (rounds.waiting.length > 0) await rounds.run();
+      this.#tell();
+      if (!isSurveyed || rounds.waiting.length === 0) isSurveyed = await this.#resurvey(false);
+      if (!isSurveyed || rounds.waiting.length > 0) await sleep(roundEveryMs);
     }
+    for (const namespace of namespaces) {
+      this.#finished.add(namespace);
+      const isUnsurveyed = (owner: string): boolean => owner === namespace || owner.includes(`://${namespace}/`);
+      if (![...(this.#survey?.errors.keys() ?? [])].some(isUnsurveyed)) await redirect.allowCreation(namespace);
+    }
+    const sinceMs = performance.now();
+    const final = this.#live.filter((copy) => copy.isFinal && rounds.moving.has(copy.namespace) && !this.#handOver.isReleased(copy));
+    await this.#forEach(final, cutOverAtOnceMax, (copy) => this.#handOver.release(copy, sinceMs));
     this.#phase = phase;
   }
 
   /** A transaction cannot end on a terminated topic, and hides all messages after its first. */
   async #checkTransactions(): Promise<void> {
     if (this.#parts.options.abandonTransactions) return;
-    await forEachOf(this.pending, cutOverAtOnceMax, async ({ topic }) => {
+    await this.#forEach(this.#closed, cutOverAtOnceMax, async ({ topic }) => {
       if ((await statsOf(this.#parts.sides.source.calls, topic)).ongoingTxnCount)
-        throw cliErrors.NOT_DONE(`the cut-over has not begun: ${topic} has an open transaction. Stop the clients that use transactions first`);
+        throw cliErrors.NOT_DONE(`${topic} has an open transaction. Stop the clients that use transactions first`);
     });
+  }
+
+  get #closed(): LogCopy[] {
+    return this.#live.filter(({ isOpen }) => !isOpen);
   }
 
   async #awaitNoClients(): Promise<void> {
     for (;;) {
       const busy: string[] = [];
-      await forEachOf(this.pending, cutOverAtOnceMax, async ({ topic }) => {
+      await this.#forEach(this.#closed, cutOverAtOnceMax, async ({ topic }) => {
         if (clientsCountIn(await statsOf(this.#parts.sides.source.calls, topic)) > 0) busy.push(topic);
       });
       if (busy.length === 0) return;
       this.#phase = `waiting for the clients of ${busy.sort()[0]}${busy.length > 1 ? ` and ${busy.length - 1} more` : ''} to leave Pulsar`;
-      await this.#round();
+      await this.#rounds.run();
+      this.#tell();
       await sleep(followEveryMs);
     }
   }
 
   async #openManually(): Promise<void> {
+    const { sides, options } = this.#parts;
     await this.#awaitNoClients();
     await this.#checkTransactions();
-    const how = { redirects: false, abandonsTransactions: this.#parts.options.abandonTransactions === true };
-    await forEachOf(this.pending, cutOverAtOnceMax, async (copy) => {
-      while (!(await this.#attempt(copy, () => copy.open(how)))) await sleep(cutOverEveryMs);
-    });
+    const namespaces = new Set(this.#closed.map(({ namespace }) => namespace));
+    // The clients of an interrupted cut-over are waiting.
+    if ([...namespaces].some((namespace) => !sides.record.get('namespace', namespace).isCuttingOver)) this.#refuseIfProblems();
+    for (const namespace of namespaces) await sides.record.set('namespace', namespace, { isCuttingOver: true });
+    const how = { redirects: false, abandonsTransactions: options.abandonTransactions === true };
+    await this.#forEach(this.#closed, cutOverAtOnceMax, (copy) => copy.open(how));
+    await this.#completeSurvey(false);
   }
 
   #warnOnce(text: string): void {
@@ -310,7 +321,7 @@ export class Migration {
   }
 
   #tell(): void {
-    if (performance.now() - this.#toldMs < cutOverEveryMs) return;
+    if (performance.now() - this.#toldMs < roundEveryMs) return;
     this.#toldMs = performance.now();
     const all = this.copies.map(({ counts }) => counts);
     const [total = 0, copied = 0, verified = 0] = (['total', 'copied', 'verified'] as const).map((part) =>

@@ -2,16 +2,19 @@ import { brokerSettingNames } from '@daybook/broker/policies';
 import { forEachOf } from '@daybook/runtime';
 import { printable } from '@daybook/runtime/text';
 import { bytesText } from '../shell/output.js';
-import type { Survey } from './definitions.js';
 import type { LogCopy } from './log-copy.js';
 import type { Redirect } from './redirect.js';
-import { requestsAtOnceMax } from './selection.js';
+import { requestsAtOnceMax, Selection } from './selection.js';
 import { pathOf, type Sides } from './sides.js';
 import { statsOf, subscriptionsIn } from './source-log.js';
+import type { Survey } from './survey.js';
 
 export interface PlanParts {
   readonly sides: Sides;
   readonly survey: Survey;
+  readonly selection: Selection;
+  /** The options that come from an earlier run. */
+  readonly resumed: string;
   readonly copies: readonly LogCopy[];
   readonly redirect: Redirect;
   /** Undefined if the source redirects its clients. */
@@ -46,6 +49,34 @@ async function extensionsOf({ source }: Sides, namespaces: readonly string[]): P
       const names = await source.calls.json<unknown>('GET', `v3/${kind}s/${pathOf(namespace)}`).catch(() => []);
       if (Array.isArray(names)) lines.push(...names.map((name) => `${kind} ${namespace}/${name}: run it on Pulsar's local runner`));
     }
+  return lines;
+}
+
+/** Everything else that the source has. */
+async function unselectedOf({ sides: { source }, survey, selection }: PlanParts): Promise<string[]> {
+  const lines: string[] = [];
+  const selected = new Set(survey.namespaces);
+  const everything = new Selection({ tenant: await source.calls.json<string[]>('GET', 'tenants') });
+  for (const [tenant, namespaces] of await everything.namespacesIn(source.calls, { withOwn: true })) {
+    if (namespaces.length === 0 && !survey.tenants.has(tenant)) lines.push(`tenant ${tenant}`);
+    for (const namespace of namespaces) {
+      if (!selected.has(namespace)) lines.push(`namespace ${namespace}`);
+      else if (selection.namesTopics) {
+        const { topics, strays } = await everything.topicsIn(source.calls, namespace);
+        lines.push(...[...topics.keys(), ...strays.keys()].flatMap((topic) => (survey.topics.has(topic) ? [] : `topic ${topic}`)));
+      }
+    }
+  }
+  return lines;
+}
+
+/** Topics without partitions exist only while they have clients. */
+async function nonPersistentOf({ source }: Sides, { namespaces, marked }: Survey): Promise<string[]> {
+  const lines: string[] = [];
+  for (const namespace of namespaces.filter((one) => !marked.has(one))) {
+    const topics = await source.calls.json<string[]>('GET', `namespaces/${pathOf(namespace)}/topics?mode=NON_PERSISTENT`).catch(() => []);
+    lines.push(...topics.map((topic) => `${topic}: it stores no messages or subscriptions, so its clients start afresh`));
+  }
   return lines;
 }
 
@@ -91,13 +122,14 @@ function section(title: string, lines: readonly string[]): string[] {
 export async function planText(parts: PlanParts): Promise<string> {
   const { sides, survey, copies } = parts;
   const { source, target } = sides;
-  const namespaces = [...survey.tenants.values()].flat();
+  const { namespaces } = survey;
   const pending = copies.filter(({ isOpen }) => !isOpen);
-  const leftOut = [...survey.leftOut, ...(await extensionsOf(sides, namespaces))];
+  const leftOut = [...survey.leftOut, ...(await extensionsOf(sides, namespaces)), ...(await nonPersistentOf(sides, survey))];
   let subscriptionsCount = 0;
   const cppTopics: string[] = [];
   await forEachOf(pending, requestsAtOnceMax, async ({ topic, namespace, subscriptionsCount: knownCount }) => {
-    const stats = survey.marked.has(namespace) ? undefined : await statsOf(source.calls, topic);
+    // The copy reports a topic that fails.
+    const stats = survey.marked.has(namespace) ? undefined : await statsOf(source.calls, topic).catch(() => undefined);
     subscriptionsCount += stats === undefined ? knownCount : subscriptionsIn(stats).length;
     if (stats?.publishers?.some(({ clientVersion }) => clientVersion?.startsWith('Pulsar-CPP'))) cppTopics.push(topic);
     if (stats?.ongoingTxnCount || stats?.committedTxnCount)
@@ -118,9 +150,11 @@ export async function planText(parts: PlanParts): Promise<string> {
   ];
   return [
     printable(`Plan: from ${source.url} (cluster ${source.cluster}) to ${target.url} (cluster ${target.cluster})`),
+    ...section('Options of the unfinished migration, which this run continues', parts.resumed === '' ? [] : [parts.resumed]),
     ...section('Before you start', source.cluster === target.cluster ? sameNameLines(target.cluster) : []),
     ...section('Copy', copied),
     ...section('Cannot be taken over', leftOut.length === 0 ? ['Nothing was found.'] : leftOut.sort()),
+    ...section('Not selected, and left on Pulsar', await unselectedOf(parts).catch(({ message }: Error) => [`The list is unavailable: ${message}`])),
     ...section('Broker settings that differ and are not copied', brokerDifferences(sides)),
     ...section('Changes to what Daybook already has', survey.changed),
     ...section("Daybook keeps its own values (--overwrite takes Pulsar's)", survey.kept),

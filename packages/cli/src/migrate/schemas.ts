@@ -2,7 +2,8 @@ import type { StoredSchema } from '@daybook/broker/internal';
 import { topicPath } from '@daybook/client';
 import { type BrokerCalls, ignoring } from '../backup/broker-calls.js';
 import { cliErrors } from '../errors.js';
-import type { Sides } from './sides.js';
+import type { Request } from './settings.js';
+import type { Side, Sides } from './sides.js';
 
 type Version = Omit<StoredSchema, 'timestampMs'> & { readonly timestamp: number };
 
@@ -30,13 +31,20 @@ export async function compareSchemas({ source, target }: Sides, topic: string): 
   };
 }
 
+function adoption(topic: string, { version, type, data, properties, timestamp }: Version): Request {
+  const schema: StoredSchema = { version, type, data: data ?? '', properties: properties ?? {}, timestampMs: timestamp };
+  return ['PUT', `backup/persistent/${namePath(topic)}/schema`, schema];
+}
+
+/** The requests that give a topic on Daybook these schemas. */
+export async function schemaRequests({ calls }: Side, topic: string): Promise<Request[]> {
+  return (await versionsOf(calls, topic)).map((version) => adoption(topic, version));
+}
+
 export async function copySchemas(sides: Sides, topic: string): Promise<void> {
   const { missing, conflict } = await compareSchemas(sides, topic);
   if (conflict !== undefined) throw cliErrors.NOT_DONE(conflict);
-  for (const { version, type, data, properties, timestamp } of missing) {
-    const schema: StoredSchema = { version, type, data: data ?? '', properties: properties ?? {}, timestampMs: timestamp };
-    await sides.target.calls.json('PUT', `backup/persistent/${namePath(topic)}/schema`, schema);
-  }
+  for (const version of missing) await sides.target.calls.json(...adoption(topic, version));
   if (missing.length > 0 && (await compareSchemas(sides, topic)).missing.length > 0)
     throw cliErrors.COPY_DIFFERS(topic, 'a schema version is missing');
 }

@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
-import { origin } from '@daybook/broker/backup';
 import { type Policy, policyTable } from '@daybook/broker/policies';
 import { ClientError, topicPath } from '@daybook/client';
-import { parseTopicName, partitionedTopicOf } from '@daybook/proto';
+import { parseTopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { pathOf, type Side, type Sides } from './sides.js';
-import { inspectLog, later } from './source-log.js';
-import { readSource } from './source-reader.js';
+import { digestOf } from './record.js';
+import { isLockedOut } from './redirect.js';
+import { pathOf, type Side } from './sides.js';
+import { storedLog } from './source-log.js';
 
 /* Policies, grants and properties, each with the requests that set and remove it on Daybook. */
 
@@ -25,6 +25,11 @@ export class Settings {
   readonly byName = new Map<string, Setting>();
   /** What Daybook cannot take over, each with the reason. No values, which may be secret. */
   readonly leftOut: string[] = [];
+
+  /** They stand for the values in the migration's record, which must not hold secrets. */
+  get digests(): string[] {
+    return Array.from(this.byName, ([name, { value }]) => settingDigest(name, value)).sort();
+  }
 
   add(name: string, value: unknown, set: Request, unset: Request = ['DELETE', set[1]]): void {
     this.byName.set(name, { value, set, unset });
@@ -63,6 +68,16 @@ export class Settings {
       this.leftOut.push(`${name}: ${(error as Error).message}`);
     }
   }
+}
+
+function settingDigest(name: string, value: unknown): string {
+  const canonical = (_key: string, one: unknown): unknown => {
+    if (typeof one === 'bigint') return String(one);
+    return typeof one === 'object' && one !== null && !Array.isArray(one)
+      ? Object.fromEntries(Object.entries(one).sort(([a], [b]) => (a < b ? -1 : 1)))
+      : one;
+  };
+  return digestOf(JSON.stringify([name, value], canonical));
 }
 
 const isEmpty = (value: unknown): boolean => value === undefined || value === null || (typeof value === 'object' && Object.keys(value).length === 0);
@@ -145,27 +160,11 @@ export async function topicSettings(
     // Some of Pulsar's routes ignore the parameter.
     if (!isDeepStrictEqual(local, global)) settings.addPolicy(policy, global, { path, route, cluster, scope: 'isGlobal=true' });
   });
-  const { migrated: _mark, ...properties } = ((await read('properties')) ?? {}) as Record<string, string>;
+  const stored = async (error: unknown): Promise<unknown> =>
+    isLockedOut(error) ? (await storedLog(calls, topic))?.properties : Promise.reject(error);
+  const { migrated: _mark, ...properties } = ((await read('properties').catch(stored)) ?? {}) as Record<string, string>;
   settings.addProperties(path, properties, (key) => `properties?key=${key}`);
   return settings;
-}
-
-/**
- * Spares some 50 requests for each topic without policies. Pulsar keeps them in a system topic, keyed by the topic's name.
- * Undefined if that cannot tell.
- */
-export async function topicsWithPolicies(sides: Sides, namespace: string): Promise<ReadonlySet<string> | undefined> {
-  const topic = `persistent://${namespace}/__change_events`;
-  const names = new Set<string>();
-  const log = await inspectLog(sides.source.calls, topic);
-  if (log.ledgers.length === 0 || sides.source.config.topicLevelPoliciesEnabled !== 'true') return undefined;
-  for await (const page of readSource(sides, { topic, log, after: origin, upTo: later(log.start, log.last), isCompacted: true }))
-    for (const { metadata } of page) {
-      const [name] = /persistent:\/\/.*/s.exec(metadata.partitionKey ?? '') ?? [];
-      if (name === undefined || metadata.messagesInBatch !== undefined) return undefined;
-      names.add(partitionedTopicOf(parseTopicName(name)).full);
-    }
-  return names;
 }
 
 export interface Difference {
@@ -177,26 +176,23 @@ export interface Difference {
   readonly request: Request | undefined;
 }
 
-/** The target keeps a value of its own, unless `overwrites`. A value that equals the source's `earlier` one follows the source. */
-export function differences(source: Settings, target: Settings, earlier: Settings | undefined, overwrites: boolean): Difference[] {
+/** The target keeps a value of its own, unless `overwrites`. A value whose digest is among `applied` came from the source, and follows it. */
+export function differences(source: Settings, target: Settings, applied: ReadonlySet<string>, overwrites: boolean): Difference[] {
   return [...new Set([...source.byName.keys(), ...target.byName.keys()])].sort().flatMap((name) => {
     const [wanted, present] = [source.byName.get(name), target.byName.get(name)];
     if (isDeepStrictEqual(wanted?.value, present?.value)) return [];
-    const follows = overwrites || present === undefined || isDeepStrictEqual(present.value, earlier?.byName.get(name)?.value);
+    const follows = overwrites || present === undefined || applied.has(settingDigest(name, present.value));
     return [{ name, source: wanted?.value, target: present?.value, request: follows ? (wanted?.set ?? present?.unset) : undefined }];
   });
 }
 
-/** Gives a topic its policies, properties and grants back after `recreate` has deleted them with it. */
-export async function keepingSettings(side: Side, topic: string, subscriptions: readonly string[], recreate: () => Promise<void>): Promise<void> {
-  const { namespaceName } = parseTopicName(topic);
-  const read = async (): Promise<Settings[]> => [
-    namespaceSettings(namespaceName, await side.calls.json('GET', `namespaces/${pathOf(namespaceName)}`), side.cluster, (one) => one === topic),
-    await topicSettings(side, topic, subscriptions),
-  ];
-  const before = await read();
-  await recreate();
-  for (const [index, after] of (await read()).entries())
-    for (const { request } of differences(before[index] as Settings, after, undefined, false))
-      if (request !== undefined) await side.calls.json(...request);
+/** The requests that give a topic its policies, properties and grants back after they were deleted with it. */
+export async function settingRequests(side: Side, topic: string, subscriptions: readonly string[]): Promise<Request[]> {
+  const settings = await topicSettings(side, topic, subscriptions);
+  const { auth_policies: grants } = await side.calls.json<{ auth_policies?: AuthPolicies }>(
+    'GET',
+    `namespaces/${pathOf(parseTopicName(topic).namespaceName)}`,
+  );
+  settings.addGrants('grant to', topicPath(topic), grants?.destination_auth?.[topic]);
+  return Array.from(settings.byName.values(), ({ set }) => set);
 }

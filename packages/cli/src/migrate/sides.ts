@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { type ClusterAccess, PulsarClient } from '@daybook/broker/internal';
 import { ClientError } from '@daybook/client';
 import { RealClock } from '@daybook/runtime/real';
@@ -6,12 +5,13 @@ import { readPemFile } from '@daybook/runtime/text';
 import { BrokerCalls, type CallOptions, ignoring } from '../backup/broker-calls.js';
 import { cliErrors } from '../errors.js';
 import { readToken } from '../key-files.js';
+import { digestOf, MigrationRecord } from './record.js';
 
 export interface SideOptions extends CallOptions {
   from: string;
   fromToken?: string;
   fromCa?: string;
-  fromServiceUrl?: string;
+  fromServiceUrl?: string | undefined;
 }
 
 /** The addresses in a cluster record. */
@@ -35,11 +35,14 @@ export interface Sides {
   readonly client: PulsarClient;
   /** Marks the topics on the target as copies of this source. */
   readonly id: string;
+  readonly record: MigrationRecord;
 }
 
 const frameBytesMax = 128 * 1024 * 1024;
 const reasonLengthMax = 400;
 const slowRequestMs = 15_000;
+/** A 404 on these routes means that something does not exist, and the brokers give a reason with it. */
+const existenceRoutes = /^(tenants|namespaces)(\/|$)|^(non-)?persistent\/.*\/(stats|internalStats|internal-info|partitions|partitioned)$/;
 
 interface NamedCallOptions extends CallOptions {
   warn(text: string): void;
@@ -60,12 +63,15 @@ class NamedCalls extends BrokerCalls {
   }
 
   override async bytes(method: string, path: string, body?: unknown): Promise<Buffer> {
-    const request = `${method} ${path.split('?')[0]}`;
+    const [route = ''] = path.split('?');
+    const request = `${method} ${route}`;
     const timer = setTimeout(() => this.#warnOfStall(request), slowRequestMs);
     try {
       return await super.bytes(method, path, body);
     } catch (error) {
       if (!(error instanceof ClientError) || error.status === undefined) throw error;
+      if (error.status === 404 && error.message.startsWith('404 ') && existenceRoutes.test(route))
+        throw new ClientError('UNREACHABLE', `${request} got a 404 that is not ${this.#name}'s, probably from a proxy`);
       // Pulsar puts a stack trace around an unexpected error.
       const reason = /^Message: (.*)/m.exec(error.message)?.[1] ?? error.message;
       const shown = (this.#token ? reason.replaceAll(this.#token, '***') : reason).slice(0, reasonLengthMax).replace(/\s+/g, ' ');
@@ -130,11 +136,17 @@ export async function connectSides(options: SideOptions, warn: (text: string) =>
   const target = await sideOf('Daybook', { ...options, warn });
   if (source.identity === target.identity) throw cliErrors.USAGE('--from and --url name the same cluster');
 
-  const listed = given || (url.startsWith('https:') ? source.urls.brokerServiceUrlTls : source.urls.brokerServiceUrl);
-  if (!listed) throw cliErrors.USAGE(`Pulsar's cluster record has no binary service URL to match ${url}: give --from-service-url`);
-  const [scheme, hosts = ''] = listed.split('://');
-  const brokerUrls = hosts.split(/[,;]/).map((host) => `${scheme}://${host.replace(/\/$/, '')}`);
+  const id = `migrate-${digestOf(source.identity)}`;
+  const record = await MigrationRecord.read(target.calls, id);
+
+  // An earlier run's address may be that of a tunnel that no longer exists.
+  const known = [record.sourceServiceUrl, url.startsWith('https:') ? source.urls.brokerServiceUrlTls : source.urls.brokerServiceUrl];
+  const [first, ...others] = given ? [given] : known.flatMap((one) => one || []);
+  if (first === undefined) throw cliErrors.USAGE(`Pulsar's cluster record has no binary service URL to match ${url}: give --from-service-url`);
+  const [scheme] = first.split('://');
+  const hosts = [first, ...others].flatMap((one) => (one.startsWith(`${scheme}://`) ? (one.split('://')[1] as string).split(/[,;]/) : []));
+  const brokerUrls = hosts.map((host) => `${scheme}://${host.replace(/\/$/, '')}`);
   const access: ClusterAccess = { restUrls: [], brokerUrls, tls: { ...trust, rejectUnauthorized: true }, token, listenerName: undefined };
   const client = new PulsarClient('Pulsar', { clock: new RealClock(), clientVersion: 'daybook-migrate', access: async () => access, frameBytesMax });
-  return { source, target, client, id: `migrate-${createHash('sha256').update(source.identity).digest('hex').slice(0, 16)}` };
+  return { source, target, client, id, record };
 }

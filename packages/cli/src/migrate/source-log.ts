@@ -1,8 +1,9 @@
 import { type CursorState, origin, type TextPairs } from '@daybook/broker/backup';
 import { compactionCursor, deduplicationCursor, replicatedMark } from '@daybook/broker/internal';
-import { topicPath } from '@daybook/client';
-import { comparePositions, type Position, parseJson } from '@daybook/proto';
+import { ClientError, topicPath } from '@daybook/client';
+import { comparePositions, type Position, parseJson, parseTopicName } from '@daybook/proto';
 import { type BrokerCalls, ignoring } from '../backup/broker-calls.js';
+import { pathOf } from './sides.js';
 
 /* What Pulsar's REST API tells about one topic or partition. */
 
@@ -28,6 +29,9 @@ interface LiveCursor {
 
 /** The topic's record in Pulsar's metadata, which can be read without loading the topic. */
 export interface StoredLog {
+  readonly creationDate?: string;
+  /** The entries of the last one are missing. */
+  readonly ledgers?: readonly { readonly ledgerId: number; readonly entries?: number }[];
   readonly terminatedPosition?: Position;
   readonly properties?: Readonly<Record<string, string>>;
 }
@@ -44,12 +48,17 @@ interface SubscriptionStats {
   readonly isDurable?: boolean;
   readonly isReplicated?: boolean;
   readonly consumers?: readonly unknown[];
+  readonly msgBacklog?: number;
   readonly subscriptionProperties?: Readonly<Record<string, string>>;
 }
 
-export type Subscription = Pick<CursorState, 'name' | 'properties' | 'notes'>;
+export interface Subscription extends Pick<CursorState, 'name' | 'properties' | 'notes'> {
+  /** The subscription is older than the source's topic, and has acknowledged none of it. */
+  readonly isAtStart?: true;
+}
 
 export interface SourceLog {
+  readonly isAbsent: boolean;
   /** With the entries of the last one, which Pulsar reports as 0. */
   readonly ledgers: InternalStats['ledgers'];
   /** Before the first retained entry. */
@@ -62,7 +71,16 @@ export interface SourceLog {
   readonly cursors: ReadonlyMap<string, LiveCursor>;
 }
 
-const noLog: SourceLog = { ledgers: [], start: origin, last: origin, bytes: 0, isCompacted: false, isTerminated: false, cursors: new Map() };
+const noLog: SourceLog = {
+  isAbsent: true,
+  ledgers: [],
+  start: origin,
+  last: origin,
+  bytes: 0,
+  isCompacted: false,
+  isTerminated: false,
+  cursors: new Map(),
+};
 
 export const isAfter = (one: Position, other: Position): boolean => comparePositions(one, other) > 0;
 export const earlier = (one: Position, other: Position): Position => (isAfter(one, other) ? other : one);
@@ -73,23 +91,28 @@ export function positionIn(text: string): Position {
   return { ledgerId, entryId } as Position;
 }
 
-/** A partition that nobody has used yet has no log. */
+function withEntriesUpTo(ledgers: StoredLog['ledgers'] = [], last: Position): SourceLog['ledgers'] {
+  return ledgers.map(({ ledgerId, entries = 0 }) => ({ ledgerId, entries: ledgerId === last.ledgerId ? last.entryId + 1 : entries }));
+}
+
+function lastIn(ledgers: SourceLog['ledgers']): Position {
+  const filled = ledgers.findLast(({ entries }) => entries > 0);
+  return filled === undefined ? origin : ({ ledgerId: filled.ledgerId, entryId: filled.entries - 1 } as Position);
+}
+
+/** A partition that nobody has used yet has no log, like a deleted topic. */
 export async function inspectLog(calls: BrokerCalls, topic: string): Promise<SourceLog> {
   const body = await calls.bytes('GET', `${topicPath(topic)}/internalStats`).catch(ignoring(404));
   if (body === undefined) return noLog;
   // Sequence ids need 64 bits.
   const stats = parseJson(body.toString()) as unknown as InternalStats;
-  const confirmed = positionIn(stats.lastConfirmedEntry);
-  const ledgers = stats.ledgers.map(({ ledgerId, entries }) => ({
-    ledgerId,
-    entries: ledgerId === confirmed.ledgerId ? confirmed.entryId + 1 : entries,
-  }));
-  const filled = ledgers.findLast(({ entries }) => entries > 0);
+  const ledgers = withEntriesUpTo(stats.ledgers, positionIn(stats.lastConfirmedEntry));
   const cursors = new Map(Object.entries(stats.cursors));
   return {
+    isAbsent: false,
     ledgers,
     start: { ledgerId: ledgers[0]?.ledgerId ?? -1, entryId: -1 } as Position,
-    last: filled === undefined ? origin : ({ ledgerId: filled.ledgerId, entryId: filled.entries - 1 } as Position),
+    last: lastIn(ledgers),
     bytes: stats.totalSize,
     isCompacted: cursors.has(compactionCursor),
     isTerminated: stats.state === 'Terminated',
@@ -109,13 +132,31 @@ export function entriesAfter({ ledgers }: SourceLog, { ledgerId, entryId }: Posi
   );
 }
 
-export async function storedLog(calls: BrokerCalls, topic: string): Promise<StoredLog> {
-  return (await calls.json<StoredLog>('GET', `${topicPath(topic)}/internal-info`).catch(ignoring(404))) ?? {};
+/** Undefined if the topic does not exist. */
+export async function storedLog(calls: BrokerCalls, topic: string): Promise<StoredLog | undefined> {
+  try {
+    return await calls.json<StoredLog>('GET', `${topicPath(topic)}/internal-info`);
+  } catch (error) {
+    if (!(error instanceof ClientError) || error.status !== 500) return ignoring(404)(error);
+    // Pulsar responds with 500 for a missing topic too.
+    const listed = await calls.json<string[]>('GET', `namespaces/${pathOf(parseTopicName(topic).namespaceName)}/topics?mode=PERSISTENT`);
+    if (listed.includes(topic)) throw error;
+    return undefined;
+  }
+}
+
+/** The last retained entry of a topic whose termination is stored. Until then, writes can complete. */
+export function finalPositionOf(stored: StoredLog | undefined): Position | undefined {
+  return stored?.terminatedPosition && lastIn(withEntriesUpTo(stored.ledgers, stored.terminatedPosition));
+}
+
+export function createdMsOf(stored: StoredLog | undefined): number | undefined {
+  return Date.parse(stored?.creationDate ?? '') || undefined;
 }
 
 /** Pulsar has closed the topic for good, because its namespace or cluster is marked as migrated. */
-export const isMigrated = ({ terminatedPosition, properties }: StoredLog): boolean =>
-  terminatedPosition !== undefined && properties?.migrated === 'true';
+export const isMigrated = (stored: StoredLog | undefined): boolean =>
+  stored?.terminatedPosition !== undefined && stored.properties?.migrated === 'true';
 
 export async function statsOf(calls: BrokerCalls, topic: string): Promise<SourceStats> {
   return (await calls.json<SourceStats>('GET', `${topicPath(topic)}/stats?subscriptionBacklogSize=false`).catch(ignoring(404))) ?? {};
@@ -148,18 +189,21 @@ export function clientsCountIn(stats: SourceStats): number {
   return durableIn(stats).reduce((sum, [, { consumers = [] }]) => sum + consumers.length, (stats.publishers?.length ?? 0) + replicators.length);
 }
 
-/** The final positions. Pulsar deletes a migrated topic's subscriptions once they have no backlog, so a missing one has acknowledged everything. */
-export function cursorsOf(subscriptions: readonly Subscription[], log: SourceLog): CursorState[] {
-  const positionOf = (name: string): Pick<CursorState, 'markDelete' | 'acknowledged'> => {
+/**
+ * The positions in a copy that ends at `end`. Pulsar deletes a migrated topic's subscriptions once they have no backlog, so a missing
+ * one has acknowledged everything.
+ */
+export function cursorsOf(subscriptions: readonly Subscription[], log: SourceLog, end: Position): CursorState[] {
+  const positionOf = (name: string, isAtStart: boolean): Pick<CursorState, 'markDelete' | 'acknowledged'> => {
     const live = cursorOf(log, name);
-    if (live === undefined) return { markDelete: later(log.last, log.start), acknowledged: [] };
+    if (live === undefined) return { markDelete: isAtStart ? origin : later(end, log.start), acknowledged: [] };
     const ranges = (live.individuallyDeletedMessages ?? '').matchAll(/\((\d+:-?\d+)\.\.(\d+:-?\d+)]/g);
     return {
       markDelete: positionIn(live.markDeletePosition),
       acknowledged: Array.from(ranges, ([, from = '', to = '']) => [positionIn(from), positionIn(to)]),
     };
   };
-  const cursors: CursorState[] = subscriptions.map((subscription) => ({ ...subscription, ...positionOf(subscription.name), batches: [] }));
+  const cursors: CursorState[] = subscriptions.map(({ isAtStart = false, ...one }) => ({ ...one, ...positionOf(one.name, isAtStart), batches: [] }));
   const snapshot = log.cursors.get(deduplicationCursor);
   if (snapshot === undefined) return cursors;
   // Daybook adds the sequence ids of the entries after Pulsar's snapshot.

@@ -1,12 +1,12 @@
 import type { StoredEntry } from '@daybook/broker';
-import { decodePage, type TopicStart } from '@daybook/broker/backup';
+import { decodePage, origin, type TopicStart } from '@daybook/broker/backup';
 import { loadable } from '@daybook/broker/internal';
 import { topicPath } from '@daybook/client';
 import type { Position } from '@daybook/proto';
 import { positionText } from '../backup/topic-source.js';
 import { cliErrors } from '../errors.js';
 import type { Sides } from './sides.js';
-import { inspectLog, isAfter, later } from './source-log.js';
+import { earlier, inspectLog, isAfter, later } from './source-log.js';
 import { readSource, type SourceEntry, type SourceRange } from './source-reader.js';
 
 export interface Tally {
@@ -48,10 +48,12 @@ export async function verifyRange(sides: Sides, range: SourceRange, tally: Tally
   const { topic, isCompacted } = range;
   if (!isAfter(range.upTo, range.after)) return;
   const start = await sides.target.calls.onTopic<TopicStart>('GET', topic, 'start');
+  // The target's own ledgers have higher ids, so its trimming proves nothing about entries beyond the copy.
+  const trimmedUpTo = start.isLoading ? origin : earlier(start.lastTrimmed ?? origin, sides.record.get('log', topic).end ?? origin);
   const pages = targetEntries(sides, range, start);
   let [copies, index] = [[] as readonly StoredEntry[], 0];
   const differs = (position: Position, how: string): Error => cliErrors.COPY_DIFFERS(topic, `entry ${positionText(position)} ${how}`);
-  let sourceStart = range.log.start;
+  let sourceStart = origin;
   const onlyOnTarget = async ({ position }: StoredEntry): Promise<void> => {
     if (!isCompacted && isAfter(position, sourceStart)) sourceStart = (await inspectLog(sides.source.calls, topic)).start;
     if (!isCompacted && isAfter(position, sourceStart)) throw differs(position, 'is on Daybook, but not on Pulsar');
@@ -66,21 +68,24 @@ export async function verifyRange(sides: Sides, range: SourceRange, tally: Tally
       await onlyOnTarget(copy);
     }
   };
+  /** False if `copy` belongs to a later entry. */
+  const compare = (entry: SourceEntry, copy: StoredEntry | undefined): boolean => {
+    const { position, metadata } = entry;
+    if (copy === undefined || isAfter(copy.position, position)) {
+      if (isAfter(position, trimmedUpTo)) throw differs(position, 'is on Pulsar, but not on Daybook');
+      tally.goneFromTargetCount++;
+      return false;
+    }
+    if (!isSame(entry, copy, isCompacted)) throw differs(position, 'has other bytes on Daybook than on Pulsar');
+    tally.entriesCount++;
+    if ((metadata.chunkId ?? 0) === 0) tally.messagesCount += metadata.messagesInBatch ?? 1;
+    return true;
+  };
   for await (const page of readSource(sides, range)) {
     for (const entry of page) {
-      const { position, metadata } = entry;
+      const { position } = entry;
       if (index >= copies.length || isAfter(position, (copies[index] as StoredEntry).position)) await skipTo(position);
-      const copy = copies[index];
-      if (copy === undefined || isAfter(copy.position, position)) {
-        if (start.isLoading || start.lastTrimmed === undefined || isAfter(position, start.lastTrimmed))
-          throw differs(position, 'is on Pulsar, but not on Daybook');
-        tally.goneFromTargetCount++;
-        continue;
-      }
-      if (!isSame(entry, copy, isCompacted)) throw differs(position, 'has other bytes on Daybook than on Pulsar');
-      index++;
-      tally.entriesCount++;
-      if ((metadata.chunkId ?? 0) === 0) tally.messagesCount += metadata.messagesInBatch ?? 1;
+      if (compare(entry, copies[index])) index++;
     }
     reached((page.at(-1) as SourceEntry).position);
   }

@@ -1,0 +1,129 @@
+import { createHash } from 'node:crypto';
+import type { Position } from '@daybook/proto';
+import type { BrokerCalls } from '../backup/broker-calls.js';
+import type { RecordedPlan } from './resume.js';
+import type { Request } from './settings.js';
+import type { ClusterUrls } from './sides.js';
+import type { Subscription } from './source-log.js';
+
+/* The parts of the record are persisted as JSON: docs/internals/migration.md. An intention is stored before it is carried out. */
+
+interface SourcePart {
+  /** The unfinished plans, oldest first. */
+  readonly plans?: readonly RecordedPlan[];
+  /** The redirect URLs that the command has stored on the source. */
+  readonly urls?: ClusterUrls | undefined;
+}
+
+interface SettingsPart {
+  /** Digests of the settings that came from the source. These follow its changes. */
+  readonly applied?: readonly string[];
+}
+
+interface NamespacePart extends SettingsPart {
+  /** The source may forget drained subscriptions and topics now, so their absence no longer means that a user deleted them. */
+  readonly isCuttingOver?: true | undefined;
+  /** The command has set the source's migration mark, or is about to. */
+  readonly isMarked?: true | undefined;
+}
+
+interface TopicPart extends SettingsPart {
+  /** The command has created the topic on the target, or taken over an empty one. */
+  readonly isBegun?: true;
+  /** The topic as the target had it before. */
+  readonly own?: { readonly requests: readonly Request[]; readonly subscriptions: readonly Subscription[] } | undefined;
+  /** Of the source's topic policies, when they were last copied. */
+  readonly revision?: string | undefined;
+}
+
+export interface LogPart {
+  /** The creation time on the source, which distinguishes topics of one name. */
+  readonly createdMs?: number | undefined;
+  readonly subscriptions?: readonly Subscription[] | undefined;
+  /** The copy began during the cut-over, so the source may have deleted drained subscriptions unseen. */
+  readonly isLate?: true | undefined;
+  /** By its users, and not by the cut-over. */
+  readonly isTerminated?: boolean | undefined;
+  /** Of a compacted topic: the copy up to `reached` lacks nothing from the ledgers before this one. */
+  readonly complete?: { readonly reached: Position; readonly beforeLedgerId: number } | undefined;
+  /** Gives the topic its settings back after its copy was deleted to start again. */
+  readonly restore?: readonly Request[] | undefined;
+  /** Of an open topic: the target got every message of the source up to here. */
+  readonly end?: Position | undefined;
+  /** Of an open topic: the mark-delete position with which each subscription started on the target. */
+  readonly marks?: readonly (readonly [subscription: string, mark: Position])[] | undefined;
+}
+
+interface Parts {
+  source: SourcePart;
+  tenant: SettingsPart;
+  namespace: NamespacePart;
+  topic: TopicPart;
+  log: LogPart;
+}
+
+type Kind = keyof Parts;
+
+export const digestOf = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 16);
+const keyOf = (kind: Kind, name: string): string => `${kind}-${digestOf(name)}`;
+
+/** The plan and progress of the migration from one source, in the target's metadata. Concurrent runs change it by compare-and-set. */
+export class MigrationRecord {
+  readonly #calls: BrokerCalls;
+  readonly #path: string;
+  readonly #texts: Map<string, string>;
+
+  private constructor(calls: BrokerCalls, path: string, texts: Record<string, string>) {
+    this.#calls = calls;
+    this.#path = path;
+    this.#texts = new Map(Object.entries(texts));
+  }
+
+  static async read(calls: BrokerCalls, id: string): Promise<MigrationRecord> {
+    const path = `backup/migrations/${id}`;
+    return new MigrationRecord(calls, path, await calls.json<Record<string, string>>('GET', path));
+  }
+
+  /** As this run last saw it. A missing part is empty. */
+  get<K extends Kind>(kind: K, name = ''): Parts[K] {
+    return JSON.parse(this.#texts.get(keyOf(kind, name)) || '{"part":{}}').part;
+  }
+
+  /** The last `--from-service-url` of an unfinished plan. */
+  get sourceServiceUrl(): string | undefined {
+    return this.get('source').plans?.findLast(({ fromServiceUrl }) => fromServiceUrl)?.fromServiceUrl;
+  }
+
+  names(kind: Kind): string[] {
+    return [...this.#texts].flatMap(([key, text]) => (key.startsWith(`${kind}-`) && text !== '' ? (JSON.parse(text).name as string) : []));
+  }
+
+  /** Takes in the changes of other runs. */
+  async refresh<K extends Kind>(kind: K, name = ''): Promise<Parts[K]> {
+    await this.#replace(keyOf(kind, name), '', '');
+    return this.get(kind, name);
+  }
+
+  /** `change` runs again after a conflict with another run. */
+  async update<K extends Kind>(kind: K, name: string, change: (part: Parts[K]) => Parts[K]): Promise<void> {
+    for (const key = keyOf(kind, name); ; ) {
+      const part = change(this.get(kind, name));
+      const [expected, text] = [this.#texts.get(key) ?? '', JSON.stringify(part) === '{}' ? '' : JSON.stringify({ name, part })];
+      if (text === expected || (await this.#replace(key, expected, text)) === text) return;
+    }
+  }
+
+  set<K extends Kind>(kind: K, name: string, fields: Parts[K]): Promise<void> {
+    return this.update(kind, name, (part) => ({ ...part, ...fields }));
+  }
+
+  clear(kind: Kind, name: string): Promise<void> {
+    return this.update(kind, name, () => ({}));
+  }
+
+  async #replace(key: string, expected: string, text: string): Promise<string> {
+    const stored = await this.#calls.json<string>('PUT', `${this.#path}/${key}`, { expected, text });
+    this.#texts.set(key, stored);
+    return stored;
+  }
+}
