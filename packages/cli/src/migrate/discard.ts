@@ -2,11 +2,12 @@ import type { LoadStatus } from '@daybook/broker/backup';
 import { topicPath } from '@daybook/client';
 import { ignoring } from '../backup/broker-calls.js';
 import { cliErrors } from '../errors.js';
+import type { Request, Subscription } from './record.js';
 import { schemaRequests } from './schemas.js';
 import { logsOf } from './selection.js';
-import { type Request, settingRequests } from './settings.js';
+import { settingRequests } from './settings.js';
 import type { Sides } from './sides.js';
-import { type Subscription, statsOf, subscriptionsIn } from './source-log.js';
+import { statsOf, subscriptionsIn } from './source-log.js';
 
 /* Deleting an unfinished copy leaves the target as it was before the migration. */
 

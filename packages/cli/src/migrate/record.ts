@@ -1,12 +1,33 @@
 import { createHash } from 'node:crypto';
+import type { CursorState } from '@daybook/broker/backup';
 import type { Position } from '@daybook/proto';
 import type { BrokerCalls } from '../backup/broker-calls.js';
-import type { RecordedPlan } from './resume.js';
-import type { Request } from './settings.js';
-import type { ClusterUrls } from './sides.js';
-import type { Subscription } from './source-log.js';
 
 /* The parts of the record are persisted as JSON: docs/internals/migration.md. An intention is stored before it is carried out. */
+
+/** The options of a run that later runs continue with. */
+export interface RecordedPlan {
+  tenant?: string[] | undefined;
+  namespace?: string[] | undefined;
+  topic?: string[] | undefined;
+  fromServiceUrl?: string | undefined;
+  serviceUrl?: string[] | undefined;
+  manual?: boolean | undefined;
+  overwrite?: boolean | undefined;
+  abandonTransactions?: boolean | undefined;
+  cutOver?: boolean | undefined;
+}
+
+/** A request to the target's admin API. */
+export type Request = readonly [method: string, path: string, body?: unknown];
+
+/** The addresses in a cluster record. */
+export type ClusterUrls = Partial<Record<'serviceUrl' | 'serviceUrlTls' | 'brokerServiceUrl' | 'brokerServiceUrlTls', string>>;
+
+export interface Subscription extends Pick<CursorState, 'name' | 'properties' | 'notes'> {
+  /** The subscription is older than the source's topic, and has acknowledged none of it. */
+  readonly isAtStart?: true;
+}
 
 interface SourcePart {
   /** The unfinished plans, oldest first. */

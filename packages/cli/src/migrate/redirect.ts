@@ -2,8 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError } from '@daybook/client';
 import { ignoring } from '../backup/broker-calls.js';
 import { cliErrors } from '../errors.js';
+import type { ClusterUrls } from './record.js';
 import { Selection } from './selection.js';
-import { binarySchemes, type ClusterUrls, checkedUrl, pathOf, type Sides } from './sides.js';
+import { binarySchemes, checkedUrl, pathOf, type Sides } from './sides.js';
 
 export interface RedirectOptions {
   serviceUrl?: string[] | undefined;

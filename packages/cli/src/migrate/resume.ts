@@ -1,15 +1,5 @@
-import type { MigrationRecord } from './record.js';
+import type { MigrationRecord, RecordedPlan } from './record.js';
 import { Selection, type SelectionOptions } from './selection.js';
-
-/** The options of a run that later runs continue with. Persisted. */
-export interface RecordedPlan extends SelectionOptions {
-  fromServiceUrl?: string | undefined;
-  serviceUrl?: string[] | undefined;
-  manual?: boolean | undefined;
-  overwrite?: boolean | undefined;
-  abandonTransactions?: boolean | undefined;
-  cutOver?: boolean | undefined;
-}
 
 const selectionFields = ['tenant', 'namespace', 'topic'] as const;
 

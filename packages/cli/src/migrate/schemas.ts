@@ -2,7 +2,7 @@ import type { StoredSchema } from '@daybook/broker/internal';
 import { topicPath } from '@daybook/client';
 import { type BrokerCalls, ignoring } from '../backup/broker-calls.js';
 import { cliErrors } from '../errors.js';
-import type { Request } from './settings.js';
+import type { Request } from './record.js';
 import type { Side, Sides } from './sides.js';
 
 type Version = Omit<StoredSchema, 'timestampMs'> & { readonly timestamp: number };

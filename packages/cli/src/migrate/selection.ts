@@ -4,13 +4,10 @@ import { parseTopicName, partitionedTopicOf, partitionOf } from '@daybook/proto'
 import { forEachOf } from '@daybook/runtime';
 import { type BrokerCalls, ignoring } from '../backup/broker-calls.js';
 import { cliErrors } from '../errors.js';
+import type { RecordedPlan } from './record.js';
 import { pathOf } from './sides.js';
 
-export interface SelectionOptions {
-  tenant?: string[] | undefined;
-  namespace?: string[] | undefined;
-  topic?: string[] | undefined;
-}
+export type SelectionOptions = Pick<RecordedPlan, 'tenant' | 'namespace' | 'topic'>;
 
 /** The number of partitions by full name; 0 for a topic that has none. */
 export type TopicList = ReadonlyMap<string, number>;

@@ -3,14 +3,13 @@ import { type Policy, policyTable } from '@daybook/broker/policies';
 import { ClientError, topicPath } from '@daybook/client';
 import { parseTopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { digestOf } from './record.js';
+import { digestOf, type Request } from './record.js';
 import { isLockedOut } from './redirect.js';
 import { pathOf, type Side } from './sides.js';
 import { storedLog } from './source-log.js';
 
 /* Policies, grants and properties, each with the requests that set and remove it on Daybook. */
 
-export type Request = readonly [method: string, path: string, body?: unknown];
 type Json = Readonly<Record<string, unknown>>;
 type ByName<T> = Readonly<Record<string, T>> | undefined;
 

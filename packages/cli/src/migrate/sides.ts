@@ -5,7 +5,7 @@ import { readPemFile } from '@daybook/runtime/text';
 import { BrokerCalls, type CallOptions, ignoring } from '../backup/broker-calls.js';
 import { cliErrors } from '../errors.js';
 import { readToken } from '../key-files.js';
-import { digestOf, MigrationRecord } from './record.js';
+import { type ClusterUrls, digestOf, MigrationRecord } from './record.js';
 
 export interface SideOptions extends CallOptions {
   from: string;
@@ -13,9 +13,6 @@ export interface SideOptions extends CallOptions {
   fromCa?: string;
   fromServiceUrl?: string | undefined;
 }
-
-/** The addresses in a cluster record. */
-export type ClusterUrls = Partial<Record<'serviceUrl' | 'serviceUrlTls' | 'brokerServiceUrl' | 'brokerServiceUrlTls', string>>;
 
 export interface Side {
   readonly calls: BrokerCalls;

@@ -3,6 +3,7 @@ import { compactionCursor, deduplicationCursor, replicatedMark } from '@daybook/
 import { ClientError, topicPath } from '@daybook/client';
 import { comparePositions, type Position, parseJson, parseTopicName } from '@daybook/proto';
 import { type BrokerCalls, ignoring } from '../backup/broker-calls.js';
+import type { Subscription } from './record.js';
 import { pathOf } from './sides.js';
 
 /* What Pulsar's REST API tells about one topic or partition. */
@@ -50,11 +51,6 @@ interface SubscriptionStats {
   readonly consumers?: readonly unknown[];
   readonly msgBacklog?: number;
   readonly subscriptionProperties?: Readonly<Record<string, string>>;
-}
-
-export interface Subscription extends Pick<CursorState, 'name' | 'properties' | 'notes'> {
-  /** The subscription is older than the source's topic, and has acknowledged none of it. */
-  readonly isAtStart?: true;
 }
 
 export interface SourceLog {
