@@ -51,6 +51,8 @@ export async function longParts(seed) {
     'chaos/service': program('chaos/service-soak-main.js'),
     'clients/pulsar': program('pulsar-clients/main.js'),
     'clients/migration': `${program('pulsar-clients/migration-main.js')} 1000000`,
+    'clients/migration-stalled': `${program('pulsar-clients/migration-main.js')} 100000 --stalled`,
+    'clients/migration-seeds': `${program('pulsar-clients/migration-seeds.js')} ${seed} 200`,
     'clients/integrations': program('pulsar-clients/integrations-main.js'),
     'clients/pulsar-admin': program('conformance/pulsar-admin/main.js'),
     'clients/go-admin': 'test/conformance/go-admin.sh',

@@ -1,18 +1,25 @@
-// node test/dist/pulsar-clients/migration-main.js [RETAINED_MESSAGES]
+// node test/dist/pulsar-clients/migration-main.js [RETAINED_MESSAGES] [--stalled]
 // Migrates a real Pulsar with live Java clients to Daybook. The command is killed while it copies.
-// From 100,000 messages it is also killed during the cut-over.
+// From 100,000 messages it is also killed during the cut-over. Below that, some seeds of migration-seeds.ts follow.
+// With --stalled, Daybook has two brokers, and the link to Pulsar stalls for 30 s during the copy and again under the mark.
 // Needs Maven and Java 17; downloads Pulsar unless PULSAR_HOME is set.
 
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodePage } from '@daybook/broker/backup';
-import { type Server, startDaybook, startPulsar } from '../bench/servers.js';
+import { type Server, startCluster, startDaybook, startPulsar } from '../bench/servers.js';
 import { ChildProgram, DaybookProcess, temporaryFolder, until } from '../chaos/processes.js';
+import { Cluster } from './migration/cluster.js';
+import { Link } from './migration/link.js';
+import { pulsarSettings, runSeeds } from './migration/seeded-migration.js';
 import { toolchains } from './toolchains.js';
 
 const retainedCount = Number(process.argv[2] ?? 20_000);
 const isLong = retainedCount >= 100_000;
+const isStalled = process.argv.includes('--stalled');
+const stallMs = 30_000;
+const shortSeeds = [12, 13, 14, 15, 16, 17];
 const limitMs = 180_000 + retainedCount;
 const topics = 'persistent/shop/live';
 const results: boolean[] = [];
@@ -22,12 +29,18 @@ function check(isOk: boolean, text: string): void {
   console.log(`${isOk ? 'ok' : 'FAILED'} ${text}`);
 }
 
-async function call<T>({ httpUrl }: Server, method: string, path: string, body?: unknown): Promise<T> {
-  const request = { method, headers: { 'content-type': 'application/json' }, signal: AbortSignal.timeout(60_000) };
-  const response = await fetch(`${httpUrl}/admin/v2/${path}`, { ...request, ...(body !== undefined && { body: JSON.stringify(body) }) });
-  const text = await response.text();
-  if (!response.ok) throw new Error(`${method} ${path}: ${response.status} ${text}`);
-  return (text === '' ? undefined : JSON.parse(text)) as T;
+function call<T>(server: Server, method: string, path: string, body?: unknown): Promise<T> {
+  return new Cluster(server).call(method, path, body);
+}
+
+/** Stalls the link once, after the first such request. */
+function stallAfter(link: Link, pattern: RegExp): void {
+  link.hook = (request, when) => {
+    if (!isStalled || when === 'before' || !pattern.test(request)) return;
+    console.log(`The link stalls after ${request}`);
+    link.hook = () => {};
+    link.stall(stallMs);
+  };
 }
 
 /** Of an unfinished copy. */
@@ -124,34 +137,31 @@ async function untilProducersRedirected(pulsar: Server): Promise<void> {
 
 const folder = temporaryFolder();
 const [java = '', ...javaWords] = toolchains.java('Migration.java');
-const settings = [
-  'clusterMigrationCheckDurationSeconds=1',
-  'transactionCoordinatorEnabled=true',
-  'journalSyncData=false',
-  'brokerDeleteInactiveTopicsEnabled=false',
-  'managedLedgerMinLedgerRolloverTimeMinutes=0',
-];
+const settings = [...pulsarSettings, 'transactionCoordinatorEnabled=true'];
 // A short run ends before the optimising compiler pays off.
 if (!isLong) process.env.PULSAR_EXTRA_OPTS = '-XX:TieredStopAtLevel=1';
 Object.assign(process.env, { PULSAR_ROUTING_APPENDER_DEFAULT: 'RollingFile', PULSAR_LOG_IMMEDIATE_FLUSH: 'true' });
-const [pulsar, daybook] = await Promise.all([startPulsar(settings), startDaybook()]);
-const migrate = (...words: string[]): ChildProgram =>
-  new DaybookProcess(['migrate', '--from', pulsar.httpUrl, '--url', daybook.httpUrl, '--tenant', 'shop', ...words]);
+const [pulsar, daybook] = await Promise.all([startPulsar(settings), isStalled ? startCluster(2, []) : startDaybook()]);
+const link = await Link.to(pulsar);
+const from = isStalled ? ['--from', link.httpUrl, '--from-service-url', link.serviceUrl] : ['--from', pulsar.httpUrl];
+const migrate = (...words: string[]): ChildProgram => new DaybookProcess(['migrate', ...from, '--url', daybook.httpUrl, ...words]);
 let clients: ChildProgram | undefined;
 try {
   await define(pulsar);
-  clients = new ChildProgram(java, [...javaWords, pulsar.serviceUrl, daybook.serviceUrl, String(retainedCount), folder.path]);
+  clients = new ChildProgram(java, [...javaWords, pulsar.serviceUrl, daybook.serviceUrl, String(retainedCount), folder.path, isStalled ? '0' : '30']);
   await printed(clients, /^loaded/m);
   await compactAndTrim(pulsar);
   await call(pulsar, 'POST', `${topics}/ended/terminate`);
 
-  const first = migrate();
+  // The later runs take these options from the record.
+  const first = migrate('--tenant', 'shop', '--service-url', daybook.serviceUrl);
   await until('the copy has begun', limitMs, async () => {
     if (!first.isRunning) throw new Error(first.output);
     return hasEntries(daybook, 'orders-partition-0').catch(() => false);
   });
   await first.kill9();
 
+  stallAfter(link, /orders-partition-0\/internal-info/);
   const second = migrate();
   const copyMs = await printed(second, /^Following/m);
   console.log(`${second.output}\nThe second run copied and verified in ${(copyMs / 1000).toFixed(1)} s.`);
@@ -166,7 +176,7 @@ try {
   await second.kill9();
   await call(pulsar, 'POST', `${topics}/late/partitions`, 2);
 
-  if (isLong) {
+  if (isLong && !isStalled) {
     // Pulsar refuses to load a topic of a marked namespace, and deletes the drained subscriptions of the others.
     const third = migrate('--cut-over');
     await until('the namespace is marked', limitMs, async () => {
@@ -184,13 +194,14 @@ try {
     });
   }
 
+  stallAfter(link, /migration true$/);
   const fourth = migrate('--cut-over');
   const startMs = performance.now();
   const output = await timedOutput(fourth);
   const cutOverMs = performance.now() - startMs;
   check(
     fourth.exitCode === 0,
-    `the cut-over ${isLong ? 'continues after a kill' : 'ends'}, in ${(cutOverMs / 1000).toFixed(1)} s:\n${output.replace(/^.*everything\.\n/s, '')}`,
+    `the cut-over ${isLong && !isStalled ? 'continues after a kill' : 'ends'}, in ${(cutOverMs / 1000).toFixed(1)} s:\n${output.replace(/^.*everything\.\n/s, '')}`,
   );
   if (fourth.exitCode !== 0) throw new Error('the cut-over did not complete');
   writeFileSync(join(folder.path, 'moved'), '');
@@ -201,10 +212,12 @@ try {
   await until('the clients end', limitMs, () => !running.isRunning);
   for (const [, word, text = ''] of clients.output.matchAll(/^(ok|FAILED) (.*)/gm)) check(word === 'ok', text);
   check(clients.exitCode === 0, `the clients ran to their end${clients.exitCode === 0 ? '' : `:\n${clients.output}`}`);
+  if (!isLong) results.push(...(await runSeeds({ pulsar, daybook }, shortSeeds, shortSeeds.length)));
 } catch (error) {
   check(false, `${(error as Error).stack}\n${clients?.output}`);
 } finally {
   if (results.includes(false)) console.log(`${deadlockReport(pulsar)}\nPulsar's log:\n${cutOverLog(pulsar)}`);
+  link.close();
   await Promise.all([clients?.kill9(), pulsar.stop(), daybook.stop()]);
   folder.remove();
 }

@@ -8,8 +8,8 @@ import org.apache.pulsar.client.api.schema.GenericRecord;
 import org.apache.pulsar.client.api.transaction.Transaction;
 
 /**
- * The applications of migration-main.ts: PULSAR_URL DAYBOOK_URL RETAINED_COUNT FOLDER. They are connected to Pulsar only,
- * and run until the file FOLDER/moved exists. Each check prints a line that begins with "ok" or "FAILED".
+ * The applications of migration-main.ts: PULSAR_URL DAYBOOK_URL RETAINED_COUNT FOLDER SEND_TIMEOUT_SECONDS. They are
+ * connected to Pulsar only, and run until the file FOLDER/moved exists. Each check prints a line that begins with "ok" or "FAILED".
  */
 public class Migration {
   public static class Order { public int number; }
@@ -112,7 +112,7 @@ public class Migration {
       error.printStackTrace();
       System.exit(1);
     });
-    int retainedCount = Integer.parseInt(words[2]);
+    int retainedCount = Integer.parseInt(words[2]), sendTimeout = Integer.parseInt(words[4]);
     fillQuietTopics(words[0]);
     PulsarClient client = PulsarClient.builder().serviceUrl(words[0]).listenerThreads(4).build();
     orders(client, "idle", SubscriptionType.Failover).subscribe().close();
@@ -146,8 +146,9 @@ public class Migration {
     }
     old.flush();
     old.close();
-    Producer<NotedOrder> orders = client.newProducer(Schema.AVRO(NotedOrder.class)).topic(prefix + "orders").batcherBuilder(BatcherBuilder.KEY_BASED).create();
-    Producer<Integer> ticks = client.newProducer(Schema.INT32).topic(prefix + "ticks").enableBatching(false).create();
+    Producer<NotedOrder> orders = client.newProducer(Schema.AVRO(NotedOrder.class)).topic(prefix + "orders").batcherBuilder(BatcherBuilder.KEY_BASED)
+        .sendTimeout(sendTimeout, TimeUnit.SECONDS).create();
+    Producer<Integer> ticks = client.newProducer(Schema.INT32).topic(prefix + "ticks").enableBatching(false).sendTimeout(sendTimeout, TimeUnit.SECONDS).create();
     client.newReader(Schema.INT32).topic(prefix + "ticks").startMessageId(MessageId.earliest).readerListener((reader, message) -> read.add(message.getValue())).create();
     System.out.println("loaded");
 

@@ -1,0 +1,23 @@
+// node test/dist/pulsar-clients/migration-seeds.js [FIRST_SEED] [COUNT]
+// Migrates one namespace of a real Pulsar for each seed, while the source changes and the command is killed.
+// Needs Maven and Java 17; downloads Pulsar unless PULSAR_HOME is set.
+
+import { startDaybook, startPulsar } from '../bench/servers.js';
+import { until } from '../chaos/processes.js';
+import { Cluster } from './migration/cluster.js';
+import { pulsarSettings, runSeeds } from './migration/seeded-migration.js';
+
+const [firstSeed = 1, count = 20] = process.argv.slice(2).map(Number);
+const seeds = Array.from({ length: count }, (_, index) => firstSeed + index);
+const [pulsar, daybook] = await Promise.all([startPulsar(pulsarSettings), startDaybook()]);
+let results: boolean[];
+try {
+  // The standalone is healthy before it has created its cluster.
+  await until('the cluster exists', 60_000, async () => (await new Cluster(pulsar).call<string[]>('GET', 'clusters')).includes('standalone'));
+  results = await runSeeds({ pulsar, daybook }, seeds, 8);
+} finally {
+  await Promise.all([pulsar.stop(), daybook.stop()]);
+}
+const failedCount = results.filter((isOk) => !isOk).length;
+console.log(`${results.length - failedCount} passed, ${failedCount} failed`);
+process.exit(failedCount === 0 ? 0 : 1);
