@@ -158,6 +158,7 @@ class RunningBroker implements Broker {
   readonly #audit: AuditLog;
   readonly #managedLedgers: ManagedLedgers;
   readonly #ownership: Ownership;
+  #instanceId: string | undefined;
   readonly #liveBrokers: LiveBrokers;
   readonly #isolation: Isolation;
   readonly #health: HealthCheck;
@@ -394,6 +395,11 @@ class RunningBroker implements Broker {
 
   get cutOff(): DaybookError | undefined {
     return this.#membership.cutOff;
+  }
+
+  async instanceId(): Promise<string> {
+    this.#instanceId ??= (await this.#parts.store.get(paths.instanceId))?.value.toString();
+    return this.#instanceId ?? '';
   }
 
   ledgerMetadata(ledgerId: LedgerId): Promise<LedgerMetadata> {

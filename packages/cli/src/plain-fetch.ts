@@ -25,7 +25,16 @@ export async function plainFetch(
       response.once('error', fail);
       response.once('end', () => {
         const whole = Buffer.concat(parts);
-        resolve({ ok: status >= 200 && status < 300, status, statusText, location, body: whole, text: async () => whole.toString() });
+        const received = { get: (name: string): string | null => response.headers[name]?.toString() ?? null };
+        resolve({
+          headers: received,
+          ok: status >= 200 && status < 300,
+          status,
+          statusText,
+          location,
+          body: whole,
+          text: async () => whole.toString(),
+        });
       });
     });
     asked.once('error', fail);

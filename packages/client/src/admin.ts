@@ -1,10 +1,10 @@
 import { type AdminOptions, completePath, type PlainPath } from './admin-path.js';
+import { resultOf } from './admin-response.js';
 import type { Brokers } from './brokers.js';
 import { ClientError, unreachable } from './errors.js';
 import type { AdminCalls } from './generated/admin-calls.js';
-import { plainText } from './refusal.js';
 import { timerMsMax } from './time-limit.js';
-import type { CallOptions, PlainRequest, PlainResponse } from './types.js';
+import type { CallOptions, PlainRequest } from './types.js';
 
 /**
  * Client for the REST API. Paths are relative to `/admin/v2/`. Pass a documented path template with its parameters in
@@ -31,6 +31,7 @@ export class AdminClient {
     const request: PlainRequest = {
       method,
       signal: signals,
+      redirect: 'manual',
       headers: {
         ...(body !== undefined && { 'content-type': 'application/json' }),
         ...(token !== undefined && { authorization: `Bearer ${token}` }),
@@ -40,15 +41,15 @@ export class AdminClient {
     for (let triesLeft = this.#brokers.urls.length; ; triesLeft--) {
       const url = this.#brokers.next();
       try {
-        return await answerOf(await (this.#brokers.options.fetch ?? fetch)(url + path, request));
+        return await resultOf(await (this.#brokers.options.fetch ?? fetch)(url + path, request), { method, url, path });
       } catch (error) {
-        if (error instanceof ClientError) throw error;
+        if (error instanceof ClientError && error.code !== 'UNREACHABLE') throw error;
         signal?.throwIfAborted();
         if (limit.aborted) throw new ClientError('TIMEOUT', `${url} did not respond to ${method} ${path} within ${timeoutMs} ms`);
         this.#brokers.failed(url);
         // What is done twice is not always the same as done once.
         if (triesLeft > 1 && (method !== 'POST' || codeOf(error) === 'ECONNREFUSED')) continue;
-        throw unreachable(url, causeOf(error), error);
+        throw error instanceof ClientError ? error : unreachable(url, causeOf(error), error);
       }
     }
   }
@@ -91,17 +92,6 @@ export class AdminClient {
   async #complete(method: string, path: string, body: unknown, options: CallOptions): Promise<unknown> {
     const complete = completePath(path, options as CallOptions & Record<string, unknown>);
     return await this.call(method, `/admin/v2/${complete.path}`, body, complete.limits);
-  }
-}
-
-async function answerOf(response: PlainResponse): Promise<unknown> {
-  const text = await response.text();
-  if (!response.ok) throw new ClientError('REFUSED', plainText(text) || response.statusText, response.status);
-  if (text === '') return undefined;
-  try {
-    return JSON.parse(text);
-  } catch {
-    return text;
   }
 }
 

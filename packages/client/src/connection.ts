@@ -1,9 +1,18 @@
 import type { Brokers } from './brokers.js';
 import { ClientError } from './errors.js';
+import { type Attachment, Origins, originNoticeIn } from './origins.js';
 import { openSocket, type Socket } from './socket.js';
 import { within } from './time-limit.js';
 import { isRenewalAnswer, TokenRenewal } from './token-renewal.js';
 import type { CallOptions, ConnectionEvent } from './types.js';
+
+/** A consumer, reader or table view. Its message ids are valid only in their origin: one cluster, and one incarnation of a topic. */
+export interface Receiver {
+  /** Where a reader resumes. A reader whose origin has changed gets a new connection. */
+  position?(): string;
+  /** Earlier message ids are invalid. Precedes {@link ConnectionUser.opened}. */
+  forgetIds(): void;
+}
 
 /** What a producer, consumer or reader does with its connection. */
 export interface ConnectionUser {
@@ -13,6 +22,8 @@ export interface ConnectionUser {
   path(): string;
   /** What has to be done before a socket is opened. */
   prepare?(): Promise<void>;
+  /** Set by those that hold message ids. */
+  readonly receiver?: Receiver;
   opened(socket: Socket): void;
   /** False: it still waits for something on the open socket, and calls {@link Connection.release} when that has come. */
   isReady?(): boolean;
@@ -53,6 +64,7 @@ export class Connection {
   /** By which the broker knows that a new connection takes the place of the one before, which it may still hold for alive. */
   readonly #key = randomName();
   #number = 0;
+  readonly #origins = new Origins();
   #isRestarting = false;
   #silentMaxMs = silentMinMs;
   #end: ClientError | undefined;
@@ -136,23 +148,26 @@ export class Connection {
   /** From the handshake to the end of the socket. */
   async #useOne(url: string): Promise<{ error: ClientError; wasOpen: boolean }> {
     let socket: Socket;
-    let openedMs = 0;
+    let openedMs = Number.POSITIVE_INFINITY;
     let renewal: TokenRenewal | undefined;
     try {
       await this.#user.prepare?.();
       const token = await this.#brokers.token();
       const { WebSocket } = this.#brokers.options;
-      const opened = (open: Socket) => {
+      const opened = (open: Socket, attachment: Attachment | undefined) => {
         openedMs = performance.now();
         if (token !== undefined && this.#brokers.hasNewTokens) renewal = new TokenRenewal(open, token, () => this.#brokers.token());
-        if (this.#end === undefined) this.#opened(open, url);
+        if (this.#end === undefined) this.#opened(open, url, attachment);
         else open.close();
       };
       const message = (data: string | Uint8Array) => {
-        if (!isRenewalAnswer(data)) this.#user.message(data);
+        if (!isRenewalAnswer(data)) this.#received(data, url);
       };
+      const { receiver } = this.#user;
+      const resumption = receiver && this.#origins.resumption(receiver.position?.());
       socket = await openSocket({
-        url: `${url}${this.#user.path()}&session=${this.#key}.${this.#number++}`,
+        url: `${url}${this.#user.path()}&session=${this.#key}.${this.#number++}${resumption?.query ? `&${resumption.query}` : ''}`,
+        resumeCommands: resumption?.commands,
         token,
         timeoutMs: handshakeMs,
         silentMaxMs: this.#silentMaxMs,
@@ -181,13 +196,45 @@ export class Connection {
     };
   }
 
-  #opened(socket: Socket, url: string): void {
+  #opened(socket: Socket, url: string, attachment: Attachment | undefined): void {
+    const { receiver } = this.#user;
+    const wereTracked = this.#origins.areTracked;
     this.#socket = socket;
     this.#hasWorked = true;
     this.#brokers.worked(url);
+    this.#origins.attached(attachment);
+    if (attachment?.isReset) {
+      if (receiver?.position !== undefined) return void this.#readAgain(url);
+      receiver?.forgetIds();
+      socket.send('{"type":"confirmReset"}');
+    } else if (wereTracked === !this.#origins.areTracked && receiver?.position === undefined) {
+      // Nobody can tell whether this is the same cluster, and a dropped acknowledgement costs only a redelivery.
+      receiver?.forgetIds();
+    }
     this.#user.opened(socket);
     this.release();
+    if (attachment?.isReset) this.#tell('reset', url);
     this.#tell('connected', url);
+  }
+
+  #received(data: string | Uint8Array, url: string): void {
+    const isReader = this.#user.receiver?.position !== undefined;
+    if (isReader && this.#socket === undefined) return;
+    const notice = originNoticeIn(data);
+    if (notice === undefined) return void this.#user.message(data);
+    this.#origins.add(notice.origin);
+    if (!notice.isReset) return;
+    // A consumer also gets a reset notice for the partition.
+    if (isReader) this.#readAgain(url);
+    else this.#tell('reset', url);
+  }
+
+  /** A position in one segment also means that its ancestors were read, so no part of a reader's position is kept. */
+  #readAgain(url: string): void {
+    this.#origins.clear();
+    this.#user.receiver?.forgetIds();
+    this.restart();
+    this.#tell('reset', url);
   }
 
   /** Calls that wait for the first connection are told once every broker was tried, later ones go on waiting. */

@@ -6,7 +6,7 @@ import { Connection } from './connection.js';
 import { badArgument, ClientError } from './errors.js';
 import type { Claim } from './inbox.js';
 import { Inbox } from './inbox.js';
-import { type MessageOwner, messagesIn, type ReceivedMessage, type Settled } from './message.js';
+import { type MessageOwner, messagesIn, ReceivedMessage, type Settled } from './message.js';
 import { checkOptions } from './options.js';
 import { Permits } from './permits.js';
 import { type ResetNotice, Resets } from './resets.js';
@@ -21,9 +21,12 @@ const commandUnreadable = 4003;
 const commandFailed = [commandUnreadable, 4008];
 const subscriptionDeleted = 4405;
 
+const takenIdsMax = 100_000;
+
 /** A command whose end the broker tells. */
 interface Asked {
   readonly text: string;
+  readonly hasMessageId?: boolean;
   resolve(): void;
   reject(error: ClientError): void;
 }
@@ -64,6 +67,9 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   readonly #resets: Resets;
   /** Replaced at each reset, so a message's owner knows which resets followed its arrival. */
   #owner: MessageOwner;
+  #originsCount = 0;
+  /** Once the origin has changed: the unsettled ids that the application has received since. Any other bare id may be foreign. */
+  #takenIds: Set<string> | undefined;
 
   /** @internal Made by `client.consumer()`. */
   constructor(brokers: Brokers, given: ConsumerTarget) {
@@ -94,6 +100,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#connection = new Connection(brokers, {
       name: given.name,
       path: () => given.path + queryText(parameters),
+      receiver: { forgetIds: () => this.#forgetIds() },
       opened: (socket) => {
         // Matching topics that are created between two connections must be read from their start.
         if (isDurable && 'topicsPattern' in given.parameters) parameters.subscriptionInitialPosition = 'Earliest';
@@ -189,10 +196,11 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     const place = getTime?.call(to) ?? id ?? (typeof to === 'string' ? to : '');
     if (place === '' || Number.isNaN(place)) throw badArgument(`seek to 'earliest', 'latest', a valid Date or a message, not to ${to}`);
     await this.ready(options);
+    if (to instanceof ReceivedMessage && to.owner.isForeign?.()) throw foreignMessage();
     if (this.#seek !== undefined) throw badArgument('a seek is already in progress: wait for it to finish');
     const target = typeof place === 'number' ? { publishTime: place } : { messageId: place, topic };
     const done = new Promise<void>((resolve, reject) => {
-      this.#seek = { text: JSON.stringify({ type: 'seek', ...target }), resolve, reject };
+      this.#seek = { text: JSON.stringify({ type: 'seek', ...target }), hasMessageId: id !== undefined, resolve, reject };
     });
     // A seek to a message leaves the other partitions where they are.
     this.#acknowledgements.flush();
@@ -228,13 +236,22 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   }
 
   protected settle(how: 'acknowledge' | 'giveBack', message: ReceivedMessage | string): void {
-    this.#owner[how](typeof message === 'string' ? (this.#inWork.get(message) ?? { id: message }) : message);
+    if (typeof message !== 'string') (message.owner.isForeign?.() ? message.owner : this.#owner)[how](message);
+    else if (this.#takenIds?.has(message) !== false) this.#owner[how](this.#inWork.get(message) ?? { id: message });
   }
 
   async #take(options?: CallOptions, claim?: Claim): Promise<ReceivedMessage | undefined> {
     const taken = this.#inbox.take(options, claim);
     this.#ask();
-    return await taken;
+    const message = await taken;
+    if (message !== undefined && !message.owner.isForeign?.()) this.#noteTaken(message.id);
+    return message;
+  }
+
+  #noteTaken(id: string): void {
+    const ids = this.#takenIds?.add(id);
+    // Cumulative acknowledgements leave ids behind.
+    if (ids !== undefined && ids.size > takenIdsMax) this.#takenIds = new Set([...ids].slice(-takenIdsMax / 2));
   }
 
   #opened(socket: Socket): void {
@@ -244,20 +261,37 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       this.#ask();
       return;
     }
-    this.#acknowledgements.clear();
-    this.#inbox.clear();
-    this.#inWork.clear();
-    this.#resets.addAll();
-    this.#owner = this.#newOwner();
+    this.#resetAll();
     socket.send(this.#seek.text);
+  }
+
+  #forgetIds(): void {
+    this.#originsCount++;
+    this.#takenIds = new Set();
+    this.#resetAll();
+    if (!this.#seek?.hasMessageId) return;
+    this.#seek.reject(foreignMessage());
+    this.#seek = undefined;
+  }
+
+  #resetAll(): void {
+    const { count } = this.#resets;
+    this.#resets.addAll();
+    this.#dropBefore(count);
   }
 
   #reset(notice: ResetNotice): void {
     const { count } = this.#resets;
     this.#resets.add(notice);
-    this.#owner = this.#newOwner();
     // Other partitions need the queued acknowledgements, but none may be resent after a reconnect.
     this.#acknowledgements.flush();
+    this.#dropBefore(count);
+    this.#ask();
+  }
+
+  /** Drops the messages and acknowledgements that a reset after `count` has made stale. */
+  #dropBefore(count: number): void {
+    this.#owner = this.#newOwner();
     this.#acknowledgements.clear();
     this.#inbox.discard((message) => this.#resets.affects(message, count));
     for (const [key, message] of [...this.#inWork]) {
@@ -266,7 +300,6 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       this.#inWork.delete(key);
       this.#inWork.set(message, message);
     }
-    this.#ask();
   }
 
   #arrived(messages: readonly ReceivedMessage[], frameBytes: number): void {
@@ -325,10 +358,12 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   #newOwner(): MessageOwner {
     const { count } = this.#resets;
+    const originsCount = this.#originsCount;
     const isStale = (message: Settled): boolean => this.#resets.affects(message, count);
     return {
       topic: this.#topic,
       schema: this.#options.schema,
+      isForeign: () => originsCount !== this.#originsCount,
       acknowledge: (message) => {
         if (isStale(message)) return void this.#done(message);
         this.#acknowledgements.add(message.id);
@@ -343,6 +378,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         this.#settled(message);
       },
       reserve: async (message, txnId) => {
+        // The next connection may lead to another origin.
+        while (this.#connection.socket === undefined) await this.ready();
         if (isStale(message)) throw new ClientError('REFUSED', 'the subscription was reset after the message was received');
         return await this.#commands.send({ type: 'acknowledge', messageId: message.id, txnId }, this.#brokers.timeoutMs);
       },
@@ -363,6 +400,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   #settled(message: Settled): void {
     this.#permits.settled();
+    this.#takenIds?.delete(message.id);
     this.#done(message);
   }
 
@@ -371,6 +409,10 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#inWork.delete(this.#inWork.get(key) === message ? key : message);
     if (this.#inWork.size === 0) for (const wake of this.#idle.splice(0)) wake();
   }
+}
+
+function foreignMessage(): ClientError {
+  return new ClientError('REFUSED', 'the message is from another cluster, or from an earlier topic or subscription of this name');
 }
 
 function printError(error: unknown, message: ConsumerMessage): void {

@@ -4,7 +4,7 @@
  * | Code | Meaning |
  * |---|---|
  * | `BAD_ARGUMENT` | An argument is invalid; the message says how to correct it. |
- * | `UNREACHABLE` | No broker responds. |
+ * | `UNREACHABLE` | No broker responds, or only a proxy in front of it. |
  * | `REFUSED` | A broker rejected the request; see `status`. Not retryable. |
  * | `TIMEOUT` | The call timed out. A message may still have been stored. |
  * | `SEND_FAILED` | This message was not stored. The producer remains usable. |

@@ -10,6 +10,8 @@ export interface MessageOwner {
   /** Of those that do not say it themselves. */
   readonly topic: string;
   readonly schema?: Schema<unknown> | undefined;
+  /** Whether its messages are from an origin that the consumer has left. */
+  isForeign?(): boolean;
   acknowledge(message: Settled): void;
   acknowledgeUpTo(message: ReceivedMessage): void;
   giveBack(message: Settled, delayMs?: number): void;
@@ -114,6 +116,11 @@ export class ReceivedMessage implements ConsumerMessage {
 
   nack({ delayMs }: { delayMs?: number } = {}): void {
     this.#settle(() => this.#owner.giveBack(this, delayMs));
+  }
+
+  /** @internal */
+  get owner(): MessageOwner {
+    return this.#owner;
   }
 
   /** @internal Acknowledges the message in a transaction. */

@@ -1,6 +1,6 @@
 import type { WebSocket } from 'ws';
 import type { ClientError } from './errors.js';
-import { refusalOf } from './refusal.js';
+import { foreignResponse, reasonIn, refusalOf } from './refusal.js';
 
 /** What is used of a browser's `WebSocket`; the package `ws` has it too. */
 export interface PlainWebSocket {
@@ -27,14 +27,16 @@ export interface Attempt {
   cut(): void;
 }
 
+const refusalLengthMax = 64 * 1024;
 const closeMs = 2_000;
 const pingMs = 3_000;
 const silentMaxMs = 8_000;
 
 /** With the package `ws`, which is quicker than Node's own WebSocket and tells why it was refused. */
-export async function openInNode({ url, token, timeoutMs }: { url: string; token: string | undefined; timeoutMs: number }): Promise<Attempt> {
+export async function openInNode(options: { url: string; token: string | undefined; timeoutMs: number }, protocols: string[]): Promise<Attempt> {
+  const { url, token, timeoutMs } = options;
   const { WebSocket } = await import('ws');
-  const socket = new WebSocket(url.replace(/^http/, 'ws'), {
+  const socket = new WebSocket(url.replace(/^http/, 'ws'), protocols, {
     headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
     ...{ perMessageDeflate: false, handshakeTimeout: timeoutMs, maxPayload: 256 * 1024 * 1024, closeTimeout: closeMs },
     // Masks keep scripts of web pages from fooling caches on the way. Programs need none, and all zeros cost nothing.
@@ -46,9 +48,13 @@ export async function openInNode({ url, token, timeoutMs }: { url: string; token
       let body = '';
       response.setEncoding('utf8');
       response.on('data', (part: string) => {
-        body = (body + part).slice(0, 4096);
+        body = (body + part).slice(0, refusalLengthMax);
       });
-      response.on('close', () => resolve(refusalOf(url, response.statusCode ?? 0, body)));
+      response.on('close', () => {
+        const { statusCode: status = 0 } = response;
+        const reason = status >= 400 ? reasonIn(body) : undefined;
+        resolve(reason === undefined ? foreignResponse(url, status, body) : refusalOf(url, status, reason));
+      });
     });
     socket.emit('error', new Error('refused'));
     void refused.then(() => socket.terminate());

@@ -17,7 +17,7 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
   readonly #brokers: Brokers;
   readonly #connection: Connection;
   readonly #inbox = new Inbox();
-  readonly #place: ReadingPlace;
+  #place: ReadingPlace;
 
   /** @internal Made by `client.reader()`. */
   constructor(brokers: Brokers, topic: string, options: ReaderOptions) {
@@ -32,7 +32,14 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
     const parameters = { binary: true, receiverQueueSize: prefetchCount, readCompacted: isCompacted };
     this.#connection = new Connection(brokers, {
       name: `reader of ${topic}`,
-      path: () => `/ws/v2/reader/${path}${queryText({ ...parameters, messageId: `${this.#place}`, tellStart: !this.#place.isKnown })}`,
+      path: () => `/ws/v2/reader/${path}${queryText({ ...parameters, tellStart: !this.#place.isKnown })}`,
+      receiver: {
+        position: () => `${this.#place}`,
+        forgetIds: () => {
+          this.#inbox.clear();
+          this.#place = new ReadingPlace('earliest');
+        },
+      },
       opened: () => undefined,
       isReady: () => this.#place.isKnown,
       message: (data) => {
@@ -78,9 +85,12 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
   }
 
   async #take(options?: CallOptions): Promise<ReceivedMessage | undefined> {
-    const message = await this.#inbox.take(options);
+    // Recorded as the message is handed over: after the `await`, the position may be one in another origin.
+    const message = await this.#inbox.take(options, ({ id }) => {
+      this.#place.passed(id);
+      return true;
+    });
     if (message === undefined) return undefined;
-    this.#place.passed(message.id);
     // Makes room for another one.
     this.#connection.socket?.send(JSON.stringify({ messageId: message.id }));
     return message;

@@ -1,6 +1,8 @@
+import { Attaching } from './attaching.js';
 import { unreachable } from './errors.js';
 import { Heartbeat } from './heartbeat.js';
 import { type Attempt, openInNode, type PlainWebSocket } from './node-socket.js';
+import type { Attachment } from './origins.js';
 import { refusalOf } from './refusal.js';
 import type { WebSocketClass } from './types.js';
 
@@ -28,13 +30,17 @@ export interface SocketOptions {
   /** After so long without a word from the broker it is over. */
   silentMaxMs: number;
   WebSocket: WebSocketClass | undefined;
-  /** Before any message. */
-  opened(socket: Socket): void;
+  /** Set by those that track origins: the commands to send first if the broker does too. */
+  resumeCommands: readonly string[] | undefined;
+  /** Before any message. Not called if the broker closes the socket before it has told all origins. */
+  opened(socket: Socket, attachment: Attachment | undefined): void;
   message(data: string | Uint8Array): void;
 }
 
 /** A socket that opens with it closes at once, and says why: browsers hide why a plain handshake was refused. */
 const refusalProtocol = 'daybook.refusal';
+/** A broker that chooses it tells the origins of message ids. Older brokers choose the first protocol. */
+const originsProtocol = 'daybook.origins';
 /** The close code of a connection that just ended. */
 const abnormal = 1006;
 /** The close code of a refusal is this and its HTTP status. */
@@ -48,6 +54,7 @@ export async function openSocket(options: SocketOptions): Promise<Socket> {
   return await new Promise((resolve, reject) => {
     let closed: (end: SocketEnd) => void = () => undefined;
     let heartbeat: Heartbeat | undefined;
+    let attaching: Attaching | undefined;
     const socket: Socket = {
       send: (data) => plain.send(data),
       close: () => plain.close(1000),
@@ -58,6 +65,8 @@ export async function openSocket(options: SocketOptions): Promise<Socket> {
     const end = (how: SocketEnd) => {
       heartbeat?.stop();
       closed(how);
+      if (attaching?.refusal !== undefined) reject(attaching.refusal);
+      else if (attaching !== undefined) resolve(socket);
     };
     const fail = (why: string, cause?: unknown) => {
       clearTimeout(timer);
@@ -67,41 +76,55 @@ export async function openSocket(options: SocketOptions): Promise<Socket> {
       fail(`no response within ${timeoutMs / 1000} s`);
       attempt.cut();
     }, timeoutMs);
+    const opened = (attachment: Attachment | undefined) => {
+      const early = attaching?.early ?? [];
+      attaching = undefined;
+      options.opened(socket, attachment);
+      resolve(socket);
+      for (const data of early) message(data);
+    };
     plain.onopen = () => {
       if (plain.protocol === refusalProtocol) return;
       clearTimeout(timer);
-      if (!attempt.isWatched) {
-        heartbeat = new Heartbeat(plain, silentMaxMs, () => {
-          end({ code: abnormal, reason: 'the heartbeat timed out', isSilent: true });
-          // Its own end may take minutes, and nobody waits for that.
-          plain.onmessage = null;
-          plain.close();
-        });
-      }
-      options.opened(socket);
-      resolve(socket);
+      if (!attempt.isWatched) heartbeat = watch(plain, silentMaxMs, end);
+      if (plain.protocol !== originsProtocol) return opened(undefined);
+      attaching = new Attaching(url);
+      for (const command of options.resumeCommands ?? []) plain.send(command);
     };
     plain.onmessage = ({ data }) => {
       if (heartbeat?.hears(data)) return;
-      message(typeof data === 'string' || data instanceof Uint8Array ? data : new Uint8Array(data as ArrayBuffer));
+      const frame = typeof data === 'string' || data instanceof Uint8Array ? data : new Uint8Array(data as ArrayBuffer);
+      if (attaching === undefined) return message(frame);
+      const attachment = attaching.received(frame);
+      if (attachment !== undefined) opened(attachment);
     };
     plain.onerror = ({ message: why, error }) => fail(why || 'no connection', error);
     plain.onclose = ({ code, reason }) => {
       if (plain.protocol === refusalProtocol) reject(refusalOf(url, code - refusalCodes, reason));
-      fail('closed during the handshake');
       end({ code, reason });
+      fail('closed during the handshake');
     };
+  });
+}
+
+function watch(plain: PlainWebSocket, silentMaxMs: number, end: (how: SocketEnd) => void): Heartbeat {
+  return new Heartbeat(plain, silentMaxMs, () => {
+    end({ code: abnormal, reason: 'the heartbeat timed out', isSilent: true });
+    // Its own end may take minutes, and nobody waits for that.
+    plain.onmessage = null;
+    plain.close();
   });
 }
 
 async function begin(options: SocketOptions): Promise<Attempt> {
   const given = options.WebSocket ?? (isNode ? undefined : (globalThis as { WebSocket?: WebSocketClass }).WebSocket);
   const Given = given as (new (url: string, protocols: string[]) => PlainWebSocket) | undefined;
-  if (Given === undefined) return await openInNode(options);
+  const origins = options.resumeCommands === undefined ? [] : [originsProtocol];
+  if (Given === undefined) return await openInNode(options, origins.length === 0 ? [] : ['daybook', ...origins]);
   const { token } = options;
   // Pages cannot set headers.
   const secret = token === undefined ? [] : [`daybook.token.${token}`];
-  const plain = new Given(options.url.replace(/^http/, 'ws'), ['daybook', refusalProtocol, ...secret]);
+  const plain = new Given(options.url.replace(/^http/, 'ws'), ['daybook', refusalProtocol, ...origins, ...secret]);
   plain.binaryType = 'arraybuffer';
   return { plain, isWatched: false, refusal: async () => undefined, cut: () => plain.close() };
 }

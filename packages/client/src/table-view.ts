@@ -33,6 +33,8 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
   /** The deletions seen while the whole topic is read: another partition may still bring an older value. */
   readonly #deleted = new Map<string, Pick<Row<T>, 'id' | 'publishTimeMs'>>();
   #place = new ReadingPlace('earliest');
+  /** The current rows are from another origin, so an equal id does not mean an equal value. */
+  #hasForeignRows = false;
   #end: ClientError | undefined;
   #isClosed = false;
 
@@ -47,7 +49,14 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
     const parameters = { binary: true, receiverQueueSize: 1_000, readCompacted: true, deletions: true };
     this.#connection = new Connection(brokers, {
       name: `table view of ${topic}`,
-      path: () => `/ws/v2/reader/${path}${queryText({ ...parameters, messageId: `${this.#place}` })}`,
+      path: () => `/ws/v2/reader/${path}${queryText(parameters)}`,
+      receiver: {
+        position: () => `${this.#place}`,
+        forgetIds: () => {
+          this.#hasForeignRows = true;
+          this.#readAgain();
+        },
+      },
       opened: (socket) => {
         this.#acknowledgements.clear();
         if (this.#coming !== undefined) socket.send(question);
@@ -62,11 +71,7 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
         if (last !== undefined) this.#place.passed(last.id);
       },
       lost: ({ status }) => {
-        if (status === outrun) {
-          this.#coming = new Map();
-          this.#deleted.clear();
-          this.#place = new ReadingPlace('earliest');
-        }
+        if (status === outrun) this.#readAgain();
         return false;
       },
       unreachable: () => undefined,
@@ -137,6 +142,12 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
     return this.#rows;
   }
 
+  #readAgain(): void {
+    this.#coming = new Map();
+    this.#deleted.clear();
+    this.#place = new ReadingPlace('earliest');
+  }
+
   #arrived(message: ReceivedMessage): void {
     this.#acknowledgements.add(message.id);
     const { key } = message;
@@ -175,7 +186,8 @@ export class TableView<T> implements Iterable<[key: string, value: T]> {
     this.#deleted.clear();
     this.#rows ??= new Map();
     for (const key of [...this.#rows.keys()]) if (!coming.has(key)) this.#put(key, undefined);
-    for (const [key, row] of coming) if (this.#rows.get(key)?.id !== row.id) this.#put(key, row);
+    for (const [key, row] of coming) if (this.#hasForeignRows || this.#rows.get(key)?.id !== row.id) this.#put(key, row);
+    this.#hasForeignRows = false;
     this.#connection.release();
   }
 }

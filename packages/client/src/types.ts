@@ -14,9 +14,12 @@ export interface PlainRequest {
   readonly headers: Record<string, string>;
   readonly body?: string;
   readonly signal: AbortSignal;
+  /** Brokers never redirect a call. */
+  readonly redirect?: 'manual';
 }
 
 export interface PlainResponse {
+  readonly headers?: { get(name: string): string | null };
   readonly ok: boolean;
   readonly status: number;
   readonly statusText: string;
@@ -83,9 +86,11 @@ export interface ConnectionEvent {
    * - `connected`: the connection is established or restored.
    * - `lost`: the connection broke, and the client is reconnecting.
    * - `failed`: a connection attempt failed and will be retried.
+   * - `reset`: the address leads to another cluster, or a topic or subscription was recreated. Earlier message ids are
+   *   no longer valid, and messages may repeat.
    * - `ended`: the broker refused permanently; all further calls fail.
    */
-  kind: 'connected' | 'lost' | 'failed' | 'ended';
+  kind: 'connected' | 'lost' | 'failed' | 'reset' | 'ended';
   /** The connection's owner, such as `producer of orders`. */
   of: string;
   /** The broker's address. */

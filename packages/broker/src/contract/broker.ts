@@ -27,6 +27,8 @@ export interface BrokerApi {
   /** This broker's id, `host:port` of its HTTP service. */
   readonly brokerId: string;
   readonly clusterName: string;
+  /** Drawn when the cluster's metadata was initialized. Unlike its name, no other cluster has it. */
+  instanceId?(): Promise<string>;
   /** What its settings say of topics, by field of the policies: it holds where nobody sets a policy. */
   readonly policies: Readonly<Record<string, unknown>>;
   readonly version: string;

@@ -83,6 +83,8 @@ export interface TopicAdministration {
   readonly lastReadablePosition?: Position | undefined;
   /** Undefined if there is no such subscription. */
   markDeleteOf?(subscription: string): Position | undefined;
+  /** Undefined unless the subscription was created since the topic was loaded. */
+  subscriptionCreatedMs?(subscription: string): number | undefined;
   /** Undefined when there is no such entry (any more). */
   read(position: Position): Promise<ReadEntry | undefined>;
   /** The `number`th message that a subscription has not acknowledged, from 1 on; it stays there. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
@@ -343,6 +345,8 @@ export interface SubscribeOptions extends SessionOrigin {
    * permit restarts the message's acknowledgement timeout. A timeout before the permit does not count as a redelivery.
    */
   isPrefetching?: boolean | undefined;
+  /** For routing: the origin of the client's message ids, or empty if it has none yet. Undefined: it does not track origins. */
+  origin?: string | undefined;
 }
 
 /**

@@ -14,6 +14,7 @@ export interface RouteParent {
   readonly joinsChunks: boolean;
   subscribeOptionsOf(route: ConsumerRoute): SubscribeOptions;
   started(): void;
+  originTold(origin: string, isChanged: boolean): void;
   repositioned(start: InitialPosition): void;
   prefetchExpired(position: Position): void;
   attached(consumer: PartitionConsumer): void;
@@ -69,6 +70,11 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     if (this.start !== undefined) return;
     this.start = start;
     this.#parent.started();
+  }
+
+  originTold(origin: string, isChanged: boolean): void {
+    if (isChanged) this.discard(true);
+    this.#parent.originTold(origin, isChanged);
   }
 
   repositioned(start: InitialPosition): void {

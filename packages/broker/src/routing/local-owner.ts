@@ -4,9 +4,10 @@ import { callerIn } from '../compatibility/call-forms.js';
 import type { BrokerApi } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
 import type { ResizableWindow } from '../contract/resizable-window.js';
-import type { ConsumerSession, EndReason, InitialPosition, SubscribeOptions, TopicConsumer } from '../contract/topic.js';
+import type { ConsumerSession, EndReason, InitialPosition, SubscribeOptions, Topic, TopicConsumer } from '../contract/topic.js';
 import { isChangingHands } from '../front-end/locate-topic.js';
 import { LocalProducer } from './local-producer.js';
+import { TopicOrigin } from './topic-origin.js';
 import type { Attachment, ConsumerListener, Ending, PartitionConsumer, ProducerListener, ProducerRequest, TopicOwner } from './topic-owner.js';
 import { ownerLost, subscriptionDeleted, topicDeleted } from './topic-owner.js';
 
@@ -37,20 +38,26 @@ export class LocalOwner implements TopicOwner {
 
   async subscribe({ topic: name, create, signal }: Attachment, options: SubscribeOptions, listener: ConsumerListener): Promise<void> {
     const topic = await this.#parts.broker.topics.load(name, { create }, options.caller);
+    const { isForeign, tellOrigin } = await this.#checkOrigin(topic, options, listener);
     if (signal.aborted) return;
     const readableEnd = (): Position => topic.lastReadablePosition ?? topic.lastPosition;
     const initialEnd = readableEnd();
     // Any consumer may be the one that recreates a non-durable subscription, so each starts where the subscription is.
     const current = (): InitialPosition => ({ position: topic.markDeleteOf?.(options.subscription) ?? topic.lastPosition, isInclusive: false });
+    // Nothing says which of this topic's messages a client from another origin has seen.
+    const wanted = isForeign ? 'earliest' : options.initial;
     // "Latest" is fixed now. Resolving it again after a move would skip what was published in between.
-    const initial = !options.isDurable && options.initial === 'latest' ? current() : options.initial;
+    const initial = !options.isDurable && wanted === 'latest' ? current() : wanted;
     listener.starting(initial);
     let isEnded = false;
     const session: ConsumerSession = {
       get isWritable() {
         return listener.isWritable;
       },
-      deliver: (deliveries) => listener.deliver(deliveries),
+      deliver: (deliveries) => {
+        tellOrigin?.();
+        listener.deliver(deliveries);
+      },
       prefetchExpired: (position) => listener.prefetchExpired(position),
       repositioned: () => listener.repositioned(current()),
       ended: (reason) => {
@@ -84,7 +91,25 @@ export class LocalOwner implements TopicOwner {
       unsubscribe: () => audited('unsubscribe', consumer.unsubscribe()),
       close: (how) => consumer.close(how),
     };
-    if (!isEnded) listener.attached(attached, consumer.consumerName);
+    if (isEnded) return;
+    tellOrigin?.();
+    listener.attached(attached, consumer.consumerName);
+  }
+
+  /** `tellOrigin` reports the topic's origin if it has changed. Its first call must follow the subscription's creation. */
+  async #checkOrigin(topic: Topic, options: SubscribeOptions, listener: ConsumerListener): Promise<{ isForeign: boolean; tellOrigin?(): void }> {
+    const { origin: presented, isDurable, subscription } = options;
+    if (presented === undefined || topic.name.domain !== 'persistent') return { isForeign: false };
+    const origins = new TopicOrigin(this.#parts, topic, (await this.#parts.broker.instanceId?.()) ?? '');
+    const isForeign = presented !== '' && !(await origins.continues(presented));
+    let isReported = presented === '';
+    const tellOrigin = (): void => {
+      const origin = origins.issue();
+      if (origin === undefined) return;
+      listener.originTold(origin, !isReported && (isForeign || (isDurable && origins.isSubscriptionNewer(subscription, presented))));
+      isReported = true;
+    };
+    return { isForeign, tellOrigin };
   }
 }
 

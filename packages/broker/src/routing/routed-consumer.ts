@@ -10,8 +10,9 @@ import { transactionErrors } from '../contract/transactions.js';
 import { Refused } from '../front-end/error-mapping.js';
 import type { ClientMessageId } from '../front-end/message-id-text.js';
 import { positionText } from '../managed-ledger/managed-ledger-api.js';
+import type { ClientOrigins } from './client-origins.js';
 import { ConsumerRoute, type RouteParent } from './consumer-route.js';
-import { MessageOrigins } from './message-origins.js';
+import { MessageSources } from './message-sources.js';
 import { PermitPool } from './permit-pool.js';
 import { type Opening, Routes, type RoutesOptions } from './routes.js';
 import { type Ending, type PartitionConsumer, type Question, subscriptionDeleted } from './topic-owner.js';
@@ -29,6 +30,8 @@ export interface RoutedConsumerOptions extends RoutesOptions {
   readonly subscribe: SubscribeOptions;
   /** For partitions that do not start at `subscribe.initial`. */
   readonly partitionStarts?: ReadonlyMap<number, InitialPosition> | undefined;
+  /** Set if the client tracks origins. */
+  readonly origins?: ClientOrigins | undefined;
   readonly isReader?: boolean;
   /** Entries go on to another broker as they are, which reassembles chunked messages. */
   readonly isForPeer?: boolean;
@@ -44,6 +47,7 @@ export interface ConsumerClient {
   readonly isWritable: boolean;
   /** Called once, when the start in every topic is known. */
   started(starts: readonly TopicStart[]): void;
+  originTold?(origin: string, isChanged: boolean): void;
   deliver(topic: TopicName, deliveries: readonly Delivery[]): void;
   /** Drops what it has not passed on from this topic, and returns the number of messages. */
   discard(topic: TopicName, isReset: boolean): number;
@@ -61,7 +65,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   readonly #client: ConsumerClient;
   readonly #routes: Routes<ConsumerRoute>;
   /** Undefined for a single topic. */
-  readonly #origins: MessageOrigins<ConsumerRoute> | undefined;
+  readonly #sources: MessageSources<ConsumerRoute> | undefined;
   /** For several topics in window flow. */
   readonly #shares: WindowShares | undefined;
   /** For credit flow. */
@@ -78,13 +82,15 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   constructor(options: RoutedConsumerOptions, client: ConsumerClient) {
     this.#options = options;
     this.#client = client;
-    this.#origins = options.spread && new MessageOrigins();
+    this.#sources = options.spread && new MessageSources();
     this.#pool = new PermitPool(options.clock, () => this.writable());
     const { flow } = options.subscribe;
     if (options.spread !== undefined && flow.kind === 'window') this.#shares = new WindowShares(flow.size, options.clock, () => this.#routes.all);
-    const routeTo = (topic: TopicName, isLate: boolean): ConsumerRoute =>
-      new ConsumerRoute(topic, options.partitionStarts?.get(topic.partition ?? -1) ?? (isLate ? 'earliest' : options.subscribe.initial), this);
-    const removed = (): void => this.#origins?.retain(this.#routes.all);
+    const routeTo = (topic: TopicName, isLate: boolean): ConsumerRoute => {
+      const initial = isLate || options.origins?.isNewPartition(topic) ? 'earliest' : options.subscribe.initial;
+      return new ConsumerRoute(topic, options.partitionStarts?.get(topic.partition ?? -1) ?? initial, this);
+    };
+    const removed = (): void => this.#sources?.retain(this.#routes.all);
     this.#routes = new Routes(options, { needsEveryTopic: false, routeTo, removed, ended: (ending) => client.ended(ending) });
     const routeOf = ({ full }: TopicName): ConsumerRoute | undefined => this.#routes.all.find(({ topic }) => topic.full === full);
     const confirms = async (segment: TopicName, question: Question): Promise<boolean> =>
@@ -115,13 +121,18 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   /** False: the client should send no commands until it is resumed. One of several topics may move without that. */
   get isReady(): boolean {
-    return this.#pendingCount < pendingMax && (this.#origins !== undefined || this.#routes.all[0]?.consumer !== undefined);
+    return this.#pendingCount < pendingMax && (this.#sources !== undefined || this.#routes.all[0]?.consumer !== undefined);
+  }
+
+  /** Whether the client's message ids are from another origin. Valid once {@link open} has resolved. */
+  get isOriginReset(): boolean {
+    return this.#options.origins?.isReset(this.#routes.all.length) === true;
   }
 
   permit(count: number): void {
     if (this.#options.subscribe.flow.kind !== 'credit' || count === 0) return;
     this.#pool.add(count);
-    if (this.#origins === undefined) return void this.#routes.all[0]?.consumer?.permit(count);
+    if (this.#sources === undefined) return void this.#routes.all[0]?.consumer?.permit(count);
     const { all } = this.#routes;
     // A non-persistent topic drops a message that finds no permit.
     if (all.every(({ topic }) => topic.domain === 'persistent')) this.#pool.reserveForNext(all);
@@ -149,7 +160,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     } = this.#options;
     const byRoute = new Map<ConsumerRoute, ClientMessageId[]>();
     for (const message of ids) {
-      const [route, other] = this.#origins?.candidates(message, this.#routes.all) ?? this.#routes.all;
+      const [route, other] = this.#sources?.candidates(message, this.#routes.all) ?? this.#routes.all;
       if (route === undefined || other !== undefined)
         throw transactionErrors.CONFLICT(id, positionText(message), 'it was not delivered on this connection');
       if (byRoute.get(route)?.push(message) === undefined) byRoute.set(route, [message]);
@@ -193,7 +204,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     this.#refuseOnSegments('A seek over WebSocket');
     let routes = this.#routes.all;
     if (typeof to === 'object' && 'position' in to) {
-      routes = this.#origins?.candidates(to.position, routes) ?? routes;
+      routes = this.#sources?.candidates(to.position, routes) ?? routes;
       // Also for a single candidate: the message's topic may have been deleted.
       if (topicName !== undefined && this.#options.spread?.topics.isMultiTopic) {
         const named = parseTopicName(topicName).full;
@@ -261,11 +272,16 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   }
 
   subscribeOptionsOf(route: ConsumerRoute): SubscribeOptions {
-    const { subscribe, spread } = this.#options;
+    const { subscribe, spread, origins } = this.#options;
     let { flow } = subscribe;
     if (this.#shares !== undefined) flow = { kind: 'window', size: this.#shares.equalShare };
     else if (spread !== undefined) flow = { kind: 'credit', pool: this.#pool.viewOf(route) };
-    return { ...subscribe, flow, joinsChunks: true };
+    return { ...subscribe, flow, joinsChunks: true, origin: origins?.of(route.topic) };
+  }
+
+  originTold(origin: string, isChanged: boolean): void {
+    this.#options.origins?.told(origin, isChanged);
+    this.#client.originTold?.(origin, isChanged);
   }
 
   started(): void {
@@ -276,14 +292,14 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   }
 
   attached(consumer: PartitionConsumer): void {
-    if (this.#origins === undefined && this.#pool.available > 0) consumer.permit(this.#pool.available);
+    if (this.#sources === undefined && this.#pool.available > 0) consumer.permit(this.#pool.available);
     this.#client.resume();
   }
 
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void {
     if (this.#isClosed) return;
     const count = deliveries.reduce((sum, { messagesCount }) => sum + messagesCount, 0);
-    if (this.#origins !== undefined) this.#origins.delivered(route, deliveries);
+    if (this.#sources !== undefined) this.#sources.delivered(route, deliveries);
     else if (this.#options.subscribe.flow.kind === 'credit') this.#pool.take(count);
     this.#client.deliver(route.topic, deliveries);
     this.#shares?.delivered(route, count);
@@ -313,7 +329,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   chunksLost(route: ConsumerRoute, ids: readonly Position[]): void {
     // For a single topic, the pool counts only what was delivered.
-    if (this.#origins === undefined && this.#options.subscribe.flow.kind === 'credit') this.#pool.take(1);
+    if (this.#sources === undefined && this.#options.subscribe.flow.kind === 'credit') this.#pool.take(1);
     this.undeliverable(route.topic, ids, 'its chunks are incomplete, or larger than 64 MiB together', 1);
   }
 
@@ -328,9 +344,9 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   #settle(ids: readonly ClientMessageId[], act: typeof acknowledgeOn): void {
     const { all } = this.#routes;
-    if (this.#origins === undefined) return void act(all[0] as ConsumerRoute, ids);
+    if (this.#sources === undefined) return void act(all[0] as ConsumerRoute, ids);
     for (const id of ids) {
-      for (const route of this.#origins.settle(id, all)) {
+      for (const route of this.#sources.settle(id, all)) {
         act(route, [id]);
         if (++route.unprobedCount >= Math.max(acknowledgementsPerProbe / all.length, acknowledgementsPerProbeMin)) this.#probe(route);
       }

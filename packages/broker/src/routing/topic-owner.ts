@@ -93,6 +93,8 @@ export interface ConsumerListener {
   readonly isWritable: boolean;
   /** Precedes all deliveries. For a non-durable subscription, `latest` is resolved to a position. */
   starting(start: InitialPosition): void;
+  /** Only if the client tracks origins. Precedes the deliveries that it covers. `isChanged`: the presented origin was not valid. */
+  originTold(origin: string, isChanged: boolean): void;
   attached(consumer: PartitionConsumer, consumerName?: string): void;
   deliver(deliveries: readonly Delivery[]): void;
   /** On the owner: see `ConsumerSession`. */

@@ -46,6 +46,8 @@ export class Subscription implements ConsumerOwner {
   lastMarkDeleteAdvancedMs = 0;
   /** Messages that were there before it began at the end; 0 when it did not, or that is not known any more. */
   earlierCount = 0;
+  /** Undefined if it was loaded with its topic. */
+  createdMs: number | undefined;
   expiredCount = 0;
   readonly expireRate = new RateWindow();
   lastExpiredMs = 0;

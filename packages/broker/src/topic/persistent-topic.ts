@@ -174,6 +174,10 @@ export class PersistentTopic implements Topic {
     return this.subscriptions.find(subscription)?.cursor.markDelete;
   }
 
+  subscriptionCreatedMs(subscription: string): number | undefined {
+    return this.subscriptions.find(subscription)?.createdMs;
+  }
+
   get storageBytes(): number {
     return this.#log.totalBytes;
   }

@@ -371,6 +371,7 @@ export class Subscriptions implements SubscriptionHost {
     skipAborted(this.#log, cursor);
     const subscription = new Subscription(parts);
     subscription.throttle.rates = this.#ratesOf(cursor.name);
+    if (initial !== undefined) subscription.createdMs = clock.wallMs();
     if (initial === 'latest') subscription.earlierCount = this.#log.countBetween(this.#log.beforeFirst, cursor.markDelete);
     this.#byName.set(cursor.name, subscription);
   }

@@ -104,6 +104,15 @@ function propertiesText(properties: readonly KeyValue[]): string {
   return `{${properties.map(({ key, value }) => `${jsonText(key)}:${jsonText(value)}`).join(',')}}`;
 }
 
+export function originNotice(origin: string, isChanged: boolean): string {
+  return `{"origin":"${origin}","isReset":${isChanged}}`;
+}
+
+/** Follows the origins of all topics that the client is attached to at first. */
+export function attachedNotice(isReset: boolean): string {
+  return `{"attached":true,"isReset":${isReset}}`;
+}
+
 export function resetNotice(topic: TopicName): string {
   return `{"reset":{"topic":${jsonText(partitionedTopicOf(topic).full)},"partition":${topic.partition ?? -1}}}`;
 }

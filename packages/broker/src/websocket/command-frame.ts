@@ -15,6 +15,8 @@ export type Command =
   | { kind: 'nothing' }
   | { kind: 'permit'; count: number }
   | { kind: 'unsubscribe' }
+  /** The client has dropped the message ids of its former origin. */
+  | { kind: 'confirm-reset' }
   | { kind: 'is-end-of-topic' }
   /** Of a reader: whether it has all that was there when it began. */
   | { kind: 'is-caught-up' }
@@ -48,6 +50,7 @@ export function readReaderCommand(frame: Buffer): Command {
   if (!(members instanceof Map)) return members;
   if (members.get('type') === 'isEndOfTopic') return { kind: 'is-end-of-topic' };
   if (members.get('type') === 'isCaughtUp') return { kind: 'is-caught-up' };
+  if (members.get('type') === 'confirmReset') return { kind: 'confirm-reset' };
   const command = withPositions('acknowledge', members);
   return command.kind === 'malformed' ? { kind: 'nothing' } : command;
 }
@@ -70,6 +73,11 @@ function consumerCommand(members: Map<string, LiteralJson>): Command {
       return permit(members.get('permitMessages'));
     case 'unsubscribe':
       return { kind: 'unsubscribe' };
+    // A plain topic is attached without waiting for it.
+    case 'resume':
+      return { kind: 'nothing' };
+    case 'confirmReset':
+      return { kind: 'confirm-reset' };
     case 'isEndOfTopic':
       return { kind: 'is-end-of-topic' };
     case 'negativeAcknowledge':

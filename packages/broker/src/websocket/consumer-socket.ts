@@ -8,7 +8,7 @@ import { startText } from '../front-end/message-id-text.js';
 import { type ConsumerClient, RoutedConsumer, type RoutedConsumerOptions, type TopicStart } from '../routing/routed-consumer.js';
 import type { Opening } from '../routing/routes.js';
 import type { Ending, Question } from '../routing/topic-owner.js';
-import { caughtUpAnswer, endOfTopicAnswer, resetNotice, seekAnswer, startAnswer } from './answer-frames.js';
+import { attachedNotice, caughtUpAnswer, endOfTopicAnswer, originNotice, resetNotice, seekAnswer, startAnswer } from './answer-frames.js';
 import { type Command, scanAcknowledgement } from './command-frame.js';
 import { DeliveryQueue, type DeliveryQueueParts } from './delivery-queue.js';
 import { DeliveryWriter } from './delivery-writer.js';
@@ -16,6 +16,7 @@ import { Responder } from './responder.js';
 import { closeWith, type SessionParts, sendNotice } from './session-parts.js';
 import { type ClientSession, holds, type SessionHandler } from './session-socket.js';
 
+const foreignId = 'the message id is from another cluster, or from an earlier topic or subscription of this name';
 const unreadable = 'it is corrupt, or larger than 64 MiB when decompressed';
 
 export interface ConsumerSocketOptions extends SessionParts, RoutedConsumerOptions {
@@ -36,6 +37,8 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   readonly #consumer: RoutedConsumer;
   readonly #unsent: DeliveryQueue;
   #responder: Responder | undefined;
+  /** The client's message ids are from another origin, and it has not confirmed that yet. */
+  #hasForeignIds = false;
 
   constructor(options: ConsumerSocketOptions) {
     this.#options = options;
@@ -54,8 +57,12 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     this.#unsent = new DeliveryQueue(parts, options.subscribe.flow.kind === 'credit' ? 0 : Number.POSITIVE_INFINITY);
   }
 
-  open(how: Opening): Promise<string | undefined> {
-    return this.#consumer.open(how);
+  async open(how: Opening): Promise<string | undefined> {
+    const elsewhere = await this.#consumer.open(how);
+    if (elsewhere !== undefined || this.#options.origins === undefined) return elsewhere;
+    this.#hasForeignIds = this.#consumer.isOriginReset;
+    this.#session.send(attachedNotice(this.#hasForeignIds));
+    return undefined;
   }
 
   get isReady(): boolean {
@@ -70,6 +77,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
 
   message(data: Buffer): void {
     if (data.length > smallMessageBytes) return void this.tooLargeMessage({ bytes: data.length });
+    if (this.#hasForeignIds) return void this.#obeyWithoutIds(this.#options.readCommand(data));
     const acknowledged = scanAcknowledgement(data);
     if (acknowledged !== undefined) this.#consumer.acknowledge([acknowledged]);
     else this.#obey(this.#options.readCommand(data));
@@ -109,6 +117,10 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     this.#session.send(startAnswer(all.join(',')));
   }
 
+  originTold(origin: string, isChanged: boolean): void {
+    this.#session.send(originNotice(origin, isChanged));
+  }
+
   deliver(topic: TopicName, deliveries: readonly Delivery[]): void {
     this.#unsent.add(topic, deliveries);
   }
@@ -116,6 +128,13 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   discard(from: TopicName, isReset: boolean): number {
     if (isReset && this.#options.hasResetNotices) sendNotice(this.#options, resetNotice(from));
     return this.#unsent.discard(from);
+  }
+
+  /** Here the same ids belong to other messages. Acknowledgements are ignored, and commands that have a response fail. */
+  #obeyWithoutIds(command: Command): void {
+    const isSeekToId = command.kind === 'seek' && typeof command.to === 'object' && 'position' in command.to;
+    if (isSeekToId || command.kind === 'acknowledge-in-transaction') this.#commandFailed(command.kind, new Refused(409, foreignId));
+    else if (!('ids' in command)) this.#obey(command);
   }
 
   #obey(command: Command): void {
@@ -151,6 +170,9 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         break;
       case 'unsubscribe':
         consumer.unsubscribe().catch((error: unknown) => this.#commandFailed('unsubscribe', error));
+        break;
+      case 'confirm-reset':
+        this.#hasForeignIds = false;
         break;
       case 'malformed':
         this.#session.close(command.code, command.reason);

@@ -26,6 +26,13 @@ const refusalProtocol = 'daybook.refusal';
 /** The close code of a refusal is this and its HTTP status. */
 const refusalCodes = 4000;
 
+/** Offered by consumers and readers that track the origins of their message ids. Older brokers choose the first protocol instead. */
+export const originsProtocol = 'daybook.origins';
+
+export function tracksOrigins({ headers }: IncomingMessage): boolean {
+  return protocolsOf(headers).includes(originsProtocol);
+}
+
 /** Answers a request without a {@link handshakeFault}: from here on the connection carries frames. */
 export function acceptUpgrade({ headers }: IncomingMessage, socket: Socket, protocol = chosenProtocol(headers)): void {
   const accept = createHash('sha1').update(`${headers['sec-websocket-key']}${acceptSuffix}`).digest('base64');

@@ -17,6 +17,7 @@ import { readEncryptionKeys } from '../front-end/encryption.js';
 import { Refused } from '../front-end/error-mapping.js';
 import { parseMessageId } from '../front-end/message-id-text.js';
 import { parseRequestTarget, type RequestTarget } from '../front-end/request-target.js';
+import { isOrigin } from '../routing/topic-origin.js';
 import { parseTopicEpochs, type TopicEpochs } from './topic-epochs.js';
 
 /** A path or parameter that cannot be taken, in Pulsar's words. */
@@ -320,6 +321,13 @@ export function startOf(text: string): InitialPosition {
     case 'latest':
       return id.kind;
   }
+}
+
+/** The origins that a client presents. */
+export function originsIn(query: Query): string[] {
+  const origins = query.get('origins')?.split(',') ?? [];
+  if (!origins.every(isOrigin)) throw new InvalidParameter('origins must be a list of origins that a broker has sent');
+  return origins;
 }
 
 function queueSize(query: Query): number {

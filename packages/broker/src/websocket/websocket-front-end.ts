@@ -22,20 +22,23 @@ import { Refused, statusOf } from '../front-end/error-mapping.js';
 import { clientOf, type Forwarder, forwardedHeader, onceMoreWithoutOwner } from '../front-end/forward.js';
 import { layoutForClient, refuseOnScalable } from '../front-end/scalable-for-client.js';
 import { directoryErrors } from '../policies/errors.js';
+import { ClientOrigins } from '../routing/client-origins.js';
 import { PeerOwner } from '../routing/peers/peer-owner.js';
 import type { Peers } from '../routing/peers/peers.js';
+import type { Opening } from '../routing/routes.js';
 import type { TopicOwner } from '../routing/topic-owner.js';
 import { segmentsOf, topicSetOf } from '../routing/topic-sets.js';
 import { AbandonedHandshakes, clientHasLeft } from './abandoned-handshakes.js';
 import { readCommand, readReaderCommand } from './command-frame.js';
 import { ConsumerSocket } from './consumer-socket.js';
 import { GuestPass } from './guest-pass.js';
-import { acceptUpgrade, handshakeFault, refuseUpgrade } from './handshake.js';
+import { acceptUpgrade, handshakeFault, originsProtocol, refuseUpgrade, tracksOrigins } from './handshake.js';
 import { KeepAlive } from './keep-alive.js';
 import type { WebSocketLimits } from './limits.js';
 import { ProducerSocket } from './producer-socket.js';
+import { ResumingSocket } from './resuming-socket.js';
 import type { SessionParts } from './session-parts.js';
-import { InvalidParameter, parseSessionRequest, type SessionRequest } from './session-request.js';
+import { InvalidParameter, originsIn, parseSessionRequest, type SessionRequest } from './session-request.js';
 import { type SessionRule, sessionRules } from './session-rules.js';
 import { type SessionHandler, type SessionHost, SessionSocket } from './session-socket.js';
 import { TransactionSocket, transactionsPath } from './transaction-socket.js';
@@ -210,7 +213,7 @@ export class WebSocketFrontEnd implements SessionHost {
       const life = broker.whenGone(String(through), () => socket.destroy());
       socket.once('close', () => life.stop());
     }
-    acceptUpgrade(request, socket);
+    acceptUpgrade(request, socket, hasOrigins(admitted) ? originsProtocol : undefined);
     this.#sessions.add(session);
     this.#options.clients.add(socket, {
       caller: session.caller,
@@ -246,9 +249,12 @@ export class WebSocketFrontEnd implements SessionHost {
     const isScalable = asked.several === undefined && (await layoutForClient(broker, asked.topic, caller)) !== undefined;
     const topics = isScalable ? segmentsOf(broker, this.clock, asked.topic) : await topicSetOf(broker, { ...asked, deadLetterTopic });
     const spread = topics && { topics, ownerAt: (brokerId: string) => this.#ownerAt(brokerId, admitted, caller) };
-    const handler = this.#handlerOf({ ...parts, spread }, asked);
+    const opening = { create: true, patienceMs: limits.handshakeMs, isOver: () => !socket.readable || this.#isClosing };
+    // A plain topic may need forwarding before the upgrade. It has no use for the positions of many partitions anyway.
+    if (spread !== undefined && isResuming(admitted)) return this.#resuming({ ...parts, spread }, admitted, opening);
+    const handler = this.#handlerOf({ ...parts, spread }, admitted);
     try {
-      const brokerId = await handler.open({ create: true, patienceMs: limits.handshakeMs, isOver: () => !socket.readable || this.#isClosing });
+      const brokerId = await handler.open(opening);
       if (brokerId === undefined) return handler;
       if (request.headers[forwardedHeader] !== undefined) throw new Refused(503, `${asked.topic.full} is moving to another broker: try again`);
       await forwarder.upgrade(request, socket, head, { brokerId, waitMaxMs: limits.handshakeMs, identity, caller });
@@ -258,6 +264,19 @@ export class WebSocketFrontEnd implements SessionHost {
       if (topicErrors.IS_PARTITIONED.is(error) && spread === undefined) return this.#handlerFor(parts, admitted);
       throw error;
     }
+  }
+
+  #resuming(parts: SessionParts, admitted: Admitted, opening: Opening): SessionHandler {
+    const { url = '' } = admitted.request;
+    const attach = async (query: string): Promise<SessionHandler> => {
+      // Only positions are taken from the frames: the other parameters have passed the permission checks.
+      const given = [...new URLSearchParams(query)].filter(([name]) => name === 'messageId' || name === 'origins');
+      const asked = parseSessionRequest(url.replace('?', () => `?${new URLSearchParams(given)}&`));
+      const handler = this.#handlerOf(parts, { ...admitted, asked });
+      await handler.open(opening);
+      return handler;
+    };
+    return new ResumingSocket({ session: parts.session, attach, refusalOf: (error) => this.#refusalOf(error, admitted.request) });
   }
 
   async #ownerAt(brokerId: string, admitted: Admitted, caller: Caller): Promise<TopicOwner> {
@@ -275,11 +294,13 @@ export class WebSocketFrontEnd implements SessionHost {
     return identity.isByCertificate ? await this.#options.broker.gate.brokerToken(identity) : credentialsOf(request).token;
   }
 
-  #handlerOf(parts: SessionParts, asked: SessionRequest): ProducerSocket | ConsumerSocket {
+  #handlerOf(parts: SessionParts, admitted: Admitted): ProducerSocket | ConsumerSocket {
+    const { asked } = admitted;
     if (asked.kind === 'producer') return new ProducerSocket({ ...parts, parameters: asked.parameters });
     const { isBinary, isTopicNamed, isStartTold, hasResetNotices, partitionStarts, ...given } = asked.parameters;
     const isReader = asked.kind === 'reader';
-    if (isReader && parts.spread !== undefined && typeof given.initial === 'object') {
+    const presented = hasOrigins(admitted) ? originsIn(asked.query) : undefined;
+    if (isReader && parts.spread !== undefined && typeof given.initial === 'object' && !presented?.length) {
       throw new InvalidParameter(
         'The partitioned topic startMessageId is illegal: use earliest or latest, optionally followed by a message id per partition, or read one partition',
       );
@@ -292,7 +313,8 @@ export class WebSocketFrontEnd implements SessionHost {
       caller: parts.session.caller,
     };
     const frames = { isBinary, isTopicNamed, isStartTold, hasResetNotices, readCommand: isReader ? readReaderCommand : readCommand };
-    return new ConsumerSocket({ ...parts, ...frames, subscribe, partitionStarts, isReader });
+    const origins = presented && new ClientOrigins(presented);
+    return new ConsumerSocket({ ...parts, ...frames, subscribe, origins, partitionStarts, isReader });
   }
 
   #randomName(): string {
@@ -329,6 +351,14 @@ function usesOf(asked: SessionRequest | undefined): ConnectionUse[] {
   const subscription = asked.kind === 'consumer' ? asked.subscription : undefined;
   const topics = typeof asked.several === 'object' ? asked.several : [asked.topic];
   return topics.map(({ full }) => ({ kind: asked.kind, topic: full, subscription, name }));
+}
+
+function hasOrigins({ request, asked }: Pick<Admitted, 'request'> & Partial<Admitted>): boolean {
+  return asked !== undefined && asked.kind !== 'producer' && tracksOrigins(request);
+}
+
+function isResuming(admitted: Admitted): boolean {
+  return hasOrigins(admitted) && admitted.asked.query.get('resume') === 'true';
 }
 
 function destroyOnError(this: Socket): void {

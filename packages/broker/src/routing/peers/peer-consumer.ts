@@ -23,6 +23,7 @@ export class PeerConsumer implements PartitionConsumer {
     this.#prefetch = new Prefetch(flow, listener, (count) => this.permit(count));
     this.handlers = {
       starting: (start) => listener.starting(start),
+      originTold: ({ origin, isChanged }) => listener.originTold(origin, isChanged),
       consumerAttached: () => {
         channel.confirm();
         this.#prefetch.start();

@@ -56,6 +56,8 @@ export interface PeerMessages {
   published(body: { outcomes: readonly Outcome[]; isBlocked: boolean; payloadBytesMax: number }): void;
   /** Repeated when a seek or reset moves a non-durable subscription. */
   starting(start: InitialPosition): void;
+  /** Only if `openConsumer` had an `origin`. Brokers of release 0.4.0 ignore that. */
+  originTold(body: { origin: string; isChanged: boolean }): void;
   consumerAttached(body: null): void;
   /** Never sent by brokers of release 6913115, which ignore `isPrefetching`. */
   prefetchExpired(position: Position): void;

@@ -1,7 +1,9 @@
 import type { Position, TopicName } from '@daybook/proto';
 import type { Delivery, InitialPosition, SubscribeOptions } from '../../contract/topic.js';
+import { ClientOrigins } from '../client-origins.js';
 import { type ConsumerClient, RoutedConsumer, type TopicStart } from '../routed-consumer.js';
 import type { Opening, RoutesOptions } from '../routes.js';
+import { isOrigin } from '../topic-origin.js';
 import type { Ending } from '../topic-owner.js';
 import { FrameBatch } from './frame-batch.js';
 import { deliveryWindowBytes, fromWireId, type Handlers, type WireDelivery } from './peer-messages.js';
@@ -39,7 +41,8 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
 
   constructor(options: RoutesOptions, subscribe: SubscribeOptions, channel: ServedChannel) {
     this.#channel = channel;
-    this.#consumer = new RoutedConsumer({ ...options, subscribe, isForPeer: true }, this);
+    const origins = subscribe.origin === undefined ? undefined : new ClientOrigins([subscribe.origin].filter(isOrigin));
+    this.#consumer = new RoutedConsumer({ ...options, subscribe, origins, isForPeer: true }, this);
   }
 
   async open(how: Opening): Promise<string | undefined> {
@@ -58,6 +61,10 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
 
   started(starts: readonly TopicStart[]): void {
     for (const { start } of starts) this.#channel.send('starting', start);
+  }
+
+  originTold(origin: string, isChanged: boolean): void {
+    this.#channel.send('originTold', { origin, isChanged });
   }
 
   deliver(_topic: TopicName, deliveries: readonly Delivery[]): void {

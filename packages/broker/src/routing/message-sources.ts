@@ -9,7 +9,7 @@ const ledgersPerTopicMax = 64;
  * Finds the topic of a message id. An id names its partition but not its topic, so the ledgers that each topic has recently
  * delivered from tell several topics apart.
  */
-export class MessageOrigins<R extends Route> {
+export class MessageSources<R extends Route> {
   readonly #byLedger = new Map<LedgerId, R>();
   readonly #ledgers = new Map<R, LedgerId[]>();
   /** The messages of non-persistent topics all have one position, so they can only be counted. */

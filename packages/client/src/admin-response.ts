@@ -1,0 +1,36 @@
+import { ClientError } from './errors.js';
+import { foreignResponse, reasonIn } from './refusal.js';
+import type { PlainResponse } from './types.js';
+
+/** Exactly how brokers label text. */
+const brokerTextType = 'text/plain; charset=utf-8';
+
+/** Returns parsed JSON, text, or undefined for an empty body. Throws `REFUSED` for a broker's refusal, and `UNREACHABLE` if no broker has responded. */
+export async function resultOf(response: PlainResponse, request: { method: string; url: string; path: string }): Promise<unknown> {
+  const { ok, status, statusText } = response;
+  const text = await response.text();
+  // A custom `fetch` may hide the headers.
+  const type = response.headers?.get('content-type') ?? (/^\s*</.test(text) ? 'text/html' : brokerTextType);
+  if (!ok) {
+    // As in Pulsar, an unreadable request body is refused in plain text.
+    const reason = reasonIn(text) ?? (status === 400 && type === brokerTextType && text !== '' ? text : undefined);
+    if (reason !== undefined || (request.method === 'HEAD' && status >= 400 && type === 'application/json'))
+      throw new ClientError('REFUSED', reason || statusText, status);
+    throw foreignResponse(request.url, status, text);
+  }
+  if (text === '') return undefined;
+  try {
+    return JSON.parse(text);
+  } catch {
+    if (mayReturnText(request, type)) return text;
+    throw foreignResponse(request.url, status, text);
+  }
+}
+
+function mayReturnText({ method, path }: { method: string; path: string }, type: string): boolean {
+  if (type === 'application/octet-stream') return true;
+  if (method === 'PUT' || method === 'POST') return false;
+  if (/^\/(console|admin\/v2\/docs)\b/.test(path)) return true;
+  if (/^\/(admin|lookup)\//.test(path)) return type === brokerTextType;
+  return !type.startsWith('text/html');
+}
