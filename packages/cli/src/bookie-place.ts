@@ -102,7 +102,7 @@ function get({
 }: Record<'host' | 'port' | 'path' | 'token' | 'ca', string>): Promise<{ status: number; body: string; retryAfter: string | undefined }> {
   return new Promise((resolve, reject) => {
     const headers = { authorization: `Bearer ${token}`, accept: 'application/json' };
-    const call = request({ host, port, path, ca, headers, timeout: tryMsMax, signal: AbortSignal.timeout(tryMsMax) }, (response) => {
+    const call = request({ host, port, path, ca, headers, agent: false, timeout: tryMsMax, signal: AbortSignal.timeout(tryMsMax) }, (response) => {
       let body = '';
       response.setEncoding('utf8');
       response.on('data', (part: string) => {

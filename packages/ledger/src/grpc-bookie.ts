@@ -71,6 +71,8 @@ const channelOptions: ChannelOptions = {
   'grpc.max_receive_message_length': bookieMessageBytesMax,
   'grpc.max_send_message_length': bookieMessageBytesMax,
   'grpc.enable_retries': 0,
+  // Otherwise `http_proxy` would divert fences, while appends on plain sockets keep working.
+  'grpc.enable_http_proxy': 0,
   'grpc.enable_channelz': 0,
   'grpc.service_config_disable_resolution': 1,
   // One connection per pool, so that closing one pool's never touches another's.
