@@ -180,7 +180,8 @@ function moduleOf(functions) {
     ...[0x00, 0x61, 0x73, 0x6d, 0x01, 0x00, 0x00, 0x00],
     ...section(1, [2, 0x60, 3, i32, i32, i32, 1, i32, 0x60, 3, i32, i32, i32, 0]),
     ...section(3, [names.length, ...names.map((name) => (name === 'crc' ? 0 : 1))]),
-    ...section(5, [1, 0, 2]),
+    // Without a maximum, the memory would reserve gigabytes of address space.
+    ...section(5, [1, 1, 2, 2]),
     ...section(7, [names.length + 1, ...text('memory'), 2, 0, ...names.flatMap((name, index) => [...text(name), 0, index])]),
     ...section(10, [names.length, ...Object.values(functions).flatMap((body) => [...unsigned(body.length), ...body])]),
   ]).toString('base64');

@@ -62,6 +62,21 @@ t.test('crc32c: without SIMD → the same', async (t) => {
   t.equal(Number(printed), bitwise(Buffer.alloc(100_000, 'abc'), 0x82f63b78, 7));
 });
 
+for (const [situation, prefix] of [
+  ['without WebAssembly', 'exec "$0" --jitless'],
+  ['without address space for WebAssembly', 'ulimit -v 4000000; exec "$0"'],
+]) {
+  t.test(`crc32c: ${situation} → the same`, async (t) => {
+    const program = `const { crc32c, crc32cFrom } = await import('${new URL('./crc32c.js', import.meta.url)}');
+      const { AlignedMemory } = await import('${new URL('./real/aligned-memory.js', import.meta.url)}');
+      new AlignedMemory(false).take();
+      console.log(crc32c(Buffer.alloc(100_000, 'abc'), 7) + ' ' + crc32cFrom(Buffer.alloc(1000, 'abc'), 3));`;
+    const words = ['-c', `${prefix} --input-type=module -e "$1"`, process.execPath, program];
+    const printed = execFileSync('sh', words, { encoding: 'utf8', stdio: 'pipe', timeout: 30_000 });
+    t.equal(printed, `${bitwise(Buffer.alloc(100_000, 'abc'), 0x82f63b78, 7)} ${bitwise(Buffer.alloc(997, 'abc'), 0x82f63b78)}\n`);
+  });
+}
+
 t.test('crc32c: bytes in parts → as in one piece', async () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 100 }), { maxLength: 10 }), (parts) => crc32cParts(parts) === crc32c(Buffer.concat(parts))),

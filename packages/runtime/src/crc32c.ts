@@ -24,16 +24,19 @@ const restStart = 32_768;
 
 type Fold = (shift: number, at: number, length: number) => void;
 
-const bytesOf = (base64: string): Uint8Array => Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
-const vectorBytes = bytesOf(crc32cVectorModule);
-const moduleBytes = WebAssembly.validate(vectorBytes) ? vectorBytes : bytesOf(crc32cModule);
-const { memory, crc, foldBits, fold, move } = new WebAssembly.Instance(new WebAssembly.Module(moduleBytes)).exports as {
+interface Exports {
   memory: { buffer: ArrayBuffer };
   crc: (state: number, at: number, length: number) => number;
   foldBits: Fold;
   fold: Fold;
   move: Fold;
-};
+}
+
+const bytesOf = (base64: string): Uint8Array => Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+const compiled = instantiate();
+const { memory, crc, foldBits, fold, move } = compiled ?? ({ memory: { buffer: new ArrayBuffer(dataStart + chunkBytes) } } as Exports);
+/** Up to this length, plain code computes the checksum. */
+const plainBytesMax = compiled === undefined ? Number.POSITIVE_INFINITY : smallBytes;
 const tables = new Uint32Array(memory.buffer, 0, 16 * 256);
 const data = new Uint8Array(memory.buffer, dataStart, chunkBytes);
 const firstWord = new Int32Array(memory.buffer, dataStart, 1);
@@ -43,7 +46,7 @@ fillTables();
 export function crc32c(bytes: Uint8Array, seed = 0): number {
   const length = bytes.length;
   let state = ~seed;
-  if (length <= smallBytes) {
+  if (length <= plainBytesMax) {
     for (let i = 0; i < length; i++) state = (tables[(state ^ (bytes[i] as number)) & 0xff] as number) ^ (state >>> 8);
     return ~state >>> 0;
   }
@@ -61,7 +64,7 @@ export function crc32c(bytes: Uint8Array, seed = 0): number {
 
 /** `crc32c(bytes.subarray(start))`. A short header is skipped without the cost of a view. */
 export function crc32cFrom(bytes: Uint8Array, start: number): number {
-  if (start > smallBytes || bytes.length < start + 4 || bytes.length > chunkBytes) return crc32c(bytes.subarray(start));
+  if (compiled === undefined || start > smallBytes || bytes.length < start + 4 || bytes.length > chunkBytes) return crc32c(bytes.subarray(start));
   data.set(bytes);
   // Zeros leave a zero register unchanged, and inverting the next four bytes equals starting with the usual register.
   for (let at = 0; at < start + 4; at++) data[at] = at < start ? 0 : ~(data[at] as number);
@@ -98,6 +101,19 @@ export function crc32cParts(parts: readonly Uint8Array[], seed = 0): number {
   let state = seed;
   for (const part of parts) state = crc32c(part, state);
   return state;
+}
+
+/** Undefined under `--jitless`, and if the process cannot reserve the address space (`ulimit -v`). */
+function instantiate(): Exports | undefined {
+  if (typeof WebAssembly === 'undefined') return undefined;
+  const vectorBytes = bytesOf(crc32cVectorModule);
+  try {
+    return new WebAssembly.Instance(new WebAssembly.Module(WebAssembly.validate(vectorBytes) ? vectorBytes : bytesOf(crc32cModule)))
+      .exports as Exports;
+  } catch (error) {
+    if (error instanceof RangeError) return undefined;
+    throw error;
+  }
 }
 
 /** Table `n` tells what a byte does to the register when `n` more bytes follow it. */

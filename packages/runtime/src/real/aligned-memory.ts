@@ -57,8 +57,9 @@ function mallocArena(): Buffer {
   return Buffer.allocUnsafeSlow(start + arenaBytes).subarray(start);
 }
 
-/** The only memory that JavaScript is certain to get aligned. Empty if the process cannot reserve the address space. */
+/** The only memory that JavaScript is certain to get aligned. Empty without WebAssembly, or if the process cannot reserve the address space. */
 function webAssemblyArena(): Buffer {
+  if (typeof WebAssembly === 'undefined') return Buffer.alloc(0);
   const pages = arenaBytes / 65_536;
   try {
     return Buffer.from(new WebAssembly.Memory({ initial: pages, maximum: pages }).buffer);
