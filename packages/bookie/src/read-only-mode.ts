@@ -117,7 +117,8 @@ export class ReadOnlyMode {
 }
 
 /** Half of what was kept back, once it is given away, stays for fences and checkpoints. */
-function roomForRecovery({ level, freeBytes, reserveBytes, reserveBytesAim }: DirectoryStatus): number {
+function roomForRecovery({ level, totalBytes, freeBytes, reserveBytes, reserveBytesAim }: DirectoryStatus): number {
   if (level !== 'full') return Number.POSITIVE_INFINITY;
+  if (totalBytes === 0) return reserveBytesAim / 2;
   return reserveBytes > 0 ? freeBytes : Math.max(0, freeBytes - reserveBytesAim / 2);
 }

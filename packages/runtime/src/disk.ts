@@ -54,6 +54,7 @@ export interface TransferHints {
   readonly isDirect?: boolean;
 }
 
+/** Both are 0 on a file system that does not report its size. */
 export interface DiskUsage {
   totalBytes: number;
   freeBytes: number;

@@ -2,6 +2,7 @@ import { type Clock, DaybookError, type Disk, diskErrors, type Logger } from '@d
 import { RateLimit } from '@daybook/runtime/internal';
 import { bookieErrors } from '../errors.js';
 import { copyLive } from './copy-live.js';
+import { roomBytes } from './disk-usage.js';
 import type { OpenLog } from './entry-log.js';
 import type { LedgerStorage } from './ledger-storage.js';
 import { type LogUse, liveShare } from './log-usage.js';
@@ -251,8 +252,8 @@ export class Compactor {
 
   async #fits(use: LogUse, directory: string): Promise<boolean> {
     const { disk, keepFreeBytes } = this.#options;
-    const { freeBytes, totalBytes } = await disk.usage(directory);
-    return freeBytes >= use.liveBytes + use.liveEntries * indexBytesPerEntry + Math.min(keepFreeBytes, totalBytes / 50);
+    const usage = await disk.usage(directory);
+    return roomBytes(usage) >= use.liveBytes + use.liveEntries * indexBytesPerEntry + Math.min(keepFreeBytes, usage.totalBytes / 50);
   }
 }
 

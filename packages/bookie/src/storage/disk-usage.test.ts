@@ -1,5 +1,5 @@
 import t from 'tap';
-import { type DiskLevel, type DiskObservation, levelOf, reserveBytesFor, usedShare } from './disk-usage.js';
+import { type DiskLevel, type DiskObservation, levelOf, reserveBytesFor, roomBytes } from './disk-usage.js';
 
 const thresholds = { warn: 0.9, full: 0.95, lowWater: 0.92 };
 
@@ -24,6 +24,12 @@ t.test('disk level: share in use, level before → each threshold counts from it
   for (const [percent, before, expected] of cases) t.equal(level(percent, before), expected, `${percent} % after ${before}`);
 });
 
+t.test('disk level: a file system of unknown size → full only when a write finds no room', async (t) => {
+  const unknown = { totalBytes: 0, freeBytes: 0 };
+  t.same([level(0, 'ok', unknown), level(0, 'ok', { ...unknown, hadNoRoom: true }), level(0, 'full', unknown)], ['ok', 'full', 'ok']);
+  t.same([roomBytes(unknown), reserveBytesFor(0, 16)], [Number.POSITIVE_INFINITY, 16]);
+});
+
 t.test('disk level: a write found no room → full, whatever the disk says, until the space kept back could be written again', async (t) => {
   t.equal(level(10, 'ok', { hadNoRoom: true }), 'full');
   t.equal(level(10, 'full', { missingReserveBytes: 1 }), 'full');
@@ -34,5 +40,4 @@ t.test('disk level: a write found no room → full, whatever the disk says, unti
 t.test('space kept back: what is wished for, at most a fiftieth of the disk', async (t) => {
   t.equal(reserveBytesFor(1_000_000, 100), 100);
   t.equal(reserveBytesFor(1000, 100), 20);
-  t.equal(usedShare({ totalBytes: 0, freeBytes: 0 }), 1, 'a disk without a size is full');
 });

@@ -27,11 +27,16 @@ export function levelOf({ totalBytes, freeBytes, before, hadNoRoom, missingReser
   return share >= thresholds.warn ? 'warn' : 'ok';
 }
 
+/** A file system of unknown size has room until a write fails. */
+export function roomBytes({ totalBytes, freeBytes }: DiskUsage): number {
+  return totalBytes === 0 ? Number.POSITIVE_INFINITY : freeBytes;
+}
+
 export function usedShare({ totalBytes, freeBytes }: DiskUsage): number {
-  return totalBytes === 0 ? 1 : (totalBytes - freeBytes) / totalBytes;
+  return totalBytes === 0 ? 0 : (totalBytes - freeBytes) / totalBytes;
 }
 
 /** How much is kept back on a disk: what is wished for, but only a fiftieth of a small one. */
 export function reserveBytesFor(totalBytes: number, wishedBytes: number): number {
-  return Math.min(wishedBytes, Math.floor(totalBytes / 50));
+  return totalBytes === 0 ? wishedBytes : Math.min(wishedBytes, Math.floor(totalBytes / 50));
 }

@@ -1,6 +1,6 @@
 import { DaybookError, type Disk, diskErrors } from '@daybook/runtime';
 import { bookieErrors } from '../errors.js';
-import { reserveBytesFor } from './disk-usage.js';
+import { reserveBytesFor, roomBytes } from './disk-usage.js';
 
 export interface FailedDirectory {
   path: string;
@@ -73,8 +73,8 @@ export class LedgerDirectories {
    */
   async requireRoom(path: string, bytes: () => number, reserveBytes: number): Promise<void> {
     if (this.hasRoom(path) || this.hasFailed(path)) return;
-    const { freeBytes, totalBytes } = await this.#disk.usage(path);
-    if (freeBytes < bytes() + reserveBytesFor(totalBytes, reserveBytes) / 2) throw diskErrors.FULL(path);
+    const usage = await this.#disk.usage(path);
+    if (roomBytes(usage) < bytes() + reserveBytesFor(usage.totalBytes, reserveBytes) / 2) throw diskErrors.FULL(path);
   }
 
   /** False when the error is none of a directory's own, or this is the last one that works: then the error is the bookie's. */
@@ -104,7 +104,7 @@ export class LedgerDirectories {
     const freeBytes = new Map<string, number>();
     if (this.working.length > 1) {
       await this.each(async (path) => {
-        freeBytes.set(path, (await this.#disk.usage(path)).freeBytes);
+        freeBytes.set(path, roomBytes(await this.#disk.usage(path)));
       });
     }
     const { working } = this;

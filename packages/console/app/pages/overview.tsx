@@ -116,7 +116,7 @@ const bookieColumns: readonly Column<Bookie>[] = [
     name: 'Disk',
     cell: (bookie) => {
       const { totalBytes, freeBytes = 0 } = bookie;
-      if (totalBytes === undefined) return <span className="muted">unknown</span>;
+      if (!totalBytes) return <span className="muted">unknown</span>;
       const share = usedShare(bookie);
       return (
         <div className="disk">
