@@ -1,5 +1,6 @@
 import { batchBytesMax } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
+import { reservedDescriptors } from '@daybook/runtime/real';
 import type { BookieConfig } from './config.js';
 import { bodyBytesMax } from './journal/journal.js';
 import type { BypassLimits } from './journal-bypass.js';
@@ -82,7 +83,8 @@ export function bookieLimits(config: BookieConfig): BookieLimits {
     logBytesMax: config.logSizeLimit,
     logSyncStepBytes: 4 * mib,
     openIndexBytesMax: 16 * mib,
-    openFilesMax: 256,
+    // With direct I/O, a file takes two descriptors.
+    openFilesMax: Math.max(2, Math.floor(reservedDescriptors() / 4)),
     usesDirectIo: config.entryLogDirectIo,
     diskReserveBytes: config.diskReserveMB * mib,
     diskCheckIntervalMs: config.diskCheckIntervalMs,

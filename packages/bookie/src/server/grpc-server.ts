@@ -19,7 +19,7 @@ import {
   readPartBytesMax,
 } from '@daybook/proto';
 import { type BudgetWaiter, type Clock, defineErrors, type Logger } from '@daybook/runtime';
-import { rareWarnings, tellRefused } from '@daybook/runtime/real';
+import { keepDescriptorReserve, rareWarnings, tellRefused } from '@daybook/runtime/real';
 import {
   experimental,
   type handleUnaryCall,
@@ -96,6 +96,7 @@ export async function startBookieServer(options: BookieServerOptions): Promise<B
     });
   });
   widenWindows(server, options.logger);
+  for (const http2Server of http2ServersOf(server)) keepDescriptorReserve(http2Server, rareWarnings(options));
   if (options.certificates !== undefined) {
     for (const http2Server of http2ServersOf(server)) {
       tellRefused(http2Server as Http2SecureServer, {

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import type { Timer } from '@daybook/runtime';
+import { keepDescriptorReserve, rareWarnings } from '@daybook/runtime/real';
 import type { Listener } from '../contract/broker.js';
 import type { Caller } from '../contract/topic.js';
 import { callerOf } from '../front-end/access.js';
@@ -40,6 +41,7 @@ export class BinaryFrontEnd {
   constructor(parts: Omit<BinaryParts, 'holders' | 'addresses'>, limits: ConnectionLimits) {
     this.#parts = { ...parts, holders: new Map(), addresses: new BrokerAddresses(parts.broker) };
     this.#limits = limits;
+    keepDescriptorReserve(this.server, rareWarnings(parts));
   }
 
   async listen(host: string, { port, mayChangePort, tls, advertisedListeners = [] }: BinaryOptions): Promise<void> {
@@ -47,7 +49,6 @@ export class BinaryFrontEnd {
     const bind = (at: number): Promise<unknown> => once(this.server.listen({ port: at, host, backlog: 4096 }), 'listening');
     if (port !== undefined) {
       await bind(port).catch((error: NodeJS.ErrnoException) => (mayChangePort && error.code === 'EADDRINUSE' ? bind(0) : Promise.reject(error)));
-      this.server.on('error', (error) => logger.warn({ error }, 'cannot accept a binary-protocol connection'));
     }
     this.#tls = tls && (await listenWithTls(this.server, { host, ...tls }, this.#parts));
     const urlOf = (scheme: string, at: number | undefined): string | undefined =>

@@ -1,6 +1,7 @@
 import { Agent, request as httpRequest, type IncomingHttpHeaders, type IncomingMessage, type OutgoingHttpHeaders, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
+import { hasSpareDescriptor } from '@daybook/runtime/real';
 import type { BrokerApi } from '../contract/broker.js';
 import type { Gate, Identity } from '../contract/gate.js';
 import type { Caller } from '../contract/topic.js';
@@ -222,6 +223,8 @@ export class Forwarder {
    * known by its certificate gets a token of ours.
    */
   async #onward({ headers, identity }: Pick<ForwardedCall, 'headers' | 'identity'>, brokerId: string): Promise<IncomingHttpHeaders> {
+    // Each forwarded call takes a second descriptor.
+    if (!hasSpareDescriptor()) throw new Refused(503, 'this broker is short of file descriptors: use another broker, or try again later');
     const { origin: _page, ...others } = headers;
     const { brokerId: ownId, gate } = this.#broker;
     const token = identity?.isByCertificate ? await gate.brokerToken(identity) : undefined;

@@ -2,7 +2,7 @@ import type { EventEmitter } from 'node:events';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, TLSSocket } from 'node:tls';
 import type { Clock, Logger } from '@daybook/runtime';
-import { CertificateFiles, tellRefused } from '@daybook/runtime/real';
+import { CertificateFiles, keepDescriptorReserve, rareWarnings, tellRefused } from '@daybook/runtime/real';
 import type { Credentials } from '../contract/gate.js';
 
 export interface TlsOptions {
@@ -40,6 +40,7 @@ export async function listenWithTls(
     handshakeTimeout: handshakeMs,
   } as const;
   const server = createServer(settings, (socket) => plain.emit('connection', socket));
+  keepDescriptorReserve(server, rareWarnings({ clock, logger }));
   if (options.isCertificateRequired) tellRefused(server, { clock, logger, settings: 'brokerClientTlsEnabled, if it is a broker' });
   await new Promise<void>((resolve, reject) => server.once('error', reject).listen(options.port, host, resolve));
   files.onChange((found) => server.setSecureContext(found));

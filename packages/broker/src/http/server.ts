@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import { finished } from 'node:stream/promises';
 import type { Clock, DaybookError, Logger, Random } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
+import { keepDescriptorReserve, rareWarnings } from '@daybook/runtime/real';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Gate } from '../contract/gate.js';
 import type { MessageMemory } from '../contract/message-memory.js';
@@ -84,6 +85,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     if (response.socket === null) response.once('socket', inTurn);
     else inTurn();
   });
+  keepDescriptorReserve(server, rareWarnings(options));
   // Also for those with TLS, which come from a listener of their own.
   server.on('connection', (socket: Socket) => options.connections.opened(socket));
   server.on('upgrade', options.upgrade);

@@ -1,6 +1,7 @@
 import { close, constants, fsync, mkdir, open, readdir, rename, stat, statfs, unlink } from 'node:fs';
 import { dirname, join, resolve as resolvePath } from 'node:path';
 import type { Disk, DiskFile, DiskLock, DiskUsage, OpenOptions, RemoveOptions } from '../disk.js';
+import { whenDescriptorIsFree } from './descriptors.js';
 import { diskFailure, isMissing } from './disk-failure.js';
 import { openRealFile } from './disk-file.js';
 import { isLockName, lockFolder } from './disk-lock.js';
@@ -13,7 +14,7 @@ export class RealDisk implements Disk {
   readonly #paced = new PacedRemoval();
 
   open(path: string, options?: OpenOptions): Promise<DiskFile> {
-    return openRealFile(path, options);
+    return whenDescriptorIsFree(() => openRealFile(path, options));
   }
 
   rename(from: string, to: string): Promise<void> {
@@ -75,9 +76,9 @@ export class RealDisk implements Disk {
 }
 
 function call<T>(path: string, begin: (settle: Settle<T>) => void): Promise<T> {
-  return new Promise((resolve, reject) => {
-    begin((error, value) => (error == null ? resolve(value) : reject(diskFailure(path, error))));
-  });
+  return whenDescriptorIsFree(
+    () => new Promise((resolve, reject) => begin((error, value) => (error == null ? resolve(value) : reject(diskFailure(path, error))))),
+  );
 }
 
 /** Windows cannot sync a directory (and does not need to). */

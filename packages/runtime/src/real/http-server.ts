@@ -1,12 +1,13 @@
 import { createServer, type RequestListener, type Server } from 'node:http';
 import { createServer as createEncryptedServer } from 'node:https';
 import type { CertificateFiles } from './certificate-files.js';
+import { keepDescriptorReserve } from './descriptors.js';
 
 /** Answers HTTP. With a certificate it takes only encrypted connections, from anybody, and shows the renewed one to new ones. */
 export function createHttpServer(certificates: Pick<CertificateFiles, 'current' | 'onChange'> | undefined, answer: RequestListener): Server {
-  if (certificates === undefined) return createServer(answer);
+  if (certificates === undefined) return keepDescriptorReserve(createServer(answer));
   const { cert, key } = certificates.current;
   const server = createEncryptedServer({ cert, key }, answer);
   certificates.onChange((files) => server.setSecureContext({ cert: files.cert, key: files.key }));
-  return server;
+  return keepDescriptorReserve(server);
 }

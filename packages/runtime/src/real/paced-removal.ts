@@ -1,5 +1,6 @@
 import { type FileHandle, open, statfs } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { reservedDescriptors } from './descriptors.js';
 
 const stepBytesMin = 1024 * 1024;
 const pauseMs = 10;
@@ -22,7 +23,8 @@ export class PacedRemoval {
   async remove(path: string, unlink: () => Promise<void>): Promise<void> {
     const space = await statfs(path).catch(() => undefined);
     const hasRoom = space !== undefined && space.bavail > space.blocks * 0.15 && space.bavail * space.bsize > 2 ** 32;
-    const file = hasRoom && this.#filesCount < filesMax ? await open(path, 'r+').catch(() => undefined) : undefined;
+    const file =
+      hasRoom && this.#filesCount < Math.min(filesMax, reservedDescriptors() / 4) ? await open(path, 'r+').catch(() => undefined) : undefined;
     try {
       await unlink();
     } finally {
