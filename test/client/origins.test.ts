@@ -1,4 +1,6 @@
 import { Client, type ClientOptions, type ConsumerMessage } from '@daybook/client';
+import { initialiseCluster } from '@daybook/metadata';
+import { RealRandom } from '@daybook/runtime/real';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
 import { WebSocket } from 'ws';
@@ -10,6 +12,7 @@ const named = (prefix: string, count: number): string[] => numbers(count).map((n
 /** Two clusters of the same name, which hand out the same message ids. `roaming` is a client whose address leads to either. */
 async function setUp(t: Test, options: Partial<ClientOptions> = {}) {
   const [east, west] = [await twoBrokers(t), await twoBrokers(t)];
+  for (const { first } of [east, west]) await initialiseCluster(first.store, new RealRandom());
   let target = east;
   const proxy = await TcpProxy.start(() => Number(target.first.base.split(':')[1]));
   t.teardown(() => proxy.close());
@@ -109,6 +112,7 @@ t.test('a recreated topic is read from its start, and a recreated subscription g
   await duringOutage(async () => {
     await east.admin.delete(`${topics}/t/subscription/late?force=true`);
     await east.admin.put(`${topics}/t/subscription/late`, 'earliest');
+    await east.admin.put(`${topics}/t/unload`);
     seen.ackUpToHere();
   });
   t.same(textsOf(await take(2, consumer)), ['old', 'seen']);
@@ -119,6 +123,21 @@ t.test('a recreated topic is read from its start, and a recreated subscription g
   });
   t.same(textsOf(await take(1, consumer)), ['new']);
   t.ok(events.includes('reset'));
+});
+
+t.test("a resent message is not taken for stored because another cluster knows its producer's name", async (t) => {
+  const { west, roaming, failOver } = await setUp(t);
+  await west.admin.post('namespaces/public/default/deduplication', true);
+  const other = west.client.producer('t', { name: 'p' });
+  await other.send('w', { sequenceId: Number.MAX_SAFE_INTEGER - 1 });
+  await other.close();
+  const producer = roaming.producer('t', { name: 'p' });
+  await producer.send('first');
+  const sent = t.rejects(producer.send('in flight'), { code: 'SEND_FAILED' });
+  // The frame is sent at the end of this turn, and the proxy is cut before it can pass on a receipt.
+  await new Promise(setImmediate);
+  await failOver();
+  await sent;
 });
 
 t.test('a reader resumes in more partitions than a URL has room for', async (t) => {

@@ -398,7 +398,9 @@ class RunningBroker implements Broker {
   }
 
   async instanceId(): Promise<string> {
-    this.#instanceId ??= (await this.#parts.store.get(paths.instanceId))?.value.toString();
+    const { store } = this.#parts;
+    // The ledgers' metadata may be in another store.
+    this.#instanceId ??= ((await store.get(paths.instanceId)) ?? (await store.get(paths.ledgersInstanceId)))?.value.toString();
     return this.#instanceId ?? '';
   }
 

@@ -29,6 +29,8 @@ interface Frame {
   /** Empty once the time was up. */
   senders: readonly Sender[];
   sentCount: number;
+  /** How many of those sends went to other clusters. */
+  sentElsewhereCount: number;
 }
 
 /** Publishes to one topic. Connects and reconnects automatically, and resends unconfirmed messages in order. */
@@ -60,6 +62,7 @@ export class Producer<T = Payload> {
   /** The explicit sequence ids that automatic ones have used or skipped. */
   readonly #shadowed = { after: -1, upTo: -1 };
   #timer: ReturnType<typeof setTimeout> | undefined;
+  #cluster: string | undefined;
   #isClosing = false;
   #end: ClientError | undefined;
   #waiting: (() => void)[] = [];
@@ -91,6 +94,8 @@ export class Producer<T = Payload> {
       sendTimeoutMillis: 0,
       // Older brokers ignore this and send a receipt per message.
       batchReceipts: true,
+      // No other process can have used a generated name.
+      tellCluster: options.name === undefined ? undefined : true,
     };
     this.#connection = new Connection(brokers, {
       name: `producer of ${topic}`,
@@ -101,8 +106,9 @@ export class Producer<T = Payload> {
       },
       opened: () => this.#sendAgain(),
       message: (data) => {
-        const frame = JSON.parse(String(data)) as Answer | Answer[] | { topicEpochs: string };
+        const frame = JSON.parse(String(data)) as Answer | Answer[] | { topicEpochs: string } | { cluster: string };
         if ('topicEpochs' in frame) parameters.topicEpochs = frame.topicEpochs;
+        else if ('cluster' in frame) this.#connectedTo(frame.cluster);
         else this.#received(frame);
       },
       lost: () => {
@@ -284,6 +290,7 @@ export class Producer<T = Payload> {
       deadlineMs: this.#batchDeadlineMs,
       senders,
       sentCount: 0,
+      sentElsewhereCount: 0,
     });
     this.#batch = new MessageBatch();
   }
@@ -303,6 +310,13 @@ export class Producer<T = Payload> {
     this.#sentCount = 0;
     for (const frame of this.#frames.filter(({ senders }) => senders.length === 0)) this.#drop(frame);
     this.#pump();
+  }
+
+  /** A cluster's sequence ids say nothing about what was sent to another one. This precedes the connection's receipts. */
+  #connectedTo(cluster: string): void {
+    if (cluster !== (this.#cluster ?? cluster))
+      for (const [index, frame] of this.#frames.entries()) frame.sentElsewhereCount = frame.sentCount - (index < this.#sentCount ? 1 : 0);
+    this.#cluster = cluster;
   }
 
   #received(answer: Answer | Answer[]): void {
@@ -336,9 +350,11 @@ export class Producer<T = Payload> {
     this.#flush();
   }
 
-  #failureIn(answer: Answer, { sentCount }: Frame): ClientError | undefined {
+  #failureIn(answer: Answer, { sentCount, sentElsewhereCount }: Frame): ClientError | undefined {
     if (answer.result !== 'ok') return failureOf(answer);
-    return sentCount === 1 && !this.#hasOwnSequence && answer.messageId?.startsWith(storedBefore) ? this.#nameTaken() : undefined;
+    return sentCount - sentElsewhereCount === 1 && !this.#hasOwnSequence && answer.messageId?.startsWith(storedBefore)
+      ? this.#nameTaken()
+      : undefined;
   }
 
   /** The broker took a message for one it has, and this producer never sent it before. */

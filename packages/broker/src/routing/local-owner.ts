@@ -7,7 +7,7 @@ import type { ResizableWindow } from '../contract/resizable-window.js';
 import type { ConsumerSession, EndReason, InitialPosition, SubscribeOptions, Topic, TopicConsumer } from '../contract/topic.js';
 import { isChangingHands } from '../front-end/locate-topic.js';
 import { LocalProducer } from './local-producer.js';
-import { TopicOrigin } from './topic-origin.js';
+import { clusterIdentity, TopicOrigin } from './topic-origin.js';
 import type { Attachment, ConsumerListener, Ending, PartitionConsumer, ProducerListener, ProducerRequest, TopicOwner } from './topic-owner.js';
 import { ownerLost, subscriptionDeleted, topicDeleted } from './topic-owner.js';
 
@@ -59,7 +59,10 @@ export class LocalOwner implements TopicOwner {
         listener.deliver(deliveries);
       },
       prefetchExpired: (position) => listener.prefetchExpired(position),
-      repositioned: () => listener.repositioned(current()),
+      repositioned: () => {
+        listener.repositioned(current());
+        tellOrigin?.(true);
+      },
       ended: (reason) => {
         isEnded = true;
         listener.ended(endingOf(reason, name, options.subscription));
@@ -97,16 +100,20 @@ export class LocalOwner implements TopicOwner {
   }
 
   /** `tellOrigin` reports the topic's origin if it has changed. Its first call must follow the subscription's creation. */
-  async #checkOrigin(topic: Topic, options: SubscribeOptions, listener: ConsumerListener): Promise<{ isForeign: boolean; tellOrigin?(): void }> {
+  async #checkOrigin(
+    topic: Topic,
+    options: SubscribeOptions,
+    listener: ConsumerListener,
+  ): Promise<{ isForeign: boolean; tellOrigin?(hasMoved?: boolean): void }> {
     const { origin: presented, isDurable, subscription } = options;
     if (presented === undefined || topic.name.domain !== 'persistent') return { isForeign: false };
-    const origins = new TopicOrigin(this.#parts, topic, (await this.#parts.broker.instanceId?.()) ?? '');
+    const origins = new TopicOrigin(this.#parts, topic, await clusterIdentity(this.#parts.broker));
     const isForeign = presented !== '' && !(await origins.continues(presented));
     let isReported = presented === '';
-    const tellOrigin = (): void => {
-      const origin = origins.issue();
+    const tellOrigin = (hasMoved = false): void => {
+      const origin = origins.issue(subscription, { hasMoved });
       if (origin === undefined) return;
-      listener.originTold(origin, !isReported && (isForeign || (isDurable && origins.isSubscriptionNewer(subscription, presented))));
+      listener.originTold(origin, !isReported && (isForeign || (isDurable && origins.isSubscriptionReplaced(subscription, presented))));
       isReported = true;
     };
     return { isForeign, tellOrigin };

@@ -1,21 +1,23 @@
 import { createHash } from 'node:crypto';
 import { ledgerErrors } from '@daybook/ledger';
-import { partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { BrokerApi } from '../contract/broker.js';
 import type { Topic } from '../contract/topic.js';
+import { beforeAll } from '../managed-ledger/managed-ledger-api.js';
 import { createdKey } from '../topic/log-properties.js';
 
 /*
  * Message ids are unique only within one history of one cluster. An origin identifies that history for one topic or
- * partition, as `NAME.PARTITION~INCARNATION.LEDGER.TIME`:
+ * partition, as `NAME.PARTITION~INCARNATION.LEDGER.TIME.MARK`:
  *
  * - NAME and INCARNATION are hashes: of the topic's name, and of the cluster's identity with the topic's creation time.
  * - LEDGER is the newest ledger that the client may have messages from, and TIME is when the owner said so. A copy of the
  *   cluster's files has the same incarnation and reuses ledger ids, but creates those ledgers after that time.
+ * - MARK is the subscription's mark-delete position, in two fields. The client may never have seen the messages before it.
  */
 
-const originPattern = /^[\w-]{8}\.\d{0,10}~[\w-]{11}\.[0-9a-z]{1,11}\.[0-9a-z]{1,11}$/;
+const originPattern = /^[\w-]{8}\.\d{0,10}~[\w-]{11}(\.-?[0-9a-z]{1,11}){4}$/;
 
 export function isOrigin(text: unknown): text is string {
   return typeof text === 'string' && originPattern.test(text);
@@ -26,6 +28,11 @@ export function originKey(topic: TopicName): string {
   return `${hash(partitionedTopicOf(topic).full, 8)}.${topic.partition ?? ''}`;
 }
 
+/** Differs between clusters, also if they have the same name. */
+export async function clusterIdentity(broker: BrokerApi): Promise<string> {
+  return hash(JSON.stringify([await broker.instanceId?.(), broker.clusterName]), 11);
+}
+
 /** Issues and checks the origins of a persistent topic on its owner, for one consumer. */
 export class TopicOrigin {
   readonly #broker: Pick<BrokerApi, 'ledgerMetadata'>;
@@ -34,20 +41,21 @@ export class TopicOrigin {
   readonly #prefix: string;
   #issuedLedgerId: number | undefined;
 
-  constructor({ broker, clock }: { broker: BrokerApi; clock: Clock }, topic: Topic, instanceId: string) {
+  constructor({ broker, clock }: { broker: BrokerApi; clock: Clock }, topic: Topic, cluster: string) {
     this.#broker = broker;
     this.#clock = clock;
     this.#topic = topic;
-    const incarnation = JSON.stringify([instanceId, broker.clusterName, topic.storage.log.properties.get(createdKey)]);
+    const incarnation = JSON.stringify([cluster, topic.storage.log.properties.get(createdKey)]);
     this.#prefix = `${originKey(topic.name)}~${hash(incarnation, 11)}.`;
   }
 
   /** Undefined while the previously issued origin still covers every message. */
-  issue(): string | undefined {
+  issue(subscription: string, { hasMoved }: { hasMoved: boolean }): string | undefined {
     const { ledgerId } = this.#topic.lastPosition;
-    if (ledgerId === this.#issuedLedgerId) return undefined;
+    if (ledgerId === this.#issuedLedgerId && !hasMoved) return undefined;
     this.#issuedLedgerId = ledgerId;
-    return `${this.#prefix}${Math.max(0, ledgerId).toString(36)}.${Math.ceil(this.#clock.wallMs()).toString(36)}`;
+    const mark = this.#topic.markDeleteOf?.(subscription) ?? beforeAll;
+    return this.#prefix + [ledgerId, Math.ceil(this.#clock.wallMs()), mark.ledgerId, mark.entryId].map((field) => field.toString(36)).join('.');
   }
 
   /** Whether the message ids of an earlier origin mean the same messages here. */
@@ -68,18 +76,23 @@ export class TopicOrigin {
     }
   }
 
-  /** Whether the subscription was created after an origin was issued, so that earlier acknowledgements were meant for another. */
-  isSubscriptionNewer(subscription: string, origin: string): boolean {
-    return (this.#topic.subscriptionCreatedMs?.(subscription) ?? 0) > fieldsOf(origin).issuedMs;
+  /**
+   * Whether the subscription was created or moved back after an origin was issued. An earlier cumulative acknowledgement
+   * would then cover unseen messages. The creation time is lost when the topic is unloaded, but the position is not.
+   */
+  isSubscriptionReplaced(subscription: string, origin: string): boolean {
+    const { issuedMs, mark } = fieldsOf(origin);
+    const current = this.#topic.markDeleteOf?.(subscription) ?? mark;
+    return (this.#topic.subscriptionCreatedMs?.(subscription) ?? 0) > issuedMs || this.#topic.storage.log.countBetween(current, mark) > 0;
   }
 }
 
-function fieldsOf(origin: string): { ledgerId: number; issuedMs: number } {
-  const [ledgerId = 0, issuedMs = 0] = origin
+function fieldsOf(origin: string): { ledgerId: number; issuedMs: number; mark: Position } {
+  const [ledgerId = 0, issuedMs = 0, markLedgerId, entryId] = origin
     .split('.')
-    .slice(-2)
+    .slice(-4)
     .map((field) => Number.parseInt(field, 36));
-  return { ledgerId, issuedMs };
+  return { ledgerId, issuedMs, mark: { ledgerId: markLedgerId, entryId } as Position };
 }
 
 function hash(text: string, length: number): string {

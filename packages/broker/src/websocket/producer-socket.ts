@@ -9,6 +9,7 @@ import { PartitionRouter } from '../routing/partition-router.js';
 import { type Partition, type ProducerClient, RoutedProducer } from '../routing/routed-producer.js';
 import type { Opening } from '../routing/routes.js';
 import { SegmentedProducer } from '../routing/segmented-producer.js';
+import { clusterIdentity } from '../routing/topic-origin.js';
 import type { Ending } from '../routing/topic-owner.js';
 import type { WebSocketLimits } from './limits.js';
 import { isMessageList, type ListedMessage, readBinaryList, readTextList } from './message-list.js';
@@ -55,7 +56,9 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     this.#router = spread && !isScalable ? new PartitionRouter(parameters, random, spread.topics) : undefined;
   }
 
-  open(how: Opening): Promise<string | undefined> {
+  async open(how: Opening): Promise<string | undefined> {
+    const { parameters, broker } = this.#options;
+    if (parameters.isClusterTold) sendNotice(this.#options, `{"cluster":"${await clusterIdentity(broker)}"}`);
     return this.#producer.open(how);
   }
 

@@ -41,6 +41,8 @@ export interface ProducerParameters {
   schemaVersion?: Uint8Array | undefined;
   /** One receipt may stand for all messages of a batch. */
   hasBatchReceipts?: boolean;
+  /** The client is told the cluster's identity. */
+  isClusterTold?: boolean;
   /** How a message's key chooses its partition. */
   hashingScheme: 'JavaStringHash' | 'Murmur3_32Hash';
   /** Messages without a key go to each partition in turn, else all to one. */
@@ -197,6 +199,7 @@ function producerParameters(query: Query): ProducerParameters {
     sendTimeoutMs,
     schemaVersion: query.has('schemaVersion') ? schemaVersionBytes(long(query, 'schemaVersion')) : undefined,
     ...(bool(query, 'batchReceipts') && { hasBatchReceipts: true }),
+    ...(bool(query, 'tellCluster') && { isClusterTold: true }),
     hashingScheme,
     isRoundRobin: routing === 'RoundRobinPartition',
   };
