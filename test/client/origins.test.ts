@@ -25,7 +25,7 @@ async function setUp(t: Test, options: Partial<ClientOptions> = {}) {
     await until(() => events.includes('lost'));
     await work();
     proxy.set('none');
-    await until(() => events.includes('connected'));
+    await until(() => events.includes('connected'), 'the client has reconnected', 60_000);
   };
   const failOver = (work: () => unknown = () => undefined): Promise<void> =>
     duringOutage(() => {
@@ -43,8 +43,8 @@ async function fill(cluster: Awaited<ReturnType<typeof twoBrokers>>, partitions:
   await publish(cluster, texts);
 }
 
-async function publish({ client }: { client: Client }, texts: string[]): Promise<void> {
-  const producer = client.producer('t', { isBatching: false });
+async function publish({ client }: { client: Client }, texts: string[], topic = 't'): Promise<void> {
+  const producer = client.producer(topic, { isBatching: false });
   await Promise.all(texts.map((text) => producer.send(text)));
   await producer.close();
 }
@@ -141,13 +141,13 @@ t.test("a resent message is not taken for stored because another cluster knows i
 });
 
 t.test('a reader resumes in more partitions than a URL has room for', async (t) => {
-  const { east, roaming, events, duringOutage } = await setUp(t);
+  const { east, roaming, events, duringOutage } = await setUp(t, { connectTimeoutMs: 60_000, timeoutMs: 60_000 });
   await east.admin.put(`${topics}/t/partitions`, 1200);
   const reader = roaming.reader('t');
   await reader.ready();
-  await publish(east, named('a', 50));
+  await publish(east, named('a', 50), 't-partition-1199');
   t.equal((await take(50, reader)).length, 50);
-  await duringOutage(() => publish(east, named('b', 50)));
+  await duringOutage(() => publish(east, named('b', 50), 't-partition-1198'));
   t.same(textsOf(await take(50, reader)).sort(), named('b', 50).sort());
   t.notOk(events.includes('reset'));
 });

@@ -1,6 +1,6 @@
 import { batchBytesMax } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
-import { reservedDescriptors } from '@daybook/runtime/real';
+import { reservedDescriptors } from '@daybook/runtime/internal';
 import type { BookieConfig } from './config.js';
 import { bodyBytesMax } from './journal/journal.js';
 import type { BypassLimits } from './journal-bypass.js';

@@ -85,7 +85,7 @@ t.test('daybook shell: nobody reads what it prints → it ends quietly', async (
 t.test('daybook produce and consume: the handshake is refused → only 503 is retried, up to five attempts', async (t) => {
   let refusals = [];
   const server = createServer((_, response) => response.writeHead(404).end()).listen(0, '127.0.0.1');
-  const sockets = new WebSocketServer({ server, verifyClient: (_, done) => done(false, refusals.shift() ?? 500) });
+  const sockets = new WebSocketServer({ server, verifyClient: (_, done) => done(false, refusals.shift() ?? 500, '{"reason":"no"}') });
   t.teardown(() => sockets.close(() => server.close()));
   await once(server, 'listening');
   const url = `http://127.0.0.1:${server.address().port}`;

@@ -9,6 +9,8 @@ export function refusalOf(url: string, status: number, reason: string): ClientEr
 
 /** The reason in a broker's refusal, which is `{"reason":"…"}` with an optional string `code`. Undefined for any other body. */
 export function reasonIn(body: string): string | undefined {
+  // From a broker that still waits for its metadata store.
+  if (body.startsWith('not ready: ')) return body.trim();
   try {
     const { reason, code = '', ...others } = JSON.parse(body) as Record<string, unknown>;
     return typeof reason === 'string' && typeof code === 'string' && Object.keys(others).length === 0 ? reason : undefined;

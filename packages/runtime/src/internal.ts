@@ -10,6 +10,7 @@ export { OneAtATime } from './one-at-a-time.js';
 export { Queue } from './queue.js';
 export { RateLimit } from './rate-limit.js';
 export { alignedBufferBytes, alignedMemory, directBlockBytes } from './real/aligned-memory.js';
+export { hasSpareDescriptor, keepDescriptorReserve, reservedDescriptors } from './real/descriptors.js';
 export { freePort, reservePort } from './real/free-port.js';
 export { sentBytesOf } from './real/sent-bytes.js';
 export { onInput } from './real/socket-input.js';

@@ -19,7 +19,8 @@ import {
   readPartBytesMax,
 } from '@daybook/proto';
 import { type BudgetWaiter, type Clock, defineErrors, type Logger } from '@daybook/runtime';
-import { keepDescriptorReserve, rareWarnings, tellRefused } from '@daybook/runtime/real';
+import { keepDescriptorReserve } from '@daybook/runtime/internal';
+import { rareWarnings, tellRefused } from '@daybook/runtime/real';
 import {
   experimental,
   type handleUnaryCall,

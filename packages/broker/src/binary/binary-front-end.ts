@@ -1,7 +1,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import type { Timer } from '@daybook/runtime';
-import { keepDescriptorReserve, rareWarnings } from '@daybook/runtime/real';
+import { keepDescriptorReserve } from '@daybook/runtime/internal';
+import { rareWarnings } from '@daybook/runtime/real';
 import type { Listener } from '../contract/broker.js';
 import type { Caller } from '../contract/topic.js';
 import { callerOf } from '../front-end/access.js';

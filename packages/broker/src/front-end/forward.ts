@@ -1,7 +1,7 @@
 import { Agent, request as httpRequest, type IncomingHttpHeaders, type IncomingMessage, type OutgoingHttpHeaders, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
-import { hasSpareDescriptor } from '@daybook/runtime/real';
+import { hasSpareDescriptor } from '@daybook/runtime/internal';
 import type { BrokerApi } from '../contract/broker.js';
 import type { Gate, Identity } from '../contract/gate.js';
 import type { Caller } from '../contract/topic.js';

@@ -2,7 +2,8 @@ import type { EventEmitter } from 'node:events';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, TLSSocket } from 'node:tls';
 import type { Clock, Logger } from '@daybook/runtime';
-import { CertificateFiles, keepDescriptorReserve, rareWarnings, tellRefused } from '@daybook/runtime/real';
+import { keepDescriptorReserve } from '@daybook/runtime/internal';
+import { CertificateFiles, rareWarnings, tellRefused } from '@daybook/runtime/real';
 import type { Credentials } from '../contract/gate.js';
 
 export interface TlsOptions {

@@ -2,8 +2,8 @@ import { createServer, type IncomingHttpHeaders, IncomingMessage, type Server, t
 import type { Socket } from 'node:net';
 import { finished } from 'node:stream/promises';
 import type { Clock, DaybookError, Logger, Random } from '@daybook/runtime';
-import { takeTurn } from '@daybook/runtime/internal';
-import { keepDescriptorReserve, rareWarnings } from '@daybook/runtime/real';
+import { keepDescriptorReserve, takeTurn } from '@daybook/runtime/internal';
+import { rareWarnings } from '@daybook/runtime/real';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Gate } from '../contract/gate.js';
 import type { MessageMemory } from '../contract/message-memory.js';

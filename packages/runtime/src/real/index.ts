@@ -1,6 +1,5 @@
 export { CertificateFiles, type CertificatePaths, tlsErrors } from './certificate-files.js';
 export { RealClock } from './clock.js';
-export { hasSpareDescriptor, keepDescriptorReserve, reservedDescriptors } from './descriptors.js';
 export { RealDisk } from './disk.js';
 export { bufferAccountingFlags, keepHeapHeadroom, releaseBuffersWhenIdle } from './heap-headroom.js';
 export { createHttpServer } from './http-server.js';
