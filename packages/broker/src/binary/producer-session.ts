@@ -10,6 +10,7 @@ import type { Target } from '../contract/gate.js';
 import { propertiesCountFault } from '../contract/message-limits.js';
 import type { EncodedMessage } from '../contract/publish-all.js';
 import { quotaErrors } from '../contract/quotas.js';
+import { markersOnlyKey } from '../contract/replication.js';
 import type { ProducerOptions, ProducerSession, Topic, TopicProducer } from '../contract/topic.js';
 import { isTransactionRefusal, transactionOf } from '../contract/transactions.js';
 import { allOf } from '../contract/watches.js';
@@ -47,7 +48,7 @@ const warnedPeers = new WeakSet<Peer>();
 
 const receipts = new ReceiptEncoder();
 
-type GrantedOptions = Pick<ProducerOptions, 'initialSubscription' | 'publishesDeadLetters' | 'replicatesFrom'>;
+type GrantedOptions = Pick<ProducerOptions, 'initialSubscription' | 'publishesDeadLetters' | 'replicatesFrom' | 'isForMarkers'>;
 
 interface PendingSend {
   readonly command: Command<'SEND'>;
@@ -313,7 +314,8 @@ export class BinaryProducer implements ProducerSession {
     const as = this.#followsLayout ? 'layout producer' : 'classic producer';
     const { topic } = await attachedTopic(peer, { text: command.topic, name: target.topic, create: true, as });
     const schemaVersion = await registerSchema(peer, topic, command.schema);
-    const granted = source === undefined ? await this.#cursorOptions(topic, command, target) : { replicatesFrom: source };
+    const isForMarkers = command.metadata?.some(({ key }) => key === markersOnlyKey) === true;
+    const granted = source === undefined ? await this.#cursorOptions(topic, command, target) : { replicatesFrom: source, isForMarkers };
     if (source === undefined) await evictDeadHolders(peer, [placeOf(topic.name, command.producerName), placeOf(topic.name, undefined)]);
     // An abandoned attempt must not fence other producers, or take its name from the client's retry.
     this.#checkNotClosed();

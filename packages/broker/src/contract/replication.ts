@@ -9,6 +9,9 @@ import type { Reason } from './explanation.js';
 /** Starts the name of a replicator's cursor (`pulsar.repl.REMOTE`) and of its producer (`pulsar.repl.LOCAL-->REMOTE@INCARNATION`). */
 export const replicatorPrefix = 'pulsar.repl.';
 
+/** A key in the metadata of a replicator's PRODUCER command: it will send only markers, so no quota needs to refuse it. */
+export const markersOnlyKey = 'daybook.markersOnly';
+
 /** Pulsar's marker types 10 to 13, with their protobuf payload. */
 export interface Marker {
   readonly type: number;

@@ -195,6 +195,8 @@ export interface ProducerOptions extends SessionOrigin {
   forwards?: Forwarded | undefined;
   /** The remote cluster whose replicator this is. A front end sets it only after authorisation, and only on a persistent topic. */
   replicatesFrom?: string | undefined;
+  /** A replicator that connects only to exchange markers is admitted beyond a quota. Its entries are still refused. */
+  isForMarkers?: boolean;
   /** The client publishes its own dead letters, and its role may also consume the topic: docs/dead-letters.md. */
   publishesDeadLetters?: boolean;
   /** A durable subscription to create first, at the earliest message. `TOPIC_INITIAL_SUBSCRIPTION_REFUSED`. */

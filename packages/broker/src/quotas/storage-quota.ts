@@ -8,6 +8,8 @@ export interface StorageLimit {
   quotaBytes(): number;
   /** As the other brokers have last reported. */
   othersBytes(): number;
+  /** The bytes, on all brokers, of topics that keep messages for a remote cluster that is over a quota. */
+  heldBytes(): number;
   refusal(): Error;
 }
 
@@ -27,6 +29,7 @@ export class StorageQuota {
   readonly #wakeUp: WakeUp;
   readonly #firstSurvey: Promise<void>;
   #roomBytes = 0;
+  #heldBytes = 0;
 
   constructor(parts: StoredBytesParts, tenant: string, limit: StorageLimit) {
     this.#parts = { ...parts, stop: this.#stop.signal };
@@ -47,6 +50,11 @@ export class StorageQuota {
     return this.#roomBytes + (isDeadLetter ? this.#limit.quotaBytes() * deadLetterAllowance : 0) > 0 ? undefined : this.#limit.refusal();
   }
 
+  /** Topics that wait for a remote quota do not count, because that cluster may be waiting for this one. */
+  replicatorRefusal(): Error | undefined {
+    return this.#roomBytes + this.#heldBytes > 0 ? undefined : this.#limit.refusal();
+  }
+
   stored(entryBytes: number): void {
     const hadRoom = this.#roomBytes > 0;
     this.#roomBytes -= entryBytes + blankStamp.length;
@@ -57,6 +65,7 @@ export class StorageQuota {
   measure(): number {
     const bytes = this.bytes.measure();
     this.#roomBytes = this.#limit.quotaBytes() - this.#limit.othersBytes() - bytes;
+    this.#heldBytes = this.#roomBytes > 0 ? 0 : this.#limit.heldBytes();
     if (this.#roomBytes <= 0) this.#wakeUp.call();
     return bytes;
   }

@@ -5,7 +5,7 @@ import type { CountLimit, CountLimits } from './count-limits.js';
 import { SharedRate } from './shared-rate.js';
 import { StorageQuota } from './storage-quota.js';
 import type { StoredBytesParts } from './stored-bytes.js';
-import { liveCounts, liveRates } from './topic-usage.js';
+import { bytesHeldByRemoteQuotas, liveCounts, liveRates } from './topic-usage.js';
 import type { UsageReport, UsageReports } from './usage-reports.js';
 
 export interface TenantAccountParts extends StoredBytesParts {
@@ -52,6 +52,7 @@ export class TenantAccount {
       this.storage ??= new StorageQuota(this.#parts, this.tenant, {
         quotaBytes: () => this.quotas.maxStoredBytes ?? 0,
         othersBytes: () => this.#ofOthers('maxStoredBytes'),
+        heldBytes: () => this.#parts.reports.ofOthers(this.tenant).reduce((sum, { heldBytes = 0 }) => sum + heldBytes, this.#ownHeldBytes()),
         refusal: () => quotaErrors.STORAGE_QUOTA_REACHED(this.refuse('maxStoredBytes')),
       });
     } else {
@@ -73,7 +74,12 @@ export class TenantAccount {
       usage: { ...liveRates(topics().servedOf(this.tenant), clock.monoMs()), maxStoredBytes: this.storage?.measure() ?? 0 },
       isPublishing: this.publish.checkActive(),
       isDispatching: this.dispatch.checkActive(),
+      ...(this.storage && { heldBytes: this.#ownHeldBytes() }),
     });
+  }
+
+  #ownHeldBytes(): number {
+    return bytesHeldByRemoteQuotas(this.#parts.topics().servedOf(this.tenant));
   }
 
   /** The sum of all brokers' last reports. */

@@ -9,6 +9,8 @@ export interface MeteredTopic {
   readonly connectionsCount: number;
   /** Including appends in flight and the compacted view. Undefined for a non-persistent topic, like {@link freeAcknowledged}. */
   readonly meteredBytes?: number;
+  /** It keeps messages for a remote cluster that is over a quota. */
+  readonly isHeldByRemoteQuota?: boolean;
   listSubscriptions(): readonly { readonly traffic: Traffic; readonly cursor?: { readonly isDurable: boolean } }[];
   freeAcknowledged?(): Promise<void>;
 }
@@ -29,6 +31,10 @@ export function liveCounts(topics: readonly MeteredTopic[]): { maxConnections: n
     if (topic.name.domain === 'non-persistent' && topic.name.partition === undefined) counts.maxTopics++;
   }
   return counts;
+}
+
+export function bytesHeldByRemoteQuotas(topics: readonly MeteredTopic[]): number {
+  return topics.reduce((sum, topic) => sum + (topic.isHeldByRemoteQuota ? (topic.meteredBytes ?? 0) : 0), 0);
 }
 
 /** Averages over the last minute. */

@@ -9,6 +9,8 @@ export interface UsageReport {
   /** The broker needs a share of the tenant's rate. */
   readonly isPublishing?: boolean;
   readonly isDispatching?: boolean;
+  /** The stored bytes of topics that keep messages for a remote cluster that is over a quota. */
+  readonly heldBytes?: number;
 }
 
 export interface UsageReportsParts {

@@ -34,6 +34,7 @@ export class OutboundSession implements RemoteListener {
   /** Undefined until it is connected, and after its end. */
   producer: RemoteProducer | undefined;
   connectedSinceMs = 0;
+  #isForMarkers = false;
   readonly #host: ReplicationHost;
   readonly #topic: TopicName;
   readonly #cluster: string;
@@ -54,8 +55,13 @@ export class OutboundSession implements RemoteListener {
     this.#owner = owner;
   }
 
-  async open(producerName: string): Promise<void> {
-    const producer = await this.#host.link.openProducer({ cluster: this.#cluster, topic: this.#topic, producerName }, this);
+  get acceptsEntries(): boolean {
+    return this.producer !== undefined && !this.#isForMarkers;
+  }
+
+  async open(producerName: string, { isForMarkers = false } = {}): Promise<void> {
+    this.#isForMarkers = isForMarkers;
+    const producer = await this.#host.link.openProducer({ cluster: this.#cluster, topic: this.#topic, producerName, isForMarkers }, this);
     if (this.#isClosed) return producer.close();
     this.producer = producer;
     this.connectedSinceMs = this.#host.clock.wallMs();

@@ -12,6 +12,8 @@ export interface RemoteProducerRequest {
   readonly cluster: string;
   readonly topic: TopicName;
   readonly producerName: string;
+  /** It will send no entries. */
+  readonly isForMarkers: boolean;
 }
 
 export interface OutboundEntry {

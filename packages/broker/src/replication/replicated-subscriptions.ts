@@ -48,7 +48,11 @@ export class ReplicatedSubscriptions implements MarkerListener {
 
   /** Whether a snapshot covers every stored message. Undefined without a replicated subscription. */
   get hasCurrentSnapshot(): boolean | undefined {
-    return this.#snapshots === undefined || this.#replicated().length === 0 ? undefined : this.#taker.isCurrent;
+    return this.#snapshots === undefined || !this.isInUse ? undefined : this.#taker.isCurrent;
+  }
+
+  get isInUse(): boolean {
+    return this.#replicated().length > 0;
   }
 
   /** Why positions do not reach a cluster that is connected. */

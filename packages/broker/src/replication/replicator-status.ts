@@ -7,7 +7,7 @@ import { type ManagedLedger, positionText } from '../managed-ledger/managed-ledg
 import { isHeld } from '../managed-ledger/visibility.js';
 import { replicationErrors } from './errors.js';
 import { wrongClusterText } from './inbound/authorisation.js';
-import { remoteErrors, remoteStatusOf, serverErrorOf } from './remote/errors.js';
+import { isQuotaRefusal, remoteErrors, remoteStatusOf, serverErrorOf } from './remote/errors.js';
 import type { TopicReplicator } from './topic-replicator.js';
 
 type Condition = Pick<ReplicatorStatus, 'state' | 'cause' | 'sinceMs'>;
@@ -133,8 +133,7 @@ function connectionCause(error: Error, cluster: string): Pick<Reason, 'code' | '
       code: 'remote-denies',
       wayOut: `in cluster ${cluster}, create the partitioned topic, or grant the replicator's role produce and make it an admin of the tenant`,
     };
-  if (refusal?.startsWith('ProducerBlockedQuota'))
-    return { code: 'remote-quota', wayOut: `reduce the backlog or raise the quota in cluster ${cluster}` };
+  if (isQuotaRefusal(error)) return { code: 'remote-quota', wayOut: `reduce the backlog or raise the quota in cluster ${cluster}` };
   if (remoteErrors.REFUSED.is(error) && /(namespace|tenant)\b.* (not found|does not exist)/i.test(error.message))
     return { code: 'remote-refuses', wayOut: `create the tenant and the namespace in cluster ${cluster}` };
   if (refusal !== undefined || (status !== undefined && status < 500))

@@ -7,6 +7,7 @@ import type { ReplicationStats } from '../contract/topic-stats.js';
 import { isReplicatorCursor } from '../managed-ledger/cursor-kinds.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { MessageRate, type RateLimit } from '../policies/message-rate.js';
+import { isReplicated } from '../subscription/replication-role.js';
 import type { Inflow } from '../subscription/traffic.js';
 import type { Subscriptions } from '../topic/subscriptions.js';
 import { ReplicatedSubscriptions } from './replicated-subscriptions.js';
@@ -70,6 +71,26 @@ export class TopicReplication {
 
   get hasBacklog(): boolean {
     return this.#starts.size > 0 || this.cursors.some(({ backlog }) => backlog > 0);
+  }
+
+  /** Messages are kept because a remote cluster is over a quota. */
+  get hasBacklogHeldByQuota(): boolean {
+    return [...this.#replicators.values()].some(({ isHeldByQuota, cursor }) => isHeldByQuota && cursor.backlog > 0);
+  }
+
+  /**
+   * The cursors whose backlog can refuse a remote cluster's replicator. A backlog that itself waits for a remote quota never does, or
+   * clusters could wait for each other. Other replicators count once they exceed what all clusters may have accepted together.
+   */
+  cursorsLimitingRemotes(quotaBytes: number): Cursor[] {
+    const replicators = [...this.#replicators.values()];
+    const isHeld = replicators.some(({ isHeldByQuota }) => isHeldByQuota);
+    const bytesMax = quotaBytes * (replicators.length + 1) - this.#log.pendingBytes;
+    const subscriptions = this.#topic.subscriptions
+      .list()
+      .filter(({ cursor, consumers }) => cursor.isDurable && !(isHeld && isReplicated(cursor) && consumers.length === 0));
+    const lagging = replicators.filter(({ isHeldByQuota, cursor }) => !isHeldByQuota && this.#log.bytesAfter(cursor.markDelete) >= bytesMax);
+    return [...subscriptions, ...lagging].map(({ cursor }) => cursor);
   }
 
   /** False once the topic need not stay loaded for replication. */
@@ -150,7 +171,8 @@ export class TopicReplication {
 
   #add(cursor: Cursor): void {
     if (this.#isClosed || this.#replicators.has(clusterOfCursor(cursor.name))) return;
-    const replicator = new TopicReplicator({ host: this.#host, topic: this.#topic.name, log: this.#log, cursor });
+    const hasReplicatedSubscriptions = (): boolean => this.subscriptions.isInUse;
+    const replicator = new TopicReplicator({ host: this.#host, topic: this.#topic.name, log: this.#log, cursor, hasReplicatedSubscriptions });
     this.#replicators.set(replicator.remoteCluster, replicator);
     this.#configure(replicator);
     if (this.#topic.isLoading) return;

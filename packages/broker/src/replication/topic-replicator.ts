@@ -11,7 +11,7 @@ import { Inflow } from '../subscription/traffic.js';
 import { storedAtMs } from '../topic/entry-times.js';
 import { replicationErrors } from './errors.js';
 import { OutboundSession, type SentEntry, type SessionOwner } from './outbound-session.js';
-import { serverErrorOf } from './remote/errors.js';
+import { isQuotaRefusal, serverErrorOf } from './remote/errors.js';
 import type { ReplicationHost } from './replication-host.js';
 import { clusterOfCursor, Incarnation } from './replicator-cursor.js';
 
@@ -20,6 +20,7 @@ export interface ReplicatorParts {
   readonly topic: TopicName;
   readonly log: ManagedLedger;
   readonly cursor: Cursor;
+  hasReplicatedSubscriptions(): boolean;
 }
 
 /** A failure that lasts. `sinceMs` is wall time, and stays through retries. */
@@ -33,6 +34,8 @@ const skippedAtOnceMax = 1000;
 const retryMs = { delayMsMin: 100, delayMsMax: 4000 };
 /** Everything that a replicator waits for wakes it, so this only bounds the effect of a missed call. */
 const idleMs = 60_000;
+/** A snapshot and the update that follows it take about two snapshot intervals. */
+const markerSessionIntervals = 3;
 
 /**
  * Copies a topic's entries to one remote cluster, in order. One loop reads and sends, so at most one read is in flight, and another
@@ -70,6 +73,8 @@ export class TopicReplicator implements Replicator, SessionOwner {
   /** Memory for entries that may still be in the connection's buffer. */
   #heldBytes = 0;
   #retryAtMs = 0;
+  /** The end of the log when the remote last refused to connect because of a quota. */
+  #heldUpTo: Position | undefined;
 
   constructor(parts: ReplicatorParts) {
     const { host, cursor } = parts;
@@ -87,6 +92,12 @@ export class TopicReplicator implements Replicator, SessionOwner {
 
   get isConnected(): boolean {
     return this.#session?.producer !== undefined;
+  }
+
+  /** True from a refusal for a remote quota until the backlog of that time has crossed. */
+  get isHeldByQuota(): boolean {
+    if (this.#heldUpTo === undefined) return false;
+    return isQuotaRefusal(this.connectionTrouble?.error) || this.#parts.log.countBetween(this.cursor.markDelete, this.#heldUpTo) > 0;
   }
 
   get confirmedUpTo(): Position {
@@ -179,24 +190,42 @@ export class TopicReplicator implements Replicator, SessionOwner {
   }
 
   async #keepConnected(): Promise<void> {
-    const { host, topic } = this.#parts;
+    const { host, topic, log } = this.#parts;
     const { signal } = this.#stop;
     while (!signal.aborted) {
       const session = new OutboundSession(host, topic, this.remoteCluster, this);
       this.#session = session;
       try {
         await this.cursor.flush();
-        if (!signal.aborted) await session.open(`${replicatorPrefix}${host.clusterName}-->${this.remoteCluster}@${this.incarnation}`);
+        if (!signal.aborted) await session.open(this.#producerName);
         // With a backlog, only a receipt shows that the trouble is over.
         if (this.#blockedAt === undefined) this.#recovered();
         this.#wakeReader.call();
       } catch (error) {
+        this.#heldUpTo = isQuotaRefusal(error) ? log.lastConfirmed : undefined;
         if (!signal.aborted) this.failed(error as Error, undefined);
       }
       while (this.#session === session) await this.#wakeConnector.sleep(idleMs);
       if (session.connectedSinceMs > 0 && host.clock.wallMs() - session.connectedSinceMs > retryMs.delayMsMax) this.#reconnects.reset();
-      await host.clock.sleep(this.#reconnects.nextDelayMs(), signal);
+      const delayMs = this.#reconnects.nextDelayMs();
+      const needsMarkers = !signal.aborted && isQuotaRefusal(this.connectionTrouble?.error) && this.#parts.hasReplicatedSubscriptions();
+      await (needsMarkers ? this.#exchangeMarkers(delayMs + markerSessionIntervals * host.snapshotIntervalMs) : host.clock.sleep(delayMs, signal));
     }
+  }
+
+  /** The remote's quota may be filled by a replicated subscription's backlog, which only this cluster's markers can release. */
+  async #exchangeMarkers(durationMs: number): Promise<void> {
+    const { host, topic } = this.#parts;
+    const session = new OutboundSession(host, topic, this.remoteCluster, this);
+    this.#session = session;
+    // Pulsar and release 0.4.0 refuse this producer too. The next ordinary attempt reports any other cause.
+    await session.open(this.#producerName, { isForMarkers: true }).catch(() => {});
+    await host.clock.sleep(durationMs, this.#stop.signal);
+    if (this.#session === session) this.#endSession();
+  }
+
+  get #producerName(): string {
+    return `${replicatorPrefix}${this.#parts.host.clusterName}-->${this.remoteCluster}@${this.incarnation}`;
   }
 
   #recovered(): void {
@@ -259,8 +288,8 @@ export class TopicReplicator implements Replicator, SessionOwner {
   #room(waitingCount: number): number {
     const { host } = this.#parts;
     const session = this.#session;
-    if (session?.producer === undefined) return this.#blockedAt === undefined || this.cursor.isAcknowledged(this.#blockedAt) ? skippedAtOnceMax : 0;
-    if (!session.producer.isWritable) return 0;
+    if (!session?.acceptsEntries) return this.#blockedAt === undefined || this.cursor.isAcknowledged(this.#blockedAt) ? skippedAtOnceMax : 0;
+    if (!session.producer?.isWritable) return 0;
     // A remote that refuses an entry again may still store those behind it.
     const windowSize = this.entryTrouble === undefined ? host.queueSize : 1;
     const room = windowSize - session.entries.length;
@@ -337,7 +366,7 @@ export class TopicReplicator implements Replicator, SessionOwner {
     }
     const session = this.#session;
     this.#oldestMs = storedMs;
-    if (session?.producer === undefined) {
+    if (!session?.acceptsEntries) {
       this.#blockedAt = position;
       return false;
     }

@@ -140,8 +140,8 @@ export const brokerDefects: readonly BrokerDefect[] = [
     PublishControl,
     'onDrain',
     (original) =>
-      function (this: PublishControl, task) {
-        if (this.isFull) original.call(this, task);
+      function (this: PublishControl, task, isReplicator) {
+        if (this.isFull(isReplicator)) original.call(this, task, isReplicator);
       },
   ),
 ];

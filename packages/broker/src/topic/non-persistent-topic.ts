@@ -108,8 +108,8 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
     return this.#host.accountOf(this.name.tenant);
   }
 
-  get isFull(): boolean {
-    return this.#control?.isFull === true;
+  isFullFor(): boolean {
+    return this.#control?.isFull() === true;
   }
 
   get limits(): TopicLimits {

@@ -191,6 +191,10 @@ export class PersistentTopic implements Topic {
     return this.#log.totalBytes + this.#log.pendingBytes + (this.compaction.last?.bytes ?? 0);
   }
 
+  get isHeldByRemoteQuota(): boolean {
+    return this.replication?.hasBacklogHeldByQuota === true;
+  }
+
   listSubscriptions(): readonly Subscription[] {
     return this.subscriptions.list();
   }
@@ -199,6 +203,10 @@ export class PersistentTopic implements Topic {
   backlogCursors(): Cursor[] {
     const cursors = this.subscriptions.durableCursors();
     return this.replication === undefined ? cursors : [...cursors, ...this.replication.cursors];
+  }
+
+  cursorsLimitingRemotes(quotaBytes: number): Cursor[] {
+    return this.replication?.cursorsLimitingRemotes(quotaBytes) ?? this.subscriptions.durableCursors();
   }
 
   /** Expires every backlog up to here. */

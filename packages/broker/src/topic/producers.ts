@@ -26,8 +26,8 @@ export interface ProducerOwner {
   /** Resolves when the topic may store entries of this transaction; undefined if it may already. */
   admit(use: TransactionUse): Promise<void> | undefined;
   append(producer: Producer, entry: Uint8Array, facts: MessageFacts): void;
-  readonly isFull: boolean;
-  onDrain(task: () => void): void;
+  isFullFor(producer: Producer): boolean;
+  onDrain(task: () => void, producer: Producer): void;
   /** It is closed, and its name free. */
   left(producer: Producer): void;
   withdraw(producer: Producer, unansweredCount: number): boolean;
@@ -97,6 +97,10 @@ export class Producer implements TopicProducer {
     return this.#isClosed;
   }
 
+  get isReplicator(): boolean {
+    return this.claims.replicatesFrom !== undefined;
+  }
+
   nextSequenceId(own = this.#nextSequenceId): bigint {
     this.#nextSequenceId = own + 1n;
     return own;
@@ -108,7 +112,9 @@ export class Producer implements TopicProducer {
 
   refusalOf(entry: Uint8Array, facts: MessageFacts): Error | undefined {
     const producers = this.#producers;
-    return producers.migration?.refusal(this.claims) ?? checkMessage(producers, this.claims, entry, facts) ?? producers.storageRefusal(this.claims);
+    const refusal = producers.migration?.refusal(this.claims) ?? checkMessage(producers, this.claims, entry, facts);
+    // A marker is not stored.
+    return refusal ?? (this.isReplicator && facts.markerType !== undefined ? undefined : producers.storageRefusal(this.claims));
   }
 
   publish(entry: Uint8Array, facts: MessageFacts = factsIn(entry)): void {
@@ -143,11 +149,12 @@ export class Producer implements TopicProducer {
   }
 
   get isFull(): boolean {
-    return this.#owner.isFull || this.#admissions?.isFull === true;
+    return this.#owner.isFullFor(this) || this.#admissions?.isFull === true;
   }
 
   onDrain(task: () => void): void {
-    (this.#admissions?.isFull ? this.#admissions : this.#owner).onDrain(task);
+    if (this.#admissions?.isFull) this.#admissions.onDrain(task);
+    else this.#owner.onDrain(task, this);
   }
 
   withdraw(unansweredCount: number): boolean {
@@ -233,8 +240,9 @@ export class Producers implements ProducedTopic {
     });
   }
 
-  storageRefusal({ forwards }: ProducerClaims): Error | undefined {
-    return this.storageQuota === undefined || forwards === 'restore' ? undefined : this.storageQuota.refusal(forwards === 'dead-letters');
+  storageRefusal({ forwards, replicatesFrom }: ProducerClaims): Error | undefined {
+    if (this.storageQuota === undefined || forwards === 'restore') return undefined;
+    return replicatesFrom === undefined ? this.storageQuota.refusal(forwards === 'dead-letters') : this.storageQuota.replicatorRefusal();
   }
 
   /** Runs `join` within the tenant's `maxConnections`. The broker's own producers and replicators are never refused for it. */

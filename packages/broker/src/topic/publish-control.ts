@@ -2,15 +2,17 @@ import { ledgerErrors } from '@daybook/ledger';
 import { entryPayloadBytesMax, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
+import type { Excess } from '../contract/explanation.js';
 import type { MessageFacts } from '../contract/topic.js';
 import { transactionOf } from '../contract/transactions.js';
-import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
-import type { BacklogLimits } from '../policies/backlog-quota.js';
+import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
+import type { BacklogLimits, QuotaAction } from '../policies/backlog-quota.js';
 import { MessageRate, tightest } from '../policies/message-rate.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { publishRate } from '../policies/rates.js';
 import { DueTimer } from '../subscription/due-timer.js';
 import { BacklogQuota, type BacklogQuotaParts } from './backlog-quota.js';
+import { OldestMessages } from './oldest-messages.js';
 import type { Producer } from './producers.js';
 import type { TopicHost } from './topic-host.js';
 
@@ -32,6 +34,8 @@ export interface PublishControlParts {
   /** Producers wait for this rate too, but their messages do not use it up. */
   readonly dispatchRate?: MessageRate | undefined;
   readonly quota: BacklogQuota | undefined;
+  /** Creates the quota for the replicators of remote clusters, which counts fewer backlogs. */
+  readonly replicatorQuota?: (() => BacklogQuota) | undefined;
   /** To the log. */
   publish(held: HeldPublish): void;
 }
@@ -43,9 +47,10 @@ export class PublishControl {
   readonly #parts: PublishControlParts;
   readonly #awaitedRates: readonly MessageRate[];
   readonly #timer: DueTimer;
+  #replicatorQuota: BacklogQuota | undefined;
   #held: HeldPublish[] = [];
   #heldBytes = 0;
-  #waiters: (() => void)[] = [];
+  #waiters: { readonly task: () => void; readonly isReplicator: boolean }[] = [];
 
   constructor(parts: PublishControlParts) {
     this.#parts = parts;
@@ -59,23 +64,37 @@ export class PublishControl {
     return tightest(this.#awaitedRates);
   }
 
-  get isFull(): boolean {
-    return this.#heldBytes >= heldBytesMax || this.limitedBy !== undefined;
+  /** A replicator waits only for rates: the backlog that holds other producers may need its progress to shrink. */
+  isFull(isReplicator = false): boolean {
+    return this.#isHolding(isReplicator) || this.limitedBy !== undefined;
+  }
+
+  #isHolding(isReplicator: boolean): boolean {
+    return !isReplicator && this.#heldBytes >= heldBytesMax;
+  }
+
+  /** Measures the backlog quota that applies to this kind of producer. */
+  excessFor(isReplicator: boolean): Excess | undefined {
+    if (isReplicator) this.#replicatorQuota ??= this.#parts.replicatorQuota?.();
+    const quota = isReplicator ? this.#replicatorQuota : this.quota;
+    quota?.publishing();
+    return quota?.excess;
   }
 
   /** Calls `task` once there is room, never synchronously. Waiting producers take turns. */
-  onDrain(task: () => void): void {
-    this.#waiters.push(task);
+  onDrain(task: () => void, isReplicator = false): void {
+    this.#waiters.push({ task, isReplicator });
     this.#arm();
   }
 
   /** Whether a message may go to the log now; if not, it is kept and goes later. `TOPIC_QUOTA_EXCEEDED`. */
   admit(producer: Producer, entry: Uint8Array, facts: MessageFacts): boolean {
-    this.quota?.publishing();
-    const excess = this.quota?.excess;
-    if (excess !== undefined && (excess.action === 'producer_exception' || producer.failsOverQuota))
+    const { isReplicator } = producer;
+    if (isReplicator && facts.markerType !== undefined) return true;
+    const excess = this.excessFor(isReplicator);
+    if (excess !== undefined && (excess.action === 'producer_exception' || producer.failsOverQuota || isReplicator))
       throw topicErrors.QUOTA_EXCEEDED(this.#parts.topicName, excess.detail);
-    if (excess === undefined && this.#held.length === 0) return true;
+    if (excess === undefined && (isReplicator || this.#held.length === 0)) return true;
     // A held entry could outlast its transaction.
     if (transactionOf(facts) !== undefined) throw topicErrors.QUOTA_EXCEEDED(this.#parts.topicName, excess?.detail ?? 'earlier messages are waiting');
     if (entry.length > entryPayloadBytesMax) throw ledgerErrors.TOO_LARGE(entry.length, entryPayloadBytesMax);
@@ -87,6 +106,7 @@ export class PublishControl {
   /** So much went to the log. */
   published(messagesCount: number, bytes: number): void {
     this.quota?.stored(bytes);
+    this.#replicatorQuota?.stored(bytes);
     for (const rate of this.#parts.rates) rate.take(messagesCount, bytes);
   }
 
@@ -123,9 +143,10 @@ export class PublishControl {
   /** Returns what still waits. */
   close(): readonly HeldPublish[] {
     this.quota?.close();
+    this.#replicatorQuota?.close();
     this.#timer.arm(undefined);
     // Deferred, or a woken producer would overtake its own held messages.
-    for (const task of this.#waiters.splice(0)) this.#parts.clock.endOfTurn(task);
+    for (const { task } of this.#waiters.splice(0)) this.#parts.clock.endOfTurn(task);
     return this.#held.splice(0);
   }
 
@@ -138,7 +159,7 @@ export class PublishControl {
 
   /** Waiters always have a timer, unless the backlog quota holds them: then {@link release} wakes them. */
   #arm(): void {
-    if (this.#waiters.length === 0 || this.#heldBytes >= heldBytesMax) return;
+    if (this.#waiters.every(({ isReplicator }) => this.#isHolding(isReplicator))) return;
     const rate = this.limitedBy;
     if (rate !== undefined) this.rateLimitedCount++;
     this.#timer.arm(this.#parts.clock.monoMs() + (rate?.waitMs ?? 0));
@@ -146,7 +167,11 @@ export class PublishControl {
 
   /** One after the other, as long as there is something for them; who gets something queues up behind the others. */
   #wake(): void {
-    for (let left = this.#waiters.length; left > 0 && !this.isFull; left--) this.#waiters.shift()?.();
+    for (let left = this.#waiters.length; left > 0 && this.limitedBy === undefined; left--) {
+      const index = this.#waiters.findIndex(({ isReplicator }) => !this.#isHolding(isReplicator));
+      if (index < 0) break;
+      this.#waiters.splice(index, 1)[0]?.task();
+    }
     this.#arm();
   }
 }
@@ -191,11 +216,24 @@ export interface PublishPolicies {
 /** Undefined where no policy limits publishing: then messages go straight to the log. */
 export function publishControl(
   { backlog, rates }: PublishPolicies,
-  parts: Omit<PublishControlParts, 'rates' | 'quota'> & Omit<BacklogQuotaParts, 'lifted'> & { readonly log: ManagedLedger },
+  parts: Omit<PublishControlParts, 'rates' | 'quota'> &
+    Omit<BacklogQuotaParts, 'lifted'> & { cursorsLimitingRemotes(quotaBytes: number): readonly Cursor[] },
 ): PublishControl | undefined {
   const hasQuota = backlog !== undefined && Math.min(backlog.bytes, backlog.ageMs) !== Number.POSITIVE_INFINITY;
   if (rates.length === 0 && !hasQuota) return undefined;
   const quota = hasQuota ? new BacklogQuota({ ...parts, lifted: () => control.release() }, backlog) : undefined;
-  const control: PublishControl = new PublishControl({ ...parts, rates, quota });
+  const replicatorQuota = (): BacklogQuota => {
+    const limits = withoutEviction(backlog as BacklogLimits);
+    const cursors = (): readonly Cursor[] => parts.cursorsLimitingRemotes(limits.bytes);
+    return new BacklogQuota({ ...parts, cursors, oldest: new OldestMessages(parts.log, cursors), lifted: () => {} }, limits);
+  };
+  const control: PublishControl = new PublishControl({ ...parts, rates, quota, replicatorQuota: quota && replicatorQuota });
   return control;
+}
+
+/** The topic's main quota does the evicting. */
+function withoutEviction(limits: BacklogLimits): BacklogLimits {
+  const { bytes, bytesAction, ageMs, ageAction } = limits;
+  const blocking = (limit: number, action: QuotaAction): number => (action === 'consumer_backlog_eviction' ? Number.POSITIVE_INFINITY : limit);
+  return { ...limits, bytes: blocking(bytes, bytesAction), ageMs: blocking(ageMs, ageAction) };
 }

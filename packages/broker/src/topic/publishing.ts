@@ -57,6 +57,7 @@ export interface PublishedTopic {
   readonly deadLetters: DeadLetterTopic;
   readonly effectivePolicies: Readonly<Policies> | undefined;
   backlogCursors(): readonly Cursor[];
+  cursorsLimitingRemotes(quotaBytes: number): readonly Cursor[];
   evict(upTo: Position): void;
   assertOpen(): void;
   lose(error: Error): void;
@@ -118,8 +119,8 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     return this.#control;
   }
 
-  get isFull(): boolean {
-    return this.#topic.state !== 'open' || this.#log.isFull || this.#control?.isFull === true;
+  isFullFor({ isReplicator }: Producer): boolean {
+    return this.#topic.state !== 'open' || this.#log.isFull || this.#control?.isFull(isReplicator) === true;
   }
 
   applyPolicies(effective: Readonly<Policies>, limits: TopicLimits, backlog: BacklogLimits): void {
@@ -145,6 +146,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
       agePauseMs: this.#host.limits.quotaCheckMs,
       evict: (upTo) => this.#topic.evict(upTo),
       cursors: () => this.#topic.backlogCursors(),
+      cursorsLimitingRemotes: (quotaBytes) => this.#topic.cursorsLimitingRemotes(quotaBytes),
       publish: (held) => this.#publishHeld(held),
     });
     const held = before?.close() ?? [];
@@ -187,10 +189,10 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     this.#topic.assertOpen();
     this.#assertNotTerminated();
     admitProducer(this.producers, options);
+    if (options.isForMarkers) return;
     const refusal = options.isAdmitted ? undefined : this.producers.storageRefusal(options);
     if (refusal !== undefined) throw refusal;
-    this.#control?.quota?.publishing();
-    const excess = this.#control?.quota?.excess;
+    const excess = this.#control?.excessFor(options.replicatesFrom !== undefined);
     if (excess !== undefined) throw topicErrors.PRODUCER_OVER_QUOTA(excess.detail);
   }
 
@@ -209,16 +211,16 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   }
 
   left(producer: Producer): void {
-    if (producer.claims.replicatesFrom !== undefined) return;
+    if (producer.isReplicator) return;
     this.deduplication.left(producer.producerName);
     this.access.left(producer);
   }
 
-  onDrain(task: () => void): void {
+  onDrain(task: () => void, { isReplicator }: Producer): void {
     // Not open: the sessions are about to be told that it ends.
     if (this.#topic.state !== 'open') return;
     if (this.#log.isFull) this.#log.onDrain(task);
-    else if (this.#control !== undefined) this.#control.onDrain(task);
+    else if (this.#control !== undefined) this.#control.onDrain(task, isReplicator);
     else this.#host.clock.endOfTurn(task);
   }
 

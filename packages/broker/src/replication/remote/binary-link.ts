@@ -3,6 +3,7 @@ import { type Command, type PulsarFrame, partitionedTopicOf, type TopicName, typ
 import { below, type Clock, type DaybookError, type Random, type Timer } from '@daybook/runtime';
 import { backoffMs } from '@daybook/runtime/internal';
 import { wireForm } from '../../binary/schemas.js';
+import { markersOnlyKey } from '../../contract/replication.js';
 import type { Schema } from '../../contract/schemas.js';
 import { readRecord } from '../../policies/records.js';
 import { replicationErrors } from '../errors.js';
@@ -52,7 +53,8 @@ export class BinaryLink implements RemoteLink {
     this.#parts = parts;
   }
 
-  async openProducer({ cluster, topic, producerName }: RemoteProducerRequest, listener: RemoteListener): Promise<RemoteProducer> {
+  async openProducer(request: RemoteProducerRequest, listener: RemoteListener): Promise<RemoteProducer> {
+    const { cluster, topic } = request;
     const { clock, random } = this.#parts;
     const { client, stalls, tenantLanes } = this.#remote(cluster);
     if (!tenantLanes.has(topic.tenant)) tenantLanes.set(topic.tenant, tenantLanes.size % tenantLanesCount);
@@ -67,7 +69,7 @@ export class BinaryLink implements RemoteLink {
       receiptMs: backoffMs(count, receiptMsMin, receiptMsMax),
       stalled: () => stalls.set(topic, { lane: tenantLanesCount + below(random, stallLanesCount), count: count + 1 }),
     });
-    await producer.open(producerName, listener);
+    await producer.open(request, listener);
     return producer;
   }
 
@@ -167,12 +169,13 @@ class BinaryProducer implements RemoteProducer, ConnectionListener {
     return this.#connection.isWritable;
   }
 
-  async open(producerName: string, listener: RemoteListener): Promise<void> {
+  async open({ producerName, isForMarkers }: RemoteProducerRequest, listener: RemoteListener): Promise<void> {
     const connection = this.#connection;
     const topic = this.#topic.full;
+    const metadata = isForMarkers ? [{ key: markersOnlyKey, value: 'true' }] : undefined;
     // A topic that requires encryption still checks each message.
     const create = (schema?: WireSchema): Promise<Command<'PRODUCER_SUCCESS'>> =>
-      connection.request('PRODUCER', { topic, producerId: this.#id, producerName, encrypted: true, schema });
+      connection.request('PRODUCER', { topic, producerId: this.#id, producerName, encrypted: true, metadata, schema });
     try {
       const { extraFrameBytes = 0 } = await create().catch(async (error: unknown) => {
         if (serverErrorOf(error) !== 'IncompatibleSchema') throw error;

@@ -18,6 +18,10 @@ export function serverErrorOf(error: unknown): ServerError | undefined {
   return remoteErrors.REFUSED.is(error) && typeof error.cause === 'string' ? (error.cause as ServerError) : undefined;
 }
 
+export function isQuotaRefusal(error: unknown): boolean {
+  return serverErrorOf(error)?.startsWith('ProducerBlockedQuota') === true;
+}
+
 /** The HTTP status in a `REMOTE_REFUSED`. */
 export function remoteStatusOf(error: unknown): number | undefined {
   return remoteErrors.REFUSED.is(error) && typeof error.cause === 'number' ? error.cause : undefined;
