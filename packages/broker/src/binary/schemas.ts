@@ -20,7 +20,7 @@ const plainBytes: Schema = { type: 'NONE', data: '', properties: {} };
 const withDefinition: ReadonlySet<string> = new Set(['AVRO', 'JSON', 'PROTOBUF', 'PROTOBUF_NATIVE']);
 
 /** Undefined for plain bytes, and for a consumer that takes any schema. */
-function storedForm(wire: WireSchema | undefined): Schema | undefined {
+export function storedForm(wire: WireSchema | undefined): Schema | undefined {
   if (wire?.type === undefined || wire.type === 'NONE' || wire.type === 'AUTO_CONSUME') return undefined;
   const { type } = wire;
   const bytes = Buffer.from(wire.schemaData);

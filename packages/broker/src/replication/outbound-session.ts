@@ -1,10 +1,9 @@
-import type { Watch } from '@daybook/metadata';
 import { encodeMessage, type Position, type TopicName } from '@daybook/proto';
 import type { Marker } from '../contract/replication.js';
 import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import { replicationErrors } from './errors.js';
-import { serverErrorOf } from './remote/errors.js';
 import type { OutboundEntry, RemoteListener, RemoteProducer } from './remote-link.js';
+import { RemoteSchemas } from './remote-schemas.js';
 import type { ReplicationHost } from './replication-host.js';
 
 /** An entry that waits for its receipt. */
@@ -39,9 +38,7 @@ export class OutboundSession implements RemoteListener {
   readonly #topic: TopicName;
   readonly #cluster: string;
   readonly #owner: SessionOwner;
-  /** Remote schema versions by local version. Empty: the entry goes without one. */
-  #schemaVersions = new Map<number, Uint8Array>();
-  #schemasWatch: Watch | undefined;
+  readonly #schemas: RemoteSchemas;
   #waitingMarkers: { readonly marker: Marker; readonly after: Position; readonly done: MarkerDone }[] = [];
   /** Each with the number of entries that were sent before it. */
   readonly #sentMarkers: { readonly entriesBefore: number; readonly done: MarkerDone }[] = [];
@@ -53,6 +50,7 @@ export class OutboundSession implements RemoteListener {
     this.#topic = topic;
     this.#cluster = cluster;
     this.#owner = owner;
+    this.#schemas = new RemoteSchemas(host, topic);
   }
 
   get acceptsEntries(): boolean {
@@ -79,26 +77,11 @@ export class OutboundSession implements RemoteListener {
   }
 
   knownSchemaVersion(localVersion: number): Uint8Array | undefined {
-    return this.#schemaVersions.get(localVersion);
+    return this.#schemas.knownVersion(localVersion);
   }
 
-  /** A version that this cluster does not have describes nothing, and the remote's version of that number is another schema. */
   async registerSchema(localVersion: number): Promise<void> {
-    this.#schemasWatch ??= this.#host.schemas.watch(this.#topic, () => {
-      this.#schemaVersions = new Map();
-    });
-    // If the schemas change meanwhile, the watch replaces this map, so a stale result is not cached.
-    const versions = this.#schemaVersions;
-    const schema = await this.#host.schemas.find(this.#topic, localVersion);
-    const isPlain = schema === undefined || schema.type === 'NONE' || schema.type === 'BYTES';
-    try {
-      const version = isPlain ? new Uint8Array(0) : await this.producer?.schemaVersion(schema);
-      // Clients can name any version, so the map would grow without a bound.
-      if (versions.size >= 1000) versions.clear();
-      if (version !== undefined) versions.set(localVersion, version);
-    } catch (error) {
-      throw serverErrorOf(error) === undefined ? error : replicationErrors.SCHEMA_REFUSED(localVersion, (error as Error).message);
-    }
+    if (this.producer !== undefined) await this.#schemas.register(this.producer, localVersion);
   }
 
   queueMarker(marker: Marker, after: Position): Promise<boolean> {
@@ -146,7 +129,7 @@ export class OutboundSession implements RemoteListener {
 
   close(): void {
     this.#isClosed = true;
-    this.#schemasWatch?.stop();
+    this.#schemas.close();
     this.producer?.close();
     this.producer = undefined;
     this.entries.length = 0;

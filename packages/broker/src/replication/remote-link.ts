@@ -35,6 +35,8 @@ export interface RemoteProducer {
   send(entry: OutboundEntry): void;
   /** Registers a schema with the remote topic, and returns its version there. */
   schemaVersion(schema: Schema): Promise<Uint8Array>;
+  /** Undefined if the remote topic has none. */
+  latestSchema(): Promise<Schema | undefined>;
   /** The listener is not called afterwards. */
   close(): void;
 }

@@ -22,7 +22,7 @@ export interface ReplicationHost extends Pick<Replication, 'register'> {
   readonly link: RemoteLink;
   /** For entries between the log and the socket. Each remote cluster has its own, which the tenants share. */
   memoryFor(cluster: string): FairBudget;
-  readonly schemas: Pick<Schemas, 'find' | 'watch'>;
+  readonly schemas: Pick<Schemas, 'find' | 'versionOf' | 'watch'>;
   /** Creates it at the earliest message, unless it exists or `clusterMigrationAutoResourceCreation` is off. */
   createSubscriptionAt(target: MigrationTarget, topic: TopicName, subscription: string, stop: AbortSignal): Promise<void>;
   /** Whether the superuser has allowed this cluster for the tenant. */

@@ -121,6 +121,7 @@ export class GeoNetwork {
         if (isUp()) outward.send(() => arrive(entry));
       },
       schemaVersion: () => Promise.reject(unreachable),
+      latestSchema: () => Promise.reject(unreachable),
       close: () => {
         isClosed = true;
         if (isUp()) outward.send(() => producer?.close());

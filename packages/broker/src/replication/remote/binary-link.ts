@@ -2,7 +2,7 @@ import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import { type Command, type PulsarFrame, partitionedTopicOf, type TopicName, type WireSchema } from '@daybook/proto';
 import { below, type Clock, type DaybookError, type Random, type Timer } from '@daybook/runtime';
 import { backoffMs } from '@daybook/runtime/internal';
-import { wireForm } from '../../binary/schemas.js';
+import { storedForm, wireForm } from '../../binary/schemas.js';
 import { markersOnlyKey } from '../../contract/replication.js';
 import type { Schema } from '../../contract/schemas.js';
 import { readRecord } from '../../policies/records.js';
@@ -209,6 +209,13 @@ class BinaryProducer implements RemoteProducer, ConnectionListener {
     if (schemaVersion.length !== 0 && schemaVersion.length !== 8)
       throw remoteErrors.UNREACHABLE(this.#connection.address, 'it sent an invalid schema version');
     return Uint8Array.from(schemaVersion);
+  }
+
+  latestSchema(): Promise<Schema | undefined> {
+    return this.#connection.request('GET_SCHEMA', { topic: this.#topic.full }).then(
+      ({ schema }) => storedForm(schema),
+      (error: unknown) => (serverErrorOf(error) === 'TopicNotFound' ? undefined : Promise.reject(error)),
+    );
   }
 
   close(): void {

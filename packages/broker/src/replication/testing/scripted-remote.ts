@@ -36,6 +36,7 @@ export class ScriptedRemote implements RemoteLink {
         if (current.waiting.push(entry) === 1 && !this.isHolding) queueMicrotask(() => this.confirm());
       },
       schemaVersion: (schema) => this.registerSchema(schema),
+      latestSchema: async () => undefined,
       close: () => {
         if (this.#current === current) this.#current = undefined;
       },
