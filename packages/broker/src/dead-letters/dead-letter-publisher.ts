@@ -9,7 +9,9 @@ import type { Schemas } from '../contract/schemas.js';
 import type { Caller, Topic, TopicProducer } from '../contract/topic.js';
 import type { Ownership } from '../ownership/ownership.js';
 import { qualifiedUuid } from '../payloads/chunks.js';
+import type { ReplicationHost } from '../replication/replication-host.js';
 import { activeSegments } from '../scalable/layout.js';
+import { withSourceClusters } from './letter-clusters.js';
 import {
   defaultDeadLetterTopic,
   firstLetterIn,
@@ -109,6 +111,7 @@ export interface ClusterDeadLetterPublisherParts {
   readonly ownership: Pick<Ownership, 'owner'>;
   readonly partitioned: Pick<PartitionedTopics, 'find'>;
   readonly schemas: Schemas;
+  readonly replication?: ReplicationHost | undefined;
   letterboxAt(brokerId: string): DeadLetterPublisher;
 }
 
@@ -127,7 +130,8 @@ export class ClusterDeadLetterPublisher implements DeadLetterPublisher {
 
   async send(target: TopicName, sender: Sender, letters: readonly Letter[]): Promise<void> {
     const place = await this.#placeOf(target, sender);
-    return (await this.#publisherOf(place)).send(place, sender, await withTargetSchemas(this.#parts.schemas, place, sender, letters));
+    const narrowed = await withSourceClusters(this.#parts.replication, place, sender, letters);
+    return (await this.#publisherOf(place)).send(place, sender, await withTargetSchemas(this.#parts.schemas, place, sender, narrowed));
   }
 
   /** The letters of one sender go to one partition, where a retry finds them. */

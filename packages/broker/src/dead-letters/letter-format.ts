@@ -126,8 +126,9 @@ export function originIn(message: StoredMessage, { topicName, subscription }: Se
 
 /** The topic that a dead letter comes from; undefined if the message names no valid one. */
 export function originTopicOf(message: StoredMessage): TopicName | undefined {
+  const text = propertyOf(message, property.topic);
   try {
-    return parseTopicName(propertyOf(message, property.topic) ?? '');
+    return text === undefined ? undefined : parseTopicName(text);
   } catch (error) {
     if (protoErrors.TOPIC_NAME_INVALID.is(error)) return undefined;
     throw error;

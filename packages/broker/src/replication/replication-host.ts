@@ -27,6 +27,8 @@ export interface ReplicationHost extends Pick<Replication, 'register'> {
   createSubscriptionAt(target: MigrationTarget, topic: TopicName, subscription: string, stop: AbortSignal): Promise<void>;
   /** Whether the superuser has allowed this cluster for the tenant. */
   isAllowed(tenant: string, cluster: string): Promise<boolean>;
+  /** The remote clusters that a topic's messages may reach. Undefined if its namespace does not exist here. */
+  reachOf(topic: TopicName): Promise<readonly string[] | undefined>;
   /** {@link remoteClustersOf} the policies in the metadata store, read past every cache. */
   storedRemotes(topic: TopicName, logProperties: ReadonlyMap<string, string>): Promise<readonly string[] | undefined>;
 }

@@ -1,5 +1,5 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
-import { managedLedgerName, type TopicName } from '@daybook/proto';
+import { managedLedgerName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { type Clock, forEachOf, type Logger, type Random } from '@daybook/runtime';
 import { WakeUp } from '@daybook/runtime/internal';
 import type { BrokerConfig } from '../config.js';
@@ -104,6 +104,14 @@ export class ReplicationService implements Replication, ReplicationHost {
 
   async isAllowed(tenant: string, cluster: string): Promise<boolean> {
     return (await this.#broker.directory.tenant(tenant))?.allowedClusters.includes(cluster) === true;
+  }
+
+  async reachOf(topic: TopicName): Promise<readonly string[] | undefined> {
+    const { directory, partitionedTopics } = this.#broker;
+    const remotes = await directory.remoteClustersOf(topic);
+    if (remotes.length === 0) return (await directory.namespace(topic.namespaceName)) && remotes;
+    // Scalable topics are not replicated.
+    return (await partitionedTopics.find(partitionedTopicOf(topic)))?.layout === undefined ? remotes : [];
   }
 
   async createSubscriptionAt(target: MigrationTarget, topic: TopicName, subscription: string, stop: AbortSignal): Promise<void> {

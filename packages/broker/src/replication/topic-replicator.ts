@@ -10,6 +10,7 @@ import type { MessageRate } from '../policies/message-rate.js';
 import { Inflow } from '../subscription/traffic.js';
 import { storedAtMs } from '../topic/entry-times.js';
 import { replicationErrors } from './errors.js';
+import { LetterFilter } from './letter-filter.js';
 import { OutboundSession, type SentEntry, type SessionOwner } from './outbound-session.js';
 import { isQuotaRefusal, serverErrorOf } from './remote/errors.js';
 import type { ReplicationHost } from './replication-host.js';
@@ -298,7 +299,7 @@ export class TopicReplicator implements Replicator, SessionOwner {
   }
 
   async #sendNext(after: Position, room: number): Promise<void> {
-    const { host, log } = this.#parts;
+    const { host, log, topic } = this.#parts;
     const rewindsCount = this.#rewindsCount;
     const isCurrent = (): boolean => rewindsCount === this.#rewindsCount;
     const entryBytes = Math.ceil(log.bytesAfter(after) / Math.max(1, log.countBetween(after, log.lastConfirmed)));
@@ -312,10 +313,11 @@ export class TopicReplicator implements Replicator, SessionOwner {
       this.#memory.take(readBytes - bytes);
       bytes = readBytes;
       this.#blockedAt = undefined;
+      const letters = new LetterFilter(host, topic, this.remoteCluster);
       for (const entry of entries) {
         position = entry.position;
-        let outcome = isCurrent() && this.#forward(entry);
-        for (; typeof outcome === 'object'; outcome = isCurrent() && this.#forward(entry)) await outcome;
+        let outcome = isCurrent() && this.#forward(entry, letters);
+        for (; typeof outcome === 'object'; outcome = isCurrent() && this.#forward(entry, letters)) await outcome;
         if (!outcome) break;
       }
       if (this.entryTrouble === undefined) this.#retries.reset();
@@ -350,7 +352,7 @@ export class TopicReplicator implements Replicator, SessionOwner {
   }
 
   /** Skips or sends an entry. Returns false if it has to wait, or a promise after which to call again. */
-  #forward(entry: StoredEntry): boolean | Promise<void> {
+  #forward(entry: StoredEntry, letters: LetterFilter): boolean | Promise<void> {
     const { host, log } = this.#parts;
     const { position, payload } = entry;
     if (isHeld(log, position)) return false;
@@ -359,6 +361,8 @@ export class TopicReplicator implements Replicator, SessionOwner {
     const { markerType, replicatedFrom, replicateTo, schemaVersion, messagesInBatch: messagesCount = 1, chunksCount = 0 } = message.metadata;
     const isForOthers = replicateTo.length > 0 && !replicateTo.includes(this.remoteCluster);
     if (markerType !== undefined || replicatedFrom !== undefined || isForOthers) return this.#skip(position);
+    const mayCross = letters.mayCross(position, message);
+    if (mayCross !== true) return mayCross || this.#skip(position);
     const storedMs = storedAtMs(log, entry);
     if (this.ttlMs !== undefined && storedMs + this.ttlMs <= host.clock.wallMs()) {
       this.expired.add(recentMonoMs(host.clock), 1, 0);
