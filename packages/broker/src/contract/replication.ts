@@ -37,6 +37,8 @@ export interface Replicator {
 export interface MarkerListener {
   /** Called once everything that this replicator sent before the marker is stored. Never throws. */
   markerReceived(remoteCluster: string, marker: Marker): void;
+  /** That cluster may have dropped the markers that it got before. */
+  replicatorConnected(remoteCluster: string): void;
 }
 
 /** How far one replicator lags, and why. */

@@ -33,7 +33,7 @@ async function consume(t: Test, cluster: GeoCluster, topic = 'orders'): Promise<
   const session = new TestConsumer(() => 0);
   const options = { ...testSubscription, subscription: 's', initial: 'earliest', flow: { kind: 'window', size: 1000 } } as const;
   session.consumer = await (await cluster.topic(topic)).subscribe(options, session);
-  const timer = setInterval(() => session.deliveries.length > 0 && session.consumer.acknowledgeUpTo(session.deliveries.at(-1).entry.position), 50);
+  const timer = setInterval(() => session.consumer.acknowledge(session.deliveries.map(({ entry }) => entry.position)), 50);
   t.teardown(() => clearInterval(timer));
   return (count) => until(() => session.deliveries.length === count, `${count} in ${cluster.name}`, 60_000);
 }

@@ -169,3 +169,98 @@ t.test('messages of a third cluster reach a standby after the last snapshot → 
   await until(() => markers().length > 0, 'markers arrive');
   await until(() => setTimeout(200).then(() => markers().length === 0), 'the idle topic stops sending markers');
 });
+
+const subscriptionPath = 'persistent/geo/shop/orders/subscription/s';
+let probesCount = 0;
+
+/** Resolves once `to` has handled the updates that `from` sends for its present subscriptions. */
+async function exchangeUpdates(from: GeoCluster, to: GeoCluster, topic = 'orders'): Promise<void> {
+  for (const round of [1, 2]) {
+    const name = `probe-${probesCount++}-${round}`;
+    await from.admin('PUT', `persistent/geo/shop/${topic}/subscription/${name}?replicated=true`);
+    await until(async () => (await to.topic(topic)).subscriptions.find(name), `${name} in ${to.name}`);
+  }
+}
+
+for (const side of ['a', 'b'] as const) {
+  t.test(`a subscription that is deleted in ${side} stays deleted, until either cluster creates it again`, async (t) => {
+    const clusters = await mesh(t, ['a', 'b']);
+    const [here, there] = side === 'a' ? [clusters.a, clusters.b] : [clusters.b, clusters.a];
+    await publishStep(there, there, ['first', 'second']);
+    await hasBacklog(here, 2);
+    const consumer = await consumerOn(there, 2);
+    consumer.ack('first');
+    await here.admin('DELETE', subscriptionPath);
+    consumer.ack('second');
+    await exchangeUpdates(there, here);
+    await here.admin('PUT', 'persistent/geo/shop/orders/unload');
+    await exchangeUpdates(there, here);
+    t.equal(await backlogIn(here), undefined);
+    t.same(await here.admin('GET', 'persistent/geo/shop/orders/properties'), {});
+
+    await here.admin('PUT', `${subscriptionPath}?replicated=true`, 'earliest');
+    await hasBacklog(here, 0);
+    await publishStep(there, there, ['third']);
+    for (const cluster of [here, there]) await cluster.admin('DELETE', `${subscriptionPath}?force=true`);
+    await there.admin('PUT', `${subscriptionPath}?replicated=true`);
+    await hasBacklog(here, 0);
+  });
+}
+
+t.test('an added partition does not bring back a deleted subscription', async (t) => {
+  const { a, b } = await mesh(t, ['a', 'b']);
+  const topic = 'persistent/geo/shop/wide';
+  await a.admin('PUT', `${topic}/partitions`, 1);
+  await a.admin('PUT', `${topic}/subscription/s?replicated=true`);
+  await exchangeUpdates(a, b, 'wide-partition-0');
+  await b.admin('DELETE', `${topic}/subscription/s`);
+  await a.admin('POST', `${topic}/partitions`, 2);
+  await exchangeUpdates(a, b, 'wide-partition-1');
+  t.notOk((await b.topic('wide-partition-1')).subscriptions.find('s'));
+});
+
+/** Two clusters with messages of both origins, from before any replicated subscription. */
+async function withHistory(t: Test) {
+  const { a, b } = await mesh(t, ['a', 'b']);
+  await hasBacklog(b, 0);
+  for (const cluster of [a, b]) await cluster.admin('DELETE', subscriptionPath);
+  for (const [index, origin] of [a, b, a, b, b, a].entries()) {
+    await origin.publish('orders', `m${index}`);
+    await origin.reaches('orders', origin === a ? 'b' : 'a');
+  }
+  return { a, b };
+}
+
+t.test('a new subscription at the end of a busy topic starts there in the standby too', async (t) => {
+  const { a, b } = await withHistory(t);
+  await a.admin('PUT', subscriptionPath);
+  await b.publish('orders', 'from b');
+  await a.publish('orders', 'from a');
+  await a.admin('POST', status, true);
+  await hasBacklog(b, 2);
+  t.same((await consumerOn(b, 2)).texts, ['from b', 'from a']);
+});
+
+t.test('a position among messages that no snapshot covers crosses exactly, also if the topic is unloaded at once', async (t) => {
+  const { a, b } = await withHistory(t);
+  await a.admin('PUT', `${subscriptionPath}?replicated=true`, 'earliest');
+  await hasBacklog(b, 6);
+  const consumer = await consumerOn(a, 6);
+  consumer.ack('m0', 'm1', 'm2');
+  await hasBacklog(b, 3);
+  consumer.ack('m3');
+  await a.admin('PUT', 'persistent/geo/shop/orders/unload');
+  await hasBacklog(b, 2);
+  t.same((await consumerOn(b, 2)).texts, ['m4', 'm5']);
+});
+
+t.test('a subscription that is created again at the end of a standby skips nothing in the active cluster', async (t) => {
+  const { a, b } = await mesh(t, ['a', 'b']);
+  await publishStep(a, a, names('m', 3));
+  await hasBacklog(b, 3);
+  await b.admin('DELETE', subscriptionPath);
+  await b.admin('PUT', `${subscriptionPath}?replicated=true`);
+  await until(async () => (await b.topic('orders')).replication.subscriptions.hasCurrentSnapshot, 'a snapshot');
+  await exchangeUpdates(b, a);
+  t.equal(await backlogIn(a), 3);
+});

@@ -1,21 +1,21 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import { type ClusterPosition, decodeMarker, encodeMarker } from '@daybook/proto/internal';
+import { type ClusterPosition, decodeMarker, type SubscriptionMarker } from '@daybook/proto/internal';
 import type { Timer } from '@daybook/runtime';
-import { topicErrors } from '../contract/errors.js';
 import type { Reason } from '../contract/explanation.js';
-import type { Marker, MarkerListener, Replicator } from '../contract/replication.js';
+import type { Marker, MarkerListener } from '../contract/replication.js';
 import { beforeAll } from '../managed-ledger/managed-ledger-api.js';
 import { checkSubscriptionName } from '../policies/names.js';
-import { isReplicated, replicatedMark } from '../subscription/replication-role.js';
+import { isReplicated } from '../subscription/replication-role.js';
 import type { Subscription } from '../subscription/subscription.js';
 import type { Subscriptions } from '../topic/subscriptions.js';
 import { unansweredSnapshots } from './replicator-status.js';
-import type { Snapshot } from './snapshot-history.js';
+import { followIntoGap, type GapParts } from './snapshot-gap.js';
 import { type SnapshotParts, SnapshotTaker } from './snapshot-taker.js';
 import { StoredSnapshots, type StoredSnapshotsParts } from './stored-snapshots.js';
+import { UpdateSender } from './update-sender.js';
 
-export interface ReplicatedSubscriptionsParts extends SnapshotParts, StoredSnapshotsParts {
-  readonly subscriptions: Pick<Subscriptions, 'list' | 'find' | 'create'>;
+export interface ReplicatedSubscriptionsParts extends GapParts, SnapshotParts, StoredSnapshotsParts {
+  readonly subscriptions: Pick<Subscriptions, 'list' | 'find' | 'createCopy'>;
   readonly snapshotIntervalMs: number;
 }
 
@@ -23,8 +23,7 @@ export interface ReplicatedSubscriptionsParts extends SnapshotParts, StoredSnaps
 const silentIntervalsMax = 20;
 const silenceMinMs = 2_000;
 
-/** The update that each cluster has, or that is in flight. */
-type SentUpdates = Map<string, { readonly snapshot: Snapshot | undefined; isInFlight: boolean }>;
+type Update = Extract<SubscriptionMarker, { kind: 'update' }>;
 
 /**
  * Keeps the replicated subscriptions of one topic at matching positions in all clusters: docs/internals/geo-replication.md.
@@ -33,7 +32,8 @@ type SentUpdates = Map<string, { readonly snapshot: Snapshot | undefined; isInFl
 export class ReplicatedSubscriptions implements MarkerListener {
   readonly #parts: ReplicatedSubscriptionsParts;
   readonly #taker: SnapshotTaker;
-  readonly #sent = new WeakMap<Subscription, SentUpdates>();
+  readonly #senders = new WeakMap<Subscription, UpdateSender>();
+  readonly #searches = new Map<Subscription, () => Promise<void>>();
   /** The clusters that have responded since their replicator connected. The others may be dropping markers. */
   readonly #responding = new Set<string>();
   #snapshots: StoredSnapshots | undefined;
@@ -74,6 +74,11 @@ export class ReplicatedSubscriptions implements MarkerListener {
     this.wake();
   }
 
+  replicatorConnected(remoteCluster: string): void {
+    for (const subscription of this.#replicated()) this.#senders.get(subscription)?.repeat(remoteCluster);
+    this.#taker.retry();
+  }
+
   /** Without a replicator back to the sender no snapshot can complete, so its markers are dropped. */
   markerReceived(remoteCluster: string, encoded: Marker): void {
     if (this.#isClosed || !this.#parts.replicators.has(remoteCluster)) return;
@@ -81,10 +86,7 @@ export class ReplicatedSubscriptions implements MarkerListener {
       const marker = decodeMarker(encoded);
       if (marker?.kind === 'request') this.#taker.respond(remoteCluster, marker.snapshotId);
       else if (marker?.kind === 'response' && marker.cluster.cluster === remoteCluster) this.#responded(marker.snapshotId, marker.cluster);
-      else if (marker?.kind === 'update') {
-        const own = marker.clusters?.find(({ cluster }) => cluster === this.#parts.clusterName);
-        if (own !== undefined) this.#follow(remoteCluster, marker.subscription, own).catch((error: unknown) => this.#warn(error));
-      }
+      else if (marker?.kind === 'update') this.#follow(remoteCluster, marker).catch((error: unknown) => this.#warn(error));
     } catch (error) {
       this.#warn(error);
     }
@@ -114,61 +116,62 @@ export class ReplicatedSubscriptions implements MarkerListener {
     // Every second tick, also if a timer fires a little early.
     this.#taker.request(0.75 * snapshotIntervalMs);
     for (const subscription of replicated) {
-      const sent: SentUpdates = this.#sent.get(subscription) ?? new Map();
-      this.#sent.set(subscription, sent);
-      const snapshot = subscription.replicationRole.updateLead() ? this.#newestPassed(subscription) : undefined;
-      for (const replicator of replicators.values()) this.#sendUpdate(replicator, { name: subscription.name, snapshot, sent });
+      const sender = this.#senders.get(subscription) ?? new UpdateSender({ ...this.#parts, warn: (error) => this.#warn(error) }, subscription);
+      this.#senders.set(subscription, sender);
+      sender.send(this.#snapshots.history);
     }
   }
 
-  #newestPassed(subscription: Subscription): Snapshot | undefined {
-    return this.#snapshots?.history.newestPassed((position) => subscription.hasPassed(position));
-  }
-
-  /** An update without a snapshot only creates the subscription, which then keeps the messages for a failover. */
-  #sendUpdate(replicator: Replicator, { name, snapshot, sent }: { name: string; snapshot: Snapshot | undefined; sent: SentUpdates }): void {
-    const { remoteCluster: cluster, isConnected } = replicator;
-    // A cluster that has crashed may have lost the last update after confirming it.
-    if (!isConnected) return void sent.delete(cluster);
-    const last = sent.get(cluster);
-    if (last !== undefined && (last.isInFlight || snapshot === undefined || last.snapshot === snapshot)) return;
-    const position = snapshot?.remotes.find((remote) => remote.cluster === cluster) ?? { cluster, position: beforeAll };
-    const update = { snapshot, isInFlight: true };
-    sent.set(cluster, update);
-    void replicator.sendMarker(encodeMarker({ kind: 'update', subscription: name, clusters: [position] }), beforeAll).then((isConfirmed) => {
-      update.isInFlight = false;
-      if (!isConfirmed) sent.delete(cluster);
-    });
-  }
-
   #responded(snapshotId: string, answer: ClusterPosition): void {
-    if (!this.#responding.has(answer.cluster)) for (const subscription of this.#replicated()) this.#sent.get(subscription)?.delete(answer.cluster);
+    if (!this.#responding.has(answer.cluster)) for (const subscription of this.#replicated()) this.#senders.get(subscription)?.repeat(answer.cluster);
     this.#responding.add(answer.cluster);
     const snapshot = this.#taker.responded(snapshotId, answer);
     if (snapshot === undefined) return;
-    const needed = this.#replicated().map((subscription) => this.#newestPassed(subscription)?.local ?? beforeAll);
+    const history = this.#snapshots?.history;
+    const needed = this.#replicated().map(
+      (subscription) => history?.newestPassed((position) => subscription.hasPassed(position))?.local ?? beforeAll,
+    );
     this.#snapshots?.add(snapshot, needed.sort(comparePositions)[0]);
   }
 
-  async #follow(remoteCluster: string, name: string, target: ClusterPosition): Promise<void> {
-    const { subscriptions } = this.#parts;
-    if (subscriptions.find(name) === undefined) await this.#create(name);
+  async #follow(remoteCluster: string, update: Update): Promise<void> {
+    const { subscriptions, clusterName } = this.#parts;
+    const { subscription: name, generation = 0, start, next, unconsumed = [] } = update;
+    const own = update.clusters?.find(({ cluster }) => cluster === clusterName);
+    if (own === undefined) return;
+    if (subscriptions.find(name) === undefined) {
+      checkSubscriptionName(name);
+      await subscriptions.createCopy(name, generation);
+    }
     const subscription = subscriptions.find(name);
     if (subscription === undefined || !subscription.cursor.isDurable || this.#isClosed) return;
-    if (!this.#taker.isOwn(remoteCluster, target)) throw new Error(`the position for ${name} belongs to an earlier history of this topic`);
-    const { cursor } = subscription;
-    const { ledgerId, entryId } = target.position;
-    subscription.follow({ ledgerId, entryId } as Position);
-    // An operator's choice not to replicate it from here stays.
-    if (!cursor.properties.has(replicatedMark)) cursor.setProperties(new Map(cursor.properties).set(replicatedMark, 1n));
+    const target = start ?? own;
+    if (![target, next ?? target].every((position) => this.#taker.isOwn(remoteCluster, position)))
+      throw new Error(`the position for ${name} belongs to an earlier history of this topic`);
+    const { replicationRole } = subscription;
+    replicationRole.join(generation);
     this.wake();
+    // A subscription that is created again at the end must not skip what the same name has yet to consume here.
+    const isIgnored = start !== undefined && !replicationRole.isCopyOf(generation);
+    if (isIgnored || (own.position.ledgerId < 0 && (start ?? next) === undefined))
+      return this.#senders.get(subscription)?.repeatPosition(remoteCluster);
+    subscription.follow(positionOf(target));
+    if (next !== undefined) await this.#followIntoGap(subscription, () => followIntoGap(this.#parts, subscription, positionOf(next), unconsumed));
   }
 
-  async #create(name: string): Promise<void> {
-    checkSubscriptionName(name);
-    await this.#parts.subscriptions.create(name, 'earliest').catch((error: unknown) => {
-      if (!topicErrors.SUBSCRIPTION_EXISTS.is(error)) throw error;
-    });
+  /** Runs one search at a time for each subscription. Of those that arrive meanwhile, only the newest runs. */
+  async #followIntoGap(subscription: Subscription, search: () => Promise<void>): Promise<void> {
+    const isRunning = this.#searches.has(subscription);
+    this.#searches.set(subscription, search);
+    if (isRunning) return;
+    try {
+      for (let done: typeof search | undefined; done !== this.#searches.get(subscription); ) {
+        done = this.#searches.get(subscription);
+        await done?.();
+      }
+    } finally {
+      this.#searches.delete(subscription);
+    }
   }
 
   /** A remote cluster repeats its markers several times a second. */
@@ -176,6 +179,10 @@ export class ReplicatedSubscriptions implements MarkerListener {
     const { logger, log } = this.#parts;
     if (this.#isClosed || this.#lastWarning === String(error)) return;
     this.#lastWarning = String(error);
-    logger.warn({ log: log.name, error }, "cannot apply a remote cluster's update of a replicated subscription");
+    logger.warn({ log: log.name, error }, 'cannot exchange the position of a replicated subscription');
   }
+}
+
+function positionOf({ position: { ledgerId, entryId } }: ClusterPosition): Position {
+  return { ledgerId, entryId } as Position;
 }

@@ -40,6 +40,10 @@ export class SnapshotHistory implements LoggedState<SnapshotRecord> {
     return this.#snapshots[this.#countWhile(({ local }) => hasPassed(local)) - 1];
   }
 
+  oldestAhead(hasPassed: (position: Position) => boolean): Snapshot | undefined {
+    return this.#snapshots[this.#countWhile(({ local }) => hasPassed(local))];
+  }
+
   /** Keeps at most one snapshot for each equal period, because a slow subscription needs the oldest as much as the newest. */
   #thinOut(): void {
     const times = this.#snapshots.map(({ takenMs }) => takenMs);

@@ -81,6 +81,11 @@ export class SnapshotTaker {
     this.#sendRequests(id);
   }
 
+  /** Asks again soon if the newest request is unanswered, also after the retries have run out. */
+  retry(): void {
+    if (this.#last?.isComplete === false) this.#last = undefined;
+  }
+
   /** Gives up the pending snapshots, whose markers may be lost or whose clusters have changed. */
   reset(): void {
     this.#requests.clear();

@@ -55,7 +55,7 @@ export class TopicReplication {
     this.#topic = topic;
     this.#log = log;
     const { clock, random, logger, clusterName, ledgers, snapshotIntervalMs } = host;
-    const parts = { clock, random, logger, clusterName, ledgers, snapshotIntervalMs, log };
+    const parts = { clock, random, logger, clusterName, ledgers, snapshotIntervalMs, log, tenant: topic.name.tenant };
     this.subscriptions = new ReplicatedSubscriptions({ ...parts, replicators: this.#replicators, subscriptions: topic.subscriptions });
     topic.publishing.markerListener = this.subscriptions;
   }

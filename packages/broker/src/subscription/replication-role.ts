@@ -1,9 +1,12 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
-import type { Traffic } from './traffic.js';
 
 /* Cursor properties. They are persisted together with the position that they describe. */
 const leadsKey = 'daybook.replicated.leads';
+/** Rises each time a subscription of this name is made replicated. All clusters adopt the highest. */
+const generationKey = 'daybook.replicated.generation';
+/** The generation whose update created this cursor. */
+const copyOfKey = 'daybook.replicated.copyOf';
 const rewoundLedgerKey = 'daybook.replicated.rewound.ledger';
 const rewoundEntryKey = 'daybook.replicated.rewound.entry';
 
@@ -14,26 +17,70 @@ export function isReplicated({ properties }: Pick<Cursor, 'properties'>): boolea
   return properties.get(replicatedMark) === 1n;
 }
 
+/** By the value of {@link leadsKey}. A subscription that `starts` was made replicated here, and nothing has moved it since. */
+const roles = ['follows', 'leads', 'starts'] as const;
+export type Role = (typeof roles)[number];
+
+/** 0 for a subscription that an earlier release or Pulsar has made replicated. */
+export function generationOf({ properties }: Pick<Cursor, 'properties'>): number {
+  return Number(properties.get(generationKey) ?? 0);
+}
+
+/** The cursor properties of a replicated subscription on a new partition. */
+export function replicatedProperties(generation: number): Map<string, bigint> {
+  return new Map([
+    [replicatedMark, 1n],
+    [generationKey, BigInt(generation)],
+  ]);
+}
+
+/** The cursor properties of a subscription that a remote cluster's update creates. */
+export function copyProperties(generation: number): Map<string, bigint> {
+  return replicatedProperties(generation).set(copyOfKey, BigInt(generation));
+}
+
 /** Decides whether a replicated subscription sends its position to other clusters, and which of theirs it accepts. */
 export class ReplicationRole {
   readonly #cursor: Cursor;
-  readonly #traffic: Traffic;
-  #seenAckMs = 0;
+  /** Since the topic was loaded, a local consumer was the last to move the cursor. */
+  #isConsumed = false;
 
-  constructor(cursor: Cursor, traffic: Traffic) {
+  constructor(cursor: Cursor) {
     this.#cursor = cursor;
-    this.#traffic = traffic;
   }
 
-  /** Takes the lead after a new local acknowledgement. Returns whether this cluster sends its position. */
-  updateLead(): boolean {
-    if (this.#traffic.lastAckedMs !== this.#seenAckMs) this.#setLead(1n);
-    return this.#cursor.properties.get(leadsKey) === 1n;
+  get current(): Role {
+    return roles[Number(this.#cursor.properties.get(leadsKey) ?? 0)] ?? 'follows';
+  }
+
+  /** Makes the subscription replicated on a client's request. */
+  begin(generation: number): void {
+    this.#set(replicatedProperties(Math.max(generation, generationOf(this.#cursor) + 1)));
+    if (this.#isConsumed) this.#setRole('leads');
+    else if (this.current === 'follows') this.#setRole('starts');
+  }
+
+  /** A remote cluster replicates a subscription of this name. An operator's choice not to replicate it from here stays. */
+  join(generation: number): void {
+    if (!this.#cursor.properties.has(replicatedMark)) this.#set(new Map([[replicatedMark, 1n]]));
+    if (generation > generationOf(this.#cursor)) this.#set(new Map([[generationKey, BigInt(generation)]]));
+    if (this.#isConsumed) this.acknowledged();
+  }
+
+  isCopyOf(generation: number): boolean {
+    return this.#cursor.properties.get(copyOfKey) === BigInt(generation);
+  }
+
+  /** A local consumer has acknowledged a message. The lead is stored with that acknowledgement, so no restart separates them. */
+  acknowledged(): void {
+    this.#isConsumed = true;
+    if (isReplicated(this.#cursor)) this.#setRole('leads');
   }
 
   /** Gives up the lead. Call when anything other than a local consumer's acknowledgement moves the cursor. */
   resign(): void {
-    this.#setLead(0n);
+    this.#isConsumed = false;
+    this.#setRole('follows');
   }
 
   /** Other clusters repeat their positions, which must not undo a backward seek from `from`. */
@@ -48,9 +95,11 @@ export class ReplicationRole {
     return comparePositions(position, { ledgerId, entryId } as Position) > 0;
   }
 
-  #setLead(value: bigint): void {
-    const { properties } = this.#cursor;
-    this.#seenAckMs = this.#traffic.lastAckedMs;
-    if ((properties.get(leadsKey) ?? 0n) !== value) this.#cursor.setProperties(new Map(properties).set(leadsKey, value));
+  #setRole(role: Role): void {
+    if (this.current !== role) this.#set(new Map([[leadsKey, BigInt(roles.indexOf(role))]]));
+  }
+
+  #set(properties: ReadonlyMap<string, bigint>): void {
+    this.#cursor.setProperties(new Map([...this.#cursor.properties, ...properties]));
   }
 }

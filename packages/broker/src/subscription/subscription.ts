@@ -187,8 +187,13 @@ export class Subscription implements ConsumerOwner {
     // Not delivered here is fine: whoever knows an id of this topic may acknowledge it, and it never comes.
     for (const id of this.withChunks(ids)) count += this.#settle(id);
     if (count === 0) return;
-    countAcknowledged(count, this.#parts.clock, [consumer.traffic, this.traffic]);
+    this.#countAcknowledged(count, [consumer.traffic, this.traffic]);
     if (comparePositions(this.cursor.markDelete, markBefore) !== 0) this.lastMarkDeleteAdvancedMs = this.traffic.lastAckedMs;
+  }
+
+  #countAcknowledged(count: number, traffics: Traffic[]): void {
+    countAcknowledged(count, this.#parts.clock, traffics);
+    if (count > 0) this.replicationRole.acknowledged();
   }
 
   /** Adds the leading chunks to the ids of delivered last chunks. */
@@ -198,11 +203,11 @@ export class Subscription implements ConsumerOwner {
 
   /** Everything up to and including this message. An id that is none here has no effect. */
   acknowledgeUpTo(consumer: Consumer, position: MessageIds): void {
-    const { log, clock } = this.#parts;
+    const { log } = this.#parts;
     const isStored = comparePositions(log.next(log.previous(position)), position) === 0 && comparePositions(position, log.lastConfirmed) <= 0;
     if (this.#isClosed || !(isStored || this.isOnlyInView(position))) return;
     const count = this.#passUpTo(position);
-    if (count > 0) countAcknowledged(count, clock, [consumer.traffic, this.traffic]);
+    if (count > 0) this.#countAcknowledged(count, [consumer.traffic, this.traffic]);
   }
 
   /** Resolves when every acknowledgement so far survives a failover. */
@@ -221,7 +226,7 @@ export class Subscription implements ConsumerOwner {
       this.cursor.setProperties(new Map(properties).set(storesAllBatchesKey, 1n));
     let count = 0;
     for (const { message, isCumulative } of acks) count += isCumulative ? this.#passUpTo(message) : this.#settle(message);
-    countAcknowledged(count, this.#parts.clock, [this.traffic]);
+    this.#countAcknowledged(count, [this.traffic]);
     if (this.#trimmedAcks !== undefined) await this.#trimmedAcks.applied();
     await this.cursor.flush();
   }
@@ -258,7 +263,7 @@ export class Subscription implements ConsumerOwner {
   }
 
   get replicationRole(): ReplicationRole {
-    this.#replicationRole ??= new ReplicationRole(this.cursor, this.traffic);
+    this.#replicationRole ??= new ReplicationRole(this.cursor);
     return this.#replicationRole;
   }
 

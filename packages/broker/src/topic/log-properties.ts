@@ -19,6 +19,8 @@ export const holdsKey = '#holds';
 export const loadingKey = '#loading';
 /** The id of the last finished restore or import. */
 export const loadedKey = '#loaded';
+/** The replicated subscriptions that were deleted here, as JSON. */
+export const deletedSubscriptionsKey = '#deletedSubscriptions';
 
 const internalKeys: readonly string[] = [
   policiesKey,
@@ -32,6 +34,7 @@ const internalKeys: readonly string[] = [
   holdsKey,
   loadingKey,
   loadedKey,
+  deletedSubscriptionsKey,
 ];
 
 /** Removes the broker's internal keys from a topic's properties. */

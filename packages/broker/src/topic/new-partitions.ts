@@ -4,13 +4,13 @@ import { forEachOf } from '@daybook/runtime';
 import { compactionKey, compactionWantedKey } from '../compaction/compaction.js';
 import type { Growth } from '../contract/broker.js';
 import { replicatorPrefix } from '../contract/replication.js';
-import type { LogDescription, ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
+import type { Cursor, LogDescription, ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import { isBrokersCursor } from '../managed-ledger/managed-ledger-api.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { commonPolicies } from '../policies/topic-policies.js';
 import type { TenantAccount } from '../quotas/tenant-account.js';
-import { isReplicated, replicatedMark } from '../subscription/replication-role.js';
-import { policiesIn, policiesKey } from './log-properties.js';
+import { generationOf, isReplicated, replicatedProperties } from '../subscription/replication-role.js';
+import { deletedSubscriptionsKey, policiesIn, policiesKey } from './log-properties.js';
 
 export interface NewPartitions {
   readonly name: TopicName;
@@ -58,10 +58,12 @@ export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPart
   if (existing.every((log) => log === undefined) && Object.keys(copies).length === 0) return;
   const properties = new Map([[policiesKey, JSON.stringify(copies)]]);
   if (existing.some((log) => log?.properties.has(compactionKey) || log?.properties.has(compactionWantedKey))) properties.set(compactionWantedKey, '');
+  const deleted = existing.map((log) => log?.properties.get(deletedSubscriptionsKey)).find((text) => text !== undefined);
+  if (deleted !== undefined) properties.set(deletedSubscriptionsKey, deleted);
   const subscriptions = topicWideSubscriptions(existing);
   const replicated = await replicatedSubscriptions(ledgers, name, existing);
   const isTerminated = existing.every((log) => log?.isTerminated);
-  const inherits = subscriptions.size > 0 || isTerminated || properties.has(compactionWantedKey) || Object.keys(copies).length > 0;
+  const inherits = subscriptions.size > 0 || isTerminated || properties.size > 1 || Object.keys(copies).length > 0;
   const prepareOne = async (index: number): Promise<void> => {
     const logName = managedLedgerName(partitionOf(name, index));
     // An interrupted attempt may have left a log with outdated policies.
@@ -75,7 +77,7 @@ export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPart
         for (const [key, value] of properties) all.set(key, value);
       });
       for (const [subscription, notes] of subscriptions) {
-        const cursor = await log.openCursor(subscription, log.beforeFirst, new Map(replicated.has(subscription) ? [[replicatedMark, 1n]] : []));
+        const cursor = await log.openCursor(subscription, log.beforeFirst, replicated.get(subscription));
         if (notes.size > 0) await cursor.setNotes(notes);
       }
       if (isTerminated) await log.terminate();
@@ -103,11 +105,11 @@ function topicWideSubscriptions(logs: Logs): LogDescription['cursors'] {
   return new Map(wide.map(([name, { notes }]) => [name, notes]));
 }
 
-/** The mark is in a cursor's ledger, so only the first partition with a replicator is read. */
-async function replicatedSubscriptions(ledgers: ManagedLedgers, name: TopicName, logs: Logs): Promise<ReadonlySet<string>> {
+/** Their cursor properties, by name. These are in the cursors' ledgers, so only the first partition with a replicator is read. */
+async function replicatedSubscriptions(ledgers: ManagedLedgers, name: TopicName, logs: Logs): Promise<ReadonlyMap<string, Cursor['properties']>> {
   const index = logs.findIndex((log) => [...(log?.cursors.keys() ?? [])].some((cursor) => cursor.startsWith(replicatorPrefix)));
   const cursors = index < 0 ? [] : await ledgers.backlogs(managedLedgerName(partitionOf(name, index)));
-  return new Set(cursors.filter(isReplicated).map((cursor) => cursor.name));
+  return new Map(cursors.filter(isReplicated).map((cursor) => [cursor.name, replicatedProperties(generationOf(cursor))]));
 }
 
 /** These bound the record of a partitioned topic to about 256 KiB. */

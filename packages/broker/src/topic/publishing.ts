@@ -178,8 +178,11 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
       if (isChecked) producer.mayBeDeadLetters = mayBeDeadLetters;
       return producer;
     };
-    // Exclusive access is a matter of each cluster.
-    if (options.replicatesFrom !== undefined) return join(undefined);
+    if (options.replicatesFrom !== undefined) {
+      this.markerListener?.replicatorConnected(options.replicatesFrom);
+      // Exclusive access is a matter of each cluster.
+      return join(undefined);
+    }
     if ((options.accessMode ?? 'Shared') !== 'Shared') return this.access.take(options, join);
     this.access.checkShared();
     return join(undefined);

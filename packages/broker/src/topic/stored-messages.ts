@@ -16,6 +16,7 @@ import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { deadLetterCursor, positionText } from '../managed-ledger/managed-ledger-api.js';
 import type { Offload, OffloadRequest } from '../managed-ledger/offload/offload-api.js';
 import { isAborted, isPassed, lastReadable, lastStable } from '../managed-ledger/visibility.js';
+import { deletedGeneration } from '../replication/deleted-subscriptions.js';
 import type { TopicReplication } from '../replication/topic-replication.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { isReplicated, replicatedMark } from '../subscription/replication-role.js';
@@ -226,9 +227,12 @@ export class StoredMessages implements TopicStorage {
   }
 
   async setNotes(subscription: string, notes: Partial<SubscriptionNotes>): Promise<void> {
-    const { cursor } = this.#topic.subscriptions.get(subscription);
+    const { cursor, replicationRole } = this.#topic.subscriptions.get(subscription);
     if (!cursor.isDurable) throw topicErrors.UNSUPPORTED('Storing properties on a non-durable subscription');
-    if (notes.isReplicated !== undefined) cursor.setProperties(new Map(cursor.properties).set(replicatedMark, notes.isReplicated ? 1n : 0n));
+    if (notes.isReplicated === false) cursor.setProperties(new Map(cursor.properties).set(replicatedMark, 0n));
+    // The time exceeds generations that this cluster has never seen.
+    else if (notes.isReplicated && !isReplicated(cursor))
+      replicationRole.begin(Math.max(Math.floor(this.#host.clock.wallMs()), deletedGeneration(this.#log, subscription) + 1));
     this.#topic.replication?.subscriptions.wake();
     await (notes.properties === undefined ? cursor.flush() : cursor.setNotes(notes.properties));
   }

@@ -17,8 +17,9 @@ import type { Policies } from '../policies/namespace-policies.js';
 import { subscriptionDispatchRate, topicDispatchRate } from '../policies/rates.js';
 import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
 import type { TenantAccount } from '../quotas/tenant-account.js';
+import { deletedGeneration, recordDeletion } from '../replication/deleted-subscriptions.js';
 import { type Consumer, readsView } from '../subscription/consumer.js';
-import { isReplicated } from '../subscription/replication-role.js';
+import { copyProperties, generationOf, isReplicated, replicatedMark } from '../subscription/replication-role.js';
 import { Subscription } from '../subscription/subscription.js';
 import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../subscription/subscription-parts.js';
 import type { Inflow } from '../subscription/traffic.js';
@@ -242,6 +243,19 @@ export class Subscriptions implements SubscriptionHost {
     await this.#withinQuota(name, () => this.#create(name, initial));
   }
 
+  /** Creates the copy of a remote cluster's replicated subscription, unless it exists, or this generation was deleted here. */
+  async createCopy(name: string, generation: number): Promise<void> {
+    const isWanted = (): boolean => !this.#byName.has(name) && generation > deletedGeneration(this.#log, name);
+    if (!isWanted()) return;
+    await this.#withinQuota(name, async () => {
+      while (this.#busy?.has(name)) await this.#busy.get(name);
+      this.#assertOpen();
+      if (!isWanted()) return;
+      admitSubscription(this.#topic, this, name);
+      await this.#whileBusy(name, () => this.#open(name, 'earliest', this.#startOf('earliest', true, copyProperties(generation))));
+    });
+  }
+
   /** Creates a subscription of a parent segment. No limit applies: a refusal would stop the split, and with it the producers. */
   inherit(name: string): Promise<void> {
     return this.#create(name, 'earliest', { isAdmitted: true });
@@ -276,6 +290,7 @@ export class Subscriptions implements SubscriptionHost {
     if (!cursor.isDurable) return;
     await this.#whileBusy(name, async () => {
       try {
+        if (cursor.properties.has(replicatedMark)) await recordDeletion(this.#log, name, generationOf(cursor));
         await this.#log.deleteCursor(name, { keepsOnFailure: true });
       } catch (error) {
         // Not deleted as far as we know: it must not be gone from sight while it still holds data back.

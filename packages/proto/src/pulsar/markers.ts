@@ -6,11 +6,21 @@ const messageId = { ledgerId: [1, 'number', '!'], entryId: [2, 'number', '!'] } 
 /** `incarnation` is Daybook's own field: it names the history of the topic that the position belongs to. Pulsar drops it. */
 const clusterPosition = { cluster: [1, 'string', '!'], position: [2, messageId, '!'], incarnation: [100, 'string'] } as const;
 
+/** Daybook's own fields of an update, which Pulsar and release 0.4.0 skip: docs/internals/geo-replication.md. */
+const updateExtensions = {
+  generation: [100, 'number'],
+  /** Replaces `clusters` for a subscription that no consumer has moved yet. It moves only the copy that this generation has created. */
+  start: [101, clusterPosition],
+  /** The subscription has also passed the entries up to here, until the first that is at or after its origin's `unconsumed` position. */
+  next: [102, clusterPosition],
+  unconsumed: [103, clusterPosition, '*'],
+} as const;
+
 /** The markers of replicated subscriptions that travel between clusters, from PulsarMarkers.proto. */
 const markerTable = {
   request: [10, { snapshotId: [1, 'string', '!'], sourceCluster: [2, 'string'] }],
   response: [11, { snapshotId: [1, 'string', '!'], cluster: [2, clusterPosition, '!'] }],
-  update: [13, { subscription: [1, 'string', '!'], clusters: [2, clusterPosition, '*'] }],
+  update: [13, { subscription: [1, 'string', '!'], clusters: [2, clusterPosition, '*'], ...updateExtensions }],
 } as const;
 
 type Kind = keyof typeof markerTable;
