@@ -140,6 +140,7 @@ t.test('markers → passed on once the entries before them are stored, and only 
   const world = await TopicWorld.open();
   const seen: unknown[] = [];
   world.topic.publishing.markerListener = {
+    replicatorConnected() {},
     markerReceived: (cluster, { type, payload }) => seen.push([cluster, type, Buffer.from(payload).toString(), world.log.entriesCount]),
   };
   const marker = (markerType: number): Buffer => replicatedEntry('1:1', 'payload', { markerType });
