@@ -22,8 +22,6 @@ export interface NewPartitions {
   readonly options: ManagedLedgerOptions;
   /** The policies in the topic's record. Undefined if only its partitions have them. */
   readonly sharedPolicies: Readonly<Policies> | undefined;
-  /** Some brokers read policies only from the partitions. */
-  readonly needsPolicyCopies: boolean;
   /** The copied subscriptions count against the tenant's quota. */
   readonly account?: TenantAccount | undefined;
 }
@@ -48,13 +46,14 @@ export function copiedPolicies(logs: Logs): Policies {
 
 /**
  * Gives new partitions the state of their topic before any client can see them: subscriptions, compaction, termination
- * and, in a mixed cluster, policies. Safe to repeat after an interruption.
+ * and policies. Safe to repeat after an interruption.
  */
 export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPartitions): Promise<void> {
-  const { name, from, to, options, sharedPolicies, needsPolicyCopies, account } = growth;
+  const { name, from, to, options, sharedPolicies, account } = growth;
   const logs = await describePartitions(ledgers, name, account === undefined ? from : to);
   const existing = logs.slice(0, from);
-  const copies = needsPolicyCopies ? (sharedPolicies ?? copiedPolicies(existing)) : {};
+  // Release 0.3.0 reads policies only from the partitions, and would delete messages by the namespace's.
+  const copies = sharedPolicies ?? copiedPolicies(existing);
   if (existing.every((log) => log === undefined) && Object.keys(copies).length === 0) return;
   const properties = new Map([[policiesKey, JSON.stringify(copies)]]);
   if (existing.some((log) => log?.properties.has(compactionKey) || log?.properties.has(compactionWantedKey))) properties.set(compactionWantedKey, '');

@@ -144,7 +144,7 @@ export class StoredPartitions implements PartitionedTopics {
 
   /** False if the growth fence or partition count has changed meanwhile. The caller must then prepare the partitions again. */
   async #tryGrow(name: TopicName, partitions: number, lastSequenceIds: LastSequenceIds | undefined): Promise<boolean> {
-    const { store, ledgers, ledgerOptions, policies, features } = this.#parts;
+    const { store, ledgers, ledgerOptions, policies } = this.#parts;
     const path = paths.partitionedTopic(name);
     const sharedPolicies = await this.migratePolicies(name);
     const before = await readRecord(store, path);
@@ -158,7 +158,6 @@ export class StoredPartitions implements PartitionedTopics {
       options: ledgerOptions((await policies(name.namespaceName)) ?? {}),
       sharedPolicies,
       account: this.#parts.accountOf(name.tenant),
-      needsPolicyCopies: sharedPolicies === undefined || !features.supports('sharedTopicPolicies'),
     });
     const growths = withGrowth(topic.growths ?? [], topic.partitions, (await lastSequenceIds?.()) ?? new Map());
     return changeRecord(store, path, (record) => {
