@@ -45,6 +45,7 @@ import { LiveBrokers } from './ownership/live-brokers.js';
 import { LoadBalance } from './ownership/load-balance.js';
 import { heartbeatBroker } from './ownership/lookup.js';
 import { Membership } from './ownership/membership.js';
+import { checkMinimumLevel } from './ownership/minimum-level.js';
 import { OwnerCalls } from './ownership/owner-calls.js';
 import { Ownership } from './ownership/ownership.js';
 import { PartitionMonitor } from './ownership/partition-monitor.js';
@@ -440,6 +441,7 @@ class RunningBroker implements Broker {
 
   async start(): Promise<void> {
     const { store, config, logger } = this.#parts;
+    await checkMinimumLevel(store);
     await bootstrap(store, {
       clusterName: config.clusterName,
       bundlesCount: config.defaultNumberOfNamespaceBundles,
@@ -448,7 +450,8 @@ class RunningBroker implements Broker {
     });
     await Promise.all([this.gate.start(), this.settings.load()]);
     await this.#membership.start();
-    await Promise.all([this.features.start(), this.quotas.start()]);
+    // Again, because a broker that raises the minimum can see this one only now.
+    await Promise.all([checkMinimumLevel(store), this.features.start(), this.quotas.start()]);
     // In the background: nothing that clients do waits for a leader.
     this.#election = new LeaderElection({
       store,

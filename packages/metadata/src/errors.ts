@@ -31,6 +31,11 @@ export const clusterErrors = defineErrors('CLUSTER', {
     text: (layout: string) =>
       `the cluster uses an unsupported ledger layout (${layout}); Daybook supports HierarchicalLedgerManagerFactory:1. Choose another metadata path`,
   },
+  RELEASE_TOO_OLD: {
+    retry: 'never',
+    text: (reason: string, needed: string, own: number) =>
+      `the cluster uses ${reason}, which needs feature level ${needed}, and this release has level ${own}. Install the release that last ran here, or a newer one`,
+  },
   NOT_INITIALISED: { retry: 'later', text: () => 'there is no cluster at this metadata path yet: initialise it first, or check the path' },
   NO_CLUSTER: {
     retry: 'later',

@@ -22,7 +22,7 @@ export const featureLevels = {
   binaryProtocol: 3,
   transactions: 3,
   offload: 3,
-  // Unreleased.
+  // Release c7ed560.
   brokerEntryMetadata: 4,
   compactedTombstones: 4,
   exclusiveKeyRanges: 4,

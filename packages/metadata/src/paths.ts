@@ -53,6 +53,8 @@ export const paths = {
   rebalancing: '/daybook/rebalancing',
   /** By which brokers know each other. */
   brokerKey: '/daybook/broker-key',
+  /** The lowest feature level that a broker needs to start. */
+  minimumFeatureLevel: '/daybook/minimum-feature-level',
   revokedTokens: '/daybook/revoked-tokens',
   /** Release c878d18 marked leaving bookies here. `Departures` migrates the marks. */
   drainingBookies: '/daybook/draining-bookies',
