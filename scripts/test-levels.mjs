@@ -25,7 +25,7 @@ const integration = [
   /^packages\/broker\/dist\/(front-end\/(connection-limits|connection-memory|error-mapping|policy-limits|tls-listener)|start-front-end)\./,
   /^packages\/broker\/dist\/(audit\/protocols|binary\/(relay|scalable-sessions)|diagnosis\/replication-findings|compaction\/compacted-subscriptions|http\/(generated-calls|routes\/(problems|tenant-quotas)|who-may)|ownership\/paused-broker|routing\/(remote-partitions|topic-changes)|topic\/(admission|deletion-races))\./,
   /^packages\/broker\/dist\/managed-ledger\/(append\/payload-queue|cursors\/(ack-set|cursor-state-format)|offload\/objects\/folder-store)\./,
-  /^packages\/broker\/dist\/replication\/(policies\/|(remote\/cluster-access|remote-topics|replicated-messages|topic-replication)\.)/,
+  /^packages\/broker\/dist\/replication\/(policies\/|(letter-filter|quotas|remote\/cluster-access|remote-(schemas|topics)|replicated-(messages|subscriptions)|topic-replication)\.)/,
   /^packages\/runtime\/dist\/(real\/|crc32c\.|sim\/event-queue\.)/,
 ];
 
