@@ -140,6 +140,23 @@ const checks: Record<string, () => Promise<void>> = {
     assert.equal((await replicated('typed'))[0]?.metadata.schemaVersion?.at(-1), 1);
   },
 
+  async 'schema versions reach Pulsar oldest first, whichever is used first'() {
+    for (const server of [daybook, pulsar]) await admin(server, 'PUT', 'namespaces/geo/shop/schemaCompatibilityStrategy', 'BACKWARD');
+    for (const names of [['x', 'y', 'z'], ['x', 'y'], ['x']]) {
+      const schema = JSON.stringify({ type: 'record', name: 'Order', fields: names.map((name) => ({ name, type: 'int' })) });
+      await admin(daybook, 'POST', 'schemas/geo/shop/evolved/schema', { type: 'AVRO', schema, properties: {} });
+    }
+    const versions = [1, 2, 0];
+    await publish(
+      'evolved',
+      versions.map((version) => ({ payload: Buffer.from('x'), schemaVersion: Buffer.alloc(8).fill(version, 7) })),
+    );
+    assert.deepEqual(
+      (await replicated('evolved')).map(({ metadata }) => metadata.schemaVersion?.at(-1)),
+      versions,
+    );
+  },
+
   async 'kill -9 of the source stores no duplicate, and a source that was rolled back loses nothing'() {
     const [first, second, third] = [texts('first', 3000), texts('second', 5), texts('third', 10)];
     const copy = `${daybook.folder}-copy`;
