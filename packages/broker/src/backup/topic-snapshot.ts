@@ -8,9 +8,9 @@ import { incarnationKey, isReplicatorCursor } from '../managed-ledger/cursor-kin
 import type { LogCursor } from '../managed-ledger/cursors/cursors.js';
 import { deadLetterCursor, deduplicationCursor, isBrokersCursor, keepsTrimmedKey, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { lastStable } from '../managed-ledger/visibility.js';
-import { replicatedMark } from '../subscription/replication-role.js';
+import { generationKey, replicatedMark } from '../subscription/replication-role.js';
 import { baselineOf } from '../subscription/view-position.js';
-import { createdKey, epochKey, policiesKey } from '../topic/log-properties.js';
+import { createdKey, deletedSubscriptionsKey, epochKey, policiesKey } from '../topic/log-properties.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
 import { portablePolicies } from './portable-policies.js';
 import { markOf } from './topic-load.js';
@@ -47,7 +47,9 @@ function stateOf(cursor: LogCursor): CursorState {
     // A restored replicator draws a new incarnation.
     properties: isReplicatorCursor(cursor)
       ? [[incarnationKey, '0']]
-      : asText(properties).filter(([key]) => key === replicatedMark || (key === keepsTrimmedKey && baselineOf(cursor) !== undefined)),
+      : asText(properties).filter(
+          ([key]) => key === replicatedMark || key === generationKey || (key === keepsTrimmedKey && baselineOf(cursor) !== undefined),
+        ),
     notes: name === deadLetterCursor ? [] : [...notes],
   };
 }
@@ -67,7 +69,7 @@ export async function endOfTopic(topic: PersistentTopic, transactions: Transacti
   await awaitCommits(topic, transactions, clock);
   await publishing.deduplication.ready();
   topic.assertOpen();
-  const properties = new Map([...topic.properties, ...[...log.properties].filter(([key]) => key === epochKey)]);
+  const properties = new Map([...topic.properties, ...[...log.properties].filter(([key]) => key === epochKey || key === deletedSubscriptionsKey)]);
   properties.set(policiesKey, JSON.stringify(portablePolicies(topic.policies)));
   if (compaction.isWanted(0)) properties.set(compactionWantedKey, '');
   const suspended = topic.isLoading ? log.cursors.get(deduplicationCursor) : undefined;

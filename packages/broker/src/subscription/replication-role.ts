@@ -4,7 +4,7 @@ import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
 /* Cursor properties. They are persisted together with the position that they describe. */
 const leadsKey = 'daybook.replicated.leads';
 /** Rises each time a subscription of this name is made replicated. All clusters adopt the highest. */
-const generationKey = 'daybook.replicated.generation';
+export const generationKey = 'daybook.replicated.generation';
 /** The generation whose update created this cursor. */
 const copyOfKey = 'daybook.replicated.copyOf';
 const rewoundLedgerKey = 'daybook.replicated.rewound.ledger';

@@ -16,6 +16,8 @@ t.test('a restored replicator sends its backlog without a client, and does not b
   await from.publish('orders', [entry('before')]);
   await from.admin.post(`${namespace}/replication`, ['standalone', 'b']);
   await from.publish('orders', [entry('waiting')]);
+  await from.calls.json('PUT', `${topics}/orders/subscription/deleted?replicated=true`);
+  await from.calls.json('DELETE', `${topics}/orders/subscription/deleted`);
   await takeBackup({ ...parts, calls: from.calls });
   await restoreBackup({ ...parts, calls: to.calls });
   await to.admin.post('clusters/b', { brokerServiceUrl: remote.frontEnd.binary.urls.brokerServiceUrl });
@@ -23,4 +25,5 @@ t.test('a restored replicator sends its backlog without a client, and does not b
   await to.publish('orders', [entry('after')]);
   t.same(await remote.backlog(2, 'orders', 's'), ['waiting', 'after']);
   t.same(await to.admin.get(`${topics}/orders/subscriptions`), ['kept']);
+  t.match((await to.load('orders')).log.properties.get('#deletedSubscriptions'), '"deleted"', 'a remote cluster cannot bring it back');
 });
