@@ -184,3 +184,14 @@ t.test('the broker ignores foreign ids until the client confirms the reset', asy
   for (const command of [{ type: 'confirmReset' }, { messageId }]) socket.send(JSON.stringify(command));
   await until(async () => (await backlog()) === 0);
 });
+
+t.test('a commit after a failover fails, although the new cluster has committed a transaction with that id', async (t) => {
+  const { west, roaming, failOver } = await setUp(t);
+  const committed = new Set<string>();
+  const outcome = roaming.transaction(async (transaction) => {
+    await transaction.send(roaming.producer('t'), 'only in east');
+    await until(async () => committed.add(await west.client.transaction(({ id }) => id)).has(transaction.id));
+    await failOver();
+  });
+  await t.rejects(outcome, { code: 'REFUSED', status: 409, message: /begun in another cluster/ });
+});

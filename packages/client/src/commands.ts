@@ -2,10 +2,12 @@ import type { Connection } from './connection.js';
 import { ClientError } from './errors.js';
 import { within } from './time-limit.js';
 
-interface Response {
+export interface CommandResponse {
   readonly result?: string;
   readonly context?: string;
   readonly txnId: string;
+  /** The cluster in which a transaction was begun. Brokers of 0.4.0 or older do not tell. */
+  readonly cluster?: string;
   readonly status?: number;
   readonly errorMsg?: string;
 }
@@ -13,18 +15,18 @@ interface Response {
 /** Transaction commands on one connection that wait for their responses. */
 export class Commands {
   readonly #connection: Connection;
-  readonly #waiting = new Map<string, { resolve(txnId: string): void; reject(error: Error): void }>();
+  readonly #waiting = new Map<string, { resolve(response: CommandResponse): void; reject(error: Error): void }>();
   #count = 0;
 
   constructor(connection: Connection) {
     this.#connection = connection;
   }
 
-  /** Resolves to the transaction's id. After `UNREACHABLE` or `TIMEOUT`, the command may or may not have taken effect. */
-  async send(command: { readonly type: string } & Record<string, unknown>, timeoutMs: number): Promise<string> {
+  /** After `UNREACHABLE` or `TIMEOUT`, the command may or may not have taken effect. */
+  async send(command: { readonly type: string } & Record<string, unknown>, timeoutMs: number): Promise<CommandResponse> {
     while (this.#connection.socket === undefined) await this.#connection.ready({ timeoutMs });
     const context = String(this.#count++);
-    const responded = new Promise<string>((resolve, reject) => this.#waiting.set(context, { resolve, reject }));
+    const responded = new Promise<CommandResponse>((resolve, reject) => this.#waiting.set(context, { resolve, reject }));
     this.#connection.socket.send(JSON.stringify({ ...command, context }));
     return await within(responded, { timeoutMs }, () => `no response to a transaction's ${command.type} within ${Math.round(timeoutMs)} ms`).finally(
       () => this.#waiting.delete(context),
@@ -34,9 +36,10 @@ export class Commands {
   /** False if the frame is not a response. */
   received(text: string): boolean {
     if (!text.startsWith('{"result"')) return false;
-    const { result, context = '', txnId, status = 0, errorMsg = '' } = JSON.parse(text) as Response;
+    const response = JSON.parse(text) as CommandResponse;
+    const { result, context = '', status = 0, errorMsg = '' } = response;
     const waiter = this.#waiting.get(context);
-    if (result === 'ok') waiter?.resolve(txnId);
+    if (result === 'ok') waiter?.resolve(response);
     else waiter?.reject(new ClientError(status >= 500 ? 'UNREACHABLE' : 'REFUSED', errorMsg, status));
     return true;
   }

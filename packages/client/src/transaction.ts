@@ -1,5 +1,5 @@
 import type { Brokers } from './brokers.js';
-import { Commands } from './commands.js';
+import { type CommandResponse, Commands } from './commands.js';
 import type { Producer } from './compatibility.js';
 import { Connection } from './connection.js';
 import { badArgument, ClientError } from './errors.js';
@@ -53,17 +53,18 @@ export class TransactionRunner {
 
   async run<R>(work: (transaction: Transaction) => R | Promise<R>, { timeoutMs }: TransactionOptions): Promise<R> {
     await this.#connection.ready();
-    const transaction = new OpenTransaction(await this.#repeat({ type: 'begin', timeoutMs }));
-    const { id: txnId, messages } = transaction;
+    const { txnId, cluster } = await this.#repeat({ type: 'begin', timeoutMs, tellCluster: true });
+    const transaction = new OpenTransaction(txnId);
+    const { messages } = transaction;
     try {
       const result = await transaction.prepare(work);
-      await this.#repeat({ type: 'commit', txnId });
+      await this.#repeat({ type: 'commit', txnId, cluster });
       for (const message of messages) message.ack();
       return result;
     } catch (error) {
       // Both are harmless if the commit has succeeded after all. If the abort fails, the timeout applies.
       for (const message of messages) message.nack();
-      await this.#repeat({ type: 'abort', txnId }).catch(() => {});
+      await this.#repeat({ type: 'abort', txnId, cluster }).catch(() => {});
       throw error;
     }
   }
@@ -73,7 +74,7 @@ export class TransactionRunner {
     await this.#connection.close();
   }
 
-  async #repeat(command: Parameters<Commands['send']>[0]): Promise<string> {
+  async #repeat(command: Parameters<Commands['send']>[0]): Promise<CommandResponse> {
     const deadlineMs = performance.now() + this.#brokers.timeoutMs;
     for (;;) {
       try {

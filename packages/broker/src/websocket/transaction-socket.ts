@@ -1,6 +1,7 @@
 import { partitionOf } from '@daybook/proto';
 import { coordinatorOf, coordinatorsTopic } from '../contract/transactions.js';
 import { Refused } from '../front-end/error-mapping.js';
+import { clusterIdentity } from '../routing/topic-origin.js';
 import { Responder } from './responder.js';
 import type { SessionParts } from './session-parts.js';
 import type { SessionHandler } from './session-socket.js';
@@ -39,18 +40,16 @@ export class TransactionSocket implements SessionHandler {
 
   closed(): void {}
 
-  #respondTo({ type, txnId: id, timeoutMs, context }: Record<string, unknown>): void {
-    const {
-      broker: { transactions },
-      random,
-      session,
-    } = this.#parts;
+  #respondTo({ type, txnId: id, timeoutMs, context, tellCluster, cluster }: Record<string, unknown>): void {
+    const { broker, random, session } = this.#parts;
+    const { transactions } = broker;
     const { role } = session.caller;
     void this.#responder.run(typeof context === 'object' ? undefined : context, async () => {
       if (type === 'begin') {
         if (timeoutMs !== undefined && typeof timeoutMs !== 'number') throw new Refused(400, 'timeoutMs must be a number');
         return {
           txnId: await transactions.call(partitionOf(coordinatorsTopic, random.u32() % this.#coordinatorsCount), 'begin', { role, timeoutMs }),
+          ...(tellCluster === true && { cluster: await clusterIdentity(broker) }),
         };
       }
       if (type !== 'commit' && type !== 'abort')
@@ -59,6 +58,9 @@ export class TransactionSocket implements SessionHandler {
           `A command must be a text frame of at most ${commandBytesMax} bytes with a JSON object whose type is begin, commit or abort`,
         );
       if (typeof id !== 'string') throw new Refused(400, 'txnId must be the string that begin returned');
+      // Every cluster counts its transactions from the same number.
+      if (cluster !== undefined && cluster !== (await clusterIdentity(broker)))
+        throw new Refused(409, `transaction ${id} was begun in another cluster, and its outcome is unknown here`);
       await transactions.call(coordinatorOf(id), 'end', { id, role, outcome: type === 'commit' ? 'committed' : 'aborted' });
       return { txnId: id };
     });
