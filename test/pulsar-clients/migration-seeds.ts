@@ -9,6 +9,8 @@ import { pulsarSettings, runSeeds } from './migration/seeded-migration.js';
 
 const [firstSeed = 1, count = 20] = process.argv.slice(2).map(Number);
 const seeds = Array.from({ length: count }, (_, index) => firstSeed + index);
+// The optimising compiler and the log would take much of the machine.
+Object.assign(process.env, { PULSAR_EXTRA_OPTS: '-XX:TieredStopAtLevel=1', PULSAR_LOG_ROOT_LEVEL: 'error', PULSAR_LOG_LEVEL: 'error' });
 const [pulsar, daybook] = await Promise.all([startPulsar(pulsarSettings), startDaybook()]);
 let results: boolean[];
 try {
