@@ -19,7 +19,9 @@ const pages: [status: number, headers: Record<string, string>, body: string][] =
 for (const [status, headers, body] of pages) {
   t.test(`a proxy's ${status} ${body} is a transient fault`, async (t) => {
     const { base } = await frontEndUnderTest(t);
-    const page = createServer((_request, response) => response.writeHead(status, headers).end(body));
+    const page = createServer(({ url }, response) =>
+      url === '/login' ? response.end('<h1>Sign in</h1>') : response.writeHead(status, headers).end(body),
+    );
     await once(page.listen(0, '127.0.0.1'), 'listening');
     t.teardown(() => page.close().closeAllConnections());
     let port = (page.address() as AddressInfo).port;
@@ -48,4 +50,18 @@ t.test("a broker's refusals are final, and its text responses are results", asyn
   await t.rejects(client.consumer('no/such/topic', 's').ready(), { code: 'REFUSED', status: 404 });
   await t.rejects(client.admin.put('persistent/public/default/t/partitions', 'many'), { code: 'REFUSED', status: 400 });
   t.equal(await client.admin.get('brokers/version'), '0.0.0-test');
+});
+
+t.test('a redirect to a broker is followed, unless it would turn a POST into a GET', async (t) => {
+  const { base } = await frontEndUnderTest(t);
+  let status = 307;
+  const front = createServer(({ url }, response) => response.writeHead(status, { location: `http://${base}${url}` }).end());
+  await once(front.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => front.close().closeAllConnections());
+  const { admin } = new Client(`http://127.0.0.1:${front.address().port}`);
+  const path = 'namespaces/public/default/messageTTL';
+  await admin.post(path, 5);
+  status = 302;
+  await t.rejects(admin.post(path, 6), { code: 'UNREACHABLE' });
+  t.equal(await admin.get(path), 5);
 });

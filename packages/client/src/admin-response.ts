@@ -1,9 +1,28 @@
 import { ClientError } from './errors.js';
 import { foreignResponse, reasonIn } from './refusal.js';
-import type { PlainResponse } from './types.js';
+import type { ClientOptions, PlainRequest, PlainResponse } from './types.js';
 
 /** Exactly how brokers label text. */
 const brokerTextType = 'text/plain; charset=utf-8';
+
+const redirectsMax = 20;
+
+/** Follows redirects, except those that would turn a POST into a GET, whose response would pass for the POST's. */
+export async function responseTo(
+  send: NonNullable<ClientOptions['fetch']>,
+  url: string,
+  request: PlainRequest,
+  redirectsCount = 0,
+): Promise<PlainResponse> {
+  if (request.method !== 'POST') return await send(url, request);
+  const response = await send(url, { ...request, redirect: 'manual' });
+  const location = [307, 308].includes(response.status) && redirectsCount < redirectsMax && response.headers?.get('location');
+  if (!location) return response;
+  const next = new URL(location, url);
+  // As in `fetch`, the token stays with its origin.
+  const { authorization: _token, ...others } = request.headers;
+  return await responseTo(send, next.href, next.origin === new URL(url).origin ? request : { ...request, headers: others }, redirectsCount + 1);
+}
 
 /** Returns parsed JSON, text, or undefined for an empty body. Throws `REFUSED` for a broker's refusal, and `UNREACHABLE` if no broker has responded. */
 export async function resultOf(response: PlainResponse, request: { method: string; url: string; path: string }): Promise<unknown> {

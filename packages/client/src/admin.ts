@@ -1,5 +1,5 @@
 import { type AdminOptions, completePath, type PlainPath } from './admin-path.js';
-import { resultOf } from './admin-response.js';
+import { responseTo, resultOf } from './admin-response.js';
 import type { Brokers } from './brokers.js';
 import { ClientError, unreachable } from './errors.js';
 import type { AdminCalls } from './generated/admin-calls.js';
@@ -31,7 +31,6 @@ export class AdminClient {
     const request: PlainRequest = {
       method,
       signal: signals,
-      redirect: 'manual',
       headers: {
         ...(body !== undefined && { 'content-type': 'application/json' }),
         ...(token !== undefined && { authorization: `Bearer ${token}` }),
@@ -41,7 +40,7 @@ export class AdminClient {
     for (let triesLeft = this.#brokers.urls.length; ; triesLeft--) {
       const url = this.#brokers.next();
       try {
-        return await resultOf(await (this.#brokers.options.fetch ?? fetch)(url + path, request), { method, url, path });
+        return await resultOf(await responseTo(this.#brokers.options.fetch ?? fetch, url + path, request), { method, url, path });
       } catch (error) {
         if (error instanceof ClientError && error.code !== 'UNREACHABLE') throw error;
         signal?.throwIfAborted();

@@ -14,7 +14,6 @@ export interface PlainRequest {
   readonly headers: Record<string, string>;
   readonly body?: string;
   readonly signal: AbortSignal;
-  /** Brokers never redirect a call. */
   readonly redirect?: 'manual';
 }
 
