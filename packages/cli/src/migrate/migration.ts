@@ -147,6 +147,8 @@ export class Migration {
   async recordCompletion(): Promise<void> {
     const { sides, redirect, selection } = this.#parts;
     for (const namespace of sides.record.names('namespace').filter((name) => selection.touches(name))) {
+      // The mark also concerns the topics that are not selected.
+      if (sides.record.get('namespace', namespace).isMarked && !selection.hasAllOf(namespace)) continue;
       if (redirect.isBegun(namespace)) await redirect.allowCreation(namespace);
       await sides.record.set('namespace', namespace, { isCuttingOver: undefined, isMarked: undefined });
     }

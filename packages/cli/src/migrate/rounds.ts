@@ -36,6 +36,8 @@ export class Rounds {
   readonly #running = new Set<LogCopy>();
   /** Topics that the source does not load under the mark. */
   readonly #locked = new Set<LogCopy>();
+  /** Each further reload of a topic waits twice as long, so that one that stays broken does not keep the mark lifted. */
+  readonly #reloadsCounts = new Map<LogCopy, number>();
   readonly #unsealedSinceMs = new Map<LogCopy, number>();
 
   constructor(parts: RoundParts) {
@@ -110,9 +112,10 @@ export class Rounds {
     const { attempts, handOver, redirect, copies } = this.#parts;
     const locked = [...this.#locked].filter((copy) => !this.#running.has(copy) && !attempts.failures.has(copy.topic));
     this.#locked.clear();
-    const overdue = locked.filter(({ topic }) => attempts.failingForMs(topic) >= reloadAfterMs);
+    const overdue = locked.filter((copy) => attempts.failingForMs(copy.topic) >= reloadAfterMs * 2 ** (this.#reloadsCounts.get(copy) ?? 0));
     for (const namespace of new Set(overdue.map((copy) => copy.namespace))) {
       const topics = locked.filter((copy) => copy.namespace === namespace);
+      for (const copy of topics) this.#reloadsCounts.set(copy, (this.#reloadsCounts.get(copy) ?? 0) + 1);
       const refusal = await redirect.whyNotLift(namespace);
       if (refusal !== undefined) for (const { topic } of topics) attempts.failed(topic, refusal);
       else await handOver.reload(namespace, topics);

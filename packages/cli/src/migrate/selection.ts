@@ -66,7 +66,7 @@ export class Selection {
   }
 
   has(topic: string): boolean {
-    return this.#hasAllOf(parseTopicName(topic).namespaceName) || this.#topics.includes(wholeName(topic));
+    return this.hasAllOf(parseTopicName(topic).namespaceName) || this.#topics.includes(wholeName(topic));
   }
 
   /** By tenant. The cluster's own namespaces must be named, unless `withOwn`. */
@@ -74,9 +74,9 @@ export class Selection {
     const named = [...this.#namespaces, ...this.#topics.map((topic) => parseTopicName(topic).namespaceName)];
     const found = new Map<string, string[]>();
     for (const tenant of await calls.json<string[]>('GET', 'tenants')) {
-      if (!this.#hasAllOf(tenant) && !named.some((name) => name.startsWith(`${tenant}/`))) continue;
+      if (!this.hasAllOf(tenant) && !named.some((name) => name.startsWith(`${tenant}/`))) continue;
       const all = (await calls.json<string[]>('GET', `namespaces/${pathOf(tenant)}`).catch(ignoring(404))) ?? [];
-      const wanted = all.filter((name) => named.includes(name) || (this.#hasAllOf(name) && (withOwn || !ownNamespaces.test(name))));
+      const wanted = all.filter((name) => named.includes(name) || (this.hasAllOf(name) && (withOwn || !ownNamespaces.test(name))));
       if (wanted.length > 0 || tenant !== 'pulsar') found.set(tenant, wanted);
     }
     return found;
@@ -120,7 +120,7 @@ export class Selection {
       else if (partition === undefined) topics.set(log, 0);
     }
     // An unwanted topic is no obstacle.
-    if (!this.#hasAllOf(namespace)) for (const name of strays.keys()) if (!this.#topics.includes(name)) strays.delete(name);
+    if (!this.hasAllOf(namespace)) for (const name of strays.keys()) if (!this.#topics.includes(name)) strays.delete(name);
     return { topics: new Map([...topics].sort(([a], [b]) => (a < b ? -1 : 1))), strays };
   }
 
@@ -134,7 +134,8 @@ export class Selection {
     );
   }
 
-  #hasAllOf(name: string): boolean {
+  /** `name` is a tenant or a namespace. */
+  hasAllOf(name: string): boolean {
     return this.isEverything || this.#tenants.includes(name.split('/')[0] as string) || this.#namespaces.includes(name);
   }
 }
