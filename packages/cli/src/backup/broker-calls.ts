@@ -82,7 +82,8 @@ export class BrokerCalls {
     if (response.ok) return response.body;
     const { reason = `${response.status} ${response.statusText}`, code } = refusalIn(response.body);
     const isOldBroker = response.status === 404 && path.startsWith('backup/') && !String(code).startsWith('TOPIC_');
-    if (isOldBroker) throw new ClientError('REFUSED', `${url} runs a release that does not support this command: upgrade it`);
+    if (isOldBroker)
+      throw new ClientError('REFUSED', `${url} is not a Daybook broker, or runs a release that does not support this command: upgrade it`);
     throw new ClientError('REFUSED', reason, response.status);
   }
 }

@@ -3,6 +3,7 @@ import type { Position } from '@daybook/proto';
 import { positionText } from '../backup/topic-source.js';
 import { cliErrors } from '../errors.js';
 import { isLockedOut } from './redirect.js';
+import { wholeName } from './selection.js';
 import type { Sides } from './sides.js';
 import { createdMsOf, finalPositionOf, inspectLog, isAfter, isMigrated, later, storedLog } from './source-log.js';
 import { readSource, type SourceEntry } from './source-reader.js';
@@ -36,7 +37,7 @@ export async function checkLateMessages(sides: Sides, topic: string, { isMarked,
   if (isSameTopic && (end === undefined || !isMarked)) await verify(end ?? log.last);
   for await (const page of readSource(sides, { topic, after: isSameTopic ? (end ?? log.last) : origin, upTo: log.last, isCompacted: false }))
     throw cliErrors.NOT_DONE(
-      `entry ${positionText((page[0] as SourceEntry).position)} of ${topic} is on Pulsar, but not on Daybook: it was published after the topic was opened. Consume the rest on Pulsar, and delete the topic there`,
+      `entry ${positionText((page[0] as SourceEntry).position)} of ${topic} is on Pulsar, but not on Daybook: it was published after the topic was opened. Consume the messages from that entry on, and then delete ${wholeName(topic)} on Pulsar`,
     );
   if (isSealed) await record.set('log', topic, { end: later(end ?? origin, log.last), createdMs: createdMsOf(stored) });
   return isSealed;

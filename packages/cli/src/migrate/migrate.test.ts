@@ -242,10 +242,10 @@ t.test('the plan warns of equal cluster names and of C++ producers', async (t) =
     return request.endsWith('configuration/runtime') && reply({ clusterMigrationCheckDurationSeconds: '1' });
   });
   const options = { dryRun: true, manual: false, serviceUrl: ['pulsar://127.0.0.1:1'] };
-  t.notMatch(await migrate(options), /Both clusters|C\+\+/);
+  t.notMatch(await migrate(options), /Both clusters|C\+\+|cannot check/);
   const { url } = await site(t, { clusterName: 'old' });
   const printed = await migrate({ ...options, url, from: front });
-  t.match(printed, /Both clusters are named old.*C\+\+ client .* use \S+orders\./s);
+  t.match(printed, /cannot check the address for clients.*Both clusters are named old.*C\+\+ client .* use \S+orders\./s);
 });
 
 t.test('a cut-over holds producers off, and never unloads a marked topic under its consumers', async (t) => {
@@ -312,7 +312,8 @@ t.test('a later run needs no flags, and follows changes to what an earlier one c
     [await to.calls.json('GET', `${namespace}/maxProducersPerTopic`), await to.calls.json('GET', `${topics}/orders/maxProducers`)],
     [6, undefined],
   );
-  t.notMatch(await migrate({ dryRun: true }), /this run continues/, 'a finished plan is not continued');
+  t.match(await migrate({ manual: undefined, cutOver: true }), /--topic orders --manual\n.*serves 1 topic/s, 'the same command selects no more');
+  await t.rejects(migrate({ topic: ['orders', 'mistyped'], cutOver: true }), /Pulsar has no \S+mistyped/);
 });
 
 t.test('a topic that the source has recreated is copied afresh, whatever its shape', async (t) => {

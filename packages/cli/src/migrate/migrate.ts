@@ -6,9 +6,9 @@ import { abortMigration } from './abort.js';
 import { Migration, type MigrationOptions } from './migration.js';
 import { counted, countedLogs, type PlanParts, planText } from './plan.js';
 import { Redirect, type RedirectOptions } from './redirect.js';
-import { endPlan, optionsText, resumedOptions, savePlan } from './resume.js';
+import { finishPlan, optionsText, resumedOptions, savePlan, wasFound } from './resume.js';
 import { requestsAtOnceMax, Selection, type SelectionOptions } from './selection.js';
-import { connectSides, type SideOptions } from './sides.js';
+import { connectSides, type SideOptions, serverAt } from './sides.js';
 import { readRefusal } from './source-reader.js';
 
 export interface MigrateOptions extends SideOptions, SelectionOptions, RedirectOptions, MigrationOptions {
@@ -51,6 +51,7 @@ export async function runMigration(given: MigrateOptions, output: Output): Promi
     const survey = await migration.survey(true);
     const plan = { sides, survey, selection, copies: migration.copies, redirect, whyManual, resumed: optionsText(resumed) };
     const isBegun = await checkPlan(plan);
+    if (whyManual === undefined && !isBegun) await checkServiceUrls(plan, output);
     output.print(await planText(plan));
     // Clients of the other topics are waiting during a cut-over.
     if (survey.conflicts.length > 0 && (!isBegun || options.dryRun))
@@ -59,7 +60,7 @@ export async function runMigration(given: MigrateOptions, output: Output): Promi
     output.print('');
     await savePlan(sides.record, options);
     await migration.start(survey);
-    if (await carryOut(migration, options, output)) await endPlan(sides.record, selection);
+    if (await carryOut(migration, options, output)) await finishPlan(sides.record, options, resumed);
   } finally {
     sides.client.close();
   }
@@ -71,11 +72,11 @@ async function checkPlan({ sides, survey, selection, copies, whyManual }: PlanPa
   const isBegun = marked !== undefined || survey.namespaces.some((namespace) => sides.record.get('namespace', namespace).isCuttingOver);
   const [error] = survey.errors.values();
   if (error !== undefined && !isBegun) throw error;
-  const missing = selection.missingFrom(survey.tenants, survey.topics);
-  const isKnown =
-    copies.length + survey.deletions.length > 0 || (sides.record.get('source').plans ?? []).some((plan) => selection.covers(new Selection(plan)));
-  if (missing !== undefined && !isKnown) throw cliErrors.NOT_DONE(`Pulsar has no ${missing}`);
-  if (missing !== undefined) survey.leftOut.push(`${missing}: Pulsar does not have it`);
+  for (const name of selection.missingFrom(survey.tenants, survey.topics)) {
+    if (wasFound(sides.record, name)) survey.leftOut.push(`${name}: Pulsar no longer has it`);
+    else if (isBegun) survey.conflicts.push(`Pulsar has no ${name}`);
+    else throw cliErrors.NOT_DONE(`Pulsar has no ${name}`);
+  }
   const pending = copies.filter(({ isOpen }) => !isOpen);
   if (whyManual !== undefined && pending.some(({ namespace }) => survey.marked.has(namespace))) {
     survey.conflicts.push(`Pulsar has marked ${marked} as migrated, and the command cannot continue that cut-over, because ${whyManual}`);
@@ -89,6 +90,15 @@ async function checkPlan({ sides, survey, selection, copies, whyManual }: PlanPa
     if (refusal !== undefined) survey.conflicts.push(`${topic} cannot be read: ${refusal}. Allow one more Exclusive subscription on Pulsar`);
   });
   return false;
+}
+
+/** Clients may reach an address that this machine cannot, so only a response from another server is a conflict. */
+async function checkServiceUrls({ survey, redirect }: PlanParts, output: Output): Promise<void> {
+  for (const url of redirect.serviceUrls) {
+    const server = await serverAt(url).catch(({ message }: Error) => void output.warn(`cannot check the address for clients: ${message}`));
+    if (server !== undefined && !/^daybook/i.test(server))
+      survey.conflicts.push(`${url} is not a Daybook broker: give its address with --service-url`);
+  }
 }
 
 /** Returns whether the migration is complete. */

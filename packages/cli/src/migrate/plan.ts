@@ -150,7 +150,7 @@ export async function planText(parts: PlanParts): Promise<string> {
   ];
   return [
     printable(`Plan: from ${source.url} (cluster ${source.cluster}) to ${target.url} (cluster ${target.cluster})`),
-    ...section('Options of the unfinished migration, which this run continues', parts.resumed === '' ? [] : [parts.resumed]),
+    ...section('Options of an earlier run, which this run continues', parts.resumed === '' ? [] : [parts.resumed]),
     ...section('Before you start', source.cluster === target.cluster ? sameNameLines(target.cluster) : []),
     ...section('Copy', copied),
     ...section('Cannot be taken over', leftOut.length === 0 ? ['Nothing was found.'] : leftOut.sort()),

@@ -32,6 +32,8 @@ export interface Subscription extends Pick<CursorState, 'name' | 'properties' | 
 interface SourcePart {
   /** The unfinished plans, oldest first. */
   readonly plans?: readonly RecordedPlan[];
+  /** The options of a finished run that took its selection from a plan. Repeating that command must not select more. */
+  readonly repeated?: RecordedPlan | undefined;
   /** The redirect URLs that the command has stored on the source. */
   readonly urls?: ClusterUrls | undefined;
 }

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { site } from '../backup/testing/site.js';
 import { MigrationRecord } from './record.js';
-import { endPlan, optionsText, resumedOptions, savePlan } from './resume.js';
+import { endPlan, finishPlan, optionsText, resumedOptions, savePlan } from './resume.js';
 import { Selection } from './selection.js';
 
 const serviceUrl = ['pulsar://daybook:6650'];
@@ -34,4 +34,14 @@ t.test("concurrent runs keep each other's plans, and end only their own", async 
   await Promise.all(records.map((record, index) => savePlan(record, { namespace: [`a/x${index}`, `a/y${index}`] })));
   await endPlan(records[0], new Selection({ namespace: ['a/x0', 'a/y0', 'a/x1'] }));
   t.same(resumedOptions(await MigrationRecord.read(calls, 'm'), {}).namespace.sort(), ['a/x2', 'a/y1', 'a/y2']);
+});
+
+t.test('a cut-over that a following run has finished is still the one to repeat', async (t) => {
+  const record = await MigrationRecord.read((await site(t)).calls, 'm');
+  const selection = { namespace: ['a/x'] };
+  await savePlan(record, { ...selection, cutOver: true });
+  await finishPlan(record, selection, {});
+  t.same(resumedOptions(record, {}), selection);
+  await finishPlan(record, { ...selection, cutOver: true }, {});
+  t.same(resumedOptions(record, {}), {}, 'after a cut-over that named its selection, no selection means everything');
 });

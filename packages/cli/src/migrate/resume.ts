@@ -1,12 +1,13 @@
 import type { MigrationRecord, RecordedPlan } from './record.js';
-import { Selection, type SelectionOptions } from './selection.js';
+import { Selection, type SelectionOptions, wholeName } from './selection.js';
 
 const selectionFields = ['tenant', 'namespace', 'topic'] as const;
 
-/** The options that an unfinished plan adds to those that were given. */
+/** The options that earlier runs add to those that were given. */
 export function resumedOptions(record: MigrationRecord, given: RecordedPlan): RecordedPlan {
-  const { plans: all = [] } = record.get('source');
+  const { plans: unfinished = [], repeated } = record.get('source');
   const asked = new Selection(given);
+  const all = unfinished.length === 0 && asked.isEverything && repeated !== undefined ? [repeated] : unfinished;
   const overlapping = all.filter((plan) => new Selection(plan).overlaps(asked));
   const cutOvers = overlapping.filter(({ cutOver }) => cutOver);
   // Without a selection, an interrupted cut-over goes first, and never widens to namespaces that are only being copied.
@@ -49,6 +50,24 @@ export function savePlan(record: MigrationRecord, options: RecordedPlan): Promis
 /** The selection is migrated, or its migration is aborted. */
 export function endPlan(record: MigrationRecord, selection: Selection): Promise<void> {
   return record.update('source', '', (part) => ({ ...part, plans: without(part.plans, selection) }));
+}
+
+/** Ends the plan of a migrated selection. `resumed` has the options that the run has inherited. */
+export async function finishPlan(record: MigrationRecord, options: RecordedPlan, resumed: RecordedPlan): Promise<void> {
+  const selection = new Selection(options);
+  const { tenant, namespace, topic, manual } = { ...resumed, manual: options.manual };
+  if (!new Selection(resumed).isEverything) await record.set('source', '', { repeated: { tenant, namespace, topic, manual } });
+  const { plans = [] } = await record.refresh('source');
+  // A following run can finish a cut-over that was killed, and its operator will still repeat that.
+  if (options.cutOver || !plans.some((plan) => plan.cutOver && new Selection(plan).overlaps(selection))) await endPlan(record, selection);
+}
+
+/** Whether an earlier run has found this tenant, namespace or topic on the source. */
+export function wasFound(record: MigrationRecord, name: string): boolean {
+  const isNamed = ({ tenant = [], namespace = [], topic = [] }: RecordedPlan): boolean =>
+    [...tenant, ...namespace, ...topic.map(wholeName)].includes(name);
+  const { plans = [], repeated = {} } = record.get('source');
+  return [...plans, repeated].some(isNamed) || (['tenant', 'namespace', 'topic'] as const).some((kind) => record.get(kind, name).applied);
 }
 
 function unionOf(plans: readonly RecordedPlan[]): SelectionOptions {

@@ -124,14 +124,14 @@ export class Selection {
     return { topics: new Map([...topics].sort(([a], [b]) => (a < b ? -1 : 1))), strays };
   }
 
-  /** The first name that the source does not have. */
-  missingFrom(tenants: ReadonlyMap<string, readonly string[]>, topics: TopicList): string | undefined {
+  /** The names that the source does not have. */
+  missingFrom(tenants: ReadonlyMap<string, readonly string[]>, topics: TopicList): string[] {
     const namespaces = [...tenants.values()].flat();
-    return (
-      this.#tenants.find((name) => !tenants.has(name)) ??
-      this.#namespaces.find((name) => !namespaces.includes(name)) ??
-      this.#topics.find((name) => !topics.has(name))
-    );
+    return [
+      ...this.#tenants.filter((name) => !tenants.has(name)),
+      ...this.#namespaces.filter((name) => !namespaces.includes(name)),
+      ...this.#topics.filter((name) => !topics.has(name)),
+    ];
   }
 
   /** `name` is a tenant or a namespace. */

@@ -1,4 +1,4 @@
-import { type ClusterAccess, PulsarClient } from '@daybook/broker/internal';
+import { type ClusterAccess, PulsarClient, remoteErrors } from '@daybook/broker/internal';
 import { ClientError } from '@daybook/client';
 import { RealClock } from '@daybook/runtime/real';
 import { readPemFile } from '@daybook/runtime/text';
@@ -141,9 +141,32 @@ export async function connectSides(options: SideOptions, warn: (text: string) =>
   const [first, ...others] = given ? [given] : known.flatMap((one) => one || []);
   if (first === undefined) throw cliErrors.USAGE(`Pulsar's cluster record has no binary service URL to match ${url}: give --from-service-url`);
   const [scheme] = first.split('://');
-  const hosts = [first, ...others].flatMap((one) => (one.startsWith(`${scheme}://`) ? (one.split('://')[1] as string).split(/[,;]/) : []));
-  const brokerUrls = hosts.map((host) => `${scheme}://${host.replace(/\/$/, '')}`);
-  const access: ClusterAccess = { restUrls: [], brokerUrls, tls: { ...trust, rejectUnauthorized: true }, token, listenerName: undefined };
-  const client = new PulsarClient('Pulsar', { clock: new RealClock(), clientVersion: 'daybook-migrate', access: async () => access, frameBytesMax });
+  const client = binaryClient(
+    [first, ...others].filter((one) => one.startsWith(`${scheme}://`)),
+    trust,
+    token,
+  );
   return { source, target, client, id, record };
+}
+
+/** The version text of the server at a binary URL. Undefined if it requires a token, which an unchecked address must not get. */
+export async function serverAt(url: string): Promise<string | undefined> {
+  const client = binaryClient([url], {}, undefined);
+  return client
+    .serviceConnection()
+    .then(
+      ({ server }) => server.serverVersion,
+      (error: unknown) => (remoteErrors.REFUSED.is(error) ? undefined : Promise.reject(error)),
+    )
+    .finally(() => client.close());
+}
+
+/** Each URL can list several hosts. */
+function binaryClient(urls: readonly string[], trust: { ca?: string }, token: string | undefined): PulsarClient {
+  const brokerUrls = urls.flatMap((url) => {
+    const [scheme, hosts = ''] = url.split('://');
+    return hosts.split(/[,;]/).map((host) => `${scheme}://${host.replace(/\/$/, '')}`);
+  });
+  const access: ClusterAccess = { restUrls: [], brokerUrls, tls: { ...trust, rejectUnauthorized: true }, token, listenerName: undefined };
+  return new PulsarClient('Pulsar', { clock: new RealClock(), clientVersion: 'daybook-migrate', access: async () => access, frameBytesMax });
 }
