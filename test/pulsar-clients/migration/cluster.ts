@@ -57,8 +57,12 @@ export class Cluster {
   ): Promise<void> {
     const { connection, id: consumerId, next, close } = await this.#open(topic, subscription);
     try {
-      connection.send('FLOW', { consumerId, messagePermits: 1000 });
-      for (let frame = await next(silenceMs); frame?.type === 'MESSAGE'; frame = await next(silenceMs)) {
+      // Pulsar can deadlock if the last acknowledgement on a migrated topic meets a read, so no permit is left over.
+      const receive = (): Promise<PulsarFrame | undefined> => {
+        connection.send('FLOW', { consumerId, messagePermits: 1 });
+        return next(silenceMs);
+      };
+      for (let frame = await receive(); frame?.type === 'MESSAGE'; frame = await receive()) {
         const { acknowledges, isLast } = take(Buffer.from(decodeMessage(frame.payload).payload).toString().trimEnd());
         if (acknowledges) connection.send('ACK', { consumerId, ackType: 'Individual', messageId: [frame.command.messageId] });
         if (isLast) break;
