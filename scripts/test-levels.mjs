@@ -1,7 +1,10 @@
 // Assigns each built test file to a level. `npm run test:unit` runs `unit`, `npm test` adds `integration`, and `.ci/run` adds `slow`.
 
 /** Tests that break whole clusters. They run one at a time. */
-const chaos = [/^test\/dist\/chaos\/(?!tcp-proxy|losses)/, /^test\/dist\/compatibility\/(first-release|protect-cluster|rolling-upgrade)\./];
+const chaos = [
+  /^test\/dist\/chaos\/(?!tcp-proxy|losses)/,
+  /^test\/dist\/compatibility\/(first-release|latest-release|protect-cluster|rolling-upgrade)\./,
+];
 
 /** Tests that take more than about 10 seconds, except those of core features. */
 const slow = [

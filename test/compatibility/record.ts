@@ -18,6 +18,8 @@ async function recordSurface(root: string): Promise<void> {
 
 async function recordData(release: string): Promise<void> {
   const root = await buildRelease(release);
+  // A release may need packages that this checkout has dropped.
+  execFileSync('npm', ['install', '--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: root, timeout: 600_000 });
   const data = scratchFolder();
   await writeSampleData(release, root, data);
   execFileSync('tar', ['-czf', join(fixtures, `${release}.tar.gz`), '-C', data, '.']);

@@ -7,7 +7,7 @@ import { build } from 'esbuild';
 import { ChildProgram, isHealthy, temporaryFolder, until } from '../chaos/processes.js';
 
 /** The released commits, oldest first. */
-export const releases: readonly string[] = ['c878d18', '5c16728'];
+export const releases: readonly string[] = ['c878d18', '5c16728', '6913115', 'c7ed560'];
 export const currentRoot: string = fileURLToPath(new URL('../../../', import.meta.url));
 export const fixtures: string = join(currentRoot, 'test/compatibility/fixtures');
 

@@ -1,8 +1,10 @@
 import { Client, type Consumer, type ConsumerMessage, topicPath } from '@daybook/client';
 import { pause, until } from '../chaos/processes.js';
-import { startStandalone } from './releases.js';
+import { releases, startStandalone } from './releases.js';
 
 export const longName: string = 'n'.repeat(1_100);
+const scalableTopic = 'topic://shop/eu/events';
+const scalablePath = 'scalable/shop/eu/events';
 
 async function take(consumer: Consumer, count: number): Promise<ConsumerMessage[]> {
   const messages: ConsumerMessage[] = [];
@@ -49,6 +51,41 @@ export async function writeLevelTwoFormats(client: Client): Promise<void> {
   await admin.post('schemas/shop/eu/prices/schema', { type: 'JSON', schema, properties: {} });
 }
 
+/** Transactions with each outcome, and a dead letter that the broker has moved. */
+async function writeLevelThreeFormats(client: Client): Promise<void> {
+  await fill(client, 'shop/eu/payments');
+  const producer = client.producer('shop/eu/payments');
+  await client.transaction((transaction) => transaction.send(producer, 'committed'));
+  const abort = new Error('abort');
+  await client
+    .transaction((transaction) => transaction.send(producer, 'aborted').then(() => Promise.reject(abort)))
+    .catch((error: unknown) => error === abort || Promise.reject(error));
+  await producer.send('after both');
+  const consumer = await client.consumer('shop/eu/jobs', 'worker', { type: 'Shared', retryDelayMs: 0, deadLetters: { maxRetries: 1 } });
+  void consumer.run((message) => message.nack());
+  await client.producer('shop/eu/jobs').send('fails');
+  const letters = client.reader('shop/eu/jobs-worker-DLQ', { startAfter: 'earliest' });
+  if ((await letters.receive()) === undefined) throw new Error('no dead letter');
+  await Promise.all([consumer.close(), letters.close()]);
+}
+
+/** A split scalable topic, a replicator with a backlog, tenant quotas and a partitioned topic's policy. Every entry has a stamp. */
+async function writeLevelFourFormats(client: Client): Promise<void> {
+  const { admin } = client;
+  await admin.put('tenants/shop/quotas', { maxTopics: 1000, maxStoredBytes: 1e9 });
+  await admin.post('persistent/shop/eu/parted/maxProducers', 8);
+  await admin.put('clusters/far', {});
+  await admin.post('tenants/shop', { adminRoles: ['owner'], allowedClusters: ['standalone', 'far'] });
+  await admin.put('namespaces/shop/world', { replication_clusters: ['standalone', 'far'] });
+  await admin.put('persistent/shop/world/replicated/subscription/billing?replicated=true');
+  await fill(client, 'shop/world/replicated');
+  await admin.put(`${scalablePath}?numInitialSegments=1`);
+  await admin.post(`${scalablePath}/autoScalePolicy`, { enabled: false });
+  await fill(client, scalableTopic);
+  await admin.post(`${scalablePath}/split/0`);
+  await client.producer(scalableTopic).send('in a child', { key: 'a' });
+}
+
 /** Runs a release twice: a graceful shutdown leaves entry logs and a checkpoint, and a crash leaves a journal to replay. */
 export async function writeSampleData(release: string, root: string, data: string): Promise<void> {
   const first = await startStandalone(root, data);
@@ -58,6 +95,8 @@ export async function writeSampleData(release: string, root: string, data: strin
   await client.admin.put('persistent/shop/eu/orders', { team: 'sales' });
   await fill(client, 'shop/eu/orders');
   await (release === 'c878d18' ? writeUnusualNames(client) : writeLevelTwoFormats(client));
+  if (releases.indexOf(release) >= 2) await writeLevelThreeFormats(client);
+  if (releases.indexOf(release) >= 3) await writeLevelFourFormats(client);
   await client.close();
   await first.program.stop();
   const second = await startStandalone(root, data);
@@ -74,6 +113,7 @@ export async function writeSampleData(release: string, root: string, data: strin
 export interface Contents {
   readonly responses: Record<string, unknown>;
   readonly sources: Source[];
+  readonly replicationBacklog?: unknown;
 }
 
 /** Without a subscription, the source is a reader of the compacted topic. */
@@ -99,6 +139,15 @@ export async function readSource(client: Client, { topic, subscription, messages
   return messages;
 }
 
+/** The entries that the replicator of the sample data has yet to send. Undefined for a release without replication. */
+export async function replicationBacklog(client: Client, responses: Contents['responses']): Promise<unknown> {
+  if (!('namespaces/shop/world/replication' in responses)) return undefined;
+  const { replication } = (await client.admin.get('persistent/shop/world/replicated/stats')) as {
+    replication: Record<string, { replicationBacklog: number }>;
+  };
+  return replication.far?.replicationBacklog;
+}
+
 export async function readContents(client: Client): Promise<Contents> {
   const responses: Record<string, unknown> = {};
   const sources: Source[] = [];
@@ -117,5 +166,16 @@ export async function readContents(client: Client): Promise<Contents> {
         sources.push({ topic, subscription, messages: [] });
     }
   }
-  return { responses, sources: await Promise.all(sources.map(async (source) => ({ ...source, messages: await readSource(client, source, 3_000) }))) };
+  // Only level 4 has this namespace.
+  if ((responses['namespaces/shop'] as string[]).includes('shop/world')) {
+    for (const path of ['tenants/shop/quotas', 'persistent/shop/eu/parted/maxProducers', 'namespaces/shop/world/replication', scalablePath])
+      await get(path);
+    await get('persistent/shop/world/replicated/subscription/billing/replicatedSubscriptionStatus');
+    sources.push({ topic: scalableTopic, subscription: 'billing', messages: [] });
+  }
+  return {
+    responses,
+    replicationBacklog: await replicationBacklog(client, responses),
+    sources: await Promise.all(sources.map(async (source) => ({ ...source, messages: await readSource(client, source, 3_000) }))),
+  };
 }

@@ -4,17 +4,18 @@ import { join } from 'node:path';
 import { Client, topicPath } from '@daybook/client';
 import t from 'tap';
 import { currentRoot, fixtures, releases, scratchFolder, startStandalone } from './releases.js';
-import { type Contents, longName, readSource } from './sample-data.js';
+import { type Contents, longName, readSource, replicationBacklog } from './sample-data.js';
 
 for (const release of releases) {
   t.test(`a data folder of ${release} → returns what that release returned, and stays usable`, async (t) => {
     const data = scratchFolder();
     execFileSync('tar', ['-xzf', join(fixtures, `${release}.tar.gz`), '-C', data]);
-    const { responses, sources } = JSON.parse(readFileSync(join(fixtures, `${release}.json`), 'utf8')) as Contents;
+    const { responses, sources, replicationBacklog: backlog } = JSON.parse(readFileSync(join(fixtures, `${release}.json`), 'utf8')) as Contents;
     const { url, program } = await startStandalone(currentRoot, data);
     const client = new Client(url);
     t.teardown(() => client.close().then(() => program.kill9()));
     for (const [path, response] of Object.entries(responses)) t.strictSame(await client.admin.get(path), response, path.slice(0, 80));
+    t.equal(await replicationBacklog(client, responses), backlog, 'the replication backlog');
     await Promise.all(sources.map(async (source) => t.same(await readSource(client, source, 300), source.messages, source.topic.slice(0, 80))));
 
     for (const path of ['namespaces/shop/', 'persistent/shop/eu/', 'persistent/shop/eu/orders/subscription/']) {
@@ -24,7 +25,8 @@ for (const release of releases) {
     await t.rejects(client.consumer('shop/eu/orders', `new${longName}`).ready(), { status: 400, message: /1024 bytes/ });
     await t.rejects(client.admin.put(`persistent/shop/eu/${'!'.repeat(6_000)}`), { status: 412, message: /bytes/ });
 
-    for (const topic of new Set(sources.map((source) => source.topic))) {
+    // A segment takes messages only through its topic.
+    for (const topic of new Set(sources.map((source) => source.topic).filter((name) => !name.includes('/events-partition-')))) {
       const sending = client.producer(topic).send('after the upgrade');
       await (topic.endsWith('/ended') ? t.rejects(sending, /terminated/i) : t.resolves(sending));
       if (topic.includes(longName)) await t.resolves(client.admin.delete(`${topicPath(topic)}?force=true`));
