@@ -7,7 +7,7 @@ import { scalingSettings } from './scalable/scaling-policy.js';
 const count = (max = Number.MAX_SAFE_INTEGER) => z.int().min(1).max(max);
 /** 0: none. */
 const limit = (max = 0x7fff_ffff) => z.int().min(0).max(max).default(0);
-/** Release c878d18 accepted values above `max`. They stay valid and count as `max`. */
+/** Release 0.1.0 accepted values above `max`. They stay valid and count as `max`. */
 const cappedAt = (max: number, accepted: z.ZodInt) => accepted.overwrite((value) => Math.min(value, max));
 
 /** What holds for topics where neither they nor their namespaces have a policy. */

@@ -1,4 +1,4 @@
-// The deprecated API of release c878d18, as a layer over the current classes. docs/upgrading.md lists the replacements.
+// The deprecated API of release 0.1.0, as a layer over the current classes. docs/upgrading.md lists the replacements.
 import { AdminClient as CurrentAdminClient } from './admin.js';
 import { Brokers } from './brokers.js';
 import { type ConsumerTarget, Consumer as CurrentConsumer } from './consumer.js';

@@ -1,4 +1,4 @@
-// The fallback for brokers of release c878d18, which only know Pulsar's text frames, with one message in each.
+// The fallback for brokers of release 0.1.0, which only know Pulsar's text frames, with one message in each.
 import { type Listed, listedIn, type MessageOwner, ReceivedMessage } from './message.js';
 import type { Answer } from './message-batch.js';
 import type { Socket } from './socket.js';

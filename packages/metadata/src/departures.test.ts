@@ -48,7 +48,7 @@ t.test('departures: a record written by hand → an operator wants the bookie to
   }
 });
 
-t.test('departures: a draining mark of release c878d18 → an operator’s departure, which can be cancelled', async (t) => {
+t.test('departures: a draining mark of release 0.1.0 → an operator’s departure, which can be cancelled', async (t) => {
   const { store, departures, run } = world();
   const mark = () => run(store.put('/daybook/draining-bookies/b1', Buffer.alloc(0), 'absent'));
   await mark();

@@ -104,7 +104,7 @@ export class Departures {
     return this.#store.watch(paths.departure(bookieId), listener);
   }
 
-  /** Turns a draining mark of release c878d18 into a departure. Safe to repeat after a crash. */
+  /** Turns a draining mark of release 0.1.0 into a departure. Safe to repeat after a crash. */
   async #migrate(bookieId: BookieId): Promise<void> {
     if ((await this.#store.get(paths.drainingBookie(bookieId))) === undefined) return;
     await this.#put(bookieId, { state: 'leaving', reason: 'operator', sinceMs: this.#clock.wallMs() }, 'absent');

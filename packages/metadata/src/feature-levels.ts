@@ -3,9 +3,9 @@
  * a new format a level above that of the last release, and add it to docs/internals/stored-formats.md.
  */
 export const featureLevels = {
-  // Release c878d18.
+  // Release 0.1.0.
   messages: 1,
-  // Release 5c16728.
+  // Release 0.2.0.
   batches: 2,
   delayedDelivery: 2,
   encryption: 2,
@@ -16,13 +16,13 @@ export const featureLevels = {
   retention: 2,
   schemas: 2,
   termination: 2,
-  // Release 6913115, the first that advertises its level.
+  // Release 0.3.0, the first that advertises its level.
   redrive: 3,
   backups: 3,
   binaryProtocol: 3,
   transactions: 3,
   offload: 3,
-  // Release c7ed560.
+  // Release 0.4.0.
   brokerEntryMetadata: 4,
   compactedTombstones: 4,
   exclusiveKeyRanges: 4,

@@ -56,7 +56,7 @@ export const paths = {
   /** The lowest feature level that a broker needs to start. */
   minimumFeatureLevel: '/daybook/minimum-feature-level',
   revokedTokens: '/daybook/revoked-tokens',
-  /** Release c878d18 marked leaving bookies here. `Departures` migrates the marks. */
+  /** Release 0.1.0 marked leaving bookies here. `Departures` migrates the marks. */
   drainingBookies: '/daybook/draining-bookies',
   drainingBookie: (id: BookieId) => `/daybook/draining-bookies/${namePart(id)}`,
   departure: (id: BookieId) => `/daybook/departures/${namePart(id)}`,

@@ -1,4 +1,4 @@
-// Deprecated exports of release c878d18. Daybook itself uses `MessageFormat` instead.
+// Deprecated exports of release 0.1.0. Daybook itself uses `MessageFormat` instead.
 import type { BookieCode } from './bookie/service.js';
 import { Malformed } from './errors.js';
 import { schema } from './generated/schema.js';

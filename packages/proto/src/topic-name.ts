@@ -24,7 +24,7 @@ const partitionMax = 0x7fff_ffff;
 const surrogate = /\p{Surrogate}/u;
 const utf8 = new TextEncoder();
 
-/** The limit for new names, in UTF-8: they become parts of metadata paths. Release c878d18 stored longer ones. */
+/** The limit for new names, in UTF-8: they become parts of metadata paths. Release 0.1.0 stored longer ones. */
 export const nameBytesMax = 1024;
 
 /** Whether a new tenant, namespace or cluster may have that name: letters, digits and `_ - = : .`, but not `.` or `..`, which no path can hold. */

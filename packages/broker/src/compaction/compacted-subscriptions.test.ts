@@ -216,7 +216,7 @@ t.test('a TTL → frees the log, but takes no key from a subscription that is lo
   t.same([world.log.entriesCount, await texts(world, session)], [0, ['b=1', 'c=1']]);
 });
 
-t.test('a cursor that 6913115 left inside the view → gets the whole view', async (t) => {
+t.test('a cursor that 0.3.0 left inside the view → gets the whole view', async (t) => {
   const world = await withTrimmedKeys();
   await world.complete(world.log.openCursor('s', world.log.beforeFirst, new Map([['daybook.readsCompacted', 1n]])));
   await world.crash();

@@ -1,7 +1,7 @@
 import { decodeMessage } from '@daybook/proto';
 import type { Caller, MessageFacts, MessageIds, SessionOrigin } from '../contract/topic.js';
 
-// Normalizes the short call forms that release c878d18 introduced.
+// Normalizes the short call forms that release 0.1.0 introduced.
 
 export function callerIn({ caller, remoteAddress = '' }: SessionOrigin): Caller {
   return caller ?? { role: undefined, address: remoteAddress };

@@ -4,7 +4,7 @@ import type { ToBrokers } from '../contract/broker.js';
 const timeoutMs = 5_000;
 const levelByStatus: Readonly<Record<number, number>> = { 404: 1, 200: 2 };
 
-/** Releases c878d18 and 5c16728 write the same registration. Only the latter serves `/`, which needs no token. */
+/** Releases 0.1.0 and 0.2.0 write the same registration. Only the latter serves `/`, which needs no token. */
 export function probeFeatureLevel(brokerId: string, toBrokers: ToBrokers): Promise<number | 'not listening' | 'unknown'> {
   return new Promise((resolve) => {
     const call = get(`http://${brokerId}/`, { agent: false, ...toBrokers, signal: AbortSignal.timeout(timeoutMs) }, (response) => {

@@ -45,7 +45,7 @@ export interface CompletedBackup {
 
 export interface Definitions {
   readonly clusterName: string;
-  /** Distinguishes clusters of one name. Absent if the source ran release 6913115, like `nextLedgerId`. */
+  /** Distinguishes clusters of one name. Absent if the source ran release 0.3.0, like `nextLedgerId`. */
   readonly clusterId?: string | undefined;
   /** No ledger had this id or a higher one. */
   readonly nextLedgerId?: number | undefined;
@@ -53,7 +53,7 @@ export interface Definitions {
   readonly records: TextPairs;
 }
 
-/** `P` names an entry. Release 6913115 restores with the numbers of entries (from 1) instead of their positions. */
+/** `P` names an entry. Release 0.3.0 restores with the numbers of entries (from 1) instead of their positions. */
 export interface CursorState<P = Position> {
   readonly name: string;
   readonly markDelete: P;
@@ -70,7 +70,7 @@ export interface TopicStart {
   readonly created: string;
   /** Before the first entry of the log. Only the compacted view has older ones. */
   readonly start: Position;
-  /** Absent in backups of release 6913115. */
+  /** Absent in backups of release 0.3.0. */
   readonly lastTrimmed?: Position | undefined;
   readonly isCompacted: boolean;
   readonly cursors: readonly CursorState[];
@@ -124,7 +124,7 @@ export interface RestoredState extends Pick<TopicEnd, 'sequenceIds' | 'isTermina
 }
 
 export interface RestoreRequest extends Definitions {
-  /** The topics and partitions that will be restored with their message ids. Release 6913115 sends none. */
+  /** The topics and partitions that will be restored with their message ids. Release 0.3.0 sends none. */
   readonly topics?: readonly string[] | undefined;
   /** Restores only this, into a cluster that may be in use. */
   readonly scope?: { readonly namespace: string; readonly topic?: string | undefined } | undefined;

@@ -3,7 +3,7 @@ import { MessageEncoder, parseTopicName } from '@daybook/proto';
 import t from 'tap';
 import { frontEndUnderTest } from '../front-end/testing/front-end-under-test.js';
 
-t.test('the in-process calls of c878d18 → publish, redeliver and acknowledge', async (t) => {
+t.test('the in-process calls of 0.1.0 → publish, redeliver and acknowledge', async (t) => {
   const { broker } = await frontEndUnderTest(t);
   const topic = await broker.topics.load(parseTopicName('t'), { create: true });
   const events = new EventEmitter();

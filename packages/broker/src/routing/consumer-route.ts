@@ -151,7 +151,7 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   async seek(to: SeekTarget): Promise<Position | undefined> {
     const before = this.#initial;
     const position = await this.call((consumer) => consumer.seek(to));
-    // Owners of release 6913115 do not report the new start.
+    // Owners of release 0.3.0 do not report the new start.
     if (position !== undefined && !this.#isDurable && this.#initial === before) this.#initial = { position, isInclusive: false };
     return position;
   }

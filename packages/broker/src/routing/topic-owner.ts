@@ -85,7 +85,7 @@ export interface PartitionConsumer
 
 /**
  * `isCaughtUp`: whether everything that the topic had when the consumer attached is acknowledged. `isDrained`: the same for
- * what it has now; owners of release 6913115 take it for `isCaughtUp`.
+ * what it has now; owners of release 0.3.0 take it for `isCaughtUp`.
  */
 export type Question = 'isEndOfTopic' | 'isCaughtUp' | 'isDrained';
 

@@ -6,7 +6,7 @@ import { beforeAll, type Cursor, keepsTrimmedKey, type ManagedLedger, precedesTr
 /** Its *baseline*: it cannot have seen a key that was deleted up to this position, so it gets only later tombstones. */
 const baselineLedgerKey = 'daybook.baselineLedger';
 const baselineEntryKey = 'daybook.baselineEntry';
-/** Makes a broker of 6913115 deliver the view again. That release has no positions in trimmed ledgers. */
+/** Makes a broker of 0.3.0 deliver the view again. That release has no positions in trimmed ledgers. */
 const owesViewKey = 'daybook.readsCompacted';
 const viewKeys = [keepsTrimmedKey, owesViewKey, baselineLedgerKey, baselineEntryKey];
 
@@ -39,7 +39,7 @@ export function notePassedTrimmed(log: ManagedLedger, cursor: Cursor): void {
     cursor.setProperties(new Map([...cursor.properties].filter(([key]) => key !== owesViewKey)));
 }
 
-/** Migrates a cursor that 6913115 left before the end of the view: it starts again at the beginning, as it did there. */
+/** Migrates a cursor that 0.3.0 left before the end of the view: it starts again at the beginning, as it did there. */
 export function migrateViewPosition(log: ManagedLedger, cursor: Cursor): void {
   const { properties, markDelete } = cursor;
   if (properties.get(owesViewKey) !== 1n || precedesTrimmed(log, markDelete) || comparePositions(markDelete, log.beforeFirst) > 0) return;

@@ -23,7 +23,7 @@ function location() {
     store,
     repository,
     backUp,
-    /** As release 6913115 writes it. */
+    /** As release 0.3.0 writes it. */
     async backUpAnonymously(from) {
       const { definitions, ...rest } = await backUp(from);
       await repository.commit({ ...rest, definitions: { clusterName: definitions.clusterName, records: definitions.records } });

@@ -5,7 +5,7 @@ import { isDamage, type Manifest, type Repository, type TopicBackup } from './re
 /** What identifies the source of a backup or of a single segment. */
 export interface Source {
   readonly id?: string;
-  /** Absent if release 6913115 wrote the backup, or served it. */
+  /** Absent if release 0.3.0 wrote the backup, or served it. */
   readonly clusterId?: string | undefined;
   readonly topics: readonly Pick<TopicBackup, 'name' | 'created'>[];
 }

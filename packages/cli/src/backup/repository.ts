@@ -18,7 +18,7 @@ export interface Segment extends WrittenObject {
 export interface SegmentLabel extends Pick<Segment, 'kind' | 'last' | 'lastChecksum'> {
   readonly backup: string;
   readonly topic: string;
-  /* Release 6913115 wrote only `backup`, `topic` and `kind`. */
+  /* Release 0.3.0 wrote only `backup`, `topic` and `kind`. */
   readonly clusterId: string | undefined;
   readonly created: string;
   /** It has all of the topic's committed entries after this position, up to `last`. */

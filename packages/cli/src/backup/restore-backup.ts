@@ -58,7 +58,7 @@ export async function verifyBackup(parts: Omit<RestoreParts, 'calls'>, target?: 
   }
 }
 
-/** Backups of release 6913115 have only their positions to tell. */
+/** Backups of release 0.3.0 have only their positions to tell. */
 function nextLedgerIdOf({ definitions, topics }: Manifest): number {
   const positions = topics.flatMap(({ start, segments }) => [start, ...segments.map(({ last }) => last)]);
   return positions.reduce((next, { ledgerId }) => Math.max(next, ledgerId + 1), definitions.nextLedgerId ?? 0);

@@ -20,7 +20,7 @@ interface TopicRestore {
   count(bytes: number): void;
 }
 
-/** The entries up to here are in the compacted view, if anywhere. Backups of release 6913115 do not record it. */
+/** The entries up to here are in the compacted view, if anywhere. Backups of release 0.3.0 do not record it. */
 export function lastTrimmedOf({ lastTrimmed, segments }: TopicBackup): Position | undefined {
   const inView = segments.findLast(({ kind }) => kind === 'compacted')?.last;
   return inView !== undefined && comparePositions(inView, lastTrimmed ?? origin) > 0 ? inView : lastTrimmed;

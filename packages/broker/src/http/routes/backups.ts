@@ -132,7 +132,7 @@ export function addBackupRoutes(routes: Routes, context: RouteContext): void {
     broker.schemas.adopt(call.topic(), bodyOf('schema', call)).then(answerOf),
   );
   onTopic('DELETE', 'empty', 'superuser', (name) => backups.deleteEmpty(name));
-  // Release 6913115 restores through this route and those of a load.
+  // Release 0.3.0 restores through this route and those of a load.
   onTopic('PUT', 'restore/:id', 'superuser', (name, call) => backups.beginLoad(name, id(call), bodyOf('properties', call)));
   onTopic('PUT', 'restore/:id/start', 'superuser', (name, call) => backups.beginTopicRestore(name, id(call), bodyOf('topic', call)));
   onTopic('PUT', 'restore/:id/entries', 'superuser', (name, call) => {

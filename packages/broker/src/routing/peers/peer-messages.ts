@@ -46,7 +46,7 @@ export interface PeerMessages {
   undeliverable(report: UndeliverableReport): void;
   seek(to: SeekTarget): Position | null;
   query(question: Question): boolean;
-  /** Brokers of release 6913115 respond with an error. */
+  /** Brokers of release 0.3.0 respond with an error. */
   hasOtherConsumers(body: null): boolean;
   unsubscribe(body: null): void;
   close(body: { isClean: boolean }): void;
@@ -59,11 +59,11 @@ export interface PeerMessages {
   /** Only if `openConsumer` had an `origin`. Brokers of release 0.4.0 ignore that. */
   originTold(body: { origin: string; isChanged: boolean }): void;
   consumerAttached(body: null): void;
-  /** Never sent by brokers of release 6913115, which ignore `isPrefetching`. */
+  /** Never sent by brokers of release 0.3.0, which ignore `isPrefetching`. */
   prefetchExpired(position: Position): void;
   /** With one entry per delivery. */
   deliver(deliveries: readonly WireDelivery[]): void;
-  /** Null from brokers of release 6913115. */
+  /** Null from brokers of release 0.3.0. */
   discard(isReset: boolean | null): void;
   ended(ending: Ending): void;
 }

@@ -207,7 +207,7 @@ export class TopicWorld {
   /** Reads fail with it. */
   readError: Error | undefined;
   lost: Error | undefined;
-  /** The cluster has a member of 6913115. */
+  /** The cluster has a member of 0.3.0. */
   isMixed = false;
   readonly #tree = new MemoryTree();
   #logs: ManagedLedgers;
