@@ -71,6 +71,7 @@ import { addLabelledMetrics } from './topic/labelled-metrics.js';
 import { addOffloadMetrics } from './topic/offload-metrics.js';
 import { readOwnPolicies } from './topic/own-policies.js';
 import { StoredPartitions } from './topic/partitioned-topics.js';
+import { producerNames } from './topic/producer-names.js';
 import { Tombstones } from './topic/tombstones.js';
 import { addTopicMetrics, bundleLoads } from './topic/topic-metrics.js';
 import { type ServedTopic, ServedTopics } from './topic/topics.js';
@@ -596,11 +597,4 @@ class RunningBroker implements Broker {
     });
     this.#parts.logger.info({ broker: this.brokerId }, 'broker closed');
   }
-}
-
-/** `cluster-<this run>-<number>`: no two runs of any broker make the same name. */
-function producerNames(clusterName: string, random: Random): () => string {
-  const run = random.u32();
-  let next = 0;
-  return () => `${clusterName}-${run}-${next++}`;
 }
