@@ -16,7 +16,12 @@ for (const release of releases) {
     t.teardown(() => client.close().then(() => program.kill9()));
     for (const [path, response] of Object.entries(responses)) t.strictSame(await client.admin.get(path), response, path.slice(0, 80));
     t.equal(await replicationBacklog(client, responses), backlog, 'the replication backlog');
-    await Promise.all(sources.map(async (source) => t.same(await readSource(client, source, 300), source.messages, source.topic.slice(0, 80))));
+    const compare = async (source) => {
+      // A Shared subscription reads the segments of a scalable topic in any order.
+      const ordered = (messages) => (source.topic.startsWith('topic://') ? [...messages].sort() : messages);
+      t.same(ordered(await readSource(client, source, 300)), ordered(source.messages), source.topic.slice(0, 80));
+    };
+    await Promise.all(sources.map(compare));
 
     for (const path of ['namespaces/shop/', 'persistent/shop/eu/', 'persistent/shop/eu/orders/subscription/']) {
       await t.rejects(client.admin.put(`${path}new${longName}`), { status: 412, message: /1024 bytes/ }, `a new long name in ${path}`);
