@@ -11,6 +11,16 @@ const fileSeconds = Number(process.env.TAP_TIMEOUT) || 600;
 const silenceMsMax = (fileSeconds + 20) * 1000;
 const errorLinesMax = 40;
 
+/** Tests run much code briefly, on busy cores. Fewer collections and later optimization save a third of their CPU time. */
+const nodeFlags = [
+  '--enable-source-maps',
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
+  '--single-threaded-gc',
+  // Later releases have a cheaper compiler tier instead of this flag.
+  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1000000'] : []),
+];
+
 /** Other `DAYBOOK_` variables would configure the servers under test. */
 const inheritedVariables = ['DAYBOOK_JAVA', 'DAYBOOK_KILL_ROUNDS', 'DAYBOOK_ZOOKEEPER_CLASSPATH', 'DAYBOOK_WITHOUT_ZOOKEEPER'];
 
@@ -21,7 +31,7 @@ function testEnvironment() {
 
 /** Calls `onResult` for each file that started, and resolves to the files that did not because the process ended early. */
 export async function runTestFiles(files, { isUnit, onResult }) {
-  const args = ['--enable-source-maps', join(root, 'scripts/test-process.mjs'), ...(isUnit ? ['--unit'] : []), ...files];
+  const args = [...nodeFlags, join(root, 'scripts/test-process.mjs'), ...(isUnit ? ['--unit'] : []), ...files];
   const { child, ended, stop } = startGroup(process.execPath, args, { cwd: root, stdio: ['ignore', 'pipe', 'pipe'], env: testEnvironment() });
   const waiting = [...files];
   const begin = () => ({ file: waiting.shift(), report: new TapReport(), errors: [], startMs: performance.now() });

@@ -32,10 +32,17 @@ const integration = [
   /^packages\/runtime\/dist\/(real\/|crc32c\.|sim\/event-queue\.)/,
 ];
 
+/** Tests that inspect their process: its memory, its V8 flags or the modules that it has loaded. */
+const ownProcess = [/\/(append\/payload-queue|cursors\/ack-set|front-end\/error-mapping|real\/heap-headroom)\.test\./];
+
 export const levels = ['unit', 'integration', 'slow'];
 
 export function runsAlone(file) {
   return chaos.some((pattern) => pattern.test(file));
+}
+
+export function needsOwnProcess(file) {
+  return ownProcess.some((pattern) => pattern.test(file));
 }
 
 export function levelOf(file) {

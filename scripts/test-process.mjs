@@ -29,7 +29,10 @@ syncBuiltinESMExports();
 
 const { default: t } = await import('tap');
 const timeoutMs = t.options.timeout;
-if (values.unit) t.teardown = refusal('add a teardown to the root test, which other files share');
+const environment = { ...process.env };
+// The files share the root test, so a file's teardowns run when its own tests have ended.
+const teardowns = [];
+t.teardown = (teardown) => void teardowns.push(teardown);
 fc.configureGlobal({ seed: Number(process.env.TEST_SEED ?? 1) });
 let hasUncaughtError = false;
 process.on('uncaughtException', (error) => {
@@ -37,12 +40,24 @@ process.on('uncaughtException', (error) => {
   t.threw(error);
 });
 
+async function cleanUp() {
+  try {
+    while (teardowns.length > 0) await teardowns.pop()();
+  } catch (error) {
+    hasUncaughtError = true;
+    t.threw(error);
+  }
+  for (const name of Object.keys(process.env)) if (!(name in environment)) delete process.env[name];
+  Object.assign(process.env, environment);
+}
+
 for (const file of files) {
   t.setTimeout(timeoutMs);
+  t.jobs = 1;
   console.log(`# File: ${file}`);
   await import(pathToFileURL(file).href);
-  if (file === files.at(-1)) break;
   if (!t.idle) await once(t, 'idle');
+  await cleanUp();
   // Lets tap write the file's last lines, which it holds back while the pipe is full.
   await setImmediate();
   while (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');

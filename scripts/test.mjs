@@ -5,7 +5,7 @@ import { join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { runTestFiles } from './run-test-files.mjs';
 import { build, compile, install, requireSupportedSystem, root, run } from './steps.mjs';
-import { levelOf, levels, runsAlone } from './test-levels.mjs';
+import { levelOf, levels, needsOwnProcess, runsAlone } from './test-levels.mjs';
 import { installZooKeeper } from './zookeeper.mjs';
 
 const usage = `npm test [-- OPTIONS] [FILE or DIRECTORY ...]
@@ -14,8 +14,8 @@ const usage = `npm test [-- OPTIONS] [FILE or DIRECTORY ...]
   --repeat N           runs the tests N times
   --without-zookeeper  skips the tests that need ZooKeeper`;
 
-/** Unit tests share a process in groups of this size. */
-const groupSize = 16;
+/** The files of a level share a process in groups of this size. Loading and compiling the broker takes about 4 s of CPU. */
+const groupSizes = { slow: 3, integration: 16, unit: 48 };
 
 function refuse(problem) {
   console.error(`${problem}\n\n${usage}`);
@@ -111,10 +111,14 @@ async function runGroups(groups, jobs) {
 
 /** Other tests wait a lot, so they start first and unit tests fill the cores at the end. */
 async function runOnce(files, jobs) {
-  const unit = files.filter((file) => levelOf(file) === 'unit');
-  const groups = files.filter((file) => levelOf(file) !== 'unit' && !runsAlone(file)).map((file) => [file]);
-  while (unit.length > 0) groups.push(unit.splice(0, groupSize));
-  await runGroups(groups, jobs);
+  const groups = [];
+  for (const [level, size] of Object.entries(groupSizes)) {
+    const sharing = files.filter((file) => levelOf(file) === level && !runsAlone(file) && !needsOwnProcess(file));
+    // A few files are spread over all processes.
+    const groupSize = Math.min(size, Math.ceil(sharing.length / jobs));
+    while (sharing.length > 0) groups.push(sharing.splice(0, groupSize));
+  }
+  await runGroups([...groups, ...files.filter(needsOwnProcess).map((file) => [file])], jobs);
   for (const file of files.filter(runsAlone)) await runGroups([[file]], 1);
 }
 

@@ -44,6 +44,16 @@ t.test('files that share a process → each gets its own failures and skips', as
   t.strictSame(notStarted, []);
 });
 
+t.test('a file changes the environment and adds a teardown → the next file starts clean', async (t) => {
+  const { results } = await run(t, {
+    first: `process.env.ADDED = '1'; delete process.env.PATH; t.jobs = 4; t.teardown(async () => { ${waiting} globalThis.isTornDown = true; });
+      t.test('a', async (t) => t.notOk(globalThis.isTornDown));`,
+    last: `const state = [process.env.ADDED, 'PATH' in process.env, t.jobs, globalThis.isTornDown];
+      t.test('a', async (t) => t.same(state, [undefined, true, 1, true]));`,
+  });
+  t.strictSame(results, { first: '1/0', last: '1/0' });
+});
+
 t.test('a file whose output is still buffered when it ends → its results are not counted for the next', async (t) => {
   const { results } = await run(t, {
     verbose: `process.stdout.cork();
@@ -60,6 +70,7 @@ for (const [how, source] of Object.entries({
   'throws in a callback': `t.test('a', async () => { setTimeout(() => { throw new Error('x'); }); ${waiting} });`,
   'leaves a rejection unhandled': `t.test('a', async () => { Promise.reject(new Error('x')); ${waiting} });`,
   'waits for nothing': "t.test('a', () => new Promise(() => {}));",
+  'throws in its teardown': `t.teardown(() => { throw new Error('x'); }); ${passing}`,
   'cannot be loaded': "throw new Error('x');",
 })) {
   t.test(`a file that ${how} → it fails, and the files after it are returned`, async (t) => {
