@@ -1,38 +1,43 @@
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Client } from '@daybook/client';
+import { pathToFileURL } from 'node:url';
+import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
+import { freePort, withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { currentRoot, startStandalone } from './compatibility/releases.js';
+import { currentRoot, runDaybook, scratchFolder, startStandalone, untilStarted } from './compatibility/releases.js';
 
-const textOf = (path) => readFileSync(join(currentRoot, path), 'utf8');
-/** The command reads its version from this file, and passes it to the broker and the console. */
-const { version } = JSON.parse(textOf('packages/cli/package.json'));
+const { versionOf, versionProblems } = await import(pathToFileURL(join(currentRoot, 'scripts/release-checks.mjs')).href);
+const version: string = versionOf(currentRoot);
+const buildInfo = `\ndaybook_build_info{version="${version}"} 1\n`;
+const textAt = async (url: string): Promise<string> => (await fetch(url)).text();
 
-t.test('every package has the version, and depends on the others in that version', async (t) => {
-  const { packages: locked } = JSON.parse(textOf('package-lock.json'));
-  for (const folder of ['', 'examples', 'test', ...readdirSync(join(currentRoot, 'packages')).map((name) => `packages/${name}`)]) {
-    for (const { version: own, dependencies, devDependencies } of [JSON.parse(textOf(join(folder, 'package.json'))), locked[folder]]) {
-      const used = Object.entries({ ...dependencies, ...devDependencies }).filter(([name]) => /^(@daybook\/|daybook$)/.test(name));
-      t.same([...new Set([own, ...used.map(([, range]) => range)])], [version], folder);
-    }
-  }
+t.test('the packages, the image, the chart and the changelog have the version', async (t) => {
+  t.same(versionProblems(currentRoot), []);
 });
 
-t.test('the chart, the image tags and the changelog name the version', async (t) => {
-  const places = {
-    'deploy/helm/daybook/Chart.yaml': /^(?:version|appVersion): (.*)/gm,
-    '.github/workflows/kubernetes.yaml': /daybook:(\d[\d.]*)/g,
-    'docs/kubernetes.md': /daybook:(\d[\d.]*)/g,
-    'CHANGELOG.md': /^# Changelog\n[\s\S]*?\n## (\S+)/g,
-  };
-  for (const [path, pattern] of Object.entries(places))
-    t.same([...new Set(Array.from(textOf(path).matchAll(pattern), ([, found]) => found))], [version], path);
-});
-
-t.test('the command and the REST API report the version', async (t) => {
+t.test("the command, the REST API, the console and a standalone's metrics report the version", async (t) => {
   t.equal(execFileSync(join(currentRoot, 'packages/cli/bin/daybook'), ['--version'], { encoding: 'utf8' }).trim(), version);
   const { url, program } = await startStandalone(currentRoot);
   t.teardown(() => program.kill9());
-  t.equal(await new Client(url).admin.get('brokers/version'), version);
+  t.equal(await textAt(`${url}/admin/v2/brokers/version`), version);
+  t.equal(JSON.parse(await textAt(`${url}/admin/v2/openapi.json`)).info.version, version);
+  t.equal(JSON.parse(await textAt(`${url}/console/settings`)).version, version);
+  t.match(await textAt(`${url}/metrics`), buildInfo);
+});
+
+t.test('the metrics of a bookie, a broker and autorecovery report the version', { skip: withoutZooKeeper }, async (t) => {
+  const zookeeper = await ZooKeeperServer.start();
+  t.teardown(() => zookeeper.stop());
+  const servers = [
+    ['bookie', '--data', scratchFolder(), '--port', '0', '--http-port'],
+    ['broker', '--port'],
+    ['autorecovery', '--http-port'],
+  ];
+  for (const words of servers) {
+    const port = await freePort();
+    const program = runDaybook(currentRoot, [...words, String(port), '--metadata', `zk://${zookeeper.address}/daybook`]);
+    t.teardown(() => program.kill9());
+    await untilStarted(program, async () => /^Daybook .* is ready/m.test(program.output));
+    t.match(await textAt(`http://127.0.0.1:${port}/metrics`), buildInfo, words[0]);
+  }
 });

@@ -2,6 +2,7 @@ import { type Clock, createLogger, type Disk, type Logger, Metrics, type Random 
 import { CertificateFiles, RealClock, RealDisk, RealRandom, tlsErrors } from '@daybook/runtime/real';
 import { z } from 'zod';
 import { readSecret } from './key-files.js';
+import { version } from './package-files.js';
 
 /** Settings that every server process has. */
 export const processSettings = {
@@ -49,7 +50,7 @@ export function nodeParts(config: ProcessConfig): NodeParts {
     random: new RealRandom(),
     disk: new RealDisk(),
     logger,
-    metrics: new Metrics({ processMetrics: true }),
+    metrics: processMetrics(),
     clusterSecret: readSecret(config.clusterSecret, 16),
     certificates,
     httpCertificates: httpServerTlsEnable ? certificates : undefined,
@@ -57,9 +58,16 @@ export function nodeParts(config: ProcessConfig): NodeParts {
   };
 }
 
+function processMetrics(): Metrics {
+  const metrics = new Metrics({ processMetrics: true });
+  const buildInfo = metrics.gauge({ name: 'daybook_build_info', help: 'Always 1; the label is the version of this process', labels: ['version'] });
+  buildInfo.with({ version: version() }).set(1);
+  return metrics;
+}
+
 /** For a service that restarts within its process: computed gauges would keep reading its predecessor. */
 export function withNewMetrics(parts: NodeParts): NodeParts {
-  return { ...parts, metrics: new Metrics({ processMetrics: true }) };
+  return { ...parts, metrics: processMetrics() };
 }
 
 /** Of a command that ends soon: it knows the cluster by the same variables as the servers. */
