@@ -20,6 +20,9 @@ export const tasks = {
   'Write applications': [
     ['Client library', 'docs/client.md'],
     ['Recipes', 'docs/recipes.md'],
+    ['Schemas', 'docs/schemas.md'],
+    ['Partitioned topics', 'docs/partitions.md'],
+    ['Compacted topics', 'docs/compaction.md'],
     ['Tutorial: build a service', 'docs/service.md'],
     ['Browser clients', 'docs/browser.md'],
     ['Test with an embedded broker', 'docs/testing.md'],
