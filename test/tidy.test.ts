@@ -271,14 +271,15 @@ t.test('docs: the page of errors has every table', async (t) => {
   t.equal(new Set(registered).size, registered.length, 'no area is used twice');
 });
 
-t.test('docs: every decision is listed', async (t) => {
-  const list = readFileSync(join(root, 'docs/adr/README.md'), 'utf8');
-  const decisions = files.filter((path) => /^docs\/adr\/\d{4}-.*\.md$/.test(path)).map((path) => path.slice('docs/adr/'.length));
-  t.ok(decisions.length > 0);
-  t.same(
-    decisions.filter((name) => !list.includes(`](${name})`)),
-    [],
-  );
+t.test('docs: every decision and every page of the internals is in its index', async (t) => {
+  for (const folder of ['docs/adr/', 'docs/internals/']) {
+    const index = readFileSync(join(root, folder, 'README.md'), 'utf8');
+    const pages = files.filter((path) => path.startsWith(folder)).map((path) => path.slice(folder.length));
+    t.same(
+      pages.filter((name) => !index.includes(`](${name})`)),
+      ['README.md'],
+    );
+  }
 });
 
 /** What a link to a heading ends with, as GitHub and the site make it. */

@@ -79,7 +79,7 @@ const groups = Object.entries(tasks).map(([text, pages]) => ({ text, items: link
 groups
   .at(-1)
   .items.push(
-    { text: 'Formats and protocols', collapsed: true, items: links(pagesOf('docs/internals')) },
+    { text: 'Formats and protocols', link: addressOf('docs/internals/README.md'), collapsed: true, items: links(pagesOf('docs/internals')) },
     { text: 'Decisions', link: addressOf('docs/adr/README.md'), collapsed: true, items: links(pagesOf('docs/adr')) },
   );
 
@@ -157,7 +157,7 @@ export default {
   description: 'A message broker on its own replicated ledger store',
   srcDir: '../..',
   srcExclude: ['packages/**', 'examples/**', 'test/**', 'deploy/**', 'data/**', 'cluster/**'],
-  rewrites: { 'README.md': 'index.md', 'docs/adr/README.md': 'docs/adr/index.md' },
+  rewrites: { 'README.md': 'index.md', 'docs/adr/README.md': 'docs/adr/index.md', 'docs/internals/README.md': 'docs/internals/index.md' },
   outDir: 'dist',
   cacheDir: 'node_modules/.cache',
   head: [
