@@ -33,14 +33,15 @@ t.test('a workload has its median, spread and CPU, and no figure where it did no
 t.test("the README's table comes from both java tables, and marks the losses", async (t) => {
   const table = [
     ['Workload', 'Figure', 'Daybook', 'Pulsar', ratioTitle, 'Kafka, flush'],
-    ['Batched', 'Messages/s', '1,000', '2,000', '0.50', '500'],
+    ['Batched 1 KiB', 'Messages/s', '1,000', '2,000', '0.50', '500'],
     ['', 'Spread', '1%', '2%', '', '3%'],
-    ['Paced', 'p99, ms', '1', '2', '0.50', '3'],
+    ['Batched 100 B', 'Messages/s', '4', '2', '2.00', '1'],
+    ['Publish at 2,000/s', 'p99, ms', '1', '2', '0.50', '3'],
   ];
   const markdown = markdownOf('java', { caption: 'One turn', table });
   const half = withSection(withSection(page, 'java-cluster', ''), 'java-standalone', markdown);
   t.equal(summaryOf(half), undefined);
-  const rows = ['|Batched|1,000/s|2,000/s|**0.50** (worse)|500/s||', '|Paced, p99|1 ms|2 ms|0.50|3 ms||'];
+  const rows = ['|Batched 1 KiB|1,000/s|2,000/s|**0.50** (worse)|500/s||', '|Publish at 2,000/s, p99|1 ms|2 ms|0.50|3 ms||'];
   const lines = summaryOf(withSection(half, 'java-cluster', markdown))?.split('\n');
   t.same(lines?.slice(2, -1), ['|**Standalone**||||||', ...rows, '|**Three replicas**||||||', ...rows]);
   const readme = readFileSync(join(root, 'README.md'), 'utf8');

@@ -29,8 +29,9 @@ export function withSection(page: string, section: string, markdown: string): st
 export const ratioTitle = 'Daybook ÷ Pulsar';
 const summaryColumns = ['Daybook', 'Pulsar', ratioTitle, 'Kafka, flush', 'Kafka, no flush'];
 const summaryParts = { 'java-standalone': 'Standalone', 'java-cluster': 'Three replicas' };
+const summaryWorkloads = ['Unbatched 1 KiB', 'Batched 1 KiB', 'Publish at 2,000/s'];
 
-/** The README's table: the first row of each workload in the page's `java` tables. Undefined until both compare Daybook with Pulsar. */
+/** The README's table: the first row of some workloads in the page's `java` tables. Undefined until both compare Daybook with Pulsar. */
 export function summaryOf(page: string): string | undefined {
   const table = [['Workload', ...summaryColumns]];
   for (const [section, title] of Object.entries(summaryParts)) {
@@ -38,7 +39,7 @@ export function summaryOf(page: string): string | undefined {
     const [header = [], , ...rows] = lines.map((line) => line.split('|'));
     if (!header.includes(ratioTitle)) return undefined;
     table.push([`**${title}**`, ...summaryColumns.map(() => '')]);
-    for (const row of rows.filter(([name]) => name !== '')) {
+    for (const row of rows.filter(([name = '']) => summaryWorkloads.includes(name))) {
       const [name, unit = ''] = row;
       const isRate = unit === 'Messages/s';
       const cells = summaryColumns.map((column) => {

@@ -10,6 +10,7 @@ export const tasks = {
   'Get started': [
     ['Quick start', 'README.md'],
     ['Concepts', 'docs/concepts.md'],
+    ['Examples', 'docs/examples.md'],
     ['Command line', 'docs/cli.md'],
     ['Migrate from another broker', 'docs/moving.md'],
     ['Transactions', 'docs/transactions.md'],
