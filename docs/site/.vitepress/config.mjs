@@ -65,6 +65,8 @@ export const tasks = {
   Internals: [
     ['Architecture', 'docs/ARCHITECTURE.md'],
     ['Contributing', 'CONTRIBUTING.md'],
+    ['Releasing', 'docs/releasing.md'],
+    ['Security policy', 'SECURITY.md'],
   ],
 };
 
