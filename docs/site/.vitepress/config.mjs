@@ -108,7 +108,7 @@ function nameSourceFiles(markdown) {
     let isNamed = false;
     for (const token of tokens.flatMap(({ children }) => children ?? [])) {
       const path = targetOf(token, env.relativePath);
-      if (path === 'README.md') token.attrSet('href', '/');
+      if (path?.endsWith('README.md') && isPage(path)) token.attrSet('href', addressOf(path));
       else if (path !== undefined && !isPage(path)) {
         isNamed = true;
         Object.assign(token, { type: 'html_inline', content: `<span title="${path} in the repository">` });
