@@ -7,7 +7,7 @@ import { currentRoot, scratchFolder, startStandalone } from './releases.js';
 import { backupFixture, daybookOf } from './sample-backup.js';
 import { type Contents, readSource } from './sample-data.js';
 
-t.test('a backup and an export of 6913115 → the same messages, and from the backup the same ids', async (t) => {
+t.test('a backup and an export of 0.3.0 → the same messages, and from the backup the same ids', async (t) => {
   const folder = scratchFolder();
   execFileSync('tar', ['-xzf', backupFixture, '-C', folder]);
   const { responses, sources } = JSON.parse(readFileSync(join(folder, 'contents.json'), 'utf8')) as Contents;

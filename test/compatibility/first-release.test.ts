@@ -6,7 +6,7 @@ import { drain } from './load.js';
 import { clusterTestOptions, startCluster } from './mixed-cluster.js';
 import { buildRelease, currentRoot, runDaybook } from './releases.js';
 
-const release = 'c878d18';
+const release = '0.1.0';
 const texts = ['one', 'two', 'three'];
 
 async function outputOf(root: string, words: readonly string[]): Promise<string> {

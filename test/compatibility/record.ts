@@ -1,6 +1,6 @@
 // Records what a release promises. See docs/internals/stored-formats.md.
 //   node test/dist/compatibility/record.js surface [CHECKOUT]   adds the surface of a built checkout to the snapshot
-//   node test/dist/compatibility/record.js data COMMIT          stores a data folder that this commit has written
+//   node test/dist/compatibility/record.js data VERSION         stores a data folder that this release has written
 //   node test/dist/compatibility/record.js backup CHECKOUT      stores backups and an export that a built checkout has written
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -32,4 +32,4 @@ const [what, argument] = process.argv.slice(2);
 if (what === 'surface') await recordSurface(resolve(argument ?? currentRoot));
 else if (what === 'data' && argument !== undefined) await recordData(argument);
 else if (what === 'backup' && argument !== undefined) await recordBackup(resolve(argument));
-else throw new Error('usage: record.js surface [CHECKOUT] | data COMMIT | backup CHECKOUT');
+else throw new Error('usage: record.js surface [CHECKOUT] | data VERSION | backup CHECKOUT');

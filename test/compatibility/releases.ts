@@ -6,14 +6,21 @@ import { freePort } from '@daybook/runtime/testing';
 import { build } from 'esbuild';
 import { ChildProgram, isHealthy, temporaryFolder, until } from '../chaos/processes.js';
 
-/** The released commits, oldest first. */
-export const releases: readonly string[] = ['c878d18', '5c16728', '6913115', 'c7ed560'];
+const commits: Readonly<Record<string, string>> = { '0.1.0': 'c878d18', '0.2.0': '5c16728', '0.3.0': '6913115', '0.4.0': 'c7ed560' };
+/** The released versions, oldest first. */
+export const releases: readonly string[] = Object.keys(commits);
 export const currentRoot: string = fileURLToPath(new URL('../../../', import.meta.url));
 export const fixtures: string = join(currentRoot, 'test/compatibility/fixtures');
 
+export function commitOf(release: string): string {
+  const commit = commits[release];
+  if (commit === undefined) throw new Error(`There is no release ${release}. Releases: ${releases.join(', ')}`);
+  return commit;
+}
+
 /** The reason to skip a test that runs a release, or false. */
 export function missingHistory(release: string): string | false {
-  const { status } = spawnSync('git', ['cat-file', '-e', `${release}^{commit}`], { cwd: currentRoot });
+  const { status } = spawnSync('git', ['cat-file', '-e', `${commitOf(release)}^{commit}`], { cwd: currentRoot });
   return status !== 0 && `release ${release} is not in the git history: use a full clone, or run git fetch --unshallow`;
 }
 
@@ -31,7 +38,7 @@ export async function buildRelease(release: string): Promise<string> {
   mkdirSync(root);
   symlinkSync(join(currentRoot, 'node_modules'), join(outer, 'node_modules'));
   const archive = join(outer, 'source.tar');
-  execFileSync('git', ['archive', '-o', archive, release, 'packages', 'package.json', 'tsconfig.base.json'], { cwd: currentRoot });
+  execFileSync('git', ['archive', '-o', archive, commitOf(release), 'packages', 'package.json', 'tsconfig.base.json'], { cwd: currentRoot });
   execFileSync('tar', ['-xf', archive, '-C', root]);
   for (const name of readdirSync(join(root, 'packages'))) {
     const folder = join(root, 'packages', name);

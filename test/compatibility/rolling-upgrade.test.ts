@@ -9,7 +9,7 @@ import { clusterTestOptions, startCluster } from './mixed-cluster.js';
 import { buildRelease, currentRoot } from './releases.js';
 import { metricsAt } from './surface.js';
 
-const release = '5c16728';
+const release = '0.2.0';
 const topics = 'persistent/public/default';
 const letters = ['a', 'b', 'c'];
 

@@ -10,7 +10,7 @@ import { fixtures, scratchFolder, startStandalone } from './releases.js';
 import { fill, readContents, writeLevelTwoFormats } from './sample-data.js';
 
 /** Has `backups`, `orders.jsonl` and `contents.json`. */
-export const backupFixture: string = join(fixtures, 'backup-6913115.tar.gz');
+export const backupFixture: string = join(fixtures, 'backup-0.3.0.tar.gz');
 
 /** Runs the `daybook` command of the checkout at `root` to its end. */
 export async function daybookOf(root: string, ...words: string[]): Promise<string> {

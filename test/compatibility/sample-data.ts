@@ -94,7 +94,7 @@ export async function writeSampleData(release: string, root: string, data: strin
   await client.admin.put('namespaces/shop/eu');
   await client.admin.put('persistent/shop/eu/orders', { team: 'sales' });
   await fill(client, 'shop/eu/orders');
-  await (release === 'c878d18' ? writeUnusualNames(client) : writeLevelTwoFormats(client));
+  await (release === '0.1.0' ? writeUnusualNames(client) : writeLevelTwoFormats(client));
   if (releases.indexOf(release) >= 2) await writeLevelThreeFormats(client);
   if (releases.indexOf(release) >= 3) await writeLevelFourFormats(client);
   await client.close();

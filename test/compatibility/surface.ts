@@ -63,7 +63,7 @@ async function settingsOf(root: string): Promise<Items> {
   });
 }
 
-/** Empty for release c878d18, which has no OpenAPI document. */
+/** Empty for release 0.1.0, which has no OpenAPI document. */
 async function routesAt(url: string): Promise<Items> {
   const { paths = {} } = (await (await fetch(`${url}/admin/v2/openapi.json`)).json()) as {
     paths?: Record<string, Record<string, { parameters?: { name: string; in: string }[] }>>;

@@ -1,7 +1,7 @@
 import { deepEqual, doesNotMatch, match, ok, rejects } from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { pause } from '../../chaos/processes.js';
-import { scratchFolder } from '../../compatibility/releases.js';
+import { commitOf, scratchFolder } from '../../compatibility/releases.js';
 import { chart, release } from '../cluster.js';
 import { seconds, testValues, type World } from '../world.js';
 
@@ -146,7 +146,7 @@ async function upgradeFrom(world: World, commit: string): Promise<number> {
 }
 
 export async function fromOlderRelease(world: World): Promise<string> {
-  const gapMs = await upgradeFrom(world, '5c16728');
+  const gapMs = await upgradeFrom(world, commitOf('0.2.0'));
   await world.clear();
   return `longest pause of the writer ${gapMs.toFixed(0)} ms`;
 }
@@ -154,7 +154,7 @@ export async function fromOlderRelease(world: World): Promise<string> {
 /** The previous release reads what this version has stored, and no publish fails in either direction. */
 export async function upgradeAndRollBack(world: World): Promise<string> {
   const { cluster } = world;
-  const previous = '6913115';
+  const previous = commitOf('0.3.0');
   const upgradeGapMs = await upgradeFrom(world, previous);
   await world.load.store({ ledgers: 4, megabytes: 2 });
   const beganMs = performance.now();
