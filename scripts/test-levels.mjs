@@ -1,4 +1,5 @@
-// Assigns each built test file to a level. `npm run test:unit` runs `unit`, `npm test` adds `integration`, and `.ci/run` adds `slow`.
+// Assigns each built test file to a level. `npm run test:unit` runs `unit`, `npm test` adds `integration`, `.ci/run` adds `slow`,
+// and `npm run test:long` runs `long`.
 
 /** Tests that break whole clusters. They run one at a time. */
 const chaos = [
@@ -6,17 +7,26 @@ const chaos = [
   /^test\/dist\/compatibility\/(first-release|latest-release|protect-cluster|rolling-upgrade)\./,
 ];
 
+/** Tests whose subject `.ci/run` covers in another way, by a simulation or a shorter test, and tests of the test tools. */
+const long = [
+  /^test\/dist\/chaos\/((broker|client|geo|ledger)-chaos|kill-bookie|lose-(bookie|cluster)|network-faults)\b/,
+  /^test\/dist\/compatibility\/(first-release|protect-cluster|rolling-upgrade)\./,
+  /^test\/dist\/(sim\/sim|bench\/bare-pulsar)\./,
+  /^packages\/broker\/dist\/(transactions|replication|scalable)\/simulation\./,
+  /^packages\/cli\/dist\/older-metadata\./,
+];
+
 /** Tests that take more than about 10 seconds, except those of core features. */
 const slow = [
   ...chaos,
-  /^examples\/dist\/chat\./,
-  /^test\/dist\/(docs\/(shell-blocks|testing-page|geo-replication-page)|sim\/sim|conformance\/(alerts|cluster)|bench\/(bench|bare-pulsar))\./,
-  /^test\/dist\/client\/(browser|connections|other-runtimes|table-view)\./,
-  /^packages\/bookie\/dist\/(bookie-crash|garbage-crash)\./,
-  /^packages\/broker\/dist\/(http\/console|interrupted-steps\.|(transactions|replication|scalable)\/simulation\.)/,
-  /^packages\/broker\/dist\/(binary\/binary-front-end|websocket\/session-socket)\./,
-  /^packages\/cli\/dist\/(broker-process|cluster-secret|encrypted-cluster|older-metadata|package)\./,
-  /^packages\/cli\/dist\/(admin\/real-broker|cluster\/run-cluster|ledger\/ledger-commands|migrate\/(hand-over|migrate|sides)|shell\/shell-(live|repair))\./,
+  /^examples\/dist\/(chat|commands)\./,
+  /^test\/dist\/(docs\/(shell-blocks|testing-page|geo-replication-page)|conformance\/(alerts|cluster)|bench\/bench|compatibility\/stored-data)\./,
+  /^test\/dist\/client\/(browser|connections|other-runtimes|package|table-view)\./,
+  /^packages\/bookie\/dist\/(bookie-crash|garbage-crash|garbage-life|repair-journals)\./,
+  /^packages\/broker\/dist\/(http\/console|interrupted-steps\.)/,
+  /^packages\/broker\/dist\/(binary\/(binary-front-end|scalable-sessions)|websocket\/session-socket)\./,
+  /^packages\/cli\/dist\/((bookie|broker)-process|cluster-secret|encrypted-cluster|interrupted-start|package)\./,
+  /^packages\/cli\/dist\/(admin\/(admin|real-broker)|cluster\/run-cluster|ledger\/ledger-commands|migrate\/(hand-over|migrate)|shell\/shell-(live|repair))\./,
   /^packages\/metadata\/dist\/zookeeper-(ensemble|store)\./,
 ];
 
@@ -35,7 +45,7 @@ const integration = [
 /** Tests that inspect their process: its memory, its V8 flags or the modules that it has loaded. */
 const ownProcess = [/\/(append\/payload-queue|cursors\/ack-set|front-end\/error-mapping|real\/heap-headroom)\.test\./];
 
-export const levels = ['unit', 'integration', 'slow'];
+export const levels = ['unit', 'integration', 'slow', 'long'];
 
 export function runsAlone(file) {
   return chaos.some((pattern) => pattern.test(file));
@@ -46,6 +56,7 @@ export function needsOwnProcess(file) {
 }
 
 export function levelOf(file) {
+  if (long.some((pattern) => pattern.test(file))) return 'long';
   if (slow.some((pattern) => pattern.test(file))) return 'slow';
   return integration.some((pattern) => pattern.test(file)) ? 'integration' : 'unit';
 }

@@ -15,7 +15,7 @@ const usage = `npm test [-- OPTIONS] [FILE or DIRECTORY ...]
   --without-zookeeper  skips the tests that need ZooKeeper`;
 
 /** The files of a level share a process in groups of this size. Loading and compiling the broker takes about 4 s of CPU. */
-const groupSizes = { slow: 3, integration: 16, unit: 48 };
+const groupSizes = { long: 1, slow: 3, integration: 16, unit: 48 };
 
 function refuse(problem) {
   console.error(`${problem}\n\n${usage}`);

@@ -5,11 +5,6 @@ on:
   pull_request:
     paths: [deploy/**, packages/**, test/kubernetes/**, .github/workflows/kubernetes.yaml]
 jobs:
-  lint:
-    runs-on: ubuntu-latest
-    steps:
-      - uses: actions/checkout@v4
-      - run: test/kubernetes/lint-chart.sh
   rows:
     runs-on: ubuntu-latest
     timeout-minutes: 120

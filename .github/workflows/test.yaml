@@ -1,27 +1,41 @@
-# npm test on the oldest supported Node.js and on the newest LTS release. A skipped test fails the job.
+# Every stage of .ci/run as a job of its own, on the oldest supported Node.js.
 name: test
 on:
   push: { branches: [main] }
   pull_request:
 permissions: { contents: read }
 jobs:
-  test:
+  list:
+    runs-on: ubuntu-latest
+    outputs:
+      stages: ${{ steps.list.outputs.stages }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: list
+        run: echo "stages=$(.ci/run --list | jq --raw-input . | jq --slurp --compact-output .)" >>"$GITHUB_OUTPUT"
+  stage:
+    needs: list
     runs-on: ubuntu-latest
     timeout-minutes: 40
     strategy:
       fail-fast: false
-      matrix: { node: ["20", "lts/*"] }
-    defaults:
-      run: { shell: bash }
+      matrix:
+        stage: ${{ fromJSON(needs.list.outputs.stages) }}
+        node: ["20"]
+        include:
+          - { stage: test, node: "lts/*" }
     steps:
       # The compatibility tests build earlier releases from the history.
       - uses: actions/checkout@v4
         with: { fetch-depth: 0 }
       - uses: actions/setup-node@v4
         with: { node-version: "${{ matrix.node }}", cache: npm }
-      - run: .ci/install-tools "$RUNNER_TEMP/tools" && echo "$RUNNER_TEMP/tools/bin" >>"$GITHUB_PATH"
-      # The full-disk tests mount a small file system, which needs root.
+      - uses: actions/setup-java@v4
+        with: { distribution: temurin, java-version: "17" }
+      - uses: mamba-org/setup-micromamba@v2
+        with: { init-shell: none }
+      # Tests mount file systems and create network namespaces, which needs root.
       - run: |
           sudo git config --system safe.directory "$PWD"
-          sudo env "PATH=$PATH" npm test | tee "$RUNNER_TEMP/log"
-      - run: .ci/check-skips "$RUNNER_TEMP/log"
+          sudo env "PATH=$PATH" "JAVA_HOME=$JAVA_HOME" .ci/run "$STAGE"
+        env: { STAGE: "${{ matrix.stage }}" }
