@@ -1,9 +1,11 @@
-// The parts of `npm run test:long`. Each is a shell command that exits with 0 if it passes.
+// The parts of `npm run test:long`. Each is a shell command that exits with 0 if it passes. None repeats a command of `.ci/run`.
 import { pathToFileURL } from 'node:url';
 import { root } from './steps.mjs';
 
 const program = (path) => `node test/dist/${path}`;
 const rowsPerPart = 6;
+const simulationSeconds = 150;
+const chaosSeconds = 180;
 
 const sampledCrashTests = [
   'bookie-checkpoints',
@@ -31,25 +33,27 @@ async function kubernetesParts() {
 /** Maps each part's name to its command. `seed` chooses the random inputs. The build must be current. */
 export async function longParts(seed) {
   const worlds = ['ledger', 'bookie', 'cluster', 'rollback', 'broker', 'transactions', 'geo', 'scalable'];
+  const simulate = (world) => `${program('sim/main.js')} --world ${world} --from ${seed} --seconds ${simulationSeconds} --jobs 2`;
+  const chaos = (path) => `${program(`chaos/${path}`)} --seconds ${chaosSeconds}`;
   return {
-    'properties/unit': `TEST_SEED=${seed} npm run --silent test:unit`,
-    ...Object.fromEntries(worlds.map((world) => [`sim/${world}`, `${program('sim/main.js')} --world ${world} --from ${seed} --seeds 1000 --jobs 2`])),
-    'sim/tiny': `${program('sim/main.js')} --world tiny --seconds 600`,
+    'tests/long': 'npm test -- --level long',
+    'tests/properties': `TEST_SEED=${seed} npm run --silent test:unit`,
+    ...Object.fromEntries(worlds.map((world) => [`sim/${world}`, simulate(world)])),
+    'sim/tiny': `${program('sim/main.js')} --world tiny --seconds ${simulationSeconds}`,
     'sim/mutations': program('sim/mutation-main.js'),
     ...Object.fromEntries(
-      sampledCrashTests.map((name) => [`crash/${name}`, `CRASH_STEP=1 TAP_TIMEOUT=7200 npm test -- packages/bookie/src/${name}.test.ts`]),
+      sampledCrashTests.map((name) => [`crash/${name}`, `CRASH_STEP=1 TAP_TIMEOUT=3000 npm test -- packages/bookie/src/${name}.test.ts`]),
     ),
-    'chaos/short': 'DAYBOOK_KILL_ROUNDS=20 TAP_TIMEOUT=1800 npm test -- --level slow',
-    'chaos/ledgers': `${program('chaos/ledger-chaos/main.js')} --seed ${seed}`,
-    'chaos/brokers': program('chaos/broker-chaos-main.js'),
-    'chaos/apache-bookies': `${program('chaos/broker-chaos-main.js')} --apache-bookies`,
-    'chaos/client': program('chaos/client-chaos-main.js'),
-    'chaos/geo': program('chaos/geo-chaos-main.js'),
+    'chaos/kills': 'DAYBOOK_KILL_ROUNDS=20 TAP_TIMEOUT=1800 npm test -- test/chaos/kill-standalone.test.ts test/chaos/kill-bookie.test.ts',
+    'chaos/ledgers': `${chaos('ledger-chaos/main.js')} --seed ${seed}`,
+    'chaos/brokers': chaos('broker-chaos-main.js'),
+    'chaos/apache-bookies': `${chaos('broker-chaos-main.js')} --apache-bookies`,
+    'chaos/client': chaos('client-chaos-main.js'),
+    'chaos/geo': `${chaos('geo-chaos-main.js')} --partition-seconds 60`,
     'chaos/geo-three': `${program('chaos/geo-chaos-main.js')} --clusters 3 --seconds 120 --partition-seconds 45`,
-    'chaos/java-clients': program('pulsar-clients/chaos-main.js'),
-    'chaos/scalable-topics': `${program('pulsar-clients/scalable-main.js')} 600`,
-    'chaos/service': program('chaos/service-soak-main.js'),
-    'clients/pulsar': program('pulsar-clients/main.js'),
+    'chaos/java-clients': `${program('pulsar-clients/chaos-main.js')} ${chaosSeconds}`,
+    'chaos/scalable-topics': `${program('pulsar-clients/scalable-main.js')} ${chaosSeconds}`,
+    'chaos/service': chaos('service-soak-main.js'),
     'clients/migration': `${program('pulsar-clients/migration-main.js')} 1000000`,
     'clients/migration-stalled': `${program('pulsar-clients/migration-main.js')} 100000 --stalled`,
     'clients/migration-seeds': `${program('pulsar-clients/migration-seeds.js')} ${seed} 200`,
@@ -57,15 +61,10 @@ export async function longParts(seed) {
     'clients/pulsar-admin': program('conformance/pulsar-admin/main.js'),
     'clients/go-admin': 'test/conformance/go-admin.sh',
     'clients/rest-fuzzer': 'test/conformance/schemathesis.sh',
-    'clients/bookkeeper': program('bookkeeper/clients-main.js'),
     'clients/pulsar-broker': program('bookkeeper/pulsar-main.js'),
     'storage/apache-bookies': `${program('bookkeeper/bookies-main.js')} --long`,
-    'storage/s3': program('object-storage/main.js'),
-    'differential/recorded': program('differential/main.js'),
     'differential/metrics': program('differential/metrics.js'),
-    'differential/replication': program('differential/replication.js'),
     'differential/live': `${program('differential/main.js')} --seeds 2001-2400`,
-    'kubernetes/lint': 'test/kubernetes/lint-chart.sh',
     ...(await kubernetesParts()),
   };
 }

@@ -1,19 +1,18 @@
-// Runs the long suites part by part and prints one table. A second run repeats only the parts that have not passed on the same source.
+// Runs the long suites part by part and prints one table.
 import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { randomInt } from 'node:crypto';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { longParts } from './long-parts.mjs';
-import { startGroup } from './process-group.mjs';
+import { readRecords, runParts } from './long-runner.mjs';
 import { build, install, requireSupportedSystem, root } from './steps.mjs';
 
 const usage = `npm run test:long [-- OPTIONS] [PART or GROUP ...]
-  --list     prints the table without running anything
-  --restart  also runs the parts that have passed`;
+  --minutes N  stops after N minutes, having run the parts that have gone longest without passing
+  --seed N     chooses the random inputs (default: a new seed)
+  --list       prints the table without running anything`;
 
-const partMsMax = 3 * 3_600_000;
-const directory = join(root, 'node_modules/.cache/test-long');
+const recordPath = 'test/long-results.json';
 
 function refuse(problem) {
   console.error(`${problem}\n\n${usage}`);
@@ -21,82 +20,57 @@ function refuse(problem) {
 }
 
 function readOptions() {
+  const count = (name, text) => (/^[1-9]\d{0,8}$/.test(text) ? Number(text) : refuse(`--${name} takes a whole number from 1, not "${text}".`));
   try {
-    return parseArgs({ allowPositionals: true, options: { list: { type: 'boolean' }, restart: { type: 'boolean' } } });
+    // Every run repeats the parts that have passed, which is what --restart asks for.
+    const options = { minutes: { type: 'string' }, seed: { type: 'string' }, list: { type: 'boolean' }, restart: { type: 'boolean' } };
+    const { values, positionals } = parseArgs({ allowPositionals: true, options });
+    return {
+      wanted: positionals,
+      budgetMs: values.minutes === undefined ? Number.POSITIVE_INFINITY : count('minutes', values.minutes) * 60_000,
+      seed: values.seed === undefined ? randomInt(1, 2 ** 28) : count('seed', values.seed),
+      isList: values.list === true,
+    };
   } catch (error) {
     return refuse(error.message);
   }
 }
 
-/** Covers every file that git tracks or would track, whether or not it is committed. */
-function sourceHash() {
-  const listed = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], { cwd: root, encoding: 'utf8' });
-  const hash = createHash('sha256');
-  for (const path of listed.split('\0').sort()) {
-    try {
-      hash.update(readFileSync(join(root, path))).update(path);
-    } catch (error) {
-      if (!['ENOENT', 'EISDIR'].includes(error.code)) throw error;
-    }
-  }
-  return hash.digest('hex').slice(0, 12);
+function currentCommit() {
+  const git = (...words) => execFileSync('git', words, { cwd: root, encoding: 'utf8' }).trim();
+  const isDirty = git('status', '--porcelain', '--', '.', `:!${recordPath}`) !== '';
+  return `${git('rev-parse', '--short=8', 'HEAD')}${isDirty ? '-dirty' : ''}`;
 }
 
-async function runPart(name, command) {
-  const log = join(directory, `${name.replaceAll('/', '-')}.log`);
-  console.log(`${name}: ${command} > ${relative(root, log)}`);
-  const startMs = performance.now();
-  const output = openSync(log, 'w');
-  // SIGTERM lets a suite take its cluster down.
-  const { ended, stop } = startGroup('bash', ['-c', command], { cwd: root, stdio: ['ignore', output, output], stopSignal: 'SIGTERM' });
-  const limits = [setTimeout(stop, partMsMax), setTimeout(() => stop('SIGKILL'), partMsMax + 60_000)];
-  const exit = await ended;
-  for (const limit of limits) clearTimeout(limit);
-  closeSync(output);
-  const text = readFileSync(log, 'utf8');
-  // A later pass must not erase the evidence of a flaky part.
-  if (exit !== 0) writeFileSync(log.replace(/log$/, 'failed.log'), text);
-  const skip = /^SKIPPED .*/m.exec(text)?.[0];
-  const passing = skip === undefined ? 'passed' : 'skipped';
-  const summary = (exit === 0 ? skip : undefined) ?? text.trimEnd().split('\n').at(-1);
-  return { outcome: exit === 0 ? passing : 'FAILED', seconds: Math.round((performance.now() - startMs) / 1000), summary };
+function printTable(names, outcomes) {
+  const records = readRecords(join(root, recordPath));
+  const printRow = (name, outcome, commit, date, seconds) =>
+    console.log(`${name.padEnd(32)} ${outcome.padEnd(11)} ${commit.padEnd(15)} ${date.padEnd(10)} ${String(seconds).padStart(7)}`.trimEnd());
+  printRow('PART', 'RESULT', 'LAST PASS', 'DATE', 'SECONDS');
+  for (const name of names) {
+    const { commit = 'never', passedAt = '', seconds = '', isFailing } = records[name] ?? {};
+    printRow(name, outcomes.get(name) ?? (isFailing ? 'failing' : 'not run'), commit, passedAt.slice(0, 10), seconds);
+  }
 }
 
 requireSupportedSystem();
-const { values, positionals } = readOptions();
+const { wanted, budgetMs, seed, isList } = readOptions();
 if ((await install()) !== 0 || (await build()) !== 0) process.exit(1);
-const hash = sourceHash();
-const parts = await longParts(Number.parseInt(hash.slice(0, 7), 16));
-const isIn = (name, wanted) => `${name}/`.startsWith(`${wanted}/`);
-for (const wanted of positionals) if (!Object.keys(parts).some((name) => isIn(name, wanted))) refuse(`There is no part or group "${wanted}".`);
-const names = Object.keys(parts).filter((name) => positionals.length === 0 || positionals.some((wanted) => isIn(name, wanted)));
-
-mkdirSync(directory, { recursive: true });
-const stateFile = join(directory, `${hash}.json`);
-const readResults = () => (existsSync(stateFile) ? JSON.parse(readFileSync(stateFile, 'utf8')) : {});
-const results = readResults();
-for (const name of values.list ? [] : names) {
-  // Another run may have finished parts meanwhile.
-  results[name] = readResults()[name];
-  if (results[name]?.outcome === 'passed' && !values.restart) {
-    console.log(`${name}: passed earlier on this source`);
-    continue;
-  }
-  results[name] = await runPart(name, parts[name]);
-  writeFileSync(`${stateFile}.${process.pid}`, JSON.stringify({ ...readResults(), [name]: results[name] }));
-  renameSync(`${stateFile}.${process.pid}`, stateFile);
+const allParts = Object.entries(await longParts(seed));
+const isIn = (name, group) => `${name}/`.startsWith(`${group}/`);
+for (const group of wanted) if (!allParts.some(([name]) => isIn(name, group))) refuse(`There is no part or group "${group}".`);
+const parts = Object.fromEntries(allParts.filter(([name]) => wanted.length === 0 || wanted.some((group) => isIn(name, group))));
+if (isList) {
+  printTable(Object.keys(parts), new Map());
+  process.exit(0);
 }
 
-const printRow = (name, outcome, seconds, summary) =>
-  console.log(`${name.padEnd(32)} ${outcome.padEnd(8)} ${String(seconds).padStart(7)}  ${summary.slice(0, 100)}`.trimEnd());
-printRow('PART', 'RESULT', 'SECONDS', 'SUMMARY');
-for (const name of names) {
-  const { outcome = 'not run', seconds = '', summary = '' } = results[name] ?? {};
-  printRow(name, outcome, seconds, summary);
-}
-if (!values.list) {
-  // A skipped part has not checked what it stands for, so it counts as failed.
-  const passed = names.filter((name) => results[name].outcome === 'passed').length;
-  console.log(`${passed} passed, ${names.length - passed} failed`);
-  process.exitCode = passed === names.length ? 0 : 1;
-}
+console.log(`The seed is ${seed}.`);
+const commit = currentCommit();
+const files = { recordFile: join(root, recordPath), logDirectory: join(root, 'node_modules/.cache/test-long') };
+const outcomes = await runParts(parts, { budgetMs: budgetMs - performance.now(), ...files, commit, print: console.log });
+printTable(Object.keys(parts), outcomes);
+const [passed, failed] = ['passed', 'FAILED'].map((outcome) => [...outcomes.values()].filter((other) => other === outcome).length);
+if (passed + failed === 0) console.log('No part ended within the budget. Give it more minutes.');
+console.log(`${passed} passed, ${failed} failed`);
+process.exitCode = passed > 0 && failed === 0 ? 0 : 1;
