@@ -1,3 +1,5 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { comparePositions, type LedgerId, type Position } from '@daybook/proto';
 import fc from 'fast-check';
 import t from 'tap';
@@ -129,8 +131,12 @@ t.test('ack set: random acknowledgements, resets, growth, rolls and trims → as
 t.test('ack set: a million acknowledgements, every other entry first → compact, and all of it collapses when the gaps are filled', async () => {
   const chain = chainOf([1_000_000, 1_000_000]);
   const acks = new AckSet(chain, chain.beforeFirst);
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc');
+  collect();
   const before = process.memoryUsage();
   for (const ledger of [20, 10]) for (let entry = 1; entry < 1_000_000; entry += 2) acks.add(position(ledger, entry));
+  collect();
   const after = process.memoryUsage();
   t.equal(acks.aboveCount, 1_000_000);
   t.same(acks.mark, position(10, -1));
