@@ -1,8 +1,6 @@
-import { setFlagsFromString } from 'node:v8';
 import type { MetadataStore } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
 import { keepHeapHeadroom, releaseBuffersWhenIdle } from '@daybook/runtime/real';
-import { earlyOptimizationFlags } from './early-optimization.js';
 
 /** A server process tells whoever started it that it serves, as a line for people and (over an IPC channel, when there is one) as a message. */
 export interface ReadyMessage {
@@ -13,8 +11,6 @@ export interface ReadyMessage {
 export function announceReady(line: string, ready: ReadyMessage['ready']): void {
   // Who reads the line may ask at once, and the process would be cut off.
   void untilAskedToEnd();
-  // The server sets these flags only now, because startup code is not worth optimizing.
-  for (const flag of earlyOptimizationFlags()) setFlagsFromString(flag);
   process.stdout.write(`${line}\n`);
   if (process.connected) process.send?.({ ready } satisfies ReadyMessage);
 }
