@@ -16,7 +16,7 @@ LABEL org.opencontainers.image.title="Daybook" org.opencontainers.image.version=
 COPY --from=build /daybook /daybook
 COPY --from=build --chown=1000:1000 /data /data
 # Memory that large messages took goes back to the system.
-ENV NODE_ENV=production MALLOC_MMAP_THRESHOLD_=1048576 MALLOC_TRIM_THRESHOLD_=4194304 GLIBC_TUNABLES=glibc.malloc.hugetlb=1
+ENV NODE_ENV=production MALLOC_MMAP_THRESHOLD_=1048576 MALLOC_TRIM_THRESHOLD_=4194304
 USER 1000:1000
 WORKDIR /data
 VOLUME /data

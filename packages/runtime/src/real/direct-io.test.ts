@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import t from 'tap';
 import { SimRandom } from '../sim/random.js';
-import { AlignedMemory, alignedMemory } from './aligned-memory.js';
+import { alignedMemory } from './aligned-memory.js';
 import { RealDisk } from './disk.js';
 
 function descriptorsOf(path: string): string[] {
@@ -52,18 +52,6 @@ t.test('direct writes from aligned memory, whole or in part, at any offset → t
   for (const part of parts) await file.writeAt(await file.bytes(), part, { isDirect: true });
   await file.close();
   t.ok(readFileSync(path).equals(Buffer.concat(parts)));
-});
-
-t.test('aligned memory that the system refuses → is replaced once, and never lent again', async (t) => {
-  const memory = new AlignedMemory(true);
-  const refused = [memory.take(), memory.take()];
-  for (const buffer of refused) {
-    t.equal(memory.blame(buffer), true);
-    memory.give(buffer);
-  }
-  const certain = memory.take();
-  t.not(certain.buffer, refused[0].buffer);
-  t.equal(memory.blame(certain), false, 'the file system is at fault now');
 });
 
 t.test('a direct write after the file was renamed and replaced → goes to the open file', async (t) => {

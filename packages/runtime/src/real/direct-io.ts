@@ -55,9 +55,9 @@ export class DirectFile {
     try {
       return await move(handle, buffer);
     } catch (error) {
-      // The memory is not aligned, or the file system needs another alignment.
+      // The file system needs another alignment.
       if ((error as NodeJS.ErrnoException).code !== 'EINVAL') throw error;
-      this.#isRefused ||= !alignedMemory.blame(buffer);
+      this.#isRefused = true;
       return 0;
     } finally {
       alignedMemory.give(buffer);
