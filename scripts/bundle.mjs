@@ -3,10 +3,9 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { build } from 'esbuild';
 import { cacheFile } from '../packages/cli/bin/code-cache.js';
-import { withConstantBindings } from './constant-bindings.mjs';
 import { licencesOf } from './licences.mjs';
 import { root } from './steps.mjs';
 
@@ -69,24 +68,13 @@ if (inputs.every((path) => modifiedMs(path) < modifiedMs('packages/cli/bundle/si
   process.exit(0);
 }
 
-/**
- * Builds chunks, so that commands load only what they need.
- *
- * @param {import('esbuild').BuildOptions} options
- * @returns {Promise<import('esbuild').Metafile>}
- */
-async function buildChunks(options) {
-  const { metafile } = await build({ ...settings, ...options, splitting: true, metafile: true });
-  const folder = options.outdir ?? outdir;
-  const ours = Object.entries(metafile.outputs).filter(([, { inputs }]) => Object.keys(inputs).some((path) => path.startsWith('packages/')));
-  const chunks = new Map(ours.map(([path]) => [`./${basename(path)}`, readFileSync(join(root, path), 'utf8')]));
-  for (const [path, source] of withConstantBindings(chunks)) writeFileSync(join(folder, path), source);
-  return metafile;
-}
-
 // Names of files contain hashes: what is left of earlier ones would only pile up.
 rmSync(outdir, { recursive: true, force: true });
-const metafile = await buildChunks({
+// Chunks, so that commands load only what they need.
+const { metafile } = await build({
+  ...settings,
+  splitting: true,
+  metafile: true,
   entryPoints: {
     index: 'packages/cli/dist/index.js',
     testing: 'packages/cli/dist/test-broker/index.js',
@@ -96,16 +84,13 @@ const metafile = await buildChunks({
   },
 });
 
-const omittedCommand = 'daybook:omitted-command';
-
 /** Leaves out all other commands (packages/cli/bin/daybook.js). */
 const onlyCommand = (file) => ({
   name: 'only one command',
   setup({ onResolve }) {
-    onResolve({ filter: /^\.\// }, ({ kind, importer, path }) => {
-      const isOmitted = kind === 'dynamic-import' && importer.endsWith('cli/dist/main.js') && path !== file;
-      return isOmitted ? { path: omittedCommand, external: true } : undefined;
-    });
+    onResolve({ filter: /^\.\// }, ({ kind, importer, path }) => ({
+      external: kind === 'dynamic-import' && importer.endsWith('cli/dist/main.js') && path !== file,
+    }));
   },
 });
 const nothing = 'data:text/javascript,';
@@ -118,18 +103,10 @@ await build({
 });
 
 // Node.js 20 caches the bytecode of scripts, but not of modules (packages/cli/bin/code-cache.js).
-// The script is joined from chunks, which keep their constant bindings.
-const standaloneChunks = join(outdir, 'standalone-chunks');
-await buildChunks({
-  entryPoints: ['packages/cli/dist/index.js'],
-  outdir: standaloneChunks,
-  banner: {},
-  plugins: [loadedLate, onlyCommand('./standalone.js')],
-});
 await build({
   ...settings,
-  entryPoints: { standalone: join(standaloneChunks, 'index.js') },
-  external: [...settings.external, omittedCommand],
+  entryPoints: { standalone: 'packages/cli/dist/index.js' },
+  plugins: [loadedLate, onlyCommand('./standalone.js')],
   format: 'cjs',
   outExtension: { '.js': '.cjs' },
   supported: { 'dynamic-import': false },
@@ -137,7 +114,6 @@ await build({
   banner: { js: '(function (module, require, bundleUrl) {"use strict";' },
   footer: { js: '})' },
 });
-rmSync(standaloneChunks, { recursive: true });
 recordCodeCaches();
 writeFileSync(join(outdir, 'LICENSES.txt'), licencesOf(Object.keys(metafile.inputs)));
 
