@@ -40,6 +40,10 @@ class Standalone {
     return response.text();
   }
 
+  async bypassedMiB(): Promise<number> {
+    return Number(/^daybook_bookie_journal_bypassed_bytes_total\S* (\d+)/m.exec(await this.call('GET', 'metrics'))?.[1] ?? 0) / 2 ** 20;
+  }
+
   async publisher(topic: string, options: PublisherOptions): Promise<Publisher> {
     await this.call('PUT', `admin/v2/${topic}/subscription/keep`);
     return new Publisher([`${this.#sockets}/producer/${topic}`], 0, options);
@@ -55,21 +59,25 @@ class Standalone {
 }
 
 async function publishAndCut(server: Standalone, disk: CuttableDisk, round: number): Promise<{ receipts: Receipts; bypassedMiB: number }> {
+  const load = round % 3 === 0 ? lightLoad : heavyLoad;
   const publishers = new Map<string, Publisher>();
   try {
-    for (const [name, options] of Object.entries(round % 3 === 0 ? lightLoad : heavyLoad)) {
+    for (const [name, options] of Object.entries(load)) {
       const topic = `persistent/public/default/${name}-${round}`;
       publishers.set(topic, await server.publisher(topic, options));
     }
     await until('every producer has a receipt', 60_000, () => [...publishers.values()].every(({ published }) => published.length > 0));
-    await pause(Math.random() * 2_500);
-    const bypassedBytes = Number(/^daybook_bookie_journal_bypassed_bytes_total\S* (\d+)/m.exec(await server.call('GET', 'metrics'))?.[1] ?? 0);
+    // A busy machine may never reach the rate at which the bypass begins.
+    const giveUpMs = performance.now() + (load === heavyLoad ? 4_000 : 0);
+    while (performance.now() < giveUpMs && (await server.bypassedMiB()) === 0) await pause(250);
+    await pause(Math.random() * 1_500);
+    const bypassedMiB = await server.bypassedMiB();
     await pause(Math.random() * 100);
     disk.cutPower(server.process.pid);
     await server.process.ended();
     // The last receipts are the ones most at risk, so each socket is read to its end.
     await until('the sockets close', 30_000, () => [...publishers.values()].every(({ disconnects }) => disconnects.length > 0));
-    return { receipts: new Map([...publishers].map(([topic, { published }]) => [topic, published])), bypassedMiB: bypassedBytes / 2 ** 20 };
+    return { receipts: new Map([...publishers].map(([topic, { published }]) => [topic, published])), bypassedMiB };
   } finally {
     for (const publisher of publishers.values()) publisher.stop();
   }
