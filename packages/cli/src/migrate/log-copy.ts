@@ -115,7 +115,8 @@ export class LogCopy {
     // Release 0.4.0 kept its progress in a note.
     const noted = isBegun ? (JSON.parse(status?.note ?? '{}') as LogPart) : {};
     const fresh: LogPart = isBegun ? {} : { complete: undefined, end: undefined, marks: undefined, isLate: this.#isCuttingOver || undefined };
-    await this.#update((part) => ({ ...noted, ...part, ...fresh }));
+    const added: LogPart = !isBegun && this.#isAddedLate ? { isLate: true, isAdded: true } : {};
+    await this.#update((part) => ({ ...noted, ...part, ...fresh, ...added }));
     await this.#start();
     for (const request of this.#part.restore ?? []) await sides.target.calls.json(...request);
     await this.#set({ restore: undefined });
@@ -200,6 +201,11 @@ export class LogCopy {
     return this.#wasMarked || this.#parts.sides.record.get('namespace', this.namespace).isCuttingOver === true;
   }
 
+  get #isAddedLate(): boolean {
+    const isOlder = (copy: LogCopy): boolean => copy.isOpen || (this.#isCuttingOver && !copy.#part.isLate && copy.hasRecordedSubscriptions);
+    return this.#part.createdMs === undefined && this.#parts.partitionsOf(wholeName(this.topic)).some((copy) => copy !== this && isOlder(copy));
+  }
+
   async #refreshStatus(): Promise<LoadStatus | undefined> {
     const { sides } = this.#parts;
     const status = await loadStatusOf(sides, this.topic);
@@ -226,7 +232,11 @@ export class LogCopy {
     const own = this.#parts.sides.record.get('topic', wholeName(this.topic)).own?.subscriptions ?? [];
     const assumed = [...own, ...this.lateSiblings.flatMap((copy) => copy.#part.subscriptions ?? [])];
     const all = [...assumed.map((one) => ({ ...one, isAtStart: true as const })), ...(this.#part.subscriptions ?? [])];
-    return cursorsOf([...new Map(all.map((one) => [one.name, one])).values()], log, end);
+    const cursors = cursorsOf([...new Map(all.map((one) => [one.name, one])).values()], log, end);
+    // If Pulsar had deleted such a subscription as drained, a consumer has created it here after the first messages.
+    const others = this.#part.isAdded ? this.lateSiblings.filter((copy) => copy !== this) : [];
+    const mayHaveSkipped = new Set(others.flatMap((copy) => copy.#part.subscriptions ?? []).map(({ name }) => name));
+    return cursors.map((cursor) => (mayHaveSkipped.has(cursor.name) ? { ...cursor, markDelete: origin } : cursor));
   }
 
   /** A subscription without a cursor counts as drained only if the source does not list it either. */

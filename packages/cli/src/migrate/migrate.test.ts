@@ -361,6 +361,23 @@ t.test('a late message is reported even after the target has trimmed beyond it',
   await t.rejects(migrate({ once: true }), /entry \d+:1 of \S+orders is on Pulsar, but not on Daybook/);
 });
 
+t.test('a partition that is added during the cut-over skips nothing, although its subscription starts late on the source', async (t) => {
+  const { from, to, migrate } = await setUp(t);
+  await from.calls.json('PUT', `${topics}/orders/partitions`, 1);
+  await from.calls.json('PUT', `${topics}/orders/subscription/billing`);
+  await migrate({ cutOver: true });
+  // Pulsar deletes the drained subscription, so the new partition lacks it until a consumer arrives.
+  await from.calls.json('DELETE', `${topics}/orders/subscription/billing`);
+  await from.calls.json('POST', `${topics}/orders/partitions`, 2);
+  await from.publish('orders-partition-1', [entry('early')]);
+  for (const name of ['billing', 'other']) await from.calls.json('PUT', `${topics}/orders-partition-1/subscription/${name}`);
+  await from.publish('orders-partition-1', [entry('later')]);
+  await migrate({ cutOver: true });
+  await to.publish('orders-partition-1', [entry('new')]);
+  t.same(await to.backlog(3, 'orders-partition-1', 'billing'), ['early', 'later', 'new']);
+  t.same(await to.backlog(2, 'orders-partition-1', 'other'), ['later', 'new']);
+});
+
 t.test('a topic that fails while it opens keeps no other closed, and fails the run', async (t) => {
   const { from, to, migrate } = await setUp(t);
   for (const topic of ['bad', 'good']) await from.publish(topic, numbered(0, 1));

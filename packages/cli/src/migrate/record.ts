@@ -65,6 +65,8 @@ export interface LogPart {
   readonly subscriptions?: readonly Subscription[] | undefined;
   /** The copy began during the cut-over, so the source may have deleted drained subscriptions unseen. */
   readonly isLate?: true | undefined;
+  /** A partition that the source added during or after the cut-over. It may have lacked the subscriptions of the others for a while. */
+  readonly isAdded?: true | undefined;
   /** By its users, and not by the cut-over. */
   readonly isTerminated?: boolean | undefined;
   /** Of a compacted topic: the copy up to `reached` lacks nothing from the ledgers before this one. */
