@@ -68,8 +68,8 @@ for (const [situation, prefix] of [
 ]) {
   t.test(`crc32c: ${situation} → the same`, async (t) => {
     const program = `const { crc32c, crc32cFrom } = await import('${new URL('./crc32c.js', import.meta.url)}');
-      const { AlignedMemory } = await import('${new URL('./real/aligned-memory.js', import.meta.url)}');
-      new AlignedMemory(false).take();
+      const { alignedMemory } = await import('${new URL('./real/aligned-memory.js', import.meta.url)}');
+      alignedMemory.take();
       console.log(crc32c(Buffer.alloc(100_000, 'abc'), 7) + ' ' + crc32cFrom(Buffer.alloc(1000, 'abc'), 3));`;
     const words = ['-c', `${prefix} --input-type=module -e "$1"`, process.execPath, program];
     const printed = execFileSync('sh', words, { encoding: 'utf8', stdio: 'pipe', timeout: 30_000 });
