@@ -95,9 +95,9 @@ export class LogCopy {
     return this.#part.subscriptions?.length ?? 0;
   }
 
-  /** The partitions whose subscriptions this one gets, because its copy began during the cut-over. */
+  /** The partitions whose subscriptions this one gets, because its copy began during or after the cut-over. */
   get lateSiblings(): LogCopy[] {
-    return this.#part.isLate ? this.#parts.partitionsOf(wholeName(this.topic)) : [];
+    return this.#part.isLate || this.#part.isAdded ? this.#parts.partitionsOf(wholeName(this.topic)) : [];
   }
 
   get hasRecordedSubscriptions(): boolean {
@@ -115,7 +115,7 @@ export class LogCopy {
     // Release 0.4.0 kept its progress in a note.
     const noted = isBegun ? (JSON.parse(status?.note ?? '{}') as LogPart) : {};
     const fresh: LogPart = isBegun ? {} : { complete: undefined, end: undefined, marks: undefined, isLate: this.#isCuttingOver || undefined };
-    const added: LogPart = !isBegun && this.#isAddedLate ? { isLate: true, isAdded: true } : {};
+    const added: LogPart = !isBegun && this.#isAddedLate ? { isAdded: true } : {};
     await this.#update((part) => ({ ...noted, ...part, ...fresh, ...added }));
     await this.#start();
     for (const request of this.#part.restore ?? []) await sides.target.calls.json(...request);
