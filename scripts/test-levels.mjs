@@ -7,7 +7,7 @@ const chaos = [
   /^test\/dist\/compatibility\/(first-release|latest-release|protect-cluster|rolling-upgrade)\./,
 ];
 
-/** Tests whose subject `.ci/run` covers in another way, by a simulation or a shorter test, and tests of the test tools. */
+/** Tests that take too long for every change: chaos runs, disaster recovery, older upgrades and tests of the test tools. */
 const long = [
   /^test\/dist\/chaos\/((broker|client|geo|ledger)-chaos|kill-bookie|lose-(bookie|cluster)|network-faults)\b/,
   /^test\/dist\/compatibility\/(first-release|protect-cluster|rolling-upgrade)\./,
