@@ -1,15 +1,14 @@
 /**
  * What compaction at its rate limit costs appends: entries per second of one bookie through its service, on a real disk, in windows with and without
- * compaction by turns; then a flush after 100,000 ledgers were written to.
- * `node packages/bookie/dist/bench/compaction-bench.js DIRECTORY [secondsPerWindow] [windows] [ledgers]`
+ * compaction by turns.
+ * `node packages/bookie/dist/bench/compaction-bench.js DIRECTORY [secondsPerWindow] [windows]`
  */
 import { AppendBatchBuilder, type BookieCode, createDigest, type EntryId, type LedgerId, ledgerId, masterKey } from '@daybook/proto';
-import type { DiskFile, OpenOptions } from '@daybook/runtime';
-import { RealClock, RealDisk } from '@daybook/runtime/real';
+import { RealClock } from '@daybook/runtime/real';
 import type { LedgerListing } from '../storage/deleted-ledgers.js';
 import { openBenchBookie } from './open-bench-bookie.js';
 
-const [directory = '/tmp/daybook-compaction-bench', seconds = '4', windows = '6', ledgersCount = '100000'] = process.argv.slice(2);
+const [directory = '/tmp/daybook-compaction-bench', seconds = '4', windows = '6'] = process.argv.slice(2);
 const payloadBytes = 1024;
 const perBatch = 256;
 const inFlight = 16;
@@ -21,22 +20,6 @@ const key = masterKey(password);
 const digest = createDigest('CRC32C', password);
 const payload = Buffer.alloc(payloadBytes, 'x');
 
-/** Counts syncs by the suffix of the file. */
-class CountingDisk extends RealDisk {
-  readonly syncs = new Map<string, number>();
-
-  override async open(path: string, options?: OpenOptions): Promise<DiskFile> {
-    const file = await super.open(path, options);
-    const { sync } = file;
-    file.sync = () => {
-      const suffix = /\.(log|idx)$/.exec(path)?.[1] ?? 'other';
-      this.syncs.set(suffix, (this.syncs.get(suffix) ?? 0) + 1);
-      return sync.call(file);
-    };
-    return file;
-  }
-}
-
 /** Ledgers that exist. */
 const known = new Set<number>();
 const listing: LedgerListing = {
@@ -46,11 +29,9 @@ const listing: LedgerListing = {
   read: async (id) => (known.has(id) ? ({ metadata: { state: 'OPEN' }, version: 0 } as never) : undefined),
 };
 
-const disk = new CountingDisk();
 const bookie = await openBenchBookie(directory, {
   config: { bookieId: 'bench', logSizeLimit: 16 * 1024 * 1024, localScrubIntervalMs: 0 },
   limits: { gcLedgerAgeMsMin: 0 },
-  disk,
   metadata: {
     instanceId: async () => 'bench',
     cookies: { read: async () => undefined, write: async () => undefined },
@@ -68,9 +49,9 @@ class Writer {
     this.#builder = new AppendBatchBuilder({ ledgerId: ledgerId(id), masterKey: key, isRecovery: false, digest, batchBytesLimit: 1 << 30 });
   }
 
-  append(count: number, done: (code: BookieCode) => void, content = payload): void {
+  append(count: number, done: (code: BookieCode) => void): void {
     for (let i = 0; i < count; i++, this.#next++) {
-      this.#builder.add(this.#next as EntryId, (this.#next - 1) as EntryId, this.#next * content.length, content);
+      this.#builder.add(this.#next as EntryId, (this.#next - 1) as EntryId, this.#next * payload.length, payload);
     }
     bookie.service.append(this.#builder.finish(), done);
   }
@@ -136,16 +117,5 @@ const copiedMBps = copiedBytes / 1e6 / (Number(windows) * Number(seconds));
 const { logs, lastOutcome } = garbageCollector.status().compactions.major;
 report('appends per second', { ...rates, ratios: ratios.map((each) => Number(each.toFixed(3))), ratio: Number(ratio.toFixed(3)) });
 report('compaction', { logs, megabytesPerSecond: Number(copiedMBps.toFixed(1)), lastOutcome: lastOutcome?.is });
-
-await bookie.flush();
-const tiny = Buffer.alloc(16, 'y');
-for (let id = 0; id < Number(ledgersCount); id += 1000) {
-  const some = Array.from({ length: Math.min(1000, Number(ledgersCount) - id) }, (_, i) => new Writer(10_000 + id + i));
-  await Promise.all(some.map((one) => new Promise<void>((resolve) => one.append(1, () => resolve(), tiny))));
-}
-disk.syncs.clear();
-const flushMs = clock.monoMs();
-await bookie.flush();
-report('flush', { ledgers: Number(ledgersCount), ms: Math.round(clock.monoMs() - flushMs), syncs: Object.fromEntries(disk.syncs) });
 report('memory', { rssMiB: Math.round(process.memoryUsage().rss / 1048576) });
 await bookie.close();
