@@ -1,5 +1,6 @@
 import { connect as connectPlain, isIP, type Socket } from 'node:net';
 import { connect as connectEncrypted } from 'node:tls';
+import { FrameSplitter } from '@daybook/proto/internal';
 import type { Clock, Timer } from '@daybook/runtime';
 import type { CertificateFiles } from '@daybook/runtime/real';
 // @ts-expect-error: the library has no type declarations; what we use of it is described below.
@@ -270,13 +271,13 @@ export class ZooKeeperClient {
 
   #repair(manager: LibraryManager): void {
     const { onSocketConnected, onSocketData, onSocketClosed } = manager;
-    let frames = new FrameCutter();
+    let frames = new FrameSplitter(frameBytesMax);
     manager.connect = () => {
       manager.setState(connectingState);
       manager.findNextServer((server) => this.#openSocket(manager, server));
     };
     manager.onSocketConnected = () => {
-      frames = new FrameCutter();
+      frames = new FrameSplitter(frameBytesMax);
       this.#lastHeardMs = this.#clock.monoMs();
       const watchers = manager.watcherManager;
       watchers.dataWatchers = {};
@@ -288,7 +289,8 @@ export class ZooKeeperClient {
     manager.onSocketData = (chunk) => {
       this.#lastHeardMs = this.#clock.monoMs();
       try {
-        for (const frame of frames.push(chunk)) {
+        frames.push(chunk);
+        for (let frame = frames.next(); frame !== undefined; frame = frames.next()) {
           if (manager.socket?.destroyed === true) return;
           onSocketData.call(manager, frame);
         }
@@ -447,37 +449,6 @@ function syncRequest(): LibraryRequest {
 function failureOf(error: unknown): ZooKeeperFailure {
   const name = (error as { name?: unknown } | undefined)?.name;
   return new ZooKeeperFailure(typeof name === 'string' ? name : String(error), error);
-}
-
-/** Cuts what comes from the socket into whole frames (4 bytes of length, big-endian, then so many bytes). */
-export class FrameCutter {
-  #chunks: Buffer[] = [];
-  #bytes = 0;
-  #wantedBytes = 4;
-
-  push(chunk: Buffer): Buffer[] {
-    this.#chunks.push(chunk);
-    this.#bytes += chunk.length;
-    if (this.#bytes < this.#wantedBytes) return [];
-    const all = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks, this.#bytes);
-    const frames: Buffer[] = [];
-    let position = 0;
-    this.#wantedBytes = 4;
-    while (all.length - position >= 4) {
-      const bodyBytes = all.readInt32BE(position);
-      if (bodyBytes < 0 || bodyBytes > frameBytesMax) throw new RangeError(`a frame of ${bodyBytes} bytes`);
-      if (all.length - position < 4 + bodyBytes) {
-        this.#wantedBytes = 4 + bodyBytes;
-        break;
-      }
-      frames.push(all.subarray(position, position + 4 + bodyBytes));
-      position += 4 + bodyBytes;
-    }
-    const rest = all.subarray(position);
-    this.#chunks = rest.length === 0 ? [] : [rest];
-    this.#bytes = rest.length;
-    return frames;
-  }
 }
 
 type Done<T> = (error: unknown, result: T) => void;

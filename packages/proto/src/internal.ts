@@ -2,6 +2,7 @@
 
 export { decodeSentBatch, masterKeyOffset } from './bookie/append-batch.js';
 export { appendFrameParts, FrameAssembler, readPartFrameParts, streamFrame, streamOpening, streamPrefaces } from './bookie/stream-socket.js';
+export { FrameSplitter } from './bookkeeper/frames.js';
 export { crc32cFromDigest } from './entry.js';
 export { wholeMurmur3 } from './key-hash.js';
 export { type IndexedBatch, indexBatch } from './message/batch.js';
