@@ -2,8 +2,8 @@ import { entryHeaderBytes } from '@daybook/proto';
 import { crc32cFromDigest, writeUint32 } from '@daybook/proto/internal';
 import { crc32c } from '@daybook/runtime';
 import { BufferViews } from '@daybook/runtime/internal';
-import { bookieErrors } from '../errors.js';
-import { readId, writeId } from './batch-bytes.js';
+import { readId } from './batch-bytes.js';
+import { headerBytes, headerCodec } from './file-header.js';
 
 /**
  * Bytes of an entry log, `<16 hex digits of the log id>.log`. All integers big endian. Never changed once written.
@@ -26,7 +26,7 @@ import { readId, writeId } from './batch-bytes.js';
  * | 4 | 4 | bytes of the entry |
  * | 8 | | the entry: ledger id, entry id, last-add-confirmed, length, digest, payload |
  */
-export const logHeaderBytes = 64;
+export const logHeaderBytes = headerBytes;
 export const logRecordHeaderBytes = 8;
 const formatVersion = 1; // persisted
 const magic = 0x44424c47; // 'DBLG', persisted
@@ -44,22 +44,7 @@ export function logIdIn(name: string): number | undefined {
   return Number.isSafeInteger(id) && id > 0 ? id : undefined;
 }
 
-export function encodeLogHeader(logId: number): Buffer {
-  const out = Buffer.alloc(logHeaderBytes);
-  out.writeUInt32BE(magic, 0);
-  out.writeUInt32BE(formatVersion, 4);
-  writeId(out, logId, 8);
-  out.writeUInt32BE(crc32c(out.subarray(0, 60)), 60);
-  return out;
-}
-
-/** The log's id; undefined when the bytes are not a whole header. */
-export function decodeLogHeader(bytes: Buffer, path: string): number | undefined {
-  if (bytes.length < logHeaderBytes || bytes.readUInt32BE(0) !== magic) return undefined;
-  if (crc32c(bytes.subarray(0, 60)) !== bytes.readUInt32BE(60)) return undefined;
-  if (bytes.readUInt32BE(4) !== formatVersion) throw bookieErrors.FORMAT_VERSION(path, bytes.readUInt32BE(4), formatVersion);
-  return readId(bytes, 8);
-}
+export const { encode: encodeLogHeader, decode: decodeLogHeader } = headerCodec(magic, formatVersion);
 
 /** The entry in `source[start, end)`. */
 export interface EntryRange {

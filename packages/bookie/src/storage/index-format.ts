@@ -1,6 +1,6 @@
 import { crc32c } from '@daybook/runtime';
-import { bookieErrors } from '../errors.js';
 import { readId, writeId } from './batch-bytes.js';
+import { headerBytes, headerCodec } from './file-header.js';
 
 /**
  * Bytes of an entry log's index, `<16 hex digits of the log id>.idx`. All integers big endian. Never changed once written.
@@ -47,7 +47,7 @@ import { readId, writeId } from './batch-bytes.js';
  * | 52 | 8 | 0 |
  * | 60 | 4 | CRC32C of the bytes before |
  */
-export const indexHeaderBytes = 64;
+export const indexHeaderBytes = headerBytes;
 export const runHeaderBytes = 24;
 export const frameHeaderBytes = 32;
 export const blockRowBytes = 28;
@@ -63,22 +63,7 @@ export function indexFileName(logId: number): string {
   return `${logId.toString(16).padStart(16, '0')}.idx`;
 }
 
-export function encodeIndexHeader(logId: number): Buffer {
-  const out = Buffer.alloc(indexHeaderBytes);
-  out.writeUInt32BE(headerMagic, 0);
-  out.writeUInt32BE(formatVersion, 4);
-  writeId(out, logId, 8);
-  out.writeUInt32BE(crc32c(out.subarray(0, 60)), 60);
-  return out;
-}
-
-/** The log's id; undefined when the bytes are not a whole header. */
-export function decodeIndexHeader(bytes: Buffer, path: string): number | undefined {
-  if (bytes.length < indexHeaderBytes || bytes.readUInt32BE(0) !== headerMagic) return undefined;
-  if (crc32c(bytes.subarray(0, 60)) !== bytes.readUInt32BE(60)) return undefined;
-  if (bytes.readUInt32BE(4) !== formatVersion) throw bookieErrors.FORMAT_VERSION(path, bytes.readUInt32BE(4), formatVersion);
-  return readId(bytes, 8);
-}
+export const { encode: encodeIndexHeader, decode: decodeIndexHeader } = headerCodec(headerMagic, formatVersion);
 
 /** A run in memory: position `i` of it is `positions[at + i]`, up to and with `i = count`, the end. */
 export interface Run {

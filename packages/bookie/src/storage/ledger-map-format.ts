@@ -1,6 +1,6 @@
 import { crc32c } from '@daybook/runtime';
-import { bookieErrors } from '../errors.js';
 import { readId, writeId } from './batch-bytes.js';
+import { headerBytes, headerCodec } from './file-header.js';
 import type { LogRange } from './log-ranges.js';
 
 /**
@@ -24,7 +24,7 @@ import type { LogRange } from './log-ranges.js';
  * | 32 | 28 | 0 |
  * | 60 | 4 | CRC32C of the bytes before |
  */
-export const mapHeaderBytes = 64;
+export const mapHeaderBytes = headerBytes;
 export const mapBlockBytes = 8192;
 export const mapRowBytes = 32;
 export const mapTrailerBytes = 64;
@@ -44,22 +44,7 @@ export function mapIdIn(name: string): number | undefined {
   return Number.isSafeInteger(id) && id > 0 ? id : undefined;
 }
 
-export function encodeMapHeader(mapId: number): Buffer {
-  const out = Buffer.alloc(mapHeaderBytes);
-  out.writeUInt32BE(headerMagic, 0);
-  out.writeUInt32BE(formatVersion, 4);
-  writeId(out, mapId, 8);
-  out.writeUInt32BE(crc32c(out.subarray(0, 60)), 60);
-  return out;
-}
-
-/** The map's id; undefined when the bytes are not a whole header. */
-export function decodeMapHeader(bytes: Buffer, path: string): number | undefined {
-  if (bytes.length < mapHeaderBytes || bytes.readUInt32BE(0) !== headerMagic) return undefined;
-  if (crc32c(bytes.subarray(0, 60)) !== bytes.readUInt32BE(60)) return undefined;
-  if (bytes.readUInt32BE(4) !== formatVersion) throw bookieErrors.FORMAT_VERSION(path, bytes.readUInt32BE(4), formatVersion);
-  return readId(bytes, 8);
-}
+export const { encode: encodeMapHeader, decode: decodeMapHeader } = headerCodec(headerMagic, formatVersion);
 
 export interface MapTrailer {
   mapId: number;
