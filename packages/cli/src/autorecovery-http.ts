@@ -1,8 +1,9 @@
-import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AutoRecovery } from '@daybook/ledger/repair';
 import { readAuditor } from '@daybook/ledger/repair';
 import { type MetadataStore, metadataErrors } from '@daybook/metadata';
 import type { Logger, Metrics } from '@daybook/runtime';
+import { closeHttpServer } from '@daybook/runtime/internal';
 import { type CertificateFiles, createHttpServer } from '@daybook/runtime/real';
 
 export interface AutoRecoveryHttpOptions {
@@ -28,7 +29,7 @@ export async function startAutoRecoveryHttp(options: AutoRecoveryHttpOptions): P
     server.once('error', reject);
     server.listen(options.port, options.host, resolve);
   });
-  return { close: () => closeServer(server) };
+  return { close: () => closeHttpServer(server) };
 }
 
 async function answer(options: AutoRecoveryHttpOptions, request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -72,11 +73,4 @@ async function respondStatus(
     if (!metadataErrors.UNAVAILABLE.is(error)) throw error;
     respond(503, `${error.message}\n`);
   }
-}
-
-function closeServer(server: Server): Promise<void> {
-  return new Promise((resolve) => {
-    server.close(() => resolve());
-    server.closeAllConnections();
-  });
 }

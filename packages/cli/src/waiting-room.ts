@@ -1,6 +1,7 @@
 import type { Server, ServerResponse } from 'node:http';
 import { clusterErrors, type MetadataStore, metadataErrors } from '@daybook/metadata';
 import { openZooKeeperStore } from '@daybook/metadata/zookeeper';
+import { closeHttpServer } from '@daybook/runtime/internal';
 import { createHttpServer } from '@daybook/runtime/real';
 import { readCredentials } from './key-files.js';
 import type { NodeParts } from './node-parts.js';
@@ -80,10 +81,7 @@ export class WaitingRoom {
     await this.#opening;
     if (!this.#isOpen) return;
     this.#isOpen = false;
-    await new Promise<void>((resolve) => {
-      this.#server.close(() => resolve());
-      this.#server.closeAllConnections();
-    });
+    await closeHttpServer(this.#server);
   }
 
   /** Tells `daybook doctor` and an open console the reason that every other path gives. */

@@ -1,6 +1,7 @@
-import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { DaybookError, type Logger, type Metrics } from '@daybook/runtime';
+import { closeHttpServer } from '@daybook/runtime/internal';
 import { type CertificateFiles, createHttpServer } from '@daybook/runtime/real';
 import { type AdminMethod, type AdminRoute, adminMethods, bodyBytesMax, parseBody, statusOf } from './admin-route.js';
 import { bookieHttpErrors } from './http-errors.js';
@@ -50,7 +51,7 @@ export async function startBookieHttp(options: BookieHttpOptions): Promise<Booki
   });
   const { port } = server.address() as AddressInfo;
   options.logger.info({ port }, 'bookie HTTP service is listening');
-  const close = (): Promise<void> => closeServer(server);
+  const close = (): Promise<void> => closeHttpServer(server);
   return { port, close, [Symbol.asyncDispose]: close };
 }
 
@@ -170,11 +171,4 @@ async function readBody(request: IncomingMessage): Promise<string> {
     parts.push(part);
   }
   return Buffer.concat(parts).toString('utf8');
-}
-
-function closeServer(server: Server): Promise<void> {
-  return new Promise((resolve) => {
-    server.close(() => resolve());
-    server.closeAllConnections();
-  });
 }

@@ -1,4 +1,4 @@
-import { type TopicName, topicNameOf } from '@daybook/proto';
+import { mixed, type TopicName, topicNameOf } from '@daybook/proto';
 import { crc32 } from '@daybook/runtime';
 
 const encoder = new TextEncoder();
@@ -11,7 +11,8 @@ export function chooseBroker(brokerIds: readonly string[], bundle: string): stri
   let best: string | undefined;
   let bestWeight = -1;
   for (const brokerId of brokerIds) {
-    const weight = mix(crc32(encoder.encode(`${brokerId} ${bundle}`)));
+    // A CRC is linear, so without mixing, similar ids would share the bundles unevenly.
+    const weight = mixed(crc32(encoder.encode(`${brokerId} ${bundle}`)));
     if (weight > bestWeight || (weight === bestWeight && brokerId < best!)) {
       best = brokerId;
       bestWeight = weight;
@@ -30,12 +31,4 @@ export function heartbeatBroker({ tenant, namespace }: Pick<TopicName, 'tenant' 
   if (tenant !== 'pulsar' || !namespace.includes(':')) return undefined;
   const colon = namespace.lastIndexOf(':');
   return namespace.indexOf(':') === colon ? namespace : `[${namespace.slice(0, colon)}]${namespace.slice(colon)}`;
-}
-
-/** A CRC is linear: without this, ids that differ in one character would share their bundles unevenly. */
-function mix(hash: number): number {
-  let h = hash;
-  h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
-  h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
-  return (h ^ (h >>> 16)) >>> 0;
 }

@@ -5,7 +5,6 @@ import { clientFrame } from './frames.js';
 import { Latencies } from './latencies.js';
 import { LoadSocket } from './load-socket.js';
 import { failure, pause, runPhases } from './phases.js';
-import { CpuMeter } from './process-cpu.js';
 import { count, cpuText, latencyText, tellProgress, tellResult } from './report.js';
 
 /** Decimal digits of the message's number at the beginning of its payload: 12 bytes are 16 characters of base64. */
@@ -29,7 +28,6 @@ async function measure(topic: string, options: EndToEndBenchOptions): Promise<vo
   const publish = new Latencies();
   const endToEnd = new Latencies();
   const pids = serverPids(options);
-  let cpu = new CpuMeter(pids);
   let startMs = 0;
   const dueMs = (number: number): number => startMs + (number * 1000) / rate;
   let answered = 0;
@@ -53,13 +51,15 @@ async function measure(topic: string, options: EndToEndBenchOptions): Promise<vo
   const consumer = await startConsuming({ url, token, topicPath: path, subscription, receiverQueueSize: 1_000, onMessage, onFailure });
   const sending = new SteadySending({ rate, messageBytes: size, send: (frame) => producer.send(frame) });
   startMs = sending.start();
-  const onMeasure = (): void => {
-    publish.clear();
-    endToEnd.clear();
-    cpu = new CpuMeter(pids);
-  };
-  const { seconds, done } = await runPhases({ warmUpSeconds, seconds: options.seconds, unit: 'messages', failed, done: () => received, onMeasure });
-  const cpuEach = cpu.perOperation(done);
+  const { seconds, done, cpuEach } = await runPhases({
+    warmUpSeconds,
+    seconds: options.seconds,
+    unit: 'messages',
+    failed,
+    done: () => received,
+    latencies: [publish, endToEnd],
+    pids,
+  });
   const latency = { publish: publish.summary(), endToEnd: endToEnd.summary() };
   sending.stop();
   await Promise.race([pause(500), failed]);

@@ -9,7 +9,6 @@ import { Appending } from './appending.js';
 import type { LedgerBenchOptions } from './bench-options.js';
 import { Latencies } from './latencies.js';
 import { failure, runPhases } from './phases.js';
-import { CpuMeter } from './process-cpu.js';
 import { count, cpuText, latencyText, tellProgress, tellResult } from './report.js';
 
 /** The ledger client alone, without a broker: against a given cluster, or against bookies that are started for it in a temporary folder. */
@@ -47,19 +46,15 @@ async function measure(metadata: string, pids: readonly number[], options: Ledge
     const latencies = new Latencies();
     const { promise: failed, fail: onFailure } = failure();
     const appending = new Appending({ writer, entryBytes, unansweredMax, latencies, onFailure });
-    let cpu = new CpuMeter(pids);
-    const { seconds, done } = await runPhases({
+    const { seconds, done, cpuEach } = await runPhases({
       warmUpSeconds: options.warmUp,
       seconds: options.seconds,
       unit: 'entries',
       failed,
       done: () => appending.confirmed,
-      onMeasure: () => {
-        latencies.clear();
-        cpu = new CpuMeter(pids);
-      },
+      latencies: [latencies],
+      pids,
     });
-    const cpuEach = cpu.perOperation(done);
     const latency = latencies.summary();
     await Promise.race([appending.stop(), failed]);
     await writer.close();

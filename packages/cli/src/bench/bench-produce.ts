@@ -2,7 +2,6 @@ import { topicPath } from '@daybook/client';
 import { onTopic, type ProduceBenchOptions, serverPids } from './bench-options.js';
 import { Latencies } from './latencies.js';
 import { failure, runPhases } from './phases.js';
-import { CpuMeter } from './process-cpu.js';
 import { Producing } from './producing.js';
 import { count, cpuText, latencyText, tellProgress, tellResult } from './report.js';
 
@@ -22,19 +21,15 @@ async function measure(topic: string, options: ProduceBenchOptions): Promise<voi
   const { promise: failed, fail: onFailure } = failure();
   const common = { url, token, topicPath: topicPath(topic), messageBytes, unansweredMax, batch, latencies, onFailure };
   const sockets = await Promise.all(Array.from({ length: socketsCount }, () => Producing.start(common)));
-  let cpu = new CpuMeter(pids);
-  const { seconds, done } = await runPhases({
+  const { seconds, done, cpuEach } = await runPhases({
     warmUpSeconds: options.warmUp,
     seconds: options.seconds,
     unit: 'messages',
     failed,
     done: () => sockets.reduce((sum, socket) => sum + socket.answered, 0),
-    onMeasure: () => {
-      latencies.clear();
-      cpu = new CpuMeter(pids);
-    },
+    latencies: [latencies],
+    pids,
   });
-  const cpuEach = cpu.perOperation(done);
   const latency = latencies.summary();
   await Promise.race([Promise.all(sockets.map((socket) => socket.stop())), failed]);
   const rate = done / seconds;

@@ -1,4 +1,6 @@
 import { cliErrors } from '../errors.js';
+import type { Latencies } from './latencies.js';
+import { CpuMeter } from './process-cpu.js';
 import { count, tellProgress } from './report.js';
 
 export interface PhaseOptions {
@@ -6,21 +8,25 @@ export interface PhaseOptions {
   seconds: number;
   /** How many operations are done by now. */
   done(): number;
-  /** The warm-up is over: forget what was measured. */
-  onMeasure(): void;
+  /** Cleared after the warm-up. */
+  latencies: readonly Latencies[];
+  /** The servers whose CPU time is measured. */
+  pids: readonly number[];
   unit: string;
   /** Rejects when the load cannot go on. */
   failed: Promise<never>;
 }
 
-/** Lets a load run: a warm-up, then the time that counts, with a line of progress each second. Resolves to the measured span. */
-export async function runPhases(options: PhaseOptions): Promise<{ seconds: number; done: number }> {
+/** Runs the warm-up and then the measurement, and prints progress each second. */
+export async function runPhases(options: PhaseOptions) {
   await phase(options, options.warmUpSeconds, 'warm-up');
   const before = options.done();
-  options.onMeasure();
+  for (const latencies of options.latencies) latencies.clear();
+  const cpu = new CpuMeter(options.pids);
   const beganMs = performance.now();
   await phase(options, options.seconds, 'measuring');
-  return { seconds: (performance.now() - beganMs) / 1000, done: options.done() - before };
+  const done = options.done() - before;
+  return { seconds: (performance.now() - beganMs) / 1000, done, cpuEach: cpu.perOperation(done) };
 }
 
 async function phase({ done, unit, failed }: PhaseOptions, seconds: number, name: string): Promise<void> {

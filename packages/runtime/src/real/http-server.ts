@@ -11,3 +11,11 @@ export function createHttpServer(certificates: Pick<CertificateFiles, 'current' 
   certificates.onChange((files) => server.setSecureContext({ cert: files.cert, key: files.key }));
   return keepDescriptorReserve(server);
 }
+
+/** Stops listening and drops every connection. */
+export function closeHttpServer(server: Server): Promise<void> {
+  return new Promise((resolve) => {
+    server.close(() => resolve());
+    server.closeAllConnections();
+  });
+}

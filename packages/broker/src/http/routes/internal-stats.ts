@@ -1,10 +1,10 @@
 import { ledgerErrors } from '@daybook/ledger';
-import { formEncode, type LedgerId, type LedgerMetadata, type Position } from '@daybook/proto';
+import { formEncode, type LedgerId, type LedgerMetadata } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import type { BrokerApi } from '../../contract/broker.js';
 import type { SubscriptionReading, TopicInternalStats } from '../../contract/topic.js';
 import { isoTime } from '../../front-end/iso-time.js';
-import type { CursorStats } from '../../managed-ledger/managed-ledger-api.js';
+import { type CursorStats, positionText } from '../../managed-ledger/managed-ledger-api.js';
 
 /** The managed ledger's state as Pulsar's PersistentTopicInternalStats: names are Pulsar's, `ensemble` is ours. */
 export function internalStatsJson(
@@ -65,10 +65,6 @@ function cursorJson(cursor: CursorStats, reading: SubscriptionReading | undefine
     subscriptionHavePendingReplayRead: isReadingAgain,
     properties: Object.fromEntries(Array.from(cursor.properties, ([key, value]) => [key, Number(value)])),
   };
-}
-
-function positionText({ ledgerId, entryId }: Position): string {
-  return `${ledgerId}:${entryId}`;
 }
 
 /** The same log as its record in the metadata, as Pulsar's ManagedLedgerInfo. Nobody keeps when a record was written: it is when its ledgers were made. */
