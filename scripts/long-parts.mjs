@@ -25,7 +25,8 @@ async function kubernetesParts() {
   const parts = {};
   while (numbers.length > 0) {
     const part = numbers.splice(0, rowsPerPart);
-    parts[`kubernetes/${part[0]}-${part.at(-1)}`] = `test/kubernetes/run.sh ${part.join(' ')}`;
+    // The Dockerfile's build stage takes minutes, so only the first part runs it.
+    parts[`kubernetes/${part[0]}-${part.at(-1)}`] = `test/kubernetes/run.sh ${part[0] === 1 ? '' : '--bundle '}${part.join(' ')}`;
   }
   return parts;
 }
