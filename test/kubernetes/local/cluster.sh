@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # A single-node Kubernetes in its own Linux namespaces, with no route out. See docs/internals/kubernetes-tests.md.
 #   cluster.sh check                    fails with the reason if this machine cannot run a kubelet
-#   cluster.sh up                       installs missing tools and starts the cluster
+#   cluster.sh prepare                  installs missing tools and builds the base images
+#   cluster.sh up                       prepares and starts the cluster
 #   cluster.sh load [TAG [CHECKOUT]]    loads daybook:TAG, made from the bundle of a built checkout
 #   cluster.sh build [TAG [CHECKOUT]]   loads daybook:TAG, built from source by deploy/Dockerfile
 #   cluster.sh exec COMMAND...          runs a command in the cluster's network, with the kubectl context "local"
@@ -46,14 +47,18 @@ create_cgroups() {
   done </proc/self/cgroup
 }
 
-up() {
-  ! init_pid >/dev/null || fail "a cluster is already running in $state"
+prepare() {
   check
   ensure_packages containerd runc containernetworking-plugins iptables iproute2 openssl buildah mmdebstrap
   ensure_base_images &
-  local images=$!
   ensure_helm
   ensure_kubernetes
+  wait $!
+}
+
+up() {
+  ! init_pid >/dev/null || fail "a cluster is already running in $state"
+  prepare
   down
   mkdir -m 711 "$state" "$state/log"
   create_cgroups
@@ -67,7 +72,6 @@ up() {
     kill -0 $! 2>/dev/null || fail "the cluster did not start: $(cat "$state/log/node")"
     sleep 0.5
   done
-  wait $images
   import_images $pause_image $zookeeper_image
 }
 
@@ -99,7 +103,7 @@ import_images() {
 checkout=${3:-$here/../../..}
 image=docker.io/library/daybook:${2:-$(sed -n 's/^appVersion: //p' "$here/../../../deploy/helm/daybook/Chart.yaml")}
 case ${1:-} in
-  check | up | down) "$1" ;;
+  check | prepare | up | down) "$1" ;;
   load) build_from_bundle "$image" "$checkout"; import_images "$image" ;;
   build) build_image "$image" "$checkout" --file "$checkout/deploy/Dockerfile"; import_images "$image" ;;
   exec)
@@ -107,5 +111,5 @@ case ${1:-} in
     export KUBECONFIG=$state/admin.conf KUBECACHEDIR=$state/cache
     enter -- "${@:2}"
     ;;
-  *) fail "$(sed -n '2,8s/^# //p' "$0")" ;;
+  *) fail "$(sed -n '2,9s/^# //p' "$0")" ;;
 esac
