@@ -22,7 +22,11 @@ const partMsMax = 3_600_000;
  * @returns {Record<string, PartRecord>}
  */
 export function readRecords(file) {
-  return existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {};
+  try {
+    return existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {};
+  } catch (error) {
+    throw new Error(`${file} cannot be read. After a merge conflict, keep either version. ${error.message}`);
+  }
 }
 
 /**

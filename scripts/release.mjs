@@ -112,11 +112,13 @@ try {
   const problems = releaseProblems(root, tag);
   if (problems.length > 0) throw new Error(problems.join('\n'));
   const target = join(root, 'release');
+  const files = await buildRelease(scratch);
   rmSync(target, { recursive: true, force: true });
-  cpSync(await buildRelease(scratch), target, { recursive: true });
+  cpSync(files, target, { recursive: true });
   console.log(`Built Daybook ${versionOf(root)}. Nothing was published.`);
   for (const name of readdirSync(target)) console.log(`  release/${name}`);
 } catch (error) {
   console.error(`No release was built.\n${error.message}`);
+  if (error.code?.startsWith('ERR_PARSE_ARGS')) console.error('Usage: npm run release [-- --tag vVERSION]');
   process.exitCode = 1;
 }

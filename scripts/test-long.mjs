@@ -49,10 +49,14 @@ function printTable(names, outcomes) {
   printRow('PART', 'RESULT', 'LAST PASS', 'DATE', 'SECONDS');
   for (const name of names) {
     const { commit = 'never', passedAt = '', seconds = '', isFailing } = records[name] ?? {};
-    printRow(name, outcomes.get(name) ?? (isFailing ? 'failing' : 'not run'), commit, passedAt.slice(0, 10), seconds);
+    printRow(name, outcomes.get(name) ?? (isFailing ? 'failing' : '-'), commit, passedAt.slice(0, 10), seconds);
   }
 }
 
+if (process.argv.includes('--help')) {
+  console.log(usage);
+  process.exit(0);
+}
 requireSupportedSystem();
 const { wanted, budgetMs, seed, isList } = readOptions();
 if ((await install()) !== 0 || (await build()) !== 0) process.exit(1);
@@ -71,6 +75,6 @@ const files = { recordFile: join(root, recordPath), logDirectory: join(root, 'no
 const outcomes = await runParts(parts, { budgetMs: budgetMs - performance.now(), ...files, commit, print: console.log });
 printTable(Object.keys(parts), outcomes);
 const [passed, failed] = ['passed', 'FAILED'].map((outcome) => [...outcomes.values()].filter((other) => other === outcome).length);
-if (passed + failed === 0) console.log('No part ended within the budget. Give it more minutes.');
+if (passed + failed === 0) console.log('No part fits into the budget. Give it more minutes.');
 console.log(`${passed} passed, ${failed} failed`);
 process.exitCode = passed > 0 && failed === 0 ? 0 : 1;
