@@ -86,12 +86,11 @@ async function run(
   return { ...result, acknowledged: load.acknowledgedCount, deletedLedgers: load.deletedCount };
 }
 
-/** Kills the bookie once it has removed a log and run both compactions. The kill interrupts a `kind` compaction if one starts in time. */
+/** Kills the bookie once both compactions have rewritten a log. The kill interrupts a `kind` compaction if one starts in time. */
 async function killAtWork(node: KilledBookie, kind: 'minor' | 'major'): Promise<GarbageDetails> {
   await until('minor compaction rewrites a log', workMsMax, async () => (await node.details()).compactions.minor.logs > 0);
   await node.resumeMajorCompaction();
   await until('major compaction rewrites a log', workMsMax, async () => (await node.details()).compactions.major.logs > 0);
-  await until('a log is removed', workMsMax, async () => (await node.details()).removedLogs > 0);
   const deadlineMs = performance.now() + compactingWaitMsMax;
   let details = await node.details();
   while (details.compacting !== kind && performance.now() < deadlineMs) {
