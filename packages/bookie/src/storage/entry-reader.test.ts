@@ -33,3 +33,24 @@ for (const [entriesPerRequest, readsAhead] of [
     },
   );
 }
+
+t.test('entry reader: a striped ledger on a slow disk → each reply ends after a second, and the replies add up', async (t) => {
+  const sim = new SimBookie({ limits: { logBytesMax: 1 << 20 } });
+  await sim.start();
+  for (let first = 0; first < 400; first += 4) await sim.append({ ledger: 1, first, count: 3, bytes: 100 });
+  await sim.flush();
+  sim.disk.setFaults({ readMs: { from: 100, to: 100 } });
+  const ids = Array.from({ length: 400 }, (_, id) => id).filter((id) => id % 4 !== 3);
+  const found = [];
+  while (found.length < ids.length && t.passing()) {
+    const startMs = sim.queue.nowMs;
+    const { code, entries } = await sim.read(1, ids.slice(found.length));
+    t.same([code, entries.length > 0, sim.queue.nowMs - startMs < 1500], ['OK', true, true]);
+    found.push(...entries);
+  }
+  t.same(
+    found,
+    ids.map((id) => entryOf(1, id, 100)),
+  );
+  await sim.close();
+});

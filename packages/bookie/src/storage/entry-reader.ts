@@ -1,4 +1,4 @@
-import { DaybookError } from '@daybook/runtime';
+import { type Clock, DaybookError } from '@daybook/runtime';
 import { bookieErrors } from '../errors.js';
 import type { BadEntry } from './bad-entries.js';
 import { decodeLogRecord, logRecordHeaderBytes } from './entry-log-format.js';
@@ -11,6 +11,7 @@ import type { ReadCache } from './read-cache.js';
 import type { WriteCache } from './write-cache.js';
 
 export interface EntryReaderParts {
+  clock: Clock;
   writeCache: WriteCache;
   readCache: ReadCache;
   ledgerCache: LedgerCache;
@@ -29,6 +30,12 @@ export type ReadResult = { is: 'entries'; entries: Buffer[] } | { is: 'none' } |
 
 /** Shorter reads gain from the kernel's read-ahead. */
 const directReadBytesMin = 96 * 1024;
+
+/**
+ * A striped ledger takes a disk read for every few entries. On a slow disk, a full reply would outlast the client's timeout
+ * at every attempt, so the reply ends after this long.
+ */
+const replyMsMax = 1000;
 
 interface Place {
   logId: number;
@@ -49,10 +56,16 @@ export class EntryReader {
    */
   async read(ledgerId: number, entryIds: readonly number[], bytesMax: number, allocate?: (bytes: number) => Buffer): Promise<ReadResult> {
     const out: Output = { entries: [], bytes: 0, bytesMax, allocate };
+    const { clock } = this.#parts;
+    let deadlineMs: number | undefined;
     let next = 0;
     while (next < entryIds.length && !out.isFull) {
-      const entryId = entryIds[next] as number;
-      const step = this.#fromMemory(ledgerId, entryId, out) ?? (await this.#fromLog(ledgerId, entryIds, next, out));
+      let step = this.#fromMemory(ledgerId, entryIds[next] as number, out);
+      if (step === undefined) {
+        if (deadlineMs !== undefined && clock.monoMs() >= deadlineMs) break;
+        deadlineMs ??= clock.monoMs() + replyMsMax;
+        step = await this.#fromLog(ledgerId, entryIds, next, out);
+      }
       if (step.is === 'taken') next += step.count;
       else if (step.is === 'full') break;
       else if (out.entries.length === 0) return step;

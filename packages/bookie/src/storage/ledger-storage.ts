@@ -111,6 +111,7 @@ export class LedgerStorage implements ScrubbedStorage {
     this.#writeCache = new WriteCache(options.writeCacheBytesMax);
     this.#readCache = new ReadCache(options.readCacheBytesMax);
     this.#reader = new EntryReader({
+      clock: options.clock,
       writeCache: this.#writeCache,
       readCache: this.#readCache,
       ledgerCache: loaded.ledgerCache,
