@@ -13,13 +13,14 @@ import {
   type SessionState,
   type Versioned,
   type Watch,
+  type WriteOptions,
 } from '@daybook/metadata';
 import { errorCode } from '@daybook/runtime';
 
 type Request =
   | { id: number; call: 'get' | 'children' | 'watch'; path: string }
   | { id: number; call: 'put'; path: string; value: string; expected: Expected; options: PutOptions }
-  | { id: number; call: 'delete'; path: string; expected: number | 'any' };
+  | { id: number; call: 'delete'; path: string; expected: number | 'any'; options: WriteOptions };
 
 type Answer = { id: number; result: unknown } | { id: number; code: string; text: string } | { changed: string };
 
@@ -80,7 +81,7 @@ async function perform(session: MetadataStore, request: Request, send: (answer: 
     case 'put':
       return session.put(path, Buffer.from(request.value, 'base64'), request.expected, request.options);
     case 'delete':
-      return session.delete(path, request.expected);
+      return session.delete(path, request.expected, request.options);
   }
 }
 
@@ -99,6 +100,7 @@ const errors = [
   metadataErrors.NOT_FOUND,
   metadataErrors.BAD_VERSION,
   metadataErrors.NOT_EMPTY,
+  metadataErrors.FENCED,
   metadataErrors.BAD_PATH,
   metadataErrors.UNAVAILABLE,
 ];
@@ -133,8 +135,8 @@ class SharedMetadataStore implements MetadataStore {
     return this.#ask({ call: 'put', path, value: Buffer.from(value).toString('base64'), expected, options });
   }
 
-  delete(path: string, expected: number | 'any'): Promise<void> {
-    return this.#ask({ call: 'delete', path, expected });
+  delete(path: string, expected: number | 'any', options: WriteOptions = {}): Promise<void> {
+    return this.#ask({ call: 'delete', path, expected, options });
   }
 
   children(path: string): Promise<string[]> {

@@ -56,7 +56,7 @@ export class NodeSession implements MetadataStore {
   }
 
   delete(path: string, expected: number | 'any', options?: WriteOptions): Promise<void> {
-    return this.#write(options, () => this.inner.delete(path, expected));
+    return this.#write(options, () => this.inner.delete(path, expected, options));
   }
 
   children(path: string): Promise<string[]> {

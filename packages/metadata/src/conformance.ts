@@ -15,8 +15,8 @@ export interface StoreHarness {
 
 const bytes = (text: string) => Buffer.from(text);
 
-/** Every store passes these. Call it once per implementation. */
-export async function testMetadataStore(t: Test, name: string, open: () => Promise<StoreHarness>): Promise<void> {
+/** Every store passes these. Call it once per implementation. A store that several brokers share should also support leases. */
+export async function testMetadataStore(t: Test, name: string, open: () => Promise<StoreHarness>, { hasLeases = false } = {}): Promise<void> {
   const check = async (what: string, body: (t: Test, harness: StoreHarness) => Promise<void>) => {
     await t.test(`${name}: ${what}`, async (tt) => {
       const harness = await open();
@@ -30,6 +30,7 @@ export async function testMetadataStore(t: Test, name: string, open: () => Promi
   await testValues(check);
   await testNames(check);
   await testEphemeral(check);
+  if (hasLeases) await testLeases(check);
   await testWatches(check);
   await testConcurrency(check);
 }
@@ -192,6 +193,29 @@ async function testNames(check: Check): Promise<void> {
     await t.rejects(first.delete('/', 'any'), { code: 'METADATA_BAD_PATH' });
     await first.put('/still/works', bytes(''), 'absent');
     t.ok((await first.children('/')).includes('still'));
+  });
+}
+
+async function testLeases(check: Check): Promise<void> {
+  await check('write with a lease -> as without one while the lease exists, then METADATA_FENCED', async (t, { first, second }) => {
+    const held = { lease: '/leases/a' };
+    await first.put(held.lease, bytes(''), 'absent', { ephemeral: true });
+    t.strictSame(await first.put('/logs/new/a', bytes('a'), 'absent', held), { path: '/logs/new/a', version: 0 });
+    t.equal((await first.put('/logs/new/a', bytes('b'), 0, held)).version, 1);
+    await t.rejects(first.put('/logs/new/a', bytes(''), 'absent', held), { code: 'METADATA_EXISTS' });
+    await t.rejects(first.put('/logs/new/a', bytes(''), 0, held), { code: 'METADATA_BAD_VERSION' });
+    await t.rejects(first.delete('/logs/new/a', 0, held), { code: 'METADATA_BAD_VERSION' });
+    await first.put('/logs/b', bytes(''), 'any', held);
+    await first.delete('/logs/b', 0, held);
+    await t.rejects(first.delete('/logs/b', 'any', held), { code: 'METADATA_NOT_FOUND' });
+    await second.delete(held.lease, 'any');
+    const fenced = { code: 'METADATA_FENCED' };
+    for (const path of ['/logs/new/a', '/logs/other/a']) {
+      for (const expected of [1, 'any', 'absent'] as const) await t.rejects(first.put(path, bytes(''), expected, held), fenced);
+      for (const expected of [1, 'any'] as const) await t.rejects(first.delete(path, expected, held), fenced);
+    }
+    t.equal((await second.get('/logs/new/a'))?.value.toString(), 'b');
+    t.strictSame(await second.children('/logs'), ['new']);
   });
 }
 

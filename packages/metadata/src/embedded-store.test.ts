@@ -14,25 +14,30 @@ function world(seed: number | string = 1) {
   return { queue, disk };
 }
 
-await testMetadataStore(t, 'embedded store', async () => {
-  const { queue, disk } = world();
-  const driver = queue.drive();
-  const first = await openEmbeddedStore({ disk, directory });
-  let last: EmbeddedStore = first;
-  return {
-    first,
-    second: first,
-    endFirst: async () => {
-      disk.kill();
-      last = await openEmbeddedStore({ disk: disk.boot(new SimClock(queue)), directory });
-      return last;
-    },
-    close: async () => {
-      await last.close();
-      driver.stop();
-    },
-  };
-});
+await testMetadataStore(
+  t,
+  'embedded store',
+  async () => {
+    const { queue, disk } = world();
+    const driver = queue.drive();
+    const first = await openEmbeddedStore({ disk, directory });
+    let last: EmbeddedStore = first;
+    return {
+      first,
+      second: first,
+      endFirst: async () => {
+        disk.kill();
+        last = await openEmbeddedStore({ disk: disk.boot(new SimClock(queue)), directory });
+        return last;
+      },
+      close: async () => {
+        await last.close();
+        driver.stop();
+      },
+    };
+  },
+  { hasLeases: true },
+);
 
 t.test('embedded store: 1,000 puts at once -> a handful of log writes, and all are there after a crash', async (tt) => {
   const { queue, disk } = world();

@@ -5,7 +5,7 @@ import { type StoredChange, storedChanges } from './embedded-log-format.js';
 import { PositionFile } from './embedded-position.js';
 import { metadataErrors } from './errors.js';
 import { checkPath, checkWritablePath } from './metadata-path.js';
-import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch } from './metadata-store.js';
+import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from './metadata-store.js';
 import { type MetadataTree, noOwner, type TreeChange } from './metadata-tree.js';
 import { checkPut } from './put-checks.js';
 import { declareRollback } from './rollback.js';
@@ -120,9 +120,9 @@ export class EmbeddedStore implements MetadataStore {
     return this.#write(copy.length, (changes) => this.#tree.put(path, copy, expected, { ...options, owner: thisProcess }, changes));
   }
 
-  async delete(path: string, expected: number | 'any'): Promise<void> {
+  async delete(path: string, expected: number | 'any', options?: WriteOptions): Promise<void> {
     checkWritablePath(path);
-    return this.#write(0, (changes) => this.#tree.delete(path, expected, changes));
+    return this.#write(0, (changes) => this.#tree.delete(path, expected, changes, options));
   }
 
   watch(path: string, listener: () => void): Watch {

@@ -4,6 +4,7 @@ export const metadataErrors = defineErrors('METADATA', {
   EXISTS: { retry: 'never', text: (path: string) => `${path} already exists` },
   NOT_FOUND: { retry: 'never', text: (path: string) => `there is no ${path}` },
   BAD_VERSION: { retry: 'never', text: (path: string) => `${path} was modified concurrently` },
+  FENCED: { retry: 'never', text: (path: string) => `${path} was not changed, because the writer's lease has ended` },
   NOT_EMPTY: { retry: 'never', text: (path: string) => `${path} still has children` },
   BAD_PATH: { retry: 'never', text: (path: string, why?: string) => `"${path}" is not a valid metadata path${why === undefined ? '' : `: ${why}`}` },
   TOO_LARGE: {

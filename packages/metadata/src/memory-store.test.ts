@@ -4,24 +4,29 @@ import t from 'tap';
 import { testMetadataStore } from './conformance.js';
 import { type MemoryStore, MemoryTree } from './memory-store.js';
 
-await testMetadataStore(t, 'memory store', async () => {
-  const tree = new MemoryTree();
-  const clock = new RealClock();
-  const first = tree.openSession({ clock });
-  const second = tree.openSession({ clock });
-  return {
-    first,
-    second,
-    endFirst: async () => {
-      first.expire();
-      return first;
-    },
-    close: async () => {
-      await first.close();
-      await second.close();
-    },
-  };
-});
+await testMetadataStore(
+  t,
+  'memory store',
+  async () => {
+    const tree = new MemoryTree();
+    const clock = new RealClock();
+    const first = tree.openSession({ clock });
+    const second = tree.openSession({ clock });
+    return {
+      first,
+      second,
+      endFirst: async () => {
+        first.expire();
+        return first;
+      },
+      close: async () => {
+        await first.close();
+        await second.close();
+      },
+    };
+  },
+  { hasLeases: true },
+);
 
 t.test('memory store: lost reply -> the write happened, the caller cannot tell', async (tt) => {
   const { store, other } = simulated();

@@ -2,7 +2,7 @@ import type { Clock, Random } from '@daybook/runtime';
 import { invariant } from '@daybook/runtime';
 import { metadataErrors } from './errors.js';
 import { checkPath, checkWritablePath } from './metadata-path.js';
-import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch } from './metadata-store.js';
+import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from './metadata-store.js';
 import { MetadataTree, type TreeChange } from './metadata-tree.js';
 import { checkPut } from './put-checks.js';
 import { SessionListeners } from './session-listeners.js';
@@ -172,11 +172,11 @@ export class MemoryStore implements MetadataStore {
     });
   }
 
-  async delete(path: string, expected: number | 'any'): Promise<void> {
+  async delete(path: string, expected: number | 'any', options?: WriteOptions): Promise<void> {
     checkWritablePath(path);
     await this.#perform(() => {
       const changes: TreeChange[] = [];
-      this.#shared.tree.delete(path, expected, changes);
+      this.#shared.tree.delete(path, expected, changes, options);
       this.#shared.publish(changes);
     });
   }

@@ -22,7 +22,7 @@ export interface MetadataStore {
    */
   put(path: string, value: Uint8Array, expected: Expected, options?: PutOptions): Promise<PutResult>;
   /** Removes a value without children. Rejects with `METADATA_NOT_FOUND`, `METADATA_BAD_VERSION`, `METADATA_NOT_EMPTY`. */
-  delete(path: string, expected: number | 'any', options?: Pick<PutOptions, 'beforeAttempt'>): Promise<void>;
+  delete(path: string, expected: number | 'any', options?: WriteOptions): Promise<void>;
   /** Names (not paths) of the direct children, sorted; empty when the path has none or does not exist. Complete, or it rejects. */
   children(path: string): Promise<string[]>;
   /**
@@ -72,11 +72,19 @@ export interface Versioned {
 /** `absent`: must not exist; a number: must have that version; `any`: replace whatever is there or create it. */
 export type Expected = number | 'absent' | 'any';
 
-export interface PutOptions {
+export interface PutOptions extends WriteOptions {
   /** Removed when the session that made it ends. Only with `absent`. */
   ephemeral?: boolean;
   /** Appends a ten-digit number, higher than any before under that parent, to the path. Only with `absent`. */
   sequential?: boolean;
+}
+
+export interface WriteOptions {
+  /**
+   * A key that must exist, checked atomically with the write. Otherwise the write rejects with `METADATA_FENCED`, whatever
+   * else is wrong with it. An earlier attempt whose response was lost may have been applied.
+   */
+  lease?: string;
   /**
    * Called before each attempt on a connection, because a write that waits or is repeated may reach a store with another
    * history. It returns undefined to let the write go, a promise to be asked again afterwards, or throws.

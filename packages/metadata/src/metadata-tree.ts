@@ -1,7 +1,7 @@
 import { invariant } from '@daybook/runtime';
 import { metadataErrors } from './errors.js';
 import { lastPart, parentOf, sequenceDigits, underEphemeral } from './metadata-path.js';
-import type { Expected, PutOptions, PutResult } from './metadata-store.js';
+import type { Expected, PutOptions, PutResult, WriteOptions } from './metadata-store.js';
 
 /** Owner of values that stay until they are deleted. */
 export const noOwner = 0;
@@ -51,6 +51,7 @@ export class MetadataTree {
 
   /** Applies a write, adding what changed to `changes`; throws the errors of `MetadataStore.put`, then nothing has changed. `value` may be kept. */
   put(path: string, value: Buffer, expected: Expected, options: PutOptions & { owner: number }, changes: TreeChange[]): PutResult {
+    this.#checkLease(path, options);
     const owner = options.ephemeral === true ? options.owner : noOwner;
     if (options.sequential === true) {
       invariant(expected === 'absent', 'a sequential value is always a new one');
@@ -78,7 +79,8 @@ export class MetadataTree {
     return { path, version: node.version };
   }
 
-  delete(path: string, expected: number | 'any', changes: TreeChange[]): void {
+  delete(path: string, expected: number | 'any', changes: TreeChange[], options: WriteOptions = {}): void {
+    this.#checkLease(path, options);
     const node = this.#nodes.get(path);
     if (node === undefined) throw metadataErrors.NOT_FOUND(path);
     if (expected !== 'any' && expected !== node.version) throw metadataErrors.BAD_VERSION(path);
@@ -128,6 +130,10 @@ export class MetadataTree {
     if (node === undefined || path === '/' || hasChildren(node)) return false;
     this.#drop(path);
     return true;
+  }
+
+  #checkLease(path: string, { lease }: WriteOptions): void {
+    if (lease !== undefined && !this.#nodes.has(lease)) throw metadataErrors.FENCED(path);
   }
 
   #makeParents(path: string, changes: TreeChange[]): void {

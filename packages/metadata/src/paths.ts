@@ -171,6 +171,8 @@ export const paths = {
   bundleOwner: (namespaceName: string, bundle: string) => `/namespace/${namespacePart(namespaceName)}/${namePart(bundle)}`,
   /** Children, ephemeral: held while a dead broker's key of that name is replaced. */
   takeoverLocks: '/daybook/takeover-locks',
+  /** Children, ephemeral: the leases on a namespace's bundles, each named by its range and a unique id. */
+  leases: (namespaceName: string) => `/daybook/leases/${freePart(namespaceName)}`,
   /** Children: bundles that somebody owns. */
   bundleOwners: (namespaceName: string) => `/namespace/${namespacePart(namespaceName)}`,
 

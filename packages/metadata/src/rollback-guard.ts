@@ -1,7 +1,7 @@
 import { type Clock, DaybookError, type Timer } from '@daybook/runtime';
 import { clusterErrors, metadataErrors } from './errors.js';
 import { blockOfLedgerId, LedgerIds, ledgerIdOfDraw, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
-import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch } from './metadata-store.js';
+import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from './metadata-store.js';
 import { ledgerIdOfPath, paths } from './paths.js';
 import { callRoll } from './roll-call.js';
 import { declareRollback, readRollback } from './rollback.js';
@@ -84,8 +84,8 @@ export class RollbackGuard implements MetadataStore {
     return this.#guarded(() => this.#store.children(path));
   }
 
-  delete(path: string, expected: number | 'any', options?: Pick<PutOptions, 'beforeAttempt'>): Promise<void> {
-    return this.#write(path, options, (beforeAttempt) => this.#store.delete(path, expected, { beforeAttempt }));
+  delete(path: string, expected: number | 'any', options?: WriteOptions): Promise<void> {
+    return this.#write(path, options, (beforeAttempt) => this.#store.delete(path, expected, { ...options, beforeAttempt }));
   }
 
   async confirmQuorum(): Promise<void> {

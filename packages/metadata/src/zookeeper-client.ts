@@ -81,10 +81,12 @@ export class ZooKeeperClient {
     return this.#client.getSessionTimeout();
   }
 
-  async create(path: string, value: Buffer, kind: NodeKind): Promise<string> {
+  async create(path: string, value: Buffer, kind: NodeKind, lease?: string): Promise<string> {
     this.#isProtecting ??= await this.#isRootProtected();
     // Ancestors of the root stay open: other clusters create their roots there.
     const readers = this.#isProtecting && !this.#options.root.startsWith(`${path}/`) ? ownersOnly : anybody;
+    if (lease !== undefined)
+      return (await this.#underLease(lease, { type: opCodes.create, path, data: value, acls: readers, mode: modes[kind] })).path;
     return await this.#call((done) => this.#client.create(path, value, readers, modes[kind], done));
   }
 
@@ -121,13 +123,25 @@ export class ZooKeeperClient {
     await this.#call((done) => this.#client.setACL(path, isOpen ? anybody : ownersOnly, -1, done));
   }
 
-  async setData(path: string, value: Buffer, version: number): Promise<number> {
+  async setData(path: string, value: Buffer, version: number, lease?: string): Promise<number> {
+    if (lease !== undefined) return (await this.#underLease(lease, { type: opCodes.setData, path, data: value, version })).stat.version;
     const stat = await this.#call<LibraryStat>((done) => this.#client.setData(path, value, version, done));
     return stat.version;
   }
 
-  remove(path: string, version: number): Promise<void> {
-    return this.#call((done) => this.#client.remove(path, version, done));
+  async remove(path: string, version: number, lease?: string): Promise<void> {
+    if (lease !== undefined) await this.#underLease(lease, { type: opCodes.delete, path, version });
+    else await this.#call((done) => this.#client.remove(path, version, done));
+  }
+
+  /** Applies a write in one transaction with a check that `lease` exists, or fails with `FENCED`. */
+  #underLease(lease: string, operation: object): Promise<LibraryResult> {
+    const transaction = this.#client.transaction().check(lease, -1);
+    // The library's own methods would turn version 0 into "any version".
+    transaction.ops.push(operation);
+    return this.#call((done) =>
+      transaction.commit((error, results) => done(results?.[0]?.err === noNodeCode ? { name: 'FENCED' } : error, results?.[1] as LibraryResult)),
+    );
   }
 
   async getData(path: string): Promise<NodeData> {
@@ -412,6 +426,8 @@ export class ZooKeeperFailure extends Error {
 }
 
 const modes: Record<NodeKind, number> = { persistent: 0, ephemeral: 1, persistentSequential: 2, ephemeralSequential: 3 };
+const opCodes = { create: 1, delete: 2, setData: 5 };
+const noNodeCode = -101;
 const anybody: LibraryAcl[] = library.ACL.OPEN_ACL_UNSAFE;
 const ownersOnly: LibraryAcl[] = library.ACL.CREATOR_ALL_ACL;
 /** The library waits a random part of this before it tries the servers again. */
@@ -462,6 +478,13 @@ interface LibraryStat {
   ephemeralOwner: Buffer;
 }
 
+/** Of one operation in a transaction. It has only the members that apply to the operation. */
+interface LibraryResult {
+  path: string;
+  stat: LibraryStat;
+  err?: number;
+}
+
 interface LibraryAcl {
   id: { scheme: string };
   permission: number;
@@ -497,7 +520,7 @@ interface LibraryClient {
   on(event: 'state', listener: (state: unknown) => void): void;
   connect(): void;
   close(): void;
-  transaction(): { check(path: string, version: number): { commit(done: Done<unknown>): void } };
+  transaction(): { check(path: string, version: number): { ops: object[]; commit(done: Done<LibraryResult[] | undefined>): void } };
   getSessionId(): Buffer;
   getSessionTimeout(): number;
   addAuthInfo(scheme: string, auth: Buffer): void;

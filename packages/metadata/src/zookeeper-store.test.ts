@@ -78,24 +78,29 @@ async function testRestore(server: ZooKeeperServer): Promise<void> {
 
 async function testConformance(server: ZooKeeperServer): Promise<void> {
   let roots = 0;
-  await testMetadataStore(t, 'ZooKeeper store', async () => {
-    roots += 1;
-    const options = { url: `zk://${server.address}/conformance/${roots}`, clock, metadataSessionTimeoutMs: 5_000 };
-    const first = await openZooKeeperStore(options);
-    const second = await openZooKeeperStore(options);
-    return {
-      first,
-      second,
-      endFirst: async () => {
-        await first.close();
-        return second;
-      },
-      close: async () => {
-        await first.close();
-        await second.close();
-      },
-    };
-  });
+  await testMetadataStore(
+    t,
+    'ZooKeeper store',
+    async () => {
+      roots += 1;
+      const options = { url: `zk://${server.address}/conformance/${roots}`, clock, metadataSessionTimeoutMs: 5_000 };
+      const first = await openZooKeeperStore(options);
+      const second = await openZooKeeperStore(options);
+      return {
+        first,
+        second,
+        endFirst: async () => {
+          await first.close();
+          return second;
+        },
+        close: async () => {
+          await first.close();
+          await second.close();
+        },
+      };
+    },
+    { hasLeases: true },
+  );
 }
 
 async function testClusterId(server: ZooKeeperServer): Promise<void> {

@@ -3,7 +3,7 @@ import { within } from '@daybook/runtime/internal';
 import type { CertificateFiles } from '@daybook/runtime/real';
 import { clusterErrors, metadataErrors } from './errors.js';
 import { checkPath, checkWritablePath, underEphemeral } from './metadata-path.js';
-import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch } from './metadata-store.js';
+import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from './metadata-store.js';
 import { paths } from './paths.js';
 import { checkPut } from './put-checks.js';
 import { SessionListeners } from './session-listeners.js';
@@ -25,8 +25,6 @@ export interface ZooKeeperOptions {
   /** Called when a connection is rejected because it does not lead to the original cluster. */
   onRefused?: (error: Error) => void;
 }
-
-type WriteOptions = Pick<PutOptions, 'beforeAttempt'>;
 
 /** Connects; rejects with `METADATA_UNAVAILABLE` when no server answers within the session time-out. */
 export async function openZooKeeperStore(options: ZooKeeperOptions): Promise<ZooKeeperStore> {
@@ -110,8 +108,9 @@ export class ZooKeeperStore implements MetadataStore {
     checkPut(path, value, expected, options);
     const full = this.#full(path);
     const copy = Buffer.from(value);
+    const lease = options.lease && this.#full(options.lease);
     const attempt = (client: ZooKeeperClient, isAfterLoss: boolean): Promise<PutResult> => {
-      const write = { client, path: full, value: copy, isAfterLoss };
+      const write = { client, path: full, value: copy, isAfterLoss, lease };
       if (expected === 'absent') return createNode(write, { isEphemeral: options.ephemeral === true, isSequential: options.sequential === true });
       if (expected === 'any') return replaceAny(write);
       return replaceVersion(write, expected);
@@ -122,10 +121,11 @@ export class ZooKeeperStore implements MetadataStore {
 
   async delete(path: string, expected: number | 'any', options?: WriteOptions): Promise<void> {
     checkWritablePath(path);
+    const lease = options?.lease && this.#full(options.lease);
     const lastSeenZxid = this.#lastSeenZxid;
     const connectedClient = this.session === 'connected' ? this.#client : undefined;
     const attempt = (client: ZooKeeperClient, isAfterLoss: boolean): Promise<void> =>
-      deleteNode({ client, path: this.#full(path), isAfterLoss, isDelayed: client !== connectedClient, lastSeenZxid }, expected);
+      deleteNode({ client, path: this.#full(path), isAfterLoss, isDelayed: client !== connectedClient, lastSeenZxid, lease }, expected);
     await this.#perform(path, 0, attempt, options);
   }
 
@@ -415,6 +415,8 @@ function translate(path: string, failure: ZooKeeperFailure): Error {
       return metadataErrors.NOT_FOUND(path, { cause: failure });
     case 'BAD_VERSION':
       return metadataErrors.BAD_VERSION(path, { cause: failure });
+    case 'FENCED':
+      return metadataErrors.FENCED(path);
     case 'NO_AUTH':
       return metadataErrors.NOT_ALLOWED(path, { cause: failure });
     case 'NOT_EMPTY':

@@ -28,6 +28,8 @@ export interface Write {
   path: string;
   value: Buffer;
   isAfterLoss: boolean;
+  /** With the store's root. */
+  lease?: string | undefined;
 }
 
 /** The reason of a failure that cannot be told from a success. */
@@ -56,7 +58,7 @@ export async function createNode(write: Write, how: { isEphemeral: boolean; isSe
       : 'persistent';
   for (let round = 0; round < roundsMax; round++) {
     try {
-      return { path: await write.client.create(write.path, write.value, kind), version: 0 };
+      return { path: await write.client.create(write.path, write.value, kind, write.lease), version: 0 };
     } catch (failure) {
       if (isFailure(failure, 'NO_NODE')) await createPath(write.client, parentOf(write.path));
       else if (isFailure(failure, 'NODE_EXISTS') && write.isAfterLoss) {
@@ -71,7 +73,7 @@ export async function createNode(write: Write, how: { isEphemeral: boolean; isSe
 export async function replaceVersion(write: Write, expected: number): Promise<Written> {
   try {
     if (write.isAfterLoss) await settleReplace(write, expected);
-    return { path: write.path, version: await write.client.setData(write.path, write.value, expected) };
+    return { path: write.path, version: await write.client.setData(write.path, write.value, expected, write.lease) };
   } catch (failure) {
     if (isFailure(failure, 'NO_NODE')) throw write.isAfterLoss ? new ZooKeeperFailure(unknownOutcome) : new ZooKeeperFailure('BAD_VERSION', failure);
     // The late first attempt may be what changed it just now.
@@ -83,7 +85,7 @@ export async function replaceVersion(write: Write, expected: number): Promise<Wr
 export async function replaceAny(write: Write): Promise<Written> {
   for (let round = 0; round < roundsMax; round++) {
     try {
-      return { path: write.path, version: await write.client.setData(write.path, write.value, -1) };
+      return { path: write.path, version: await write.client.setData(write.path, write.value, -1, write.lease) };
     } catch (failure) {
       if (!isFailure(failure, 'NO_NODE')) throw failure;
     }
@@ -110,7 +112,7 @@ export async function deleteNode(write: Deletion, expected: number | 'any'): Pro
       const { createdZxid } = await write.client.getData(write.path);
       if (createdZxid > write.lastSeenZxid) throw new ZooKeeperFailure(write.isAfterLoss ? unknownOutcome : 'BAD_VERSION');
     }
-    await write.client.remove(write.path, expected === 'any' ? -1 : expected);
+    await write.client.remove(write.path, expected === 'any' ? -1 : expected, write.lease);
   } catch (failure) {
     if (!write.isAfterLoss || !isFailure(failure, 'NO_NODE')) throw failure;
     if (expected !== 'any') throw new ZooKeeperFailure(unknownOutcome);

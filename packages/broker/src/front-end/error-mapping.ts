@@ -181,6 +181,7 @@ const metadataStatus: StatusTable<typeof metadataErrors> = {
   NOT_FOUND: 404,
   BAD_VERSION: 409,
   NOT_EMPTY: 409,
+  FENCED: 503,
   // The names in the request are too long for a path.
   BAD_PATH: 412,
   TOO_LARGE: 413,
