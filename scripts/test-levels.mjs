@@ -24,7 +24,7 @@ const slow = [
   /^test\/dist\/client\/(browser|connections|origins|other-runtimes|package|table-view)\./,
   /^packages\/bookie\/dist\/(bookie-crash|garbage-crash|garbage-life|repair-journals|bookie-checkpoints)\./,
   /^test\/dist\/(runner|version)\./,
-  /^packages\/broker\/dist\/(http\/(console|generated-calls)|interrupted-steps\.|topic\/admission\.|managed-ledger\/cursors\/cursor-state-format\.)/,
+  /^packages\/broker\/dist\/(http\/(console|generated-calls)|interrupted-steps\.|ownership\/lease\.|topic\/admission\.|managed-ledger\/cursors\/cursor-state-format\.)/,
   /^packages\/broker\/dist\/(binary\/(binary-front-end|scalable-sessions)|websocket\/session-socket)\./,
   /^packages\/cli\/dist\/((bookie|broker)-process|backup\/backup|cluster-secret|damaged-copies|encrypted-cluster|interrupted-start|main|package|tokens)\./,
   /^packages\/cli\/dist\/(admin\/(admin|real-broker)|cluster\/run-cluster|ledger\/ledger-commands|migrate\/(hand-over|migrate)|shell\/shell-(live|repair))\./,

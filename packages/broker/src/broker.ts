@@ -338,13 +338,9 @@ class RunningBroker implements Broker {
   }
 
   #newOwnership(): Ownership {
-    const { store, clock, brokerId, logger, config } = this.#parts;
     return new Ownership({
-      store,
-      clock,
-      brokerId,
-      logger,
-      bundlesCountDefault: config.defaultNumberOfNamespaceBundles,
+      ...this.#parts,
+      bundlesCountDefault: this.#parts.config.defaultNumberOfNamespaceBundles,
       policies: (namespaceName) => this.directory.storedPolicies(namespaceName),
       liveBrokers: () => this.#liveBrokers.list(),
       allowed: (namespaceName, brokerIds) => this.#isolation.allowed(namespaceName, brokerIds),

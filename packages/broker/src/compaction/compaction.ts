@@ -2,14 +2,7 @@ import { comparePositions, type Position, type TopicName } from '@daybook/proto'
 import type { Clock, Logger } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
 import type { CompactionStatus } from '../contract/topic.js';
-import {
-  beforeAll,
-  type Cursor,
-  compactedLogNames,
-  compactionCursor,
-  type ManagedLedger,
-  type ManagedLedgers,
-} from '../managed-ledger/managed-ledger-api.js';
+import { beforeAll, type Cursor, compactedLogNames, compactionCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { entriesOf } from '../managed-ledger/read/entries-of.js';
 import { isAbortedOrTrimmed, lastStable } from '../managed-ledger/visibility.js';
 import { type CompactedEntry, decodeCompactedEntry } from './compacted-entry.js';
@@ -33,7 +26,6 @@ export interface CompactionParts {
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   /** Here lie the compacted logs, beside the topic's own. */
-  readonly ledgers: Pick<ManagedLedgers, 'open' | 'delete'>;
   /** For each subscription that reads compacted, the position after which it still needs tombstones. */
   tombstonesNeededAfter(): readonly Position[];
 }
@@ -200,7 +192,7 @@ export class Compaction {
   /** Once the topic is closed, its next owner may be using the slot. */
   #deleteLog(slot: 0 | 1): Promise<void> {
     this.#assertOpen();
-    return this.#parts.ledgers.delete(this.#nameOf(slot));
+    return this.#parts.log.sideLogs.delete(this.#nameOf(slot));
   }
 
   #nameOf(slot: 0 | 1): string {
@@ -208,9 +200,9 @@ export class Compaction {
   }
 
   async #openLog(slot: 0 | 1): Promise<ManagedLedger> {
-    const { ledgers, log: own } = this.#parts;
+    const { log: own } = this.#parts;
     this.#assertOpen();
-    const log = await ledgers.open(this.#nameOf(slot), own.options);
+    const log = await own.sideLogs.open(this.#nameOf(slot), own.options);
     // It has no subscriptions, and all of it is needed.
     log.keepAfter = log.beforeFirst;
     return log;

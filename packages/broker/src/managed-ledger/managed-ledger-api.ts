@@ -1,5 +1,5 @@
 import type { BookieGroups } from '@daybook/ledger';
-import type { Feature } from '@daybook/metadata';
+import type { Feature, MetadataStore } from '@daybook/metadata';
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
 import type { ChainLedger } from './chain/ledger-chain.js';
 import type { BatchPart } from './cursors/batch-acks.js';
@@ -68,15 +68,20 @@ export function isBrokersCursor(name: string): boolean {
   return name === deduplicationCursor || name === sourcePositionsCursor || name === compactionCursor || name === deadLetterCursor;
 }
 
+export interface SideLogs {
+  open(name: string, options: ManagedLedgerOptions): Promise<ManagedLedger>;
+  delete(name: string): Promise<void>;
+}
+
 /** Opens topics' logs. One broker at a time may hold one open: the compare-and-set of the ledger list and fencing see to it. */
 export interface ManagedLedgers {
   /**
    * Recovers the last ledger (fencing any other broker's writer), appends a new one to the list, recovers the cursors. Opens of one name share one result. A log
-   * that is new has `properties` from the start.
+   * that is new has `properties` from the start. Here and in the deletions, `store` is that of the caller's lease, and replaces the shared one.
    */
-  open(name: string, options: ManagedLedgerOptions, properties?: ReadonlyMap<string, string>): Promise<ManagedLedger>;
+  open(name: string, options: ManagedLedgerOptions, properties?: ReadonlyMap<string, string>, store?: MetadataStore): Promise<ManagedLedger>;
   /** Deletes all ledgers, cursors and records of a log that nobody has open. Missing is fine. */
-  delete(name: string): Promise<void>;
+  delete(name: string, store?: MetadataStore): Promise<void>;
   /** What the metadata says, without opening. A log that is being deleted does not exist. */
   exists(name: string): Promise<boolean>;
   /** Names of all logs in the metadata, also of those that are being deleted. */
@@ -100,7 +105,7 @@ export interface ManagedLedgers {
   /** Names of logs that somebody began to delete. Those that nobody is at any more {@link finishDeletion} ends. */
   deletions(): Promise<string[]>;
   /** Ends the deletion of a log if there was one. Nobody may make the log meanwhile. */
-  finishDeletion(name: string): Promise<void>;
+  finishDeletion(name: string, store?: MetadataStore): Promise<void>;
   /** Removes ledgers that a log made and nothing names, as something stopped its broker in between. To be called now and then, by one broker of a cluster. */
   removeUnnamedLedgers(stop: AbortSignal): Promise<number>;
   /** The logs that have objects in tiered storage; none without a driver. */
@@ -167,6 +172,8 @@ export interface ManagedLedger {
   readonly offload: Offload;
   /** Only for a log that takes no appends. From its first use until the log is closed, nothing is trimmed. */
   readonly restorer: LogRestorer;
+  /** The logs that belong to this one, such as its compacted view. They share its lease. */
+  readonly sideLogs: SideLogs;
 
   /** Whether every member of the cluster can read this format. */
   mayWrite(feature: Feature): boolean;

@@ -10,7 +10,16 @@ import { dropLedgers, isOutOfSpace, type OwnedLog } from './chain/next-ledger.js
 import { Cursors, type LogCursor } from './cursors/cursors.js';
 import type { EntryFacts } from './entry-stamp.js';
 import { managedLedgerErrors } from './errors.js';
-import type { Cursor, ManagedAppendListener, ManagedLedger, ManagedLedgerOptions, ManagedLedgerStats, StoredEntry } from './managed-ledger-api.js';
+import type {
+  Cursor,
+  ManagedAppendListener,
+  ManagedLedger,
+  ManagedLedgerOptions,
+  ManagedLedgerStats,
+  ManagedLedgers,
+  SideLogs,
+  StoredEntry,
+} from './managed-ledger-api.js';
 import { LogOffload } from './offload/log-offload.js';
 import { LogReads } from './read/log-reads.js';
 import { MessageCounts } from './read/message-counts.js';
@@ -18,7 +27,7 @@ import { deleteLog } from './removal.js';
 import type { LogContext } from './settings.js';
 
 /** Whoever holds the logs. */
-export interface LogKeeper {
+export interface LogKeeper extends Pick<ManagedLedgers, 'open' | 'delete'> {
   /** Called once, when the log can no longer be used here. */
   logEnded(log: OpenManagedLedger): void;
 }
@@ -98,6 +107,11 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   get messageCounts(): MessageCounts {
     this.#messageCounts ??= new MessageCounts(this.chain, (position) => this.readOne(position));
     return this.#messageCounts;
+  }
+
+  get sideLogs(): SideLogs {
+    const { store } = this.#context;
+    return { open: (name, options) => this.#keeper.open(name, options, undefined, store), delete: (name) => this.#keeper.delete(name, store) };
   }
 
   get restorer(): RestoredLedgers {

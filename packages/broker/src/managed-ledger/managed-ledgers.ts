@@ -55,6 +55,7 @@ export interface ManagedLedgersMetrics {
 export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKeeper {
   /** Open logs and calls in flight keep the context of the session in which they began. */
   #context: LogContext;
+  readonly #leasedContexts = new WeakMap<MetadataStore, LogContext>();
   readonly #sessionWatch: Watch | undefined;
   readonly #tasks: TaskSet;
   readonly #logs = new Map<string, Promise<OpenManagedLedger>>();
@@ -97,12 +98,17 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     return this.#context.readers.count;
   }
 
-  async open(name: string, options: ManagedLedgerOptions, properties: ReadonlyMap<string, string> = new Map()): Promise<ManagedLedger> {
+  async open(
+    name: string,
+    options: ManagedLedgerOptions,
+    properties: ReadonlyMap<string, string> = new Map(),
+    store?: MetadataStore,
+  ): Promise<ManagedLedger> {
     for (;;) {
       if (this.#isClosed) throw managedLedgerErrors.CLOSED(name);
       let opening = this.#logs.get(name);
       if (opening === undefined) {
-        opening = this.#open(name, options, properties);
+        opening = this.#open(this.#contextOf(store), { name, options, properties, keeper: this });
         this.#logs.set(name, opening);
       }
       const log = await opening;
@@ -113,9 +119,10 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     }
   }
 
-  async delete(name: string): Promise<void> {
+  async delete(name: string, store?: MetadataStore): Promise<void> {
     if (this.#logs.has(name)) throw managedLedgerErrors.IN_USE(name);
-    await deleteLog(this.#context, await LedgerList.read(this.#context, name));
+    const context = this.#contextOf(store);
+    await deleteLog(context, await LedgerList.read(context, name));
   }
 
   async exists(name: string): Promise<boolean> {
@@ -172,8 +179,8 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     return parts.map(nameOfPart).filter((name) => name !== undefined);
   }
 
-  async finishDeletion(name: string): Promise<void> {
-    if (!this.#logs.has(name)) await finishDeletion(this.#context, name);
+  async finishDeletion(name: string, store?: MetadataStore): Promise<void> {
+    if (!this.#logs.has(name)) await finishDeletion(this.#contextOf(store), name);
   }
 
   removeUnnamedLedgers(stop: AbortSignal): Promise<number> {
@@ -210,8 +217,16 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     this.#forget(log.name, opening);
   }
 
-  #open(name: string, options: ManagedLedgerOptions, properties: ReadonlyMap<string, string>): Promise<OpenManagedLedger> {
-    const opening = openLog(this.#context, { name, options, properties, keeper: this }).then(
+  #contextOf(store: MetadataStore | undefined): LogContext {
+    if (store === undefined) return this.#context;
+    const context = this.#leasedContexts.get(store) ?? { ...this.#context, store, unleased: this.#context };
+    this.#leasedContexts.set(store, context);
+    return context;
+  }
+
+  #open(context: LogContext, request: OpenLogRequest): Promise<OpenManagedLedger> {
+    const { name } = request;
+    const opening = openLog(context, request).then(
       (opened) => {
         if (opened.ending === undefined) this.#serving.set(opened, opening);
         else this.#forget(name, opening);

@@ -18,7 +18,7 @@ const cursorsAtOnceMax = 16;
 export async function deleteLog(context: LogContext, list: LedgerList): Promise<void> {
   if (list.isAbsent) return;
   if (list.exists) {
-    await context.store.put(paths.deletedLog(list.name), new Uint8Array(0), 'any');
+    await noteDeletion(context, list.name);
     await list.update((info) => ({ ...info, isDeleting: true }), context.stop);
   }
   await removeRest(context, list);
@@ -34,6 +34,10 @@ export async function finishDeletion(context: LogContext, name: string): Promise
   else await removeRest(context, list);
 }
 
+async function noteDeletion({ store }: LogContext, name: string): Promise<void> {
+  await store.put(paths.deletedLog(name), new Uint8Array(0), 'any');
+}
+
 async function removeRest(context: LogContext, list: LedgerList): Promise<void> {
   if (!list.isAbsent) await context.onDeleting?.(list.name, context.store);
   for (const name of [...compactedLogNames(list.name), transactionLogName(list.name), snapshotLogName(list.name)])
@@ -44,15 +48,20 @@ async function removeRest(context: LogContext, list: LedgerList): Promise<void> 
     ledgers.map(({ ledgerId }) => ledgerId),
   );
   const parent = paths.managedLedger(list.name);
-  await forEachOf(await context.store.children(parent), cursorsAtOnceMax, async (part) => {
-    const path = `${parent}/${part}`;
-    const cursorLedgerId = isOlderLedgersPart(part) ? undefined : await cursorLedgerAt(context, path);
-    if (cursorLedgerId !== undefined) await deleteLedgers(context, [cursorLedgerId]);
-    await deleteKey(context.store, path);
+  const parts = await context.store.children(parent);
+  const cursorLedgers: LedgerId[] = [];
+  await forEachOf(parts, cursorsAtOnceMax, async (part) => {
+    const ledgerId = isOlderLedgersPart(part) ? undefined : await cursorLedgerAt(context, `${parent}/${part}`);
+    if (ledgerId !== undefined) cursorLedgers.push(ledgerId);
   });
+  // Only a write checks the lease. It proves that these cursors do not belong to a log that the next owner has created.
+  if (cursorLedgers.length > 0) await noteDeletion(context, list.name);
+  await deleteLedgers(context, cursorLedgers);
+  await forEachOf(parts, cursorsAtOnceMax, (part) => deleteKey(context.store, `${parent}/${part}`));
   await list.remove();
   // A deletion does not wait for the bucket. The leader removes what this leaves.
-  if (hasTier(context)) context.background(discardUnlisted(context, list.name).catch(() => undefined));
+  const unleased = context.unleased ?? context;
+  if (hasTier(unleased)) context.background(discardUnlisted(unleased, list.name).catch(() => undefined));
   await deleteKey(context.store, paths.deletedLog(list.name));
 }
 
@@ -99,7 +108,7 @@ async function addNamed(context: LogContext, log: string, named: Set<LedgerId>):
     const ledgerId = await cursorLedgerAt(context, path);
     if (ledgerId !== undefined) named.add(ledgerId);
   }
-  if (!list.exists && !list.isAbsent) await context.store.put(paths.deletedLog(log), new Uint8Array(0), 'any');
+  if (!list.exists && !list.isAbsent) await noteDeletion(context, log);
 }
 
 async function removeUnnamed(context: LogContext, ledgerId: LedgerId): Promise<boolean> {

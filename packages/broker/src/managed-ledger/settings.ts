@@ -14,6 +14,8 @@ export interface LogContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly store: MetadataStore;
+  /** Set if `store` ends with a lease: the context for work that needs no ownership and may outlast it. */
+  readonly unleased?: LogContext;
   readonly ledgers: LedgerClient;
   readonly registry: BookieRegistry;
   readonly logger: Pick<Logger, 'info' | 'warn'>;

@@ -1,6 +1,7 @@
 import { type MemoryStore, MemoryTree } from '@daybook/metadata';
 import { parseTopicName } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
+import { RealRandom } from '@daybook/runtime/real';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
 import { bundleOf, bundlesOf, checkBundle, evenBundles, splitBundle } from '../policies/bundles.js';
@@ -19,7 +20,7 @@ function ownershipOf(brokerId: string, store: MemoryStore, parts: Partial<Owners
     refusal: () => undefined,
     taken: () => {},
   };
-  return new Ownership({ store, brokerId, logger: silentLogger, bundlesCountDefault: 4, ...unused, ...parts });
+  return new Ownership({ store, brokerId, random: new RealRandom(), logger: silentLogger, bundlesCountDefault: 4, ...unused, ...parts });
 }
 
 class World {
@@ -64,7 +65,7 @@ t.test('ownership: many claim one bundle at once → one wins, the others learn 
 t.test('ownership: claimed again and at once → one write; released → free', async (t) => {
   const world = new World();
   const { ownership, store } = world.broker('a:1');
-  const [path] = await Promise.all([ownership.claim(name), ownership.claim(name)]);
+  const [{ bundle: path }] = await Promise.all([ownership.claim(name), ownership.claim(name)]);
   t.equal(path, `/namespace/public/default/${ownership.bundleOf(name)}`);
   t.equal((await store.get(path))?.version, 0);
   const releasing = ownership.release(path);
@@ -91,7 +92,7 @@ t.test('ownership: the session is lost at any moment of a claim → what counts 
     for (let turn = 0; turn < turns; turn++) await Promise.resolve();
     store.expire();
     await claiming;
-    const path = await ownership.claim(name);
+    const { bundle: path } = await ownership.claim(name);
     t.ok((await store.get(path))?.ownEphemeral, `after ${turns} turns`);
   }
   t.ok(refusedCount > 0);
@@ -113,7 +114,7 @@ t.test('ownership: a claim left by an earlier life of this broker → replaced; 
   t.ok(await after.ownership.claim(name));
   await t.rejects(world.broker('b:1').ownership.claim(name), { code: 'TOPIC_OWNED_ELSEWHERE' });
   await before.store.close();
-  t.ok(await after.store.get(await after.ownership.claim(name)), 'the end of the old session does not touch it');
+  t.ok(await after.store.get((await after.ownership.claim(name)).bundle), 'the end of the old session does not touch it');
 });
 
 t.test('ownership: heartbeat topics → always of the broker they are named after', async (t) => {
@@ -126,7 +127,7 @@ t.test('ownership: heartbeat topics → always of the broker they are named afte
   t.same(await ownership.owner(own), { brokerId: 'a:1', isSelf: true });
   t.same(await ownership.owner(others), { brokerId: 'b:1', isSelf: false });
   await t.rejects(ownership.owner(parseTopicName('persistent://pulsar/elsewhere:80/x')), { code: 'TOPIC_UNAVAILABLE' }, 'no broker is there');
-  t.equal(await ownership.claim(own), '');
+  t.equal(await ownership.claim(own), undefined);
   await t.rejects(ownership.claim(others), { code: 'TOPIC_OWNED_ELSEWHERE' });
   t.equal(ownership.bundleOf(own), '0x00000000_0xffffffff');
 });
@@ -253,7 +254,7 @@ t.test(
 t.test('ownership: the key of a bundle is removed → put again; another broker was faster → the bundle is given up', async (t) => {
   const world = new World();
   const [a, b] = [world.broker('a:1'), world.broker('b:1')];
-  const path = await a.ownership.claim(name);
+  const { bundle: path } = await a.ownership.claim(name);
   await b.store.delete(path, 'any');
   await world.queue.runFor(10);
   t.equal((await a.store.get(path))?.ownEphemeral, true);

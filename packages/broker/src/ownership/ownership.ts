@@ -1,16 +1,19 @@
 import { deleteOwnKey, type MetadataStore, metadataErrors, paths, type Watch, watchOwnKey } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
-import { type Clock, errorCode, type Logger } from '@daybook/runtime';
+import type { Clock, Logger, Random } from '@daybook/runtime';
 import type { Owner } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
+import { managedLedgerErrors } from '../managed-ledger/errors.js';
 import { type Bundles, bundleOf, bundleRanges, bundlesOf, evenBundles } from '../policies/bundles.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { claimEphemeral } from './claim-ephemeral.js';
+import { type BundleName, Lease } from './lease.js';
 import { chooseBroker, heartbeatBroker } from './lookup.js';
 
 export interface OwnershipParts {
   store: MetadataStore;
   clock: Clock;
+  random: Random;
   brokerId: string;
   logger: Logger;
   /** What a namespace without a record (or bundles in it) has. */
@@ -23,16 +26,12 @@ export interface OwnershipParts {
   placeOf: (bundle: string) => Promise<string | undefined>;
   /** Why this broker may load no topic at present. */
   refusal: () => Error | undefined;
-  /** Another broker has a bundle of ours, as somebody had removed its key. */
+  /** Another broker has claimed a bundle of ours, or a part of it. */
   taken: (bundle: string) => void;
 }
 
-interface BundleName {
-  readonly namespaceName: string;
-  readonly range: string;
-}
-
-type BundleState = { at: 'claiming'; done: Promise<void> } | { at: 'owned' } | { at: 'releasing'; done: Promise<void> };
+type Owned = { at: 'owned'; lease: Lease };
+type BundleState = { at: 'claiming'; done: Promise<Lease> } | Owned | { at: 'releasing'; lease: Lease; done: Promise<void> };
 
 /** Of how many namespaces the bundles are remembered for {@link Ownership.bundleOf}. */
 const namespacesMax = 10_000;
@@ -116,15 +115,15 @@ export class Ownership {
   }
 
   /**
-   * Makes this broker the one that serves a topic, and returns the key for {@link release}. `TOPIC_OWNED_ELSEWHERE`: another one was faster;
+   * Makes this broker the one that serves a topic, and returns the lease on its bundle. A health-check topic needs none. `TOPIC_OWNED_ELSEWHERE`: another one was faster;
    * `TOPIC_UNAVAILABLE`: the metadata store cannot say.
    */
-  async claim(name: TopicName): Promise<string> {
+  async claim(name: TopicName): Promise<Lease | undefined> {
     const { brokerId, store } = this.#parts;
     const refusal = this.#parts.refusal();
     if (refusal !== undefined) throw topicErrors.UNAVAILABLE(name.full, refusal.message);
     const heartbeat = heartbeatBroker(name);
-    if (heartbeat === brokerId) return '';
+    if (heartbeat === brokerId) return undefined;
     if (heartbeat !== undefined) throw topicErrors.OWNED_ELSEWHERE(name.full, heartbeat);
     if (store.session !== 'connected') throw topicErrors.UNAVAILABLE(name.full, `the metadata session is ${store.session}`);
     const path = await this.#path(name);
@@ -132,20 +131,22 @@ export class Ownership {
     for (;;) {
       this.checkNotMoving(name, path);
       const state = this.#bundles.get(path);
-      if (state?.at === 'owned') return path;
-      if (state?.at === 'claiming') {
-        await state.done;
-        return path;
-      }
+      if (state?.at === 'owned') return state.lease;
+      if (state?.at === 'claiming') return await state.done;
       if (state !== undefined) {
         await state.done;
         continue;
       }
       const done = this.#claim(path, name);
       this.#bundles.set(path, { at: 'claiming', done });
-      await done;
-      return path;
+      return await done;
     }
+  }
+
+  /** False from the moment that the bundle's release begins. */
+  holds(lease: Lease): boolean {
+    const state = this.#bundles.get(lease.bundle);
+    return state?.at === 'owned' && state.lease === lease;
   }
 
   /** `TOPIC_UNAVAILABLE` while the bundle with this key is being handed over, so that the caller looks the owner up again. */
@@ -193,20 +194,22 @@ export class Ownership {
 
   /** Gives a bundle up: somebody else may claim it. The caller has closed its topics. */
   async release(path: string): Promise<void> {
-    if (this.#bundles.get(path)?.at !== 'owned') return;
+    const state = this.#bundles.get(path);
+    if (state?.at !== 'owned') return;
+    const { lease } = state;
     const epoch = this.#epoch;
-    const done = this.#release(path).then(
+    const done = this.#release(lease).then(
       () => this.#settle(path, epoch, undefined),
       (error: unknown) => {
         // It may still be ours: as long as the key is there nobody else has it.
-        this.#settle(path, epoch, { at: 'owned' });
+        this.#settle(path, epoch, lease.hasEnded ? undefined : state);
         this.#parts.logger.warn({ bundle: path, error }, 'a bundle could not be released');
       },
     );
     // Our own doing: nobody puts it again.
     this.#watches.get(path)?.stop();
     this.#watches.delete(path);
-    this.#bundles.set(path, { at: 'releasing', done });
+    this.#bundles.set(path, { at: 'releasing', lease, done });
     await done;
   }
 
@@ -215,9 +218,10 @@ export class Ownership {
     await Promise.all([...this.#bundles.keys()].map((path) => this.release(path)));
   }
 
-  /** The session is lost, and all keys with it. */
+  /** The session is lost, or the broker is cut off. */
   forgetAll(): void {
     this.#epoch++;
+    for (const state of this.#bundles.values()) if (state.at !== 'claiming') void state.lease.end();
     this.#bundles.clear();
     for (const watch of this.#watches.values()) watch.stop();
     this.#watches.clear();
@@ -231,22 +235,36 @@ export class Ownership {
     return paths.bundleOwner(namespaceName, bundleOf(name, bundles));
   }
 
-  async #claim(path: string, name: TopicName): Promise<void> {
+  async #claim(path: string, name: TopicName): Promise<Lease> {
     const epoch = this.#epoch;
-    const { logger } = this.#parts;
-    let other: Buffer | undefined;
+    let lease: Lease;
     try {
-      other = await this.#putKey(path);
+      const other = await this.#putKey(path);
       if (other !== undefined && (await this.#isAbandoned(other))) throw topicErrors.UNAVAILABLE(name.full, 'its bundle is being taken over');
+      if (epoch !== this.#epoch) throw topicErrors.UNAVAILABLE(name.full, 'the metadata session was lost');
+      if (other !== undefined) throw topicErrors.OWNED_ELSEWHERE(name.full, holderOf(other) ?? '(unknown)');
+      const isInUse = (key: string): boolean => [...this.#bundles.values()].some((state) => state.at !== 'claiming' && state.lease.key === key);
+      lease = await Lease.acquire({ ...this.#parts, isInUse, onRevoked: (revoked) => this.#lose(revoked) }, bundleNameOf(path));
     } catch (error) {
       this.#settle(path, epoch, undefined);
-      if (errorCode(error) !== metadataErrors.UNAVAILABLE.code) throw error;
+      if (!metadataErrors.UNAVAILABLE.is(error) && !managedLedgerErrors.FENCED.is(error)) throw error;
       throw topicErrors.UNAVAILABLE(name.full, 'its ownership cannot be settled', { cause: error });
     }
-    if (epoch !== this.#epoch) throw topicErrors.UNAVAILABLE(name.full, 'the metadata session was lost');
-    this.#settle(path, epoch, other === undefined ? { at: 'owned' } : undefined);
-    if (other !== undefined) throw topicErrors.OWNED_ELSEWHERE(name.full, holderOf(other) ?? '(unknown)');
-    logger.info({ bundle: path }, 'serving a bundle');
+    if (epoch !== this.#epoch) {
+      void lease.end();
+      throw topicErrors.UNAVAILABLE(name.full, 'the metadata session was lost');
+    }
+    this.#settle(path, epoch, { at: 'owned', lease });
+    this.#parts.logger.info({ bundle: path }, 'serving a bundle');
+    return lease;
+  }
+
+  /** Another broker has claimed the bundle, or a part of it. */
+  #lose(lease: Lease): void {
+    void lease.end();
+    if (!this.holds(lease)) return;
+    this.#parts.taken(lease.bundle);
+    void this.release(lease.bundle);
   }
 
   /** The record of another broker when that has the key. */
@@ -262,26 +280,25 @@ export class Ownership {
   }
 
   /** Somebody has removed the key of a bundle that we serve: it is put again, unless another broker was faster. */
-  async #keyRemoved(path: string): Promise<void> {
-    const epoch = this.#epoch;
-    const { logger, taken } = this.#parts;
-    if (this.#bundles.get(path)?.at !== 'owned') return;
+  async #keyRemoved(lease: Lease): Promise<void> {
+    const { logger } = this.#parts;
+    const path = lease.bundle;
+    if (!this.holds(lease)) return;
     try {
       const other = await this.#putKey(path);
       logger.warn({ bundle: path, owner: other && holderOf(other) }, 'the ownership key of a bundle that this broker serves was deleted');
-      if (other === undefined || epoch !== this.#epoch) return;
-      this.#settle(path, epoch, undefined);
-      taken(path);
+      if (other !== undefined) this.#lose(lease);
     } catch (error) {
       // The watch calls again when the store is back.
       logger.info({ bundle: path, error }, 'the ownership key of a bundle cannot be restored yet');
     }
   }
 
-  async #release(path: string): Promise<void> {
+  async #release(lease: Lease): Promise<void> {
     const { store, logger } = this.#parts;
-    await deleteOwnKey(store, path);
-    logger.info({ bundle: path }, 'released a bundle');
+    await deleteOwnKey(store, lease.bundle);
+    await lease.end();
+    logger.info({ bundle: lease.bundle }, 'released a bundle');
   }
 
   #settle(path: string, epoch: number, state: BundleState | undefined): void {
@@ -293,7 +310,7 @@ export class Ownership {
     if (state?.at === 'owned')
       this.#watches.set(
         path,
-        watchOwnKey(this.#parts.store, path, () => void this.#keyRemoved(path)),
+        watchOwnKey(this.#parts.store, path, () => void this.#keyRemoved(state.lease)),
       );
   }
 }

@@ -4,7 +4,6 @@ import type { MigrationTarget } from '../contract/cluster-migration.js';
 import type { FairBudget } from '../contract/fair-budget.js';
 import type { Replication } from '../contract/replication.js';
 import type { Schemas } from '../contract/schemas.js';
-import type { ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import type { RemoteLink } from './remote-link.js';
 
@@ -18,7 +17,6 @@ export interface ReplicationHost extends Pick<Replication, 'register'> {
   /** How many entries one replicator may have in flight. */
   readonly queueSize: number;
   readonly snapshotIntervalMs: number;
-  readonly ledgers: Pick<ManagedLedgers, 'open'>;
   readonly link: RemoteLink;
   /** For entries between the log and the socket. Each remote cluster has its own, which the tenants share. */
   memoryFor(cluster: string): FairBudget;

@@ -47,7 +47,7 @@ export interface ReplicatingBroker {
 
 interface Storage {
   readonly ownership: Pick<Ownership, 'own' | 'isOwn'>;
-  readonly ledgers: Pick<ManagedLedgers, 'exists' | 'open'>;
+  readonly ledgers: Pick<ManagedLedgers, 'exists'>;
 }
 
 const memoryBytesMax = 32 * 1024 * 1024;
@@ -65,7 +65,6 @@ export class ReplicationService implements Replication, ReplicationHost {
   readonly startsAtEarliest: boolean;
   readonly queueSize: number;
   readonly snapshotIntervalMs: number;
-  readonly ledgers: Storage['ledgers'];
   readonly link: RemoteLink;
   readonly remoteTopics: RemoteTopics;
   readonly globalPolicies: GlobalPolicies;
@@ -89,7 +88,6 @@ export class ReplicationService implements Replication, ReplicationHost {
     this.link = parts.remoteLink ?? new BinaryLink({ ...parts, remoteTopics: this.remoteTopics });
     this.snapshotIntervalMs = config.replicatedSubscriptionsSnapshotFrequencyMillis;
     this.#createsSubscriptions = config.clusterMigrationAutoResourceCreation;
-    this.ledgers = storage.ledgers;
     this.schemas = broker.schemas;
     this.#store = parts.store;
     this.#broker = broker;

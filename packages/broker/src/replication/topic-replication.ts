@@ -54,8 +54,8 @@ export class TopicReplication {
     this.#host = host;
     this.#topic = topic;
     this.#log = log;
-    const { clock, random, logger, clusterName, ledgers, snapshotIntervalMs } = host;
-    const parts = { clock, random, logger, clusterName, ledgers, snapshotIntervalMs, log, tenant: topic.name.tenant };
+    const { clock, random, logger, clusterName, snapshotIntervalMs } = host;
+    const parts = { clock, random, logger, clusterName, snapshotIntervalMs, log, tenant: topic.name.tenant };
     this.subscriptions = new ReplicatedSubscriptions({ ...parts, replicators: this.#replicators, subscriptions: topic.subscriptions });
     topic.publishing.markerListener = this.subscriptions;
   }

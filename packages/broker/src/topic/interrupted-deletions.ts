@@ -46,8 +46,9 @@ export class InterruptedDeletions {
         if (compactedOf !== undefined && entry?.topic instanceof PersistentTopic) await entry.topic.compaction.finishDeletions();
         if (entry !== undefined) return;
         if (compactedOf === undefined) await partitioned.finishDeletion(name, (partition) => this.#deleteAbandoned(partition));
-        const bundle = await ownership.claim(name);
-        if (this.#topics.entryOf(name) === undefined) await this.#topics.end(name, bundle, () => ledgers.finishDeletion(log));
+        const lease = await ownership.claim(name);
+        if (this.#topics.entryOf(name) === undefined)
+          await this.#topics.end(name, lease?.bundle ?? '', () => ledgers.finishDeletion(log, lease?.store));
       } catch (error) {
         logger.info({ topic: name.full, error }, 'a deletion that was interrupted cannot be finished yet');
       }

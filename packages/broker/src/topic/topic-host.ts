@@ -4,7 +4,7 @@ import type { Audit } from '../contract/audit.js';
 import type { NamedRecords } from '../contract/broker.js';
 import type { DeadLetterPublisher } from '../contract/dead-letters.js';
 import type { FairBudget } from '../contract/fair-budget.js';
-import type { ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
+import type { ManagedLedgerOptions } from '../managed-ledger/managed-ledger-api.js';
 import type { MessageRate } from '../policies/message-rate.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import type { TenantAccount } from '../quotas/tenant-account.js';
@@ -35,7 +35,6 @@ export interface TopicHost {
   readonly redrives: Pick<NamedRecords, 'set'>;
   /** Undefined where topics run without a broker. */
   readonly replication?: ReplicationHost | undefined;
-  readonly ledgers: Pick<ManagedLedgers, 'open' | 'delete'>;
   /** What holds where nobody sets a policy. */
   readonly brokerPolicies: Readonly<Policies>;
   /** How messages are stored where these policies hold. */

@@ -92,7 +92,6 @@ export class ServedTopics implements Topics {
     this.#live = live;
     this.#groupRates = new GroupRates(parts, (group) => live.tellAgain(({ resource_group_name: name }) => name === group));
     this.#host = {
-      ledgers: parts.ledgers,
       redrives: parts.redrives,
       audit: parts.audit,
       mayBeDeadLetters: (topic, role) => this.#mayBeDeadLetters(topic, role),
@@ -213,13 +212,14 @@ export class ServedTopics implements Topics {
       if (entry?.at === 'served') return this.#deleteServed(entry, force, caller);
       // Before the claim, as in `#checkOpening`.
       if (!(await ledgers.exists(log))) throw topicErrors.NOT_FOUND(name.full);
-      const bundle = await ownership.claim(name);
+      const lease = await ownership.claim(name);
       this.#checkSession(name, epoch);
-      if (this.#entries.has(name.full)) continue;
+      if (this.#entries.has(name.full) || (lease !== undefined && !ownership.holds(lease))) continue;
+      const bundle = lease?.bundle ?? '';
       return this.#end(name.full, bundle, async () => {
         // Until here somebody else may have deleted it.
         const exists = await ledgers.exists(log);
-        if (exists) await ledgers.delete(log);
+        if (exists) await ledgers.delete(log, lease?.store);
         await this.#releaseUnused(bundle, name.full);
         if (!exists) throw topicErrors.NOT_FOUND(name.full);
       });
@@ -462,7 +462,8 @@ export class ServedTopics implements Topics {
   async #openTopic({ name, creation, properties = new Map(), caller, isNew, epoch }: CheckedRequest, entry: OpeningEntry): Promise<ServedTopic> {
     const { ledgers, ownership, clock, logger } = this.#parts;
     const startMs = clock.monoMs();
-    this.#entries.assign(name.full, entry, await ownership.claim(name));
+    const lease = await ownership.claim(name);
+    this.#entries.assign(name.full, entry, lease?.bundle ?? '');
     const auditCreation = (): void => {
       if (isNew && caller !== undefined) this.#parts.audit?.created({ caller, action: 'create-topic', target: { topic: name.full } });
     };
@@ -476,7 +477,7 @@ export class ServedTopics implements Topics {
     const options = this.#parts.ledgerOptions(policies);
     // Opening would fence the next owner, or recreate a topic that it has deleted.
     this.#checkSession(name, epoch);
-    const log = await ledgers.open(managedLedgerName(name), options, new Map(properties).set(createdKey, String(clock.wallMs())));
+    const log = await ledgers.open(managedLedgerName(name), options, new Map(properties).set(createdKey, String(clock.wallMs())), lease?.store);
     const prepare = async (): Promise<RecoveredTopic> => {
       if (isNew && (await this.#creation.isPartitioned(name))) {
         await log.delete();
@@ -490,9 +491,9 @@ export class ServedTopics implements Topics {
       await log.close();
       throw error;
     });
-    if (epoch !== this.#epoch || this.#isClosed) {
+    if (epoch !== this.#epoch || lease?.hasEnded || this.#isClosed) {
       await Promise.allSettled([log.close(), recovered?.stateLog.log.close()]);
-      throw topicErrors.UNAVAILABLE(name.full, this.#isClosed ? 'this broker is shutting down' : 'the metadata session was lost');
+      throw topicErrors.UNAVAILABLE(name.full, this.#isClosed ? 'this broker is shutting down' : 'this broker lost its bundle');
     }
     logger.info({ topic: name.full, tookMs: Math.round(clock.monoMs() - startMs) }, 'topic loaded');
     return new PersistentTopic(this.#host, name, log, recovered, shared);

@@ -6,7 +6,7 @@ import { StateLog } from './state-log.js';
 async function newOwner(world) {
   const ledgers = world.logsOfBroker();
   const log = await world.complete(ledgers.open(logName, logOptions));
-  return (state) => world.complete(StateLog.open({ clock: world.clock, ledgers }, log, state, (all) => all.set('owner', `${all.get('owner')}+`)));
+  return (state) => world.complete(StateLog.open({ clock: world.clock }, log, state, (all) => all.set('owner', `${all.get('owner')}+`)));
 }
 
 function counter() {

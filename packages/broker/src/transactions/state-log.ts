@@ -1,7 +1,7 @@
 import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
-import type { ManagedAppendListener, ManagedLedger, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
+import type { ManagedAppendListener, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { transactionLogName } from '../managed-ledger/managed-ledger-api.js';
 import { entriesOf } from '../managed-ledger/read/entries-of.js';
 
@@ -14,7 +14,6 @@ export interface LoggedState<R> {
 
 export interface StateLogParts {
   readonly clock: Clock;
-  readonly ledgers: Pick<ManagedLedgers, 'open'>;
 }
 
 /** Persisted. A snapshot replaces all before it once its last entry is stored. */
@@ -69,14 +68,14 @@ export class StateLog<R> implements ManagedAppendListener {
    * too. So `claim` then changes the topic's properties, which only its current owner can.
    */
   static async open<R>(
-    { clock, ledgers }: StateLogParts,
+    { clock }: StateLogParts,
     topicLog: ManagedLedger,
     state: LoggedState<R>,
     claim: (properties: Map<string, string>) => void,
     name = transactionLogName(topicLog.name),
   ): Promise<StateLog<R>> {
     const options = { ...topicLog.options, bytesPerLedgerMax: 64 * 1024 * 1024, rolloverTimeMinMs: 0 };
-    const opened = new StateLog(clock, await ledgers.open(name as string, options), state);
+    const opened = new StateLog(clock, await topicLog.sideLogs.open(name as string, options), state);
     try {
       await topicLog.setProperties(claim);
       for (const record of await storedRecords<R>(opened.log)) state.apply(record);

@@ -297,7 +297,6 @@ export class TopicWorld {
         throw new Error('transactions need a ClusterWorld');
       },
       redrives: { set: async () => {} },
-      ledgers: { open: (name, options) => this.#logs.open(name, options), delete: (name) => this.#logs.delete(name) },
       brokerPolicies: this.#brokerPolicies,
       ledgerOptions: () => logOptions,
       publishRate: undefined,
