@@ -1,24 +1,15 @@
 /**
- * Reads of one bookie through its service, in this process, on a real disk:
- * `node packages/bookie/dist/bench/read-bench.js DIRECTORY [megabytes] [turns] [gigabytes]`
- *
- * - in order, 200 entries of 1 KiB a request: warm (from the page cache) and cold (a bookie just started, and its files dropped from the page cache: `dd
- *   oflag=nocache`, which calls `posix_fadvise(DONTNEED)`);
- * - single entries at random places of a store of so many gigabytes (default 10, of 1,000 ledgers): reads of the disk are counted.
+ * Counts the disk reads for single entries at random places in a bookie with 1,000 ledgers:
+ * `node packages/bookie/dist/bench/read-bench.js DIRECTORY [gigabytes]`
  */
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
 import { AppendBatchBuilder, createDigest, type EntryId, type LedgerId, masterKey } from '@daybook/proto';
 import { below, type DiskFile, type OpenOptions } from '@daybook/runtime';
-import { RealClock, RealDisk, RealRandom } from '@daybook/runtime/real';
+import { RealDisk, RealRandom } from '@daybook/runtime/real';
 import type { Bookie } from '../bookie-api.js';
 import { openBenchBookie } from './open-bench-bookie.js';
 
-const [directory = '/tmp/daybook-read-bench', megabytes = '500', turns = '5', gigabytes = '10'] = process.argv.slice(2);
-const clock = new RealClock();
-const run = promisify(execFile);
+const [directory = '/tmp/daybook-read-bench', gigabytes = '10'] = process.argv.slice(2);
 const payloadBytes = 1024;
-const perRequest = 200;
 const ledgersCount = 1_000;
 const perBatch = 64;
 const singleReads = 20_000;
@@ -68,61 +59,6 @@ function append(bookie: Bookie, builder: AppendBatchBuilder, first: number, coun
   });
 }
 
-async function write(bookie: Bookie, count: number): Promise<void> {
-  const builder = newBuilder(0);
-  for (let next = 0; next < count; ) {
-    const some: Promise<void>[] = [];
-    for (let i = 0; i < 8 && next < count; i++) {
-      const now = Math.min(256, count - next);
-      some.push(append(bookie, builder, next, now));
-      next += now;
-    }
-    await Promise.all(some);
-  }
-  await bookie.flush();
-}
-
-async function readInOrder(bookie: Bookie, count: number): Promise<number> {
-  const startMs = clock.monoMs();
-  for (let next = 0; next < count; ) {
-    const entryIds = Array.from({ length: Math.min(perRequest, count - next) }, (_, i) => (next + i) as EntryId);
-    const reply = await bookie.service.read({ ledgerId: 0 as LedgerId, entryIds, bytesMax: 1 << 20 });
-    if (reply.code !== 'OK') throw new Error(reply.code);
-    next += reply.entries.length;
-  }
-  return Math.round((count * payloadBytes) / ((clock.monoMs() - startMs) * 1000));
-}
-
-async function dropFromPageCache(folder: string): Promise<void> {
-  await run('sync', []);
-  for (const name of await disk.list(folder)) {
-    const path = `${folder}/${name}`;
-    if ((await disk.fileBytes(path)) === undefined) continue;
-    await run('dd', [`of=${path}`, 'oflag=nocache', 'conv=notrunc,fdatasync', 'count=0', 'status=none']);
-  }
-}
-
-function report(what: string, values: object): void {
-  process.stdout.write(`${what} ${JSON.stringify(values)}\n`);
-}
-
-async function sequential(): Promise<void> {
-  const folder = `${directory}/sequential`;
-  const count = Math.floor((Number(megabytes) * 1e6) / payloadBytes);
-  let bookie = await open(folder);
-  await write(bookie, count);
-  const rates: Record<'warm' | 'cold', number[]> = { warm: [], cold: [] };
-  for (let turn = 0; turn < Number(turns); turn++) {
-    rates.warm.push(await readInOrder(bookie, count));
-    await bookie.close();
-    await dropFromPageCache(`${folder}/ledgers`);
-    bookie = await open(folder);
-    rates.cold.push(await readInOrder(bookie, count));
-  }
-  await bookie.close();
-  report('MB/s in order', rates);
-}
-
 async function random(): Promise<void> {
   const folder = `${directory}/random`;
   const bookie = await open(folder);
@@ -150,7 +86,7 @@ async function random(): Promise<void> {
       total[suffix] = (total[suffix] ?? 0) + count;
     }
   }
-  report('single reads at random', { entries: singleReads, storeEntries: each * ledgersCount, readsOfDisk: total, mostForOne });
+  process.stdout.write(`${JSON.stringify({ entries: singleReads, storeEntries: each * ledgersCount, readsOfDisk: total, mostForOne })}\n`);
   await again.close();
 }
 
@@ -159,5 +95,4 @@ async function readOne(bookie: Bookie, { ledger, entry }: { ledger: number; entr
   if (reply.code !== 'OK') throw new Error(`entry ${entry} of ledger ${ledger}: ${reply.code}`);
 }
 
-await sequential();
 await random();
