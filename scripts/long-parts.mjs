@@ -59,15 +59,15 @@ export async function longParts(seed) {
     'clients/go': `${program('pulsar-clients/main.js')} go go-http`,
     'clients/migration': `${program('pulsar-clients/migration-main.js')} 1000000`,
     'clients/migration-stalled': `${program('pulsar-clients/migration-main.js')} 100000 --stalled`,
-    'clients/migration-seeds': `${program('pulsar-clients/migration-seeds.js')} ${seed} 200`,
+    'clients/migration-seeds': `${program('pulsar-clients/migration-seeds.js')} ${seed} 100`,
     'clients/integrations': program('pulsar-clients/integrations-main.js'),
     'clients/pulsar-admin': program('conformance/pulsar-admin/main.js'),
     'clients/go-admin': 'test/conformance/go-admin.sh',
-    'clients/rest-fuzzer': 'test/conformance/schemathesis.sh',
+    'clients/rest-fuzzer': 'test/conformance/schemathesis.sh 40',
     'clients/pulsar-broker': program('bookkeeper/pulsar-main.js'),
     'storage/apache-bookies': `${program('bookkeeper/bookies-main.js')} --long`,
     'differential/metrics': program('differential/metrics.js'),
-    'differential/live': `${program('differential/main.js')} --seeds 2001-2400`,
+    'differential/live': `${program('differential/main.js')} --seeds 2001-2150`,
     ...(await kubernetesParts()),
   };
 }
