@@ -117,18 +117,18 @@ export class RealCluster extends ChaosCluster {
   }
 
   async restartDead(): Promise<void> {
-    const bookies: ChildProgram[] = [];
+    const programs: ChildProgram[] = [];
     for (const { name, member, command } of this.#dead.splice(0)) {
       const program = startPrinted(await command);
       this.#restarted.set(member.address, program);
-      if (member.role === 'bookie') bookies.push(program);
+      if (member.role !== 'zookeeper') programs.push(program);
       this.#log(`${name} is started again`);
     }
     // A killed bookie stays registered for a while, so the cluster looks healthy while its successor is still starting.
-    for (const bookie of bookies) {
-      await until('a restarted bookie is ready', 120_000, () => {
-        if (!bookie.isRunning) throw new Error(`a restarted bookie has exited: ${bookie.output}`);
-        return bookie.output.includes(' is ready: ');
+    for (const program of programs) {
+      await until('a restarted member is ready', 120_000, () => {
+        if (!program.isRunning) throw new Error(`a restarted member has exited: ${program.output}`);
+        return program.output.includes(' is ready: ');
       });
     }
     await this.untilHealthy().catch((error: unknown) => {
