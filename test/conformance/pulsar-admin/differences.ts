@@ -13,6 +13,8 @@ export interface Difference {
 export interface Accepted extends Partial<Omit<Difference, 'daybook'>> {
   /** Several: the printed text differs, and what it is made from. */
   daybook?: string | string[];
+  /** It depends on timing, so a run may not show it. */
+  isOccasional?: boolean;
   reason: string;
 }
 

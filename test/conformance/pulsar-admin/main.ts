@@ -76,7 +76,7 @@ function compare(printed: readonly string[]): boolean {
   const accepted = acceptedDifferences();
   const unknown = found.filter((difference) => !accepted.some((each) => accepts(each, difference)));
   for (const { command, at, pulsar, daybook } of unknown) console.log(`${command}\n  ${at}\n    Pulsar:  ${pulsar}\n    Daybook: ${daybook}`);
-  const unused = accepted.filter((each) => !found.some((difference) => accepts(each, difference)));
+  const unused = accepted.filter((each) => !each.isOccasional && !found.some((difference) => accepts(each, difference)));
   for (const each of unused) console.log(`accepted, but there is no such difference: ${JSON.stringify(each)}`);
   const commandsOf = (differences: readonly Difference[]) => new Set(differences.map(({ command }) => command)).size;
   const same = recorded.length - commandsOf(found);
