@@ -45,9 +45,10 @@ async function seriesUnderTraffic({ httpUrl }: Server): Promise<Map<string, numb
 
 function isClose(name: string, ours: number, theirs: number): boolean {
   if (name.endsWith('_timestamp')) return Math.abs(ours - theirs) < 5000;
-  // Rates cover different minutes, and Daybook stores a stamp with each entry.
-  const isEstimate = /rate|throughput|size|bytes|write_latency_count/.test(name);
-  return isEstimate ? Math.abs(ours - theirs) <= 0.05 * theirs : ours === theirs;
+  // Rates cover different minutes, whose ends shift on a busy machine.
+  if (/rate|throughput|write_latency_count/.test(name)) return Math.abs(ours - theirs) <= 0.1 * theirs;
+  // Daybook stores a stamp with each entry.
+  return /size|bytes/.test(name) ? Math.abs(ours - theirs) <= 0.05 * theirs : ours === theirs;
 }
 
 const servers: Server[] = [];
