@@ -7,11 +7,12 @@ const chaos = [
   /^test\/dist\/compatibility\/(first-release|latest-release|protect-cluster|rolling-upgrade)\./,
 ];
 
-/** Tests that take too long for every change: chaos runs, disaster recovery, older upgrades and tests of the test tools. */
+/** Tests that take too long for every change: chaos runs, disaster recovery, older upgrades, tests of the test tools and the console's longest tours. */
 const long = [
   /^test\/dist\/chaos\/((broker|client|geo|ledger)-chaos|kill-bookie|lose-(bookie|cluster)|network-faults)\b/,
   /^test\/dist\/compatibility\/(first-release|protect-cluster|rolling-upgrade)\./,
-  /^test\/dist\/(sim\/sim|bench\/bare-pulsar)\./,
+  /^test\/dist\/(sim\/sim|bench\/(bare-pulsar|bench)|docs\/testing-page)\./,
+  /^packages\/broker\/dist\/http\/console-(operations|problems)\./,
   /^packages\/broker\/dist\/(transactions|replication|scalable)\/simulation\./,
   /^packages\/cli\/dist\/older-metadata\./,
 ];
@@ -20,7 +21,7 @@ const long = [
 const slow = [
   ...chaos,
   /^examples\/dist\/(chat|commands)\./,
-  /^test\/dist\/(docs\/(shell-blocks|testing-page|geo-replication-page)|conformance\/(alerts|cluster)|bench\/bench|compatibility\/stored-data)\./,
+  /^test\/dist\/(docs\/(shell-blocks|geo-replication-page)|conformance\/(alerts|cluster)|compatibility\/stored-data)\./,
   /^test\/dist\/client\/(browser|connections|origins|other-runtimes|package|table-view)\./,
   /^packages\/bookie\/dist\/(bookie-crash|garbage-crash|garbage-life|repair-journals|bookie-checkpoints)\./,
   /^test\/dist\/(runner|version)\./,

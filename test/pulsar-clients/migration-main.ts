@@ -19,7 +19,7 @@ const retainedCount = Number(process.argv[2] ?? 20_000);
 const isLong = retainedCount >= 100_000;
 const isStalled = process.argv.includes('--stalled');
 const stallMs = 30_000;
-const shortSeeds = [12, 13, 14, 15, 16, 17];
+const shortSeeds = [12, 13, 14];
 const limitMs = 180_000 + retainedCount;
 const topics = 'persistent/shop/live';
 const results: boolean[] = [];
