@@ -20,15 +20,17 @@ const long = [
 /** Tests that take more than about 10 seconds, except those of core features. */
 const slow = [
   ...chaos,
-  /^examples\/dist\/(chat|commands)\./,
+  /^examples\/dist\/(chat|commands|jobs)\./,
   /^test\/dist\/(docs\/(shell-blocks|geo-replication-page)|conformance\/(alerts|cluster)|compatibility\/stored-data)\./,
-  /^test\/dist\/client\/(browser|connections|origins|other-runtimes|package|table-view)\./,
-  /^packages\/bookie\/dist\/(bookie-crash|garbage-crash|garbage-life|repair-journals|bookie-checkpoints)\./,
-  /^test\/dist\/(runner|version)\./,
+  /^test\/dist\/client\/(browser|connections|origins|other-runtimes|package|restored-copy|scalable-topics|table-view)\./,
+  /^packages\/bookie\/dist\/(bookie-crash|garbage-crash|garbage-life|repair-journals|bookie-checkpoints|bookie-syncs)\./,
+  /^test\/dist\/(runner|version|object-storage\/folder-offload)\./,
   /^packages\/broker\/dist\/(http\/(console|generated-calls)|interrupted-steps\.|ownership\/lease\.|topic\/admission\.|managed-ledger\/cursors\/cursor-state-format\.)/,
   /^packages\/broker\/dist\/(binary\/(binary-front-end|scalable-sessions)|websocket\/session-socket)\./,
   /^packages\/cli\/dist\/((bookie|broker)-process|backup\/backup|cluster-secret|damaged-copies|encrypted-cluster|interrupted-start|main|package|tokens)\./,
   /^packages\/cli\/dist\/(admin\/(admin|real-broker)|cluster\/run-cluster|ledger\/ledger-commands|migrate\/(hand-over|migrate)|shell\/shell-(live|repair))\./,
+  /^packages\/cli\/dist\/(autorecovery|backup\/restore-ids|consume|doctor|full-disk|sim\/run-simulator)\./,
+  /^packages\/broker\/dist\/(front-end\/policy-limits|http\/routes\/problems|ownership\/paused-broker|replication\/topic-replication)\./,
   /^packages\/metadata\/dist\/zookeeper-(ensemble|store)\./,
 ];
 
@@ -36,11 +38,11 @@ const slow = [
 const integration = [
   /^(examples|packages\/cli)\//,
   /^test\/dist\/(?!scenarios\/)/,
-  /^packages\/bookie\/dist\/(bookie-(real-disk|directories-crash|syncs)|shell\/damaged-logs)\./,
-  /^packages\/broker\/dist\/(front-end\/(connection-limits|connection-memory|error-mapping|policy-limits|tls-listener)|start-front-end)\./,
-  /^packages\/broker\/dist\/(audit\/protocols|binary\/relay|diagnosis\/replication-findings|compaction\/compacted-subscriptions|http\/(routes\/(problems|tenant-quotas)|who-may)|ownership\/paused-broker|routing\/(remote-partitions|topic-changes)|topic\/deletion-races)\./,
+  /^packages\/bookie\/dist\/(bookie-(real-disk|directories-crash)|shell\/damaged-logs)\./,
+  /^packages\/broker\/dist\/(front-end\/(connection-limits|connection-memory|error-mapping|tls-listener)|start-front-end)\./,
+  /^packages\/broker\/dist\/(audit\/protocols|binary\/relay|diagnosis\/replication-findings|compaction\/compacted-subscriptions|http\/(routes\/tenant-quotas|who-may)|routing\/(remote-partitions|topic-changes)|topic\/deletion-races)\./,
   /^packages\/broker\/dist\/managed-ledger\/(append\/payload-queue|cursors\/ack-set|offload\/objects\/folder-store)\./,
-  /^packages\/broker\/dist\/replication\/(policies\/|(letter-filter|quotas|remote\/cluster-access|remote-(schemas|topics)|replicated-(messages|subscriptions)|topic-replication)\.)/,
+  /^packages\/broker\/dist\/replication\/(policies\/|(letter-filter|quotas|remote\/cluster-access|remote-(schemas|topics)|replicated-(messages|subscriptions))\.)/,
   /^packages\/runtime\/dist\/(real\/|crc32c\.|sim\/event-queue\.)/,
 ];
 
