@@ -217,6 +217,14 @@ async function testLeases(check: Check): Promise<void> {
     t.equal((await second.get('/logs/new/a'))?.value.toString(), 'b');
     t.strictSame(await second.children('/logs'), ['new']);
   });
+  await check('deletion that ends its lease -> both keys go, or neither', async (t, { first, second }) => {
+    const ending = { lease: '/a/lease', endsLease: true };
+    for (const path of [ending.lease, '/a/record']) await first.put(path, bytes(''), 'absent');
+    await t.rejects(first.delete('/a/record', 1, ending), { code: 'METADATA_BAD_VERSION' });
+    t.strictSame(await second.children('/a'), ['lease', 'record']);
+    await first.delete('/a/record', 0, ending);
+    t.strictSame(await second.children('/a'), []);
+  });
 }
 
 async function testEphemeral(check: Check): Promise<void> {

@@ -3,7 +3,7 @@
 export { deleteEmptyKey } from './delete-key.js';
 export type { Features } from './feature-levels.js';
 export { advanceLedgerIds, blockStartOf, counterPathOf, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
-export { inOneSession, onOneConnection, sessionView } from './one-connection.js';
+export { inOneSession, onOneConnection, sessionView, withWrites } from './one-connection.js';
 export { callForReports, callRoll } from './roll-call.js';
 export {
   acceptRollback,

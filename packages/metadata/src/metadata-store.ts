@@ -85,6 +85,8 @@ export interface WriteOptions {
    * else is wrong with it. An earlier attempt whose response was lost may have been applied.
    */
   lease?: string;
+  /** A deletion removes {@link lease} too, atomically. */
+  endsLease?: boolean;
   /**
    * Called before each attempt on a connection, because a write that waits or is repeated may reach a store with another
    * history. It returns undefined to let the write go, a promise to be asked again afterwards, or throws.

@@ -87,6 +87,7 @@ export class MetadataTree {
     if (hasChildren(node)) throw metadataErrors.NOT_EMPTY(path);
     this.#drop(path);
     changes.push({ kind: 'delete', path, node });
+    if (options.endsLease && options.lease !== undefined) this.delete(options.lease, 'any', changes);
   }
 
   /** Removes the values of a session that has ended. */

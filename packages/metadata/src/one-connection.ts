@@ -65,6 +65,14 @@ export function sessionView(store: MetadataStore, isLost: () => boolean, lostErr
 
 /** `check` replaces a write's own `beforeAttempt`. */
 function withWriteCheck(store: MetadataStore, check: () => undefined): MetadataStore {
+  return withWrites(store, {
+    put: async (path, value, expected, options) => check() ?? store.put(path, value, expected, { ...options, beforeAttempt: check }),
+    delete: async (path, expected, options) => check() ?? store.delete(path, expected, { ...options, beforeAttempt: check }),
+  });
+}
+
+/** A view of `store` that writes in another way. */
+export function withWrites(store: MetadataStore, writes: Pick<MetadataStore, 'put' | 'delete'>): MetadataStore {
   return {
     get session() {
       return store.session;
@@ -73,8 +81,7 @@ function withWriteCheck(store: MetadataStore, check: () => undefined): MetadataS
     ...(store.ledgerOwnerId !== undefined && { ledgerOwnerId: store.ledgerOwnerId }),
     get: (path) => store.get(path),
     children: (path) => store.children(path),
-    put: async (path, value, expected, options) => check() ?? store.put(path, value, expected, { ...options, beforeAttempt: check }),
-    delete: async (path, expected, options) => check() ?? store.delete(path, expected, { ...options, beforeAttempt: check }),
+    ...writes,
     confirmQuorum: async () => store.confirmQuorum?.(),
     watch: (path, listener) => store.watch(path, listener),
     onSession: (listener) => store.onSession(listener),

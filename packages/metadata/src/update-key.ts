@@ -8,7 +8,7 @@ import type { MetadataStore, Versioned } from './metadata-store.js';
  * `transform` gets undefined for a missing key and runs again after each conflict. It returns undefined to leave the key as it is.
  */
 export async function updateKey(
-  store: MetadataStore,
+  store: Pick<MetadataStore, 'get' | 'put'>,
   path: string,
   transform: (stored: Versioned | undefined) => Uint8Array | undefined,
 ): Promise<boolean> {

@@ -129,16 +129,17 @@ export class ZooKeeperClient {
     return stat.version;
   }
 
-  async remove(path: string, version: number, lease?: string): Promise<void> {
-    if (lease !== undefined) await this.#underLease(lease, { type: opCodes.delete, path, version });
+  async remove(path: string, version: number, lease?: string, endsLease = false): Promise<void> {
+    const ending = endsLease ? [{ type: opCodes.delete, path: lease, version: -1 }] : [];
+    if (lease !== undefined) await this.#underLease(lease, { type: opCodes.delete, path, version }, ...ending);
     else await this.#call((done) => this.#client.remove(path, version, done));
   }
 
-  /** Applies a write in one transaction with a check that `lease` exists, or fails with `FENCED`. */
-  #underLease(lease: string, operation: object): Promise<LibraryResult> {
+  /** Applies writes in one transaction with a check that `lease` exists, or fails with `FENCED`. */
+  #underLease(lease: string, ...operations: object[]): Promise<LibraryResult> {
     const transaction = this.#client.transaction().check(lease, -1);
     // The library's own methods would turn version 0 into "any version".
-    transaction.ops.push(operation);
+    transaction.ops.push(...operations);
     return this.#call((done) =>
       transaction.commit((error, results) => done(results?.[0]?.err === noNodeCode ? { name: 'FENCED' } : error, results?.[1] as LibraryResult)),
     );

@@ -122,10 +122,10 @@ export class ZooKeeperStore implements MetadataStore {
   async delete(path: string, expected: number | 'any', options?: WriteOptions): Promise<void> {
     checkWritablePath(path);
     const lease = options?.lease && this.#full(options.lease);
-    const lastSeenZxid = this.#lastSeenZxid;
+    const deletion = { path: this.#full(path), lastSeenZxid: this.#lastSeenZxid, lease, endsLease: options?.endsLease === true };
     const connectedClient = this.session === 'connected' ? this.#client : undefined;
     const attempt = (client: ZooKeeperClient, isAfterLoss: boolean): Promise<void> =>
-      deleteNode({ client, path: this.#full(path), isAfterLoss, isDelayed: client !== connectedClient, lastSeenZxid, lease }, expected);
+      deleteNode({ ...deletion, client, isAfterLoss, isDelayed: client !== connectedClient }, expected);
     await this.#perform(path, 0, attempt, options);
   }
 

@@ -103,6 +103,7 @@ interface Deletion extends Omit<Write, 'value'> {
   isDelayed: boolean;
   /** The last zxid that the store had seen when `delete` was called. */
   lastSeenZxid: bigint;
+  endsLease: boolean;
 }
 
 export async function deleteNode(write: Deletion, expected: number | 'any'): Promise<void> {
@@ -112,7 +113,7 @@ export async function deleteNode(write: Deletion, expected: number | 'any'): Pro
       const { createdZxid } = await write.client.getData(write.path);
       if (createdZxid > write.lastSeenZxid) throw new ZooKeeperFailure(write.isAfterLoss ? unknownOutcome : 'BAD_VERSION');
     }
-    await write.client.remove(write.path, expected === 'any' ? -1 : expected, write.lease);
+    await write.client.remove(write.path, expected === 'any' ? -1 : expected, write.lease, write.endsLease);
   } catch (failure) {
     if (!write.isAfterLoss || !isFailure(failure, 'NO_NODE')) throw failure;
     if (expected !== 'any') throw new ZooKeeperFailure(unknownOutcome);
