@@ -287,7 +287,8 @@ export class Ownership {
     try {
       const other = await this.#putKey(path);
       logger.warn({ bundle: path, owner: other && holderOf(other) }, 'the ownership key of a bundle that this broker serves was deleted');
-      if (other !== undefined) this.#lose(lease);
+      // Another broker may have come and gone meanwhile.
+      if (other !== undefined || (await this.#parts.store.get(lease.key)) === undefined) this.#lose(lease);
     } catch (error) {
       // The watch calls again when the store is back.
       logger.info({ bundle: path, error }, 'the ownership key of a bundle cannot be restored yet');
