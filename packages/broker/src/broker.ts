@@ -17,13 +17,17 @@ import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import { topicNameOfManagedLedger } from '@daybook/proto';
 import type { Clock, DaybookError, Logger, Metrics, Random } from '@daybook/runtime';
 import type { CertificateFiles } from '@daybook/runtime/real';
+import { ClusterAdmin } from './admin/cluster-admin.js';
 import { AuditLog } from './audit/audit-log.js';
 import { BrokerGate } from './auth/gate.js';
 import { ClusterBackups } from './backup/cluster-backups.js';
 import { ClusterBookies } from './bookies/bookie-operations.js';
+import { addBrokerMetrics } from './broker-metrics.js';
 import { probeFeatureLevel } from './compatibility/probe-feature-level.js';
 import type { BrokerConfig } from './config.js';
+import { connectCluster } from './connect-cluster.js';
 import type { BinaryAddresses, BookieRackRecord, BrokerApi, BrokerProbes, Owner, PeerServices, StorageState, ToBrokers } from './contract/broker.js';
+import type { Cluster } from './contract/calls.js';
 import type { DeadLetterPublisher } from './contract/dead-letters.js';
 import { topicErrors } from './contract/errors.js';
 import { MessageMemory } from './contract/message-memory.js';
@@ -46,18 +50,17 @@ import { LoadBalance } from './ownership/load-balance.js';
 import { heartbeatBroker } from './ownership/lookup.js';
 import { Membership } from './ownership/membership.js';
 import { checkMinimumLevel } from './ownership/minimum-level.js';
-import { OwnerCalls } from './ownership/owner-calls.js';
 import { Ownership } from './ownership/ownership.js';
 import { PartitionMonitor } from './ownership/partition-monitor.js';
 import { bootstrap } from './policies/bootstrap.js';
 import { StoredDirectory } from './policies/directory.js';
+import { newIncarnation } from './policies/incarnation.js';
 import { ledgerOptionsBy } from './policies/ledger-place.js';
 import { StoredRecords } from './policies/named-records.js';
 import type { Policies } from './policies/namespace-policies.js';
 import { encodeRecord, readRecord } from './policies/records.js';
 import { StoredSettings } from './policies/shared-settings.js';
 import { CountLimits } from './quotas/count-limits.js';
-import { addQuotaMetrics } from './quotas/quota-metrics.js';
 import { StoredCounts } from './quotas/stored-counts.js';
 import { TenantQuotas } from './quotas/tenant-quotas.js';
 import { type ReplicationParts, ReplicationService } from './replication/replication-service.js';
@@ -67,13 +70,11 @@ import { storageState } from './storage-state.js';
 import { HealthCheck } from './topic/health-check.js';
 import { IdleTopics } from './topic/idle-topics.js';
 import { InactiveTopics } from './topic/inactive-topics.js';
-import { addLabelledMetrics } from './topic/labelled-metrics.js';
-import { addOffloadMetrics } from './topic/offload-metrics.js';
 import { readOwnPolicies } from './topic/own-policies.js';
 import { StoredPartitions } from './topic/partitioned-topics.js';
 import { producerNames } from './topic/producer-names.js';
 import { Tombstones } from './topic/tombstones.js';
-import { addTopicMetrics, bundleLoads } from './topic/topic-metrics.js';
+import { bundleLoads } from './topic/topic-metrics.js';
 import { type ServedTopic, ServedTopics } from './topic/topics.js';
 import { ClusterTransactions } from './transactions/cluster-transactions.js';
 
@@ -139,6 +140,8 @@ class RunningBroker implements Broker {
   readonly features: ClusterFeatures;
   readonly settings: StoredSettings;
   readonly metadataStoreUrl: string;
+  readonly cluster: Cluster;
+  readonly admin: ClusterAdmin;
   readonly topics: ServedTopics;
   readonly partitionedTopics: StoredPartitions;
   readonly scalableTopics: ClusterScalableTopics;
@@ -209,18 +212,19 @@ class RunningBroker implements Broker {
     const forget = this.#forget.bind(this);
     const ledgerOptions = parts.hasOneBookie ? () => limits.ledgers : ledgerOptionsBy(limits.ledgers);
     this.partitionedTopics = new StoredPartitions({
-      ...{ store, clock, features: this.features, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
+      ...{ store, clock, random, features: this.features, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
       admit: (name, newCount, create) => this.topics.admit(name, newCount, create),
       accountOf: (tenant) => this.quotas.account(tenant),
-      sawLayout: (name, layout) => this.scalableTopics.notice(name, layout),
+      saw: (name, topic) => this.admin.notice(name, topic),
     });
     this.replication = new ReplicationService(this.#parts, this, { ownership: this.#ownership, ledgers: this.#managedLedgers }, this.#stop.signal);
-    const { signal: stop } = this.#stop;
-    const shared = { stop, ownerCalls: new OwnerCalls({ clock, store, stop, broker: this }), peersFor: (id: string) => this.#peersFor(id) };
-    this.transactions = new ClusterTransactions({ config, ...shared, broker: this });
+    const shared = { ...this.#parts, stop: this.#stop.signal, broker: this };
+    this.admin = new ClusterAdmin(shared);
+    this.cluster = connectCluster(shared, (id) => this.#peersFor(id));
+    this.transactions = new ClusterTransactions(shared);
     this.topics = new ServedTopics({
       ...{ transactions: this.transactions, replication: this.replication, partitioned: this.partitionedTopics, schemas: this.schemas },
-      ...{ tombstones, counts, countLimits: this.#countLimits, quotas: this.quotas },
+      ...{ cluster: this.cluster, features: this.features, tombstones, counts, countLimits: this.#countLimits, quotas: this.quotas },
       audit: this.#audit,
       consumesIn: (namespaceName, role) => this.gate.consumesIn(namespaceName, role),
       ...{ brokerId, clock, random, logger, store, forget },
@@ -240,26 +244,11 @@ class RunningBroker implements Broker {
       isAuthorizing: config.authenticationEnabled && config.authorizationEnabled,
       letterboxAt: parts.letterboxAt ?? ((ownerId) => this.#peersFor(ownerId).letterboxAt(ownerId)),
     });
-    this.scalableTopics = new ClusterScalableTopics({ ...this.#parts, ...shared, broker: this });
+    this.scalableTopics = new ClusterScalableTopics({ ...shared, cluster: this.cluster });
     this.backups = new ClusterBackups({ broker: this, clock, random, store, ledgers: this.#managedLedgers, ledgerOptions });
     this.diagnosis = this.#newDiagnosis();
     this.#health = new HealthCheck({ brokerId, clock, random, topics: this.topics });
-    if (parts.metrics !== undefined) this.#addMetrics(parts.metrics);
-  }
-
-  #addMetrics(metrics: Metrics): void {
-    const { clock, logger, config, tier } = this.#parts;
-    addTopicMetrics(metrics, this.topics, clock);
-    addLabelledMetrics(metrics, this.topics, { clock, logger, topicsMax: config.topicMetricsMax, clusterName: config.clusterName });
-    addQuotaMetrics(metrics, this.quotas, clock);
-    addOffloadMetrics(metrics, this.topics, tier);
-    this.backups.history.addMetrics(metrics);
-    this.memory.addMetrics(metrics);
-    metrics.computedGauge({
-      name: 'daybook_broker_cut_off',
-      help: '1 while this broker serves no clients because it alone cannot reach the metadata store or the bookies.',
-      collect: (set) => set(Number(this.cutOff !== undefined), {}),
-    });
+    if (parts.metrics !== undefined) addBrokerMetrics(parts.metrics, this, this.#parts);
   }
 
   #newManagedLedgers({ tailCacheBytesMax, backlogYieldMaxMs, memory }: ReturnType<typeof brokerLimits>): ManagedLedgers {
@@ -283,7 +272,7 @@ class RunningBroker implements Broker {
       ],
       policiesOf: (name: TopicName) => readOwnPolicies(this.#managedLedgers, this.partitionedTopics, name),
       finishDeletionsIn: async (namespaceName: string, view: MetadataStore) => {
-        await this.topics.finishDeletionsIn(namespaceName);
+        await this.topics.finishDeletionsIn(namespaceName, view);
         await this.schemas.forgetAllIn(namespaceName, view);
       },
     };
@@ -291,6 +280,7 @@ class RunningBroker implements Broker {
       clusterName: config.clusterName,
       bundlesCount,
       topics,
+      newIncarnation: () => newIncarnation({ features: this.features, random: this.#parts.random }),
       admit: (tenant, create) => this.quotas.admitToDirectory(tenant, create),
     });
   }
@@ -466,6 +456,7 @@ class RunningBroker implements Broker {
       topics,
       directory,
       ledgers: this.#managedLedgers,
+      operations: this.admin.operations,
       balance: this.#loadBalance(),
       idle: new IdleTopics({
         topics,

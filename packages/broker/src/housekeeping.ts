@@ -1,5 +1,6 @@
 import type { MetadataStore } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
+import type { Operations } from './admin/operations.js';
 import type { ManagedLedgers } from './managed-ledger/managed-ledger-api.js';
 import type { LoadBalance } from './ownership/load-balance.js';
 import type { StoredDirectory } from './policies/directory.js';
@@ -29,6 +30,7 @@ export interface HousekeepingParts {
   idle: IdleTopics;
   directory: StoredDirectory;
   ledgers: ManagedLedgers;
+  operations: Operations;
   balance: LoadBalance;
   isLeader: () => boolean;
   liveBrokers: () => Promise<readonly string[]>;
@@ -42,11 +44,12 @@ export class Housekeeping {
   #brokersBefore = '';
 
   constructor(parts: HousekeepingParts) {
-    const { topics, idle, directory, ledgers, balance } = parts;
+    const { topics, idle, directory, ledgers, balance, operations } = parts;
     this.#parts = parts;
     const healthChecks = new HealthCheckCleanup(parts);
     const chores: Chore[] = [
       { name: 'deletions of topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => topics.finishDeletions() },
+      { name: 'operations on topics', isLeaders: true, everyRounds: 1, dueRound: 0, run: () => operations.completeAll() },
       { name: 'deletions of namespaces', isLeaders: true, everyRounds: 10, dueRound: 0, run: () => directory.finishDeletions() },
       { name: 'split bundles', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => topics.unloadSplitBundles() },
       { name: 'compaction', isLeaders: false, everyRounds: 1, dueRound: 1, run: async () => topics.compactDue() },

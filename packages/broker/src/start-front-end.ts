@@ -12,7 +12,7 @@ import { httpProbes } from './front-end/broker-probes.js';
 import { ClientConnections } from './front-end/client-connections.js';
 import { ConnectionLimits } from './front-end/connection-limits.js';
 import { EarlierSessions } from './front-end/earlier-sessions.js';
-import { Forwarder } from './front-end/forward.js';
+import { Forwarder, unlessOwnerDead } from './front-end/forward.js';
 import { listenWithTls, type TlsOptions } from './front-end/tls-listener.js';
 import { MessagePublisher } from './http/message-publisher.js';
 import { addRoutes } from './http/routes/add-routes.js';
@@ -99,11 +99,13 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
     ...publisher.service,
     transaction: (request) => broker.transactions.serve(request),
     segment: (request) => broker.scalableTopics.serve(request),
+    admin: (request) => broker.cluster.serve(request),
   });
   broker.usePeers({
     letterboxAt: (brokerId) => peerLetterbox(peers, brokerId),
     callTransactions: (brokerId, request) => peers.call(brokerId, 'transaction', request),
     callSegment: (brokerId, request) => peers.call(brokerId, 'segment', request),
+    callAdmin: (brokerId, request) => peers.call(brokerId, 'admin', request).catch(unlessOwnerDead),
     probes: httpProbes(broker),
     disconnectClients(reason) {
       webSockets.disconnectAll(reason);

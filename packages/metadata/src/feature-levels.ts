@@ -32,6 +32,9 @@ export const featureLevels = {
   scalableTopics: 4,
   sharedTopicPolicies: 4,
   tenantQuotas: 4,
+  // Release 0.5.0.
+  adminCalls: 5,
+  incarnations: 5,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

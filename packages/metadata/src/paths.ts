@@ -173,6 +173,11 @@ export const paths = {
   takeoverLocks: '/daybook/takeover-locks',
   /** Children, ephemeral: the leases on a namespace's bundles, each named by its range and a unique id. */
   leases: (namespaceName: string) => `/daybook/leases/${freePart(namespaceName)}`,
+  /** Exists as long as the record with this incarnation id. Writes to that record require it. */
+  incarnation: (id: string) => `/daybook/incarnations/${freePart(id)}`,
+  /** Children: the plans of unfinished operations on partitioned topics, by operation id. */
+  operations: '/daybook/operations',
+  operation: (id: string) => `/daybook/operations/${freePart(id)}`,
   /** Children: bundles that somebody owns. */
   bundleOwners: (namespaceName: string) => `/namespace/${namespacePart(namespaceName)}`,
 

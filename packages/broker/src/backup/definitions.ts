@@ -55,12 +55,18 @@ export async function readDefinitions({ store, broker: { clusterName } }: Defini
     const below: string[] = [];
     await forEachOf(level, recordsAtOnceMax, async (path) => {
       const [found, children] = await Promise.all([readRecord(store, path), store.children(path)]);
-      if (found !== undefined && found.record.deleted !== true) records.push([path, stringifyJson(portableRecord(path, found.record))]);
+      if (found !== undefined && found.record.deleted !== true)
+        records.push([path, stringifyJson(portableRecord(path, withoutIdentity(found.record)))]);
       for (const child of children) below.push(`${path}/${child}`);
     });
     level = below.filter((path) => isBackedUp(path, clusterName));
   }
   return { clusterName, records: records.sort(([a], [b]) => (a < b ? -1 : 1)) };
+}
+
+/** A restored record is another incarnation, and has no operation in progress. */
+export function withoutIdentity({ incarnation: _incarnation, operation: _operation, ...record }: Readonly<Policies>): Policies {
+  return record;
 }
 
 /** A partitioned topic's policies are saved with each partition, where every release can restore them. */

@@ -11,7 +11,7 @@ import { splitNamespaceName } from '../policies/names.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { changeRecord, createRecord, encodeRecord, readRecord } from '../policies/records.js';
 import { loadedKey, loadingKey } from '../topic/log-properties.js';
-import { type DefinitionParts, isBackedUp, isBelow, listTopics, recordsAtOnceMax } from './definitions.js';
+import { type DefinitionParts, isBackedUp, isBelow, listTopics, recordsAtOnceMax, withoutIdentity } from './definitions.js';
 import { withClusterRenamed, withOnlyClusters } from './portable-policies.js';
 import { type LoadMark, unfinishedRestoreText } from './topic-load.js';
 
@@ -65,7 +65,7 @@ function parseRecords({ clusterName: from, records }: RestoreRequest, to: string
     const record = parseJson(text) as Policies;
     if (!isBackedUp(path, from) || typeof record !== 'object' || record === null || Array.isArray(record))
       throw backupErrors.INVALID(`${path} is not a definition`);
-    if (isBackedUp(path, to)) parsed.set(path, isBelow(paths.tenants, path) ? withClusterRenamed(record, { from, to }) : record);
+    if (isBackedUp(path, to)) parsed.set(path, withoutIdentity(isBelow(paths.tenants, path) ? withClusterRenamed(record, { from, to }) : record));
   }
   return parsed;
 }
@@ -174,7 +174,7 @@ async function writeRecords({ store }: TargetParts, records: Records): Promise<v
     if (isBelow(paths.clusters, path)) restored = withKeptFields(record, existing ?? {});
     // Brokers may already own the bundles of a namespace that exists.
     if (isBelow(paths.tenants, path) && existing?.bundles !== undefined) restored = { ...record, bundles: existing.bundles };
-    await store.put(path, encodeRecord(restored), 'any');
+    await store.put(path, encodeRecord({ ...restored, incarnation: existing?.incarnation }), 'any');
   });
   // Versions that reconnecting clients have registered would follow the restored ones unchecked.
   const schemas = new Set([...records.keys()].filter((path) => isBelow(paths.allSchemas, path)).map(parentOf));

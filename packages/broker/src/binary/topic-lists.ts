@@ -2,8 +2,9 @@ import type { Watch } from '@daybook/metadata';
 import type { Command } from '@daybook/proto';
 import { crc32c, DaybookError } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
+import { requesterOf } from '../compatibility/rest-calls.js';
 import { sortedNames, type TopicGroup } from '../contract/topic-groups.js';
-import { liveTopics, lookUpTopics } from '../front-end/lookups.js';
+import { lookUpTopics } from '../front-end/lookups.js';
 import { matchingTopics } from '../front-end/topic-pattern.js';
 import { splitNamespaceName } from '../policies/names.js';
 import type { Work } from '../workers/in-worker.js';
@@ -43,7 +44,8 @@ async function withTopics(
   await broker.gate.check('namespace consumer', peer.identity, () => ({ tenant, namespaceName: namespace }));
   const nonPersistent = async (): Promise<string[]> => {
     const token = await broker.gate.brokerToken();
-    return liveTopics(peer.parts, { headers: token === undefined ? {} : { authorization: `Bearer ${token}` }, identity: null }, namespace);
+    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+    return broker.admin.liveTopics(namespace, requesterOf(peer.parts, { headers, identity: null }));
   };
   await lookUpTopics(broker, { namespaceName: namespace, mode }, nonPersistent, async (all, work) =>
     inSlices(work.clock, work.owner, respond(all, await filtered(work, all, topicsPattern))),

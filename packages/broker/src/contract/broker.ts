@@ -6,8 +6,10 @@ import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import type { DaybookError } from '@daybook/runtime';
 import type { ScannedObject, ScanRequest } from '../managed-ledger/offload/offload-api.js';
 import type { Work } from '../workers/in-worker.js';
+import type { Admin } from './admin.js';
 import type { Backups } from './backups.js';
 import type { BookieOperations } from './bookie-operations.js';
+import type { CallRequest, Cluster } from './calls.js';
 import type { ClusterMigration } from './cluster-migration.js';
 import type { GroupRequest } from './consumer-groups.js';
 import type { DeadLetterPublisher } from './dead-letters.js';
@@ -34,6 +36,8 @@ export interface BrokerApi {
   readonly version: string;
   /** Ask before writing a format that an older member would misread. */
   readonly features: Features;
+  readonly cluster: Cluster;
+  readonly admin: Admin;
   readonly topics: Topics;
   readonly partitionedTopics: PartitionedTopics;
   readonly scalableTopics: ScalableTopics;
@@ -102,6 +106,8 @@ export interface PeerServices {
   letterboxAt(brokerId: string): DeadLetterPublisher;
   callTransactions(brokerId: string, request: TransactionRequest): Promise<unknown>;
   callSegment(brokerId: string, request: SegmentRequest | GroupRequest): Promise<unknown>;
+  /** Carries the services `topic` and `broker`. */
+  callAdmin?(brokerId: string, request: CallRequest): Promise<unknown>;
   /** Without these, the broker detects no partitions and no clock skew. */
   readonly probes?: BrokerProbes;
   /** Closes every client connection, so that the clients move to another broker. */
@@ -229,7 +235,7 @@ export interface PartitionedTopics {
 export type SessionScope = Pick<MetadataStore, 'session'>;
 
 /** Deletes one partition at its broker, whoever uses it. It must make no attempt once `scope` is lost. */
-export type DeletePartition = (partition: TopicName, scope: SessionScope) => Promise<void>;
+export type DeletePartition = (partition: TopicName, scope: SessionScope & { readonly incarnation: string }) => Promise<void>;
 
 /** Collects the highest sequence id of each deduplicated producer over all partitions. */
 export type LastSequenceIds = () => Promise<ReadonlyMap<string, bigint>>;
@@ -242,6 +248,12 @@ export interface Growth {
 }
 
 export interface PartitionedTopic {
+  /** Tells it from earlier and later topics with its name. Empty if it was created below feature level 5. */
+  readonly incarnation: string;
+  /** Set until an operation has reached all its partitions. */
+  readonly operationId?: string;
+  /** Rises with each change that new partitions must inherit. */
+  readonly growthFence?: number;
   /** For a scalable topic this is the next segment id: {@link partitionIndexes} has those that exist. */
   readonly partitions: number;
   /** Set for a scalable topic. */

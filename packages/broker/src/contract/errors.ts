@@ -1,4 +1,5 @@
 import { defineErrors } from '@daybook/runtime';
+import { quotaErrors } from './quotas.js';
 
 export const topicErrors = defineErrors('TOPIC', {
   NOT_FOUND: { retry: 'never', text: (topic: string) => `Topic ${topic} not found` },
@@ -150,3 +151,26 @@ export const topicErrors = defineErrors('TOPIC', {
 
 /** The cause of a `TOPIC_CONSUMER_BUSY` that is about Key_Shared hash ranges. */
 export const keyRangesConflict = 'key-ranges';
+
+/** The topic was not at this broker. Nothing has been done, so any call may be made again. */
+export function isChangingHands(error: unknown): boolean {
+  return topicErrors.OWNED_ELSEWHERE.is(error) || topicErrors.UNAVAILABLE.is(error);
+}
+
+/** A limit is reached, or another client has the name or place. That may last, so the caller is told at once. */
+export function isLimitReached(error: unknown): boolean {
+  return [
+    topicErrors.PRODUCER_BUSY,
+    topicErrors.TAKEN,
+    topicErrors.CONSUMER_BUSY,
+    topicErrors.PRODUCER_OVER_QUOTA,
+    topicErrors.TOO_MANY_PRODUCERS,
+    topicErrors.TOO_MANY_CONSUMERS,
+    topicErrors.TOO_MANY_CONSUMERS_OF_SUBSCRIPTION,
+    topicErrors.SUBSCRIBED_TOO_OFTEN,
+    topicErrors.TOO_MANY_SUBSCRIPTIONS,
+    topicErrors.TOO_MANY_TOPICS,
+    quotaErrors.QUOTA_REACHED,
+    quotaErrors.STORAGE_QUOTA_REACHED,
+  ].some((limit) => limit.is(error));
+}

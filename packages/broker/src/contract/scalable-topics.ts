@@ -101,6 +101,8 @@ export interface SegmentCalls {
 
 export interface SegmentRequest {
   readonly topic: string;
+  /** Brokers of release 0.4.0 neither send nor check it. */
+  readonly incarnation?: string | undefined;
   readonly name: keyof SegmentCalls;
   readonly body: object;
 }
@@ -119,7 +121,12 @@ export interface ScalableTopics {
   createSubscription(name: TopicName, subscription: string, start: 'earliest' | 'active' | 'latest', asOf?: Layout): Promise<void>;
   /** Resolves with the layout after the change. If it rejects after the change was stored, the change is completed later. */
   change(name: TopicName, change: LayoutChange, caller?: Caller): Promise<Layout>;
-  call<N extends keyof SegmentCalls>(segment: TopicName, name: N, body: Parameters<SegmentCalls[N]>[0]): ReturnType<SegmentCalls[N]>;
+  call<N extends keyof SegmentCalls>(
+    segment: TopicName,
+    name: N,
+    body: Parameters<SegmentCalls[N]>[0],
+    incarnation?: string,
+  ): ReturnType<SegmentCalls[N]>;
   readonly autoScaler: {
     evaluate(name: TopicName, options?: { readonly isUrgent?: boolean }): Promise<void>;
     /** The broker's settings with these overrides, of a namespace and a topic, contradict each other in this way. */
@@ -138,6 +145,6 @@ export const managedKey = '__pulsar.v5.managed';
 export const scalableErrors = defineErrors('SCALABLE', {
   INVALID: { retry: 'never', text: (why: string) => why },
   SEGMENT_NOT_FOUND: { retry: 'never', text: (segmentId: number) => `the topic has no segment ${segmentId}` },
-  CHANGING: { retry: 'later', text: () => 'another split or merge of the topic is in progress' },
+  CHANGING: { retry: 'later', text: () => 'another split, merge or operation on the topic is in progress' },
   NOT_APPLICABLE: { retry: 'never', text: (what: string, topic: string) => `${what} is not possible on the scalable topic ${topic}` },
 });

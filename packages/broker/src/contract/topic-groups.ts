@@ -1,5 +1,6 @@
-import type { TopicName } from '@daybook/proto';
+import { partitionOf, type TopicName } from '@daybook/proto';
 import { eachInSteps } from '@daybook/runtime/internal';
+import type { TopicRef } from './calls.js';
 import { topicErrors } from './errors.js';
 import type { Layout } from './scalable-topics.js';
 
@@ -18,6 +19,11 @@ export interface TopicGroup {
 export function partitionIndexes({ partitions, layout }: Pick<TopicGroup, 'partitions' | 'layout'>): number[] {
   if (layout === undefined) return [...new Array(partitions).keys()];
   return [...layout.segments, ...(layout.pending?.children ?? [])].map(({ segmentId }) => segmentId);
+}
+
+/** For calls to the partitions that exist. */
+export function partitionRefs(name: TopicName, topic: Pick<TopicGroup, 'partitions' | 'layout'> & Pick<TopicRef, 'incarnation'>): TopicRef[] {
+  return partitionIndexes(topic).map((index) => ({ name: partitionOf(name, index), incarnation: topic.incarnation }));
 }
 
 /** For all names of one list together. */

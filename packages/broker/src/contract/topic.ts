@@ -126,7 +126,7 @@ export interface TopicStorage {
 }
 
 /** One entry, a number of entries (a batch counts as one), an exact number of messages, or the whole backlog. */
-export type SkipTarget = Position | number | { readonly messagesCount: number } | 'all';
+export type SkipTarget = Position | number | { readonly messagesCount: number } | { readonly upTo: Position } | 'all';
 
 export interface BacklogAnalysis {
   readonly entries: number;

@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
 import { hasSpareDescriptor } from '@daybook/runtime/internal';
 import type { BrokerApi } from '../contract/broker.js';
+import { topicErrors } from '../contract/errors.js';
 import type { Gate, Identity } from '../contract/gate.js';
 import type { Caller } from '../contract/topic.js';
 import { callerOf } from './access.js';
@@ -70,6 +71,11 @@ export async function onceMoreWithoutOwner<T>(act: () => Promise<T>): Promise<T>
     if (!(error instanceof OwnerDead)) throw error;
     return await act();
   }
+}
+
+/** For typed calls, which look the owner up again after `TOPIC_UNAVAILABLE`. */
+export function unlessOwnerDead(error: unknown): never {
+  throw error instanceof OwnerDead ? topicErrors.UNAVAILABLE('the topic', 'its broker has stopped', { cause: error }) : error;
 }
 
 const refusalBytesMax = 64 * 1024;

@@ -2,8 +2,7 @@ import type { TopicName } from '@daybook/proto';
 import { type Clock, DaybookError } from '@daybook/runtime';
 import { backoffMs } from '@daybook/runtime/internal';
 import type { BrokerApi } from '../contract/broker.js';
-import { topicErrors } from '../contract/errors.js';
-import { quotaErrors } from '../contract/quotas.js';
+import { isLimitReached, topicErrors } from '../contract/errors.js';
 
 /** What became of something that only a topic's own broker can do. */
 export type AtOwner<T> = { kind: 'here'; result: T } | { kind: 'elsewhere'; brokerId: string };
@@ -42,29 +41,8 @@ export async function atOwner<T>(options: AtOwnerOptions, act: () => Promise<T>,
   }
 }
 
-/** The topic was not here: nothing has been done, so that any call may be made again. */
-export function isChangingHands(error: unknown): boolean {
-  return topicErrors.OWNED_ELSEWHERE.is(error) || topicErrors.UNAVAILABLE.is(error);
-}
-
-/** Somebody else has what there is only once, or so often: a new session is told at once. */
-const placeTaken = [
-  topicErrors.PRODUCER_BUSY,
-  topicErrors.TAKEN,
-  topicErrors.CONSUMER_BUSY,
-  topicErrors.PRODUCER_OVER_QUOTA,
-  topicErrors.TOO_MANY_PRODUCERS,
-  topicErrors.TOO_MANY_CONSUMERS,
-  topicErrors.TOO_MANY_CONSUMERS_OF_SUBSCRIPTION,
-  topicErrors.SUBSCRIBED_TOO_OFTEN,
-  topicErrors.TOO_MANY_SUBSCRIPTIONS,
-  topicErrors.TOO_MANY_TOPICS,
-  quotaErrors.QUOTA_REACHED,
-  quotaErrors.STORAGE_QUOTA_REACHED,
-];
-
 /** Whatever ends by itself, for sessions, which may attach any number of times; `withPlaces`: also a name or place that somebody else has. */
 export function isPassing(error: unknown, { withPlaces }: { withPlaces: boolean }): boolean {
   if (!(error instanceof DaybookError) || error.retry === 'never' || topicErrors.RECENTLY_DELETED.is(error)) return false;
-  return withPlaces || !placeTaken.some((taken) => taken.is(error));
+  return withPlaces || !isLimitReached(error);
 }

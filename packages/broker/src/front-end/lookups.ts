@@ -10,7 +10,6 @@ import type { TopicGroup } from '../contract/topic-groups.js';
 import { coordinatorsTopic, isCoordinatorTopic, transactionErrors } from '../contract/transactions.js';
 import { isSystemTopic } from '../policies/names.js';
 import type { Work } from '../workers/in-worker.js';
-import { askBroker, type ForwardedCall, type Forwarder, forwardedHeader } from './forward.js';
 import { listenerOf } from './listeners.js';
 import { partitionsForClient } from './partitions-for-client.js';
 
@@ -79,21 +78,6 @@ export async function lookUpTopics<T>(
     return groups;
   }
   return broker.topics.withGroups(namespaceName, async (stored, work) => use(await inSlices(work.clock, work.owner, visible(stored)), work));
-}
-
-/** The names of a namespace's non-persistent topics. Only the broker that serves one knows of it, so all are asked. */
-export async function liveTopics(
-  context: { broker: BrokerApi; forwarder: Forwarder },
-  call: Pick<ForwardedCall, 'headers' | 'identity'>,
-  name: string,
-): Promise<string[]> {
-  const { broker } = context;
-  const own = broker.topics.live(name);
-  if (call.headers[forwardedHeader] !== undefined) return own;
-  const url = `/admin/v2/non-persistent/${name}`;
-  const others = (await broker.liveBrokers()).filter((brokerId) => brokerId !== broker.brokerId);
-  const answers = await Promise.all(others.map((brokerId) => askBroker<string[]>(context, call, { url, brokerId })));
-  return [...own, ...answers.flat()].sort();
 }
 
 export async function checkNamespace({ directory }: BrokerApi, namespaceName: string): Promise<void> {

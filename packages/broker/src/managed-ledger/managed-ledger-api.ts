@@ -88,6 +88,8 @@ export interface ManagedLedgers {
   names(stop: AbortSignal): AsyncIterable<string>;
   /** Of the durable cursors of a log, without opening it; none when there is no such log. */
   cursorNames(name: string): Promise<string[]>;
+  /** Reads only the properties of a log; undefined when there is no such log. */
+  properties(name: string): Promise<ReadonlyMap<string, string> | undefined>;
   /** Reads the metadata of a log without opening it; undefined when there is no such log. */
   describe(name: string): Promise<LogDescription | undefined>;
   /** Whether a log has or has had entries, without opening it. */

@@ -138,6 +138,11 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
     return (await cursorsOf(this.#context, name)).map((cursor) => cursor.name);
   }
 
+  async properties(name: string): Promise<ReadonlyMap<string, string> | undefined> {
+    const list = await LedgerList.read(this.#context, name);
+    return list.exists ? propertiesOf(list.info) : undefined;
+  }
+
   async describe(name: string): Promise<LogDescription | undefined> {
     const list = await LedgerList.read(this.#context, name);
     if (!list.exists) return undefined;

@@ -1,5 +1,5 @@
 import { deleteKey, type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
-import { sessionView } from '@daybook/metadata/internal';
+import { sessionView, withWrites } from '@daybook/metadata/internal';
 import { DaybookError, type Random, uuid } from '@daybook/runtime';
 import { managedLedgerErrors } from '../managed-ledger/errors.js';
 
@@ -36,19 +36,10 @@ export class Lease {
     this.bundle = paths.bundleOwner(namespaceName, range);
     this.key = `${paths.leases(namespaceName)}/${range}_${uuid(parts.random)}`;
     const view = sessionView(parts.store, () => this.#hasEnded, lostError);
-    const onFailure = (error: unknown): never => {
-      if (!metadataErrors.FENCED.is(error)) throw error;
+    this.store = leasedStore(view, this.key, () => {
       if (!this.#hasEnded) parts.onRevoked(this);
-      throw lostError();
-    };
-    this.store = {
-      ...view,
-      get session() {
-        return view.session;
-      },
-      put: (path, value, expected, options) => view.put(path, value, expected, { ...options, lease: this.key }).catch(onFailure),
-      delete: (path, expected) => view.delete(path, expected, { lease: this.key }).catch(onFailure),
-    };
+      return lostError();
+    });
   }
 
   /**
@@ -78,6 +69,17 @@ export class Lease {
     const { store } = this.#parts;
     if (store.session === 'connected') await deleteKey(store, this.key).catch(() => undefined);
   }
+}
+
+/** A view whose writes require the key `lease`, and reject with `fenced()` without it. */
+export function leasedStore(store: MetadataStore, lease: string, fenced: () => Error): MetadataStore {
+  const onFailure = (error: unknown): never => {
+    throw metadataErrors.FENCED.is(error) ? fenced() : error;
+  };
+  return withWrites(store, {
+    put: (path, value, expected, options) => store.put(path, value, expected, { ...options, lease }).catch(onFailure),
+    delete: (path, expected) => store.delete(path, expected, { lease }).catch(onFailure),
+  });
 }
 
 function lostError(): Error {

@@ -1,12 +1,9 @@
 import t from 'tap';
-import { forwardedHeader } from '../front-end/forward.js';
-import { forceDeleteNamespace, forceDeleteTenant, forceDeleteTopic } from '../http/routes/forced-deletion.js';
 import { ClusterWorld, topicName } from './testing/cluster-world.js';
 
 const namespace = 'public/shop';
 const name = topicName(`${namespace}/orders`);
 const partition = topicName(`${namespace}/orders-partition-0`);
-const call = { url: '', headers: { [forwardedHeader]: 'test' }, caller: { address: '' } };
 const force = { force: true };
 const ignore = () => {};
 const addSchema = ({ schemas }) => schemas.add(name, { type: 'STRING', data: '', properties: {} }, 'ALWAYS_COMPATIBLE');
@@ -59,20 +56,7 @@ function recreated(create, work, isIntact) {
   };
 }
 
-/** What the REST routes of `broker` work with. A forwarded request deletes the topic on the other broker. */
-function routeContext(broker, world) {
-  const rest = async ({ url }, brokerId) => {
-    const owner = memberOf(world, brokerId).broker;
-    if (url.includes('/partitions?')) await deletePartitioned(owner, world);
-    else await owner.topics.delete(url.includes(partition.local) ? partition : name, force);
-    return { status: 204 };
-  };
-  return { broker, clock: memberOf(world, broker.brokerId).clock, forwarder: { rest } };
-}
-
-function deletePartitioned(broker, world) {
-  return broker.partitionedTopics.delete(name, force, (...target) => forceDeleteTopic(routeContext(broker, world), call, ...target));
-}
+const deletePartitioned = ({ admin }) => admin.deletePartitioned(name, force);
 
 /** `topic` is recreated with a message, and then stays loaded or has no owner. */
 function refilled(topic, work, { isUnloaded }) {
@@ -95,7 +79,7 @@ function refilled(topic, work, { isUnloaded }) {
   return { ...recreated(create, work, hasMessage), prepare };
 }
 
-const deleteNamespace = (broker, world) => forceDeleteNamespace(routeContext(broker, world), call, namespace);
+const deleteNamespace = ({ admin }) => admin.deleteNamespace(namespace);
 
 const scenarios = {
   'deletes a partition that is then refilled': refilled(partition, deletePartitioned, { isUnloaded: false }),
@@ -129,7 +113,7 @@ const scenarios = {
   'deletes a tenant with a namespace': recreated(
     ({ directory, clusterName }) =>
       directory.createTenant('x', { adminRoles: [], allowedClusters: [clusterName] }).then(() => directory.createNamespace('x/y', {})),
-    (broker, world) => forceDeleteTenant(routeContext(broker, world), call, 'x'),
+    ({ admin }) => admin.deleteTenant('x'),
     async ({ directory }) => (await directory.namespace('x/y')) !== undefined,
   ),
   'loads a topic that is then deleted': {

@@ -7,6 +7,7 @@ import { Grants } from '../auth/grants.js';
 import type { Directory, TenantInfo } from '../contract/broker.js';
 import { bundleRanges, bundlesOf } from './bundles.js';
 import { directoryErrors } from './errors.js';
+import { incarnationOf, incarnationStore, unlessFenced } from './incarnation.js';
 import { StoredRecords } from './named-records.js';
 import { checkEntityName, checkNewEntityName, splitNamespaceName } from './names.js';
 import { newPolicies, type Policies, shownPolicies } from './namespace-policies.js';
@@ -17,6 +18,8 @@ export interface DirectoryOptions {
   clusterName: string;
   bundlesCount: number;
   topics: NamespaceTopics;
+  /** The field that identifies a new tenant or namespace. */
+  newIncarnation?(): { incarnation?: string };
   /** Runs the creation of a tenant, or of a namespace of `tenant`, if the limits leave room for it. */
   admit?<T>(tenant: string | undefined, create: () => Promise<T>): Promise<T>;
 }
@@ -155,20 +158,31 @@ export class StoredDirectory implements Directory {
       throw directoryErrors.TENANT_NOT_FOUND(name);
   }
 
-  deleteTenant(name: string): Promise<void> {
-    return inOneSession(this.#store, async (store) => {
-      if ((await this.tenant(name)) === undefined) throw directoryErrors.TENANT_NOT_FOUND(name);
+  /** Of a tenant, or of a namespace (`tenant/namespace`). Undefined if it does not exist. */
+  async incarnationOf(name: string): Promise<string | undefined> {
+    const found = await readRecord(this.#store, name.includes('/') ? paths.namespace(name) : paths.tenant(name));
+    return found === undefined || found.record.deleted === true ? undefined : incarnationOf(found.record);
+  }
+
+  deleteTenant(name: string, wanted?: string): Promise<void> {
+    return inOneSession(this.#store, async (view) => {
+      checkEntityName('Tenant', name);
+      const incarnation = await this.incarnationOf(name);
+      if (incarnation === undefined || incarnation !== (wanted ?? incarnation)) throw directoryErrors.TENANT_NOT_FOUND(name);
+      const store = incarnationStore(view, paths.tenant(name), incarnation);
       await this.#finishDeletionsOf(name);
-      for (const parent of paths.parentsOfTenant(name)) await deleteEmptyKey(store, parent);
+      const quotas = await store.get(paths.tenantQuota(name));
       try {
+        for (const parent of paths.parentsOfTenant(name)) await deleteEmptyKey(store, parent);
         // Its namespaces are children of the record: the store itself refuses while there is one, also one made this moment.
         await store.delete(paths.tenant(name), 'any');
       } catch (error) {
         if (metadataErrors.NOT_EMPTY.is(error)) throw directoryErrors.TENANT_NOT_EMPTY(name, { cause: error });
-        if (metadataErrors.NOT_FOUND.is(error)) throw directoryErrors.TENANT_NOT_FOUND(name, { cause: error });
+        if (metadataErrors.NOT_FOUND.is(error) || metadataErrors.FENCED.is(error)) throw directoryErrors.TENANT_NOT_FOUND(name, { cause: error });
         throw error;
       }
-      await deleteKey(store, paths.tenantQuota(name));
+      // A tenant that is created meanwhile may have set its own.
+      if (quotas !== undefined) await deleteKey(view, paths.tenantQuota(name), quotas.version);
     });
   }
 
@@ -218,8 +232,8 @@ export class StoredDirectory implements Directory {
   }
 
   /** False if the record exists, also at a limit. */
-  async #create(tenant: string | undefined, path: string, record: unknown): Promise<boolean> {
-    const create = (): Promise<boolean> => createRecord(this.#store, path, record);
+  async #create(tenant: string | undefined, path: string, record: object): Promise<boolean> {
+    const create = (): Promise<boolean> => createRecord(this.#store, path, { ...record, ...this.#options.newIncarnation?.() });
     if (this.#options.admit === undefined) return create();
     return (await readRecord(this.#store, path)) === undefined && this.#options.admit(tenant, create);
   }
@@ -261,15 +275,17 @@ export class StoredDirectory implements Directory {
     await changeRecord(store, paths.namespace(namespaceName), (policies) => new Grants(policies).withoutTopic(full) ?? policies);
   }
 
-  deleteNamespace(namespaceName: string): Promise<void> {
+  deleteNamespace(namespaceName: string, wanted?: string): Promise<void> {
     return inOneSession(this.#store, async (store) => {
-      const before = await this.namespace(namespaceName);
-      if (before === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND();
+      splitNamespaceName(namespaceName);
+      const path = paths.namespace(namespaceName);
+      const before = (await readRecord(store, path))?.record;
+      const incarnation = wanted ?? incarnationOf(before ?? {});
+      if (before === undefined || before.deleted === true || incarnationOf(before) !== incarnation) throw directoryErrors.NAMESPACE_NOT_FOUND();
       await this.#checkNoTopics(namespaceName);
       await this.#rememberGroup(namespaceName, before);
-      const mark = (policies: Policies) => ({ ...policies, deleted: true });
-      if (!(await changeRecord(store, paths.namespace(namespaceName), mark))) throw directoryErrors.NAMESPACE_NOT_FOUND();
-      await this.#finishDeletion(namespaceName, store);
+      if (!(await changeRecord(store, path, marking(incarnation, true)))) throw directoryErrors.NAMESPACE_NOT_FOUND();
+      await this.#finishDeletion(namespaceName, store, incarnation).catch(unlessFenced);
     });
   }
 
@@ -284,17 +300,19 @@ export class StoredDirectory implements Directory {
 
   #finishIfMarked(namespaceName: string): Promise<void> {
     return inOneSession(this.#store, async (store) => {
-      if ((await this.storedPolicies(namespaceName))?.deleted === true) await this.#finishDeletion(namespaceName, store);
+      const record = (await readRecord(store, paths.namespace(namespaceName)))?.record;
+      if (record?.deleted === true) await this.#finishDeletion(namespaceName, store, incarnationOf(record)).catch(unlessFenced);
     });
   }
 
   /** The namespace is marked, so that no topic is made in it any more. One that was being made at that moment is seen now, and the namespace stays. */
-  async #finishDeletion(namespaceName: string, store: MetadataStore): Promise<void> {
+  async #finishDeletion(namespaceName: string, view: MetadataStore, incarnation: string): Promise<void> {
     const path = paths.namespace(namespaceName);
+    const store = incarnationStore(view, path, incarnation);
     try {
       await this.#checkNoTopics(namespaceName);
     } catch (error) {
-      await changeRecord(store, path, (policies) => ({ ...policies, deleted: false }));
+      await changeRecord(view, path, marking(incarnation, false));
       throw error;
     }
     await this.#options.topics.finishDeletionsIn(namespaceName, store);
@@ -335,6 +353,10 @@ export class StoredDirectory implements Directory {
 export function checkClustersExist(wanted: readonly string[], known: readonly string[]): void {
   const unknown = wanted.filter((name) => !known.includes(name));
   if (unknown.length > 0) throw directoryErrors.INVALID(`Clusters do not exist: ${unknown.join(', ').slice(0, 200)}`);
+}
+
+function marking(incarnation: string, deleted: boolean): (policies: Policies) => Policies | undefined {
+  return (policies) => (incarnationOf(policies) === incarnation ? { ...policies, deleted } : undefined);
 }
 
 function clusterRecord(data: Record<string, unknown>): Record<string, unknown> {

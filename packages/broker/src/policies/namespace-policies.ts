@@ -40,7 +40,7 @@ export function shownPolicies(stored: Policies): Policies {
   const shown: Policies = {};
   for (const [key, value] of Object.entries(stored)) {
     if (key === 'schema_validation_enforced') shown.is_allow_auto_update_schema = stored.is_allow_auto_update_schema ?? true;
-    if (key !== 'is_allow_auto_update_schema') shown[key] = key === 'offload_policies' ? withoutSecrets(value) : value;
+    if (key !== 'is_allow_auto_update_schema' && key !== 'incarnation') shown[key] = key === 'offload_policies' ? withoutSecrets(value) : value;
   }
   return shown;
 }

@@ -1,6 +1,7 @@
-import { type MetadataStore, metadataErrors, type Versioned } from '@daybook/metadata';
+import { deleteKey, type MetadataStore, metadataErrors, paths, type Versioned } from '@daybook/metadata';
 import { updateKey } from '@daybook/metadata/internal';
 import { parseJson, stringifyJson } from '@daybook/proto';
+import { incarnationOf, incarnationStore } from './incarnation.js';
 
 /** Stored JSON objects; integers beyond 2^53 are bigints. A record that is none was not written by a broker: `METADATA_CORRUPT`. */
 export function decodeRecord(path: string, { value }: Versioned): Record<string, unknown> {
@@ -25,27 +26,40 @@ export async function readRecord(store: MetadataStore, path: string): Promise<{ 
   return { record: decodeRecord(path, found), version: found.version };
 }
 
-/** Creates a record; false when there is one. A mere parent at the path becomes the record. */
-export async function createRecord(store: MetadataStore, path: string, record: unknown): Promise<boolean> {
+/** Creates a record, and the key of its incarnation if it has one; false when there is a record. A mere parent at the path becomes the record. */
+export async function createRecord(store: MetadataStore, path: string, record: object): Promise<boolean> {
+  const incarnation = incarnationOf(record as Record<string, unknown>);
+  if (incarnation !== '') await store.put(paths.incarnation(incarnation), new Uint8Array(0), 'any');
   try {
     await store.put(path, encodeRecord(record), 'absent');
     return true;
   } catch (error) {
     if (!metadataErrors.EXISTS.is(error)) throw error;
   }
-  return updateKey(store, path, (found) => (found?.value.length ? undefined : encodeRecord(record)));
+  const isCreated = await updateKey(store, path, (found) => (found?.value.length ? undefined : encodeRecord(record)));
+  if (!isCreated && incarnation !== '') await deleteKey(store, paths.incarnation(incarnation));
+  return isCreated;
 }
 
-/** Changes a record by compare-and-set. A missing record starts as `initial`. False if there is neither, or if `change` returns nothing. */
+/**
+ * Changes a record by compare-and-set, and keeps its incarnation. A missing record starts as `initial`. False if there is neither,
+ * or if `change` returns nothing. If the record is recreated meanwhile, `change` runs again on the new one.
+ */
 export function changeRecord(
   store: MetadataStore,
   path: string,
   change: (record: Record<string, unknown>) => Record<string, unknown> | undefined,
   initial?: Record<string, unknown>,
 ): Promise<boolean> {
-  return updateKey(store, path, (found) => {
+  let incarnation = '';
+  const put: MetadataStore['put'] = (...write) =>
+    incarnationStore(store, path, incarnation)
+      .put(...write)
+      .catch((error: unknown) => Promise.reject(incarnation !== '' && metadataErrors.FENCED.is(error) ? metadataErrors.BAD_VERSION(path) : error));
+  return updateKey({ get: () => store.get(path), put }, path, (found) => {
     const record = found?.value.length ? decodeRecord(path, found) : initial;
     const changed = record && change(record);
-    return changed && encodeRecord(changed);
+    incarnation = incarnationOf(record ?? {});
+    return changed && encodeRecord(incarnation === '' ? changed : { ...changed, incarnation });
   });
 }

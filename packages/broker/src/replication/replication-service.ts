@@ -1,4 +1,5 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
+import type { Features } from '@daybook/metadata/internal';
 import { managedLedgerName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { type Clock, forEachOf, type Logger, type Random } from '@daybook/runtime';
 import { WakeUp } from '@daybook/runtime/internal';
@@ -37,6 +38,7 @@ export interface ReplicationParts {
 }
 
 export interface ReplicatingBroker {
+  readonly features: Features;
   readonly directory: StoredDirectory;
   readonly schemas: Schemas;
   readonly partitionedTopics: StoredPartitions;

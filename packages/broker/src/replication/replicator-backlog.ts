@@ -30,6 +30,7 @@ export class ReplicatorBacklog {
     let count: number;
     if (what === 'all') count = this.#passUpTo(this.#log.lastConfirmed);
     else if (typeof what === 'number') count = await this.#skipFirst(what);
+    else if ('upTo' in what) count = this.#passUpTo(what.upTo);
     else if ('messagesCount' in what) throw topicErrors.UNSUPPORTED("Skipping a part of a replicator's batch (exact=true)");
     else count = Number(this.cursor.acknowledge(what));
     this.#replicator.wake();

@@ -2,6 +2,7 @@ import { partitionOf, type TopicName } from '@daybook/proto';
 import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
 import type { BrokerConfig } from '../config.js';
 import type { BrokerApi } from '../contract/broker.js';
+import type { TopicRef } from '../contract/calls.js';
 import { topicErrors } from '../contract/errors.js';
 import type { Layout, LayoutChange, ScalableTopics, SegmentReport } from '../contract/scalable-topics.js';
 import type { StoredPartitions } from '../topic/partitioned-topics.js';
@@ -14,7 +15,7 @@ export interface AutoScalerParts {
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly broker: Pick<BrokerApi, 'directory' | 'owner'> & { readonly partitionedTopics: StoredPartitions };
-  readonly topics: Pick<ScalableTopics, 'layoutOf' | 'change' | 'call'>;
+  readonly topics: Pick<ScalableTopics, 'layoutOf' | 'change' | 'call'> & { find(topic: TopicRef): Promise<{ layout: Layout; incarnation: string }> };
   /** What each broker last reported to the load balancer; empty if that is off. */
   brokerLoads(): Promise<ReadonlyMap<string, number>>;
   /** The size of the topic's largest group of stream consumers. */
@@ -85,7 +86,7 @@ export class AutoScaler {
   /** An urgent evaluation uses the last rates, because a short sample would be noise. */
   async #evaluate(name: TopicName, watched: Watched, isDue: boolean): Promise<void> {
     const { topics, clock } = this.#parts;
-    const [layout, policy] = await Promise.all([topics.layoutOf(name), this.policyOf(name)]);
+    const [{ layout, incarnation }, policy] = await Promise.all([topics.find({ name }), this.policyOf(name)]);
     if (layout.pending !== undefined) return;
     const reports = new Map<number, SegmentReport>();
     await forEachOf(isDue ? layout.segments : [], callsAtOnceMax, async ({ segmentId }) => {
@@ -93,8 +94,8 @@ export class AutoScaler {
     });
     if (isDue) watched.samples = new Map(Array.from(reports, ([id, report]) => [id, this.#sampled(report, watched.samples.get(id), policy)]));
     const restored = new Map([...reports].filter(([, { isJustRestored }]) => isJustRestored));
-    if ((await this.#repair(name, layout, restored.size > 0 ? restored : reports)) || restored.size > 0) return;
-    await this.#prune(name, layout, reports, watched);
+    if ((await this.#repair({ name, incarnation }, layout, restored.size > 0 ? restored : reports)) || restored.size > 0) return;
+    await this.#prune({ name, incarnation }, layout, reports, watched);
     if (!policy.enabled) return;
     const contradiction = contradictionIn(policy);
     if (contradiction !== undefined) throw new Error(`its scaling policy is contradictory: ${contradiction}`);
@@ -115,11 +116,11 @@ export class AutoScaler {
   }
 
   /** A backup that was taken during a split can restore segments that disagree with the layout. Returns whether the layout changed. */
-  async #repair(name: TopicName, layout: Layout, reports: ReadonlyMap<number, SegmentReport>): Promise<boolean> {
+  async #repair({ name, incarnation }: TopicRef, layout: Layout, reports: ReadonlyMap<number, SegmentReport>): Promise<boolean> {
     const { topics } = this.#parts;
     for (const { segmentId, state, bucketsCount } of layout.segments) {
       const isTerminated = reports.get(segmentId)?.isTerminated;
-      if (state === 'SEALED' && isTerminated === false) await topics.call(partitionOf(name, segmentId), 'seal', {});
+      if (state === 'SEALED' && isTerminated === false) await topics.call(partitionOf(name, segmentId), 'seal', {}, incarnation);
       if (state !== 'ACTIVE' || isTerminated !== true) continue;
       // The report may be newer than the layout.
       const { epoch, pending } = await topics.layoutOf(name);
@@ -130,7 +131,7 @@ export class AutoScaler {
   }
 
   /** A segment leaves the layout first, with a note that has its log deleted also after a crash. */
-  async #prune(name: TopicName, before: Layout, reports: ReadonlyMap<number, SegmentReport>, watched: Watched): Promise<void> {
+  async #prune({ name, incarnation }: TopicRef, before: Layout, reports: ReadonlyMap<number, SegmentReport>, watched: Watched): Promise<void> {
     const { topics, broker, clock, logger } = this.#parts;
     const sealed = before.segments.filter(({ state }) => state === 'SEALED');
     const seenMs = new Map(sealed.map(({ segmentId }) => [segmentId, watched.sealedSeenMs?.get(segmentId) ?? clock.monoMs()]));
@@ -140,13 +141,13 @@ export class AutoScaler {
       const isOld = clock.monoMs() - (seenMs.get(segmentId) as number) >= sealedAgeMinMs;
       if (!isOld || !reports.get(segmentId)?.isPrunable || segmentOf(layout, segmentId).parentIds.length > 0) continue;
       const isSame = (stored: Layout): boolean => stored.segments.some((one) => one.segmentId === segmentId && one.sealedAtMs === sealedAtMs);
-      layout = await broker.partitionedTopics.changeLayout(name, (stored) => (isSame(stored) ? pruned(stored, segmentId) : stored));
+      layout = await broker.partitionedTopics.changeLayout({ name, incarnation }, (stored) => (isSame(stored) ? pruned(stored, segmentId) : stored));
       logger.info({ topic: name.full, segmentId }, 'segment pruned');
     }
     const { prunedIds = [] } = layout;
     if (prunedIds.length === 0) return;
     for (const id of prunedIds) await topics.call(partitionOf(name, id), 'remove', {});
-    await broker.partitionedTopics.changeLayout(name, (stored) => ({
+    await broker.partitionedTopics.changeLayout({ name, incarnation }, (stored) => ({
       ...stored,
       prunedIds: stored.prunedIds?.filter((id) => !prunedIds.includes(id)),
     }));

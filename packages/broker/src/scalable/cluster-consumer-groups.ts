@@ -1,14 +1,12 @@
 import { parseTopicName, type TopicName } from '@daybook/proto';
-import type { PeerServices } from '../contract/broker.js';
+import type { Cluster } from '../contract/calls.js';
 import type { ConsumerGroups, GroupCalls, GroupRequest } from '../contract/consumer-groups.js';
 import { topicErrors } from '../contract/errors.js';
-import type { OwnerCalls } from '../ownership/owner-calls.js';
 import { GroupController, type GroupControllerParts } from './group-controller.js';
 
 export interface ConsumerGroupsParts extends GroupControllerParts {
   readonly stop: AbortSignal;
-  readonly ownerCalls: OwnerCalls;
-  peersFor(brokerId: string): PeerServices;
+  readonly cluster: Cluster;
 }
 
 /** Routes calls to the controller of a topic's consumer groups, and keeps the controllers of this broker. */
@@ -29,12 +27,7 @@ export class ClusterConsumerGroups implements ConsumerGroups {
   }
 
   call<N extends keyof GroupCalls>(topic: TopicName, name: N, body: Parameters<GroupCalls[N]>[0]): ReturnType<GroupCalls[N]> {
-    const { ownerCalls, peersFor } = this.#parts;
-    const request = { topic: topic.full, ofGroup: name, body };
-    const result = ownerCalls.call(topic, ({ isSelf, brokerId }) =>
-      isSelf ? this.serve(request) : peersFor(brokerId).callSegment(brokerId, request),
-    );
-    return result as ReturnType<GroupCalls[N]>;
+    return this.#parts.cluster.at({ name: topic }).call('group', name, body as never) as ReturnType<GroupCalls[N]>;
   }
 
   async serve({ topic, ofGroup, body }: GroupRequest): Promise<unknown> {

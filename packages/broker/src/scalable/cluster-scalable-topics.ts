@@ -2,7 +2,8 @@ import { deleteKey, type MetadataStore, paths } from '@daybook/metadata';
 import { parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
 import type { BrokerConfig } from '../config.js';
-import type { BrokerApi, PartitionedTopic, PeerServices } from '../contract/broker.js';
+import type { BrokerApi, PartitionedTopic } from '../contract/broker.js';
+import type { Cluster, TopicRef } from '../contract/calls.js';
 import type { GroupRequest } from '../contract/consumer-groups.js';
 import { topicErrors } from '../contract/errors.js';
 import type { Layout, LayoutChange, ScalableTopics, SegmentCalls, SegmentReport, SegmentRequest } from '../contract/scalable-topics.js';
@@ -10,7 +11,6 @@ import { scalableErrors } from '../contract/scalable-topics.js';
 import type { Caller } from '../contract/topic.js';
 import { isCoordinatorTopic } from '../contract/transactions.js';
 import type { BundleLoads } from '../ownership/load-balance.js';
-import type { OwnerCalls } from '../ownership/owner-calls.js';
 import { StoredRecords } from '../policies/named-records.js';
 import { isSystemTopic } from '../policies/names.js';
 import type { StoredPartitions } from '../topic/partitioned-topics.js';
@@ -29,14 +29,12 @@ export interface ScalableTopicsParts {
   readonly store: MetadataStore;
   readonly broker: Pick<BrokerApi, 'features' | 'directory' | 'owner'> & {
     readonly partitionedTopics: StoredPartitions;
-    readonly topics: Pick<ServedTopics, 'load' | 'admit' | 'delete'>;
+    readonly topics: Pick<ServedTopics, 'loadExisting' | 'admit' | 'delete'>;
   };
-  readonly ownerCalls: OwnerCalls;
-  peersFor(brokerId: string): PeerServices;
+  readonly cluster: Cluster;
 }
 
-/** How long a change may stay pending before the brokers of its segments complete it themselves. */
-const takeOverMs = 1000;
+const firstEvaluationMs = 1000;
 const callsAtOnceMax = 16;
 
 /**
@@ -47,8 +45,6 @@ export class ClusterScalableTopics implements ScalableTopics {
   readonly autoScaler: AutoScaler;
   readonly groups: ClusterConsumerGroups;
   readonly #parts: ScalableTopicsParts;
-  /** The topics with a pending change that this broker watches. */
-  readonly #watched = new Set<string>();
   /** The topics with a segment that is loaded here. */
   readonly #scaled = new Set<string>();
 
@@ -83,9 +79,15 @@ export class ClusterScalableTopics implements ScalableTopics {
   }
 
   async layoutOf(name: TopicName): Promise<Layout> {
+    return (await this.find({ name })).layout;
+  }
+
+  /** `TOPIC_NOT_FOUND` unless it is a scalable topic, and the same incarnation if one is given. */
+  async find({ name, incarnation }: TopicRef): Promise<{ layout: Layout; incarnation: string }> {
     const topic = await this.#parts.broker.partitionedTopics.find(name);
-    if (topic?.layout === undefined || topic.isDeleting) throw topicErrors.NOT_FOUND(name.full);
-    return topic.layout;
+    if (topic?.layout === undefined || topic.isDeleting || topic.incarnation !== (incarnation ?? topic.incarnation))
+      throw topicErrors.NOT_FOUND(name.full);
+    return { layout: topic.layout, incarnation: topic.incarnation };
   }
 
   async list(namespaceName: string, wanted: readonly (readonly [string, string])[] = []): Promise<TopicName[]> {
@@ -99,27 +101,31 @@ export class ClusterScalableTopics implements ScalableTopics {
   /** A parent that is sealed meanwhile does not pass the subscription on, so this goes on until no new segment appears. */
   async createSubscription(name: TopicName, subscription: string, start: 'earliest' | 'active' | 'latest', asOf?: Layout): Promise<void> {
     const done = new Set<number>();
-    const { epoch } = asOf ?? (await this.layoutOf(name));
+    const { layout, incarnation } = await this.find({ name });
+    const { epoch } = asOf ?? layout;
     for (;;) {
-      const { segments, pending } = await this.layoutOf(name);
+      const { segments, pending } = (await this.find({ name, incarnation })).layout;
       const missing = [...segments, ...(pending?.children ?? [])].filter(({ segmentId }) => !done.has(segmentId) && done.add(segmentId));
       if (missing.length === 0) return;
       await forEachOf(missing, callsAtOnceMax, (segment) => {
         const isPassed =
           segment.createdAtEpoch <= epoch && (start === 'latest' || (start === 'active' && (segment.sealedAtEpoch ?? epoch + 1) <= epoch));
-        return this.call(partitionOf(name, segment.segmentId), 'subscribe', { subscription, initial: isPassed ? 'latest' : 'earliest' });
+        return this.call(partitionOf(name, segment.segmentId), 'subscribe', { subscription, initial: isPassed ? 'latest' : 'earliest' }, incarnation);
       });
     }
   }
 
-  async change(name: TopicName, change: LayoutChange, caller?: Caller): Promise<Layout> {
+  async change(name: TopicName, change: LayoutChange, caller?: Caller, wanted?: string): Promise<Layout> {
     const { broker, clock, logger } = this.#parts;
     const begin = (layout: Layout): Layout => begun(layout, change, clock.wallMs());
-    const before = await this.#complete(name, await this.layoutOf(name));
+    const topic = await this.find({ name, incarnation: wanted });
+    const { incarnation } = topic;
+    const before = await this.complete(name, topic);
     const newCount = begin(before).pending?.children.length ?? 0;
     // A repeated write must not take its own first attempt for another change.
     const beginOnce = (layout: Layout): Layout => (isSameChange(layout, begin(before)) ? layout : begin(layout));
-    const after = await this.#complete(name, await broker.topics.admit(name, newCount, () => broker.partitionedTopics.changeLayout(name, beginOnce)));
+    const layout = await broker.topics.admit(name, newCount, () => broker.partitionedTopics.changeLayout({ name, incarnation }, beginOnce));
+    const after = await this.complete(name, { layout, incarnation });
     logger.info({ topic: name.full, ...change, epoch: after.epoch, caller: caller?.address }, 'layout changed');
     return after;
   }
@@ -131,8 +137,10 @@ export class ClusterScalableTopics implements ScalableTopics {
     if (topic === undefined || topic.isDeleting) throw topicErrors.NOT_FOUND(name.full);
     await this.#checkMayScale(name);
     await broker.partitionedTopics.migratePolicies(name);
-    const begin = () => broker.partitionedTopics.addLayout(name, (partitions) => migratingLayout(partitions, clock.wallMs()));
-    await this.#complete(name, topic.layout ?? (await broker.topics.admit(name, topic.partitions, begin)));
+    const { incarnation } = topic;
+    const layoutFor = (partitions: number): Layout => migratingLayout(partitions, clock.wallMs());
+    const begin = (): Promise<Layout> => broker.partitionedTopics.changeLayout({ name, incarnation }, (layout) => layout, layoutFor);
+    await this.complete(name, { incarnation, layout: topic.layout ?? (await broker.topics.admit(name, topic.partitions, begin)) });
     logger.info({ topic: name.full, caller: caller?.address }, 'partitioned topic migrated');
   }
 
@@ -141,28 +149,35 @@ export class ClusterScalableTopics implements ScalableTopics {
     if ((await store.get(paths.consumerGroups(name))) !== undefined) await deleteKey(store, paths.consumerGroups(name));
   }
 
-  /** A segment of the topic is loaded here. Producers load the parents, so no pending change that blocks one stays unfinished. */
-  notice(name: TopicName, { pending }: Layout): void {
+  /** A segment of the topic is loaded here. */
+  notice(name: TopicName): void {
     if (!this.#scaled.has(name.full)) void this.#keepScaling(name);
-    if (pending !== undefined && !this.#watched.has(name.full)) void this.#takeOver(name);
   }
 
-  call<N extends keyof SegmentCalls>(segment: TopicName, name: N, body: Parameters<SegmentCalls[N]>[0]): ReturnType<SegmentCalls[N]> {
-    const { ownerCalls, peersFor } = this.#parts;
-    const request = { topic: segment.full, name, body };
-    const result = ownerCalls.call(segment, ({ isSelf, brokerId }) =>
-      isSelf ? this.serve(request) : peersFor(brokerId).callSegment(brokerId, request),
-    );
-    return result as ReturnType<SegmentCalls[N]>;
+  call<N extends keyof SegmentCalls>(
+    segment: TopicName,
+    name: N,
+    body: Parameters<SegmentCalls[N]>[0],
+    incarnation?: string,
+  ): ReturnType<SegmentCalls[N]> {
+    return this.#parts.cluster.at({ name: segment, incarnation }).call('segment', name, body as never) as ReturnType<SegmentCalls[N]>;
   }
 
   async serve(request: SegmentRequest | GroupRequest): Promise<unknown> {
     if ('ofGroup' in request) return this.groups.serve(request);
-    const { topic, name, body } = request;
-    if (name === 'evaluate') return void this.autoScaler.evaluate(parseTopicName(topic));
-    if (name === 'remove') return this.#remove(parseTopicName(topic));
-    const segment = (await this.#parts.broker.topics.load(parseTopicName(topic), { create: false })) as PersistentTopic;
+    const { name, body, incarnation } = request;
+    const topic = parseTopicName(request.topic);
+    if (name === 'evaluate') return void this.autoScaler.evaluate(topic);
+    if (name === 'remove') return this.#remove(topic);
+    const segment = (await this.#parts.broker.topics.loadExisting({ name: topic, incarnation })) as PersistentTopic;
+    // After its change has ended, this would bring back subscriptions that have been deleted since.
+    if (name === 'prepare' && !(await this.#isPendingChild(topic))) return undefined;
     return segmentService(segment)[name](body as never);
+  }
+
+  async #isPendingChild(segment: TopicName): Promise<boolean> {
+    const { pending } = await this.layoutOf(partitionedTopicOf(segment));
+    return pending?.children.some(({ segmentId }) => segmentId === segment.partition) === true;
   }
 
   /** Asks the controller, which may have no segment of its own, for as long as one is loaded here. */
@@ -170,7 +185,7 @@ export class ClusterScalableTopics implements ScalableTopics {
     const { clock, stop, config, broker } = this.#parts;
     const intervalMs = config.scalableTopicAutoScaleIntervalSeconds * 1000;
     this.#scaled.add(name.full);
-    await clock.sleep(Math.min(takeOverMs, intervalMs), stop);
+    await clock.sleep(Math.min(firstEvaluationMs, intervalMs), stop);
     while (!stop.aborted && broker.partitionedTopics.hasLoadedPartition(name))
       await Promise.allSettled([this.call(name, 'evaluate', {}), clock.sleep(intervalMs, stop)]);
     this.#scaled.delete(name.full);
@@ -178,9 +193,9 @@ export class ClusterScalableTopics implements ScalableTopics {
 
   /** The layout is read again, so that no stale or forged request deletes a segment that is in use. */
   async #remove(segment: TopicName): Promise<void> {
-    const { prunedIds = [] } = await this.layoutOf(partitionedTopicOf(segment));
-    if (!prunedIds.includes(segment.partition as number)) return;
-    await this.#parts.broker.topics.delete(segment, { force: true }).catch((error: unknown) => {
+    const { layout, incarnation } = await this.find({ name: partitionedTopicOf(segment) });
+    if (!layout.prunedIds?.includes(segment.partition as number)) return;
+    await this.#parts.broker.topics.delete(segment, { force: true, incarnation }).catch((error: unknown) => {
       if (!topicErrors.NOT_FOUND.is(error)) throw error;
     });
   }
@@ -190,46 +205,34 @@ export class ClusterScalableTopics implements ScalableTopics {
     return new Map(reports.map(([brokerId, { bundles }]) => [brokerId, Object.values(bundles as BundleLoads).reduce((sum, load) => sum + load, 0)]));
   }
 
-  async #takeOver(name: TopicName): Promise<void> {
-    const { clock, stop, logger } = this.#parts;
-    this.#watched.add(name.full);
-    try {
-      for (let seenEpoch: number | undefined; !stop.aborted; await clock.sleep(takeOverMs, stop)) {
-        try {
-          const layout = await this.layoutOf(name);
-          if (layout.pending === undefined) return;
-          if (layout.epoch === seenEpoch) await this.#complete(name, layout);
-          seenEpoch = layout.epoch;
-        } catch (error) {
-          if (topicErrors.NOT_FOUND.is(error) && (await this.#parts.broker.partitionedTopics.find(name).catch(() => null)) === undefined) return;
-          logger.warn({ topic: name.full, error }, 'cannot complete a split or merge; retrying');
-        }
-      }
-    } finally {
-      this.#watched.delete(name.full);
-    }
-  }
-
   /** Producers wait only from the sealing to the new layout, so the children are loaded and subscribed before. */
-  async #complete(name: TopicName, layout: Layout): Promise<Layout> {
+  async complete(name: TopicName, { layout, incarnation }: { layout: Layout; incarnation: string }): Promise<Layout> {
     if (layout.pending === undefined) return layout;
     const { broker, clock } = this.#parts;
     const { parentIds, children } = layout.pending;
     const inherited = new Set<string>();
     const inheritAfter = async (step: 'inspect' | 'seal'): Promise<void> => {
       const found: SegmentReport['subscriptions'][number][] = [];
-      await forEachOf(parentIds, callsAtOnceMax, async (id) => void found.push(...(await this.call(partitionOf(name, id), step, {})).subscriptions));
+      await forEachOf(
+        parentIds,
+        callsAtOnceMax,
+        async (id) => void found.push(...(await this.call(partitionOf(name, id), step, {}, incarnation)).subscriptions),
+      );
       const subscriptions = found.filter((one) => !inherited.has(one.name) && inherited.add(one.name));
       if (step === 'inspect' || subscriptions.length > 0)
-        await forEachOf(children, callsAtOnceMax, ({ segmentId }) => this.call(partitionOf(name, segmentId), 'prepare', { subscriptions }));
+        await forEachOf(children, callsAtOnceMax, ({ segmentId }) =>
+          this.call(partitionOf(name, segmentId), 'prepare', { subscriptions }, incarnation),
+        );
     };
     await inheritAfter('inspect');
     await inheritAfter('seal');
-    return broker.partitionedTopics.changeLayout(name, (stored) => (isSameChange(stored, layout) ? completed(stored, clock.wallMs()) : stored));
+    return broker.partitionedTopics.changeLayout({ name, incarnation }, (stored) =>
+      isSameChange(stored, layout) ? completed(stored, clock.wallMs()) : stored,
+    );
   }
 }
 
-/** The creation time of the first segment tells a topic from an earlier one with its name. */
+/** The creation time of the first segment stands in for a missing incarnation. */
 function isSameChange(one: Layout, other: Layout): boolean {
   const describe = ({ epoch, pending, segments }: Layout): string =>
     JSON.stringify([epoch, segments[0]?.createdAtMs, pending?.parentIds, pending?.children.map((child) => [child.hashRange, child.bucketsCount])]);

@@ -315,6 +315,7 @@ export class Subscription implements ConsumerOwner {
     let skippedCount: number;
     if (what === 'all') skippedCount = this.#passUpTo(this.#parts.log.lastConfirmed);
     else if (typeof what === 'number') skippedCount = await this.settlement.skip(what, 'entries');
+    else if ('upTo' in what) skippedCount = this.#passUpTo(what.upTo);
     else if ('messagesCount' in what) skippedCount = await this.settlement.skip(what.messagesCount, 'messages');
     else skippedCount = this.settlement.settle(what);
     this.#loop.recountDelayed(skippedCount);

@@ -1,3 +1,5 @@
+import { Operations } from '../admin/operations.js';
+import { ClusterCalls } from '../calls/cluster-calls.js';
 import { LocalDeadLetterPublisher } from '../dead-letters/dead-letter-publisher.js';
 import { DeadLetterTopic } from '../dead-letters/dead-letter-topic.js';
 import { AckSet } from '../managed-ledger/cursors/ack-set.js';
@@ -5,12 +7,12 @@ import { BatchAcks } from '../managed-ledger/cursors/batch-acks.js';
 import { CursorStore } from '../managed-ledger/cursors/cursor-store.js';
 import { beforeAll } from '../managed-ledger/managed-ledger-api.js';
 import { BrokerLogs } from '../managed-ledger/managed-ledgers.js';
+import { MortalStore } from '../ownership/testing/mortal-store.js';
 import { SourceHistory } from '../replication/inbound/source-history.js';
 import { SnapshotHistory } from '../replication/snapshot-history.js';
 import { TopicReplicator } from '../replication/topic-replicator.js';
 import { SegmentRouter } from '../routing/segment-router.js';
 import { SegmentSet } from '../routing/segment-set.js';
-import { ClusterScalableTopics } from '../scalable/cluster-scalable-topics.js';
 import { Books } from '../subscription/books.js';
 import { Consumer } from '../subscription/consumer.js';
 import { DelayedDelivery } from '../subscription/delayed-delivery.js';
@@ -211,13 +213,33 @@ export const scalableDefects: readonly BrokerDefect[] = [
       },
   ),
   instead('a message that a sealed segment has counts as new', SegmentRouter, 'isInSealedSegment', () => () => false),
+  instead('nobody completes an interrupted change', Operations, 'notice', () => () => {}),
+];
+
+export const adminDefects: readonly BrokerDefect[] = [
   instead(
-    'nobody completes an interrupted change',
-    ClusterScalableTopics,
-    'notice',
+    'a call reaches whichever topic has the name',
+    ClusterCalls,
+    'at',
     (original) =>
-      function (this: ClusterScalableTopics, name, layout) {
-        original.call(this, name, { ...layout, pending: undefined });
+      function (this: ClusterCalls, { name }, requester) {
+        return original.call(this, { name }, requester);
       },
   ),
+  instead(
+    'the store checks neither leases nor incarnations',
+    MortalStore,
+    'put',
+    (original) =>
+      function (this: MortalStore, path, value, expected, { lease: _, ...options } = {}) {
+        return original.call(this, path, value, expected, options);
+      },
+  ),
+  {
+    name: 'nobody resumes an operation',
+    plant() {
+      const undo = (['notice', 'completeAll'] as const).map((method) => instead('', Operations, method, () => async () => {}).plant());
+      return () => undo.map((one) => one());
+    },
+  },
 ];

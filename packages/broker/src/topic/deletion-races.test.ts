@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises';
 import { metadataErrors, paths } from '@daybook/metadata';
 import { parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
@@ -127,8 +128,14 @@ for (const stalled of ['growth', 'subscription']) {
     const subscribe = () => cluster.admin('PUT', `${route}/subscription/s`);
     const [first, second, suffix] = stalled === 'growth' ? [grow, subscribe, recordPath] : [subscribe, grow, '/t-partition-0/s'];
     const isStalled = (path) => path.endsWith(suffix);
-    intercept(cluster.server, 'put', isStalled, (send) => second().then(send));
+    let overtaking = Promise.resolve();
+    intercept(cluster.server, 'put', isStalled, (send) => {
+      overtaking = second();
+      // A growth waits for the operation that has begun.
+      return (stalled === 'growth' ? overtaking : setTimeout(100)).then(send);
+    });
     await first();
+    await overtaking;
     t.same(await cluster.admin('GET', `${route}-partition-1/subscriptions`), ['s']);
   });
 }

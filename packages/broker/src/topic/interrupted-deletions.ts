@@ -1,7 +1,10 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
+import type { Features } from '@daybook/metadata/internal';
 import { managedLedgerName, type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import { attemptEach } from '../attempt-each.js';
+import type { DeletePartition } from '../contract/broker.js';
+import type { Cluster } from '../contract/calls.js';
 import { logOfCompacted, type ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import type { Ownership } from '../ownership/ownership.js';
 import type { StoredPartitions } from './partitioned-topics.js';
@@ -10,6 +13,8 @@ import { PersistentTopic } from './persistent-topic.js';
 interface DeletionParts {
   logger: Logger;
   store: MetadataStore;
+  features: Features;
+  cluster: Cluster;
   ledgers: ManagedLedgers;
   ownership: Ownership;
   partitioned: StoredPartitions;
@@ -19,7 +24,7 @@ interface LocalTopics {
   /** Defined while the topic is opening, served or ending here; `topic` only while it is served. */
   entryOf(name: TopicName): { at: string; topic?: unknown } | undefined;
   underWay(name: TopicName): Promise<unknown> | undefined;
-  delete(name: TopicName): Promise<void>;
+  delete(name: TopicName, incarnation: string): Promise<void>;
   /** Runs `work` while loads of the topic wait, then releases the bundle if it is unused. */
   end(name: TopicName, bundle: string | undefined, work: () => Promise<void>): Promise<void>;
 }
@@ -45,7 +50,7 @@ export class InterruptedDeletions {
       try {
         if (compactedOf !== undefined && entry?.topic instanceof PersistentTopic) await entry.topic.compaction.finishDeletions();
         if (entry !== undefined) return;
-        if (compactedOf === undefined) await partitioned.finishDeletion(name, (partition) => this.#deleteAbandoned(partition));
+        if (compactedOf === undefined) await partitioned.finishDeletion(name, this.#deletePartition);
         const lease = await ownership.claim(name);
         if (this.#topics.entryOf(name) === undefined)
           await this.#topics.end(name, lease?.bundle ?? '', () => ledgers.finishDeletion(log, lease?.store));
@@ -56,20 +61,22 @@ export class InterruptedDeletions {
   }
 
   /** Those of a whole namespace, whoever would serve them. Only for one in which no topic can be created any more. */
-  async finishIn(namespaceName: string): Promise<void> {
+  async finishIn(namespaceName: string, fenced?: MetadataStore): Promise<void> {
     const { store, ledgers, partitioned } = this.#parts;
-    for (const name of await partitioned.deletionsIn(namespaceName)) await partitioned.finishDeletion(name, (one) => this.#deleteAbandoned(one));
+    for (const name of await partitioned.deletionsIn(namespaceName)) await partitioned.finishDeletion(name, this.#deletePartition);
     for (const encoded of await store.children(paths.topicsOfNamespace(namespaceName))) {
       const log = `${namespaceName}/persistent/${encoded}`;
       const name = topicNameOfManagedLedger(log);
       if (name !== undefined) await this.#topics.underWay(name);
-      await ledgers.finishDeletion(log);
+      await ledgers.finishDeletion(log, fenced);
     }
   }
 
-  /** Deletes a partition of a deleted topic. Another broker that still serves it loses it. */
-  async #deleteAbandoned(partition: TopicName): Promise<void> {
-    if (this.#topics.entryOf(partition) !== undefined) await this.#topics.delete(partition);
-    else await this.#parts.ledgers.delete(managedLedgerName(partition));
-  }
+  /** Below feature level 5, only a client's request reaches another broker. If that still serves the partition, it loses it. */
+  readonly #deletePartition: DeletePartition = async (name, { incarnation }) => {
+    const { cluster, features, ledgers } = this.#parts;
+    if (this.#topics.entryOf(name) !== undefined) await this.#topics.delete(name, incarnation);
+    else if (features.supports('adminCalls')) await cluster.at({ name, incarnation }).call('topic', 'delete', { force: true });
+    else await ledgers.delete(managedLedgerName(name));
+  };
 }

@@ -13,6 +13,8 @@ export const policyRevisionsKey = '#policyRevisions';
 export const epochKey = 'pulsar.topic.epoch';
 /** The creation time in ms since 1970. */
 export const createdKey = '#created';
+/** Tells a plain topic from earlier and later ones with its name. From feature level 5 on. */
+export const incarnationKey = '#incarnation';
 /** Leases that stop trimming, as JSON. */
 export const holdsKey = '#holds';
 /** Set while a restore or import writes to the topic. */
@@ -29,6 +31,7 @@ const internalKeys: readonly string[] = [
   compactionKey,
   compactionWantedKey,
   createdKey,
+  incarnationKey,
   transactionsKey,
   coordinatorEpochKey,
   holdsKey,

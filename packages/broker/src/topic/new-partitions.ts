@@ -1,9 +1,11 @@
+import type { MetadataStore } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import { managedLedgerName, partitionOf } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { compactionKey, compactionWantedKey } from '../compaction/compaction.js';
 import type { Growth } from '../contract/broker.js';
 import { replicatorPrefix } from '../contract/replication.js';
+import { isSubscriptionCursor } from '../managed-ledger/cursor-kinds.js';
 import type { Cursor, LogDescription, ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
 import { isBrokersCursor } from '../managed-ledger/managed-ledger-api.js';
 import type { Policies } from '../policies/namespace-policies.js';
@@ -20,6 +22,8 @@ export interface NewPartitions {
   /** Reads the number of partitions, which another broker may have raised meanwhile. */
   currentCount(): Promise<number>;
   readonly options: ManagedLedgerOptions;
+  /** Refuses writes once this growth has been overtaken. Undefined below feature level 5. */
+  readonly store: MetadataStore | undefined;
   /** The policies in the topic's record. Undefined if only its partitions have them. */
   readonly sharedPolicies: Readonly<Policies> | undefined;
   /** The copied subscriptions count against the tenant's quota. */
@@ -67,7 +71,7 @@ export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPart
     const logName = managedLedgerName(partitionOf(name, index));
     // An interrupted attempt may have left a log with outdated policies.
     if (!inherits && !(await ledgers.exists(logName))) return;
-    const log = await ledgers.open(logName, options);
+    const log = await ledgers.open(logName, options, undefined, growth.store);
     log.keepAfter = log.beforeFirst;
     try {
       // A broker that loads the partition after this check fences the writes below.
@@ -75,6 +79,9 @@ export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPart
       await log.setProperties((all) => {
         for (const [key, value] of properties) all.set(key, value);
       });
+      // An interrupted attempt may have copied a subscription that has been deleted since.
+      for (const cursor of growth.store === undefined ? [] : [...log.cursors.values()])
+        if (isSubscriptionCursor(cursor) && !subscriptions.has(cursor.name)) await log.deleteCursor(cursor.name);
       for (const [subscription, notes] of subscriptions) {
         const cursor = await log.openCursor(subscription, log.beforeFirst, replicated.get(subscription));
         if (notes.size > 0) await cursor.setNotes(notes);

@@ -11,15 +11,19 @@ import {
   topicNameOf,
   topicNameOfManagedLedger,
 } from '@daybook/proto';
-import type { Clock, Logger } from '@daybook/runtime';
+import { type Clock, type Logger, type Random, uuid } from '@daybook/runtime';
 import type { DeletePartition, Growth, LastSequenceIds, PartitionedTopic, PartitionedTopics } from '../contract/broker.js';
+import type { TopicRef } from '../contract/calls.js';
 import { topicErrors } from '../contract/errors.js';
 import { quotaErrors } from '../contract/quotas.js';
 import { type Layout, scalableErrors } from '../contract/scalable-topics.js';
 import type { Caller } from '../contract/topic.js';
 import { partitionsMax, type TopicGroup } from '../contract/topic-groups.js';
 import { isCoordinatorTopic, transactionErrors } from '../contract/transactions.js';
+import { managedLedgerErrors } from '../managed-ledger/errors.js';
 import type { ManagedLedgerOptions, ManagedLedgers } from '../managed-ledger/managed-ledger-api.js';
+import { leasedStore } from '../ownership/lease.js';
+import { incarnationOf, incarnationStore, newIncarnation, unlessFenced } from '../policies/incarnation.js';
 import { LiveRecords } from '../policies/live-records.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { isOutdated } from '../policies/outdated.js';
@@ -32,10 +36,25 @@ import type { SharedPolicies } from './own-policies.js';
 import type { Tombstones } from './tombstones.js';
 
 const growthAttemptsMax = 5;
+const growthRetryMs = 50;
+const growthPrefix = 'growth-';
+
+interface PlannedGrowth {
+  readonly name: TopicName;
+  readonly topic: PartitionedTopic;
+  readonly partitions: number;
+  readonly sharedPolicies: Readonly<Policies> | undefined;
+  readonly lastSequenceIds: LastSequenceIds | undefined;
+}
+
+export function isGrowth(operationId: string | undefined): boolean {
+  return operationId?.startsWith(growthPrefix) === true;
+}
 
 export interface StoredPartitionsParts {
   readonly store: MetadataStore;
   readonly clock: Clock;
+  readonly random: Random;
   readonly features: Features;
   /** Removes the grants and the schema of a deleted topic. */
   forget(topic: TopicName, store: MetadataStore): Promise<void>;
@@ -48,8 +67,8 @@ export interface StoredPartitionsParts {
   /** Runs `create` within the limits on topics. Each partition counts. */
   admit<T>(name: TopicName, newCount: number, create: () => Promise<T>): Promise<T>;
   accountOf(tenant: string): TenantAccount | undefined;
-  /** A segment of this topic was loaded, or the layout of a loaded one has changed. */
-  sawLayout?(topic: TopicName, layout: Layout): void;
+  /** A partition of this topic was loaded, or the record has changed while one is. */
+  saw?(name: TopicName, topic: PartitionedTopic): void;
 }
 
 /**
@@ -96,6 +115,7 @@ export class StoredPartitions implements PartitionedTopics {
       const record = {
         partitions,
         deleted: false,
+        ...newIncarnation(this.#parts),
         ...(layout !== undefined && { layout }),
         ...(properties.size > 0 && { properties: Object.fromEntries(properties) }),
         ...(name.domain === 'persistent' && this.#parts.features.supports('sharedTopicPolicies') && { policies: {} }),
@@ -110,7 +130,8 @@ export class StoredPartitions implements PartitionedTopics {
         await this.#checkCreatable(name);
       } catch (error) {
         // A failed read proves no conflict, and clients may already use the topic.
-        if (topicErrors.EXISTS.is(error) || topicErrors.NAMESPACE_NOT_FOUND.is(error)) await deleteKey(store, path);
+        if (topicErrors.EXISTS.is(error) || topicErrors.NAMESPACE_NOT_FOUND.is(error))
+          await deleteKey(incarnationStore(store, path, incarnationOf(record)), path).catch(unlessFenced);
         throw error;
       }
       tombstones.lift(name.full);
@@ -125,8 +146,11 @@ export class StoredPartitions implements PartitionedTopics {
       if (partitions < topic.partitions) throw topicErrors.FEWER_PARTITIONS(partitions, topic.partitions);
       if (partitions === topic.partitions) return;
       await this.#parts.admit(name, partitions - topic.partitions, async () => {
-        for (let attempt = 0; attempt < growthAttemptsMax; attempt++) if (await this.#tryGrow(name, partitions, lastSequenceIds)) return;
-        throw topicErrors.UNAVAILABLE(name.full, 'subscriptions kept being created while partitions were being added');
+        for (let attempt = 0; attempt < growthAttemptsMax; attempt++) {
+          if (await this.#tryGrow({ name, incarnation: topic.incarnation }, partitions, lastSequenceIds)) return;
+          await this.#parts.clock.sleep(growthRetryMs * attempt);
+        }
+        throw topicErrors.UNAVAILABLE(name.full, 'its subscriptions kept changing while partitions were being added');
       });
       this.#parts.logger.info({ topic: name.full, partitions, before: topic.partitions, caller: caller?.address }, 'partitions added');
     });
@@ -142,52 +166,91 @@ export class StoredPartitions implements PartitionedTopics {
     });
   }
 
-  /** False if the growth fence or partition count has changed meanwhile. The caller must then prepare the partitions again. */
-  async #tryGrow(name: TopicName, partitions: number, lastSequenceIds: LastSequenceIds | undefined): Promise<boolean> {
-    const { store, ledgers, ledgerOptions, policies } = this.#parts;
-    const path = paths.partitionedTopic(name);
+  /** False if the topic has changed since `checked` was read. Partitions are not added until {@link endOperation}. */
+  beginOperation(name: TopicName, checked: PartitionedTopic, id: string): Promise<boolean> {
+    return changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) => {
+      const topic = topicOfRecord(record);
+      const isFree = !topic.isDeleting && topic.operationId === undefined && topic.layout?.pending === undefined;
+      return isFree && isUnchanged(topic, checked) ? { ...record, operation: id, growthFence: (topic.growthFence ?? 0) + 1 } : undefined;
+    });
+  }
+
+  /** Deletes the plan first. For a growth, that refuses its further writes. */
+  async endOperation(name: TopicName, id: string): Promise<void> {
+    await deleteKey(this.#parts.store, paths.operation(id));
+    await changeRecord(this.#parts.store, paths.partitionedTopic(name), ({ operation, ...record }) => (operation === id ? record : undefined));
+  }
+
+  /**
+   * False if another operation has come first. A growth takes effect with its last write, so it is never resumed: its plan is
+   * an empty key, which every write requires and which the next operation deletes.
+   */
+  async #tryGrow({ name, incarnation }: TopicRef, partitions: number, lastSequenceIds: LastSequenceIds | undefined): Promise<boolean> {
+    const { store, features, random } = this.#parts;
     const sharedPolicies = await this.migratePolicies(name);
-    const before = await readRecord(store, path);
-    const topic = checkGrowable(name, before && topicOfRecord(before.record));
+    const topic = checkGrowable(name, await this.find(name));
+    if (topic.incarnation !== incarnation) throw topicErrors.NOT_FOUND(name.full);
     if (topic.partitions >= partitions) return true;
+    const growth = { name, topic, partitions, sharedPolicies, lastSequenceIds };
+    if (isGrowth(topic.operationId)) await this.endOperation(name, topic.operationId as string);
+    if (!features.supports('adminCalls')) return topic.operationId === undefined && this.#addPartitions(growth, undefined);
+    const operationId = `${growthPrefix}${uuid(random)}`;
+    const lease = paths.operation(operationId);
+    await store.put(lease, new Uint8Array(0), 'absent', { ephemeral: true });
+    try {
+      if (!(await this.beginOperation(name, topic, operationId))) return false;
+      const begun = { ...topic, operationId, growthFence: (topic.growthFence ?? 0) + 1 };
+      const leased = leasedStore(store, lease, () => managedLedgerErrors.FENCED(name.full));
+      return await this.#addPartitions({ ...growth, topic: begun }, leased);
+    } catch (error) {
+      if (managedLedgerErrors.FENCED.is(error)) return false;
+      throw error;
+    } finally {
+      await this.endOperation(name, operationId).catch(() => undefined);
+    }
+  }
+
+  async #addPartitions(
+    { name, topic, partitions, sharedPolicies, lastSequenceIds }: PlannedGrowth,
+    leased: MetadataStore | undefined,
+  ): Promise<boolean> {
+    const { store, ledgers, ledgerOptions, policies } = this.#parts;
     await preparePartitions(ledgers, {
       name,
       from: topic.partitions,
       to: partitions,
       currentCount: async () => (await this.find(name))?.partitions ?? 0,
       options: ledgerOptions((await policies(name.namespaceName)) ?? {}),
+      store: leased,
       sharedPolicies,
       account: this.#parts.accountOf(name.tenant),
     });
     const growths = withGrowth(topic.growths ?? [], topic.partitions, (await lastSequenceIds?.()) ?? new Map());
-    return changeRecord(store, path, (record) => {
-      const isCurrent =
-        checkGrowable(name, topicOfRecord(record)).partitions === topic.partitions && record.growthFence === before?.record.growthFence;
+    return changeRecord(store, paths.partitionedTopic(name), ({ operation, ...record }) => {
+      const isCurrent = isUnchanged(checkGrowable(name, topicOfRecord(record)), topic) && operation === topic.operationId;
       return isCurrent ? { ...record, ...(growths.length > 0 && { growths }), partitions } : undefined;
     });
   }
 
-  /** Changes a scalable topic's layout by compare-and-set, and returns the result. `change` may run more than once. */
-  async changeLayout(name: TopicName, change: (layout: Layout) => Layout): Promise<Layout> {
+  /**
+   * Changes a scalable topic's layout by compare-and-set, and returns the result. `change` may run more than once.
+   * With `layoutFor`, a partitioned topic becomes scalable.
+   */
+  async changeLayout(
+    { name, incarnation }: TopicRef,
+    change: (layout: Layout) => Layout,
+    layoutFor?: (partitions: number) => Layout,
+  ): Promise<Layout> {
     let layout: Layout | undefined;
-    await changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) => {
-      if (record.layout === undefined || record.deleted === true) throw topicErrors.NOT_FOUND(name.full);
-      layout = change(record.layout as Layout);
+    const isChanged = await changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) => {
+      const topic = topicOfRecord(record);
+      const before = topic.layout ?? layoutFor?.(topic.partitions);
+      if (before === undefined || topic.isDeleting || topic.incarnation !== incarnation) return undefined;
+      layout = change(before);
+      if (layout.pending !== undefined && topic.operationId !== undefined) throw scalableErrors.CHANGING();
       return { ...record, partitions: layout.nextSegmentId, layout };
     });
-    if (layout === undefined) throw topicErrors.NOT_FOUND(name.full);
-    return layout;
-  }
-
-  /** Makes a partitioned topic scalable, unless it is already, and returns its layout. */
-  async addLayout(name: TopicName, layoutFor: (partitions: number) => Layout): Promise<Layout> {
-    let layout: Layout | undefined;
-    await changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) => {
-      if (record.deleted === true) throw topicErrors.NOT_FOUND(name.full);
-      layout = (record.layout as Layout | undefined) ?? layoutFor(Number(record.partitions));
-      return { ...record, partitions: layout.nextSegmentId, layout };
-    });
-    if (layout === undefined) throw topicErrors.NOT_FOUND(name.full);
+    if (!isChanged || layout === undefined) throw topicErrors.NOT_FOUND(name.full);
     return layout;
   }
 
@@ -236,7 +299,7 @@ export class StoredPartitions implements PartitionedTopics {
     if (partition.partition === undefined) return undefined;
     const name = partitionedTopicOf(partition);
     const found = await readRecord(this.#parts.store, paths.partitionedTopic(name));
-    if (found === undefined) throw topicErrors.NOT_FOUND(partition.full);
+    if (found === undefined || found.record.deleted === true) throw topicErrors.NOT_FOUND(partition.full);
     return {
       initial: policiesOfRecord(found.record),
       isScalable: found.record.layout !== undefined,
@@ -244,18 +307,25 @@ export class StoredPartitions implements PartitionedTopics {
         this.#followed.follow(name.full, (record) => {
           // A partition that outlives its topic's record keeps the last policies.
           if (record.partitions !== undefined) listener(policiesOfRecord(record), isOutdated(record));
-          if (record.layout !== undefined) this.#parts.sawLayout?.(name, record.layout as Layout);
+          if (record.layout !== undefined || record.operation !== undefined) this.#parts.saw?.(name, topicOfRecord(record));
         }),
     };
   }
 
-  delete(name: TopicName, { force }: { force: boolean }, deletePartition: DeletePartition, caller?: Caller): Promise<void> {
+  delete(
+    name: TopicName,
+    { force, incarnation }: { force: boolean; incarnation?: string | undefined },
+    deletePartition: DeletePartition,
+    caller?: Caller,
+  ): Promise<void> {
     return this.#deleting(name, async (store) => {
       if (isCoordinatorTopic(name)) throw transactionErrors.COORDINATOR_TOPIC();
       const { tombstones, logger } = this.#parts;
       // A note for housekeeping first; with the mark nobody finds the topic any more. Whatever stops this then, somebody goes on.
       await store.put(paths.deletedLog(managedLedgerName(name)), new Uint8Array(0), 'any');
-      const isMarked = await changeRecord(store, paths.partitionedTopic(name), (record) => ({ ...record, deleted: true }));
+      const isMarked = await changeRecord(store, paths.partitionedTopic(name), (record) =>
+        incarnationOf(record) === (incarnation ?? incarnationOf(record)) ? { ...record, deleted: true } : undefined,
+      );
       if (!isMarked) throw topicErrors.NOT_FOUND(name.full);
       if (force) tombstones.add(name.full);
       await this.#deleteMarked(name, deletePartition, store);
@@ -268,32 +338,42 @@ export class StoredPartitions implements PartitionedTopics {
     return this.#deleting(name, (store) => this.#deleteMarked(name, deletePartition, store));
   }
 
-  /** In a later session, the name may belong to a new topic. */
+  /** In a later session, the name of a topic without an incarnation may belong to a new one. */
   #deleting(name: TopicName, work: (store: MetadataStore) => Promise<void>): Promise<void> {
-    return inOneSession(this.#parts.store, (store) => this.#turns.run(name.tenant, () => work(store)));
+    return inOneSession(this.#parts.store, (store) => this.#turns.run(name.tenant, () => work(store).catch(unlessFenced)));
   }
 
   /** Stops if the record is unmarked or has changed: another broker has finished, and the name may belong to a new topic. */
-  async #deleteMarked(name: TopicName, deletePartition: DeletePartition, store: MetadataStore): Promise<void> {
+  async #deleteMarked(name: TopicName, deletePartition: DeletePartition, view: MetadataStore): Promise<void> {
     const { ledgers } = this.#parts;
     const path = paths.partitionedTopic(name);
+    const marked = await readRecord(view, path);
+    if (marked?.record.deleted !== true) return;
+    const incarnation = incarnationOf(marked.record);
+    const store = incarnationStore(view, path, incarnation);
+    if (marked.record.operation !== undefined) await deleteKey(view, paths.operation(String(marked.record.operation)));
     const markedVersion = async (): Promise<number | undefined> => {
-      const found = await readRecord(store, path);
-      return found?.record.deleted === true ? found.version : undefined;
+      const found = await readRecord(view, path);
+      return found?.record.deleted === true && incarnationOf(found.record) === incarnation ? found.version : undefined;
     };
-    const version = await markedVersion();
-    if (version === undefined) return;
+    const scope = {
+      incarnation,
+      get session() {
+        return view.session;
+      },
+    };
     for (const partition of await this.#logsOf(name)) {
       if (name.domain === 'persistent' && !(await ledgers.exists(managedLedgerName(partition)))) continue;
-      if ((await markedVersion()) !== version) return;
-      await deletePartition(partition, store).catch((error: unknown) => {
+      if ((await markedVersion()) === undefined) return;
+      await deletePartition(partition, scope).catch((error: unknown) => {
         if (!topicErrors.NOT_FOUND.is(error)) throw error;
       });
     }
-    if ((await markedVersion()) !== version) return;
+    if ((await markedVersion()) === undefined) return;
     await this.#parts.forget(name, store);
-    await deleteKey(store, path, version);
-    await deleteKey(store, paths.deletedLog(managedLedgerName(name)));
+    // An operation that ends, or a second mark, changes the version.
+    for (let version = await markedVersion(); version !== undefined; version = await markedVersion()) await deleteKey(store, path, version);
+    await deleteKey(view, paths.deletedLog(managedLedgerName(name)));
   }
 
   async list(namespaceName: string, domain: TopicName['domain']): Promise<string[]> {
@@ -347,8 +427,11 @@ export class StoredPartitions implements PartitionedTopics {
 }
 
 function topicOfRecord(record: Readonly<Record<string, unknown>>): PartitionedTopic {
-  const { partitions, deleted, properties, growths, policies, layout } = record;
+  const { partitions, deleted, properties, growths, policies, layout, operation, growthFence } = record;
   return {
+    incarnation: incarnationOf(record),
+    ...(operation !== undefined && { operationId: String(operation) }),
+    ...(growthFence !== undefined && { growthFence: Number(growthFence) }),
     partitions: Number(partitions),
     isDeleting: deleted === true,
     ...(growths !== undefined && { growths: growths as Growth[] }),
@@ -356,6 +439,11 @@ function topicOfRecord(record: Readonly<Record<string, unknown>>): PartitionedTo
     ...(policies !== undefined && { policies: policies as Policies }),
     properties: new Map(Object.entries((properties ?? {}) as Record<string, string>)),
   };
+}
+
+/** No partition has been added, and no operation has begun. */
+function isUnchanged(now: PartitionedTopic, before: PartitionedTopic): boolean {
+  return now.incarnation === before.incarnation && now.partitions === before.partitions && now.growthFence === before.growthFence;
 }
 
 function policiesOfRecord({ policies = noPolicies.policies, policyRevisions = noPolicies.policyRevisions }: Readonly<Policies>): RevisedPolicies {

@@ -1,7 +1,9 @@
 import type { MetadataStore } from '@daybook/metadata';
+import type { Features } from '@daybook/metadata/internal';
 import type { TopicName } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
 import type { NamedRecords } from '../contract/broker.js';
+import type { Cluster } from '../contract/calls.js';
 import type { DeadLetterPublisher } from '../contract/dead-letters.js';
 import type { FairBudget } from '../contract/fair-budget.js';
 import type { Schemas } from '../contract/schemas.js';
@@ -19,6 +21,8 @@ export interface ServedTopicsParts extends CreationParts {
   random: Random;
   logger: Logger;
   store: MetadataStore;
+  features: Features;
+  cluster: Cluster;
   ledgers: ManagedLedgers;
   ledgerOptions: TopicHost['ledgerOptions'];
   ownership: Ownership;

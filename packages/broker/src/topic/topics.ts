@@ -1,10 +1,11 @@
-import { paths, type Watch } from '@daybook/metadata';
+import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import { managedLedgerName, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import { inSlices, takeTurn } from '@daybook/runtime/internal';
 import { attemptEach } from '../attempt-each.js';
 import { callerIn } from '../compatibility/call-forms.js';
 import type { Topics } from '../contract/broker.js';
+import type { TopicRef } from '../contract/calls.js';
 import type { DeadLetterPublisher } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
 import type { Caller, InitialPosition } from '../contract/topic.js';
@@ -28,12 +29,13 @@ import { type Creation, CreationRules, checkNotCuttingOver } from './creation-ru
 import { GroupRates } from './group-rates.js';
 import { IdleBacklogs } from './idle-backlogs.js';
 import { InterruptedDeletions } from './interrupted-deletions.js';
-import { createdKey, userProperties } from './log-properties.js';
+import { userProperties } from './log-properties.js';
 import { NonPersistentTopic } from './non-persistent-topic.js';
 import type { SharedPolicies } from './own-policies.js';
 import { PersistentTopic } from './persistent-topic.js';
 import type { ServedTopicsParts } from './served-topics-parts.js';
 import type { LosableTopic, TopicHost } from './topic-host.js';
+import { checkIncarnation, refTo, withIdentity } from './topic-identities.js';
 import { TopicListing } from './topic-listing.js';
 
 interface OpenRequest {
@@ -124,7 +126,7 @@ export class ServedTopics implements Topics {
     this.#deletions = new InterruptedDeletions(parts, {
       entryOf: (name) => this.#entries.get(name.full),
       underWay: (name) => this.#underWay(name),
-      delete: (name) => this.delete(name, { force: true }),
+      delete: (name, incarnation) => this.delete(name, { force: true, incarnation }),
       end: (name, bundle, work) => this.#end(name.full, bundle, () => work().then(() => this.#releaseUnused(bundle, name.full))),
     });
     this.idleBacklogs = new IdleBacklogs(parts);
@@ -132,6 +134,17 @@ export class ServedTopics implements Topics {
 
   load(name: TopicName, options: { create: boolean }, caller?: Caller): Promise<ServedTopic> {
     return this.#load(name, options.create ? 'automatic' : 'never', caller);
+  }
+
+  /** Rejects with `TOPIC_NOT_FOUND` if the topic is missing, or is another incarnation. */
+  async loadExisting(ref: TopicRef): Promise<ServedTopic> {
+    const topic = await this.#load(ref.name, 'never', undefined);
+    await checkIncarnation(this.#parts, ref);
+    return topic;
+  }
+
+  refTo(name: TopicName): Promise<TopicRef> {
+    return refTo(this.#parts, name);
   }
 
   async #load(name: TopicName, creation: Creation, caller: Caller | undefined): Promise<ServedTopic> {
@@ -199,7 +212,7 @@ export class ServedTopics implements Topics {
     await this.#open({ name, creation: 'explicit', properties: userProperties(properties) });
   }
 
-  async delete(name: TopicName, { force }: { force: boolean }, caller?: Caller): Promise<void> {
+  async delete(name: TopicName, { force, incarnation }: { force: boolean; incarnation?: string | undefined }, caller?: Caller): Promise<void> {
     const { ledgers, ownership } = this.#parts;
     if (isCoordinatorTopic(name)) throw transactionErrors.COORDINATOR_TOPIC();
     const log = managedLedgerName(name);
@@ -209,7 +222,11 @@ export class ServedTopics implements Topics {
       while (this.#underWay(name) !== undefined) await this.#underWay(name);
       this.#checkSession(name, epoch);
       const entry = this.#entries.get(name.full);
-      if (entry?.at === 'served') return this.#deleteServed(entry, force, caller);
+      if (entry?.at === 'served') {
+        if (incarnation !== undefined) await checkIncarnation(this.#parts, { name, incarnation });
+        if (this.#entries.get(name.full) === entry) return this.#deleteServed(entry, force, caller);
+        continue;
+      }
       // Before the claim, as in `#checkOpening`.
       if (!(await ledgers.exists(log))) throw topicErrors.NOT_FOUND(name.full);
       const lease = await ownership.claim(name);
@@ -217,11 +234,14 @@ export class ServedTopics implements Topics {
       if (this.#entries.has(name.full) || (lease !== undefined && !ownership.holds(lease))) continue;
       const bundle = lease?.bundle ?? '';
       return this.#end(name.full, bundle, async () => {
-        // Until here somebody else may have deleted it.
-        const exists = await ledgers.exists(log);
-        if (exists) await ledgers.delete(log, lease?.store);
-        await this.#releaseUnused(bundle, name.full);
-        if (!exists) throw topicErrors.NOT_FOUND(name.full);
+        try {
+          // Until here another broker may have deleted or recreated it.
+          await checkIncarnation(this.#parts, { name, incarnation });
+          if (!(await ledgers.exists(log))) throw topicErrors.NOT_FOUND(name.full);
+          await ledgers.delete(log, lease?.store);
+        } finally {
+          await this.#releaseUnused(bundle, name.full);
+        }
       });
     }
   }
@@ -273,8 +293,8 @@ export class ServedTopics implements Topics {
     return this.#deletions.finishOwn();
   }
 
-  finishDeletionsIn(namespaceName: string): Promise<void> {
-    return this.#deletions.finishIn(namespaceName);
+  finishDeletionsIn(namespaceName: string, store?: MetadataStore): Promise<void> {
+    return this.#deletions.finishIn(namespaceName, store);
   }
 
   /** Those with more to compact than their policies want. */
@@ -349,7 +369,6 @@ export class ServedTopics implements Topics {
     return name.partition === undefined ? this.#parts.ledgers.exists(managedLedgerName(name)) : this.#isPartition(name);
   }
 
-  /** As its policies say: already the first message has to lie where it should. */
   /** Whether a partitioned topic says so: a log may be there or not. */
   async #isPartition(name: TopicName): Promise<boolean> {
     const topic = await this.#parts.partitioned.find(partitionedTopicOf(name));
@@ -477,7 +496,7 @@ export class ServedTopics implements Topics {
     const options = this.#parts.ledgerOptions(policies);
     // Opening would fence the next owner, or recreate a topic that it has deleted.
     this.#checkSession(name, epoch);
-    const log = await ledgers.open(managedLedgerName(name), options, new Map(properties).set(createdKey, String(clock.wallMs())), lease?.store);
+    const log = await ledgers.open(managedLedgerName(name), options, withIdentity(this.#parts, name, properties), lease?.store);
     const prepare = async (): Promise<RecoveredTopic> => {
       if (isNew && (await this.#creation.isPartitioned(name))) {
         await log.delete();

@@ -1,7 +1,7 @@
 import type { TopicName } from '@daybook/proto';
 import { parseTopicName } from '@daybook/proto';
 import type { BrokerConfig } from '../config.js';
-import type { BrokerApi, PeerServices } from '../contract/broker.js';
+import type { BrokerApi } from '../contract/broker.js';
 import { topicErrors } from '../contract/errors.js';
 import type { Topic } from '../contract/topic.js';
 import type {
@@ -14,15 +14,12 @@ import type {
   Transactions,
 } from '../contract/transactions.js';
 import { checkParticipant, coordinatorsTopic, transactionErrors } from '../contract/transactions.js';
-import type { OwnerCalls } from '../ownership/owner-calls.js';
 import type { TenantQuotas } from '../quotas/tenant-quotas.js';
 import type { CoordinatorRules } from './coordinator-state.js';
 
 export interface ClusterTransactionsParts {
   readonly config: BrokerConfig;
-  readonly ownerCalls: OwnerCalls;
-  readonly broker: Pick<BrokerApi, 'features' | 'partitionedTopics' | 'topics'> & { readonly quotas: Pick<TenantQuotas, 'account'> };
-  peersFor(brokerId: string): PeerServices;
+  readonly broker: Pick<BrokerApi, 'cluster' | 'features' | 'partitionedTopics' | 'topics'> & { readonly quotas: Pick<TenantQuotas, 'account'> };
 }
 
 /** Every persistent topic is one. */
@@ -60,12 +57,7 @@ export class ClusterTransactions implements Transactions {
   }
 
   call<N extends keyof TransactionCalls>(topic: TopicName, name: N, body: TransactionCallBody<N>): ReturnType<TransactionCalls[N]> {
-    const { ownerCalls, peersFor } = this.#parts;
-    const request = { topic: topic.full, name, body };
-    const result = ownerCalls.call(topic, ({ isSelf, brokerId }) =>
-      isSelf ? this.serve(request, topic) : peersFor(brokerId).callTransactions(brokerId, request),
-    );
-    return result as ReturnType<TransactionCalls[N]>;
+    return this.#parts.broker.cluster.at({ name: topic }).call('transaction', name, body as never) as ReturnType<TransactionCalls[N]>;
   }
 
   async serve({ name, body, topic: full }: TransactionRequest, topic: TopicName = parseTopicName(full)): Promise<unknown> {

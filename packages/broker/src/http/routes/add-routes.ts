@@ -18,6 +18,7 @@ import { addDiagnosisRoutes } from './diagnosis.js';
 import { addExplainRoutes } from './explain.js';
 import { addLookupRoutes } from './lookup.js';
 import { addNamespaceRoutes } from './namespaces.js';
+import { addOlderBrokerRoutes } from './older-brokers.js';
 import { addPartitionedTopicRoutes } from './partitioned-topics.js';
 import { addPeekRoutes } from './peek.js';
 import { addPermissionRoutes } from './permissions.js';
@@ -53,6 +54,7 @@ export function addRoutes(server: Routes, context: RouteContext, metrics: Metric
   addPermissionRoutes(routes, context);
   addResourceGroupOfNamespace(routes, context);
   addPolicySourceRoutes(routes, context);
+  addOlderBrokerRoutes(routes, context);
   addPolicyRoutes(routes, context);
   addExplainRoutes(routes, context);
   addSubscriptionRoutes(routes, context);

@@ -1,11 +1,12 @@
 import { parseTopicName, partitionedTopicOf, type TopicName, topicHash } from '@daybook/proto';
 import { inSlices } from '@daybook/runtime/internal';
 import { passes } from '../../auth/passes.js';
+import { requesterOf } from '../../compatibility/rest-calls.js';
+import type { BrokerCalls } from '../../contract/admin-calls.js';
+import { type BodyOf, resultsOf } from '../../contract/calls.js';
 import type { Identity } from '../../contract/gate.js';
-import { replicatorPrefix } from '../../contract/replication.js';
-import type { Topic } from '../../contract/topic.js';
 import { Refused } from '../../front-end/error-mapping.js';
-import { forwardedHeader, onceMoreWithoutOwner, textOfDone } from '../../front-end/forward.js';
+import { forwardedHeader } from '../../front-end/forward.js';
 import { type Bundles, bundleOf, bundlesOf, checkBundle, splitBundle } from '../../policies/bundles.js';
 import { requireSuperuser } from '../admit.js';
 import { type Answer, jsonAnswer, noContent } from '../answer.js';
@@ -24,22 +25,25 @@ export function addBundleRoutes(routes: Routes, context: RouteContext): void {
   });
   const clear = does('Clears the backlog of the matching subscriptions');
   const forget = does('Deletes the named subscription from each topic');
-  const skipAll = (topic: Topic, name: string, call: Call) => topic.skip(name, 'all', call.caller);
-  const remove = (topic: Topic, name: string, call: Call) => topic.deleteSubscription(name, false, call.caller);
   for (const [path, bundleIn] of [
     [one, () => undefined],
     [`${one}/:bundle`, (call: Call) => call.parameter('bundle')],
   ] as const) {
-    const onAll = (act: (call: Call, bundle: string | undefined) => Promise<unknown>) => async (call: Call) => {
-      const bundle = await existing(context, call, bundleIn(call));
-      return onEveryBroker(context, call, () => act(call, bundle));
+    const partOf = async (call: Call) => ({ namespaceName: call.namespaceName(), bundle: await existing(context, call, bundleIn(call)) });
+    const clearBacklog = async (call: Call): Promise<Answer> => {
+      const subscription = call.parameter('subscription') === '' ? undefined : call.subscription();
+      return onEveryBroker(context, call, 'clearBacklog', { ...(await partOf(call)), subscription });
     };
-    const onSubscriptions = (act: typeof skipAll) => onAll((call, bundle) => eachSubscription(context, call, bundle, act));
+    const unsubscribe = async (call: Call): Promise<Answer> => {
+      const body = { ...(await partOf(call)), subscription: call.subscription() };
+      await onEveryBroker(context, call, 'unsubscribe', { ...body, isCheck: true });
+      return onEveryBroker(context, call, 'unsubscribe', { ...body, isCheck: false });
+    };
     routes
       .add('PUT', `${path}/unload`, 'tenant admin', unload, (call) => unloadAll(context, call, bundleIn(call)))
-      .add('POST', `${path}/clearBacklog`, 'tenant admin', clear, onSubscriptions(skipAll))
-      .add('POST', `${path}/clearBacklog/:subscription`, 'tenant admin', clear, onSubscriptions(skipAll))
-      .add('POST', `${path}/unsubscribe/:subscription`, 'tenant admin', forget, onSubscriptions(remove));
+      .add('POST', `${path}/clearBacklog`, 'tenant admin', clear, clearBacklog)
+      .add('POST', `${path}/clearBacklog/:subscription`, 'tenant admin', clear, clearBacklog)
+      .add('POST', `${path}/unsubscribe/:subscription`, 'tenant admin', forget, unsubscribe);
   }
   const splitting = { type: 'object', properties: { unload: flag, splitAlgorithmName: text } };
   routes
@@ -63,12 +67,12 @@ export function addBundleRoutes(routes: Routes, context: RouteContext): void {
 
 /** Only a superuser's call changes where a bundle is served. */
 async function unloadAll(context: RouteContext, call: Call, asked: string | undefined): Promise<Answer> {
-  const { gate, topics } = context.broker;
+  const { gate } = context.broker;
   if (call.query.destinationBroker !== undefined) await requireSuperuser(gate, call.identity);
   const bundle = await existing(context, call, asked);
   const isFirst = call.headers[forwardedHeader] === undefined;
   if (bundle !== undefined && isFirst && (await passes(gate, 'superuser', call.identity as Identity, {}))) await place(context, call, bundle);
-  return onEveryBroker(context, call, () => topics.unloadAll(call.namespaceName(), bundle, call.caller));
+  return onEveryBroker(context, call, 'unload', { namespaceName: call.namespaceName(), bundle });
 }
 
 /** Says where a bundle is served from now on; without a destination its hash decides again. */
@@ -94,28 +98,9 @@ async function existing(context: RouteContext, call: Call, bundle: string | unde
   return bundle?.toLowerCase();
 }
 
-/** Does the same on all brokers; once more when one of them proves to be dead, as others have its topics then. */
-function onEveryBroker({ broker, forwarder }: RouteContext, call: Call, act: () => Promise<unknown>): Promise<Answer> {
-  const isFirst = call.headers[forwardedHeader] === undefined;
-  return onceMoreWithoutOwner(async () => {
-    const others = isFirst ? (await broker.liveBrokers()).filter((brokerId) => brokerId !== broker.brokerId) : [];
-    await Promise.all([act(), ...others.map(async (brokerId) => textOfDone(await forwarder.rest(call, brokerId)))]);
-    return noContent;
-  });
-}
-
-type SubscriptionAct = (topic: Topic, subscription: string, call: Call) => Promise<unknown>;
-
-/** Of the topics that this broker serves, or would: of each the one subscription that the path names, or all. */
-async function eachSubscription({ broker }: RouteContext, call: Call, bundle: string | undefined, act: SubscriptionAct): Promise<void> {
-  const asked = call.parameter('subscription') === '' ? undefined : call.subscription();
-  for (const name of await broker.topics.own(call.namespaceName(), bundle)) {
-    const topic = await broker.topics.load(name, { create: false }, call.caller);
-    const names = topic.subscriptionNames.filter((subscription) => asked === undefined || subscription === asked);
-    // A replicator's backlog is cleared only by its name.
-    if (asked?.startsWith(replicatorPrefix) && names.length === 0 && topic.internalStats().reading.has(asked)) names.push(asked);
-    for (const subscription of names) await act(topic, subscription, call);
-  }
+async function onEveryBroker<N extends keyof BrokerCalls>(context: RouteContext, call: Call, name: N, body: BodyOf<BrokerCalls[N]>): Promise<Answer> {
+  resultsOf(await context.broker.cluster.everywhere(requesterOf(context, call)).call(name, body));
+  return noContent;
 }
 
 async function topicsIn({ broker, clock }: RouteContext, call: Call, bundle: string): Promise<TopicName[]> {
@@ -127,7 +112,7 @@ async function topicsIn({ broker, clock }: RouteContext, call: Call, bundle: str
 
 /** New topics fall into the new bundles at once; those that are loaded follow, as they are served anew. */
 async function split(call: Call, context: RouteContext): Promise<Answer> {
-  const { directory, topics } = context.broker;
+  const { directory } = context.broker;
   const namespaceName = call.namespaceName();
   const bundle = (await existing(context, call, call.parameter('bundle'))) as string;
   const way = call.query.splitAlgorithmName ?? 'range_equally_divide';
@@ -140,7 +125,7 @@ async function split(call: Call, context: RouteContext): Promise<Answer> {
       return { ...before, bundles: splitBundle(bundles, bundle, at) };
     });
   }
-  return onEveryBroker(context, call, () => topics.unloadAll(namespaceName, bundle, call.caller));
+  return onEveryBroker(context, call, 'unload', { namespaceName, bundle });
 }
 
 async function whereToSplit(call: Call, context: RouteContext, { way, bundle }: { way: string; bundle: string }): Promise<number[]> {

@@ -5,7 +5,7 @@ import { checkAllowedClusters, checkReplicationClusters } from '../../policies/n
 import { type Answer, emptyAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { does, done, type JsonSchema, names, type Routes, tells } from '../route.js';
-import { addApplyClusterListsRoute, applyClusterLists } from './apply-cluster-lists.js';
+import { applyClusterLists } from './apply-cluster-lists.js';
 import { type RouteContext, requireNamespace } from './route-context.js';
 import { changeTopicPolicy, globalFlag } from './topic-policy-changes.js';
 
@@ -43,7 +43,6 @@ export function addClusterListRoutes(routes: Routes, context: RouteContext): voi
     await context.broker.replication.remoteTopics.spread(call.topic());
     return answer;
   };
-  addApplyClusterListsRoute(routes, context);
   routes
     .add('POST', `${namespace}/replication`, 'tenant admin', tells(setsClusters('namespace'), done, { body }), async (call) => {
       await set(call, 'replication_clusters', await replicationClusters(call));

@@ -1,6 +1,7 @@
 import { passes } from '../../auth/passes.js';
+import { requesterOf } from '../../compatibility/rest-calls.js';
 import { Refused } from '../../front-end/error-mapping.js';
-import { liveTopics, lookUpTopics } from '../../front-end/lookups.js';
+import { lookUpTopics } from '../../front-end/lookups.js';
 import { directoryErrors } from '../../policies/errors.js';
 import { policyTable } from '../../policies/policy-table.js';
 import { requireSuperuser } from '../admit.js';
@@ -9,8 +10,7 @@ import { jsonAnswer, noContent, textAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { does, force, type JsonSchema, names, notYet, object, oneOf, plainText, type Routes, tells, text } from '../route.js';
 import { addClusterListRoutes, requireReplicationSupport } from './cluster-lists.js';
-import { checkForceAllowed, forceDeleteNamespace } from './forced-deletion.js';
-import { type RouteContext, requireNamespace } from './route-context.js';
+import { checkForceAllowed, type RouteContext, requireNamespace } from './route-context.js';
 import { namesAnswer } from './topic-names.js';
 
 const one = '/admin/v2/namespaces/:tenant/:namespace';
@@ -51,7 +51,7 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
       const name = call.namespaceName();
       if ((await directory.namespace(name)) === undefined) throw new Refused(404, `Namespace ${name} does not exist.`);
       if (call.flag('force')) await checkForceAllowed(context, 'Namespace');
-      await (call.flag('force') ? forceDeleteNamespace(context, call, name) : directory.deleteNamespace(name));
+      await (call.flag('force') ? broker.admin.deleteNamespace(name, requesterOf(context, call)) : directory.deleteNamespace(name));
       return noContent;
     })
     .add(
@@ -64,7 +64,12 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
       async (call) => {
         const name = call.namespaceName();
         await requireNamespace(broker, name);
-        return lookUpTopics(broker, { namespaceName: name, mode: call.query.mode }, () => liveTopics(context, call, name), namesAnswer);
+        return lookUpTopics(
+          broker,
+          { namespaceName: name, mode: call.query.mode },
+          () => broker.admin.liveTopics(name, requesterOf(context, call)),
+          namesAnswer,
+        );
       },
     )
     .add('GET', `${one}/bundles`, 'namespace user', tells("Returns a namespace's bundles", object('boundaries, numBundles')), async (call) =>

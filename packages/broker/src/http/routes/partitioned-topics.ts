@@ -1,8 +1,8 @@
 import { hasPartitionMark, type TopicName } from '@daybook/proto';
 import { inSlices, mapInSteps } from '@daybook/runtime/internal';
+import { requesterOf } from '../../compatibility/rest-calls.js';
 import { topicErrors } from '../../contract/errors.js';
-import type { TopicStats } from '../../contract/topic-stats.js';
-import { Refused, statusOf } from '../../front-end/error-mapping.js';
+import { Refused } from '../../front-end/error-mapping.js';
 import { checkClassicTopic, lookUpPartitions } from '../../front-end/lookups.js';
 import { refuseOnScalable } from '../../front-end/scalable-for-client.js';
 import { isSystemTopic } from '../../policies/names.js';
@@ -13,10 +13,9 @@ import { isJsonObject } from '../json-body.js';
 import { does, flag, force, type JsonSchema, names, object, query, type Routes, tells } from '../route.js';
 import { slicedJsonAnswer } from '../sliced-json.js';
 import { eachPartition, forPartition, type PartitionResult } from './each-partition.js';
-import { forceDeleteTopic } from './forced-deletion.js';
 import { togetherOf } from './partitioned-stats.js';
-import { fenceAndCheckGrowth, onOwner, partitionsOf, type RouteContext, requireNamespace, requireUnreplicated } from './route-context.js';
-import { topicActs } from './topic-acts.js';
+import { onOwner, partitionsOf, type RouteContext, requireNamespace, requireUnreplicated } from './route-context.js';
+import { lastMessageId, topicActs } from './topic-acts.js';
 import { statsFlags } from './topic-stats-options.js';
 
 const namespace = '/admin/v2/persistent/:tenant/:namespace';
@@ -76,7 +75,7 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
         const name = call.topic();
         const { partitions } = asked(call);
         return onOwner(context, call, name, async () => {
-          await partitionedTopics.grow(name, partitions, call.caller, () => lastSequenceIds(context, call));
+          await broker.admin.grow(name, partitions, requesterOf(context, call));
           if (!call.flag('updateLocalTopicOnly')) await context.broker.replication.remoteTopics.spread(name);
           return noContent;
         });
@@ -107,9 +106,9 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
 async function terminatePartitioned(call: Call, context: RouteContext): Promise<Answer> {
   await refuseOnScalable(context.broker, call.topic(), 'Termination');
   const refusal = 'Termination of a non-partitioned topic is not allowed using partitioned-terminate, please use terminate commands';
-  const answers = await askEach(context, call, 'terminate', new Refused(405, refusal));
-  if (await fenceAndCheckGrowth(context, call.topic(), answers.length)) return terminatePartitioned(call, context);
-  return jsonAnswer(Object.fromEntries(answers.map(({ partition, answer }) => [partition.partition, answer])));
+  if ((await partitionsOf(context, call.topic())).length === 0) throw new Refused(405, refusal);
+  const positions = await context.broker.admin.apply(call.topic(), { kind: 'terminate' }, requesterOf(context, call));
+  return jsonAnswer({ ...positions.map(lastMessageId) });
 }
 
 function addPartitionedStats(routes: Routes, context: RouteContext): void {
@@ -177,11 +176,8 @@ export async function askPartitions(
 ): Promise<PartitionAnswer[]> {
   const name = call.topic();
   const results = await eachPartition(context.clock, { name, partitions }, (partition) =>
-    onOwner(
-      context,
-      { ...forPartition(call, partition, what), body: Buffer.alloc(0), method: what === 'terminate' ? 'POST' : 'GET' },
-      partition,
-      async () => topicActs[what](await context.broker.topics.load(partition, { create: false }, call.caller), call, context.broker),
+    onOwner(context, { ...forPartition(call, partition, what), body: Buffer.alloc(0), method: 'GET' }, partition, async () =>
+      topicActs[what](await context.broker.topics.load(partition, { create: false }, call.caller), call, context.broker),
     ),
   );
   const parse = (result: PartitionResult): PartitionAnswer => {
@@ -191,39 +187,18 @@ export async function askPartitions(
   return inSlices(context.clock, name.tenant, mapInSteps(results, 10, parse));
 }
 
-/** The highest sequence id of each deduplicated producer over all partitions. */
-async function lastSequenceIds(context: RouteContext, call: Call): Promise<ReadonlyMap<string, bigint>> {
-  const highest = new Map<string, bigint>();
-  const answers = await askEach(context, call, 'internal/sequenceIds', new Refused(404, `Topic ${call.topic().full} not found.`)).catch(
-    (error: unknown) => {
-      // A non-persistent topic has none, and a broker of an earlier release cannot tell.
-      if (statusOf(error) === 405) return [];
-      throw error;
-    },
-  );
-  for (const [name, text] of answers.flatMap(({ answer }) => Object.entries(answer))) {
-    const id = BigInt(String(text));
-    if (id >= (highest.get(name) ?? id)) highest.set(name, id);
-  }
-  return highest;
-}
-
 async function createPartitioned(call: Call, context: RouteContext): Promise<Answer> {
   const name = call.topic();
-  const { partitions, properties } = asked(call);
+  const topic = asked(call);
   if (hasPartitionMark(name.local)) throw new Refused(412, "Partitioned Topic Name should not contain '-partition-'");
   if (isSystemTopic(name)) throw topicErrors.EXISTS();
   return onOwner(context, call, name, async () => {
-    const { partitionedTopics } = context.broker;
-    // Something had stopped its deletion.
-    await partitionedTopics.finishDeletion(name, (partition, scope) => forceDeleteTopic(context, call, partition, scope));
-    await (name.isScalable ? context.broker.scalableTopics : partitionedTopics).create(name, partitions, properties, call.caller);
+    await context.broker.admin.createPartitioned(name, topic, requesterOf(context, call));
     if (!call.flag('createLocalTopicOnly')) await context.broker.replication.remoteTopics.spread(name);
     return noContent;
   });
 }
 
-/** First everybody is asked whether the topic is in use: a refusal must leave every partition as it is. */
 export async function deletePartitioned(call: Call, context: RouteContext): Promise<Answer> {
   const name = call.topic();
   const { broker } = context;
@@ -232,24 +207,11 @@ export async function deletePartitioned(call: Call, context: RouteContext): Prom
     if (!(await broker.topics.exists(name))) throw new Refused(404, `Topic ${name.full} not found.`);
     throw new Refused(409, `${name.full} is a non-partitioned topic. Instead of calling delete-partitioned-topic please call delete.`);
   }
-  if (!force && (await partitionsOf(context, name)).length > 0) {
-    await requireUnreplicated(broker, name);
-    const stats = await askEach(context, call, 'stats', new Refused(404, `Topic ${name.full} not found.`));
-    if (stats.some(({ answer }) => isInUse(answer))) throw new Refused(412, 'Topic has active producers/subscriptions');
-  }
-  return onOwner(context, call, name, async () => {
-    await broker.partitionedTopics.delete(name, { force }, (partition, scope) => forceDeleteTopic(context, call, partition, scope), call.caller);
-    return noContent;
+  if (!force && (await partitionsOf(context, name)).length > 0) await requireUnreplicated(broker, name);
+  await broker.admin.deletePartitioned(name, { force }, requesterOf(context, call)).catch((error: unknown) => {
+    throw topicErrors.IN_USE.is(error) ? new Refused(412, 'Topic has active producers/subscriptions') : error;
   });
-}
-
-function isInUse(stats: Record<string, unknown>): boolean {
-  const { publishers, subscriptions, replication } = stats as unknown as TopicStats;
-  return (
-    publishers.length > 0 ||
-    Object.values(replication).some(({ inboundConnection }) => inboundConnection !== undefined) ||
-    Object.values(subscriptions).some(({ consumers }) => consumers.length > 0)
-  );
+  return noContent;
 }
 
 /** How many partitions the body wants, and with which properties. */

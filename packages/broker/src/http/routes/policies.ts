@@ -12,7 +12,7 @@ import { does, done, flag, query, type Routes, tells, text } from '../route.js';
 import { deleteBundle } from './bundles.js';
 import { addBacklogQuota, addBookieAffinity, addSubscriptionRates } from './policies-in-parts.js';
 import { onTopic, type RouteContext, requireNamespace, requireTopic } from './route-context.js';
-import { addPolicyRefreshRoute, askedPolicies, changeTopicPolicy, scopeFlags } from './topic-policy-changes.js';
+import { askedPolicies, changeTopicPolicy, scopeFlags } from './topic-policy-changes.js';
 
 const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
@@ -28,7 +28,6 @@ export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
   addSubscriptionRates(routes, context);
   addBookieAffinity(routes, context);
   addTopicPoliciesDeletion(routes, context);
-  addPolicyRefreshRoute(routes, context);
   addLevel(routes, 'namespace', namespacePath, {
     require: (call) => requireNamespace(broker, call.namespaceName()),
     get: async (call, policy) =>

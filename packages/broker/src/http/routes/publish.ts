@@ -1,9 +1,9 @@
 import { partitionOf, stringifyJson, type TopicName } from '@daybook/proto';
 import { publishAtLegacyOwner } from '../../compatibility/legacy-rest.js';
-import { topicErrors } from '../../contract/errors.js';
+import { isChangingHands, topicErrors } from '../../contract/errors.js';
 import { Refused } from '../../front-end/error-mapping.js';
 import { OwnerDead } from '../../front-end/forward.js';
-import { atOwner, isChangingHands } from '../../front-end/locate-topic.js';
+import { atOwner } from '../../front-end/locate-topic.js';
 import { layoutForClient, refuseOnScalable } from '../../front-end/scalable-for-client.js';
 import { PartitionRouter } from '../../routing/partition-router.js';
 import { type Answer, jsonAnswer } from '../answer.js';

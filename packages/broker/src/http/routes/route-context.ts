@@ -1,15 +1,17 @@
 import { partitionOf, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
+import { requesterOf } from '../../compatibility/rest-calls.js';
+import type { Action } from '../../contract/admin-calls.js';
 import type { BrokerApi } from '../../contract/broker.js';
-import { topicErrors } from '../../contract/errors.js';
+import { isChangingHands, topicErrors } from '../../contract/errors.js';
 import type { Topic } from '../../contract/topic.js';
 import { partitionIndexes } from '../../contract/topic-groups.js';
 import type { ClientConnections } from '../../front-end/client-connections.js';
 import { Refused } from '../../front-end/error-mapping.js';
 import { type ForwardedCall, type Forwarder, onceMoreWithoutOwner } from '../../front-end/forward.js';
-import { atOwner, isChangingHands } from '../../front-end/locate-topic.js';
+import { atOwner } from '../../front-end/locate-topic.js';
 import type { Peers } from '../../routing/peers/peers.js';
-import type { Answer } from '../answer.js';
+import { type Answer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
 import type { MessagePublisher } from '../message-publisher.js';
 import { answerForAll, eachPartition, forPartition } from './each-partition.js';
@@ -32,49 +34,26 @@ export interface RouteContext {
 
 export const patienceMs = 5000;
 
-/**
- * Runs `act` on the broker that serves the topic: here, or by forwarding the call. A topic that is changing hands is waited for a little.
- * `beforeAttempt` runs after each lookup, and throws to prevent the local or forwarded attempt.
- */
-export function onOwner(
-  context: RouteContext,
-  call: ForwardedCall,
-  name: TopicName,
-  act: () => Promise<Answer>,
-  beforeAttempt?: () => void,
-): Promise<Answer> {
-  const actHere = (): Promise<Answer> => {
-    beforeAttempt?.();
-    return act();
-  };
+/** Runs `act` on the broker that serves the topic: here, or by forwarding the call. A topic that is changing hands is waited for a little. */
+export function onOwner(context: RouteContext, call: ForwardedCall, name: TopicName, act: () => Promise<Answer>): Promise<Answer> {
   return onceMoreWithoutOwner(async () => {
-    const done = await atOwner({ ...context, topic: name, patienceMs, passes: isChangingHands }, actHere);
-    if (done.kind === 'here') return done.result;
-    beforeAttempt?.();
-    return await context.forwarder.rest(call, done.brokerId);
+    const done = await atOwner({ ...context, topic: name, patienceMs, passes: isChangingHands }, act);
+    return done.kind === 'here' ? done.result : await context.forwarder.rest(call, done.brokerId);
   });
 }
 
-/** As {@link onOwner}, for a partitioned topic on the brokers of all its partitions. `admit` may refuse that before any of them acts. */
-export async function onOwners(
-  context: RouteContext,
-  call: Call,
-  name: TopicName,
-  act: (one: TopicName) => Promise<Answer>,
-  admit = (_partitions: readonly TopicName[], actOnAll: () => Promise<Answer>): Promise<Answer> => actOnAll(),
-): Promise<Answer> {
+/** Applies an action to the call's topic, whatever its shape. */
+export async function applyTo(context: RouteContext, call: Call, action: Action): Promise<Answer> {
+  await context.broker.admin.apply(call.topic(), action, requesterOf(context, call));
+  return noContent;
+}
+
+/** As {@link onOwner}, for a partitioned topic on the brokers of all its partitions. For reads, and for changes that delete nothing. */
+export async function onOwners(context: RouteContext, call: Call, name: TopicName, act: (one: TopicName) => Promise<Answer>): Promise<Answer> {
   const partitions = await partitionsOf(context, name);
-  if (partitions.length === 0) {
-    try {
-      return await onOwner(context, call, name, () => act(name));
-    } catch (error) {
-      // It was made in this very moment, as its namespace wants new topics to be so.
-      if (topicErrors.IS_PARTITIONED.is(error)) return onOwners(context, call, name, act, admit);
-      throw error;
-    }
-  }
-  return admit(partitions, async () =>
-    answerForAll(await eachPartition(context.clock, { name, partitions }, (one) => onOwner(context, forPartition(call, one), one, () => act(one)))),
+  if (partitions.length === 0) return onOwner(context, call, name, () => act(name));
+  return answerForAll(
+    await eachPartition(context.clock, { name, partitions }, (one) => onOwner(context, forPartition(call, one), one, () => act(one))),
   );
 }
 
@@ -102,13 +81,10 @@ export async function partitionsOf({ broker }: RouteContext, name: TopicName): P
   return topic === undefined || topic.isDeleting ? [] : partitionIndexes(topic).map((index) => partitionOf(name, index));
 }
 
-/**
- * Makes future partitions inherit a change that the caller has applied to `count` partitions.
- * Returns true if the topic has grown meanwhile, in which case the caller must repeat the change.
- */
-export async function fenceAndCheckGrowth(context: RouteContext, name: TopicName, count: number): Promise<boolean> {
-  await context.broker.partitionedTopics.fenceGrowth(name);
-  return (await partitionsOf(context, name)).length > count;
+/** Refuses `?force=true` unless the broker setting allows it. */
+export async function checkForceAllowed({ broker }: RouteContext, kind: 'Namespace' | 'Tenant'): Promise<void> {
+  if (await broker.settings.isEnabled(`forceDelete${kind}Allowed`)) return;
+  throw new Refused(405, `Broker doesn't allow forced deletion of ${kind.toLowerCase()}s: enable the setting forceDelete${kind}Allowed`);
 }
 
 export async function requireNamespace(broker: Pick<BrokerApi, 'directory'>, namespaceName: string): Promise<Record<string, unknown>> {

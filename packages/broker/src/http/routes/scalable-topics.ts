@@ -1,9 +1,10 @@
 import { partitionOf, type TopicName } from '@daybook/proto';
 import { scalableNameOf } from '@daybook/proto/internal';
+import { requesterOf } from '../../compatibility/rest-calls.js';
+import type { Action } from '../../contract/admin-calls.js';
 import { topicErrors } from '../../contract/errors.js';
 import type { Layout, LayoutChange } from '../../contract/scalable-topics.js';
 import { managedKey } from '../../contract/scalable-topics.js';
-import type { Topic } from '../../contract/topic.js';
 import type { TopicStats } from '../../contract/topic-stats.js';
 import { Refused } from '../../front-end/error-mapping.js';
 import { isSystemTopic } from '../../policies/names.js';
@@ -12,10 +13,8 @@ import { scalingPolicyField } from '../../scalable/scaling-policy.js';
 import { type Answer, jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
 import { does, force, names, object, query, type Routes, tells, text } from '../route.js';
-import { answerForAll, eachPartition, forPartition } from './each-partition.js';
-import { forceDeleteTopic } from './forced-deletion.js';
 import { askEach, askPartitions, deletePartitioned } from './partitioned-topics.js';
-import { onOwner, partitionsOf, type RouteContext, requireNamespace } from './route-context.js';
+import { applyTo, onOwner, type RouteContext, requireNamespace } from './route-context.js';
 import { scalableStats, segmentStats } from './scalable-stats.js';
 import { propertiesOf, propertiesSchema } from './topic-properties.js';
 
@@ -42,8 +41,11 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
       if (isSystemTopic(name)) throw topicErrors.SYSTEM_TOPIC(name.full);
       const segmentsCount = wholeNumber('numInitialSegments', call.query.numInitialSegments ?? '1');
       return onOwner(context, call, name, async () => {
-        await broker.partitionedTopics.finishDeletion(name, (partition, scope) => forceDeleteTopic(context, call, partition, scope));
-        await scalableTopics.create(name, segmentsCount, propertiesOf(call), call.caller);
+        await broker.admin.createPartitioned(
+          { ...name, isScalable: true },
+          { partitions: segmentsCount, properties: propertiesOf(call) },
+          requesterOf(context, call),
+        );
         return noContent;
       });
     })
@@ -98,7 +100,7 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
 
 function addChangeRoutes(routes: Routes, { broker }: RouteContext): void {
   const change = async (call: Call, how: LayoutChange): Promise<Answer> => {
-    await broker.scalableTopics.change(call.topic('topic'), how, call.caller);
+    await broker.admin.changeLayout(call.topic('topic'), how, call);
     return noContent;
   };
   const rebucket = does('Replaces a segment by one with another number of entry buckets', { querystring: query({ bucketCount: text }) });
@@ -128,7 +130,7 @@ function addMigrationRoute(routes: Routes, context: RouteContext): void {
     const partitions = call.flag('force') ? [] : await askEach(context, call, 'stats', new Refused(404, 'Topic not found'));
     if (partitions.some(({ answer }) => hasClassicClients(answer as unknown as TopicStats)))
       throw new Refused(409, `Classic Pulsar clients are connected to ${name.full}, and cannot follow a layout: close them, or use force`);
-    await broker.scalableTopics.migrate(name, call.caller);
+    await broker.admin.changeLayout(name, 'convert', call);
     return noContent;
   });
 }
@@ -142,19 +144,10 @@ function hasClassicClients({ publishers, subscriptions }: TopicStats): boolean {
 }
 
 function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
-  const { broker, clock } = context;
-  /** Forwards the call as `below` of each segment's subscription. */
-  const onSegments = async (call: Call, below: string, act: (segment: Topic) => Promise<void>): Promise<Answer> => {
-    const name = call.topic('topic');
-    await broker.scalableTopics.layoutOf(name);
-    const path = `subscription/${encodeURIComponent(call.subscription())}${below}`;
-    const results = await eachPartition(clock, { name, partitions: await partitionsOf(context, name) }, (segment) => {
-      const onward = forPartition({ ...call, url: '', body: Buffer.alloc(0) }, segment, path);
-      return onOwner(context, onward, segment, async () =>
-        act(await broker.topics.load(segment, { create: false }, call.caller)).then(() => noContent),
-      );
-    });
-    return answerForAll(results);
+  const { broker } = context;
+  const onSegments = async (call: Call, action: Action): Promise<Answer> => {
+    await broker.scalableTopics.layoutOf(call.topic('topic'));
+    return applyTo(context, call, action);
   };
   const creation = does('Creates a subscription at the start of the active segments', {
     querystring: query({ type: text }),
@@ -169,20 +162,17 @@ function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
       return noContent;
     })
     .add('DELETE', subscriptionPath, 'consumer', does('Deletes a subscription without consumers from all segments'), (call) =>
-      onSegments(call, '', (segment) => segment.deleteSubscription(call.subscription(), false, call.caller)),
+      onSegments(call, { kind: 'unsubscribe', subscription: call.subscription(), isForced: false }),
     )
     .add('POST', `${subscriptionPath}/skip-all`, 'consumer', does("Clears a subscription's backlog in all segments"), (call) =>
-      onSegments(call, '/skip_all', (segment) => segment.skip(call.subscription(), 'all', call.caller)),
+      onSegments(call, { kind: 'skip', subscription: call.subscription() }),
     )
     .add(
       'POST',
       `${subscriptionPath}/seek`,
       'consumer',
       does('Moves a subscription to a time', { querystring: query({ timestamp: text }) }),
-      (call) => {
-        const publishTimeMs = wholeNumber('timestamp', call.query.timestamp);
-        return onSegments(call, `/resetcursor/${publishTimeMs}`, (segment) => segment.seek(call.subscription(), { publishTimeMs }, call.caller));
-      },
+      (call) => onSegments(call, { kind: 'seek', subscription: call.subscription(), publishTimeMs: wholeNumber('timestamp', call.query.timestamp) }),
     );
 }
 

@@ -1,14 +1,14 @@
 import type { Position } from '@daybook/proto';
 import type { Topic } from '../../contract/topic.js';
 import { Refused } from '../../front-end/error-mapping.js';
-import { type Answer, emptyAnswer, jsonAnswer, noContent } from '../answer.js';
+import { type Answer, emptyAnswer, jsonAnswer } from '../answer.js';
 import { messageId } from '../answer-schemas.js';
 import type { Call } from '../call.js';
 import { withReadMemory } from '../request-memory.js';
 import { does, type JsonSchema, notYet, oneOf, type Routes, tells } from '../route.js';
 import { addOffloadRoutes } from './offload.js';
 import { messageAnswer, rawMessage } from './peek.js';
-import { onOneTopic, onTopic, type RouteContext } from './route-context.js';
+import { applyTo, onOneTopic, onTopic, type RouteContext } from './route-context.js';
 
 const one = '/admin/v2/persistent/:tenant/:namespace/:topic';
 const wholeNumber: JsonSchema = { type: 'string', pattern: '^-?\\d{1,19}$', title: 'whole number' };
@@ -49,10 +49,7 @@ export function addStorageRoutes(routes: Routes, context: RouteContext): void {
       }),
     )
     .add('DELETE', `${one}/truncate`, 'topic admin', does('Truncates a topic: subscriptions continue with the next published message'), (call) =>
-      onTopic(context, call, call.topic(), async ({ storage }) => {
-        await storage.truncate(call.caller);
-        return noContent;
-      }),
+      applyTo(context, call, { kind: 'truncate' }),
     );
   addIndex(routes);
   addOffloadRoutes(routes, context);

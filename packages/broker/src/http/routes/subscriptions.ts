@@ -1,14 +1,12 @@
-import { entryId, ledgerId, type Position, type TopicName } from '@daybook/proto';
+import { entryId, ledgerId, type Position } from '@daybook/proto';
 import { topicErrors } from '../../contract/errors.js';
 import type { BacklogAnalysis, InitialPosition } from '../../contract/topic.js';
-import type { TopicStats } from '../../contract/topic-stats.js';
-import { Refused, statusOf } from '../../front-end/error-mapping.js';
+import { Refused } from '../../front-end/error-mapping.js';
 import { type Answer, jsonAnswer, noContent, notSupported, Unreadable } from '../answer.js';
 import type { Call } from '../call.js';
 import { isJsonObject, type JsonValue } from '../json-body.js';
 import { does, flag, force, type JsonSchema, names, notYet, object, type Routes, tells } from '../route.js';
-import { askPartitions } from './partitioned-topics.js';
-import { fenceAndCheckGrowth, onOneTopic, onOwners, onTopic, partitionsOf, type RouteContext } from './route-context.js';
+import { applyTo, onOneTopic, onTopic, type RouteContext } from './route-context.js';
 import { propertiesSchema, textsOf } from './topic-properties.js';
 
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
@@ -45,7 +43,7 @@ export function addSubscriptionRoutes(routes: Routes, context: RouteContext): vo
       (call) => createSubscription(call, context),
     )
     .add('DELETE', one, 'consumer', does('Deletes a subscription; requires force if it has consumers', { querystring: force }), (call) =>
-      deleteSubscription(call, context),
+      applyTo(context, call, { kind: 'unsubscribe', subscription: call.subscription(), isForced: call.flag('force') }),
     );
   addPlaceRoutes(routes, context);
   addSkipRoute(routes, context);
@@ -64,10 +62,7 @@ export function addSubscriptionRoutes(routes: Routes, context: RouteContext): vo
 function addPlaceRoutes(routes: Routes, context: RouteContext): void {
   routes
     .add('POST', `${one}/skip_all`, 'consumer', does("Clears a subscription's backlog"), (call) =>
-      onTopic(context, call, call.topic(), async (topic) => {
-        await topic.skip(call.subscription(), 'all', call.caller);
-        return noContent;
-      }),
+      applyTo(context, call, { kind: 'skip', subscription: call.subscription() }),
     )
     .add(
       'POST',
@@ -76,13 +71,7 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
       does('Resets a subscription to a publish time', {
         params: { type: 'object', properties: { time: wholeNumber('ms since 1970') } },
       }),
-      (call) => {
-        const publishTimeMs = Number(call.parameter('time'));
-        return onTopic(context, call, call.topic(), async (topic) => {
-          await topic.seek(call.subscription(), { publishTimeMs }, call.caller);
-          return noContent;
-        });
-      },
+      (call) => applyTo(context, call, { kind: 'seek', subscription: call.subscription(), publishTimeMs: Number(call.parameter('time')) }),
     )
     .add('POST', `${one}/resetcursor`, 'consumer', does('Resets a subscription to a message, or to just after it', { body: startSchema }), (call) => {
       const to = requiredPosition(call.json());
@@ -96,13 +85,7 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
       `${one}/expireMessages/:seconds`,
       'consumer',
       does("Expires a subscription's messages older than the given age", { params: { type: 'object', properties: { seconds: wholeNumber('s') } } }),
-      (call) => {
-        const publishTimeMs = secondsAgo(call, context);
-        return onTopic(context, call, call.topic(), async (topic) => {
-          await topic.expire(call.subscription(), { publishTimeMs }, call.caller);
-          return noContent;
-        });
-      },
+      (call) => expire(call, context, call.subscription()),
     )
     .add('POST', `${one}/expireMessages`, 'consumer', does("Expires a subscription's messages up to a message id", { body: startSchema }), (call) => {
       const to = requiredPosition(call.json());
@@ -118,20 +101,7 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
       does('Expires messages older than the given age on all subscriptions', {
         params: { type: 'object', properties: { seconds: wholeNumber('s') } },
       }),
-      (call) => {
-        const publishTimeMs = secondsAgo(call, context);
-        return onTopic(context, call, call.topic(), async (topic) => {
-          const idle: unknown[] = [];
-          for (const subscription of topic.subscriptionNames) {
-            await topic.expire(subscription, { publishTimeMs }, call.caller).catch((error: unknown) => {
-              if (!topicErrors.NOTHING_TO_EXPIRE.is(error)) throw error;
-              idle.push(error);
-            });
-          }
-          if (idle.length > 0 && idle.length === topic.subscriptionNames.length) throw idle[0];
-          return noContent;
-        });
-      },
+      (call) => expire(call, context, undefined),
     );
 }
 
@@ -196,40 +166,15 @@ function analysisJson({ entries, messages, first, last, isAborted }: BacklogAnal
 }
 
 function createSubscription(call: Call, context: RouteContext): Promise<Answer> {
-  const name = call.topic();
   const subscription = call.subscription();
   const body = call.json();
-  const initial = initialPosition(body);
-  const properties = isJsonObject(body) && isJsonObject(body.properties) ? textsOf(body.properties) : undefined;
-  const create = async (topic: TopicName): Promise<Answer> => {
-    await context.broker.topics.createSubscription(topic, subscription, initial, call.caller);
-    if (call.flag('replicated') || properties !== undefined) {
-      const { storage } = await context.broker.topics.load(topic, { create: false }, call.caller);
-      await storage.setNotes(subscription, {
-        ...(call.flag('replicated') && { isReplicated: true }),
-        ...(properties !== undefined && { properties }),
-      });
-    }
-    return noContent;
-  };
-  return onOwners(context, call, name, create, async (partitions, onAll) => {
-    const answer = await context.broker.quotas.admitToPartitions({ name, partitions }, subscription, onAll);
-    if (!(await fenceAndCheckGrowth(context, name, partitions.length))) return answer;
-    return createSubscription(call, context).catch((error: unknown) => (statusOf(error) === 409 ? answer : Promise.reject(error)));
-  });
-}
-
-/** Checks all partitions for consumers first, so that a refused request drops no backlog. */
-async function deleteSubscription(call: Call, context: RouteContext): Promise<Answer> {
-  const [name, subscription, isForced] = [call.topic(), call.subscription(), call.flag('force')];
-  const partitions = isForced || name.domain === 'non-persistent' ? [] : await partitionsOf(context, name);
-  for (const { answer } of await askPartitions(context, call, 'stats', partitions)) {
-    const subscriptions = new Map(Object.entries(answer.subscriptions as TopicStats['subscriptions']));
-    if (subscriptions.get(subscription)?.consumers.length) throw topicErrors.SUBSCRIPTION_IN_USE();
-  }
-  return onTopic(context, call, name, async (topic) => {
-    await topic.deleteSubscription(subscription, isForced, call.caller);
-    return noContent;
+  const properties = isJsonObject(body) && isJsonObject(body.properties) ? [...textsOf(body.properties)] : undefined;
+  return applyTo(context, call, {
+    kind: 'subscribe',
+    subscription,
+    initial: initialPosition(body),
+    isReplicated: call.flag('replicated'),
+    properties,
   });
 }
 
@@ -255,10 +200,10 @@ function requiredPosition(body: JsonValue | undefined): InitialPosition {
   return initialPosition(body);
 }
 
-function secondsAgo(call: Call, { clock }: RouteContext): number {
-  const seconds = Number(call.parameter('seconds'));
-  if (seconds < 0) throw new Refused(412, 'The expiry time must be 0 seconds or more');
-  return clock.wallMs() - seconds * 1000;
+function expire(call: Call, context: RouteContext, subscription: string | undefined): Promise<Answer> {
+  const ageSeconds = Number(call.parameter('seconds'));
+  if (ageSeconds < 0) throw new Refused(412, 'The expiry time must be 0 seconds or more');
+  return applyTo(context, call, { kind: 'expire', subscription, ageSeconds, publishTimeMs: context.clock.wallMs() - ageSeconds * 1000 });
 }
 
 /** How many messages, or the id of one. */

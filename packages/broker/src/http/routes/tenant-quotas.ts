@@ -1,6 +1,7 @@
+import { requesterOf } from '../../compatibility/rest-calls.js';
+import { resultsOf } from '../../contract/calls.js';
 import { type QuotaValues, quotaNames, quotaUnits, sumOfUsage } from '../../contract/quotas.js';
 import { Refused } from '../../front-end/error-mapping.js';
-import { askBroker } from '../../front-end/forward.js';
 import { jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
 import { does, type JsonSchema, type Routes, tells } from '../route.js';
@@ -23,7 +24,6 @@ const usageSchema: JsonSchema = { type: 'object', properties: Object.fromEntries
 export function addTenantQuotaRoutes(routes: Routes, context: RouteContext): void {
   const { quotas } = context.broker;
   const path = `${tenantPath}/quotas`;
-  const ofBroker = { ...tells("Returns this broker's part of a tenant's usage", quotasSchema), hide: true };
   routes
     .add('GET', path, 'tenant admin', tells("Returns a tenant's quotas", quotasSchema), async (call) => jsonAnswer(await quotas.get(call.tenant())))
     .add('PUT', path, 'superuser', does("Replaces a tenant's quotas", { body: quotasSchema }), async (call) => {
@@ -37,11 +37,7 @@ export function addTenantQuotaRoutes(routes: Routes, context: RouteContext): voi
     })
     .add('GET', `${tenantPath}/usage`, 'tenant admin', tells("Returns a tenant's usage and limit for each quota", usageSchema), async (call) =>
       jsonAnswer(await usageOf(context, call)),
-    )
-    .add('GET', `${tenantPath}/internal/usage`, 'tenant admin', ofBroker, async (call) => {
-      await quotas.get(call.tenant());
-      return jsonAnswer(await quotas.brokerUsage(call.tenant()));
-    });
+    );
 }
 
 function givenQuotas(call: Call): QuotaValues {
@@ -61,10 +57,10 @@ async function usageOf(context: RouteContext, call: Call): Promise<Record<string
   const limits = { maxNamespaces: await settings.limit('maxNamespacesPerTenant'), ...(await quotas.get(tenant)) };
   const refusal = features.refusal('tenantQuotas');
   if (refusal !== undefined) throw refusal;
-  const url = `/admin/v2/tenants/${encodeURIComponent(tenant)}/internal/usage`;
-  const ofBrokers = (await broker.liveBrokers()).map((brokerId) =>
-    brokerId === broker.brokerId ? quotas.brokerUsage(tenant) : askBroker<QuotaValues>(context, call, { url, brokerId }),
-  );
-  const used = sumOfUsage(await Promise.all([quotas.storedUsage(tenant), ...ofBrokers]));
+  const [stored, ofBrokers] = await Promise.all([
+    quotas.storedUsage(tenant),
+    broker.cluster.everywhere(requesterOf(context, call)).call('usage', { tenant }),
+  ]);
+  const used = sumOfUsage([stored, ...resultsOf(ofBrokers)]);
   return Object.fromEntries(quotaNames.map((name) => [name, { used: used[name], limit: limits[name] ?? 0 }]));
 }

@@ -1,11 +1,11 @@
+import { requesterOf } from '../../compatibility/rest-calls.js';
 import type { TenantInfo } from '../../contract/broker.js';
 import { Refused } from '../../front-end/error-mapping.js';
 import { checkClustersExist } from '../../policies/directory.js';
 import { jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
 import { does, force, type JsonSchema, names, type Routes, tells } from '../route.js';
-import { checkForceAllowed, forceDeleteTenant } from './forced-deletion.js';
-import type { RouteContext } from './route-context.js';
+import { checkForceAllowed, type RouteContext } from './route-context.js';
 
 const tenantSchema: JsonSchema = {
   type: ['object', 'null'],
@@ -56,7 +56,8 @@ export function addTenantRoutes(routes: Routes, context: RouteContext): void {
         const name = call.tenant();
         if ((await directory.tenant(name)) === undefined) throw new Refused(404, "Tenant doesn't exist");
         if (call.flag('force')) await checkForceAllowed(context, 'Tenant');
-        await (call.flag('force') ? forceDeleteTenant(context, call, name) : directory.deleteTenant(name));
+        if (call.flag('force') && (await directory.namespaces(name)).length > 0) await checkForceAllowed(context, 'Namespace');
+        await (call.flag('force') ? context.broker.admin.deleteTenant(name, requesterOf(context, call)) : directory.deleteTenant(name));
         return noContent;
       },
     );

@@ -1,3 +1,4 @@
+import type { Position } from '@daybook/proto';
 import type { BrokerApi } from '../../contract/broker.js';
 import type { Topic } from '../../contract/topic.js';
 import { type Answer, jsonAnswer } from '../answer.js';
@@ -23,11 +24,9 @@ export const topicActs = {
     const properties = Object.fromEntries(topic.properties);
     return jsonAnswer({ ...internalInfoJson(stats, await ledgerRecords(broker, stats), topic.stats().topicCreationTimeStamp), properties });
   },
-  async 'internal/sequenceIds'(topic: Topic): Promise<Answer> {
-    return jsonAnswer(Object.fromEntries(Array.from(await topic.storage.lastSequenceIds(), ([name, id]) => [name, String(id)])));
-  },
-  async terminate(topic: Topic, call: Call): Promise<Answer> {
-    const { ledgerId, entryId } = await topic.terminate(call.caller);
-    return jsonAnswer({ ledgerId, entryId, partitionIndex: -1, batchSize: 0, batchIndex: -1 });
-  },
 } as const;
+
+/** Of a terminated topic. */
+export function lastMessageId(last: Position | null | undefined): object {
+  return { ledgerId: last?.ledgerId ?? -1, entryId: last?.entryId ?? -1, partitionIndex: -1, batchSize: 0, batchIndex: -1 };
+}

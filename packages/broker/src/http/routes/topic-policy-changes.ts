@@ -1,13 +1,12 @@
-import { type TopicName, topicUrlPath } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
+import { requesterOf } from '../../compatibility/rest-calls.js';
 import type { Topic } from '../../contract/topic.js';
 import { Refused } from '../../front-end/error-mapping.js';
-import { textOfDone } from '../../front-end/forward.js';
 import type { Policies } from '../../policies/namespace-policies.js';
 import { globalKey, policyScopes, resolvedPolicies, withPolicy } from '../../policies/topic-policies.js';
 import { type Answer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
-import { does, flag, type JsonSchema, query, type Routes } from '../route.js';
+import { flag, type JsonSchema, query } from '../route.js';
 import { applyClusterLists } from './apply-cluster-lists.js';
 import { onTopic, partitionsOf, type RouteContext } from './route-context.js';
 
@@ -57,7 +56,8 @@ async function storeTopicPolicy(context: RouteContext, call: Call, change: Polic
   if (name.domain === 'persistent' && (await partitionsOf(context, name)).length > 0) {
     await broker.partitionedTopics.setPolicy(name, key, value, check);
     // Older brokers read only the copies on the partitions.
-    if (broker.features.supports('sharedTopicPolicies')) return atMost(context, refreshEverywhere(context, call, name));
+    if (broker.features.supports('sharedTopicPolicies'))
+      return atMost(context, broker.cluster.everywhere(requesterOf(context, call)).call('refreshPolicies', { topic: name.full }));
   }
   return onTopic(context, call, name, async (topic) => {
     if (topic.name.partition !== undefined) await atMost(context, broker.partitionedTopics.refreshPolicies(name));
@@ -67,23 +67,7 @@ async function storeTopicPolicy(context: RouteContext, call: Call, change: Polic
   });
 }
 
-export function addPolicyRefreshRoute(routes: Routes, context: RouteContext): void {
-  const schema = does("Rereads a partitioned topic's policies on this broker", { hide: true });
-  routes.add('POST', '/admin/v2/persistent/:tenant/:namespace/:topic/internal/refreshPolicies', 'tenant admin', schema, (call) =>
-    atMost(context, context.broker.partitionedTopics.refreshPolicies(call.topic())),
-  );
-}
-
-/** Makes the change apply on every broker before the caller gets its response. */
-async function refreshEverywhere({ broker, forwarder }: RouteContext, { headers, identity }: Call, name: TopicName): Promise<void> {
-  const request = { method: 'POST', url: `/admin/v2/${topicUrlPath(name)}/internal/refreshPolicies`, headers, identity, body: Buffer.alloc(0) };
-  const refreshes = (await broker.liveBrokers()).map(async (brokerId) =>
-    brokerId === broker.brokerId ? broker.partitionedTopics.refreshPolicies(name) : textOfDone(await forwarder.rest(request, brokerId)),
-  );
-  await Promise.allSettled(refreshes);
-}
-
-async function atMost({ clock }: RouteContext, refresh: Promise<void>): Promise<Answer> {
+async function atMost({ clock }: RouteContext, refresh: Promise<unknown>): Promise<Answer> {
   await within(clock, confirmationWaitMaxMs, refresh).catch(() => {});
   return noContent;
 }

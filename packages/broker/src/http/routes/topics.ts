@@ -1,8 +1,8 @@
 import { parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { requesterOf } from '../../compatibility/rest-calls.js';
 import { topicErrors } from '../../contract/errors.js';
 import type { Topic } from '../../contract/topic.js';
 import { Refused } from '../../front-end/error-mapping.js';
-import { liveTopics } from '../../front-end/lookups.js';
 import { refuseOnScalable } from '../../front-end/scalable-for-client.js';
 import { bundlesOf, checkBundle } from '../../policies/bundles.js';
 import { isSystemTopic } from '../../policies/names.js';
@@ -11,7 +11,7 @@ import { jobStatus, messageId, topicStats } from '../answer-schemas.js';
 import type { Call } from '../call.js';
 import { does, flag, force, names, notYet, object, query, type Routes, tells, text } from '../route.js';
 import { onOwner, onOwners, onTopic, partitionsOf, type RouteContext, requireNamespace, requireTopic, requireUnreplicated } from './route-context.js';
-import { topicActs } from './topic-acts.js';
+import { lastMessageId, topicActs } from './topic-acts.js';
 import { addTopicBacklogRoute } from './topic-backlog.js';
 import { namesAnswer } from './topic-names.js';
 import { addTopicProperties, propertiesOf, propertiesSchema } from './topic-properties.js';
@@ -36,11 +36,9 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
           throw new Refused(409, `${name.full} is a partitioned topic, instead of calling delete topic, please call delete-partitioned-topic.`);
         }
         await refuseOnScalable(broker, name, 'Deleting one segment');
-        return onOwner(context, call, name, async () => {
-          if (!call.flag('force') && (await broker.topics.exists(name))) await requireUnreplicated(broker, name);
-          await broker.topics.delete(name, { force: call.flag('force') }, call.caller);
-          return noContent;
-        });
+        if (!call.flag('force') && (await broker.topics.exists(name))) await requireUnreplicated(broker, name);
+        await broker.admin.deleteTopic(name, { force: call.flag('force') }, requesterOf(context, call));
+        return noContent;
       },
     )
     .add(
@@ -61,13 +59,6 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
       }),
       (call) => onPlainTopic(context, call, (topic) => topicActs.internalStats(topic, call, context.broker)),
     );
-  routes.add(
-    'GET',
-    `${one}/internal/sequenceIds`,
-    'topic admin',
-    tells('Returns the last sequence id of each producer', object('by producer name'), { hide: true }),
-    (call) => onPlainTopic(context, call, topicActs['internal/sequenceIds']),
-  );
   addTopicActs(routes, context);
   addTopicLists(routes, context);
   addTopicBacklogRoute(routes, context);
@@ -85,7 +76,7 @@ function addTopicLists(routes: Routes, context: RouteContext): void {
     await requireNamespace(broker, name);
     const isWanted = bundle === undefined ? undefined : (topic: TopicName) => broker.bundleOf(topic) === bundle;
     if (call.domain === 'persistent') return broker.topics.withGroups(name, (groups, work) => namesAnswer(groups, work, isWanted));
-    return jsonAnswer((await liveTopics(context, call, name)).filter((full) => isWanted?.(parseTopicName(full)) ?? true));
+    return jsonAnswer((await broker.admin.liveTopics(name, requesterOf(context, call))).filter((full) => isWanted?.(parseTopicName(full)) ?? true));
   };
   const all = tells("Lists the full names of a namespace's topics", names, { querystring: query({ bundle: text }) });
   routes
@@ -108,7 +99,8 @@ function addTopicActs(routes: Routes, context: RouteContext): void {
       if (isSystemTopic(name)) throw new Refused(405, 'Termination of a system topic is not allowed');
       await refuseOnScalable(broker, name, 'Termination');
       if ((await partitionsOf(context, name)).length > 0) throw new Refused(405, 'Termination of a partitioned topic is not allowed');
-      return onPlainTopic(context, call, (topic) => topicActs.terminate(topic, call));
+      const [last] = await broker.admin.apply(name, { kind: 'terminate' }, requesterOf(context, call));
+      return jsonAnswer(lastMessageId(last));
     })
     .add('PUT', `${one}/compaction`, 'topic admin', does('Starts compaction, which lets readers fetch only the latest message of each key'), (call) =>
       onTopic(context, call, call.topic(), (topic) => {

@@ -12,6 +12,7 @@ import type { DeadLetterPublisher } from '../../contract/dead-letters.js';
 import { topicErrors } from '../../contract/errors.js';
 import type { SubscribeOptions, Topic } from '../../contract/topic.js';
 import type { TransactionRequest } from '../../contract/transactions.js';
+import { Refused } from '../../front-end/error-mapping.js';
 import { MemoryObjectStore } from '../../managed-ledger/offload/objects/testing/memory-store.js';
 import type { RemoteLink } from '../../replication/remote-link.js';
 import { TestConsumer, TestProducer, testCaller, testSubscription } from '../../subscription/testing/topic-world.js';
@@ -51,6 +52,8 @@ export class ClusterWorld {
   remoteLink: RemoteLink | ((clock: SimClock) => RemoteLink) | undefined;
   /** Settings of the brokers that start from now on. */
   config: Partial<BrokerConfig> = {};
+  /** Holds back a call between brokers. It is delivered afterwards, even if its sender has given up. */
+  holdCall: (() => Promise<void> | undefined) | undefined;
   /** Warnings of all brokers. */
   readonly warnings: { readonly text: string; readonly fields: LogFields }[] = [];
   /** Gets the log lines of all brokers. */
@@ -98,6 +101,7 @@ export class ClusterWorld {
       letterboxAt,
       callTransactions: (ownerId, request) => this.callTransactions(clock, ownerId, request),
       callSegment: (ownerId, request) => this.#call(clock, ownerId, request, (owner, sent) => owner.scalableTopics.serve(sent)),
+      callAdmin: (ownerId, request) => this.#call(clock, ownerId, request, (owner, sent) => owner.cluster.serve(sent)),
       ...(this.detectsPartitions && { probes: this.#probes(clock, links) }),
     });
     const test: TestBroker = { broker, store, ledgers, clock, metadata, links, crash: () => metadata.die() };
@@ -170,9 +174,10 @@ export class ClusterWorld {
     await travel();
     const owner = this.brokers.findLast(({ broker, clock }) => broker.brokerId === brokerId && clock.state === 'running');
     if (owner === undefined) throw gone;
-    const served = serve(owner.broker, JSON.parse(JSON.stringify(request)) as R);
+    const deliver = (): Promise<unknown> => serve(owner.broker, JSON.parse(JSON.stringify(request)) as R);
+    const served = this.holdCall?.()?.then(deliver) ?? deliver();
     try {
-      return await Promise.race([served, from.sleep(10_000).then(() => Promise.reject(gone))]);
+      return await Promise.race([served, from.sleep(10_000).then(() => Promise.reject(new Refused(503, gone.message)))]);
     } finally {
       await travel();
     }

@@ -1,4 +1,4 @@
-import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch } from '@daybook/metadata';
+import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from '@daybook/metadata';
 
 /** A process's way to the metadata, which ends with the process: whatever it asks for afterwards does not happen and is never answered. */
 export class MortalStore implements MetadataStore {
@@ -10,6 +10,8 @@ export class MortalStore implements MetadataStore {
   isDead = false;
   /** Delays the results of reads, and watch notifications, so that both are stale when they arrive. */
   lag: (() => Promise<void>) | undefined;
+  /** Runs when a request has taken effect, and holds back its response. */
+  afterRequest: (() => Promise<void> | undefined) | undefined;
 
   constructor(store: MetadataStore, onDeath: () => void) {
     this.#store = store;
@@ -43,7 +45,7 @@ export class MortalStore implements MetadataStore {
     return this.#perform(() => this.#store.put(path, value, expected, options));
   }
 
-  delete(path: string, expected: number | 'any', options?: Pick<PutOptions, 'beforeAttempt'>): Promise<void> {
+  delete(path: string, expected: number | 'any', options?: WriteOptions): Promise<void> {
     this.#step();
     return this.#perform(() => this.#store.delete(path, expected, options));
   }
@@ -83,7 +85,7 @@ export class MortalStore implements MetadataStore {
   async #perform<T>(operation: () => Promise<T>): Promise<T> {
     const never = new Promise<never>(() => undefined);
     if (this.isDead) return never;
-    const result = await operation();
+    const result = await (this.afterRequest === undefined ? operation() : operation().finally(this.afterRequest));
     return this.isDead ? never : result;
   }
 }

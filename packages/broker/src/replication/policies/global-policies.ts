@@ -1,12 +1,13 @@
-import { deleteKey, type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
+import { deleteKey, type MetadataStore, paths } from '@daybook/metadata';
 import { formDecode, parseTopicName, stringifyJson, type TopicName } from '@daybook/proto';
-import type { Clock, Logger } from '@daybook/runtime';
+import type { Clock, Logger, Random } from '@daybook/runtime';
 import { backoffMs, WakeUp } from '@daybook/runtime/internal';
 import type { BrokerApi } from '../../contract/broker.js';
 import { topicErrors } from '../../contract/errors.js';
 import type { GlobalPolicyChanges } from '../../contract/replication.js';
 import type { Ownership } from '../../ownership/ownership.js';
-import { changeRecord, readRecord } from '../../policies/records.js';
+import { incarnationOf, incarnationStore, newIncarnation, unlessFenced } from '../../policies/incarnation.js';
+import { changeRecord, createRecord, readRecord } from '../../policies/records.js';
 import { globalKey } from '../../policies/topic-policies.js';
 import { remoteErrors } from '../remote/errors.js';
 import { callRemoteAdmin, refusalIn } from '../remote/remote-admin.js';
@@ -21,9 +22,10 @@ const refusedMaxMs = 24 * 60 * 60 * 1000;
 
 export interface GlobalPoliciesParts {
   readonly clock: Clock;
+  readonly random: Random;
   readonly logger: Logger;
   readonly store: MetadataStore;
-  readonly broker: Pick<BrokerApi, 'clusterName' | 'directory' | 'partitionedTopics' | 'topics'>;
+  readonly broker: Pick<BrokerApi, 'clusterName' | 'directory' | 'features' | 'partitionedTopics' | 'topics'>;
   readonly ownership: Pick<Ownership, 'isOwn'>;
   readonly remoteTopics: RemoteTopics;
   readonly stop: AbortSignal;
@@ -87,7 +89,11 @@ export class GlobalPolicies implements GlobalPolicyChanges {
   }
 
   async #queue(cluster: string, name: TopicName, key: string, value: unknown): Promise<void> {
-    await changeRecord(this.#parts.store, pathOf(cluster, name, key), () => (value === undefined ? {} : { value }), {});
+    const { store, random, broker } = this.#parts;
+    const path = pathOf(cluster, name, key);
+    const record = value === undefined ? {} : { value };
+    while (!(await changeRecord(store, path, () => record)))
+      if (await createRecord(store, path, { ...record, ...newIncarnation({ random, features: broker.features }) })) break;
     this.#wakeUp.call();
   }
 
@@ -124,9 +130,7 @@ export class GlobalPolicies implements GlobalPolicyChanges {
       logger.warn(fields, 'dropping the change of a global policy, which was refused for a day');
     }
     // A later change stays.
-    await store.delete(path, found.version).catch((error: unknown) => {
-      if (!metadataErrors.BAD_VERSION.is(error) && !metadataErrors.NOT_FOUND.is(error)) throw error;
-    });
+    await deleteKey(incarnationStore(store, path, incarnationOf(found.record)), path, found.version).catch(unlessFenced);
     return true;
   }
 

@@ -1,5 +1,6 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { DaybookError, type Retry } from '@daybook/runtime';
+import type { CallRequest } from '../../contract/calls.js';
 import type { GroupRequest } from '../../contract/consumer-groups.js';
 import type { MessageRef, Sender } from '../../contract/dead-letters.js';
 import type { SegmentRequest } from '../../contract/scalable-topics.js';
@@ -33,6 +34,8 @@ export interface PeerMessages {
   publishRest(body: { topic: string; caller: Caller }): unknown;
   transaction(request: TransactionRequest): unknown;
   segment(request: SegmentRequest | GroupRequest): unknown;
+  /** From feature level 5 on. */
+  admin(request: CallRequest): unknown;
 
   // To the owner of a producer's or consumer's topic.
   /** With the entries. */

@@ -1,0 +1,22 @@
+import type { AdminParts } from './admin/admin-parts.js';
+import { AdminService } from './admin/admin-service.js';
+import { ClusterCalls } from './calls/cluster-calls.js';
+import { sendCall } from './compatibility/peer-transport.js';
+import type { BrokerApi, PeerServices } from './contract/broker.js';
+import type { Cluster } from './contract/calls.js';
+
+/** Joins the calls between brokers to their transport and to the services of this broker. */
+export function connectCluster(parts: AdminParts & { readonly broker: BrokerApi }, peersFor: (brokerId: string) => PeerServices): Cluster {
+  const { broker } = parts;
+  const admin = new AdminService(parts);
+  return new ClusterCalls({
+    ...parts,
+    send: (brokerId, ...call) => sendCall({ peers: peersFor(brokerId), features: broker.features }, brokerId, ...call),
+    serve(request, requester) {
+      const { service, topic, name, body } = request;
+      if (service === 'transaction') return broker.transactions.serve(request as never);
+      if (service === 'segment') return broker.scalableTopics.serve(request as never);
+      return service === 'group' ? broker.scalableTopics.serve({ topic, ofGroup: name, body } as never) : admin.serve(request, requester);
+    },
+  });
+}

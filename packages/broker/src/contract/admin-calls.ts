@@ -1,0 +1,66 @@
+import type { EntryId, LedgerId, Position } from '@daybook/proto';
+import type { QuotaValues } from './quotas.js';
+import type { InitialPosition } from './topic.js';
+
+/** A change that applies to a plain topic, or to every partition or segment of a topic. Persisted in plans. */
+export type Action =
+  | {
+      readonly kind: 'subscribe';
+      readonly subscription: string;
+      readonly initial: InitialPosition;
+      readonly isReplicated: boolean;
+      readonly properties: readonly (readonly [string, string])[] | undefined;
+    }
+  | { readonly kind: 'unsubscribe'; readonly subscription: string; readonly isForced: boolean }
+  | { readonly kind: 'seek'; readonly subscription: string; readonly publishTimeMs: number }
+  | { readonly kind: 'skip'; readonly subscription: string }
+  /** Without a subscription, on all. Older brokers take the age instead of the time. */
+  | { readonly kind: 'expire'; readonly subscription: string | undefined; readonly publishTimeMs: number; readonly ageSeconds: number }
+  | { readonly kind: 'truncate' | 'terminate' };
+
+/** The position after which a subscription continues. It is fixed in advance, so that a late step skips no later message. */
+export type Mark = readonly [LedgerId, EntryId];
+
+/** One partition's part of a stored operation. It has no effect once the operation has ended. */
+export interface Step {
+  readonly operationId: string;
+  readonly mark: Mark;
+}
+
+/** Administration at a topic's owner. These calls are retried only if they have not reached the topic. */
+export interface TopicCalls {
+  /** Changes nothing, and rejects if `apply` would be refused. Null from a broker below feature level 5. */
+  check(body: { readonly action: Action }): Promise<Mark | null>;
+  /** Resolves with the last position for `terminate`. */
+  apply(body: { readonly action: Action; readonly step?: Step | undefined }): Promise<Position | null>;
+  /** Of producers, consumers and inbound replicators. */
+  connectionsCount(body: object): Promise<number>;
+  /** By producer name, in decimal. */
+  lastSequenceIds(body: object): Promise<Record<string, string>>;
+  /** Deletes a plain topic or one partition. */
+  delete(body: { readonly force: boolean }): Promise<void>;
+  /** Called on the topic itself, whose owner then refuses automatic creation for a while. */
+  deletePartitioned(body: { readonly force: boolean }): Promise<void>;
+}
+
+/** A namespace, or one of its bundles. */
+export interface NamespacePart {
+  readonly namespaceName: string;
+  readonly bundle?: string | undefined;
+}
+
+/** What every broker does for its own topics. Each call may be repeated. */
+export interface BrokerCalls {
+  /** The non-persistent topics that it serves. */
+  liveTopics(body: { readonly namespaceName: string }): Promise<string[]>;
+  /** Rereads the policies of a partitioned topic. */
+  refreshPolicies(body: { readonly topic: string }): Promise<void>;
+  /** Applies the stored replication clusters. */
+  applyClusters(body: { readonly namespaceName: string; readonly topic: string | undefined }): Promise<void>;
+  usage(body: { readonly tenant: string }): Promise<QuotaValues>;
+  unload(body: NamespacePart): Promise<void>;
+  /** Without a subscription, of all. */
+  clearBacklog(body: NamespacePart & { readonly subscription: string | undefined }): Promise<void>;
+  /** With `isCheck`, it only rejects if the subscription has a consumer. */
+  unsubscribe(body: NamespacePart & { readonly subscription: string; readonly isCheck: boolean }): Promise<void>;
+}

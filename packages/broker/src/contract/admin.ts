@@ -1,0 +1,33 @@
+import type { Position, TopicName } from '@daybook/proto';
+import type { Action } from './admin-calls.js';
+import type { Requester } from './calls.js';
+import type { LayoutChange } from './scalable-topics.js';
+
+export interface NewPartitionedTopic {
+  readonly partitions: number;
+  readonly properties: ReadonlyMap<string, string>;
+}
+
+/** Operations on whole topics, namespaces and tenants: docs/internals/administration.md. */
+export interface Admin {
+  /**
+   * Applies an action to a plain topic, a partition, or all partitions or segments of a topic. For `terminate`, it resolves
+   * with the last position of each.
+   */
+  apply(name: TopicName, action: Action, requester?: Requester): Promise<(Position | null)[]>;
+  /** `convert` makes a partitioned topic scalable. */
+  changeLayout(name: TopicName, change: LayoutChange | 'convert', requester?: Requester): Promise<void>;
+  /** Scalable if the name says so. Call it at the owner of the name, which may be refusing automatic creation. */
+  createPartitioned(name: TopicName, topic: NewPartitionedTopic, requester?: Requester): Promise<void>;
+  grow(name: TopicName, partitions: number, requester?: Requester): Promise<void>;
+  /** A plain topic or one partition. */
+  deleteTopic(name: TopicName, options: { readonly force: boolean }, requester?: Requester): Promise<void>;
+  /** `TOPIC_IN_USE` unless forced. */
+  deletePartitioned(name: TopicName, options: { readonly force: boolean }, requester?: Requester): Promise<void>;
+  /** With all its topics. After a failure, the remaining topics are intact and the call can be repeated. */
+  deleteNamespace(namespaceName: string, requester?: Requester): Promise<void>;
+  /** With all its namespaces. */
+  deleteTenant(tenant: string, requester?: Requester): Promise<void>;
+  /** The full names of a namespace's non-persistent topics, sorted. */
+  liveTopics(namespaceName: string, requester?: Requester): Promise<string[]>;
+}

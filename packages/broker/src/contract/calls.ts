@@ -1,0 +1,85 @@
+import type { TopicName } from '@daybook/proto';
+import type { BrokerCalls, TopicCalls } from './admin-calls.js';
+import type { GroupCalls } from './consumer-groups.js';
+import type { SegmentCalls } from './scalable-topics.js';
+import type { Caller } from './topic.js';
+import type { TransactionCalls } from './transactions.js';
+
+/** The calls that run at a topic's owner, by service. Bodies and results travel as JSON. Only add calls and optional fields. */
+export interface OwnerServices {
+  readonly transaction: TransactionCalls;
+  readonly segment: SegmentCalls;
+  readonly group: GroupCalls;
+  readonly topic: TopicCalls;
+}
+
+export type BodyOf<Call> = Call extends (body: infer Body) => unknown ? Body : never;
+export type ResultOf<Call> = Call extends (body: never) => infer Result ? Awaited<Result> : never;
+
+/** A topic or partition. With `incarnation`, its owner responds with `TOPIC_NOT_FOUND` if the topic has been recreated. */
+export interface TopicRef {
+  readonly name: TopicName;
+  readonly incarnation?: string | undefined;
+}
+
+export interface CallRequest {
+  readonly service: keyof OwnerServices | 'broker';
+  readonly name: string;
+  readonly body: unknown;
+  /** Empty for the service `broker`. */
+  readonly topic: string;
+  readonly incarnation?: string | undefined;
+  readonly caller?: Caller | undefined;
+}
+
+/** On whose behalf a call is made. Front ends check permissions first. */
+export interface Requester {
+  readonly caller?: Caller | undefined;
+  /** Carries `topic` and `broker` calls below feature level 5, with the caller's credentials. */
+  readonly callOlder?: ((brokerId: string, request: CallRequest) => Promise<unknown>) | undefined;
+  /** Another broker has sent the request to all brokers already. */
+  readonly isForwarded?: boolean;
+}
+
+export type Outcome<T> = { readonly result: T } | { readonly error: unknown };
+
+/** Calls between brokers. This broker's own share is served in place. */
+export interface Cluster {
+  at(
+    topic: TopicRef,
+    requester?: Requester,
+  ): {
+    call<S extends keyof OwnerServices, N extends keyof OwnerServices[S]>(
+      service: S,
+      name: N,
+      body: BodyOf<OwnerServices[S][N]>,
+    ): Promise<ResultOf<OwnerServices[S][N]>>;
+  };
+  /** The outcomes are in the order of `partitions`. */
+  atEach(
+    partitions: readonly TopicRef[],
+    requester?: Requester,
+  ): {
+    call<N extends keyof TopicCalls>(name: N, bodyFor: (partition: TopicName) => BodyOf<TopicCalls[N]>): Promise<Outcome<ResultOf<TopicCalls[N]>>[]>;
+  };
+  /** Starts over if a broker leaves the cluster instead of responding, because others then have its topics. */
+  everywhere(
+    requester?: Requester,
+    options?: { readonly timeoutMs: number },
+  ): {
+    call<N extends keyof BrokerCalls>(
+      name: N,
+      body: BodyOf<BrokerCalls[N]>,
+    ): Promise<(Outcome<ResultOf<BrokerCalls[N]>> & { readonly brokerId: string })[]>;
+  };
+  /** The receiving end. */
+  serve(request: CallRequest, requester?: Requester): Promise<unknown>;
+}
+
+/** Throws the first error. */
+export function resultsOf<T>(outcomes: readonly Outcome<T>[]): T[] {
+  return outcomes.map((outcome) => {
+    if ('error' in outcome) throw outcome.error;
+    return outcome.result;
+  });
+}
