@@ -1,5 +1,5 @@
 import { runBookieLife, runGarbageLife } from '@daybook/bookie/testing';
-import { runBrokerLife, runGeoLife, runScalableLife, runTransactionLife } from '@daybook/broker/testing';
+import { runAdminLife, runBrokerLife, runGeoLife, runScalableLife, runTransactionLife } from '@daybook/broker/testing';
 import { type EventQueue, SimulationFailure } from '@daybook/runtime/sim';
 import { runClusterWorld } from './cluster-world.js';
 import type { Violation } from './history.js';
@@ -30,6 +30,7 @@ const lives: Readonly<Record<string, readonly ((seed: number, options: LifeOptio
   transactions: [runTransactionLife],
   geo: [runGeoLife],
   scalable: [runScalableLife],
+  admin: [runAdminLife],
 };
 
 export const worldNames: readonly string[] = [...Object.keys(clusters), ...Object.keys(lives)];

@@ -6,9 +6,9 @@ export { describedRoutes } from '../http/testing/described-routes.js';
 export { objectStoreConformance } from '../managed-ledger/offload/objects/testing/conformance.js';
 export { MemoryObjectStore } from '../managed-ledger/offload/objects/testing/memory-store.js';
 export { ignoredPolicies } from '../policies/policy-table.js';
+export { runAdminLife } from './admin-life.js';
 export { type BrokerLifeOptions, runBrokerLife } from './broker-life.js';
 export { type BrokerDefect, brokerDefects } from './defects.js';
-
 export { runGeoLife } from './geo-life.js';
 export { runScalableLife } from './scalable-life.js';
 export { runTransactionLife } from './transaction-life.js';
