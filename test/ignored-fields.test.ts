@@ -54,7 +54,7 @@ const messages: Record<string, readonly [numbers: readonly number[], files: read
   AuthData: [upTo(2), ['connection']],
   KeySharedMeta: [[1, 3, 4, 5], consumer],
   MessageIdData: [upTo(7), ['message-ids']],
-  Schema: [[1, 3, 4, 5], ['schemas']],
+  Schema: [[1, 3, 4, 5], ['../schemas/wire-schema']],
 };
 
 const nested: Record<string, unknown> = {

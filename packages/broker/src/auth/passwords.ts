@@ -1,7 +1,8 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { decodeText } from '@daybook/runtime/text';
 import type { Identity } from '../contract/gate.js';
-import { inWorker, type Work } from '../workers/in-worker.js';
+import type { Work } from '../contract/work.js';
+import { inWorker } from '../workers/in-worker.js';
 import { authConfigErrors, authErrors } from './errors.js';
 
 /** The cost of an MD5 hash grows with the length of the password. */

@@ -2,12 +2,13 @@ import { comparePositions } from '@daybook/proto';
 import type { CompactedEntry } from '../compaction/compacted-entry.js';
 import { backupErrors, type EntryPage, type EntryRange } from '../contract/backups.js';
 import { topicErrors } from '../contract/errors.js';
+import type { Work } from '../contract/work.js';
 import { stampOfTime } from '../managed-ledger/entry-stamp.js';
 import type { StoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import { isAborted } from '../managed-ledger/visibility.js';
 import { storedAtMs } from '../topic/entry-times.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
-import { inWorker, type Work } from '../workers/in-worker.js';
+import { inWorker } from '../workers/in-worker.js';
 import { createdOf } from './topic-snapshot.js';
 
 const pageLimits = { entriesMax: 10_000, bytesMax: 2 * 1024 * 1024 };

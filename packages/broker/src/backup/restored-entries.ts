@@ -1,6 +1,7 @@
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
 import { backupErrors, type EntryPage, origin } from '../contract/backups.js';
 import { topicErrors } from '../contract/errors.js';
+import type { Work } from '../contract/work.js';
 import { justBefore, precedesTrimmed, type RestoredEntry } from '../managed-ledger/managed-ledger-api.js';
 import { isLeadingChunk } from '../payloads/chunks.js';
 import { isPlainBatch } from '../payloads/decompress.js';
@@ -8,7 +9,6 @@ import { eachMessage, readUnpacked } from '../payloads/unpack.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
 import type { AbortedWord } from '../transactions/aborted-entries.js';
-import type { Work } from '../workers/in-worker.js';
 import { loadable } from './topic-load.js';
 
 /* Writes the entries of a backup at their original positions: docs/adr/0009-restored-message-ids.md. */

@@ -7,8 +7,8 @@ import { propertiesCountFault } from '../contract/message-limits.js';
 import { allAccepted, type EncodedMessage, publishAll } from '../contract/publish-all.js';
 import { quotaErrors } from '../contract/quotas.js';
 import type { MessageFacts } from '../contract/topic.js';
-import { acknowledgeRange } from '../dead-letters/dead-letter-topic.js';
 import { isReplicatorCursor } from '../managed-ledger/cursor-kinds.js';
+import { acknowledgeRange } from '../managed-ledger/cursors/acknowledge-range.js';
 import { unstamped } from '../managed-ledger/entry-stamp.js';
 import {
   beforeAll,

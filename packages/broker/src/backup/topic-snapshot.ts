@@ -8,9 +8,10 @@ import { incarnationKey, isReplicatorCursor } from '../managed-ledger/cursor-kin
 import type { LogCursor } from '../managed-ledger/cursors/cursors.js';
 import { deadLetterCursor, deduplicationCursor, isBrokersCursor, keepsTrimmedKey, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { lastStable } from '../managed-ledger/visibility.js';
+import { deletedSubscriptionsKey } from '../replication/deleted-subscriptions.js';
 import { generationKey, replicatedMark } from '../subscription/replication-role.js';
 import { baselineOf } from '../subscription/view-position.js';
-import { createdKey, deletedSubscriptionsKey, epochKey, policiesKey } from '../topic/log-properties.js';
+import { createdKey, epochKey, policiesKey } from '../topic/log-properties.js';
 import type { PersistentTopic } from '../topic/persistent-topic.js';
 import { portablePolicies } from './portable-policies.js';
 import { markOf } from './topic-load.js';

@@ -1,5 +1,4 @@
-import type { Command, TopicName, WireSchema } from '@daybook/proto';
-import { partitionedTopicOf } from '@daybook/proto';
+import type { Command, WireSchema } from '@daybook/proto';
 import { quotaErrors } from '../contract/quotas.js';
 import type { Schema } from '../contract/schemas.js';
 import { schemaVersionBytes } from '../contract/schemas.js';
@@ -8,44 +7,14 @@ import { hasDeadLetterName } from '../dead-letters/letter-format.js';
 import { versionOfClientSchema } from '../front-end/client-schema.js';
 import { schemaStrategy } from '../policies/schema-strategy.js';
 import { isPolicyEventsTopic } from '../replication/policies/policy-events.js';
-import { partsOf } from '../schemas/compatibility.js';
 import { schemaErrors } from '../schemas/errors.js';
-import { encodeInlinePair } from '../schemas/inline-pair.js';
+import { storedForm, wireForm } from '../schemas/wire-schema.js';
 import type { Peer } from './peer.js';
-import { authorized, ownTopic, recordOf } from './peer.js';
+import { authorized, ownTopic } from './peer.js';
 import { Rejection } from './server-errors.js';
 
 const noVersion = new Uint8Array(0);
 const plainBytes: Schema = { type: 'NONE', data: '', properties: {} };
-const withDefinition: ReadonlySet<string> = new Set(['AVRO', 'JSON', 'PROTOBUF', 'PROTOBUF_NATIVE']);
-
-/** Undefined for plain bytes, and for a consumer that takes any schema. */
-export function storedForm(wire: WireSchema | undefined): Schema | undefined {
-  if (wire?.type === undefined || wire.type === 'NONE' || wire.type === 'AUTO_CONSUME') return undefined;
-  const { type } = wire;
-  const bytes = Buffer.from(wire.schemaData);
-  const properties = recordOf(wire.properties);
-  if (type !== 'KEY_VALUE') return { type, data: withDefinition.has(type) ? bytes.toString('utf8') : '', properties };
-  // On the wire: two definitions with their lengths, where -1 means empty. Stored: the JSON of the REST API.
-  let at = 0;
-  const [key, value] = ['key', 'value'].map((part) => {
-    if (at + 4 > bytes.length) throw schemaErrors.INVALID('the key-value schema is truncated');
-    const start = at + 4;
-    at = start + Math.max(0, bytes.readInt32BE(at));
-    return (withDefinition.has(properties[`${part}.schema.type`] ?? 'JSON') && bytes.toString('utf8', start, at)) || '""';
-  });
-  return { type, data: `{"key":${key},"value":${value}}`, properties };
-}
-
-export function wireForm(name: TopicName, schema: Schema): WireSchema {
-  const parts = schema.type === 'KEY_VALUE' ? partsOf(schema) : undefined;
-  return {
-    name: `${name.namespaceName}/${partitionedTopicOf(name).local}`,
-    type: schema.type === 'BYTES' ? 'NONE' : (schema.type as WireSchema['type']),
-    schemaData: parts ? encodeInlinePair(Buffer.from(parts.key.data), Buffer.from(parts.value.data)) : Buffer.from(schema.data),
-    properties: Object.entries(schema.properties).map(([key, value]) => ({ key, value })),
-  };
-}
 
 /**
  * Returns the version of a producer's schema, which is added if the policies allow that; empty without a schema. The Go

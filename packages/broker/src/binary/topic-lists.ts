@@ -4,10 +4,10 @@ import { crc32c, DaybookError } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import { requesterOf } from '../compatibility/rest-calls.js';
 import { sortedNames, type TopicGroup } from '../contract/topic-groups.js';
+import type { Work } from '../contract/work.js';
 import { lookUpTopics } from '../front-end/lookups.js';
 import { matchingTopics } from '../front-end/topic-pattern.js';
 import { splitNamespaceName } from '../policies/names.js';
-import type { Work } from '../workers/in-worker.js';
 import type { Peer } from './peer.js';
 import { Rejection } from './server-errors.js';
 

@@ -2,6 +2,7 @@ import { comparePositions, type Position, type TopicName } from '@daybook/proto'
 import type { Clock, Logger } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
 import type { CompactionStatus } from '../contract/topic.js';
+import type { TopicFeature } from '../contract/topic-feature.js';
 import { beforeAll, type Cursor, compactedLogNames, compactionCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { entriesOf } from '../managed-ledger/read/entries-of.js';
 import { isAbortedOrTrimmed, lastStable } from '../managed-ledger/visibility.js';
@@ -34,7 +35,7 @@ export interface CompactionParts {
  * Keeps the last message of each key for those who read the topic compacted. A run reads what the last one left and what came since, writes what is left of both into a log
  * beside the topic's own, and then says so in the topic's log: one write, before which nothing has happened. A cursor holds back what no run has seen yet.
  */
-export class Compaction {
+export class Compaction implements TopicFeature {
   readonly #parts: CompactionParts;
   readonly #stop = new AbortController();
   #view: CompactedView | undefined;
@@ -72,9 +73,9 @@ export class Compaction {
   }
 
   /** Creates or deletes the cursor as needed, and then calls `changed`. */
-  apply(thresholdBytes: number, changed: () => void): void {
+  applyPolicies({ compaction_threshold: threshold }: Readonly<Record<string, unknown>>, changed: () => void): void {
     const { log, logger, topicName } = this.#parts;
-    const isWanted = this.isWanted(thresholdBytes);
+    const isWanted = this.isWanted(Number(threshold ?? 0));
     if (isWanted === (this.cursor !== undefined)) return;
     const changing = isWanted ? log.openCursor(compactionCursor, this.last?.upTo ?? log.beforeFirst) : log.deleteCursor(compactionCursor);
     changing.then(changed, (error: Error) => logger.info({ topic: topicName.full, error }, 'cannot update the compaction cursor: messages are kept'));

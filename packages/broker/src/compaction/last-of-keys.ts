@@ -1,10 +1,11 @@
 import { type BatchedMessage, comparePositions, type Position, type StoredMessage } from '@daybook/proto';
+import type { Work } from '../contract/work.js';
 import { chunkedMessageKey, isLeadingChunk } from '../payloads/chunks.js';
 import { isPlainBatch } from '../payloads/decompress.js';
 import { eachMessage, readUnpacked } from '../payloads/unpack.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { indexesExcept } from '../subscription/split-batches.js';
-import { inWorker, type Work } from '../workers/in-worker.js';
+import { inWorker } from '../workers/in-worker.js';
 import type { CompactedEntry } from './compacted-entry.js';
 
 /** A larger batch stays as it is, because it might outgrow an entry with the broker's codec. */

@@ -5,7 +5,6 @@ import type { Features } from '@daybook/metadata/internal';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import type { DaybookError } from '@daybook/runtime';
 import type { ScannedObject, ScanRequest } from '../managed-ledger/offload/offload-api.js';
-import type { Work } from '../workers/in-worker.js';
 import type { Admin } from './admin.js';
 import type { Backups } from './backups.js';
 import type { BookieOperations } from './bookie-operations.js';
@@ -23,6 +22,7 @@ import type { Schemas } from './schemas.js';
 import type { Caller, InitialPosition, Topic } from './topic.js';
 import type { TopicGroup } from './topic-groups.js';
 import type { TransactionRequest, Transactions } from './transactions.js';
+import type { Work } from './work.js';
 
 /** Everything the HTTP and WebSocket front ends need from a broker; implemented by `broker.ts`. */
 export interface BrokerApi {

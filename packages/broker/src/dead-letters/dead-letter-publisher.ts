@@ -9,9 +9,8 @@ import type { Schemas } from '../contract/schemas.js';
 import type { Caller, Topic, TopicProducer } from '../contract/topic.js';
 import type { Ownership } from '../ownership/ownership.js';
 import { qualifiedUuid } from '../payloads/chunks.js';
-import type { ReplicationHost } from '../replication/replication-host.js';
 import { activeSegments } from '../scalable/layout.js';
-import { withSourceClusters } from './letter-clusters.js';
+import { type ClusterReach, withSourceClusters } from './letter-clusters.js';
 import {
   defaultDeadLetterTopic,
   firstLetterIn,
@@ -111,7 +110,7 @@ export interface ClusterDeadLetterPublisherParts {
   readonly ownership: Pick<Ownership, 'owner'>;
   readonly partitioned: Pick<PartitionedTopics, 'find'>;
   readonly schemas: Schemas;
-  readonly replication?: ReplicationHost | undefined;
+  readonly replication?: ClusterReach | undefined;
   letterboxAt(brokerId: string): DeadLetterPublisher;
 }
 

@@ -2,7 +2,9 @@ import type { Position } from '@daybook/proto';
 import { comparePositions, decodeMessage } from '@daybook/proto';
 import type { RedriveRequest, RedriveStatus, TopicDeadLetters } from '../contract/dead-letters.js';
 import { topicErrors } from '../contract/errors.js';
+import type { TopicFeature } from '../contract/topic-feature.js';
 import { isSubscriptionCursor } from '../managed-ledger/cursor-kinds.js';
+import { acknowledgeRange } from '../managed-ledger/cursors/acknowledge-range.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { deadLetterCursor } from '../managed-ledger/managed-ledger-api.js';
 import { firstLetterIn, originTopicOf } from './letter-format.js';
@@ -31,17 +33,11 @@ export async function holdDeadLetters(log: ManagedLedger): Promise<Cursor> {
   return cursor;
 }
 
-/** Acknowledges the entries in (after, upTo], and none before them. */
-export function acknowledgeRange(log: ManagedLedger, cursor: Cursor, { after, upTo }: { after: Position; upTo: Position }): void {
-  if (comparePositions(cursor.markDelete, after) >= 0) cursor.acknowledgeUpTo(upTo);
-  else for (let at = log.next(after), left = log.countBetween(after, upTo); left > 0; left--, at = log.next(at)) cursor.acknowledge(at);
-}
-
 /**
  * A topic in its role as a dead-letter topic. An internal cursor holds every message until a durable subscription
  * acknowledges it or a redrive moves it, so dead letters need no subscription to survive.
  */
-export class DeadLetterTopic implements TopicDeadLetters {
+export class DeadLetterTopic implements TopicDeadLetters, TopicFeature {
   readonly #parts: DeadLetterTopicParts;
   #cursor: Cursor | undefined;
   #redrive: Redrive | undefined;
@@ -125,7 +121,19 @@ export class DeadLetterTopic implements TopicDeadLetters {
     await this.#redrive?.cancel();
   }
 
-  close(): void {
+  get hasPendingWork(): boolean {
+    return this.pendingCount > 0;
+  }
+
+  evict(upTo: Position): void {
+    this.#parts.log.cursors.get(deadLetterCursor)?.acknowledgeUpTo(upTo);
+  }
+
+  truncate(upTo: Position): void {
+    this.evict(upTo);
+  }
+
+  stop(): void {
     this.#isClosed = true;
     this.#redrive?.close();
   }

@@ -1,15 +1,20 @@
 import { parseTopicName, type StoredMessage, type TopicName } from '@daybook/proto';
 import type { Letter, Sender } from '../contract/dead-letters.js';
-import type { ReplicationHost } from '../replication/replication-host.js';
 import { originTopicOf } from './letter-format.js';
+
+export interface ClusterReach {
+  readonly clusterName: string;
+  /** The remote clusters that a topic's messages may reach. Undefined if its namespace does not exist here. */
+  reachOf(topic: TopicName): Promise<readonly string[] | undefined>;
+}
 
 /** Finds the remote clusters that dead letters and retry letters may reach: those of the topic that they come from. */
 export class LetterClusters {
-  readonly #host: Pick<ReplicationHost, 'reachOf'>;
+  readonly #host: Pick<ClusterReach, 'reachOf'>;
   /** By topic. Lists change, so an instance serves only one batch of letters. */
   readonly #reaches = new Map<string, Promise<readonly string[] | undefined>>();
 
-  constructor(host: Pick<ReplicationHost, 'reachOf'>) {
+  constructor(host: Pick<ClusterReach, 'reachOf'>) {
     this.#host = host;
   }
 
@@ -28,7 +33,7 @@ export class LetterClusters {
  * source is deleted, and when the letter is redriven.
  */
 export async function withSourceClusters(
-  host: Pick<ReplicationHost, 'reachOf' | 'clusterName'> | undefined,
+  host: ClusterReach | undefined,
   target: TopicName,
   sender: Sender,
   letters: readonly Letter[],

@@ -3,10 +3,10 @@ import type { BatchedMessage, KeyValue, Position, StoredMessage, TopicName } fro
 import { parseTopicName, partitionedTopicOf, protoErrors } from '@daybook/proto';
 import type { Letter, MessageRef, Sender } from '../contract/dead-letters.js';
 import type { MessageFacts, MessageIds } from '../contract/topic.js';
+import type { Work } from '../contract/work.js';
 import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import { isPlainBatch } from '../payloads/decompress.js';
 import { type Batch, readUnpacked } from '../payloads/unpack.js';
-import type { Work } from '../workers/in-worker.js';
 
 /** The properties that Pulsar's clients give a dead letter, including their misspelt one, and ours for a redriven message. */
 const property = {

@@ -1,9 +1,9 @@
 import type { TopicName } from '@daybook/proto';
 import { comparePositions, decodeMessage, entryId, ledgerId, parseTopicName } from '@daybook/proto';
 import type { DeadLetterPublisher, Letter, MessageRef, Sender } from '../contract/dead-letters.js';
+import type { Work } from '../contract/work.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { positionText } from '../managed-ledger/managed-ledger-api.js';
-import type { Work } from '../workers/in-worker.js';
 import { bytesOf, lettersIn, refText } from './letter-format.js';
 
 /** Bounds of one move. A single larger message moves alone. */

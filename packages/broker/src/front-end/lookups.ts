@@ -8,8 +8,8 @@ import { scalableErrors } from '../contract/scalable-topics.js';
 import type { Caller } from '../contract/topic.js';
 import type { TopicGroup } from '../contract/topic-groups.js';
 import { coordinatorsTopic, isCoordinatorTopic, transactionErrors } from '../contract/transactions.js';
+import type { Work } from '../contract/work.js';
 import { isSystemTopic } from '../policies/names.js';
-import type { Work } from '../workers/in-worker.js';
 import { listenerOf } from './listeners.js';
 import { partitionsForClient } from './partitions-for-client.js';
 

@@ -1,7 +1,8 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { inOneSlice } from '@daybook/runtime/internal';
 import type { TopicGroup } from '../contract/topic-groups.js';
-import { inWorker, type Work } from '../workers/in-worker.js';
+import type { Work } from '../contract/work.js';
+import { inWorker } from '../workers/in-worker.js';
 
 const patternLengthMax = 64 * 1024;
 /** The deadline of a pattern applies to so many names. */

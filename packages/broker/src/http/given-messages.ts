@@ -4,12 +4,13 @@ import { inSlices, mapInSteps } from '@daybook/runtime/internal';
 import type { BrokerApi } from '../contract/broker.js';
 import type { Schema, StoredSchema } from '../contract/schemas.js';
 import type { Caller, Topic } from '../contract/topic.js';
+import type { Work } from '../contract/work.js';
 import { versionOfClientSchema } from '../front-end/client-schema.js';
 import { parseOffsetTime } from '../front-end/iso-time.js';
 import { schemaErrors } from '../schemas/errors.js';
 import { schemaJsonLimits, withoutComments } from '../schemas/schema-json.js';
 import type { EncodedTexts } from '../schemas/value-encoder.js';
-import { inWorker, inWorkerIfLarge, type Work } from '../workers/in-worker.js';
+import { inWorker, inWorkerIfLarge } from '../workers/in-worker.js';
 import type { JsonSchema } from './route.js';
 
 /** Without what its producer says. */

@@ -4,7 +4,8 @@ import { indexBatch } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
 import { inSlices } from '@daybook/runtime/internal';
 import type { FairBudget } from '../contract/fair-budget.js';
-import { inWorker, type Work } from '../workers/in-worker.js';
+import type { Work } from '../contract/work.js';
+import { inWorker } from '../workers/in-worker.js';
 import { codecOf, decompress, isLoaded, isPlainBatch, loadCodec, plainBytesMax, withPlainPayload } from './decompress.js';
 import { type LargePayload, LargePayloads } from './large-payloads.js';
 

@@ -1,7 +1,9 @@
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
-import { deletedSubscriptionsKey } from '../topic/log-properties.js';
 
 /* Other clusters keep announcing a replicated subscription that was deleted here. Only a later generation creates it again. */
+
+/** The log property that lists them, as JSON. Persisted. */
+export const deletedSubscriptionsKey = '#deletedSubscriptions';
 
 type Deletion = readonly [name: string, generation: number];
 

@@ -7,15 +7,21 @@ import { beforeAll } from '../managed-ledger/managed-ledger-api.js';
 import { checkSubscriptionName } from '../policies/names.js';
 import { isReplicated } from '../subscription/replication-role.js';
 import type { Subscription } from '../subscription/subscription.js';
-import type { Subscriptions } from '../topic/subscriptions.js';
 import { unansweredSnapshots } from './replicator-status.js';
 import { followIntoGap, type GapParts } from './snapshot-gap.js';
 import { type SnapshotParts, SnapshotTaker } from './snapshot-taker.js';
 import { StoredSnapshots, type StoredSnapshotsParts } from './stored-snapshots.js';
 import { UpdateSender } from './update-sender.js';
 
+/** What replication needs of a topic's subscriptions. */
+export interface TopicSubscriptions {
+  list(): Subscription[];
+  find(name: string): Subscription | undefined;
+  createCopy(name: string, generation: number): Promise<void>;
+}
+
 export interface ReplicatedSubscriptionsParts extends GapParts, SnapshotParts, StoredSnapshotsParts {
-  readonly subscriptions: Pick<Subscriptions, 'list' | 'find' | 'createCopy'>;
+  readonly subscriptions: TopicSubscriptions;
   readonly snapshotIntervalMs: number;
 }
 

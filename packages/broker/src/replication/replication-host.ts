@@ -4,15 +4,15 @@ import type { MigrationTarget } from '../contract/cluster-migration.js';
 import type { FairBudget } from '../contract/fair-budget.js';
 import type { Replication } from '../contract/replication.js';
 import type { Schemas } from '../contract/schemas.js';
+import type { ClusterReach } from '../dead-letters/letter-clusters.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import type { RemoteLink } from './remote-link.js';
 
 /** What the replicators of a broker share. */
-export interface ReplicationHost extends Pick<Replication, 'register'> {
+export interface ReplicationHost extends Pick<Replication, 'register'>, ClusterReach {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
-  readonly clusterName: string;
   readonly startsAtEarliest: boolean;
   /** How many entries one replicator may have in flight. */
   readonly queueSize: number;
@@ -25,8 +25,6 @@ export interface ReplicationHost extends Pick<Replication, 'register'> {
   createSubscriptionAt(target: MigrationTarget, topic: TopicName, subscription: string, stop: AbortSignal): Promise<void>;
   /** Whether the superuser has allowed this cluster for the tenant. */
   isAllowed(tenant: string, cluster: string): Promise<boolean>;
-  /** The remote clusters that a topic's messages may reach. Undefined if its namespace does not exist here. */
-  reachOf(topic: TopicName): Promise<readonly string[] | undefined>;
   /** {@link remoteClustersOf} the policies in the metadata store, read past every cache. */
   storedRemotes(topic: TopicName, logProperties: ReadonlyMap<string, string>): Promise<readonly string[] | undefined>;
 }

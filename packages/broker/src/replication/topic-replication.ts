@@ -3,14 +3,14 @@ import type { Timer } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
 import type { TopicExplanation } from '../contract/explanation.js';
 import { type MarkerListener, type ReplicatorStatus, replicatorPrefix } from '../contract/replication.js';
+import type { TopicFeature } from '../contract/topic-feature.js';
 import type { ReplicationStats } from '../contract/topic-stats.js';
 import { isReplicatorCursor } from '../managed-ledger/cursor-kinds.js';
 import type { Cursor, ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { MessageRate, type RateLimit } from '../policies/message-rate.js';
 import { isReplicated } from '../subscription/replication-role.js';
 import type { Inflow } from '../subscription/traffic.js';
-import type { Subscriptions } from '../topic/subscriptions.js';
-import { ReplicatedSubscriptions } from './replicated-subscriptions.js';
+import { ReplicatedSubscriptions, type TopicSubscriptions } from './replicated-subscriptions.js';
 import type { ReplicationHost } from './replication-host.js';
 import { ReplicatorBacklog } from './replicator-backlog.js';
 import { clusterOfCursor, openReplicatorCursor } from './replicator-cursor.js';
@@ -20,7 +20,7 @@ import { TopicReplicator } from './topic-replicator.js';
 export interface ReplicatedTopic {
   readonly name: TopicName;
   readonly inflow: Inflow;
-  readonly subscriptions: Subscriptions;
+  readonly subscriptions: TopicSubscriptions;
   readonly publishing: { markerListener: MarkerListener | undefined };
   /** Cursors are created for an import, but nothing is sent before it has finished. */
   readonly isLoading: boolean;
@@ -36,7 +36,7 @@ export interface ReplicationPolicies {
 const retryMs = 2000;
 
 /** The replicators of one topic. It exists only for topics that have, or have had, a remote cluster. */
-export class TopicReplication {
+export class TopicReplication implements TopicFeature {
   readonly subscriptions: ReplicatedSubscriptions;
   readonly #host: ReplicationHost;
   readonly #topic: ReplicatedTopic;
@@ -69,7 +69,11 @@ export class TopicReplication {
     return [...this.#log.cursors.values()].filter(isReplicatorCursor);
   }
 
-  get hasBacklog(): boolean {
+  backlogCursors(): Cursor[] {
+    return this.cursors;
+  }
+
+  get hasPendingWork(): boolean {
     return this.#starts.size > 0 || this.cursors.some(({ backlog }) => backlog > 0);
   }
 
@@ -130,13 +134,17 @@ export class TopicReplication {
     return replicator?.cursor.name === name ? new ReplicatorBacklog(replicator, this.#log, this.#host.clock) : undefined;
   }
 
-  backlogs(): ReplicatorBacklog[] {
+  #backlogs(): ReplicatorBacklog[] {
     return Array.from(this.#replicators.values(), (replicator) => new ReplicatorBacklog(replicator, this.#log, this.#host.clock));
   }
 
   /** For the TTL and backlog quotas. The cursors store their new position by themselves. */
   evict(upTo: Position): void {
-    for (const backlog of this.backlogs()) backlog.expire(upTo).catch(() => {});
+    for (const backlog of this.#backlogs()) backlog.expire(upTo).catch(() => {});
+  }
+
+  async truncate(): Promise<void> {
+    for (const backlog of this.#backlogs()) await backlog.skip('all');
   }
 
   wake(): void {
@@ -162,7 +170,11 @@ export class TopicReplication {
     return Object.fromEntries(Array.from(this.#replicators, ([cluster, replicator]) => [cluster, outboundStats(replicator, now)]));
   }
 
-  close(): void {
+  close(): Promise<void> {
+    return this.subscriptions.close();
+  }
+
+  stop(): void {
     this.#isClosed = true;
     this.#retry?.cancel();
     void this.subscriptions.close();

@@ -7,10 +7,10 @@ import { topicErrors } from '../contract/errors.js';
 import { scalableErrors } from '../contract/scalable-topics.js';
 import { sortedNames, type TopicGroup } from '../contract/topic-groups.js';
 import { allOf } from '../contract/watches.js';
+import type { Work } from '../contract/work.js';
 import { hasDeadLetterName } from '../dead-letters/letter-format.js';
 import { Refused } from '../front-end/error-mapping.js';
 import { matchingTopics } from '../front-end/topic-pattern.js';
-import type { Work } from '../workers/in-worker.js';
 import { SegmentSet } from './segment-set.js';
 
 type Source = Pick<BrokerApi, 'partitionedTopics' | 'topics'>;

@@ -6,8 +6,9 @@ import { type Clock, forEachOf } from '@daybook/runtime';
 import { inOneSlice, OneAtATime, RecentValues } from '@daybook/runtime/internal';
 import { quotaErrors } from '../contract/quotas.js';
 import type { Schema, SchemaStrategy, Schemas, StoredSchema } from '../contract/schemas.js';
+import type { Work } from '../contract/work.js';
 import { createRecord, decodeRecord } from '../policies/records.js';
-import { inWorker, inWorkerIfLarge, type Work } from '../workers/in-worker.js';
+import { inWorker, inWorkerIfLarge } from '../workers/in-worker.js';
 import { schemaErrors } from './errors.js';
 
 const versionsMax = 1000;

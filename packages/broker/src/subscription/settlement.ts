@@ -1,7 +1,7 @@
 import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
 import type { MessageIds } from '../contract/topic.js';
-import { acknowledgeRange } from '../dead-letters/dead-letter-topic.js';
+import { acknowledgeRange } from '../managed-ledger/cursors/acknowledge-range.js';
 import type { BatchPart } from '../managed-ledger/cursors/batch-acks.js';
 import type { Cursor } from '../managed-ledger/managed-ledger-api.js';
 import { deadLetterCursor, justBefore } from '../managed-ledger/managed-ledger-api.js';

@@ -2,6 +2,7 @@ import { comparePositions, type Position } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import { topicErrors } from '../contract/errors.js';
 import type { MessageFacts } from '../contract/topic.js';
+import type { TopicFeature } from '../contract/topic-feature.js';
 import { type Cursor, deduplicationCursor, type ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
 import { EntryDelivery } from '../subscription/consumer.js';
 import { DueTimer } from '../subscription/due-timer.js';
@@ -54,7 +55,7 @@ export interface DeduplicationLogParts {
  *
  * unknown (no policy yet) -> disabled <-> recovering -> enabled.
  */
-export class DeduplicationLog {
+export class DeduplicationLog implements TopicFeature {
   readonly #parts: DeduplicationLogParts;
   /** Made when there is something to write: most topics have no deduplication. */
   #timer: DueTimer | undefined;
@@ -85,6 +86,10 @@ export class DeduplicationLog {
   get status(): 'Enabled' | 'Disabled' | 'Recovering' {
     if (this.#known !== undefined) return 'Enabled';
     return this.#settings?.isEnabled ? 'Recovering' : 'Disabled';
+  }
+
+  applyPolicies(effective: Readonly<Record<string, unknown>>): void {
+    this.apply(deduplicationSettings(effective));
   }
 
   apply(settings: DeduplicationSettings): void {
@@ -142,16 +147,20 @@ export class DeduplicationLog {
     if (this.#newCount === count || this.#newCount >= snapshotEntries) this.#arm();
   }
 
-  /** `isClean`: nothing that failed may be in the log all the same. Then a last snapshot spares the next one who opens it to read the rest. */
-  close({ isClean }: { isClean: boolean }): void {
+  /** For an unload without failed appends. A last snapshot spares the next owner the replay of the log. */
+  finish(): void {
     if (this.#isClosed) return;
-    this.#isClosed = true;
-    this.#timer?.arm(undefined);
-    this.#tellWaiting();
-    if (!isClean || this.#known === undefined || this.#cursor === undefined) return;
+    this.stop();
+    if (this.#known === undefined || this.#cursor === undefined) return;
     // Both go into one record when the log is closed.
     this.#cursor.setProperties(this.#snapshotProperties());
     this.#cursor.acknowledgeUpTo(this.#parts.log.lastConfirmed);
+  }
+
+  stop(): void {
+    this.#isClosed = true;
+    this.#timer?.arm(undefined);
+    this.#tellWaiting();
   }
 
   #snapshotProperties(): Map<string, bigint> {

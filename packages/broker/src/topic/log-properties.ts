@@ -1,5 +1,6 @@
 import { compactionKey, compactionWantedKey } from '../compaction/compaction.js';
 import { withoutSecrets } from '../policies/offload.js';
+import { deletedSubscriptionsKey } from '../replication/deleted-subscriptions.js';
 import { coordinatorEpochKey } from '../transactions/coordinator.js';
 import { transactionsKey } from '../transactions/participant-recovery.js';
 
@@ -21,8 +22,6 @@ export const holdsKey = '#holds';
 export const loadingKey = '#loading';
 /** The id of the last finished restore or import. */
 export const loadedKey = '#loaded';
-/** The replicated subscriptions that were deleted here, as JSON. */
-export const deletedSubscriptionsKey = '#deletedSubscriptions';
 
 const internalKeys: readonly string[] = [
   policiesKey,

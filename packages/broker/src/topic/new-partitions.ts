@@ -11,8 +11,9 @@ import { isBrokersCursor } from '../managed-ledger/managed-ledger-api.js';
 import type { Policies } from '../policies/namespace-policies.js';
 import { commonPolicies } from '../policies/topic-policies.js';
 import type { TenantAccount } from '../quotas/tenant-account.js';
+import { deletedSubscriptionsKey } from '../replication/deleted-subscriptions.js';
 import { generationOf, isReplicated, replicatedProperties } from '../subscription/replication-role.js';
-import { deletedSubscriptionsKey, policiesIn, policiesKey } from './log-properties.js';
+import { policiesIn, policiesKey } from './log-properties.js';
 
 export interface NewPartitions {
   readonly name: TopicName;

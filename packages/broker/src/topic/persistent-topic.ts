@@ -23,6 +23,7 @@ import type {
   TopicInternalStats,
   TopicProducer,
 } from '../contract/topic.js';
+import type { TopicFeature } from '../contract/topic-feature.js';
 import type { TopicStats } from '../contract/topic-stats.js';
 import { isCoordinatorTopic } from '../contract/transactions.js';
 import { DeadLetterTopic } from '../dead-letters/dead-letter-topic.js';
@@ -38,7 +39,7 @@ import { isOutdated } from '../policies/outdated.js';
 import { effectivePolicies } from '../policies/policy-table.js';
 import { replicatorDispatchRate } from '../policies/rates.js';
 import { type TopicLimits, topicLimits } from '../policies/topic-limits.js';
-import { remoteClustersOf } from '../replication/replication-host.js';
+import { type ReplicationHost, remoteClustersOf } from '../replication/replication-host.js';
 import { followMigration } from '../replication/topic-migration.js';
 import { TopicReplication } from '../replication/topic-replication.js';
 import { EntryDelivery } from '../subscription/consumer.js';
@@ -92,6 +93,8 @@ export class PersistentTopic implements Topic {
   replication: TopicReplication | undefined;
   readonly compaction: Compaction;
   readonly deadLetters: DeadLetterTopic;
+  /** In the order in which they close. Replication joins once the topic has a remote cluster. */
+  readonly features: TopicFeature[];
   readonly #host: TopicHost;
   readonly #log: ManagedLedger;
   /** Segments are not replicated. */
@@ -137,8 +140,8 @@ export class PersistentTopic implements Topic {
     this.deadLetters = new DeadLetterTopic({ host, name, log, subscriptions, marked: () => this.#applyPolicies() });
     this.transactions = new TopicTransactions(host, this, log, recovered);
     this.publishing = new Publishing(host, this, log);
-    if (host.replication !== undefined && [...log.cursors.values()].some(isReplicatorCursor))
-      this.replication = new TopicReplication(host.replication, this, log);
+    this.features = [this.transactions, this.deadLetters, this.compaction, this.publishing.deduplication];
+    if (host.replication !== undefined && [...log.cursors.values()].some(isReplicatorCursor)) this.#addReplication(host.replication);
     this.#watchHolds();
     this.#policies = host.followPolicies(name.namespaceName, (policies) => {
       this.#namespacePolicies = policies;
@@ -202,7 +205,8 @@ export class PersistentTopic implements Topic {
   /** The cursors of durable subscriptions and replicators, whose backlogs count towards quotas. */
   backlogCursors(): Cursor[] {
     const cursors = this.subscriptions.durableCursors();
-    return this.replication === undefined ? cursors : [...cursors, ...this.replication.cursors];
+    for (const feature of this.features) if (feature.backlogCursors !== undefined) cursors.push(...feature.backlogCursors());
+    return cursors;
   }
 
   cursorsLimitingRemotes(quotaBytes: number): Cursor[] {
@@ -212,7 +216,7 @@ export class PersistentTopic implements Topic {
   /** Expires every backlog up to here. */
   evict(upTo: Position): void {
     this.subscriptions.evict(upTo);
-    this.replication?.evict(upTo);
+    for (const feature of this.features) feature.evict?.(upTo);
   }
 
   /** Trims the current ledger too, once every subscription has acknowledged it. Without a subscription, readers may still want it. */
@@ -249,7 +253,7 @@ export class PersistentTopic implements Topic {
     const effective = this.effectivePolicies;
     const isCompacted = this.compaction.isWanted(Number(effective?.compaction_threshold ?? 0));
     const hasGrants = new Grants(this.#namespacePolicies ?? {}).hasAnyOnTopic(this.name.full);
-    const hasWork = this.#updatesCount > 0 || this.deadLetters.pendingCount > 0 || this.replication?.hasBacklog === true;
+    const hasWork = this.#updatesCount > 0 || this.features.some(({ hasPendingWork }) => hasPendingWork);
     return deletionRules({
       effective,
       isOutdated: this.#ownPolicies.isOutdated || isOutdated(this.#namespacePolicies) || isOutdated(this.#host.brokerPolicies),
@@ -318,8 +322,7 @@ export class PersistentTopic implements Topic {
     const rules = this.deletionRules;
     this.#replicate(namespace, effective, rules.ttlMs);
     this.#ageing.apply(rules);
-
-    this.compaction.apply(Number(effective.compaction_threshold ?? 0), () => this.#ageing.apply(this.deletionRules));
+    for (const feature of this.features) feature.applyPolicies?.(effective, () => this.#ageing.apply(this.deletionRules));
     this.#limits = topicLimits(effective);
     this.subscriptions.limit(this.#limits, effective);
     this.publishing.applyPolicies(effective, this.#limits, rules.backlog);
@@ -332,8 +335,13 @@ export class PersistentTopic implements Topic {
     if (host === undefined || isCoordinatorTopic(this.name) || this.#isSegment) return;
     const isRestoring = this.isLoading && !isImporting(this.#log.properties);
     const remotes = isRestoring ? undefined : remoteClustersOf(host.clusterName, namespace, effective);
-    if (remotes?.length) this.replication ??= new TopicReplication(host, this, this.#log);
+    if (remotes?.length && this.replication === undefined) this.#addReplication(host);
     this.replication?.apply({ remotes, rate: replicatorDispatchRate(effective), ttlMs });
+  }
+
+  #addReplication(host: ReplicationHost): void {
+    this.replication = new TopicReplication(host, this, this.#log);
+    this.features.push(this.replication);
   }
 
   async lookAtAges(waitMaxMs: number, { ofAll }: { ofAll: boolean }): Promise<void> {
@@ -373,7 +381,6 @@ export class PersistentTopic implements Topic {
 
   async addProducer(options: ProducerOptions, session: ProducerSession): Promise<TopicProducer> {
     await this.#knownLimits({ isLoader: options.forwards === 'import' || options.forwards === 'restore' });
-    if (this.replication !== undefined) await this.replication.ready();
     return this.publishing.addProducer(options, session);
   }
 
@@ -490,24 +497,24 @@ export class PersistentTopic implements Topic {
       await this.publishing.drain();
       this.#end('unloaded', this.#unavailable());
     }
-    await this.transactions.close(this.#unavailable());
-    await this.compaction.close();
-    await this.replication?.subscriptions.close();
+    await this.#closeFeatures();
     await this.#log.close();
   }
 
   async delete(): Promise<void> {
     this.#end('topic-deleted', this.#unavailable());
-    await this.transactions.close(this.#unavailable());
-    await this.compaction.close();
-    await this.replication?.subscriptions.close();
+    await this.#closeFeatures();
     await this.#log.delete();
+  }
+
+  async #closeFeatures(): Promise<void> {
+    for (const feature of this.features) await feature.close?.(this.#unavailable());
   }
 
   /** Somebody else has it: nothing may be served any more, from this moment on. */
   async abandon(error: Error): Promise<void> {
     this.#end('unloaded', error);
-    await Promise.all([this.#log.close(), this.transactions.close(error), this.compaction.close(), this.replication?.subscriptions.close()]);
+    await Promise.all([this.#log.close(), ...this.features.map((feature) => feature.close?.(error))]);
   }
 
   assertOpen(): void {
@@ -532,9 +539,7 @@ export class PersistentTopic implements Topic {
     this.#ownPolicies.stop();
     this.#holdTimer?.cancel();
     this.#ageing.close();
-    void this.transactions.close(error);
-    this.deadLetters.close();
-    this.replication?.close();
+    for (const feature of this.features) feature.stop?.(error);
     this.publishing.producers.migration?.close();
     this.#wakeEntrants();
     this.publishing.failAll(error);

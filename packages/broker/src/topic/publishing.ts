@@ -6,6 +6,7 @@ import { noteTraffic, recentMonoMs, within } from '@daybook/runtime/internal';
 import { topicErrors } from '../contract/errors.js';
 import type { MarkerListener } from '../contract/replication.js';
 import type { Caller, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../contract/topic.js';
+import type { TopicFeature } from '../contract/topic-feature.js';
 import type { TransactionUse } from '../contract/transactions.js';
 import { transactionOf } from '../contract/transactions.js';
 import type { DeadLetterTopic } from '../dead-letters/dead-letter-topic.js';
@@ -24,7 +25,7 @@ import { fingerprintOf } from '../transactions/participant-state.js';
 import type { TopicParticipant } from '../transactions/topic-participant.js';
 import { admitProducer } from './admission.js';
 import { AppendRuns } from './append-runs.js';
-import { DeduplicationLog, deduplicationSettings } from './deduplication-log.js';
+import { DeduplicationLog } from './deduplication-log.js';
 import { ExclusiveAccess } from './exclusive-access.js';
 import { epochKey } from './log-properties.js';
 import type { OldestMessages } from './oldest-messages.js';
@@ -53,6 +54,7 @@ export interface PublishedTopic {
   readonly inflow: Inflow;
   readonly oldest: OldestMessages;
   readonly subscriptions: Subscriptions;
+  readonly features: readonly TopicFeature[];
   readonly transactions: TopicTransactions;
   readonly deadLetters: DeadLetterTopic;
   readonly effectivePolicies: Readonly<Policies> | undefined;
@@ -125,7 +127,6 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   applyPolicies(effective: Readonly<Policies>, limits: TopicLimits, backlog: BacklogLimits): void {
     this.producers.applyLimits(limits);
-    this.deduplication.apply(deduplicationSettings(effective));
     this.#controlBy({ backlog, rates: publishRates(this.#host, this.#topic.name, effective) });
   }
 
@@ -161,7 +162,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   async #addProducer(options: ProducerOptions, session: ProducerSession): Promise<TopicProducer> {
     if (this.producers.storageQuota !== undefined) await this.producers.storageQuota.ready();
     await this.producers.lookUpSchema();
-    await this.deduplication.ready();
+    for (const feature of this.#topic.features) if (feature.ready !== undefined) await feature.ready();
     // A producer that is refused must not create a cursor or fence another producer.
     this.#admitProducer(options);
     if (options.replicatesFrom !== undefined) await this.#openSources().ready();
@@ -276,15 +277,13 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   async drain(): Promise<void> {
     for (const held of this.#control?.close() ?? []) this.#publishHeld(held);
     if (this.#runs.count > 0) await this.#drain();
-    this.deduplication.close({ isClean: true });
+    this.deduplication.finish();
     this.#sources?.close({ isClean: this.#runs.count === 0 });
   }
 
   /** The topic has closed: everything in flight fails. */
   failAll(error: Error): void {
     for (const { producer } of this.#control?.close() ?? []) if (!producer.isClosed) producer.session.publishFailed(1, error);
-
-    this.deduplication.close({ isClean: false });
     this.#sources?.close({ isClean: false });
     this.access.close(error);
     this.#failRuns(this.#runs.count, error);

@@ -12,8 +12,9 @@ import type {
   SubscriptionNotes,
   TopicStorage,
 } from '../contract/topic.js';
+import type { TopicFeature } from '../contract/topic-feature.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
-import { deadLetterCursor, positionText } from '../managed-ledger/managed-ledger-api.js';
+import { positionText } from '../managed-ledger/managed-ledger-api.js';
 import type { Offload, OffloadRequest } from '../managed-ledger/offload/offload-api.js';
 import { isAborted, isPassed, lastReadable, lastStable } from '../managed-ledger/visibility.js';
 import { deletedGeneration } from '../replication/deleted-subscriptions.js';
@@ -37,7 +38,8 @@ interface StoredTopic {
   readonly transactions: TopicTransactions;
   readonly publishing: { readonly deduplication: DeduplicationLog; takeSnapshots(): Promise<void> };
   readonly deadLetters: TopicDeadLetters;
-  readonly replication: Pick<TopicReplication, 'backlogs' | 'subscriptions'> | undefined;
+  readonly features: readonly TopicFeature[];
+  readonly replication: Pick<TopicReplication, 'subscriptions'> | undefined;
   backlogOf(name: string): Pick<Subscription, 'cursor' | 'expire'>;
   policiesApplied(): Promise<void>;
   checkAges(): Promise<void>;
@@ -183,15 +185,14 @@ export class StoredMessages implements TopicStorage {
 
   async truncate(caller: Caller): Promise<void> {
     const log = this.#log;
-    const { name, subscriptions, compaction, publishing, replication, isLoading } = this.#topic;
+    const { name, subscriptions, features, publishing, isLoading } = this.#topic;
     if (isLoading) throw topicErrors.BEING_LOADED(name.full);
     // The log rolls first, or a concurrent publish would keep the last ledger. If the roll fails on full disks, trimming still frees space.
     const rolled = log.entriesCount > 0 && log.terminatedAt === undefined ? log.roll() : undefined;
     await Promise.allSettled([rolled]);
-    log.cursors.get(deadLetterCursor)?.acknowledgeUpTo(log.lastConfirmed);
-    await compaction.truncate(log.lastConfirmed);
+    for (const feature of features) await feature.truncate?.(log.lastConfirmed);
     await publishing.takeSnapshots();
-    for (const backlog of [...subscriptions.list(), ...(replication?.backlogs() ?? [])]) await backlog.skip('all');
+    for (const subscription of subscriptions.list()) await subscription.skip('all');
     await log.trim({ isForced: true });
     await rolled;
     this.#host.logger.info({ topic: name.full, caller: caller.address }, 'topic truncated on request');

@@ -147,9 +147,8 @@ export class Subscriptions implements SubscriptionHost {
     return [...this.#log.cursors.values()].filter(({ name }) => name === deadLetterCursor || !isBrokersCursor(name));
   }
 
-  /** Expires everything up to here, for durable subscriptions and among pending dead letters. */
+  /** Expires everything up to here, for durable subscriptions. */
   evict(upTo: Position): void {
-    this.#log.cursors.get(deadLetterCursor)?.acknowledgeUpTo(upTo);
     for (const subscription of this.#byName.values()) {
       const { cursor } = subscription;
       if (!cursor.isDurable || comparePositions(cursor.markDelete, upTo) >= 0) continue;

@@ -3,7 +3,7 @@ import { topicNameOfManagedLedger } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { eachInSteps, inSlices, OneAtATime, takeTurn } from '@daybook/runtime/internal';
 import type { TopicGroup } from '../contract/topic-groups.js';
-import type { Work } from '../workers/in-worker.js';
+import type { Work } from '../contract/work.js';
 
 export interface TopicListingParts {
   readonly clock: Clock;

@@ -1,6 +1,7 @@
 import { batchMessagesMax, type Position } from '@daybook/proto';
 import { topicErrors } from '../contract/errors.js';
 import type { MessageIds } from '../contract/topic.js';
+import type { TopicFeature } from '../contract/topic-feature.js';
 import type { ParticipantCalls, ParticipantReport, TransactionalAck, TransactionCallBody, TransactionUse } from '../contract/transactions.js';
 import { checkParticipant, coordinatorOf, isCoordinatorTopic } from '../contract/transactions.js';
 import type { ManagedLedger } from '../managed-ledger/managed-ledger-api.js';
@@ -15,7 +16,7 @@ import type { TransactionHost } from '../transactions/transaction-host.js';
 import { withBatchSize } from './start-position.js';
 
 /** Opens a topic's participant or coordinator on first use, and closes it with the topic. */
-export class TopicTransactions implements ParticipantCalls {
+export class TopicTransactions implements ParticipantCalls, TopicFeature {
   /** Undefined until a transaction uses the topic. */
   participant: TopicParticipant | undefined;
   readonly #host: TransactionHost;
@@ -98,6 +99,10 @@ export class TopicTransactions implements ParticipantCalls {
   /** The log of the coordinator or participant; undefined if the topic has neither. */
   async stateLog(): Promise<ManagedLedger | undefined> {
     return (isCoordinatorTopic(this.#topic.name) ? await this.coordinator() : this.participant)?.stateLog.log;
+  }
+
+  stop(error: Error): void {
+    void this.close(error);
   }
 
   /** Idempotent, and never rejects. */

@@ -1,16 +1,9 @@
-import type { Clock } from '@daybook/runtime';
 import { inOneSlice, WorkerPool } from '@daybook/runtime/internal';
 import { RealClock } from '@daybook/runtime/real';
+import type { Work } from '../contract/work.js';
 import { tasks } from './tasks.js';
 
 type Tasks = typeof tasks;
-
-/** Whom CPU work is done for. */
-export interface Work {
-  readonly clock: Clock;
-  /** Owners share the CPU equally. A tenant's name, or an address where no tenant is known. */
-  readonly owner: string;
-}
 
 const smallInputBytes = 8 * 1024;
 

@@ -1,7 +1,7 @@
 import { parseTopicName, type TopicName } from '@daybook/proto';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import { sortedNames, type TopicGroup } from '../../contract/topic-groups.js';
-import type { Work } from '../../workers/in-worker.js';
+import type { Work } from '../../contract/work.js';
 import type { Answer } from '../answer.js';
 import { slicedJsonAnswer } from '../sliced-json.js';
 
