@@ -80,7 +80,7 @@ const { metafile } = await build({
     testing: 'packages/cli/dist/test-broker/index.js',
     // `daybook sim` starts the simulator as a program: no package depends on it.
     simulator: 'test/sim/main.ts',
-    'worker-thread': 'packages/broker/dist/workers/worker-thread.js',
+    'worker-thread': 'packages/broker/dist/common/workers/worker-thread.js',
   },
 });
 

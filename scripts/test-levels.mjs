@@ -1,6 +1,9 @@
 // Assigns each built test file to a level. `npm run test:unit` runs `unit`, `npm test` adds `integration`, `.ci/run` adds `slow`,
 // and `npm run test:long` runs `long`.
 
+/** Matches the broker's tests whose paths end in one of these patterns. */
+const broker = (...ends) => new RegExp(`^packages/broker/dist/(.*/)?(${ends.join('|')})\\.test\\.`);
+
 /** Tests that break whole clusters. They run one at a time. */
 const chaos = [
   /^test\/dist\/chaos\/(?!tcp-proxy|losses)/,
@@ -12,8 +15,7 @@ const long = [
   /^test\/dist\/chaos\/((broker|client|geo|ledger)-chaos|kill-bookie|lose-(bookie|cluster)|network-faults)\b/,
   /^test\/dist\/compatibility\/(first-release|protect-cluster|rolling-upgrade)\./,
   /^test\/dist\/(sim\/sim|bench\/(bare-pulsar|bench)|docs\/testing-page)\./,
-  /^packages\/broker\/dist\/http\/console-(operations|problems)\./,
-  /^packages\/broker\/dist\/(transactions|replication|scalable)\/simulation\./,
+  broker('console-(operations|problems)', 'simulation'),
   /^packages\/cli\/dist\/older-metadata\./,
 ];
 
@@ -25,12 +27,11 @@ const slow = [
   /^test\/dist\/client\/(browser|connections|origins|other-runtimes|package|restored-copy|scalable-topics|table-view)\./,
   /^packages\/bookie\/dist\/(bookie-crash|garbage-crash|garbage-life|repair-journals|bookie-checkpoints|bookie-syncs)\./,
   /^test\/dist\/(runner|version|object-storage\/folder-offload)\./,
-  /^packages\/broker\/dist\/(http\/(console|generated-calls)|interrupted-steps\.|ownership\/lease\.|topic\/admission\.|managed-ledger\/cursors\/cursor-state-format\.)/,
-  /^packages\/broker\/dist\/(binary\/(binary-front-end|scalable-sessions)|websocket\/session-socket)\./,
   /^packages\/cli\/dist\/((bookie|broker)-process|backup\/backup|cluster-secret|damaged-copies|encrypted-cluster|interrupted-start|main|package|tokens)\./,
   /^packages\/cli\/dist\/(admin\/(admin|real-broker)|cluster\/run-cluster|ledger\/ledger-commands|migrate\/(hand-over|migrate)|shell\/shell-(live|repair))\./,
   /^packages\/cli\/dist\/(autorecovery|backup\/restore-ids|consume|doctor|full-disk|sim\/run-simulator)\./,
-  /^packages\/broker\/dist\/(front-end\/policy-limits|http\/routes\/problems|ownership\/paused-broker|replication\/topic-replication)\./,
+  broker('http/console.*', 'generated-calls', 'routes/problems', 'policy-limits', 'binary-front-end', 'scalable-sessions', 'session-socket'),
+  broker('interrupted-steps', 'lease', 'paused-broker', 'topics/admission', 'cursor-state-format', 'topic-replication'),
   /^packages\/metadata\/dist\/zookeeper-(ensemble|store)\./,
 ];
 
@@ -39,15 +40,15 @@ const integration = [
   /^(examples|packages\/cli)\//,
   /^test\/dist\/(?!scenarios\/)/,
   /^packages\/bookie\/dist\/(bookie-(real-disk|directories-crash)|shell\/damaged-logs)\./,
-  /^packages\/broker\/dist\/(front-end\/(connection-limits|connection-memory|error-mapping|tls-listener)|start-front-end)\./,
-  /^packages\/broker\/dist\/(audit\/protocols|binary\/relay|diagnosis\/replication-findings|compaction\/compacted-subscriptions|http\/(routes\/tenant-quotas|who-may)|routing\/(remote-partitions|topic-changes)|topic\/deletion-races)\./,
-  /^packages\/broker\/dist\/managed-ledger\/(append\/payload-queue|cursors\/ack-set|offload\/objects\/folder-store)\./,
-  /^packages\/broker\/dist\/replication\/(policies\/|(letter-filter|quotas|remote\/cluster-access|remote-(schemas|topics)|replicated-(messages|subscriptions))\.)/,
+  broker('connection-(limits|memory)', 'error-mapping', 'tls-listener', 'start-front-end', 'binary/relay', 'routes/tenant-quotas', 'who-may'),
+  broker('audit/protocols', 'replication-findings', 'compacted-subscriptions', 'remote-partitions', 'topic-changes', 'deletion-races'),
+  broker('payload-queue', 'ack-set', 'folder-store', 'operations/(operations|incarnations)'),
+  broker('replication/(policies/.*|letter-filter|quotas|remote/cluster-access|remote-(schemas|topics)|replicated-(messages|subscriptions))'),
   /^packages\/runtime\/dist\/(real\/|crc32c\.|sim\/event-queue\.)/,
 ];
 
 /** Tests that inspect their process: its memory, its V8 flags or the modules that it has loaded. */
-const ownProcess = [/\/(append\/payload-queue|cursors\/ack-set|front-end\/error-mapping|real\/heap-headroom)\.test\./];
+const ownProcess = [/\/(append\/payload-queue|cursors\/ack-set|shared\/error-mapping|real\/heap-headroom)\.test\./];
 
 export const levels = ['unit', 'integration', 'slow', 'long'];
 

@@ -14,7 +14,7 @@ const consumer = ['requests', 'consumer-session', 'transactions'];
 const producer = ['requests', 'producer-session'];
 const upTo = (last: number): number[] => Array.from({ length: last }, (_, index) => index + 1);
 
-/** What clients send: the field numbers in Pulsar 4.0.8 and those of scalable topics in 5.0.1, and the files in broker/src/binary that handle the message. */
+/** What clients send: the field numbers in Pulsar 4.0.8 and those of scalable topics in 5.0.1, and the files in broker/src/front-ends/binary that handle the message. */
 const messages: Record<string, readonly [numbers: readonly number[], files: readonly string[]]> = {
   CONNECT: [upTo(11), ['connection', 'relay']],
   AUTH_RESPONSE: [upTo(3), ['connection']],
@@ -54,7 +54,7 @@ const messages: Record<string, readonly [numbers: readonly number[], files: read
   AuthData: [upTo(2), ['connection']],
   KeySharedMeta: [[1, 3, 4, 5], consumer],
   MessageIdData: [upTo(7), ['message-ids']],
-  Schema: [[1, 3, 4, 5], ['../schemas/wire-schema']],
+  Schema: [[1, 3, 4, 5], ['../../common/schemas/wire-schema']],
 };
 
 const nested: Record<string, unknown> = {
@@ -67,7 +67,7 @@ const nested: Record<string, unknown> = {
 
 /** Without comments and string literals. */
 function codeOf(file: string): string {
-  return readFileSync(join(root, `packages/broker/src/binary/${file}.ts`), 'utf8').replace(/\/\*[\s\S]*?\*\/|\/\/.*|'[^'\n]*'/g, '');
+  return readFileSync(join(root, `packages/broker/src/front-ends/binary/${file}.ts`), 'utf8').replace(/\/\*[\s\S]*?\*\/|\/\/.*|'[^'\n]*'/g, '');
 }
 
 t.test('every field that a client can send is named in its handler, or listed as ignored', async (t) => {
@@ -86,7 +86,7 @@ t.test('every field that a client can send is named in its handler, or listed as
 
 t.test('the lists have every command that the broker handles, and only real fields', async (t) => {
   const dispatch = ['connection', 'requests', 'transactions', 'scalable-sessions'].map((file) =>
-    readFileSync(join(root, `packages/broker/src/binary/${file}.ts`), 'utf8'),
+    readFileSync(join(root, `packages/broker/src/front-ends/binary/${file}.ts`), 'utf8'),
   );
   const handled = new Set([...dispatch.join().matchAll(/type === '(\w+)'/g)].map(([, type]) => type));
   // These have no fields, or are refused as a whole.

@@ -52,36 +52,32 @@ t.test('packages: each imports only what is below it', async (t) => {
   t.same(wrong, []);
 });
 
-/** The broker's folders, lowest first. A folder imports only from its own layer and from lower ones. The files beside them assemble the parts. */
-const frontEnds = ['binary', 'http', 'websocket'];
-const brokerLayers = [
-  ['managed-ledger'],
-  ['contract', 'compatibility/call-forms'],
-  ['auth', 'ownership', 'payloads', 'policies', 'schemas'],
-  ['compaction', 'dead-letters', 'subscription'],
-  ['quotas'],
-  ['transactions'],
-  ['topic'],
-  ['backup', 'front-end'],
-  ['diagnosis', 'routing'],
-  ['compatibility'],
-  frontEnds,
-];
+/** The broker's folders, lowest first. A folder imports only from those before it. The files beside them assemble the parts. */
+const brokerFolders = Object.entries({
+  storage: [''],
+  common: ['contract', 'config', 'codecs', 'schemas', 'workers', 'payloads', 'sockets'],
+  cluster: ['policies', 'auth', 'audit', 'schemas', 'ownership', 'quotas', 'calls'],
+  features: ['subscriptions', 'compaction', 'transactions', 'dead-letters', 'replication'],
+  topics: [''],
+  admin: ['scalable', 'replication', 'backup', 'bookies', 'diagnosis', 'reconcile', 'scan', 'operations'],
+  'front-ends': ['shared', 'routing', 'compatibility', 'binary', 'http', 'websocket'],
+}).flatMap(([layer, parts]) => parts.map((part) => join('packages/broker/src', layer, part, '/')));
+const protocols = brokerFolders.slice(-3);
 
-t.test('broker: no import from a higher layer, between front ends, or out of managed-ledger/', async (t) => {
-  const prefix = 'packages/broker/src/';
-  const isIn = (path: string, part: string) => path.startsWith(`${prefix}${part}/`) || path === `${prefix}${part}.ts`;
-  const layerOf = (path: string) => brokerLayers.findIndex((parts) => parts.some((part) => isIn(path, part)));
-  const isAllowed = (from: string, to: string): boolean => {
-    if (isIn(from, 'managed-ledger')) return isIn(to, 'managed-ledger');
-    const own = frontEnds.find((part) => isIn(from, part));
-    return layerOf(to) <= layerOf(from) && (own === undefined || !frontEnds.some((part) => part !== own && isIn(to, part)));
-  };
-  const wrong = packageSources
-    .filter(({ path }) => layerOf(path) >= 0 && !isForTests(path))
-    .flatMap(({ path }) =>
-      (importsByFile.get(path) ?? []).flatMap(({ path: target }) => (target === undefined || isAllowed(path, target) ? [] : `${path}: ${target}`)),
-    );
+t.test('broker: every folder has a layer, imports point down, and no protocol imports another', async (t) => {
+  const folderOf = (path: string) => brokerFolders.find((folder) => path.startsWith(folder));
+  const inFolders = packageSources.filter(({ path }) => /^packages\/broker\/src\/.*\//.test(path) && !isForTests(path));
+  t.same(
+    inFolders.map(({ path }) => path).filter((path) => folderOf(path) === undefined),
+    [],
+  );
+  const isAllowed = (from?: string, to?: string): boolean =>
+    to !== undefined && (from === to || (brokerFolders.indexOf(to) < brokerFolders.indexOf(from) && !protocols.includes(to)));
+  const wrong = inFolders.flatMap(({ path }) =>
+    (importsByFile.get(path) ?? []).flatMap(({ path: target }) =>
+      target === undefined || isAllowed(folderOf(path), folderOf(target)) ? [] : `${path}: ${target}`,
+    ),
+  );
   t.same(wrong, []);
 });
 
@@ -119,8 +115,8 @@ t.test('packages: nobody reaches past the exports of another', async (t) => {
 
 /** Where each library may be imported (decision 0002); tests and their helpers may use them too. */
 const edges: readonly (readonly [library: RegExp, allowed: RegExp])[] = [
-  [/^ws$/, /^packages\/(client\/src\/|broker\/src\/compatibility\/legacy-socket\.ts$)/],
-  [/^(fastify|@fastify\/.*)$/, /^packages\/broker\/src\/http\//],
+  [/^ws$/, /^packages\/(client\/src\/|broker\/src\/front-ends\/compatibility\/legacy-socket\.ts$)/],
+  [/^(fastify|@fastify\/.*)$/, /^packages\/broker\/src\/front-ends\/http\//],
   [/^@grpc\/grpc-js$/, /^packages\/(ledger\/src\/grpc-bookie|bookie\/src\/server\/grpc-server)\.ts$/],
   [/^node-zookeeper-client$/, /^packages\/metadata\/src\/zookeeper-[^/]*\.ts$/],
   [/^protobufjs/, /^packages\/proto\//],
@@ -128,7 +124,7 @@ const edges: readonly (readonly [library: RegExp, allowed: RegExp])[] = [
   [/^pino$/, /^packages\/runtime\/src\/log[^/]*\.ts$/],
   [/^commander$/, /^packages\/cli\//],
   [/^@(aws-sdk|smithy)\//, /\/objects\/s3-store\.ts$/],
-  [/^jose$/, /^packages\/broker\/src\/auth\//],
+  [/^jose$/, /^packages\/broker\/src\/cluster\/auth\//],
   [/^lru-cache$/, /^packages\/(bookie|broker)\//],
 ];
 

@@ -31,7 +31,7 @@ export async function generatedDocs(): Promise<Map<string, string>> {
 function policiesPage(): string {
   return `# Policies
 
-Generated from \`packages/broker/src/policies/policy-table.ts\` by \`npm run docs\`; do not edit.
+Generated from \`packages/broker/src/cluster/policies/policy-table.ts\` by \`npm run docs\`; do not edit.
 
 Set a policy with, for example, \`daybook admin policies set public/default messageTTL 3600\`. Over REST, use
 \`/admin/v2/namespaces/{tenant}/{namespace}/{policy}\` or \`/admin/v2/persistent/{tenant}/{namespace}/{topic}/{policy}\`:

@@ -1,14 +1,14 @@
 import type { Clock, Logger, Metrics } from '@daybook/runtime';
-import type { ClusterBackups } from './backup/cluster-backups.js';
-import type { BrokerConfig } from './config.js';
-import type { BrokerApi } from './contract/broker.js';
-import type { Tier } from './managed-ledger/offload/tier.js';
-import { addQuotaMetrics } from './quotas/quota-metrics.js';
-import type { TenantQuotas } from './quotas/tenant-quotas.js';
-import { addLabelledMetrics } from './topic/labelled-metrics.js';
-import { addOffloadMetrics } from './topic/offload-metrics.js';
-import { addTopicMetrics } from './topic/topic-metrics.js';
-import type { ServedTopics } from './topic/topics.js';
+import type { ClusterBackups } from './admin/backup/cluster-backups.js';
+import { addQuotaMetrics } from './cluster/quotas/quota-metrics.js';
+import type { TenantQuotas } from './cluster/quotas/tenant-quotas.js';
+import type { BrokerConfig } from './common/config/config.js';
+import type { BrokerApi } from './common/contract/broker.js';
+import type { Tier } from './storage/offload/tier.js';
+import { addLabelledMetrics } from './topics/labelled-metrics.js';
+import { addOffloadMetrics } from './topics/offload-metrics.js';
+import { addTopicMetrics } from './topics/topic-metrics.js';
+import type { ServedTopics } from './topics/topics.js';
 
 export function addBrokerMetrics(
   metrics: Metrics,

@@ -2,8 +2,8 @@ import { paths } from '@daybook/metadata';
 import { entryPayloadBytesMax } from '@daybook/proto';
 import { Metrics } from '@daybook/runtime';
 import t from 'tap';
-import { ClusterWorld, topicName } from './ownership/testing/cluster-world.js';
-import { names } from './subscription/testing/topic-world.js';
+import { ClusterWorld, topicName } from './cluster/ownership/testing/cluster-world.js';
+import { names } from './features/subscriptions/testing/topic-world.js';
 
 const orders = topicName('orders');
 

@@ -1,8 +1,8 @@
-import { authConfigErrors } from './auth/errors.js';
-import { Passwords } from './auth/passwords.js';
-import { checkMetricsSettings } from './auth/settings.js';
-import { needsTokenKey, tokenKeys } from './auth/token-keys.js';
-import type { BrokerConfig } from './config.js';
+import { Passwords } from './cluster/auth/passwords.js';
+import { needsTokenKey, tokenKeys } from './cluster/auth/token-keys.js';
+import { checkMetricsSettings } from './common/config/auth-settings.js';
+import type { BrokerConfig } from './common/config/config.js';
+import { authConfigErrors } from './common/contract/auth-errors.js';
 import { brokerLimits } from './limits.js';
 import { offloadDestination } from './open-tier.js';
 

@@ -1,9 +1,9 @@
-import type { AdminParts } from './admin/admin-parts.js';
-import { AdminService } from './admin/admin-service.js';
-import { ClusterCalls } from './calls/cluster-calls.js';
-import { sendCall } from './compatibility/peer-transport.js';
-import type { BrokerApi, PeerServices } from './contract/broker.js';
-import type { Cluster } from './contract/calls.js';
+import type { AdminParts } from './admin/operations/admin-parts.js';
+import { AdminService } from './admin/operations/admin-service.js';
+import { ClusterCalls } from './cluster/calls/cluster-calls.js';
+import type { BrokerApi, PeerServices } from './common/contract/broker.js';
+import type { Cluster } from './common/contract/calls.js';
+import { sendCall } from './front-ends/compatibility/peer-transport.js';
 
 /** Joins the calls between brokers to their transport and to the services of this broker. */
 export function connectCluster(parts: AdminParts & { readonly broker: BrokerApi }, peersFor: (brokerId: string) => PeerServices): Cluster {

@@ -1,7 +1,7 @@
 import { createLedgerRecords } from '@daybook/metadata';
 import t from 'tap';
-import { ClusterWorld, topicName } from './ownership/testing/cluster-world.js';
-import { names } from './subscription/testing/topic-world.js';
+import { ClusterWorld, topicName } from './cluster/ownership/testing/cluster-world.js';
+import { names } from './features/subscriptions/testing/topic-world.js';
 
 const consumed = topicName('consumed');
 const unread = topicName('unread');

@@ -1,12 +1,12 @@
 import type { MetadataStore } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
-import type { Operations } from './admin/operations.js';
-import type { ManagedLedgers } from './managed-ledger/managed-ledger-api.js';
-import type { LoadBalance } from './ownership/load-balance.js';
-import type { StoredDirectory } from './policies/directory.js';
-import { HealthCheckCleanup } from './topic/health-check-cleanup.js';
-import type { IdleTopics } from './topic/idle-topics.js';
-import type { ServedTopics } from './topic/topics.js';
+import type { Operations } from './admin/operations/operations.js';
+import type { LoadBalance } from './cluster/ownership/load-balance.js';
+import type { StoredDirectory } from './cluster/policies/directory.js';
+import type { ManagedLedgers } from './storage/managed-ledger-api.js';
+import { HealthCheckCleanup } from './topics/health-check-cleanup.js';
+import type { IdleTopics } from './topics/idle-topics.js';
+import type { ServedTopics } from './topics/topics.js';
 
 const roundMs = 60_000;
 /** A broker may also give a topic away while none of them comes or goes. */

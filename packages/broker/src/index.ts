@@ -1,10 +1,12 @@
 export type { Features } from '@daybook/metadata/internal';
 export { type Broker, type BrokerParts, openBroker } from './broker.js';
 export { checkBrokerConfig } from './check-config.js';
-export { type BrokerConfig, brokerConfigSchema } from './config.js';
-export type { BrokerApi, Directory, Owner, TenantInfo, Topics } from './contract/broker.js';
-export type { RedriveStatus } from './contract/dead-letters.js';
-export { topicErrors } from './contract/errors.js';
+export { directoryErrors } from './cluster/policies/errors.js';
+export { policyRows } from './cluster/policies/policy-table.js';
+export { type BrokerConfig, brokerConfigSchema } from './common/config/config.js';
+export type { BrokerApi, Directory, Owner, TenantInfo, Topics } from './common/contract/broker.js';
+export type { RedriveStatus } from './common/contract/dead-letters.js';
+export { topicErrors } from './common/contract/errors.js';
 export type {
   AccessMode,
   BacklogAnalysis,
@@ -35,11 +37,13 @@ export type {
   TopicInternalStats,
   TopicProducer,
   TopicStorage,
-} from './contract/topic.js';
-export type { ConsumerStats, PublisherStats, SubscriptionStats, TopicStats } from './contract/topic-stats.js';
-export { isLoopback } from './front-end/access.js';
+} from './common/contract/topic.js';
+export type { ConsumerStats, PublisherStats, SubscriptionStats, TopicStats } from './common/contract/topic-stats.js';
+export type { Obstacle } from './features/subscriptions/explain.js';
+export { isLoopback } from './front-ends/shared/access.js';
 export { brokerConfigErrors } from './limits.js';
-export { managedLedgerErrors } from './managed-ledger/errors.js';
+export { type FrontEnd, type FrontEndLimits, type FrontEndOptions, frontEndLimitsDefault, startFrontEnd } from './start-front-end.js';
+export { managedLedgerErrors } from './storage/errors.js';
 export type {
   Cursor,
   CursorBacklog,
@@ -62,10 +66,6 @@ export type {
   storesAllBatchesKey,
   transactionLogName,
   Visibility,
-} from './managed-ledger/managed-ledger-api.js';
-export { createManagedLedgers, type ManagedLedgersMetrics, type ManagedLedgersParts } from './managed-ledger/managed-ledgers.js';
-export { defaultSettings as managedLedgersSettingsDefault, type ManagedLedgersSettings } from './managed-ledger/settings.js';
-export { directoryErrors } from './policies/errors.js';
-export { policyRows } from './policies/policy-table.js';
-export { type FrontEnd, type FrontEndLimits, type FrontEndOptions, frontEndLimitsDefault, startFrontEnd } from './start-front-end.js';
-export type { Obstacle } from './subscription/explain.js';
+} from './storage/managed-ledger-api.js';
+export { createManagedLedgers, type ManagedLedgersMetrics, type ManagedLedgersParts } from './storage/managed-ledgers.js';
+export { defaultSettings as managedLedgersSettingsDefault, type ManagedLedgersSettings } from './storage/settings.js';

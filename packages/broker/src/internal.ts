@@ -1,5 +1,17 @@
 // Shared with Daybook's other packages. Not public API: any release may change it.
 
+export { encodePage } from './admin/backup/page-format.js';
+export { loadable } from './admin/backup/topic-load.js';
+export { waitingReport } from './admin/diagnosis/cluster-findings.js';
+export { type ReconcileParts, reconcile } from './admin/reconcile/reconcile.js';
+export { describeReconciliation, type Reconciliation } from './admin/reconcile/reconciliation.js';
+export { isSystemTopic } from './cluster/policies/names.js';
+export { plainBytesMax } from './common/codecs/decompress.js';
+export { parseOffsetTime } from './common/codecs/iso-time.js';
+export type { CompletedBackup, RestorePlan, RestoreRequest } from './common/contract/backups.js';
+export type { Problem, ProblemReport } from './common/contract/diagnosis.js';
+export type { StoredSchema } from './common/contract/schemas.js';
+export { qualifiedUuid } from './common/payloads/chunks.js';
 export {
   batchedMetadata,
   decodeMessageLine,
@@ -12,27 +24,15 @@ export {
   plainMetadata,
   versionBytes,
   versionNumber,
-} from './backup/message-line-format.js';
-export { encodePage } from './backup/page-format.js';
-export { loadable } from './backup/topic-load.js';
-export { encodeCompactedEntry } from './compaction/compacted-entry.js';
-export { compactionWantedKey } from './compaction/compaction.js';
-export type { CompletedBackup, RestorePlan, RestoreRequest } from './contract/backups.js';
-export type { Problem, ProblemReport } from './contract/diagnosis.js';
-export type { StoredSchema } from './contract/schemas.js';
-export { waitingReport } from './diagnosis/cluster-findings.js';
-export { parseOffsetTime } from './front-end/iso-time.js';
-export { stampOfTime } from './managed-ledger/entry-stamp.js';
-export { compactionCursor, deduplicationCursor } from './managed-ledger/managed-ledger-api.js';
-export { qualifiedUuid } from './payloads/chunks.js';
-export { plainBytesMax } from './payloads/decompress.js';
-export { isSystemTopic } from './policies/names.js';
-export { type ReconcileParts, reconcile } from './reconcile/reconcile.js';
-export { describeReconciliation, type Reconciliation } from './reconcile/reconciliation.js';
-export { type ClusterAccess, clusterAccess } from './replication/remote/cluster-access.js';
-export { remoteErrors, serverErrorOf } from './replication/remote/errors.js';
-export { PulsarClient } from './replication/remote/pulsar-client.js';
-export type { ConnectionListener, PulsarConnection } from './replication/remote/pulsar-connection.js';
-export { isInline } from './schemas/inline-pair.js';
-export { type PayloadCodec, payloadCodecOf } from './schemas/payload-codec.js';
-export { replicatedMark } from './subscription/replication-role.js';
+} from './common/payloads/message-line-format.js';
+export { isInline } from './common/schemas/inline-pair.js';
+export { type PayloadCodec, payloadCodecOf } from './common/schemas/payload-codec.js';
+export { compactionWantedKey } from './features/compaction/compaction.js';
+export { type ClusterAccess, clusterAccess } from './features/replication/remote/cluster-access.js';
+export { remoteErrors, serverErrorOf } from './features/replication/remote/errors.js';
+export { PulsarClient } from './features/replication/remote/pulsar-client.js';
+export type { ConnectionListener, PulsarConnection } from './features/replication/remote/pulsar-connection.js';
+export { encodeCompactedEntry } from './features/subscriptions/compacted-entry.js';
+export { replicatedMark } from './features/subscriptions/replication-role.js';
+export { stampOfTime } from './storage/entry-stamp.js';
+export { compactionCursor, deduplicationCursor } from './storage/managed-ledger-api.js';

@@ -1,10 +1,10 @@
 import { createLedgerRecords, type MemoryStore, paths } from '@daybook/metadata';
 import { decodeManagedCursorInfo, decodeManagedLedgerInfo, partitionOf } from '@daybook/proto';
 import t from 'tap';
-import type { SubscribeOptions } from './contract/topic.js';
-import { ClusterWorld, type TestBroker, topicName } from './ownership/testing/cluster-world.js';
-import { names, testCaller } from './subscription/testing/topic-world.js';
-import type { PersistentTopic } from './topic/persistent-topic.js';
+import { ClusterWorld, type TestBroker, topicName } from './cluster/ownership/testing/cluster-world.js';
+import type { SubscribeOptions } from './common/contract/topic.js';
+import { names, testCaller } from './features/subscriptions/testing/topic-world.js';
+import type { PersistentTopic } from './topics/persistent-topic.js';
 
 const namespaceName = 'acme/orders';
 const topic = topicName('acme/orders/new');

@@ -1,11 +1,11 @@
 import { defineErrors } from '@daybook/runtime';
-import type { BrokerConfig } from './config.js';
-import type { MemoryLimits } from './contract/message-memory.js';
-import type { ManagedLedgerOptions } from './managed-ledger/managed-ledger-api.js';
-import type { RateLimit } from './policies/message-rate.js';
-import { rateLimit } from './policies/rates.js';
-import type { DispatchLimits } from './subscription/subscription-parts.js';
-import { webSocketLimits } from './websocket/limits.js';
+import type { RateLimit } from './cluster/policies/message-rate.js';
+import { rateLimit } from './cluster/policies/rates.js';
+import type { BrokerConfig } from './common/config/config.js';
+import type { MemoryLimits } from './common/contract/message-memory.js';
+import type { DispatchLimits } from './features/subscriptions/subscription-parts.js';
+import { webSocketLimits } from './front-ends/websocket/limits.js';
+import type { ManagedLedgerOptions } from './storage/managed-ledger-api.js';
 
 export const brokerConfigErrors = defineErrors('BROKER_CONFIG', {
   INVALID: { retry: 'never', text: (detail: string) => `conflicting settings: ${detail}` },

@@ -1,10 +1,10 @@
 import { below, DaybookError } from '@daybook/runtime';
 import type { EventQueue, SimRandom } from '@daybook/runtime/sim';
 import type { Broker } from '../broker.js';
-import type { Action } from '../contract/admin-calls.js';
-import { topicErrors } from '../contract/errors.js';
-import { ClusterWorld, type TestBroker } from '../ownership/testing/cluster-world.js';
-import { testCaller } from '../subscription/testing/topic-world.js';
+import { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/cluster-world.js';
+import type { Action } from '../common/contract/admin-calls.js';
+import { topicErrors } from '../common/contract/errors.js';
+import { testCaller } from '../features/subscriptions/testing/topic-world.js';
 import { AdministeredTopic, administeredName as name, type PartitionState } from './administered-topic.js';
 import type { BrokerLifeOptions } from './broker-life.js';
 import { pick } from './life-clients.js';

@@ -2,9 +2,9 @@ import { parseTopicName, type TopicName } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
 import type { Broker } from '../broker.js';
-import { partitionRefs } from '../contract/topic-groups.js';
-import type { ClusterWorld } from '../ownership/testing/cluster-world.js';
-import type { PersistentTopic } from '../topic/persistent-topic.js';
+import type { ClusterWorld } from '../cluster/ownership/testing/cluster-world.js';
+import { partitionRefs } from '../common/contract/topic-groups.js';
+import type { PersistentTopic } from '../topics/persistent-topic.js';
 import { pick } from './life-clients.js';
 
 export const administeredName: TopicName = parseTopicName('shop/eu/orders');

@@ -2,9 +2,9 @@ import { parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from 
 import { below, DaybookError } from '@daybook/runtime';
 import { type EventQueue, SimClock, type SimRandom } from '@daybook/runtime/sim';
 import type { Broker } from '../broker.js';
-import type { SubscriptionType, Topic } from '../contract/topic.js';
-import { ClusterWorld, type TestBroker } from '../ownership/testing/cluster-world.js';
-import { testCaller } from '../subscription/testing/topic-world.js';
+import { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/cluster-world.js';
+import type { SubscriptionType, Topic } from '../common/contract/topic.js';
+import { testCaller } from '../features/subscriptions/testing/topic-world.js';
 import { attach, consume, pick, produce, type Surroundings } from './life-clients.js';
 import { SubscriptionModel, type Tenure, TopicModel } from './life-model.js';
 import { runLifecycle } from './lifecycle.js';

@@ -1,9 +1,9 @@
 import { comparePositions, decodeMessage, MessageEncoder, parseTopicName } from '@daybook/proto';
 import { below } from '@daybook/runtime';
 import { EventQueue, SimClock, type SimRandom } from '@daybook/runtime/sim';
-import type { Delivery } from '../contract/topic.js';
-import { entriesOf } from '../managed-ledger/read/entries-of.js';
-import type { TestBroker } from '../ownership/testing/cluster-world.js';
+import type { TestBroker } from '../cluster/ownership/testing/cluster-world.js';
+import type { Delivery } from '../common/contract/topic.js';
+import { entriesOf } from '../storage/read/entries-of.js';
 import type { BrokerLifeOptions } from './broker-life.js';
 import { GeoNetwork, type SimulatedCluster } from './geo-network.js';
 import { pick } from './life-clients.js';

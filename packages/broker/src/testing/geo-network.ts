@@ -1,10 +1,10 @@
 import { decodeMessage, type TopicName } from '@daybook/proto';
 import type { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
-import { topicErrors } from '../contract/errors.js';
-import type { TopicProducer } from '../contract/topic.js';
-import { ClusterWorld, type TestBroker } from '../ownership/testing/cluster-world.js';
-import type { RemoteLink, RemoteListener, RemoteProducer, RemoteProducerRequest } from '../replication/remote-link.js';
-import type { PersistentTopic } from '../topic/persistent-topic.js';
+import { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/cluster-world.js';
+import { topicErrors } from '../common/contract/errors.js';
+import type { TopicProducer } from '../common/contract/topic.js';
+import type { RemoteLink, RemoteListener, RemoteProducer, RemoteProducerRequest } from '../features/replication/remote-link.js';
+import type { PersistentTopic } from '../topics/persistent-topic.js';
 import { pick } from './life-clients.js';
 import { Pipe } from './pipe.js';
 

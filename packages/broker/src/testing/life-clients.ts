@@ -1,6 +1,7 @@
 import { batchIn, encodeSharedBatch, MessageEncoder, type OutgoingMessage, type Position, parseTopicName, type TopicName } from '@daybook/proto';
 import { below, DaybookError } from '@daybook/runtime';
 import type { SimClock, SimRandom } from '@daybook/runtime/sim';
+import type { TestBroker } from '../cluster/ownership/testing/cluster-world.js';
 import type {
   ConsumerSession,
   Delivery,
@@ -11,9 +12,8 @@ import type {
   Topic,
   TopicConsumer,
   TopicProducer,
-} from '../contract/topic.js';
-import type { TestBroker } from '../ownership/testing/cluster-world.js';
-import { testCaller, testSubscription, textOf } from '../subscription/testing/topic-world.js';
+} from '../common/contract/topic.js';
+import { testCaller, testSubscription, textOf } from '../features/subscriptions/testing/topic-world.js';
 import type { Holder, Place, Sent, SubscriptionModel, Tenure, TopicModel } from './life-model.js';
 
 /** `settling`: nothing goes wrong any more, and everything has to come to an end. */

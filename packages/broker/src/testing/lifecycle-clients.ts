@@ -1,7 +1,7 @@
 import { batchIn, encodeSharedBatch, entryId, MessageEncoder } from '@daybook/proto';
 import type { SimClock, SimRandom } from '@daybook/runtime/sim';
-import type { MessageIds, SubscribeOptions, Topic, TopicConsumer } from '../contract/topic.js';
-import { TestConsumer, TestProducer, testCaller, testSubscription } from '../subscription/testing/topic-world.js';
+import type { MessageIds, SubscribeOptions, Topic, TopicConsumer } from '../common/contract/topic.js';
+import { TestConsumer, TestProducer, testCaller, testSubscription } from '../features/subscriptions/testing/topic-world.js';
 import { messagesOf } from './life-clients.js';
 
 /** Longer than any drawn rate or delay makes a client wait: after this much silence it has everything, or has stalled. */

@@ -2,7 +2,7 @@ import type { TopicName } from '@daybook/proto';
 import { partitionOf } from '@daybook/proto';
 import { below } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
-import { creepMaxMs } from '../ownership/testing/creeping-clock.js';
+import { creepMaxMs } from '../cluster/ownership/testing/creeping-clock.js';
 import { pick } from './life-clients.js';
 
 const minuteMs = 60_000;

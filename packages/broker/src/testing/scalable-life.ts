@@ -1,9 +1,9 @@
 import { below } from '@daybook/runtime';
 import type { EventQueue, SimRandom } from '@daybook/runtime/sim';
 import type { Broker } from '../broker.js';
-import type { LayoutChange } from '../contract/scalable-topics.js';
-import { ClusterWorld, type TestBroker } from '../ownership/testing/cluster-world.js';
-import { activeSegments } from '../scalable/layout.js';
+import { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/cluster-world.js';
+import type { LayoutChange } from '../common/contract/scalable-topics.js';
+import { activeSegments } from '../common/contract/segment-layout.js';
 import type { BrokerLifeOptions } from './broker-life.js';
 import { pick } from './life-clients.js';
 import { ScalableClients, scalableTopic } from './scalable-clients.js';

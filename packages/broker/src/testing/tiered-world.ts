@@ -1,10 +1,10 @@
 import { nameOfPart, paths } from '@daybook/metadata';
 import { below } from '@daybook/runtime';
-import { LedgerList } from '../managed-ledger/chain/ledger-list.js';
-import { MemoryObjectStore } from '../managed-ledger/offload/objects/testing/memory-store.js';
-import { ledgerOf } from '../managed-ledger/offload/offload-records.js';
-import { defaultSettings } from '../managed-ledger/settings.js';
-import type { ClusterWorld } from '../ownership/testing/cluster-world.js';
+import type { ClusterWorld } from '../cluster/ownership/testing/cluster-world.js';
+import { LedgerList } from '../storage/chain/ledger-list.js';
+import { MemoryObjectStore } from '../storage/offload/objects/testing/memory-store.js';
+import { ledgerOf } from '../storage/offload/offload-records.js';
+import { defaultSettings } from '../storage/settings.js';
 
 const swapMaxMs = 10_000;
 

@@ -3,10 +3,10 @@ import { batchIn, encodeSharedBatch, inTransaction, MessageEncoder, parseTopicNa
 import { below, DaybookError } from '@daybook/runtime';
 import type { SimRandom } from '@daybook/runtime/sim';
 import type { Broker } from '../broker.js';
-import type { Delivery, MessageIds, Topic } from '../contract/topic.js';
-import type { TransactionId, TransactionOutcome } from '../contract/transactions.js';
-import { coordinatorOf, coordinatorsTopic, isTransactionRefusal, transactionIdParts } from '../contract/transactions.js';
-import type { ClusterWorld, TestBroker } from '../ownership/testing/cluster-world.js';
+import type { ClusterWorld, TestBroker } from '../cluster/ownership/testing/cluster-world.js';
+import type { Delivery, MessageIds, Topic } from '../common/contract/topic.js';
+import type { TransactionId, TransactionOutcome } from '../common/contract/transactions.js';
+import { coordinatorOf, coordinatorsTopic, isTransactionRefusal, transactionIdParts } from '../common/contract/transactions.js';
 import { pick } from './life-clients.js';
 import { TransferModel } from './transfer-model.js';
 

@@ -1,0 +1,80 @@
+import { type MetadataStore, paths } from '@daybook/metadata';
+import { parseTopicName, stringifyJson } from '@daybook/proto';
+import { forEachOf } from '@daybook/runtime';
+import { heartbeatBroker } from '../../cluster/ownership/lookup.js';
+import { withoutClusterSecrets } from '../../cluster/policies/cluster-secrets.js';
+import { directoryErrors } from '../../cluster/policies/errors.js';
+import type { Policies } from '../../cluster/policies/namespace-policies.js';
+import { readRecord } from '../../cluster/policies/records.js';
+import type { Definitions } from '../../common/contract/backups.js';
+import type { BrokerApi } from '../../common/contract/broker.js';
+import { clusterMigrationKey } from '../../common/contract/cluster-migration.js';
+import { coordinatorsTopic, isCoordinatorTopic } from '../../common/contract/transactions.js';
+import { portablePolicies } from './portable-policies.js';
+
+export interface DefinitionParts {
+  readonly store: MetadataStore;
+  readonly broker: Pick<BrokerApi, 'clusterName' | 'directory' | 'topics'>;
+}
+
+/** The metadata that describes applications rather than machines. */
+const roots: readonly string[] = [
+  paths.clusters,
+  paths.tenants,
+  paths.allPartitionedTopics,
+  paths.allSchemas,
+  paths.resourceGroups,
+  paths.resourceQuotas,
+  paths.tenantQuotas,
+  paths.antiAffinity,
+  paths.brokerSettings,
+  paths.revokedTokens,
+];
+export const recordsAtOnceMax = 32;
+
+export const isBelow = (root: string, path: string): boolean => `${path}/`.startsWith(`${root}/`);
+
+export function isBackedUp(path: string, clusterName: string): boolean {
+  return (
+    roots.some((root) => isBelow(root, path)) && !isBelow(paths.cluster(clusterName), path) && path !== paths.partitionedTopic(coordinatorsTopic)
+  );
+}
+
+/** The persistent topics and partitions of applications. */
+export async function listTopics({ broker: { directory, topics } }: DefinitionParts): Promise<string[]> {
+  const lists: string[][] = [];
+  const noneIfDeleted = (error: unknown): string[] | Promise<never> => (directoryErrors.TENANT_NOT_FOUND.is(error) ? [] : Promise.reject(error));
+  for (const tenant of await directory.tenants())
+    for (const namespace of await directory.namespaces(tenant).catch(noneIfDeleted)) lists.push(await topics.list(namespace));
+  return lists.flat().filter((full) => !isCoordinatorTopic(parseTopicName(full)) && heartbeatBroker(parseTopicName(full)) === undefined);
+}
+
+export async function readDefinitions({ store, broker: { clusterName } }: DefinitionParts): Promise<Definitions> {
+  const records: [string, string][] = [];
+  for (let level = roots; level.length > 0; ) {
+    const below: string[] = [];
+    await forEachOf(level, recordsAtOnceMax, async (path) => {
+      const [found, children] = await Promise.all([readRecord(store, path), store.children(path)]);
+      if (found !== undefined && found.record.deleted !== true)
+        records.push([path, stringifyJson(portableRecord(path, withoutIdentity(found.record)))]);
+      for (const child of children) below.push(`${path}/${child}`);
+    });
+    level = below.filter((path) => isBackedUp(path, clusterName));
+  }
+  return { clusterName, records: records.sort(([a], [b]) => (a < b ? -1 : 1)) };
+}
+
+/** A restored record is another incarnation, and has no operation in progress. */
+export function withoutIdentity({ incarnation: _incarnation, operation: _operation, ...record }: Readonly<Policies>): Policies {
+  return record;
+}
+
+/** A partitioned topic's policies are saved with each partition, where every release can restore them. */
+function portableRecord(path: string, record: Readonly<Policies>): Policies {
+  if (isBelow(paths.clusters, path)) return withoutClusterSecrets(record);
+  if (path === paths.brokerSettings) return { ...record, [clusterMigrationKey]: undefined };
+  if (!isBelow(paths.allPartitionedTopics, path)) return portablePolicies(record);
+  const { policies: _policies, policyRevisions: _revisions, ...rest } = record;
+  // No earlier release can restore a scalable topic, and its future segments need the policies.
+  return record.layout === undefined ? rest : { ...record, policies: portablePolicies(record.policies as Policies) };
+}

@@ -1,0 +1,183 @@
+import { comparePositions, type EntryId, encodeMessage, entryPayloadBytesMax, type Position } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
+import { inSlices, mapInSteps } from '@daybook/runtime/internal';
+import { backupErrors, type CursorState, type LoadStatus, origin, type RestoredState, type TextPairs } from '../../common/contract/backups.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import { propertiesCountFault } from '../../common/contract/message-limits.js';
+import { allAccepted, type EncodedMessage, publishAll } from '../../common/contract/publish-all.js';
+import { quotaErrors } from '../../common/contract/quotas.js';
+import type { MessageFacts } from '../../common/contract/topic.js';
+import { isReplicated, vouched } from '../../features/replication/inbound/source-position.js';
+import { EntryDelivery } from '../../features/subscriptions/consumer.js';
+import { indexesExcept } from '../../features/subscriptions/split-batches.js';
+import { startingAt, withBaseline } from '../../features/subscriptions/view-position.js';
+import { isReplicatorCursor } from '../../storage/cursor-kinds.js';
+import { acknowledgeRange } from '../../storage/cursors/acknowledge-range.js';
+import { unstamped } from '../../storage/entry-stamp.js';
+import {
+  beforeAll,
+  compactionCursor,
+  deduplicationCursor,
+  keepsTrimmedKey,
+  type ManagedLedger,
+  precedesTrimmed,
+  snapshotCursors,
+  storesAllBatchesKey,
+} from '../../storage/managed-ledger-api.js';
+import { entriesOf } from '../../storage/read/entries-of.js';
+import { positionFinder } from '../../storage/read/entry-numbers.js';
+import { skipAborted } from '../../storage/visibility.js';
+import { loadedKey, loadingKey } from '../../topics/log-properties.js';
+import type { PersistentTopic } from '../../topics/persistent-topic.js';
+
+/** The value of {@link loadingKey}. Persisted. */
+export interface LoadMark {
+  readonly id: string;
+  readonly startedMs: number;
+  /** The entries that the topic had before. Undefined until its producers have been disconnected. */
+  readonly earlierCount?: number;
+  /** The topic's policies apply to the entries of an import, but not to those of a restore. */
+  readonly isImport?: boolean;
+  /** The entries keep their positions. */
+  readonly keepsIds?: boolean;
+  readonly note?: string;
+}
+
+/** For an entry that is not a message. */
+const noFacts: MessageFacts = { producerName: '', sequenceId: 0n, publishTimeMs: 0 };
+
+export function markOf({ properties }: ManagedLedger): LoadMark | undefined {
+  const text = properties.get(loadingKey);
+  return text === undefined ? undefined : (JSON.parse(text) as LoadMark);
+}
+
+export function statusOf(log: ManagedLedger): LoadStatus {
+  const mark = markOf(log);
+  if (mark === undefined) return { id: log.properties.get(loadedKey), isLoading: false, startedMs: 0, entriesCount: log.entriesCount };
+  const { id, startedMs, earlierCount = log.entriesCount, note } = mark;
+  return { id, isLoading: true, startedMs, entriesCount: log.entriesCount - earlierCount, ...(note !== undefined && { note }) };
+}
+
+export function unfinishedRestoreText(id: string): string {
+  return `it is being restored: continue that restore with --id ${id}, or delete the topic`;
+}
+
+/** Throws unless this load has begun on the topic. */
+export function earlierCountOf({ log, name }: PersistentTopic, id: string): number {
+  const mark = markOf(log);
+  if (mark?.id !== id || mark.earlierCount === undefined) throw backupErrors.LOAD_CONFLICT(name.full, 'this restore or import is no longer running');
+  return mark.earlierCount;
+}
+
+/** Stores entries so that `beforeCount` others precede them. */
+export async function appendAt(clock: Clock, topic: PersistentTopic, beforeCount: number, given: readonly Buffer[]): Promise<void> {
+  const { log, name } = topic;
+  const isImport = markOf(log)?.isImport === true;
+  if (markOf(log)?.keepsIds) throw backupErrors.LOAD_CONFLICT(name.full, 'a newer release began its restore, and must continue it');
+  const entries = await inSlices(
+    clock,
+    name.tenant,
+    mapInSteps(given, 100, (entry) => loadable(entry, isImport)),
+  );
+  if (beforeCount > log.entriesCount) throw backupErrors.LOAD_CONFLICT(name.full, 'earlier entries are missing');
+  const positionOf = positionFinder(log);
+  let storedCount = 0;
+  if (beforeCount < log.entriesCount) {
+    for await (const { payload } of entriesOf(log, positionOf(beforeCount), positionOf(beforeCount + entries.length)))
+      if (!payload.equals((entries[storedCount++] as EncodedMessage).entry))
+        throw backupErrors.LOAD_CONFLICT(name.full, 'it already has other entries in this place');
+  }
+  if (storedCount === entries.length) return;
+  const outcomes = await publishAll(topic, {
+    options: { producerName: undefined, forwards: isImport ? 'import' : 'restore', limitsEachMessage: true },
+    messages: (producer) => allAccepted(producer, entries.slice(storedCount)),
+    encode: (message) => message,
+    stopsAtError: true,
+    clock,
+  });
+  const error = outcomes.find((outcome) => outcome instanceof Error);
+  if (error === undefined) return;
+  if (quotaErrors.STORAGE_QUOTA_REACHED.is(error)) throw error;
+  // Failed entries may be stored all the same. Only recovery tells how many.
+  topic.lose(error);
+  throw topicErrors.UNAVAILABLE(name.full, error.message, { cause: error });
+}
+
+/** Removes the transaction id, which is unique only within one cluster: recovery would attribute the entry to a transaction of this one. */
+export function loadable(given: Buffer, isImport: boolean): EncodedMessage {
+  const { payload: entry, stamp } = unstamped({ position: origin, payload: given });
+  const storedAtMs = isImport ? undefined : stamp?.storedAtMs;
+  if (entry.length > entryPayloadBytesMax) throw topicErrors.TOO_LARGE(entry.length, entryPayloadBytesMax);
+  const tooCostly = isImport ? propertiesCountFault(entry) : undefined;
+  if (tooCostly !== undefined) throw tooCostly;
+  const { message } = new EntryDelivery({ position: origin, payload: entry });
+  if (message === undefined) return { entry, facts: { ...noFacts, storedAtMs } };
+  const { transactionMostBits, transactionLeastBits, ...metadata } = message.metadata;
+  // A load addresses entries by their number, so it cannot drop a marker as other producers do.
+  if (isImport && metadata.markerType !== undefined) throw backupErrors.INVALID('an entry is a marker, not a message');
+  const isTransactional = (transactionMostBits ?? transactionLeastBits) !== undefined;
+  const loaded = {
+    entry: isTransactional ? encodeMessage({ ...message, metadata }) : entry,
+    facts: { ...metadata, markerType: undefined, storedAtMs },
+  };
+  // As it will be stored, because a resumed import compares the two.
+  return isImport && isReplicated(metadata) ? vouched(loaded.entry, loaded.facts, undefined) : loaded;
+}
+
+/** Subscriptions that only the target has were created on the empty topic, so they get all restored messages. */
+export async function restoreState(topic: PersistentTopic, { cursors, sequenceIds, isTerminated }: RestoredState): Promise<void> {
+  const { log } = topic;
+  const nothing = { acknowledged: [], batches: [], properties: [], notes: [] };
+  for (const name of [...snapshotCursors, compactionCursor]) await log.deleteCursor(name);
+  // Without a saved position, a replicator starts anew after the restore: the remote may be where these messages came from.
+  for (const { name } of [...log.cursors.values()].filter(isReplicatorCursor)) await log.deleteCursor(name);
+  const saved = new Set(cursors.map(({ name }) => name));
+  const others = [...log.cursors.values()].filter(({ name }) => !saved.has(name));
+  for (const { name, notes } of others) await restoreCursor(topic, { ...nothing, name, markDelete: origin, notes: [...notes] });
+  for (const cursor of cursors) await restoreCursor(topic, cursor);
+  if (sequenceIds.length > 0)
+    await restoreCursor(topic, { ...nothing, name: deduplicationCursor, markDelete: log.entriesCount, properties: sequenceIds });
+  if (isTerminated) await log.terminate();
+}
+
+async function restoreCursor({ log, compaction }: PersistentTopic, state: CursorState<Position | number>): Promise<void> {
+  const find = positionFinder(log);
+  const positionOf = (at: Position | number): Position => (typeof at === 'number' ? find(at) : at.ledgerId < 0 ? beforeAll : at);
+  const mark = positionOf(state.markDelete);
+  let properties = asNumbers(state.properties);
+  if (state.batches.length > 0) properties.set(storesAllBatchesKey, 1n);
+  // A subscription that has read compacted needs the tombstones after its position.
+  if (properties.has(keepsTrimmedKey)) properties = withBaseline(properties, mark);
+  else if (compaction.last !== undefined && precedesTrimmed(log, mark)) properties = startingAt(log, mark, properties);
+  const isNew = !log.cursors.has(state.name);
+  const cursor = await log.openCursor(state.name, mark, properties);
+  if (!isNew) {
+    cursor.setProperties(properties);
+    await cursor.reset(mark);
+  }
+  for (const range of state.acknowledged) {
+    const [after, upTo] = [positionOf(range[0]), positionOf(range[1])];
+    if (!precedesTrimmed(log, after)) acknowledgeRange(log, cursor, { after, upTo });
+    // Trimmed ledgers have no known length, and a saved range lies in one ledger.
+    else for (let id = after.entryId + 1; id <= upTo.entryId; id++) cursor.acknowledge({ ledgerId: upTo.ledgerId, entryId: id as EntryId });
+  }
+  for (const [entry, pending] of state.batches) {
+    // Indexes beyond the size count as acknowledged, so the batch's real size is not needed.
+    const size = (pending.at(-1) ?? 0) + 2;
+    cursor.acknowledgePart(positionOf(entry), indexesExcept(size, pending), size);
+  }
+  skipAborted(log, cursor);
+  await cursor.setNotes(new Map(state.notes));
+}
+
+function asNumbers(pairs: TextPairs): Map<string, bigint> {
+  return new Map(pairs.map(([name, value]) => [name, BigInt(value)]));
+}
+
+/** Keeps imported sequence ids from suppressing the messages of live producers with the same names. */
+export async function hideFromDeduplication(log: ManagedLedger, earlierCount: number): Promise<void> {
+  const cursor = log.cursors.get(deduplicationCursor);
+  if (cursor === undefined || comparePositions(cursor.markDelete, positionFinder(log)(earlierCount)) < 0) return;
+  cursor.acknowledgeUpTo(log.lastConfirmed);
+  await cursor.flush();
+}

@@ -1,0 +1,99 @@
+import { type BatchDeletion, parseTopicName } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
+import type { CursorState, TextPairs, TopicEnd, TopicStart } from '../../common/contract/backups.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import { coordinatorOf, type Transactions } from '../../common/contract/transactions.js';
+import { compactionWantedKey } from '../../features/compaction/compaction.js';
+import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.js';
+import { generationKey, replicatedMark } from '../../features/subscriptions/replication-role.js';
+import { baselineOf } from '../../features/subscriptions/view-position.js';
+import { incarnationKey, isReplicatorCursor } from '../../storage/cursor-kinds.js';
+import type { LogCursor } from '../../storage/cursors/cursors.js';
+import { deadLetterCursor, deduplicationCursor, isBrokersCursor, keepsTrimmedKey, type ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { lastStable } from '../../storage/visibility.js';
+import { createdKey, epochKey, policiesKey } from '../../topics/log-properties.js';
+import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import { portablePolicies } from './portable-policies.js';
+import { markOf } from './topic-load.js';
+
+const commitWaitMaxMs = 5000;
+
+export function createdOf(log: ManagedLedger): string {
+  return log.properties.get(createdKey) ?? '';
+}
+
+export function startOfTopic({ log, compaction, isLoading }: PersistentTopic): TopicStart {
+  const cursors = [...log.cursors.values()].filter(({ name }) => !isBrokersCursor(name) || name === deadLetterCursor);
+  const mark = markOf(log);
+  return {
+    created: createdOf(log),
+    start: log.beforeFirst,
+    lastTrimmed: log.lastTrimmed,
+    isCompacted: compaction.last !== undefined,
+    ...(isLoading && { isLoading }),
+    ...(mark?.keepsIds && { restoreId: mark.id }),
+    cursors: cursors.map((cursor) => stateOf(cursor as LogCursor)),
+  };
+}
+
+/** Leaves out dead-letter moves and redrives in progress, which name positions. Their messages stay unacknowledged. */
+function stateOf(cursor: LogCursor): CursorState {
+  const { name, markDelete, properties, notes } = cursor;
+  const { ranges, batches } = cursor.acknowledgements();
+  return {
+    name,
+    markDelete,
+    acknowledged: ranges.map(({ lower, upper }) => [lower, upper]),
+    batches: batches.map((batch) => [batch.position, pendingIndexes(batch)]),
+    // A restored replicator draws a new incarnation.
+    properties: isReplicatorCursor(cursor)
+      ? [[incarnationKey, '0']]
+      : asText(properties).filter(
+          ([key]) => key === replicatedMark || key === generationKey || (key === keepsTrimmedKey && baselineOf(cursor) !== undefined),
+        ),
+    notes: name === deadLetterCursor ? [] : [...notes],
+  };
+}
+
+function pendingIndexes({ deleteSet }: BatchDeletion): number[] {
+  const indexes: number[] = [];
+  for (const [at, word] of deleteSet.entries()) for (let bit = 0; bit < 64; bit++) if ((word >> BigInt(bit)) & 1n) indexes.push(at * 64 + bit);
+  return indexes;
+}
+
+function asText(numbers: ReadonlyMap<string, bigint>): TextPairs {
+  return Array.from(numbers, ([name, value]) => [name, String(value)]);
+}
+
+export async function endOfTopic(topic: PersistentTopic, transactions: Transactions, clock: Clock): Promise<TopicEnd> {
+  const { log, compaction, publishing } = topic;
+  await awaitCommits(topic, transactions, clock);
+  await publishing.deduplication.ready();
+  topic.assertOpen();
+  const properties = new Map([...topic.properties, ...[...log.properties].filter(([key]) => key === epochKey || key === deletedSubscriptionsKey)]);
+  properties.set(policiesKey, JSON.stringify(portablePolicies(topic.policies)));
+  if (compaction.isWanted(0)) properties.set(compactionWantedKey, '');
+  const suspended = topic.isLoading ? log.cursors.get(deduplicationCursor) : undefined;
+  return {
+    end: log.lastConfirmed,
+    lastStable: lastStable(log),
+    uncommitted: [...(topic.transactions.participant?.state.published.values() ?? [])].flatMap(({ positions }) => positions),
+    properties: [...properties],
+    sequenceIds: asText(suspended?.properties ?? publishing.deduplication.lastSequenceIds()),
+    isTerminated: log.terminatedAt !== undefined,
+  };
+}
+
+/** A transaction commits at its coordinator, so a client or another topic may know the outcome before this topic does. */
+async function awaitCommits(topic: PersistentTopic, transactions: Transactions, clock: Clock): Promise<void> {
+  const open = topic.transactions.participant?.state.published;
+  if (open === undefined) return;
+  const deadlineMs = clock.monoMs() + commitWaitMaxMs;
+  for (const coordinator of new Set(Array.from(open.keys(), (id) => coordinatorOf(id).full))) {
+    const report = await transactions.call(parseTopicName(coordinator), 'describe', { countMax: Number.MAX_SAFE_INTEGER });
+    while (report.transactions.some(({ id, outcome }) => outcome === 'committed' && open.has(id))) {
+      if (clock.monoMs() > deadlineMs) throw topicErrors.UNAVAILABLE(topic.name.full, 'a committed transaction has not completed on it yet');
+      await clock.sleep(10);
+    }
+  }
+}

@@ -1,0 +1,158 @@
+import type { LedgerClient } from '@daybook/ledger';
+import { type BookieMember, createBookieTopology, Departures, listBookieMembers, RebalancingRecord } from '@daybook/metadata';
+import type { BookieId } from '@daybook/proto';
+import type { DaybookError, Random } from '@daybook/runtime';
+import { within } from '@daybook/runtime/internal';
+import type { BrokerConfig } from '../../common/config/config.js';
+import { type BookieOperations, type BookieReport, bookieOperationErrors, type StorageReport } from '../../common/contract/bookie-operations.js';
+import { type BookieSurvey, surveyBookies } from './bookie-survey.js';
+import { type StorageParts, storageState } from './storage-state.js';
+
+export interface BookieOperationsParts extends StorageParts {
+  readonly config: BrokerConfig;
+  readonly ledgers: LedgerClient;
+  readonly random: Random;
+  readonly stop: AbortSignal;
+  readonly hasOneBookie?: boolean;
+}
+
+/** After a survey, the next waits this many times as long as it took. */
+const surveyPauseFactor = 20;
+const surveyPauseMsMin = 2000;
+
+/** Loaded on first use, because brokers repair nothing. */
+const repair = (): Promise<typeof import('@daybook/ledger/repair')> => import('@daybook/ledger/repair');
+
+export class ClusterBookies implements BookieOperations {
+  readonly #parts: BookieOperationsParts;
+  readonly #departures: Departures;
+  readonly #rebalancing: RebalancingRecord;
+  #survey: BookieSurvey | undefined;
+  #surveyError: string | undefined;
+  #surveying: Promise<void> | undefined;
+  #nextSurveyMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: BookieOperationsParts) {
+    this.#parts = parts;
+    this.#departures = new Departures(parts.store, parts.clock);
+    this.#rebalancing = new RebalancingRecord(parts.store);
+  }
+
+  async report(waitMaxMs: number): Promise<StorageReport> {
+    const [state, obstacle, departures, rebalance] = await Promise.all([
+      storageState(this.#parts, waitMaxMs),
+      this.#obstacle(),
+      this.#departures.list(),
+      this.#rebalancing.read(),
+      this.#refreshSurvey(waitMaxMs),
+    ]);
+    const survey = this.#survey;
+    const shortages = await this.#shortages(state.bookies, survey);
+    const bookies = state.bookies.map((bookie): BookieReport => {
+      const { ledgersCount = 0, dataBytes = 0 } = survey?.holdings.get(bookie.bookieId) ?? {};
+      return {
+        ...bookie,
+        ...(survey && { ledgersCount, dataBytes }),
+        ledgersTotal: departures.find(({ bookieId }) => bookieId === bookie.bookieId)?.progress?.ledgersTotal,
+        decommissionRefusal: isDeparting(bookie) ? undefined : (obstacle ?? shortages.get(bookie.bookieId))?.message,
+      };
+    });
+    return {
+      ...{ ...state, bookies, rebalance, obstacle: obstacle?.message, isStandalone: this.#parts.hasOneBookie === true },
+      survey: survey && { atMs: survey.atMs, ledgersCount: survey.ledgersCount, unmeasuredCount: survey.unmeasuredCount },
+      surveyError: this.#surveyError,
+    };
+  }
+
+  async decommission(bookieId: BookieId): Promise<void> {
+    // As in the shell, an operator's request replaces that of a scale-down.
+    if (isDeparting(await this.#member(bookieId))) return this.#departures.begin(bookieId, 'operator');
+    const obstacle = await this.#obstacle();
+    if (obstacle !== undefined) throw obstacle;
+    const survey = await surveyBookies(this.#parts, { measuresOpen: false });
+    const shortage = async (): Promise<DaybookError | undefined> =>
+      (await this.#shortages(await listBookieMembers(this.#parts), survey)).get(bookieId);
+    const before = await shortage();
+    if (before !== undefined) throw before;
+    await this.#departures.begin(bookieId, 'operator');
+    // Two requests for different bookies may each have counted on the other's.
+    const after = await shortage();
+    if (after === undefined) return;
+    await this.#departures.cancel(bookieId);
+    throw after;
+  }
+
+  async cancelDecommission(bookieId: BookieId): Promise<void> {
+    if (!isDeparting(await this.#member(bookieId))) throw bookieOperationErrors.NOT_LEAVING(bookieId);
+    await this.#departures.cancel(bookieId);
+  }
+
+  async rebalance(bytesPerSecond: number): Promise<void> {
+    if (this.#parts.hasOneBookie) throw bookieOperationErrors.STANDALONE();
+    await this.#rebalancing.start(bytesPerSecond);
+  }
+
+  async #member(bookieId: BookieId): Promise<BookieMember> {
+    if (this.#parts.hasOneBookie) throw bookieOperationErrors.STANDALONE();
+    const found = (await listBookieMembers(this.#parts)).find((member) => member.bookieId === bookieId);
+    if (found === undefined) throw bookieOperationErrors.BOOKIE_UNKNOWN(bookieId);
+    return found;
+  }
+
+  async #obstacle(): Promise<DaybookError | undefined> {
+    const { store, hasOneBookie } = this.#parts;
+    if (hasOneBookie) return bookieOperationErrors.STANDALONE();
+    const { RepairSettings, readAuditor } = await repair();
+    if (!(await new RepairSettings(store).isEnabled()))
+      return bookieOperationErrors.NO_AUTORECOVERY('disabled: run daybook shell autorecovery --enable');
+    return (await readAuditor(store)) === undefined ? bookieOperationErrors.NO_AUTORECOVERY('not running: start daybook autorecovery') : undefined;
+  }
+
+  /** The bookies without which new ledgers, or those that they hold, would lack writable bookies. */
+  async #shortages(members: readonly BookieMember[], survey: BookieSurvey | undefined): Promise<Map<string, DaybookError>> {
+    const { store, registry, random, config } = this.#parts;
+    const { createRepairPlacement } = await repair();
+    const newLedger = {
+      ensembleSize: config.managedLedgerDefaultEnsembleSize,
+      writeQuorumSize: config.managedLedgerDefaultWriteQuorum,
+      ackQuorumSize: config.managedLedgerDefaultAckQuorum,
+    };
+    const departing = new Set(members.filter(isDeparting).map(({ bookieId }) => bookieId));
+    const shortages = new Map<string, DaybookError>();
+    const topology = await createBookieTopology(store);
+    for (const { bookieId } of members) {
+      const staying = registry.list().filter((other) => other.bookieId !== bookieId && !departing.has(other.bookieId));
+      const view = { list: () => staying, get: (id: BookieId) => registry.get(id), onChange: () => ({ stop() {} }), close() {} };
+      const placement = createRepairPlacement({ registry: view, health: { isQuarantined: () => false }, random, topology });
+      const needs = [...(survey?.holdings.get(bookieId)?.samples.values() ?? []), newLedger];
+      const unmet = needs.find((sizes) => placement.writableCount(sizes) < sizes.ensembleSize);
+      if (unmet !== undefined)
+        shortages.set(bookieId, bookieOperationErrors.TOO_FEW_BOOKIES(bookieId, unmet.ensembleSize, placement.describeWritable(unmet)));
+    }
+    topology.close();
+    return shortages;
+  }
+
+  /** Surveys run only while somebody looks, one at a time. A slow one goes on after the request. */
+  async #refreshSurvey(waitMaxMs: number): Promise<void> {
+    const { clock } = this.#parts;
+    const startMs = clock.monoMs();
+    if (this.#surveying !== undefined || startMs < this.#nextSurveyMs) return;
+    const run = async (): Promise<void> => {
+      try {
+        this.#survey = await surveyBookies(this.#parts, { measuresOpen: true });
+        this.#surveyError = undefined;
+      } catch (error) {
+        this.#surveyError = (error as Error).message;
+      }
+      this.#nextSurveyMs = clock.monoMs() + Math.max(surveyPauseMsMin, surveyPauseFactor * (clock.monoMs() - startMs));
+      this.#surveying = undefined;
+    };
+    this.#surveying = run();
+    await within(clock, waitMaxMs, this.#surveying);
+  }
+}
+
+function isDeparting({ state }: BookieMember): boolean {
+  return state === 'leaving' || state === 'left';
+}

@@ -1,0 +1,164 @@
+import { atOnce } from '@daybook/runtime/internal';
+import t from 'tap';
+import type { Broker } from '../../broker.js';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
+import { names } from '../../features/subscriptions/testing/topic-world.js';
+import { MemoryObjectStore } from '../../storage/offload/objects/testing/memory-store.js';
+import { rowOf, wholeSubscriptions } from './subscription-list.js';
+import { lasting } from './thresholds.js';
+import { surveyFindings } from './topic-findings.js';
+
+const orders = topicName('orders');
+const judging = { viewer: { isSuperuser: true, administers: () => true, may: () => true }, hasLasted: lasting(undefined) };
+
+function surveyOf(world: ClusterWorld, broker: Broker) {
+  return world.complete(broker.diagnosis.survey({ purpose: 'problems', maySee: () => true }));
+}
+
+async function kindsOf(world: ClusterWorld, broker: Broker): Promise<string[]> {
+  return atOnce(surveyFindings([await surveyOf(world, broker)], judging)).map(({ kind }) => kind);
+}
+
+async function started(world = new ClusterWorld()) {
+  const { broker, crash } = await world.broker('a:8080');
+  await world.complete(broker.topics.createSubscription(orders, 's', 'earliest'));
+  const topic = await world.complete(broker.topics.load(orders, { create: false }));
+  const producer = await world.producer(topic);
+  /** The kinds of problems after some more time. */
+  const after = (ms: number): Promise<string[]> => world.settle(ms).then(() => kindsOf(world, broker));
+  return { world, broker, crash, topic, producer, after };
+}
+
+t.test('a backlog without a consumer → a problem after 30 s, counted again from a disconnect, and known after kill -9', async (t) => {
+  const { world, topic, producer, after, crash } = await started();
+  t.same(await after(300_000), [], 'no backlog');
+  await world.publish(producer, 'a', 'b');
+  t.same([await after(25_000), await after(6_000)], [[], ['no-consumers']]);
+  const { consumer } = await world.consumer(topic);
+  t.same(await after(1000), [], 'a new consumer is not stalled');
+  consumer.close();
+  t.same([await after(25_000), await after(6_000)], [[], ['no-consumers']]);
+  crash();
+  const { broker } = await world.broker('a:8080');
+  t.same([await kindsOf(world, broker), broker.topics.served()], [['no-consumers'], []]);
+  await world.complete(broker.topics.load(orders, { create: false }));
+  t.same(await kindsOf(world, broker), ['no-consumers'], 'loading the topic hides nothing');
+});
+
+t.test('a consumer that acknowledges nothing → stalled after 60 s, also while it keeps reconnecting, until it acknowledges', async (t) => {
+  const { world, topic, producer, after } = await started();
+  let session = await world.consumer(topic);
+  t.same(await after(300_000), [], 'idle');
+  await world.publish(producer, 'a', 'b');
+  for (let round = 0; round < 5; round++) {
+    t.same(await after(8000), []);
+    session.consumer.close();
+    t.same(await after(3000), []);
+    session = await world.consumer(topic);
+  }
+  t.same(await after(20_000), ['stalled-subscription']);
+  session.ack('a');
+  t.same(await after(1000), []);
+});
+
+t.test('a slow consumer → one burst is no problem and has a time to drain; steady growth is a problem', async (t) => {
+  const { world, broker, topic, producer, after } = await started();
+  const session = await world.consumer(topic, { flow: { kind: 'window', size: 5000 } });
+  const run = async (seconds: number, perSecond: number): Promise<string[]> => {
+    const seen = new Set<string>();
+    for (let second = 0; second < seconds; second += 5) {
+      await world.publish(producer, ...names('m', 5 * perSecond));
+      session.consumer.acknowledge(session.deliveries.splice(0, 5).map(({ entry }) => entry.position));
+      for (const kind of await after(5000)) seen.add(kind);
+    }
+    return [...seen];
+  };
+  const row = async () => rowOf(atOnce(wholeSubscriptions([(await surveyOf(world, broker)).subscriptions]))[0]!, judging.hasLasted);
+  await world.publish(producer, ...names('burst', 500));
+  await world.settle();
+  t.same(await run(150, 0), []);
+  const { backlog, drainMs } = await row();
+  t.equal(backlog, 350);
+  t.ok(Math.abs(Number(drainMs) - 350_000) < 40_000, `${drainMs} ms at one message per second`);
+  t.same(await run(150, 3), ['growing-backlog']);
+  t.match(await row(), { drainMs: null, problem: 'growing-backlog' });
+});
+
+t.test('unloaded topics while their bookies are down → the survey says what it lacks, until they are back', async (t) => {
+  const { world, producer, crash } = await started();
+  await world.publish(producer, 'a');
+  crash();
+  for (const name of ['b1', 'b2', 'b3']) world.bookies.kill(name);
+  const { broker } = await world.broker('a:8080');
+  await world.settle(40_000);
+  t.same((await surveyOf(world, broker)).gaps, ['1 of its unloaded topics cannot be read']);
+  for (const name of ['b1', 'b2', 'b3']) world.bookies.restart(name);
+  await world.settle(31_000);
+  t.same([await kindsOf(world, broker), (await surveyOf(world, broker)).gaps], [['no-consumers'], []]);
+});
+
+t.test('a message that no bookie stores → a problem until the bookies return', async (t) => {
+  const { world, producer, after } = await started();
+  for (const name of ['b1', 'b2', 'b3']) world.bookies.kill(name);
+  const seen = new Set<string>();
+  for (let second = 0; second < 60; second += 2) {
+    producer.publish('a');
+    for (const kind of await after(2000)) seen.add(kind);
+  }
+  t.same([...seen], ['failing-writes']);
+  for (const name of ['b1', 'b2', 'b3']) world.bookies.restart(name);
+  t.notOk((await after(20_000)).includes('failing-writes'));
+});
+
+t.test('a bucket that keeps failing → a problem, until it works again', async (t) => {
+  const world = new ClusterWorld();
+  const bucket = new MemoryObjectStore();
+  world.bucket = bucket;
+  const { topic, producer, after } = await started(world);
+  await world.publish(producer, 'a');
+  const { fault } = bucket;
+  bucket.fault = () => Promise.reject(new Error('access denied'));
+  await world.complete(topic.storage.offload.request({ before: Number.MAX_SAFE_INTEGER, keepBytes: 0 }));
+  t.same(await after(60_000), ['no-consumers', 'failing-offload']);
+  bucket.fault = fault;
+  t.same(await after(600_000), ['no-consumers']);
+});
+
+t.test('history → the last hour of the broker and of a topic, without anybody watching', async (t) => {
+  const { world, broker, producer } = await started();
+  await world.settle(2 * 3_600_000);
+  await world.publish(producer, ...names('m', 60));
+  await world.settle(600_000);
+  await world.complete(broker.topics.unload(orders));
+  await world.settle(600_000);
+  for (const topics of [undefined, [orders]]) {
+    const { stepMs, backlog, rateIn } = await world.complete(broker.diagnosis.history(topics));
+    t.equal((backlog.length - 1) * stepMs, 3_600_000);
+    t.same([...new Set(backlog)], [0, 60]);
+    t.ok(Math.abs(backlog.indexOf(60) * stepMs - 2_400_000) <= stepMs, 'it rose 20 minutes ago');
+    t.same([rateIn[0], Math.max(...rateIn) > 0, rateIn.at(-1)], [0, true, 0]);
+  }
+});
+
+t.test('history of bursts, with an unload and a deletion between two samples → rate times step sums to the messages', async (t) => {
+  const { world, broker, topic, producer } = await started();
+  const check = async (inCount: number, outCount: number): Promise<void> => {
+    for (const topics of [undefined, [orders]]) {
+      const { stepMs, rateIn, rateOut } = await world.complete(broker.diagnosis.history(topics));
+      const totals = [rateIn, rateOut].map((rates) => Math.round(rates.reduce((sum, rate) => sum + (rate * stepMs) / 1000, 0)));
+      t.same(totals, [inCount, outCount]);
+    }
+  };
+  await world.consumer(topic);
+  await world.publish(producer, ...names('a', 40));
+  await world.settle(1000);
+  await check(40, 40);
+  await world.settle(95_000);
+  await world.publish(producer, ...names('b', 7));
+  await world.settle(100);
+  await world.complete(broker.topics.unload(orders));
+  await world.publish(await world.producer(await world.complete(broker.topics.load(orders, { create: false }))), ...names('c', 5));
+  await world.complete(broker.topics.delete(orders, { force: true }));
+  await world.settle(95_000);
+  await check(52, 47);
+});

@@ -1,0 +1,196 @@
+import { type BookieRegistry, type MetadataStore, paths } from '@daybook/metadata';
+import { readRollback } from '@daybook/metadata/internal';
+import type { TopicName } from '@daybook/proto';
+import type { Logger } from '@daybook/runtime';
+import { eachInSteps, inSlices } from '@daybook/runtime/internal';
+import type { ClockSkew } from '../../cluster/ownership/clock-skew.js';
+import { readRecord } from '../../cluster/policies/records.js';
+import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
+import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.js';
+import type { ClusterFacts, Diagnosis, History, Survey, SurveyRequest } from '../../common/contract/diagnosis.js';
+import type { Reason } from '../../common/contract/explanation.js';
+import { totalBacklog } from '../../topics/idle-backlogs.js';
+import { PersistentTopic } from '../../topics/persistent-topic.js';
+import type { ServedTopic } from '../../topics/topics.js';
+import type { BackupHistory } from '../backup/backup-history.js';
+import { Refreshed } from './refreshed.js';
+import { isUsersTopic, sliceOwner, TopicSurvey, type TopicSurveyParts } from './topic-survey.js';
+import { TopicWatch } from './topic-watch.js';
+import { TrafficHistory } from './traffic-history.js';
+
+export interface BrokerDiagnosisParts extends TopicSurveyParts {
+  readonly logger: Pick<Logger, 'error'>;
+  readonly store: MetadataStore;
+  readonly registry: BookieRegistry;
+  readonly quotas: TenantQuotas;
+  readonly backups: Pick<BackupHistory, 'last'>;
+}
+
+const sampleMs = 10_000;
+/** At 1,440 bytes for each topic, this is 14.4 MB. */
+const topicHistory = { stepMs: 30_000, ringsMax: 10_000 };
+const quotasMaxMs = 500;
+const totalKey = '';
+
+/** Samples this broker's topics in the background, for their history and for the duration of their conditions. */
+export class BrokerDiagnosis implements Diagnosis {
+  readonly #parts: BrokerDiagnosisParts;
+  readonly #watch: TopicWatch;
+  readonly #survey: TopicSurvey;
+  readonly #ofBroker = new TrafficHistory({ stepMs: sampleMs, ringsMax: 1 });
+  readonly #ofTopics = new TrafficHistory(topicHistory);
+  /** By the quotas that they were measured against, so that a change of those takes effect at once. */
+  readonly #reached = new WeakMap<TenantAccount['quotas'], Refreshed<readonly Reason[]>>();
+  readonly #bookieChangesMs = new Map<string, number>();
+  /** The last value of each message counter, by its owner. A topic that is loaded again has new counters. */
+  readonly #counted = new WeakMap<object, number>();
+  #skews: ClusterFacts['skews'] = [];
+
+  constructor(parts: BrokerDiagnosisParts) {
+    this.#parts = parts;
+    this.#watch = new TopicWatch(parts.clock);
+    this.#survey = new TopicSurvey(parts, this.#watch);
+  }
+
+  /** Runs until `stop` aborts. */
+  async run(): Promise<void> {
+    const { clock, stop, logger, topics } = this.#parts;
+    topics.onEnded = (topic) => this.#count(topic);
+    const bookies = this.#followBookies();
+    for (await clock.sleep(1000, stop); !stop.aborted; await clock.sleep(sampleMs - (clock.monoMs() % sampleMs), stop)) {
+      await inSlices(clock, sliceOwner, this.#sample()).catch((error: unknown) => logger.error({ error }, 'cannot sample the topics'));
+    }
+    bookies.stop();
+  }
+
+  survey(request: SurveyRequest): Promise<Survey> {
+    return this.#survey.run(request);
+  }
+
+  history(names?: readonly TopicName[]): Promise<History> {
+    return inSlices(this.#parts.clock, sliceOwner, this.#history(names));
+  }
+
+  limitedTenants(): string[] {
+    return this.#parts.quotas.accounts().map(({ tenant }) => tenant);
+  }
+
+  async reachedQuotas(tenant: string): Promise<readonly Reason[] | undefined> {
+    const { clock, quotas } = this.#parts;
+    const limits = quotas.account(tenant)?.quotas;
+    if (limits === undefined) return [];
+    const reached = this.#reached.get(limits) ?? new Refreshed(clock, () => quotas.explain(tenant));
+    this.#reached.set(limits, reached);
+    return reached.get(quotasMaxMs);
+  }
+
+  skewMeasured(skewed: readonly ClockSkew[]): void {
+    const sinceMs = (peer: string): number => this.#skews.find((known) => known.peer === peer)?.sinceMs ?? this.#parts.clock.wallMs();
+    this.#skews = skewed.map((skew) => ({ ...skew, sinceMs: sinceMs(skew.peer) }));
+  }
+
+  async clusterFacts(): Promise<ClusterFacts> {
+    const { store, backups } = this.#parts;
+    const [rollback, lastBackup, releases, repair] = await Promise.all([readRollback(store), backups.last(), this.#releases(), this.#repair()]);
+    return { rollback: rollback?.why, lastBackup, releases, repair, skews: this.#skews, bookieChangesMs: this.#bookieChangesMs };
+  }
+
+  async #releases(): Promise<ClusterFacts['releases']> {
+    const { store, registry, liveBrokers } = this.#parts;
+    const brokers = (await liveBrokers()).map(async (brokerId) => {
+      const found = (await readRecord(store, paths.broker(brokerId)))?.record as { brokerVersionString?: string; featureLevel?: number } | undefined;
+      return found === undefined ? [] : [{ member: `broker ${brokerId}`, version: found.brokerVersionString, featureLevel: found.featureLevel }];
+    });
+    // Apache BookKeeper's bookies have no feature level.
+    const bookies = registry
+      .list()
+      .flatMap(({ bookieId, featureLevel }) => (featureLevel === undefined ? [] : [{ member: `bookie ${bookieId}`, featureLevel }]));
+    return [...(await Promise.all(brokers)).flat(), ...bookies];
+  }
+
+  async #repair(): Promise<ClusterFacts['repair']> {
+    const { store } = this.#parts;
+    // Loaded on demand: brokers repair nothing.
+    const [{ firstMarkTimeMs }, { readAuditor }] = await Promise.all([import('@daybook/ledger/internal'), import('@daybook/ledger/repair')]);
+    const [markedAtMs, auditor, disabled] = await Promise.all([firstMarkTimeMs(store), readAuditor(store), store.get(paths.autoRecoveryDisabled)]);
+    return { markedAtMs, state: disabled !== undefined ? 'disabled' : auditor === undefined ? 'absent' : 'running' };
+  }
+
+  #followBookies(): { stop(): void } {
+    const { registry, clock } = this.#parts;
+    const states = (): Map<string, boolean> => new Map(registry.list().map(({ bookieId, isWritable }) => [bookieId, isWritable]));
+    let before = states();
+    return registry.onChange(() => {
+      const now = states();
+      for (const id of [...before.keys(), ...now.keys()]) if (before.get(id) !== now.get(id)) this.#bookieChangesMs.set(id, clock.wallMs());
+      before = now;
+    });
+  }
+
+  #observe(topic: PersistentTopic): void {
+    this.#watch.conditions(topic);
+    for (const subscription of topic.subscriptions.list()) if (subscription.cursor.isDurable) this.#watch.subscription(topic, subscription);
+  }
+
+  *#sample(): Generator<void, void> {
+    const { clock, topics } = this.#parts;
+    yield* eachInSteps(topics.loaded(), 100, (topic) => topic.state === 'open' && this.#observe(topic));
+    // Until the unloaded topics are read, the backlog would seem to have dropped.
+    if (!topics.idleBacklogs.isComplete) return;
+    const nowMs = clock.monoMs();
+    const backlogs = yield* this.#measure();
+    yield* this.#ofBroker.record(nowMs, totalOf(backlogs));
+    yield* this.#ofTopics.record(nowMs, backlogs);
+  }
+
+  *#history(names: readonly TopicName[] | undefined): Generator<void, History> {
+    if (names === undefined) return yield* this.#ofBroker.read(totalOf(yield* this.#measure()));
+    const wanted = new Map(names.map(({ full }) => [full, 0]));
+    for (const [full, backlog] of yield* this.#measure(({ full }) => wanted.has(full))) wanted.set(full, backlog);
+    return yield* this.#ofTopics.read(wanted);
+  }
+
+  /** Counts the topics' new messages, and returns their backlogs. */
+  *#measure(isWanted: (name: TopicName) => boolean = isUsersTopic): Generator<void, Map<string, number>> {
+    const { topics } = this.#parts;
+    const backlogs = new Map<string, number>();
+    // Both lists are taken in one turn, so that a topic is in one of them.
+    const [idle, served] = [topics.idleBacklogs.topics(), topics.served()];
+    yield* eachInSteps(idle, 500, ({ name, subscriptions }) => isWanted(name) && backlogs.set(name.full, totalBacklog(subscriptions)));
+    yield* eachInSteps(served, 200, (topic) => {
+      if (!isWanted(topic.name)) return;
+      this.#count(topic);
+      backlogs.set(topic.name.full, backlogOf(topic));
+    });
+    return backlogs;
+  }
+
+  /** Adds the messages since the last call to both histories. */
+  #count(topic: ServedTopic): void {
+    const inCount = this.#increase(topic.inflow, topic.inflow.messagesCount);
+    const outCount =
+      topic instanceof PersistentTopic
+        ? this.#increase(topic.subscriptions, topic.subscriptions.outTotals().messages)
+        : topic.subscriptions.reduce((sum, { traffic }) => sum + this.#increase(traffic, traffic.messagesOutCount), 0);
+    if (inCount + outCount === 0 || !isUsersTopic(topic.name)) return;
+    this.#ofBroker.count(totalKey, inCount, outCount);
+    this.#ofTopics.count(topic.name.full, inCount, outCount);
+  }
+
+  #increase(owner: object, value: number): number {
+    const increase = value - (this.#counted.get(owner) ?? 0);
+    if (increase > 0) this.#counted.set(owner, value);
+    return increase;
+  }
+}
+
+function backlogOf(topic: ServedTopic): number {
+  if (!(topic instanceof PersistentTopic)) return 0;
+  return topic.subscriptions.durableCursors().reduce((sum, cursor) => sum + (cursor.backlog > 0 ? cursor.backlogMessages : 0), 0);
+}
+
+function totalOf(backlogs: ReadonlyMap<string, number>): Map<string, number> {
+  let total = 0;
+  for (const backlog of backlogs.values()) total += backlog;
+  return new Map([[totalKey, total]]);
+}

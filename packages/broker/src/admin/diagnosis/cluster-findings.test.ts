@@ -1,0 +1,54 @@
+import t from 'tap';
+import type { StorageState } from '../../common/contract/broker.js';
+import type { ClusterFacts } from '../../common/contract/diagnosis.js';
+import { memberFindings, storageFindings } from './cluster-findings.js';
+import { commandLine, type Finding } from './findings.js';
+
+const nowMs = 100 * 3_600_000;
+const quiet: ClusterFacts = {
+  rollback: undefined,
+  lastBackup: undefined,
+  releases: [
+    { member: 'broker a', version: '1', featureLevel: 4 },
+    { member: 'bookie b', featureLevel: 4 },
+  ],
+  skews: [],
+  bookieChangesMs: new Map(),
+  repair: { state: 'running', markedAtMs: undefined },
+};
+const brief = (findings: Finding[]): string => findings.map(({ severity, kind }) => `${severity} ${kind}`).join();
+
+t.test('states of a bookie → their problems', async (t) => {
+  const cases: [Partial<StorageState['bookies'][number]>, marked: number, expected: string][] = [
+    [{ freeBytes: 11 }, 0, ''],
+    [{ freeBytes: 9 }, 0, 'warning disk-full'],
+    [{ state: 'read-only' }, 0, 'critical disk-full'],
+    [{ totalBytes: undefined }, 0, 'critical bookie-down'],
+    [{ state: 'down', totalBytes: undefined }, 2, 'critical bookie-down,warning under-replicated'],
+    [{ state: 'leaving' }, 2, 'info under-replicated'],
+    [{ state: 'leaving', heldUpBy: 'too few bookies' }, 0, 'warning blocked-decommission'],
+    [{ state: 'left', totalBytes: undefined }, 0, ''],
+  ];
+  for (const [state, ledgersMissingCopies, expected] of cases) {
+    const bookie = { bookieId: 'b', state: 'writable', address: '', httpAddress: '', totalBytes: 100, freeBytes: 50, ...state };
+    t.equal(brief(storageFindings({ bookies: [bookie], ledgersMissingCopies }, quiet, nowMs)), expected, JSON.stringify(state));
+  }
+});
+
+t.test('facts about the cluster → their problems', async (t) => {
+  const backup = (hours: number) => ({ id: 'x', location: 'l', completedMs: nowMs - hours * 3_600_000 });
+  const cases: [Partial<ClusterFacts>, string][] = [
+    [{}, ''],
+    [{ lastBackup: backup(25) }, ''],
+    [{ lastBackup: backup(27) }, 'warning stale-backup'],
+    [{ rollback: 'a bookie has newer ledgers' }, 'critical metadata-rollback'],
+    [{ releases: [...quiet.releases, { member: 'broker c', version: '2', featureLevel: 4 }] }, 'info mixed-versions'],
+    [{ releases: [...quiet.releases, { member: 'bookie c', featureLevel: 3 }] }, 'info mixed-versions'],
+  ];
+  for (const [facts, expected] of cases)
+    t.equal(brief(memberFindings({ ...quiet, ...facts }, { brokerId: 'a', nowMs })), expected, JSON.stringify(facts));
+});
+
+t.test('names in a command → a shell takes each as one argument, and none as an option', async (t) => {
+  t.equal(commandLine('admin', 'a/b', "$(x) 'y'", '-f'), `daybook admin -- a/b '$(x) '\\''y'\\''' -f`);
+});

@@ -1,0 +1,165 @@
+import { clusterErrors } from '@daybook/metadata';
+import { skewText } from '../../cluster/ownership/clock-skew.js';
+import type { StorageState } from '../../common/contract/broker.js';
+import type { ClusterFacts, Problem, ProblemKind, ProblemReport, Severity } from '../../common/contract/diagnosis.js';
+import { commandLine, counted, type Finding, problemOf } from './findings.js';
+import { thresholds } from './thresholds.js';
+
+/* Problems of the cluster's members, which only superusers see. Their remedies lie outside the REST API. */
+
+interface Words extends Pick<Problem, 'summary' | 'cause'> {
+  readonly subject?: Problem['subject'];
+  readonly remedy: string;
+  readonly command?: string;
+}
+
+function finding(
+  kind: ProblemKind,
+  severity: Severity,
+  forMs: number | null,
+  { subject = {}, summary, cause, remedy: text, command }: Words,
+): Finding {
+  return { kind, severity, forMs, describe: () => ({ subject, summary, cause, remedy: { text, ...(command && { command }), actions: [] } }) };
+}
+
+export function unavailableBroker(broker: string | undefined, cause: string): Finding {
+  return finding('broker-unavailable', 'critical', null, {
+    subject: broker === undefined ? {} : { broker },
+    summary: `${broker === undefined ? 'The broker' : `Broker ${broker}`} is not serving`,
+    cause,
+    remedy: 'check its log and its network; other brokers take over its topics when it stops',
+  });
+}
+
+export function unavailableMetadata(): Finding {
+  return finding('metadata-unavailable', 'critical', null, {
+    summary: 'The metadata store is not responding',
+    cause: 'the answering broker cannot read it, so topics cannot be loaded, created or moved',
+    remedy: 'check ZooKeeper and the network to it; brokers and bookies reconnect automatically',
+  });
+}
+
+/** The report of a broker that cannot serve, and so knows only why. */
+export function waitingReport(reason: string, { isRollback, atMs }: { isRollback: boolean; atMs: number }): ProblemReport {
+  const problems = [problemOf(isRollback ? rolledBackMetadata(reason) : unavailableBroker(undefined, reason), atMs)];
+  return { atMs, scope: 'cluster', problems, omittedCount: 0, incomplete: ['everything else: the answering broker is not serving'] };
+}
+
+function rolledBackMetadata(cause: string): Finding {
+  return finding('metadata-rollback', 'critical', null, {
+    summary: 'The metadata was rolled back',
+    cause,
+    remedy: 'restore the latest metadata, or reconcile it with the bookies (docs/disaster-recovery.md)',
+    command: 'daybook shell reconcile --dry-run',
+  });
+}
+
+type Bookie = StorageState['bookies'][number];
+
+/** Registered, but it did not report its disks in time. */
+export function isSilent({ state, totalBytes }: Bookie): boolean {
+  return (state === 'writable' || state === 'read-only') && totalBytes === undefined;
+}
+
+export function storageFindings({ bookies, ledgersMissingCopies }: StorageState, facts: ClusterFacts, nowMs: number): Finding[] {
+  const ageOf = (atMs: number | undefined): number | null => (atMs === undefined ? null : Math.max(0, nowMs - atMs));
+  const findings = bookies.flatMap((bookie) => bookieFinding(bookie, ageOf(facts.bookieChangesMs.get(bookie.bookieId))) ?? []);
+  if (ledgersMissingCopies === 0) return findings;
+  const { state, markedAtMs } = facts.repair;
+  const isPlanned = bookies.some((bookie) => bookie.state === 'leaving') && !bookies.some((bookie) => bookie.state === 'down');
+  const words = {
+    running: {
+      cause: 'a bookie is down, is leaving or has lost data, and autorecovery is copying its ledgers',
+      remedy: 'wait for the number to fall; if it does not, start or add bookies, so that there is one to copy to',
+      command: 'daybook shell listunderreplicated',
+    },
+    disabled: {
+      cause: 'autorecovery is disabled, so nothing repairs them',
+      remedy: 'enable autorecovery',
+      command: 'daybook shell autorecovery --enable',
+    },
+    absent: { cause: 'no autorecovery process is running, so nothing repairs them', remedy: 'start autorecovery', command: 'daybook autorecovery' },
+  }[state];
+  const summary = `${counted(ledgersMissingCopies, 'ledger is', 'ledgers are')} under-replicated`;
+  const severity = state !== 'running' ? 'critical' : isPlanned ? 'info' : 'warning';
+  return [...findings, finding('under-replicated', severity, ageOf(markedAtMs), { summary, ...words })];
+}
+
+function bookieFinding(member: Bookie, forMs: number | null): Finding | undefined {
+  const { bookieId: bookie, state, heldUpBy, totalBytes = 0, freeBytes = 0 } = member;
+  const subject = { bookie };
+  const usedShare = totalBytes === 0 ? 0 : 1 - freeBytes / totalBytes;
+  const used = `${Math.floor(usedShare * 100)}% full`;
+  const freeSpace = 'clear backlogs, shorten retention, enlarge the disk, or add a bookie and rebalance';
+  if (state === 'down') {
+    const cause = 'it is not registered: its process has stopped, or it cannot reach the metadata store';
+    const remedy = 'start it with its own settings and directories; if it is lost for good, decommission it';
+    return finding('bookie-down', 'critical', forMs, {
+      subject,
+      summary: `Bookie ${bookie} is down`,
+      cause,
+      remedy,
+      command: 'daybook bookie --config FILE',
+    });
+  }
+  if (isSilent(member)) {
+    const cause = 'it is registered, but does not answer the broker';
+    const remedy = 'check its process, its disks and the network to it';
+    return finding('bookie-down', 'critical', null, { subject, summary: `Bookie ${bookie} is not responding`, cause, remedy });
+  }
+  if (heldUpBy !== undefined) {
+    const remedy = 'remove the obstacle, or cancel the decommission';
+    const command = commandLine('bookie stay', bookie);
+    return finding('blocked-decommission', 'warning', null, { subject, summary: `Bookie ${bookie} cannot leave`, cause: heldUpBy, remedy, command });
+  }
+  if (state === 'read-only') {
+    const cause = `its disks are ${used}; a bookie becomes read-only at diskUsageThreshold, when a disk fails, or on request`;
+    const remedy = `if its disks are full, ${freeSpace}; otherwise check its log`;
+    return finding('disk-full', 'critical', forMs, { subject, summary: `Bookie ${bookie} is read-only`, cause, remedy });
+  }
+  if (state !== 'writable' || usedShare < thresholds.diskUsedShare) return undefined;
+  const cause = 'it becomes read-only at diskUsageThreshold, which is 95% by default';
+  return finding('disk-full', 'warning', null, { subject, summary: `The disks of bookie ${bookie} are ${used}`, cause, remedy: freeSpace });
+}
+
+export function memberFindings(
+  { rollback, lastBackup, releases, skews }: ClusterFacts,
+  { brokerId, nowMs }: { brokerId: string; nowMs: number },
+): Finding[] {
+  const findings = skews.map(({ peer, skewMs, sinceMs }) =>
+    finding('clock-skew', 'warning', Math.max(0, nowMs - sinceMs), {
+      subject: { broker: peer },
+      summary: `The clock of broker ${peer} is ${skewText(skewMs)} that of ${brokerId}`,
+      cause: 'their clocks are not synchronized, so expiry, retention and delayed delivery shift when a topic moves between them',
+      remedy: 'synchronize the clocks of all hosts with NTP',
+    }),
+  );
+  if (rollback !== undefined) findings.push(rolledBackMetadata(clusterErrors.METADATA_OLDER(rollback).message));
+  const backupAgeMs = nowMs - (lastBackup?.completedMs ?? nowMs);
+  if (lastBackup !== undefined && backupAgeMs > thresholds.backupMs) {
+    findings.push(
+      finding('stale-backup', 'warning', backupAgeMs - thresholds.backupMs, {
+        summary: `The last backup is ${Math.floor(backupAgeMs / 3_600_000)} hours old`,
+        cause: `no backup has completed since ${lastBackup.id} in ${lastBackup.location}`,
+        remedy: 'take a backup, and check the job that should take them',
+        command: commandLine('backup', lastBackup.location),
+      }),
+    );
+  }
+  const distinct = (values: readonly unknown[]): number => new Set(values).size;
+  if (distinct(releases.map(({ featureLevel }) => featureLevel)) > 1 || distinct(releases.flatMap(({ version }) => version ?? [])) > 1) {
+    const remedy = 'finish the rolling upgrade (docs/upgrading.md); features of the newer release stay off until then';
+    findings.push(finding('mixed-versions', 'info', null, { summary: 'The cluster runs mixed versions', cause: releasesText(releases), remedy }));
+  }
+  return findings;
+}
+
+function releasesText(releases: ClusterFacts['releases']): string {
+  const members = new Map<string, string[]>();
+  for (const { member, version, featureLevel } of releases) {
+    const release = `${version === undefined ? '' : `version ${version} with `}${featureLevel === undefined ? 'no feature level' : `feature level ${featureLevel}`}`;
+    members.set(release, [...(members.get(release) ?? []), member]);
+  }
+  const named = (all: string[]): string => all.slice(0, 5).join(', ') + (all.length > 5 ? ` and ${all.length - 5} more` : '');
+  return Array.from(members, ([release, all]) => `${named(all)}: ${release}`).join('; ');
+}

@@ -1,0 +1,191 @@
+import { parseTopicName } from '@daybook/proto';
+import { bytesText, eachInSteps } from '@daybook/runtime/internal';
+import type { Survey, TopicCondition } from '../../common/contract/diagnosis.js';
+import type { Reason } from '../../common/contract/explanation.js';
+import type { QuotaName, QuotaValues } from '../../common/contract/quotas.js';
+import type { TransactionReport } from '../../common/contract/transactions.js';
+import { reasonsOf } from '../../features/subscriptions/reasons.js';
+import { backlogQuotaReason } from '../../topics/explain-publishing.js';
+import * as actions from './actions.js';
+import { commandLine, counted, explained, type Finding, short, topicsText } from './findings.js';
+import { isOfReplication, type ReplicationCondition, ReplicationFindings } from './replication-findings.js';
+import { rowOf, troubleOf, type WholeSubscription, wholeSubscriptions, wholeTopic } from './subscription-list.js';
+import type { HasLasted } from './thresholds.js';
+import { lastingObstacles } from './topic-watch.js';
+import type { Viewer } from './viewer.js';
+
+type OwnCondition = Exclude<TopicCondition, ReplicationCondition>;
+
+export interface Judging {
+  readonly viewer: Viewer;
+  readonly hasLasted: HasLasted;
+}
+
+/** A job for `inSlices`. The partitions of a topic share one finding. */
+export function* surveyFindings(surveys: readonly Survey[], judging: Judging): Generator<void, Finding[]> {
+  const findings: Finding[] = [];
+  const add = (finding: Finding | undefined): unknown => finding !== undefined && findings.push(finding);
+  const subscriptions = yield* wholeSubscriptions(surveys.map((survey) => survey.subscriptions));
+  yield* eachInSteps(subscriptions, 500, (whole) => add(subscriptionFinding(whole, judging)));
+  const merged = new Map<string, OwnCondition>();
+  const replication = new ReplicationFindings(judging.viewer, judging.hasLasted);
+  const merge = (condition: TopicCondition): void => (isOfReplication(condition) ? replication.add(condition) : mergeCondition(merged, condition));
+  for (const { conditions } of surveys) yield* eachInSteps(conditions, 500, merge);
+  yield* eachInSteps(replication.findings(), 500, add);
+  yield* eachInSteps(merged.values(), 500, (condition) => add(conditionFinding(condition, judging)));
+  return findings;
+}
+
+function subscriptionFinding(whole: WholeSubscription, { viewer, hasLasted }: Judging): Finding | undefined {
+  const trouble = troubleOf(whole, hasLasted);
+  if (trouble === undefined) return undefined;
+  const { kind, forMs, worst, partsCount } = trouble;
+  const describe: Finding['describe'] = () => {
+    const { topic, subscription, backlog, rateIn, ackRate } = rowOf(whole, hasLasted);
+    const subject = { topic, subscription };
+    const name = `Subscription ${subscription} of ${short(topic)}`;
+    const waiting = `${counted(backlog, 'message')} ${backlog === 1 ? 'waits' : 'wait'}`;
+    const command = commandLine('admin explain subscription', short(topic), subscription);
+    const clear = actions.clearBacklog(viewer, subject);
+    const where = partsCount < whole.parts.length ? ` on ${counted(partsCount, 'partition')}` : '';
+    if (kind === 'no-consumers') {
+      const { cause, remedy } = explained(reasonsOf([{ kind }]), [...clear, ...actions.deleteSubscription(viewer, subject)]);
+      const text = `${remedy.text}, or delete the subscription if it is no longer used`;
+      return { subject, summary: `${name} has no consumers${where}: ${waiting}`, cause, remedy: { ...remedy, text } };
+    }
+    const reasons = (worst.reasons ?? []).map((reason) => forOperator(reason, viewer));
+    const offered = reasons.flatMap((reason) => actions.against(viewer, { ...subject, partition: worst.topic }, reason));
+    const all = [...new Map(offered.map((action) => [action.label, action])).values(), ...clear];
+    const isStalled = kind === 'stalled-subscription';
+    const own: Reason = isStalled
+      ? { code: kind, text: 'its consumers acknowledge nothing', wayOut: "check the consumers' logs" }
+      : { code: kind, text: `${rateIn} messages arrive per second, and ${ackRate} are acknowledged`, wayOut: 'add consumers, or make them faster' };
+    const isExplained = isStalled && reasons.some(({ code }) => lastingObstacles.includes(code));
+    const summary = `${name} is ${isStalled ? 'stalled' : 'falling behind'}${where}: ${waiting}`;
+    return { subject, summary, ...explained(isExplained ? reasons : [own, ...reasons], all, command) };
+  };
+  return { kind, severity: kind === 'stalled-subscription' ? 'critical' : 'warning', forMs, describe };
+}
+
+/** `explain` also addresses the authors of clients. A remedy names only what its viewer can do. */
+function forOperator(reason: Reason, { isSuperuser }: Viewer): Reason {
+  const { code, wayOut } = reason;
+  if (actions.heldByConsumers.includes(code)) {
+    const release = isSuperuser ? 'restart or disconnect the consumers' : 'restart the consumers or unload the topic';
+    return { ...reason, wayOut: `${release}, so that their unacknowledged messages are delivered again` };
+  }
+  const own = wayOut?.replace(/^acknowledge messages, or /, '');
+  return { ...reason, wayOut: isSuperuser ? own?.replace('ask a superuser to ', '') : own };
+}
+
+/** Adds a condition to those of its kind and whole topic. */
+function mergeCondition(merged: Map<string, OwnCondition>, condition: OwnCondition): void {
+  const topic = wholeTopic(condition.topic);
+  const key = `${condition.kind} ${topic}`;
+  const known = merged.get(key);
+  const longest = known !== undefined && (known.forMs ?? 0) >= (condition.forMs ?? 0) ? known : condition;
+  const sum = known?.kind === 'dead-letters' && condition.kind === 'dead-letters' && { count: known.count + condition.count };
+  // The raised quota has to suffice for the fullest partition.
+  const fullest =
+    known?.kind === 'backlog-quota' && condition.kind === 'backlog-quota' && (known.excess.used > condition.excess.used ? known : condition);
+  merged.set(key, { ...(fullest || longest), ...sum, topic, forMs: longest.forMs });
+}
+
+function conditionFinding(condition: OwnCondition, { viewer, hasLasted }: Judging): Finding | undefined {
+  const { kind, topic, forMs } = condition;
+  const subject = { topic };
+  switch (kind) {
+    case 'dead-letters': {
+      if (condition.isBeingHandled && !hasLasted(forMs ?? 0, 'deadLettersMs')) return undefined;
+      const { count, redriveError } = condition;
+      const describe: Finding['describe'] = () => ({
+        subject,
+        summary: `${counted(count, 'dead letter')} ${count === 1 ? 'waits' : 'wait'} in ${short(topic)}`,
+        cause: `a consumer failed to process ${count === 1 ? 'this message' : 'these messages'} within its redelivery limit${redriveError ? `; the last redrive reported: ${redriveError}` : ''}`,
+        remedy: {
+          text: 'inspect the messages and fix the consumer, then redrive them, or discard them',
+          command: commandLine('admin dead-letters redrive', short(topic)),
+          actions: actions.againstDeadLetters(viewer, topic),
+        },
+      });
+      return { kind, severity: 'warning', forMs, describe };
+    }
+    case 'backlog-quota': {
+      const describe: Finding['describe'] = () => {
+        const { excess, slowest, slowestRemote } = condition;
+        const { type, used, limit } = excess;
+        const detail = type === 'message_age' ? excess.detail : `${bytesText(used)} are unacknowledged, and the limit is ${bytesText(limit)}`;
+        const subscription = slowest !== undefined && viewer.may('consumer', parseTopicName(topic), slowest) ? slowest : undefined;
+        const clear = subscription === undefined ? [] : actions.clearBacklog(viewer, { topic, subscription });
+        const { cause, remedy } = explained(
+          [backlogQuotaReason({ ...excess, detail })],
+          [...actions.raiseBacklogQuota(viewer, topic, excess), ...clear],
+        );
+        const summary = `The backlog quota of ${short(topic)} stops its producers`;
+        const last = slowestRemote ? `replication to cluster ${slowestRemote}` : subscription && `subscription ${subscription}`;
+        return { subject, summary, cause: last === undefined ? cause : `${cause}; ${last} is furthest behind`, remedy };
+      };
+      return { kind, severity: 'critical', forMs, describe };
+    }
+    default: {
+      if (!hasLasted(forMs, 'failureMs')) return undefined;
+      const isWrite = kind === 'failing-writes';
+      const describe: Finding['describe'] = () => ({
+        subject,
+        summary: `${short(topic)} cannot ${isWrite ? 'store messages' : 'offload to tiered storage'}`,
+        ...explained([condition.reason], [], commandLine('admin explain topic', short(topic))),
+      });
+      return { kind, severity: isWrite ? 'critical' : 'warning', forMs, describe };
+    }
+  }
+}
+
+/** Names only the topics that the viewer may see. */
+export function transactionFinding(report: TransactionReport, nowMs: number, { viewer, hasLasted }: Judging): Finding | undefined {
+  const { id: transaction, role, openedMs, timeoutMs, outcome } = report;
+  const forMs = Math.max(0, nowMs - openedMs);
+  if (!hasLasted(forMs, 'transactionMs')) return undefined;
+  const visible = report.participants.filter(({ topic, subscription }) =>
+    viewer.may(subscription === undefined ? 'topic user' : 'consumer', parseTopicName(topic), subscription),
+  );
+  const published = visible.filter(({ subscription }) => subscription === undefined);
+  const isHolding = published.length > 0;
+  const [topic, ...others] = new Set((isHolding ? published : visible).map((participant) => wholeTopic(participant.topic)));
+  if (topic === undefined) return undefined;
+  const describe: Finding['describe'] = () => {
+    const subject = { transaction, topic };
+    const summary = `Transaction ${transaction} ${isHolding ? 'blocks' : 'holds acknowledgements on'} ${topicsText(topic, others.length)}`;
+    if (outcome !== undefined) {
+      const cause = `it is ${outcome}, but one of its topics has not recorded that yet`;
+      return { subject, summary, cause, remedy: { text: 'make its topics available; the coordinator keeps retrying', actions: [] } };
+    }
+    const reasons = reasonsOf([{ kind: isHolding ? 'open-transaction' : 'pending-acknowledgement', transaction }]);
+    const { cause, remedy } = explained(reasons, actions.abortTransaction(viewer, transaction));
+    const owner = viewer.isSuperuser && role !== undefined ? `; role ${role} began it` : '';
+    return { subject, summary, cause: `${cause}${owner}; it times out in ${Math.max(0, Math.ceil((timeoutMs - forMs) / 60_000))} min`, remedy };
+  };
+  return { kind: 'blocking-transaction', severity: isHolding ? 'critical' : 'warning', forMs, describe };
+}
+
+/** `reason` comes from `Quotas.explain`. */
+export function tenantQuotaFinding(tenant: string, quotas: QuotaValues, reason: Reason, viewer: Viewer): Finding {
+  const reached = { quota: reason.quota as QuotaName, used: Number(reason.used) };
+  const isSize = reached.quota === 'maxStoredBytes';
+  const text = isSize
+    ? `it stores ${bytesText(reached.used)}, and the limit is ${bytesText(Number(reason.limit))}: producers get errors`
+    : reason.text;
+  return {
+    kind: 'tenant-quota',
+    severity: isSize ? 'critical' : 'warning',
+    forMs: null,
+    describe: () => ({
+      subject: { tenant },
+      summary: `Tenant ${tenant} has reached its quota ${reached.quota}`,
+      ...explained(
+        [forOperator({ ...reason, text }, viewer)],
+        actions.raiseTenantQuota(viewer, tenant, quotas, reached),
+        commandLine('admin tenants usage', tenant),
+      ),
+    }),
+  };
+}

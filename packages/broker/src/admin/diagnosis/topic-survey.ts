@@ -1,0 +1,196 @@
+import { partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { type Clock, forEachOf } from '@daybook/runtime';
+import { eachInSteps, inSlices, takeTurn, within } from '@daybook/runtime/internal';
+import { heartbeatBroker } from '../../cluster/ownership/lookup.js';
+import { backlogLimits } from '../../cluster/policies/backlog-quota.js';
+import type { Policies } from '../../cluster/policies/namespace-policies.js';
+import { effectivePolicies } from '../../cluster/policies/policy-table.js';
+import { noPolicies, partitionPolicies, type RevisedPolicies } from '../../cluster/policies/topic-policies.js';
+import type { Survey, SurveyRequest, TopicCondition } from '../../common/contract/diagnosis.js';
+import { isCoordinatorTopic } from '../../common/contract/transactions.js';
+import { type Cursor, deadLetterCursor, isBrokersCursor } from '../../storage/managed-ledger-api.js';
+import { ageExcess, sizeExcess } from '../../topics/backlog-quota.js';
+import { type IdleTopic, totalBacklog } from '../../topics/idle-backlogs.js';
+import type { StoredPartitions } from '../../topics/partitioned-topics.js';
+import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import type { ServedTopics } from '../../topics/topics.js';
+import { Refreshed } from './refreshed.js';
+import { slowestOf, type TopicWatch } from './topic-watch.js';
+
+export interface TopicSurveyParts {
+  readonly clock: Clock;
+  readonly stop: AbortSignal;
+  readonly topics: ServedTopics;
+  readonly partitioned: Pick<StoredPartitions, 'sharedPoliciesOf'>;
+  brokerPolicies(): Readonly<Policies>;
+  policies(namespaceName: string): Promise<Readonly<Policies> | undefined>;
+  liveBrokers(): Promise<readonly string[]>;
+}
+
+/** The owner of the diagnosis's sliced jobs, which gets one tenant's share of the CPU. */
+export const sliceOwner = 'diagnosis';
+/** How long a survey waits for reads that only refine it. */
+const refiningMaxMs = 250;
+const metadataMaxMs = 1000;
+const readAtOnceMax = 16;
+
+export function isUsersTopic(name: TopicName): boolean {
+  return name.tenant !== 'pulsar' || (heartbeatBroker(name) === undefined && !isCoordinatorTopic(name));
+}
+
+/** Describes this broker's topics: the loaded ones from memory, the others from `IdleBacklogs`. */
+export class TopicSurvey {
+  readonly #parts: TopicSurveyParts;
+  readonly #watch: TopicWatch;
+  /** Brings the unloaded topics up to date. Its result is the brokers that were live then. */
+  readonly #catchUp: Refreshed<string>;
+  #caughtUpWith: string | undefined;
+
+  constructor(parts: TopicSurveyParts, watch: TopicWatch) {
+    const { clock, topics, stop } = parts;
+    this.#parts = parts;
+    this.#watch = watch;
+    this.#catchUp = new Refreshed(clock, async () => {
+      const brokers = (await parts.liveBrokers()).join();
+      await topics.idleBacklogs.readChanges(stop, (name) => topics.isLoaded(name));
+      return brokers;
+    });
+  }
+
+  async run(request: SurveyRequest): Promise<Survey> {
+    const { clock, topics } = this.#parts;
+    const isWanted = ({ name }: { name: TopicName }): boolean => isUsersTopic(name) && request.maySee(name);
+    const [isCurrent, agesMs] = await Promise.all([this.#isCurrent(), this.#readAges(isWanted)]);
+    const survey: Survey = { subscriptions: [], conditions: [], gaps: isCurrent ? [] : ['its unloaded topics have not all been read yet'] };
+    const backlogged: IdleTopic[] = [];
+    let staleCount = 0;
+    const add = (topic: PersistentTopic | IdleTopic): void => {
+      // A topic may have closed since the list was taken.
+      if (!isWanted(topic) || ('log' in topic && topic.state === 'closed')) return;
+      if ('log' in topic) this.#addLoaded(topic, { survey, request, agesMs });
+      else if (!topics.isLoaded(topic.name)) {
+        this.#addIdle(topic, survey, request);
+        if (topic.isStale) staleCount++;
+        if (totalBacklog(topic.subscriptions) > 0) backlogged.push(topic);
+      }
+    };
+    await inSlices(clock, sliceOwner, eachInSteps([...topics.loaded(), ...topics.idleBacklogs.topics()], 100, add));
+    if (staleCount > 0) survey.gaps.push(`${staleCount} of its unloaded topics cannot be read`);
+    const excesses = await within(clock, metadataMaxMs, this.#idleExcesses(backlogged)).catch(() => undefined);
+    if (excesses === undefined) survey.gaps.push('the backlog quotas of its unloaded topics cannot be read');
+    return { ...survey, conditions: survey.conditions.concat(excesses ?? []) };
+  }
+
+  /** Whether the unloaded topics are known. They change hands whenever a broker comes or goes. */
+  async #isCurrent(): Promise<boolean> {
+    const { clock, topics, liveBrokers } = this.#parts;
+    const brokers = (await within(clock, metadataMaxMs, liveBrokers()).catch(() => undefined))?.join();
+    if (brokers === undefined) return false;
+    const isOutdated = brokers !== this.#caughtUpWith || !topics.idleBacklogs.isComplete;
+    this.#caughtUpWith = await this.#catchUp.get(isOutdated ? 2 * refiningMaxMs : refiningMaxMs, { isOutdated });
+    return brokers === this.#caughtUpWith && topics.idleBacklogs.isComplete;
+  }
+
+  /** Reads the oldest message of each backlog whose mark has moved, for a limited time. A busy cursor moves on at once, so its age is returned. */
+  async #readAges(isWanted: (topic: PersistentTopic) => boolean): Promise<ReadonlyMap<Cursor, number>> {
+    const { clock, topics } = this.#parts;
+    const unknown: [PersistentTopic, Cursor][] = [];
+    const collect = (topic: PersistentTopic): void => {
+      for (const cursor of topic.log.cursors.values()) {
+        const isShown = cursor.name === deadLetterCursor || !isBrokersCursor(cursor.name);
+        if (isShown && topic.oldest.known(cursor) === undefined && cursor.backlog > 0 && isWanted(topic)) unknown.push([topic, cursor]);
+      }
+    };
+    await inSlices(clock, sliceOwner, eachInSteps(topics.loaded(), 200, collect));
+    // Those that were never read come first, so that busy subscriptions cannot starve them.
+    const isNew = ([{ oldest }, cursor]: [PersistentTopic, Cursor]): boolean => oldest.lastKnown(cursor) === undefined;
+    const agesMs = new Map<Cursor, number>();
+    let isInTime = true;
+    const reading = forEachOf([...unknown.filter(isNew), ...unknown.filter((one) => !isNew(one))], readAtOnceMax, async ([{ oldest }, cursor]) => {
+      if (!isInTime) throw new Error('out of time');
+      await takeTurn(clock, sliceOwner, 0.1);
+      const [times] = await Promise.allSettled([oldest.read(cursor), cursor.countBacklog(() => isInTime)]);
+      if (times.status === 'fulfilled' && times.value !== undefined) agesMs.set(cursor, Math.max(0, clock.wallMs() - times.value.storedAtMs));
+    });
+    await within(clock, refiningMaxMs, reading).catch(() => undefined);
+    isInTime = false;
+    return agesMs;
+  }
+
+  #addLoaded(
+    topic: PersistentTopic,
+    { survey, request, agesMs }: { survey: Survey; request: SurveyRequest; agesMs: ReadonlyMap<Cursor, number> },
+  ): void {
+    for (const subscription of topic.subscriptions.list()) {
+      const { cursor, name } = subscription;
+      if (!cursor.isDurable || !request.maySee(topic.name, name)) continue;
+      const surveyed = this.#watch.subscription(topic, subscription);
+      if (request.purpose === 'problems' && surveyed.backlog === 0) continue;
+      survey.subscriptions.push(surveyed.ageMs === undefined && agesMs.has(cursor) ? { ...surveyed, ageMs: agesMs.get(cursor) } : surveyed);
+    }
+    survey.conditions.push(
+      ...this.#watch.conditions(topic),
+      ...this.#watch.replicators(topic, request.isSuperuser === true),
+      ...this.#watch.snapshots(topic),
+    );
+  }
+
+  #addIdle({ name, subscriptions, deadLetters }: IdleTopic, survey: Survey, request: SurveyRequest): void {
+    for (const { name: subscription, backlog, oldestMs } of subscriptions) {
+      if ((request.purpose === 'problems' && backlog === 0) || !request.maySee(name, subscription)) continue;
+      const ageMs = this.#ageOf(oldestMs);
+      const unattendedMs = backlog > 0 && deadLetters === undefined ? (ageMs ?? null) : undefined;
+      survey.subscriptions.push({
+        topic: name.full,
+        subscription,
+        isLoaded: false,
+        backlog,
+        consumers: 0,
+        rateIn: 0,
+        ackRate: 0,
+        ageMs,
+        unattendedMs,
+      });
+    }
+    if (deadLetters === undefined) return;
+    const forMs = this.#ageOf(deadLetters.oldestMs) ?? null;
+    survey.conditions.push({ kind: 'dead-letters', topic: name.full, forMs, count: deadLetters.backlog, isBeingHandled: false });
+  }
+
+  /** The backlog quotas that would stop the next producer of an unloaded topic. */
+  async #idleExcesses(backlogged: readonly IdleTopic[]): Promise<TopicCondition[]> {
+    const { clock, partitioned, policies, brokerPolicies } = this.#parts;
+    const ofNamespaces = new Map<string, Readonly<Policies>>();
+    const ofPartitioned = new Map<string, RevisedPolicies>();
+    const namespaceNames = new Set<string>();
+    const partitions = new Map<string, TopicName>();
+    const collect = ({ name }: IdleTopic): void => {
+      namespaceNames.add(name.namespaceName);
+      if (name.partition !== undefined) partitions.set(partitionedTopicOf(name).full, name);
+    };
+    await inSlices(clock, sliceOwner, eachInSteps(backlogged, 200, collect));
+    await forEachOf(namespaceNames, readAtOnceMax, async (name) => {
+      await takeTurn(clock, sliceOwner, 0.02);
+      ofNamespaces.set(name, (await policies(name)) ?? {});
+    });
+    await forEachOf(partitions, readAtOnceMax, async ([full, partition]) => {
+      await takeTurn(clock, sliceOwner, 0.02);
+      // The topic may have been deleted since.
+      ofPartitioned.set(full, (await partitioned.sharedPoliciesOf(partition).catch(() => undefined))?.initial ?? noPolicies);
+    });
+    const found: TopicCondition[] = [];
+    const check = ({ name, subscriptions, policies: own = noPolicies }: IdleTopic): void => {
+      const topic = partitionPolicies(own, ofPartitioned.get(partitionedTopicOf(name).full) ?? noPolicies);
+      const limits = backlogLimits(effectivePolicies({ broker: brokerPolicies(), namespace: ofNamespaces.get(name.namespaceName) ?? {}, topic }));
+      const { name: slowest, bytes = 0, oldestMs } = slowestOf(subscriptions) ?? {};
+      const excess = (bytes >= limits.bytes ? sizeExcess(limits, bytes) : undefined) ?? ageExcess(limits, this.#ageOf(oldestMs) ?? 0);
+      if (excess !== undefined) found.push({ kind: 'backlog-quota', topic: name.full, forMs: null, excess, slowest });
+    };
+    await inSlices(clock, sliceOwner, eachInSteps(backlogged, 100, check));
+    return found;
+  }
+
+  #ageOf(storedAtMs: number | undefined): number | undefined {
+    return storedAtMs === undefined ? undefined : Math.max(0, this.#parts.clock.wallMs() - storedAtMs);
+  }
+}

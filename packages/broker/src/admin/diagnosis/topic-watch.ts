@@ -1,0 +1,168 @@
+import type { Clock } from '@daybook/runtime';
+import type { SurveyedSubscription, TopicCondition } from '../../common/contract/diagnosis.js';
+import { causeForTenants } from '../../features/replication/replicator-status.js';
+import type { Obstacle } from '../../features/subscriptions/explain.js';
+import { reasonsOf } from '../../features/subscriptions/reasons.js';
+import type { Subscription } from '../../features/subscriptions/subscription.js';
+import type { Cursor } from '../../storage/managed-ledger-api.js';
+import { deadLetterCursor } from '../../storage/managed-ledger-api.js';
+import { explainPublishing } from '../../topics/explain-publishing.js';
+import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import { explainOffload } from '../../topics/topic-offload.js';
+import { thresholds } from './thresholds.js';
+
+/** Since when each condition has held at every observation, on the monotonic clock. */
+type Onsets = Record<string, number | undefined>;
+
+/** These keep messages in the backlog even while others are acknowledged. */
+export const lastingObstacles: readonly string[] = ['storage', 'dead-letters', 'undeliverable'] satisfies Obstacle['kind'][];
+const obstaclesMax = 5;
+
+/** Observes loaded topics, and remembers for how long each condition has held. Healthy topics take no memory. */
+export class TopicWatch {
+  readonly #clock: Clock;
+  readonly #ofTopics = new WeakMap<PersistentTopic, Onsets>();
+  readonly #ofSubscriptions = new WeakMap<Subscription, { readonly onsets: Onsets; acknowledgedCount: number; transaction?: string | undefined }>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  subscription(topic: PersistentTopic, subscription: Subscription): SurveyedSubscription {
+    const { name, cursor, traffic, consumers } = subscription;
+    const nowMs = this.#clock.monoMs();
+    const entriesCount = cursor.backlog;
+    const surveyed = {
+      topic: topic.name.full,
+      subscription: name,
+      isLoaded: true,
+      backlog: entriesCount === 0 ? 0 : cursor.backlogMessages,
+      consumers: consumers.length,
+      rateIn: topic.inflow.rate(nowMs).countPerSecond,
+      ackRate: traffic.ackRate.read(nowMs).countPerSecond,
+    };
+    // A restore or import refuses consumers until it ends.
+    if (entriesCount === 0 || topic.isLoading) {
+      this.#ofSubscriptions.delete(subscription);
+      return surveyed;
+    }
+    return Object.assign(surveyed, this.#waiting(topic, subscription, surveyed, entriesCount), topic.isSealed && { holdsChildren: true });
+  }
+
+  #waiting(
+    topic: PersistentTopic,
+    subscription: Subscription,
+    { backlog, rateIn, ackRate }: SurveyedSubscription,
+    entriesCount: number,
+  ): Partial<SurveyedSubscription> {
+    const { cursor, traffic, delayed, unusedMs } = subscription;
+    const known = this.#ofSubscriptions.get(subscription) ?? { onsets: {}, acknowledgedCount: traffic.acknowledgedCount };
+    this.#ofSubscriptions.set(subscription, known);
+    const { onsets } = known;
+    if (known.acknowledgedCount !== traffic.acknowledgedCount) onsets.stalled = undefined;
+    known.acknowledgedCount = traffic.acknowledgedCount;
+    const ageMs = this.#ageMs(topic, cursor);
+    const isDue = entriesCount > delayed.count;
+    const waitingMs = this.#heldForMs(onsets, 'waiting', true) ?? 0;
+    // A consumer that keeps crashing and reconnecting is stalled, not absent.
+    const isAttended = subscription.type !== undefined && unusedMs < thresholds.noConsumersMs;
+    const obstacles = isAttended ? subscription.explain() : [];
+    const transaction = obstacles.find((obstacle) => 'transaction' in obstacle)?.transaction;
+    if (transaction !== known.transaction) onsets.blocked = undefined;
+    known.transaction = transaction;
+    const isExpected = transaction !== undefined;
+    const stalledMs = this.#heldForMs(onsets, 'stalled', isAttended && isDue && !isExpected);
+    const isStuck = obstacles.some(({ kind }) => lastingObstacles.includes(kind));
+    const isOutpaced = backlog - delayed.count >= thresholds.growingBacklogMin && rateIn > ackRate * thresholds.growingRatio;
+    const isUnattended = subscription.consumers.length === 0 && isDue && topic.deadLetters.pendingCount === 0;
+    return {
+      ageMs,
+      // Without a consumer since the topic was loaded, only the messages tell for how long it has had none.
+      unattendedMs: isUnattended ? Math.min(ageMs ?? waitingMs, subscription.type === undefined ? Number.POSITIVE_INFINITY : unusedMs) : undefined,
+      stalledMs: this.#heldForMs(onsets, 'stuck', isStuck) ?? stalledMs,
+      growingMs: this.#heldForMs(onsets, 'growing', isAttended && isOutpaced && !isExpected && delayed.count < entriesCount / 2),
+      blockedMs: this.#heldForMs(onsets, 'blocked', isExpected),
+      reasons: obstacles.length > 0 ? reasonsOf(obstacles.slice(0, obstaclesMax)) : undefined,
+    };
+  }
+
+  conditions(topic: PersistentTopic): TopicCondition[] {
+    const { name, log, publishing } = topic;
+    const excess = publishing.control?.quota?.excess;
+    // A timeout fails all pending messages, but the problem lasts until the log can be written again.
+    const isWriting = log.pendingBytes > 0 || this.#ofTopics.get(topic)?.writes !== undefined;
+    const writes = isWriting
+      ? explainPublishing(log, undefined, { count: 0, migration: undefined }).find(({ code }) => code === 'storage')
+      : undefined;
+    const [offload] = log.offload.isEnabled ? explainOffload(log) : [];
+    const migration = publishing.producers.migration?.explain();
+    const migrating = migration?.code === 'migrating' ? migration : undefined;
+    const found = this.#deadLetters(topic);
+    if ((excess ?? writes ?? offload ?? migrating) === undefined) {
+      this.#ofTopics.delete(topic);
+      return found;
+    }
+    const onsets = this.#ofTopics.get(topic) ?? {};
+    this.#ofTopics.set(topic, onsets);
+    const [quotaMs = 0, writesMs = 0, offloadMs = 0, migratingMs = 0] = Object.entries({ excess, writes, offload, migrating }).map(([key, value]) =>
+      this.#heldForMs(onsets, key, value !== undefined),
+    );
+    if (excess !== undefined) {
+      const sizes = topic.backlogCursors().map((cursor) => ({ name: cursor.name, bytes: log.bytesAfter(cursor.markDelete) }));
+      const slowest = slowestOf(sizes)?.name;
+      const slowestRemote = [...(topic.replication?.replicators.values() ?? [])].find(({ cursor }) => cursor.name === slowest)?.remoteCluster;
+      found.push({ kind: 'backlog-quota', topic: name.full, forMs: quotaMs, excess, slowest: slowestRemote ? undefined : slowest, slowestRemote });
+    }
+    if (writes !== undefined) found.push({ kind: 'failing-writes', topic: name.full, forMs: writesMs, reason: writes });
+    if (offload !== undefined) found.push({ kind: 'failing-offload', topic: name.full, forMs: offloadMs, reason: offload });
+    if (migrating !== undefined) found.push({ kind: 'stuck-migration', topic: name.full, forMs: migratingMs, reason: migrating });
+    return found;
+  }
+
+  /** Replicators keep their own times, so they need no sampling. */
+  replicators({ name, replication }: PersistentTopic, isForSuperuser: boolean): TopicCondition[] {
+    const nowMs = this.#clock.wallMs();
+    return (replication?.statuses() ?? []).flatMap(({ remoteCluster: cluster, state, cause, sinceMs = nowMs, backlog, oldestAgeMs = 0 }) => {
+      const stoppedMs = state === 'disconnected' || state === 'paused' ? Math.max(0, nowMs - sinceMs) : undefined;
+      const cursor = replication?.replicators.get(cluster)?.cursor.name;
+      if (cursor === undefined || (backlog === 0 && stoppedMs === undefined)) return [];
+      const reason = isForSuperuser ? cause : causeForTenants(cause, cluster);
+      return { kind: 'replication', topic: name.full, forMs: oldestAgeMs, cluster, cursor, backlog, stoppedMs, reason };
+    });
+  }
+
+  snapshots({ name, replication }: PersistentTopic): TopicCondition[] {
+    return [...(replication?.replicators.keys() ?? [])].flatMap((cluster) => {
+      const reason = replication?.subscriptions.explain(cluster);
+      return reason === undefined ? [] : { kind: 'unanswered-snapshots', topic: name.full, forMs: Number(reason.unansweredMs), cluster, reason };
+    });
+  }
+
+  #deadLetters(topic: PersistentTopic): TopicCondition[] {
+    const cursor = topic.log.cursors.get(deadLetterCursor);
+    if (cursor === undefined || cursor.backlog === 0) return [];
+    const { status, lastError } = topic.deadLetters.status;
+    if (status === 'RUNNING' && lastError === '') return [];
+    const isBeingHandled = topic.subscriptions.list().some((one) => one.cursor.isDurable && one.consumers.length > 0);
+    const forMs = this.#ageMs(topic, cursor) ?? null;
+    return [
+      { kind: 'dead-letters', topic: topic.name.full, forMs, count: cursor.backlogMessages, isBeingHandled, redriveError: lastError || undefined },
+    ];
+  }
+
+  #ageMs({ oldest }: PersistentTopic, cursor: Cursor): number | undefined {
+    const times = oldest.known(cursor);
+    return times && Math.max(0, this.#clock.wallMs() - times.storedAtMs);
+  }
+
+  #heldForMs(onsets: Onsets, key: string, holds: boolean): number | undefined {
+    const nowMs = this.#clock.monoMs();
+    onsets[key] = holds ? (onsets[key] ?? nowMs) : undefined;
+    return holds ? nowMs - (onsets[key] ?? nowMs) : undefined;
+  }
+}
+
+/** The subscription that a backlog quota measures. */
+export function slowestOf<T extends { readonly bytes: number }>(subscriptions: readonly T[]): T | undefined {
+  return subscriptions.reduce<T | undefined>((slowest, one) => (one.bytes > (slowest?.bytes ?? -1) ? one : slowest), undefined);
+}

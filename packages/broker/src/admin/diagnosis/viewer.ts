@@ -1,0 +1,44 @@
+import type { TopicName } from '@daybook/proto';
+import { type Clock, forEachOf } from '@daybook/runtime';
+import { takeTurn } from '@daybook/runtime/internal';
+import { passes } from '../../cluster/auth/passes.js';
+import { isAllowed } from '../../cluster/auth/rules.js';
+import { directoryErrors } from '../../cluster/policies/errors.js';
+import type { BrokerApi } from '../../common/contract/broker.js';
+import type { Identity, Rule } from '../../common/contract/gate.js';
+import { sliceOwner } from './topic-survey.js';
+
+/** A caller's rights, read once, so that thousands of topics can be checked without I/O. */
+export interface Viewer {
+  readonly isSuperuser: boolean;
+  administers(tenant: string): boolean;
+  may(rule: Rule, topic: TopicName, subscription?: string): boolean;
+}
+
+const readAtOnceMax = 16;
+
+export async function viewerOf({ gate, directory }: Pick<BrokerApi, 'gate' | 'directory'>, clock: Clock, identity: Identity): Promise<Viewer> {
+  if (await passes(gate, 'superuser', identity, {})) return { isSuperuser: true, administers: () => true, may: () => true };
+  const role = identity.role as string;
+  const admins = new Map<string, readonly string[]>();
+  const namespaceNames: string[] = [];
+  const policies = new Map<string, Record<string, unknown> | undefined>();
+  const noneIfDeleted = (error: unknown): Promise<string[]> =>
+    directoryErrors.TENANT_NOT_FOUND.is(error) ? Promise.resolve([]) : Promise.reject(error);
+  await forEachOf(await directory.tenants(), readAtOnceMax, async (tenant) => {
+    await takeTurn(clock, sliceOwner, 0.05);
+    const { adminRoles = [] } = (await directory.tenant(tenant)) ?? {};
+    admins.set(tenant, adminRoles);
+    if (!adminRoles.includes(role)) namespaceNames.push(...(await directory.namespaces(tenant).catch(noneIfDeleted)));
+  });
+  await forEachOf(namespaceNames, readAtOnceMax, async (name) => {
+    await takeTurn(clock, sliceOwner, 0.05);
+    policies.set(name, await directory.namespace(name));
+  });
+  return {
+    isSuperuser: false,
+    administers: (tenant) => admins.get(tenant)?.includes(role) === true,
+    may: (rule, topic, subscription) =>
+      isAllowed(rule, role, { tenantAdmins: admins.get(topic.tenant) ?? [], policies: policies.get(topic.namespaceName), topic, subscription }),
+  };
+}

@@ -1,0 +1,76 @@
+import { comparePositions, type Position } from '@daybook/proto';
+import type { Action, Mark } from '../../common/contract/admin-calls.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { Caller, Topic } from '../../common/contract/topic.js';
+import { admitSubscription } from '../../topics/admission.js';
+import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import { startInView } from '../../topics/start-position.js';
+
+/* What an action does to one topic or partition that this broker serves. */
+
+/** Rejects if the action would be refused. Otherwise it returns the partition's mark. */
+export async function checkAction(topic: PersistentTopic, action: Action): Promise<Mark> {
+  let mark = topic.lastPosition;
+  if (action.kind === 'subscribe') {
+    await topic.policiesApplied();
+    if (topic.subscriptionNames.includes(action.subscription)) throw topicErrors.SUBSCRIPTION_EXISTS();
+    admitSubscription(topic.name, topic.subscriptions, action.subscription);
+  } else if (action.kind === 'unsubscribe') {
+    if (topic.subscriptions.get(action.subscription).consumers.length > 0 && !action.isForced) throw topicErrors.SUBSCRIPTION_IN_USE();
+  } else if (action.kind === 'skip') {
+    topic.backlogOf(action.subscription);
+  } else if (action.kind === 'seek') {
+    topic.subscriptions.get(action.subscription);
+    mark = startInView(topic.log, await topic.storage.startOf({ publishTimeMs: action.publishTimeMs }));
+  }
+  return [mark.ledgerId, mark.entryId];
+}
+
+/** With a `mark`, the action has passed its check on every partition. It is then not refused, and may be applied again. */
+export async function applyAction(topic: Topic, action: Action, caller: Caller, mark?: Mark): Promise<Position | null> {
+  const position = mark && { ledgerId: mark[0], entryId: mark[1] };
+  const afterMark = position && { position, isInclusive: false };
+  const unlessDone = (error: unknown): void => {
+    if (mark === undefined || !(topicErrors.SUBSCRIPTION_EXISTS.is(error) || topicErrors.SUBSCRIPTION_NOT_FOUND.is(error))) throw error;
+  };
+  switch (action.kind) {
+    case 'subscribe': {
+      const { subscription, initial, isReplicated, properties } = action;
+      const isLate = initial === 'latest' && position !== undefined && comparePositions(position, topic.lastPosition) < 0;
+      await topic.createSubscription(subscription, (isLate && afterMark) || initial, caller).catch(unlessDone);
+      if (isReplicated || properties !== undefined)
+        await topic.storage.setNotes(subscription, { ...(isReplicated && { isReplicated }), ...(properties && { properties: new Map(properties) }) });
+      break;
+    }
+    case 'unsubscribe':
+      await topic.deleteSubscription(action.subscription, action.isForced || mark !== undefined, caller).catch(unlessDone);
+      break;
+    case 'seek':
+      await topic.seek(action.subscription, afterMark ?? { publishTimeMs: action.publishTimeMs }, caller).catch(unlessDone);
+      break;
+    case 'skip':
+      await topic.skip(action.subscription, position ? { upTo: position } : 'all', caller).catch(unlessDone);
+      break;
+    case 'expire':
+      await expire(topic, action.subscription === undefined ? topic.subscriptionNames : [action.subscription], action.publishTimeMs, caller);
+      break;
+    case 'truncate':
+      await topic.storage.truncate(caller);
+      break;
+    case 'terminate':
+      return topic.terminate(caller);
+  }
+  return null;
+}
+
+/** Rejects with `TOPIC_NOTHING_TO_EXPIRE` only if that holds for every subscription. */
+async function expire(topic: Topic, subscriptions: readonly string[], publishTimeMs: number, caller: Caller): Promise<void> {
+  const idle: unknown[] = [];
+  for (const subscription of subscriptions) {
+    await topic.expire(subscription, { publishTimeMs }, caller).catch((error: unknown) => {
+      if (!topicErrors.NOTHING_TO_EXPIRE.is(error)) throw error;
+      idle.push(error);
+    });
+  }
+  if (idle.length > 0 && idle.length === subscriptions.length) throw idle[0];
+}

@@ -1,0 +1,99 @@
+import { type Position, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { OneAtATime } from '@daybook/runtime/internal';
+import type { Action, BrokerCalls, NamespacePart, Step, TopicCalls } from '../../common/contract/admin-calls.js';
+import type { CallRequest, Requester, TopicRef } from '../../common/contract/calls.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import { replicatorPrefix } from '../../common/contract/replication.js';
+import type { Caller } from '../../common/contract/topic.js';
+import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import type { ServedTopic } from '../../topics/topics.js';
+import { applyAction, checkAction } from './actions.js';
+import { type AdminParts, callerOf } from './admin-parts.js';
+import { deletePartitionedHere } from './deletions.js';
+
+/** The receiving end of the services `topic` and `broker`. */
+export class AdminService {
+  readonly #parts: AdminParts;
+  readonly #turns = new OneAtATime();
+  /** The last operation of each loaded partition. Several brokers may be completing it. */
+  readonly #lastApplied = new WeakMap<ServedTopic, string>();
+
+  constructor(parts: AdminParts) {
+    this.#parts = parts;
+  }
+
+  async serve({ service, name, body, topic, incarnation }: CallRequest, requester: Requester): Promise<unknown> {
+    const calls =
+      service === 'broker' ? this.#brokerCalls(callerOf(requester)) : this.#topicCalls({ name: parseTopicName(topic), incarnation }, requester);
+    if (!Object.hasOwn(calls, name)) throw topicErrors.UNSUPPORTED(`The call ${name} between brokers`);
+    return (calls[name as never] as (body: unknown) => Promise<unknown>)(body);
+  }
+
+  #topicCalls(ref: TopicRef, requester: Requester): TopicCalls {
+    const { topics } = this.#parts.broker;
+    const caller = callerOf(requester);
+    return {
+      check: async ({ action }) => checkAction((await topics.loadExisting(ref)) as PersistentTopic, action),
+      apply: async ({ action, step }) => {
+        if (step !== undefined) return this.#applyStep(ref.name, action, step, caller);
+        if (action.kind === 'subscribe' && ref.name.domain !== 'persistent') throw topicErrors.ONLY_BY_CLIENTS();
+        const mayCreate = action.kind === 'subscribe' && ref.incarnation === undefined;
+        return applyAction(await (mayCreate ? topics.load(ref.name, { create: true }, caller) : topics.loadExisting(ref)), action, caller);
+      },
+      connectionsCount: async () => {
+        const topic = await topics.loadExisting(ref);
+        return topic.connectionsCount + ('publishing' in topic ? topic.publishing.producers.replicators.size : 0);
+      },
+      lastSequenceIds: async () => {
+        const ids = await (await topics.loadExisting(ref)).storage.lastSequenceIds();
+        return Object.fromEntries(Array.from(ids, ([producerName, id]) => [producerName, String(id)]));
+      },
+      delete: ({ force }) => topics.delete(ref.name, { force, incarnation: ref.incarnation }, caller),
+      deletePartitioned: ({ force }) => deletePartitionedHere(this.#parts, ref, force, requester),
+    };
+  }
+
+  /** The record is read after the load, so a step never reaches a topic or subscription from after its operation. */
+  #applyStep(name: TopicName, action: Action, { operationId, mark }: Step, caller: Caller): Promise<Position | null> {
+    const { topics, partitionedTopics } = this.#parts.broker;
+    return this.#turns.run(name.full, async () => {
+      const topic = (await topics.load(name, { create: false }, caller)) as PersistentTopic;
+      const subscription = (): unknown => 'subscription' in action && topic.subscriptions.find(action.subscription ?? '');
+      const before = subscription();
+      const isPending = (await partitionedTopics.find(partitionedTopicOf(name)))?.operationId === operationId;
+      if (isPending && this.#lastApplied.get(topic) !== operationId && subscription() === before) {
+        await applyAction(topic, action, caller, mark);
+        this.#lastApplied.set(topic, operationId);
+      }
+      topic.assertOpen();
+      return topic.log.terminatedAt ?? null;
+    });
+  }
+
+  #brokerCalls(caller: Caller): BrokerCalls {
+    const { topics, partitionedTopics, quotas, replication } = this.#parts.broker;
+    const eachTopic = async ({ namespaceName, bundle }: NamespacePart, act: (topic: PersistentTopic) => Promise<unknown>): Promise<void> => {
+      for (const name of await topics.own(namespaceName, bundle)) await act((await topics.load(name, { create: false }, caller)) as PersistentTopic);
+    };
+    return {
+      liveTopics: async ({ namespaceName }) => topics.live(namespaceName),
+      refreshPolicies: ({ topic }) => partitionedTopics.refreshPolicies(parseTopicName(topic)),
+      applyClusters: ({ namespaceName, topic }) => replication.applyLists(namespaceName, topic === undefined ? undefined : parseTopicName(topic)),
+      usage: ({ tenant }) => quotas.brokerUsage(tenant),
+      unload: ({ namespaceName, bundle }) => topics.unloadAll(namespaceName, bundle, caller),
+      clearBacklog: ({ subscription, ...part }) =>
+        eachTopic(part, async (topic) => {
+          const names = topic.subscriptionNames.filter((name) => name === (subscription ?? name));
+          // A replicator's backlog is cleared only by its name.
+          if (subscription?.startsWith(replicatorPrefix) && names.length === 0 && topic.internalStats().reading.has(subscription))
+            names.push(subscription);
+          for (const name of names) await topic.skip(name, 'all', caller);
+        }),
+      unsubscribe: ({ subscription, isCheck, ...part }) =>
+        eachTopic(part, async (topic) => {
+          const action = { kind: 'unsubscribe', subscription, isForced: false } as const;
+          if (topic.subscriptionNames.includes(subscription)) await (isCheck ? checkAction(topic, action) : applyAction(topic, action, caller));
+        }),
+    };
+  }
+}

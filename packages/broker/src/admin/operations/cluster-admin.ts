@@ -1,0 +1,100 @@
+import type { Position, TopicName } from '@daybook/proto';
+import type { Admin, NewPartitionedTopic } from '../../common/contract/admin.js';
+import type { Action } from '../../common/contract/admin-calls.js';
+import type { PartitionedTopic } from '../../common/contract/broker.js';
+import { type Requester, resultsOf } from '../../common/contract/calls.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { LayoutChange } from '../../common/contract/scalable-topics.js';
+import { partitionRefs } from '../../common/contract/topic-groups.js';
+import type { AdminParts } from './admin-parts.js';
+import { deleteNamespace, deletePartitioned, deleteTenant, deleteTopic, liveTopics, partitionDeleter } from './deletions.js';
+import { Operations } from './operations.js';
+
+/** The entry point of administration, which any broker serves for any topic. */
+export class ClusterAdmin implements Admin {
+  readonly operations: Operations;
+  readonly #parts: AdminParts;
+
+  constructor(parts: AdminParts) {
+    this.#parts = parts;
+    this.operations = new Operations(parts);
+  }
+
+  async apply(name: TopicName, action: Action, requester: Requester = {}): Promise<(Position | null)[]> {
+    const { cluster, partitionedTopics, quotas, topics } = this.#parts.broker;
+    const plain = action.kind === 'subscribe' ? Promise.resolve({ name }) : topics.refTo(name);
+    const [topic] = await Promise.all([name.partition === undefined ? partitionedTopics.find(name) : undefined, plain.catch(() => {})]);
+    if (topic?.isDeleting === false) {
+      const run = (): Promise<(Position | null)[]> => this.operations.run({ name, incarnation: topic.incarnation }, action, requester);
+      if (action.kind !== 'subscribe') return run();
+      return quotas.admitToPartitions({ name, partitions: partitionRefs(name, topic).map((one) => one.name) }, action.subscription, run);
+    }
+    try {
+      return [await cluster.at(await plain, requester).call('topic', 'apply', { action })];
+    } catch (error) {
+      // The call has created it with partitions, as its namespace asks.
+      if (topic === undefined && topicErrors.IS_PARTITIONED.is(error)) return this.apply(name, action, requester);
+      throw error;
+    }
+  }
+
+  /** A partition of the topic is loaded here, and this is its current record. */
+  notice(name: TopicName, topic: PartitionedTopic): void {
+    if (topic.layout !== undefined) this.#parts.broker.scalableTopics.notice(name);
+    this.operations.notice(name, topic);
+  }
+
+  async changeLayout(name: TopicName, change: LayoutChange | 'convert', { caller }: Requester = {}): Promise<void> {
+    const { partitionedTopics, scalableTopics } = this.#parts.broker;
+    const topic = await partitionedTopics.find(name);
+    if (topic === undefined) throw topicErrors.NOT_FOUND(name.full);
+    if (topic.operationId !== undefined) await this.operations.complete(name);
+    await this.operations.changeLayout<unknown>(name, () =>
+      change === 'convert' ? scalableTopics.migrate(name, caller) : scalableTopics.change(name, change, caller, topic.incarnation),
+    );
+  }
+
+  async createPartitioned(name: TopicName, { partitions, properties }: NewPartitionedTopic, requester: Requester = {}): Promise<void> {
+    const { partitionedTopics, scalableTopics } = this.#parts.broker;
+    await partitionedTopics.finishDeletion(name, partitionDeleter(this.#parts, requester));
+    await (name.isScalable ? scalableTopics : partitionedTopics).create(name, partitions, properties, requester.caller);
+  }
+
+  async grow(name: TopicName, partitions: number, requester: Requester = {}): Promise<void> {
+    await this.operations.complete(name);
+    await this.#parts.broker.partitionedTopics.grow(name, partitions, requester.caller, () => this.#lastSequenceIds(name, requester));
+  }
+
+  deleteTopic(name: TopicName, { force }: { force: boolean }, requester: Requester = {}): Promise<void> {
+    return deleteTopic(this.#parts, name, force, requester);
+  }
+
+  deletePartitioned(name: TopicName, { force }: { force: boolean }, requester: Requester = {}): Promise<void> {
+    return deletePartitioned(this.#parts, name, force, requester);
+  }
+
+  deleteNamespace(namespaceName: string, requester: Requester = {}): Promise<void> {
+    return deleteNamespace(this.#parts, namespaceName, requester);
+  }
+
+  deleteTenant(tenant: string, requester: Requester = {}): Promise<void> {
+    return deleteTenant(this.#parts, tenant, requester);
+  }
+
+  liveTopics(namespaceName: string, requester: Requester = {}): Promise<string[]> {
+    return liveTopics(this.#parts, namespaceName, requester);
+  }
+
+  /** The highest sequence id of each deduplicated producer over all partitions. */
+  async #lastSequenceIds(name: TopicName, requester: Requester): Promise<ReadonlyMap<string, bigint>> {
+    const { cluster, partitionedTopics } = this.#parts.broker;
+    const topic = name.domain === 'persistent' ? await partitionedTopics.find(name) : undefined;
+    const results = resultsOf(await cluster.atEach(topic ? partitionRefs(name, topic) : [], requester).call('lastSequenceIds', () => ({})));
+    const highest = new Map<string, bigint>();
+    for (const [producerName, text] of results.flatMap((ids) => Object.entries(ids))) {
+      const id = BigInt(text);
+      if (id >= (highest.get(producerName) ?? id)) highest.set(producerName, id);
+    }
+    return highest;
+  }
+}

@@ -1,0 +1,113 @@
+import { metadataErrors } from '@daybook/metadata';
+import { parseTopicName, type TopicName } from '@daybook/proto';
+import { errorCode } from '@daybook/runtime';
+import { directoryErrors } from '../../cluster/policies/errors.js';
+import type { DeletePartition, SessionScope } from '../../common/contract/broker.js';
+import { type Requester, resultsOf, type TopicRef } from '../../common/contract/calls.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import { partitionRefs } from '../../common/contract/topic-groups.js';
+import type { AdminParts } from './admin-parts.js';
+
+/* Each deletion reads the incarnation of its target once, so that no later step reaches a target that has been recreated. */
+
+/** Connected clients can create topics while a namespace is being emptied. */
+const roundsMax = 3;
+
+export async function deleteTopic({ broker }: AdminParts, name: TopicName, force: boolean, requester: Requester): Promise<void> {
+  await broker.cluster.at(await broker.topics.refTo(name), requester).call('topic', 'delete', { force });
+}
+
+export async function deletePartitioned({ broker }: AdminParts, name: TopicName, force: boolean, requester: Requester): Promise<void> {
+  const { cluster, partitionedTopics } = broker;
+  const topic = await partitionedTopics.find(name);
+  if (topic === undefined) throw topicErrors.NOT_FOUND(name.full);
+  const checked = force || topic.isDeleting ? [] : partitionRefs(name, topic);
+  const count = resultsOf(await cluster.atEach(checked, requester).call('connectionsCount', () => ({}))).reduce((sum, one) => sum + one, 0);
+  if (count > 0) throw topicErrors.IN_USE(count);
+  await cluster.at({ name, incarnation: topic.incarnation }, requester).call('topic', 'deletePartitioned', { force });
+}
+
+/** At the owner of the topic's name. */
+export function deletePartitionedHere(parts: AdminParts, { name, incarnation }: TopicRef, force: boolean, requester: Requester): Promise<void> {
+  return parts.broker.partitionedTopics.delete(name, { force, incarnation }, partitionDeleter(parts, requester), requester.caller);
+}
+
+export function partitionDeleter(parts: AdminParts, requester: Requester): DeletePartition {
+  return (name, scope) => forceDelete(parts, { name, incarnation: scope.incarnation }, 'delete', inSession(requester, scope));
+}
+
+export function deleteNamespace(parts: AdminParts, namespaceName: string, requester: Requester): Promise<void> {
+  const { broker } = parts;
+  return broker.inOneSession(async (scope) => {
+    const incarnation = await broker.directory.incarnationOf(namespaceName);
+    await emptyAndDelete(parts, { namespaceName, incarnation }, scope, requester);
+  });
+}
+
+export function deleteTenant(parts: AdminParts, tenant: string, requester: Requester): Promise<void> {
+  const { broker } = parts;
+  const { directory } = broker;
+  return broker.inOneSession(async (scope) => {
+    const tenantId = await directory.incarnationOf(tenant);
+    for (const namespaceName of await directory.namespaces(tenant)) {
+      const incarnation = await directory.incarnationOf(namespaceName);
+      if ((await directory.incarnationOf(tenant)) !== tenantId) throw directoryErrors.TENANT_NOT_FOUND(tenant);
+      if (incarnation !== undefined) await emptyAndDelete(parts, { namespaceName, incarnation }, scope, requester);
+    }
+    checkSession(scope);
+    await directory.deleteTenant(tenant, tenantId ?? '');
+  });
+}
+
+export async function liveTopics({ broker }: AdminParts, namespaceName: string, requester: Requester): Promise<string[]> {
+  return resultsOf(await broker.cluster.everywhere(requester).call('liveTopics', { namespaceName }))
+    .flat()
+    .sort();
+}
+
+async function emptyAndDelete(
+  parts: AdminParts,
+  { namespaceName, incarnation }: { namespaceName: string; incarnation: string | undefined },
+  scope: SessionScope,
+  requester: Requester,
+): Promise<void> {
+  const { directory, partitionedTopics, topics } = parts.broker;
+  // The topic's incarnation was read before the namespace's, so it belongs to this namespace.
+  const remove = async (topic: TopicRef, call: 'delete' | 'deletePartitioned'): Promise<void> => {
+    if (incarnation === undefined || (await directory.incarnationOf(namespaceName)) !== incarnation) throw directoryErrors.NAMESPACE_NOT_FOUND();
+    checkSession(scope);
+    await forceDelete(parts, topic, call, inSession(requester, scope));
+  };
+  for (let round = 1; ; round++) {
+    for (const domain of ['persistent', 'non-persistent'] as const)
+      for (const { name, topic } of await partitionedTopics.recordsIn(namespaceName, domain))
+        await remove({ name, incarnation: topic.incarnation }, 'deletePartitioned');
+    for (const full of [...(await topics.list(namespaceName)), ...(await liveTopics(parts, namespaceName, requester))])
+      await topics.refTo(parseTopicName(full)).then((topic) => remove(topic, 'delete'), unlessMissing);
+    checkSession(scope);
+    try {
+      return await directory.deleteNamespace(namespaceName, incarnation ?? '');
+    } catch (error) {
+      if (round === roundsMax || !directoryErrors.NAMESPACE_NOT_EMPTY.is(error)) throw error;
+    }
+  }
+}
+
+function forceDelete({ broker }: AdminParts, topic: TopicRef, call: 'delete' | 'deletePartitioned', requester: Requester): Promise<void> {
+  return broker.cluster.at(topic, requester).call('topic', call, { force: true }).catch(unlessMissing);
+}
+
+/** An older broker responds with a status instead of a code. */
+function unlessMissing(error: unknown): void {
+  if (errorCode(error) !== topicErrors.NOT_FOUND.code && (error as { status?: number }).status !== 404) throw error;
+}
+
+/** Below feature level 5 there are no incarnations. The name may then be in use again once this broker has lost its session. */
+function inSession(requester: Requester, scope: SessionScope): Requester {
+  const { callOlder } = requester;
+  return { ...requester, callOlder: callOlder && (async (...call) => checkSession(scope) ?? callOlder(...call)) };
+}
+
+function checkSession({ session }: SessionScope): undefined {
+  if (session === 'lost') throw metadataErrors.UNAVAILABLE('the session was lost');
+}

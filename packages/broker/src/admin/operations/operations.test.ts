@@ -1,0 +1,98 @@
+import { paths } from '@daybook/metadata';
+import { partitionOf } from '@daybook/proto';
+import t from 'tap';
+import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
+
+const name = topicName('orders');
+const partitions = [0, 1, 2].map((index) => partitionOf(name, index));
+const ignore = () => {};
+
+async function publish(world, broker, partition) {
+  const session = await world.attachProducer(await broker.topics.load(partition, { create: false }));
+  session.publish('m');
+  await world.clock.sleep(50);
+  await session.producer.close();
+}
+
+/** `owner` serves three partitions, each with the subscription `s` and one message. `other` serves none. */
+async function started(world) {
+  const { broker: owner } = await world.start('a:8080');
+  await owner.admin.createPartitioned(name, { partitions: 3, properties: new Map() });
+  await owner.admin.apply(name, { kind: 'subscribe', subscription: 's', initial: 'latest' });
+  for (const partition of partitions) await publish(world, owner, partition);
+  return { owner, other: await world.start('b:8080') };
+}
+
+const backlogs = ({ topics }, subscription = 's') => partitions.map((one) => topics.loadedAs(one).subscriptions.find(subscription)?.cursor.backlog);
+
+/** The backlogs without and with the action, when one more message has reached partition 0 after the caller's death. */
+const actions = [
+  [{ kind: 'skip', subscription: 's' }, [2, 1, 1], [1, 0, 0]],
+  [{ kind: 'seek', subscription: 's', publishTimeMs: Number.MAX_SAFE_INTEGER }, [2, 1, 1], [1, 0, 0]],
+  [{ kind: 'subscribe', subscription: 'new', initial: 'latest' }, [undefined, undefined, undefined], [1, 0, 0]],
+  [{ kind: 'unsubscribe', subscription: 's' }, [2, 1, 1], [undefined, undefined, undefined]],
+];
+
+for (const [action, without, withIt] of actions) {
+  t.test(`a broker dies after any request of "${action.kind}" → all partitions or none, and no later message is skipped`, async (t) => {
+    const seen = new Set();
+    for (let step = 1, isDone = false; !isDone; step++) {
+      const world = new ClusterWorld();
+      const { owner, other } = await world.complete(started(world));
+      await world.settle();
+      let stepsLeft = step;
+      other.metadata.afterRequest = () => void (--stepsLeft === 0 && other.crash());
+      other.broker.admin.apply(name, action).then(() => (isDone = true));
+      await world.settle(1500);
+      await world.complete(publish(world, owner, partitions[0]));
+      await world.settle(700_000);
+      seen.add(JSON.stringify(backlogs(owner, action.subscription)));
+      t.same(await world.brokers[0].store.children(paths.operations), [], `no plan is left after step ${step}`);
+    }
+    t.same([...seen], [JSON.stringify(without), JSON.stringify(withIt)]);
+  });
+}
+
+t.test('one partition refuses → no partition changes', async (t) => {
+  const world = new ClusterWorld();
+  const { owner, other } = await world.complete(started(world));
+  const apply = (action) => world.complete(other.broker.admin.apply(name, action));
+  const last = owner.topics.loadedAs(partitions[2]);
+  await world.consumer(last, { subscription: 's' });
+  await t.rejects(apply({ kind: 'unsubscribe', subscription: 's' }), { code: 'TOPIC_SUBSCRIPTION_IN_USE' });
+  await t.rejects(world.complete(other.broker.admin.deletePartitioned(name, { force: false })), { code: 'TOPIC_IN_USE' });
+  t.same(backlogs(owner), [1, 1, 1]);
+  await world.complete(last.setPolicy('max_subscriptions_per_topic', 1));
+  await t.rejects(apply({ kind: 'subscribe', subscription: 'new', initial: 'latest' }), { code: 'TOPIC_TOO_MANY_SUBSCRIPTIONS' });
+  t.same(backlogs(owner, 'new'), [undefined, undefined, undefined]);
+});
+
+t.test('a step arrives after its operation has ended → the recreated subscription stays', async (t) => {
+  const world = new ClusterWorld();
+  const { owner, other } = await world.complete(started(world));
+  const held = [];
+  world.holdCall = () =>
+    held.length < 3 && world.tree.tree.children(paths.operations).length > 0 ? new Promise((resolve) => held.push(resolve)) : undefined;
+  other.broker.admin.apply(name, { kind: 'unsubscribe', subscription: 's' }).catch(ignore);
+  await world.settle(20_000);
+  t.same([held.length, backlogs(owner)], [3, [undefined, undefined, undefined]]);
+  await world.complete(owner.admin.apply(name, { kind: 'subscribe', subscription: 's', initial: 'earliest' }));
+  for (const deliver of held) deliver();
+  await world.settle();
+  t.same(backlogs(owner), [1, 1, 1]);
+});
+
+t.test('a growth is interrupted at any write, and a subscription is then deleted → the next growth does not bring it back', async (t) => {
+  for (let step = 1, isDone = false; !isDone; step++) {
+    const world = new ClusterWorld();
+    const { owner, other } = await world.complete(started(world));
+    await world.complete(owner.admin.apply(name, { kind: 'subscribe', subscription: 'kept', initial: 'latest' }));
+    other.metadata.diesAtWrite = other.metadata.writesCount + step;
+    other.broker.admin.grow(name, 4).then(() => (isDone = true), ignore);
+    await world.settle(15_000);
+    other.metadata.diesAtWrite = undefined;
+    await world.complete(owner.admin.apply(name, { kind: 'unsubscribe', subscription: 's' }));
+    await world.complete(owner.admin.grow(name, 4));
+    t.same(await world.brokers[0].store.children('/managed-ledgers/public/default/persistent/orders-partition-3'), ['kept'], `step ${step}`);
+  }
+});

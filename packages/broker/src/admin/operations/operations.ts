@@ -1,0 +1,200 @@
+import { deleteKey, paths } from '@daybook/metadata';
+import { type Position, parseTopicName, partitionOf, type TopicName } from '@daybook/proto';
+import { DaybookError, errorCode, uuid } from '@daybook/runtime';
+import { OneAtATime } from '@daybook/runtime/internal';
+import { isTransient } from '../../cluster/calls/cluster-calls.js';
+import { createRecord, readRecord } from '../../cluster/policies/records.js';
+import type { Action, Mark } from '../../common/contract/admin-calls.js';
+import { attemptEach } from '../../common/contract/attempt-each.js';
+import type { PartitionedTopic } from '../../common/contract/broker.js';
+import { type Outcome, type Requester, resultsOf, type TopicRef } from '../../common/contract/calls.js';
+import { isLimitReached, topicErrors } from '../../common/contract/errors.js';
+import { partitionRefs } from '../../common/contract/topic-groups.js';
+import { isGrowth } from '../../topics/partitioned-topics.js';
+import type { AdminParts } from './admin-parts.js';
+
+/** An operation that has passed its check. Persisted, under its id. */
+interface Plan {
+  readonly topic: string;
+  readonly action: Action;
+  /** Of the partitions that it changes, by index. */
+  readonly marks: Readonly<Record<number, Mark>>;
+  readonly createdMs: number;
+}
+
+type Results = (Position | null)[];
+
+/** How long a split or an operation may stay unfinished before the brokers of its partitions complete it. */
+const takeOverMs = { layout: 1000, operation: 3000 };
+/** A plan is stored before its operation begins, so one that seems unused is kept for this long. */
+const unusedPlanMaxMs = 600_000;
+const attemptsMax = 20;
+
+/**
+ * Runs actions on all partitions or segments of a topic. Every partition is checked first. The plan is then stored, and the topic's
+ * record names it until every step has run. So an operation is refused with nothing changed, or is completed by any broker.
+ */
+export class Operations {
+  readonly #parts: AdminParts;
+  readonly #turns = new OneAtATime();
+  /** The topics with unfinished work that this broker watches. */
+  readonly #watched = new Set<string>();
+
+  constructor(parts: AdminParts) {
+    this.#parts = parts;
+  }
+
+  run(topic: TopicRef, action: Action, requester: Requester): Promise<Results> {
+    const { name } = topic;
+    return this.#turns.run(name.full, async () => {
+      for (let attempt = 0; attempt < attemptsMax; attempt++) {
+        const results = await this.#attempt(topic, action, requester);
+        if (results !== undefined) return results;
+      }
+      throw topicErrors.UNAVAILABLE(name.full, 'other operations on it keep coming first');
+    });
+  }
+
+  /** Completes the unfinished operation, split or merge of a topic. Makes a growth start over. Returns the record from then. */
+  async complete(name: TopicName): Promise<PartitionedTopic | undefined> {
+    const { partitionedTopics, scalableTopics } = this.#parts.broker;
+    for (;;) {
+      const topic = await partitionedTopics.find(name);
+      if (topic === undefined || topic.isDeleting) return undefined;
+      if (topic.operationId !== undefined) await this.#resume(name, topic.operationId);
+      else if (topic.layout?.pending !== undefined) await scalableTopics.complete(name, { ...topic, layout: topic.layout });
+      else return topic;
+    }
+  }
+
+  /** Runs a split, merge or conversion. Its steps are in the layout, so the plan only names the topic. */
+  async changeLayout<T>(name: TopicName, change: () => Promise<T>): Promise<T> {
+    const { store, clock, random } = this.#parts;
+    const path = paths.operation(uuid(random));
+    await createRecord(store, path, { topic: name.full, createdMs: clock.wallMs() });
+    const result = await change().catch(async (error: unknown) => {
+      if (!isTransient(error)) await deleteKey(store, path);
+      throw error;
+    });
+    await deleteKey(store, path);
+    return result;
+  }
+
+  /** A partition of the topic is loaded here. Clients load the partitions, so no work that blocks one stays unfinished. */
+  notice(name: TopicName, topic: PartitionedTopic): void {
+    if (unfinishedIn(topic) !== undefined && !this.#watched.has(name.full)) void this.#takeOver(name);
+  }
+
+  /** Completes the operations on topics without clients. For one broker of a cluster. */
+  async completeAll(): Promise<void> {
+    const { store, clock, broker } = this.#parts;
+    await attemptEach(await store.children(paths.operations), async (id) => {
+      const plan = await this.#planOf(id);
+      if (plan === undefined) return;
+      const name = parseTopicName(plan.topic);
+      const topic = await broker.partitionedTopics.find(name);
+      if (topic !== undefined && unfinishedIn(topic) !== undefined) await this.complete(name);
+      else if (clock.wallMs() - plan.createdMs > unusedPlanMaxMs) await deleteKey(store, paths.operation(id));
+    });
+  }
+
+  /** Undefined if the topic has changed since the check. */
+  async #attempt({ name, incarnation }: TopicRef, action: Action, requester: Requester): Promise<Results | undefined> {
+    const { store, clock, random, broker } = this.#parts;
+    const topic = await this.complete(name);
+    if (topic === undefined || topic.incarnation !== incarnation) throw topicErrors.NOT_FOUND(name.full);
+    const partitions = partitionRefs(name, topic);
+    const each = broker.cluster.atEach(partitions, requester);
+    // A resumed truncation would delete later messages. Expiry has no refusal to check for.
+    if (name.domain !== 'persistent' || action.kind === 'truncate' || action.kind === 'expire')
+      return settled(await each.call('apply', () => ({ action })));
+    const checks = settled(await each.call('check', () => ({ action })));
+    if (!broker.features.supports('adminCalls') || checks.includes(null)) return this.#runUnstored(name, topic, action, requester);
+    const marks = Object.fromEntries(partitions.flatMap(({ name: { partition } }, at) => (checks[at] ? [[partition, checks[at]]] : [])));
+    const plan: Plan = { topic: name.full, action, marks, createdMs: clock.wallMs() };
+    const id = uuid(random);
+    await createRecord(store, paths.operation(id), plan);
+    if (await broker.partitionedTopics.beginOperation(name, topic, id)) return settled(await this.#execute(name, id, plan, requester));
+    await deleteKey(store, paths.operation(id));
+    return undefined;
+  }
+
+  /** Below feature level 5, an interrupted request has to be repeated. */
+  async #runUnstored(name: TopicName, topic: PartitionedTopic, action: Action, requester: Requester): Promise<Results> {
+    const { cluster, partitionedTopics } = this.#parts.broker;
+    const partitions = partitionRefs(name, topic);
+    const results = settled(await cluster.atEach(partitions, requester).call('apply', () => ({ action })));
+    if (action.kind !== 'subscribe' && action.kind !== 'terminate') return results;
+    await partitionedTopics.fenceGrowth(name);
+    const grown = await partitionedTopics.find(name);
+    if (grown?.incarnation !== topic.incarnation || grown.partitions <= topic.partitions) return results;
+    return this.#runUnstored(name, grown, action, requester).catch((error: unknown) => (isAlreadyDone(error) ? results : Promise.reject(error)));
+  }
+
+  async #resume(name: TopicName, id: string): Promise<void> {
+    const plan = await this.#planOf(id);
+    if (plan === undefined) return this.#parts.broker.partitionedTopics.endOperation(name, id);
+    for (const outcome of await this.#execute(name, id, plan, {}))
+      if ('error' in outcome && !isAlreadyDone(outcome.error))
+        this.#parts.logger.warn({ topic: name.full, error: outcome.error }, 'a partition refused its step');
+  }
+
+  /** Rejects, and leaves the operation unfinished, if a partition is unavailable. */
+  async #execute(name: TopicName, operationId: string, { action, marks }: Plan, requester: Requester): Promise<Outcome<Position | null>[]> {
+    const { broker } = this.#parts;
+    const partitions = Object.keys(marks).map((index) => ({ name: partitionOf(name, Number(index)) }));
+    const stepOf = ({ partition }: TopicName) => ({ action, step: { operationId, mark: marks[partition as number] as Mark } });
+    const outcomes = await broker.cluster.atEach(partitions, requester).call('apply', stepOf);
+    resultsOf(outcomes.filter((outcome) => 'error' in outcome && mayPass(outcome.error)));
+    await broker.partitionedTopics.endOperation(name, operationId);
+    return outcomes;
+  }
+
+  async #planOf(id: string): Promise<Plan | undefined> {
+    return (await readRecord(this.#parts.store, paths.operation(id)))?.record as Plan | undefined;
+  }
+
+  async #takeOver(name: TopicName): Promise<void> {
+    const { clock, stop, logger, broker } = this.#parts;
+    this.#watched.add(name.full);
+    for (
+      let seen: string | number | undefined;
+      !stop.aborted;
+      await clock.sleep(takeOverMs[typeof seen === 'string' ? 'operation' : 'layout'], stop)
+    ) {
+      try {
+        const topic = await broker.partitionedTopics.find(name);
+        const unfinished = topic && unfinishedIn(topic);
+        if (unfinished === undefined) break;
+        if (unfinished === seen) await this.complete(name);
+        seen = unfinished;
+      } catch (error) {
+        logger.warn({ topic: name.full, error }, 'cannot complete an operation, split or merge; retrying');
+      }
+    }
+    this.#watched.delete(name.full);
+  }
+}
+
+/** What a broker may have to complete: the id of an operation, or the epoch of a layout that is changing. */
+function unfinishedIn({ operationId, layout, isDeleting }: PartitionedTopic): string | number | undefined {
+  return isDeleting || isGrowth(operationId) ? undefined : (operationId ?? (layout?.pending && layout.epoch));
+}
+
+function mayPass(error: unknown): boolean {
+  return (isTransient(error) && !isLimitReached(error)) || topicErrors.UPGRADE_PENDING.is(error);
+}
+
+/** Brokers before release 0.3.0 respond with a status and no code. */
+function isAlreadyDone(error: unknown): boolean {
+  const { NOT_FOUND, NOTHING_TO_EXPIRE, SUBSCRIPTION_EXISTS, SUBSCRIPTION_NOT_FOUND } = topicErrors;
+  if (!(error instanceof DaybookError)) return [404, 409].includes((error as { status?: number }).status ?? 0);
+  return [NOT_FOUND, NOTHING_TO_EXPIRE, SUBSCRIPTION_EXISTS, SUBSCRIPTION_NOT_FOUND].some(({ code }) => code === errorCode(error));
+}
+
+/** A partition that needs no change has no result. That is an error only if it holds for all. */
+function settled<T>(outcomes: readonly Outcome<T>[]): T[] {
+  const needed = outcomes.filter((outcome) => 'result' in outcome || !isAlreadyDone(outcome.error));
+  resultsOf(needed.length > 0 ? needed : outcomes);
+  return outcomes.map((outcome) => ('result' in outcome ? outcome.result : undefined) as T);
+}

@@ -1,0 +1,187 @@
+import { type MetadataStore, paths } from '@daybook/metadata';
+import type { Features } from '@daybook/metadata/internal';
+import { managedLedgerName, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { type Clock, forEachOf, type Logger, type Random } from '@daybook/runtime';
+import { WakeUp } from '@daybook/runtime/internal';
+import type { Ownership } from '../../cluster/ownership/ownership.js';
+import type { StoredDirectory } from '../../cluster/policies/directory.js';
+import { effectivePolicies } from '../../cluster/policies/policy-table.js';
+import { noPolicies, partitionPolicies } from '../../cluster/policies/topic-policies.js';
+import type { BrokerConfig } from '../../common/config/config.js';
+import type { SharedSettings } from '../../common/contract/broker.js';
+import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
+import { FairBudget } from '../../common/contract/fair-budget.js';
+import type { Replication } from '../../common/contract/replication.js';
+import type { Schemas } from '../../common/contract/schemas.js';
+import { GlobalPolicies } from '../../features/replication/policies/global-policies.js';
+import { BinaryLink } from '../../features/replication/remote/binary-link.js';
+import { createRemoteSubscription } from '../../features/replication/remote/remote-subscription.js';
+import type { RemoteLink } from '../../features/replication/remote-link.js';
+import { RemoteTopics } from '../../features/replication/remote-topics.js';
+import { forgetReplicatedTopic, registerReplicatedTopic, replicatedTopics } from '../../features/replication/replicated-topics.js';
+import { type ReplicationHost, remoteClustersOf } from '../../features/replication/replication-host.js';
+import type { ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import { storedIn } from '../../topics/own-policies.js';
+import type { StoredPartitions } from '../../topics/partitioned-topics.js';
+import { PersistentTopic } from '../../topics/persistent-topic.js';
+import type { ServedTopics } from '../../topics/topics.js';
+
+export interface ReplicationParts {
+  readonly config: BrokerConfig;
+  readonly version: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly store: MetadataStore;
+  /** Replaces the binary protocol. The broker closes it. */
+  readonly remoteLink?: RemoteLink | undefined;
+}
+
+export interface ReplicatingBroker {
+  readonly features: Features;
+  readonly directory: StoredDirectory;
+  readonly schemas: Schemas;
+  readonly partitionedTopics: StoredPartitions;
+  readonly topics: ServedTopics;
+  readonly settings: SharedSettings;
+  readonly clusterName: string;
+}
+
+interface Storage {
+  readonly ownership: Pick<Ownership, 'own' | 'isOwn'>;
+  readonly ledgers: Pick<ManagedLedgers, 'exists'>;
+}
+
+const memoryBytesMax = 32 * 1024 * 1024;
+const roundMs = 3000;
+/** Without replicated topics, a watch announces the first one. */
+const emptyRoundMs = 600_000;
+const loadedAtOnceMax = 8;
+
+/** A broker's sending side of geo-replication: what its replicators share, and the loop that keeps their topics loaded. */
+export class ReplicationService implements Replication, ReplicationHost {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly clusterName: string;
+  readonly startsAtEarliest: boolean;
+  readonly queueSize: number;
+  readonly snapshotIntervalMs: number;
+  readonly link: RemoteLink;
+  readonly remoteTopics: RemoteTopics;
+  readonly globalPolicies: GlobalPolicies;
+  readonly schemas: Schemas;
+  readonly #createsSubscriptions: boolean;
+  readonly #store: MetadataStore;
+  readonly #broker: ReplicatingBroker;
+  readonly #storage: Storage;
+  readonly #budgets = new Map<string, FairBudget>();
+
+  constructor(parts: ReplicationParts, broker: ReplicatingBroker, storage: Storage, stop: AbortSignal) {
+    const { config, clock } = parts;
+    this.clock = clock;
+    this.random = parts.random;
+    this.logger = parts.logger;
+    this.clusterName = config.clusterName;
+    this.startsAtEarliest = config.replicationStartAt === 'earliest';
+    this.queueSize = config.replicationProducerQueueSize;
+    this.remoteTopics = new RemoteTopics({ ...parts, broker, stop });
+    this.globalPolicies = new GlobalPolicies({ ...parts, broker, stop, ownership: storage.ownership, remoteTopics: this.remoteTopics });
+    this.link = parts.remoteLink ?? new BinaryLink({ ...parts, remoteTopics: this.remoteTopics });
+    this.snapshotIntervalMs = config.replicatedSubscriptionsSnapshotFrequencyMillis;
+    this.#createsSubscriptions = config.clusterMigrationAutoResourceCreation;
+    this.schemas = broker.schemas;
+    this.#store = parts.store;
+    this.#broker = broker;
+    this.#storage = storage;
+  }
+
+  memoryFor(cluster: string): FairBudget {
+    const budget = this.#budgets.get(cluster) ?? new FairBudget(this.clock, memoryBytesMax);
+    this.#budgets.set(cluster, budget);
+    return budget;
+  }
+
+  async isAllowed(tenant: string, cluster: string): Promise<boolean> {
+    return (await this.#broker.directory.tenant(tenant))?.allowedClusters.includes(cluster) === true;
+  }
+
+  async reachOf(topic: TopicName): Promise<readonly string[] | undefined> {
+    const { directory, partitionedTopics } = this.#broker;
+    const remotes = await directory.remoteClustersOf(topic);
+    if (remotes.length === 0) return (await directory.namespace(topic.namespaceName)) && remotes;
+    // Scalable topics are not replicated.
+    return (await partitionedTopics.find(partitionedTopicOf(topic)))?.layout === undefined ? remotes : [];
+  }
+
+  async createSubscriptionAt(target: MigrationTarget, topic: TopicName, subscription: string, stop: AbortSignal): Promise<void> {
+    if (this.#createsSubscriptions) await createRemoteSubscription(this.clock, this.#broker.directory, { target, topic, subscription, stop });
+  }
+
+  register(topic: TopicName): Promise<void> {
+    return registerReplicatedTopic(this.#store, topic);
+  }
+
+  async storedRemotes(topic: TopicName, logProperties: ReadonlyMap<string, string>): Promise<readonly string[] | undefined> {
+    const { directory, partitionedTopics } = this.#broker;
+    await this.#store.confirmQuorum?.();
+    const namespace = (await directory.storedPolicies(topic.namespaceName)) ?? {};
+    const shared = (await partitionedTopics.sharedPoliciesOf(topic))?.initial ?? noPolicies;
+    const effective = effectivePolicies({ broker: {}, namespace, topic: partitionPolicies(storedIn(logProperties), shared) });
+    return remoteClustersOf(this.clusterName, namespace, effective);
+  }
+
+  /** A topic that is not loaded creates its cursors before it admits a producer. */
+  async applyLists(namespaceName: string, topic: TopicName | undefined): Promise<void> {
+    const { topics, partitionedTopics } = this.#broker;
+    await this.#store.confirmQuorum?.();
+    await (topic === undefined ? topics.refreshPolicies(namespaceName) : partitionedTopics.refreshPolicies(topic));
+    const isMeant = (name: TopicName): boolean => name.namespaceName === namespaceName && name.full.startsWith(topic?.full ?? '');
+    await Promise.all(topics.loaded().map(({ name, replication }) => (isMeant(name) ? replication?.settled() : undefined)));
+    // Retained messages are sent even if no client ever loads their topic.
+    if (this.startsAtEarliest) await forEachOf((await topics.own(namespaceName)).filter(isMeant), loadedAtOnceMax, (name) => this.register(name));
+  }
+
+  /** Until `stop`, loads the replicated topics that pass to this broker, and delivers their global policies. */
+  async run(stop: AbortSignal): Promise<void> {
+    void this.globalPolicies.run();
+    const wakeUp = new WakeUp(this.clock, stop);
+    const watch = this.#store.watch(paths.replicatedTopics, () => wakeUp.call());
+    while (!stop.aborted) {
+      const isEmpty = await this.#loadAll(stop).catch((error: unknown) => this.logger.debug({ error }, 'cannot list the replicated topics'));
+      await wakeUp.sleep(isEmpty ? emptyRoundMs : roundMs);
+    }
+    watch.stop();
+  }
+
+  /** Returns true if the cluster has no replicated topics. */
+  async #loadAll(stop: AbortSignal): Promise<boolean> {
+    let isEmpty = true;
+    for await (const names of replicatedTopics(this.#store)) {
+      isEmpty = false;
+      await forEachOf(await this.#storage.ownership.own(names.filter((name) => !this.#isActive(name))), loadedAtOnceMax, async (name) => {
+        if (!stop.aborted)
+          await this.#load(name).catch((error: unknown) => this.logger.debug({ topic: name.full, error }, 'cannot load a replicated topic'));
+      });
+    }
+    return isEmpty;
+  }
+
+  async #load(name: TopicName): Promise<void> {
+    const { topics } = this.#broker;
+    if (await this.#storage.ledgers.exists(managedLedgerName(name))) {
+      const topic = await topics.load(name, { create: false });
+      if (!(topic instanceof PersistentTopic) || topic.isLoading) return;
+      await topic.policiesApplied();
+      if (topic.replication?.isActive) return;
+    }
+    await forgetReplicatedTopic(this.#store, name);
+    // A replicator that was added meanwhile may have found the record still there.
+    if (this.#isActive(name)) await this.register(name);
+  }
+
+  #isActive(name: TopicName): boolean {
+    const topic = this.#broker.topics.loadedAs(name);
+    return topic instanceof PersistentTopic && topic.replication?.isActive === true;
+  }
+}

@@ -1,0 +1,240 @@
+import { deleteKey, type MetadataStore, paths } from '@daybook/metadata';
+import { parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
+import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
+import type { BundleLoads } from '../../cluster/ownership/load-balance.js';
+import { StoredRecords } from '../../cluster/policies/named-records.js';
+import { isSystemTopic } from '../../cluster/policies/names.js';
+import type { BrokerConfig } from '../../common/config/config.js';
+import type { BrokerApi, PartitionedTopic } from '../../common/contract/broker.js';
+import type { Cluster, TopicRef } from '../../common/contract/calls.js';
+import type { GroupRequest } from '../../common/contract/consumer-groups.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { Layout, LayoutChange, ScalableTopics, SegmentCalls, SegmentReport, SegmentRequest } from '../../common/contract/scalable-topics.js';
+import { scalableErrors } from '../../common/contract/scalable-topics.js';
+import { begun, completed, migratingLayout, newLayout } from '../../common/contract/segment-layout.js';
+import type { Caller } from '../../common/contract/topic.js';
+import { isCoordinatorTopic } from '../../common/contract/transactions.js';
+import type { StoredPartitions } from '../../topics/partitioned-topics.js';
+import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import type { ServedTopics } from '../../topics/topics.js';
+import { AutoScaler } from './auto-scaler.js';
+import { ClusterConsumerGroups } from './cluster-consumer-groups.js';
+import { segmentService } from './segment-service.js';
+
+export interface ScalableTopicsParts {
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'info' | 'warn'>;
+  readonly stop: AbortSignal;
+  readonly config: BrokerConfig;
+  readonly store: MetadataStore;
+  readonly broker: Pick<BrokerApi, 'features' | 'directory' | 'owner'> & {
+    readonly partitionedTopics: StoredPartitions;
+    readonly topics: Pick<ServedTopics, 'loadExisting' | 'admit' | 'delete'>;
+  };
+  readonly cluster: Cluster;
+}
+
+const firstEvaluationMs = 1000;
+const callsAtOnceMax = 16;
+
+/**
+ * Creates scalable topics and changes their layouts. A change is stored first, its steps can be repeated, and a compare-and-set
+ * ends it. So it needs no lock, and any broker can complete it after a crash.
+ */
+export class ClusterScalableTopics implements ScalableTopics {
+  readonly autoScaler: AutoScaler;
+  readonly groups: ClusterConsumerGroups;
+  readonly #parts: ScalableTopicsParts;
+  /** The topics with a segment that is loaded here. */
+  readonly #scaled = new Set<string>();
+
+  constructor(parts: ScalableTopicsParts) {
+    this.#parts = parts;
+    this.groups = new ClusterConsumerGroups({
+      ...parts,
+      graceMs: parts.config.scalableTopicConsumerSessionGracePeriodSeconds * 1000,
+      inspect: (segment) => this.call(segment, 'inspect', {}),
+      joined: (name) => void this.autoScaler.evaluate(name, { isUrgent: true }),
+    });
+    this.autoScaler = new AutoScaler({
+      ...parts,
+      topics: this,
+      brokerLoads: () => this.#brokerLoads(),
+      orderedConsumersCount: (name) => this.groups.consumersCount(name),
+    });
+  }
+
+  async create(name: TopicName, segmentsCount: number, properties: ReadonlyMap<string, string>, caller?: Caller): Promise<void> {
+    const { broker, clock } = this.#parts;
+    await this.#checkMayScale(name);
+    await broker.partitionedTopics.create(name, segmentsCount, properties, caller, newLayout(segmentsCount, clock.wallMs()));
+  }
+
+  async #checkMayScale(name: TopicName): Promise<void> {
+    const { features, directory } = this.#parts.broker;
+    const refusal = features.refusal('scalableTopics');
+    if (refusal !== undefined) throw refusal;
+    if ((await directory.remoteClustersOf(name)).length > 0)
+      throw scalableErrors.NOT_APPLICABLE('Geo-replication, which it or its namespace has,', name.full);
+  }
+
+  async layoutOf(name: TopicName): Promise<Layout> {
+    return (await this.find({ name })).layout;
+  }
+
+  /** `TOPIC_NOT_FOUND` unless it is a scalable topic, and the same incarnation if one is given. */
+  async find({ name, incarnation }: TopicRef): Promise<{ layout: Layout; incarnation: string }> {
+    const topic = await this.#parts.broker.partitionedTopics.find(name);
+    if (topic?.layout === undefined || topic.isDeleting || topic.incarnation !== (incarnation ?? topic.incarnation))
+      throw topicErrors.NOT_FOUND(name.full);
+    return { layout: topic.layout, incarnation: topic.incarnation };
+  }
+
+  async list(namespaceName: string, wanted: readonly (readonly [string, string])[] = []): Promise<TopicName[]> {
+    const matches = ({ layout, isDeleting, properties }: PartitionedTopic): boolean =>
+      layout !== undefined && !isDeleting && wanted.every(([key, value]) => properties.get(key) === value);
+    return (await this.#parts.broker.partitionedTopics.recordsIn(namespaceName, 'persistent')).flatMap(({ name, topic }) =>
+      matches(topic) ? name : [],
+    );
+  }
+
+  /** A parent that is sealed meanwhile does not pass the subscription on, so this goes on until no new segment appears. */
+  async createSubscription(name: TopicName, subscription: string, start: 'earliest' | 'active' | 'latest', asOf?: Layout): Promise<void> {
+    const done = new Set<number>();
+    const { layout, incarnation } = await this.find({ name });
+    const { epoch } = asOf ?? layout;
+    for (;;) {
+      const { segments, pending } = (await this.find({ name, incarnation })).layout;
+      const missing = [...segments, ...(pending?.children ?? [])].filter(({ segmentId }) => !done.has(segmentId) && done.add(segmentId));
+      if (missing.length === 0) return;
+      await forEachOf(missing, callsAtOnceMax, (segment) => {
+        const isPassed =
+          segment.createdAtEpoch <= epoch && (start === 'latest' || (start === 'active' && (segment.sealedAtEpoch ?? epoch + 1) <= epoch));
+        return this.call(partitionOf(name, segment.segmentId), 'subscribe', { subscription, initial: isPassed ? 'latest' : 'earliest' }, incarnation);
+      });
+    }
+  }
+
+  async change(name: TopicName, change: LayoutChange, caller?: Caller, wanted?: string): Promise<Layout> {
+    const { broker, clock, logger } = this.#parts;
+    const begin = (layout: Layout): Layout => begun(layout, change, clock.wallMs());
+    const topic = await this.find({ name, incarnation: wanted });
+    const { incarnation } = topic;
+    const before = await this.complete(name, topic);
+    const newCount = begin(before).pending?.children.length ?? 0;
+    // A repeated write must not take its own first attempt for another change.
+    const beginOnce = (layout: Layout): Layout => (isSameChange(layout, begin(before)) ? layout : begin(layout));
+    const layout = await broker.topics.admit(name, newCount, () => broker.partitionedTopics.changeLayout({ name, incarnation }, beginOnce));
+    const after = await this.complete(name, { layout, incarnation });
+    logger.info({ topic: name.full, ...change, epoch: after.epoch, caller: caller?.address }, 'layout changed');
+    return after;
+  }
+
+  async migrate(name: TopicName, caller?: Caller): Promise<void> {
+    const { broker, clock, logger } = this.#parts;
+    if (isSystemTopic(name) || isCoordinatorTopic(name)) throw topicErrors.SYSTEM_TOPIC(name.full);
+    const topic = await broker.partitionedTopics.find(name);
+    if (topic === undefined || topic.isDeleting) throw topicErrors.NOT_FOUND(name.full);
+    await this.#checkMayScale(name);
+    await broker.partitionedTopics.migratePolicies(name);
+    const { incarnation } = topic;
+    const layoutFor = (partitions: number): Layout => migratingLayout(partitions, clock.wallMs());
+    const begin = (): Promise<Layout> => broker.partitionedTopics.changeLayout({ name, incarnation }, (layout) => layout, layoutFor);
+    await this.complete(name, { incarnation, layout: topic.layout ?? (await broker.topics.admit(name, topic.partitions, begin)) });
+    logger.info({ topic: name.full, caller: caller?.address }, 'partitioned topic migrated');
+  }
+
+  /** Removes the consumer groups of a deleted topic. */
+  async forget(name: TopicName, store = this.#parts.store): Promise<void> {
+    if ((await store.get(paths.consumerGroups(name))) !== undefined) await deleteKey(store, paths.consumerGroups(name));
+  }
+
+  /** A segment of the topic is loaded here. */
+  notice(name: TopicName): void {
+    if (!this.#scaled.has(name.full)) void this.#keepScaling(name);
+  }
+
+  call<N extends keyof SegmentCalls>(
+    segment: TopicName,
+    name: N,
+    body: Parameters<SegmentCalls[N]>[0],
+    incarnation?: string,
+  ): ReturnType<SegmentCalls[N]> {
+    return this.#parts.cluster.at({ name: segment, incarnation }).call('segment', name, body as never) as ReturnType<SegmentCalls[N]>;
+  }
+
+  async serve(request: SegmentRequest | GroupRequest): Promise<unknown> {
+    if ('ofGroup' in request) return this.groups.serve(request);
+    const { name, body, incarnation } = request;
+    const topic = parseTopicName(request.topic);
+    if (name === 'evaluate') return void this.autoScaler.evaluate(topic);
+    if (name === 'remove') return this.#remove(topic);
+    const segment = (await this.#parts.broker.topics.loadExisting({ name: topic, incarnation })) as PersistentTopic;
+    // After its change has ended, this would bring back subscriptions that have been deleted since.
+    if (name === 'prepare' && !(await this.#isPendingChild(topic))) return undefined;
+    return segmentService(segment)[name](body as never);
+  }
+
+  async #isPendingChild(segment: TopicName): Promise<boolean> {
+    const { pending } = await this.layoutOf(partitionedTopicOf(segment));
+    return pending?.children.some(({ segmentId }) => segmentId === segment.partition) === true;
+  }
+
+  /** Asks the controller, which may have no segment of its own, for as long as one is loaded here. */
+  async #keepScaling(name: TopicName): Promise<void> {
+    const { clock, stop, config, broker } = this.#parts;
+    const intervalMs = config.scalableTopicAutoScaleIntervalSeconds * 1000;
+    this.#scaled.add(name.full);
+    await clock.sleep(Math.min(firstEvaluationMs, intervalMs), stop);
+    while (!stop.aborted && broker.partitionedTopics.hasLoadedPartition(name))
+      await Promise.allSettled([this.call(name, 'evaluate', {}), clock.sleep(intervalMs, stop)]);
+    this.#scaled.delete(name.full);
+  }
+
+  /** The layout is read again, so that no stale or forged request deletes a segment that is in use. */
+  async #remove(segment: TopicName): Promise<void> {
+    const { layout, incarnation } = await this.find({ name: partitionedTopicOf(segment) });
+    if (!layout.prunedIds?.includes(segment.partition as number)) return;
+    await this.#parts.broker.topics.delete(segment, { force: true, incarnation }).catch((error: unknown) => {
+      if (!topicErrors.NOT_FOUND.is(error)) throw error;
+    });
+  }
+
+  async #brokerLoads(): Promise<Map<string, number>> {
+    const reports = Object.entries(await new StoredRecords(this.#parts.store, paths.brokerLoads).all());
+    return new Map(reports.map(([brokerId, { bundles }]) => [brokerId, Object.values(bundles as BundleLoads).reduce((sum, load) => sum + load, 0)]));
+  }
+
+  /** Producers wait only from the sealing to the new layout, so the children are loaded and subscribed before. */
+  async complete(name: TopicName, { layout, incarnation }: { layout: Layout; incarnation: string }): Promise<Layout> {
+    if (layout.pending === undefined) return layout;
+    const { broker, clock } = this.#parts;
+    const { parentIds, children } = layout.pending;
+    const inherited = new Set<string>();
+    const inheritAfter = async (step: 'inspect' | 'seal'): Promise<void> => {
+      const found: SegmentReport['subscriptions'][number][] = [];
+      await forEachOf(
+        parentIds,
+        callsAtOnceMax,
+        async (id) => void found.push(...(await this.call(partitionOf(name, id), step, {}, incarnation)).subscriptions),
+      );
+      const subscriptions = found.filter((one) => !inherited.has(one.name) && inherited.add(one.name));
+      if (step === 'inspect' || subscriptions.length > 0)
+        await forEachOf(children, callsAtOnceMax, ({ segmentId }) =>
+          this.call(partitionOf(name, segmentId), 'prepare', { subscriptions }, incarnation),
+        );
+    };
+    await inheritAfter('inspect');
+    await inheritAfter('seal');
+    return broker.partitionedTopics.changeLayout({ name, incarnation }, (stored) =>
+      isSameChange(stored, layout) ? completed(stored, clock.wallMs()) : stored,
+    );
+  }
+}
+
+/** The creation time of the first segment stands in for a missing incarnation. */
+function isSameChange(one: Layout, other: Layout): boolean {
+  const describe = ({ epoch, pending, segments }: Layout): string =>
+    JSON.stringify([epoch, segments[0]?.createdAtMs, pending?.parentIds, pending?.children.map((child) => [child.hashRange, child.bucketsCount])]);
+  return describe(one) === describe(other);
+}

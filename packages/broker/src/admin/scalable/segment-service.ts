@@ -1,0 +1,67 @@
+import { topicErrors } from '../../common/contract/errors.js';
+import type { SegmentCalls, SegmentReport } from '../../common/contract/scalable-topics.js';
+import type { Subscription } from '../../features/subscriptions/subscription.js';
+import { loadedKey } from '../../topics/log-properties.js';
+import type { PersistentTopic } from '../../topics/persistent-topic.js';
+
+/** The calls on a segment that this broker serves. */
+export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remove' | 'evaluate'> {
+  const inspect = async (): Promise<SegmentReport> => {
+    await topic.policiesApplied();
+    const { inflow } = topic;
+    const isSealed = topic.log.terminatedAt !== undefined;
+    const out = topic.subscriptions.outTotals();
+    return {
+      isTerminated: isSealed,
+      isJustRestored: topic.isHeld && topic.log.properties.has(loadedKey),
+      totals: { MsgRateIn: inflow.messagesCount, BytesRateIn: inflow.bytesCount, MsgRateOut: out.messages, BytesRateOut: out.bytes },
+      // A resent message is recognised by the producers that its sealed segment remembers.
+      isPrunable: isSealed && isEmptyAndUnused(topic) && (await topic.storage.lastSequenceIds()).size === 0,
+      subscriptions: topic.subscriptions.list().flatMap((one) => (one.cursor.isDurable ? [reportOf(topic, one)] : [])),
+    };
+  };
+  return {
+    inspect,
+    async prepare({ subscriptions }) {
+      const missing = subscriptions.filter(({ name }) => !topic.subscriptionNames.includes(name));
+      await topic.policiesApplied();
+      await Promise.all(
+        missing.map(async ({ name, notes }) => {
+          await topic.subscriptions.inherit(name).catch(unlessItExists);
+          if (notes.length > 0) await topic.storage.setNotes(name, { properties: new Map(notes) });
+        }),
+      );
+    },
+    subscribe: ({ subscription, initial }) => topic.createSubscription(subscription, initial).catch(unlessItExists),
+    lastSequenceId: async ({ producerName }) => (await topic.storage.lastSequenceIds()).get(producerName)?.toString() ?? null,
+    async seal() {
+      await topic.terminate();
+      // The new layout may take a faster connection, and makes a client resend whatever has no receipt yet.
+      await Promise.all(topic.publishing.producers.list().map(({ session }) => session.receiptsHandled?.()));
+      return inspect();
+    },
+  };
+}
+
+function reportOf({ subscriptions }: PersistentTopic, subscription: Subscription): SegmentReport['subscriptions'][number] {
+  const { name, notes, backlog } = subscription.cursor;
+  const hasPendingAcks = subscriptions.transactions?.reserved.has(name) === true;
+  return { name, notes: [...notes], backlog, isStalled: isStalled(subscription), hasPendingAcks };
+}
+
+function isStalled(subscription: Subscription): boolean {
+  const [consumer] = subscription.consumers;
+  if (consumer === undefined || subscription.type !== 'Exclusive') return false;
+  return consumer.traffic.entriesOutCount > 0 && consumer.traffic.acknowledgedCount === 0 && subscription.isAtEnd(consumer);
+}
+
+/** Only ordinary retention deletes messages. A sealed segment stays empty, so no later subscription or seek can make it needed again. */
+function isEmptyAndUnused({ log, deadLetters, compaction, isHeld }: PersistentTopic): boolean {
+  return (
+    log.entriesCount === 0 && log.visibility?.heldFrom === undefined && deadLetters.pendingCount === 0 && compaction.view === undefined && !isHeld
+  );
+}
+
+function unlessItExists(error: unknown): void {
+  if (!topicErrors.SUBSCRIPTION_EXISTS.is(error)) throw error;
+}

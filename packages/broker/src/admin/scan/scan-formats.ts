@@ -1,0 +1,56 @@
+import { messageIdText, messagePayloadBytesMax } from '@daybook/proto';
+import { mapInSteps } from '@daybook/runtime/internal';
+import { isoTime } from '../../common/codecs/iso-time.js';
+import { encodeMessageLine, versionNumber } from '../../common/payloads/message-line-format.js';
+import type { DecodedValue } from '../../common/schemas/value-decoder.js';
+import { bytesOf, type ScannedMessage } from '../../features/subscriptions/scanned-messages.js';
+import { positionText } from '../../storage/managed-ledger-api.js';
+
+/** A longer value is cut in the format `view`. */
+const shownBytesMax = 256 * 1024;
+/** Names, times and ids. */
+const overheadBytes = 300;
+
+export interface Formatted {
+  readonly message: object;
+  readonly bytes: number;
+}
+
+function placeOf({ position, batchIndex }: ScannedMessage): string {
+  return batchIndex < 0 ? positionText(position) : `${positionText(position)}:${batchIndex}`;
+}
+
+/** The fields of a peeked message, with its decoded value. */
+export function viewOf(scanned: ScannedMessage, decoded: DecodedValue | undefined, partition: number | undefined): Formatted {
+  const { position, batchIndex, batchSize, metadata, fault } = scanned;
+  let end = Math.min(scanned.payload.length, shownBytesMax);
+  // Text must stay valid UTF-8, whose characters have up to three continuation bytes.
+  while (end > shownBytesMax - 3 && ((scanned.payload[end] ?? 0) & 0xc0) === 0x80) end--;
+  const payload = scanned.payload.subarray(0, end);
+  const text = decoded !== undefined && 'text' in decoded ? decoded.text : '';
+  const message = {
+    messageId: messageIdText(position.ledgerId, position.entryId, partition ?? -1, batchIndex, batchSize),
+    position: placeOf(scanned),
+    partition,
+    payload: payload.toString('base64'),
+    size: scanned.payload.length,
+    isTruncated: payload.length < scanned.payload.length || text.length > shownBytesMax || undefined,
+    key: metadata.partitionKey,
+    properties: Object.fromEntries(metadata.properties.map(({ key, value }) => [key, value])),
+    publishTime: isoTime(metadata.publishTimeMs),
+    eventTime: metadata.eventTimeMs ? isoTime(metadata.eventTimeMs) : undefined,
+    schemaVersion: versionNumber(metadata.schemaVersion),
+    decoded: fault !== undefined ? { error: fault } : text.length > shownBytesMax ? { text: text.slice(0, shownBytesMax) } : decoded,
+  };
+  return { message, bytes: overheadBytes + bytesOf({ metadata, payload }) + Math.min(text.length, shownBytesMax) };
+}
+
+/** The lines of an export. A message that is chunked, or too large without its compression, stays as stored. Undefined if it cannot be imported. */
+export function* exportOf(scanned: ScannedMessage, partition: number | undefined): Generator<void, Formatted | undefined> {
+  const { stored, fault, payload } = scanned;
+  const staysStored = fault !== undefined || stored[0]?.metadata.chunkId !== undefined || payload.length > messagePayloadBytesMax;
+  const lines = staysStored
+    ? yield* mapInSteps(stored, 1, (part) => encodeMessageLine(positionText(part.position), { ...part, partition }))
+    : [encodeMessageLine(placeOf(scanned), { ...scanned, partition })];
+  return lines.length === 0 ? undefined : { message: { lines }, bytes: lines.reduce((sum, line) => sum + line.length, 0) };
+}

@@ -1,0 +1,212 @@
+import { createHash, timingSafeEqual } from 'node:crypto';
+import type { MetadataStore, Watch } from '@daybook/metadata';
+import type { Clock, Counter, Logger, Metrics, Random } from '@daybook/runtime';
+import { checkMetricsSettings } from '../../common/config/auth-settings.js';
+import type { BrokerConfig } from '../../common/config/config.js';
+import { type Audit, refusalOfRole } from '../../common/contract/audit.js';
+import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.js';
+import type { Directory } from '../../common/contract/broker.js';
+import type { Credentials, Gate, Identity, Rule, Target } from '../../common/contract/gate.js';
+import { rules } from '../../common/contract/gate.js';
+import { allOf } from '../../common/contract/watches.js';
+import { Grants } from '../policies/grants.js';
+import { BrokerTokens } from './broker-tokens.js';
+import { FailedAttempts } from './failed-attempts.js';
+import { OpenIdIssuers } from './open-id.js';
+import { passes } from './passes.js';
+import { Passwords } from './passwords.js';
+import { PermissionWatches } from './permission-watches.js';
+import { RevokedTokens } from './revoked-tokens.js';
+import { isAllowed } from './rules.js';
+import { needsTokenKey, tokenKeys } from './token-keys.js';
+import { readToken, type TokenOptions } from './tokens.js';
+
+export interface GateParts {
+  readonly config: BrokerConfig;
+  readonly directory: Pick<Directory, 'tenant' | 'namespace'>;
+  readonly store: MetadataStore;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly brokerId: string;
+  readonly audit: Audit;
+  readonly metrics?: Metrics | undefined;
+}
+
+interface Guest {
+  readonly identity: Identity;
+  readonly leave: (why: string) => void;
+}
+
+const nobody: Identity = { role: undefined };
+
+/** Says who somebody is and what they may do, by the settings of the broker. Without `authenticationEnabled` everybody may do everything. */
+export class BrokerGate implements Gate {
+  readonly revokedTokens: RevokedTokens;
+  readonly audit: Audit;
+  readonly protectsMetrics: boolean;
+  readonly #parts: GateParts;
+  readonly #tokens: TokenOptions | undefined;
+  readonly #brokerTokens: BrokerTokens;
+  readonly #issuers: OpenIdIssuers;
+  readonly #passwords: Passwords | undefined;
+  readonly #permissions: PermissionWatches;
+  readonly #failedAttempts: FailedAttempts;
+  readonly #failuresCounter: Counter | undefined;
+  /** Whose connections are open for as long as their tokens are good. */
+  readonly #guests = new Set<Guest>();
+
+  constructor(parts: GateParts) {
+    const { config, clock } = parts;
+    checkMetricsSettings(config);
+    this.protectsMetrics = config.authenticateMetricsEndpoint;
+    this.audit = parts.audit;
+    this.#parts = parts;
+    this.#brokerTokens = new BrokerTokens(parts);
+    this.#permissions = new PermissionWatches(parts);
+    this.#issuers = new OpenIdIssuers(config.openIDAllowedTokenIssuers, parts);
+    this.#failedAttempts = new FailedAttempts(clock, config.maxFailedAuthenticationsPerIpPerMinute);
+    this.#failuresCounter = parts.metrics
+      ?.counter({ name: 'daybook_authentication_failures_total', help: 'Requests refused for an invalid token, or after too many failed attempts.' })
+      .with({});
+    this.revokedTokens = new RevokedTokens(parts, () => this.#sendRevokedAway());
+    if (!config.authenticationEnabled) return;
+    if (config.adminToken !== undefined && config.superUserRoles.length === 0) throw authConfigErrors.NO_SUPERUSER();
+    this.#passwords = config.basicAuthConf === undefined ? undefined : new Passwords(config.basicAuthConf);
+    this.#tokens = {
+      clock,
+      keys: tokenKeys(config, { isNeeded: needsTokenKey(config) }),
+      roleClaim: config.tokenAuthClaim,
+      audienceClaim: config.tokenAudienceClaim,
+      audiences: config.tokenAudience === undefined ? undefined : [config.tokenAudience],
+      clockSkewMs: config.tokenAllowedClockSkewSeconds * 1000,
+    };
+  }
+
+  async start(): Promise<void> {
+    // Making a token loads the key, which is needed to ask other brokers for help once the metadata store is unreachable.
+    if (this.#tokens !== undefined) await Promise.all([this.revokedTokens.start(), this.brokerToken()]);
+  }
+
+  close(): void {
+    this.revokedTokens.close();
+  }
+
+  async identify({ token, certificate, address = 'unknown', brokerToken }: Credentials): Promise<Identity> {
+    if (this.#tokens === undefined) return nobody;
+    const { anonymousUserRole } = this.#parts.config;
+    if (token === undefined) {
+      if (certificate !== undefined) return { ...certificate, isByCertificate: true };
+      if (anonymousUserRole === undefined) throw authErrors.MISSING();
+      return { role: anonymousUserRole };
+    }
+    try {
+      if (this.#failedAttempts.areTooMany(address) && !(await this.isBroker(brokerToken))) throw authErrors.TOO_MANY_FAILED();
+      return await this.#identityOf(token, address, this.#tokens);
+    } catch (error) {
+      if (authErrors.REFUSED.is(error)) this.#failedAttempts.add(address);
+      if (authErrors.REFUSED.is(error) || authErrors.TOO_MANY_FAILED.is(error)) this.#failuresCounter?.add();
+      throw error;
+    }
+  }
+
+  async #identityOf(token: string, address: string, options: TokenOptions): Promise<Identity> {
+    const { adminToken, metricsToken, superUserRoles } = this.#parts.config;
+    if (isSameToken(token, adminToken)) return { role: superUserRoles[0] };
+    if (isSameToken(token, metricsToken)) return { role: 'metricsToken', readsOnlyMetrics: true };
+    if (this.#passwords !== undefined && /^Basic /i.test(token))
+      return this.#passwords.identify({ clock: this.#parts.clock, owner: `address ${address}` }, token.slice('Basic '.length));
+    if (BrokerTokens.isOne(token)) return this.#brokerTokens.read(token);
+    const identity = await readToken(token, await this.#optionsFor(token, options));
+    if (this.#isRevoked(identity)) throw refusalOfRole(authErrors.REFUSED(revoked), identity.role);
+    return identity;
+  }
+
+  async check(rule: Rule, { role, isBroker, readsOnlyMetrics }: Identity, target: () => Target): Promise<void> {
+    const { config, directory } = this.#parts;
+    if (rule === 'metrics reader' && (readsOnlyMetrics || (role !== undefined && role === config.metricsRole))) return;
+    if (readsOnlyMetrics) throw authErrors.FORBIDDEN(String(role), rules[rule]);
+    if (!config.authenticationEnabled || !config.authorizationEnabled || isBroker) return;
+    if (role === undefined) throw authErrors.MISSING();
+    if (rule === 'anybody' || rule === 'known' || config.superUserRoles.includes(role)) return;
+    const { tenant, namespaceName, topic, subscription } = target();
+    const facts = {
+      tenantAdmins: tenant === undefined ? [] : ((await directory.tenant(tenant))?.adminRoles ?? []),
+      policies: namespaceName === undefined ? undefined : await directory.namespace(namespaceName),
+      topic,
+      subscription,
+    };
+    if (!isAllowed(rule, role, facts)) throw authErrors.FORBIDDEN(role, rules[rule]);
+  }
+
+  /** Whether a role may consume any topic of a namespace. */
+  async consumesIn(namespaceName: string, role: string): Promise<boolean> {
+    if (await passes(this, 'namespace consumer', { role }, { tenant: namespaceName.split('/')[0], namespaceName })) return true;
+    return new Grants((await this.#parts.directory.namespace(namespaceName)) ?? {}).hasOnSomeTopic(role, 'consume');
+  }
+
+  watch(identity: Identity, ended: (why: string) => void): Watch {
+    const { clock } = this.#parts;
+    const timer =
+      identity.expiresAtMs === undefined ? undefined : clock.after(identity.expiresAtMs - clock.wallMs(), () => guest.leave('the token has expired'));
+    const stop = () => {
+      timer?.cancel();
+      this.#guests.delete(guest);
+    };
+    const leave = (why: string) => {
+      stop();
+      ended(`${why}: reconnect with a new token`);
+    };
+    const guest: Guest = { identity, leave };
+    if (identity.tokenId !== undefined) this.#guests.add(guest);
+    // It may have happened between the handshake's first and last step.
+    if (this.#isRevoked(identity)) leave(revoked);
+    return { stop };
+  }
+
+  watchPermission(rule: Rule, identity: Identity, target: Target, lost: (why: string) => void): Watch {
+    const { authenticationEnabled, authorizationEnabled, superUserRoles } = this.#parts.config;
+    const { role, isBroker } = identity;
+    if (!authenticationEnabled || !authorizationEnabled || isBroker || role === undefined || superUserRoles.includes(role)) return allOf([]);
+    return this.#permissions.watch(rule, role, target, () => {
+      this.check(rule, identity, () => target).catch((error: Error) => lost(error.message));
+    });
+  }
+
+  async brokerToken(client?: Identity): Promise<string | undefined> {
+    return this.#tokens === undefined ? undefined : this.#brokerTokens.make(client);
+  }
+
+  async isBroker(brokerToken: string | undefined): Promise<boolean> {
+    if (this.#tokens === undefined) return true;
+    if (brokerToken === undefined) return false;
+    return this.#brokerTokens.read(brokerToken).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  /** Tokens of outside providers are checked with their keys, and have audiences of their own. */
+  async #optionsFor(token: string, own: TokenOptions): Promise<TokenOptions> {
+    const issuer = await this.#issuers.issuerOf(token);
+    if (issuer === undefined) return own;
+    const { openIDRoleClaim: roleClaim, openIDAllowedAudiences: audiences } = this.#parts.config;
+    return { ...own, keys: this.#issuers.keysOf(issuer), roleClaim, audienceClaim: 'aud', audiences };
+  }
+
+  #isRevoked({ tokenId, expiresAtMs = Number.POSITIVE_INFINITY }: Identity): boolean {
+    return tokenId !== undefined && this.revokedTokens.has(tokenId, expiresAtMs / 1000 - this.#parts.config.tokenAllowedClockSkewSeconds);
+  }
+
+  #sendRevokedAway(): void {
+    for (const guest of [...this.#guests]) if (this.#isRevoked(guest.identity)) guest.leave(revoked);
+  }
+}
+
+/** Compares digests, which have one length, so that the time taken reveals nothing. */
+function isSameToken(token: string, expected: string | undefined): boolean {
+  const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
+  return expected !== undefined && timingSafeEqual(digest(token), digest(expected));
+}
+
+const revoked = 'the token has been revoked';

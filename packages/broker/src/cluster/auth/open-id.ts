@@ -1,0 +1,154 @@
+import { type Clock, invariant, type Logger } from '@daybook/runtime';
+import { within } from '@daybook/runtime/internal';
+import type { JSONWebKeySet, JWTVerifyGetKey } from 'jose';
+import { authErrors } from '../../common/contract/auth-errors.js';
+
+const answerMs = 5000;
+const refreshAfterMs = 10 * 60_000;
+const refreshWaitMsMax = 1000;
+const keysAgeMsMax = 24 * 3_600_000;
+/** Between two fetches, so that tokens with unknown keys cannot flood the provider. */
+const fetchPauseMs = 5000;
+const fetchPauseWithoutKeysMs = 250;
+const otherKey = 'the token was signed with another key';
+
+interface OpenIdParts {
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'info' | 'warn'>;
+}
+
+/**
+ * Outside providers whose tokens are taken (OpenID Connect). Each says at a known address where its keys are; they are fetched with the first token, and again when
+ * one is signed with a key that is not among them, or they are old.
+ */
+export class OpenIdIssuers {
+  readonly #keys = new Map<string, IssuerKeys>();
+
+  constructor(issuers: readonly string[], parts: OpenIdParts) {
+    for (const issuer of issuers) this.#keys.set(issuer, new IssuerKeys(issuer, parts));
+  }
+
+  /** Whose token it claims to be, if one of these: its keys will tell. */
+  async issuerOf(token: string): Promise<string | undefined> {
+    if (this.#keys.size === 0) return undefined;
+    const { decodeJwt } = await import('jose');
+    try {
+      const { iss } = decodeJwt(token);
+      return iss !== undefined && this.#keys.has(iss) ? iss : undefined;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** The returned function rejects with `AUTH_REFUSED` or `AUTH_ISSUER_UNREACHABLE`. */
+  keysOf(issuer: string): JWTVerifyGetKey {
+    const keys = this.#keys.get(issuer);
+    invariant(keys !== undefined, `${issuer} is not a configured issuer`);
+    return keys.find;
+  }
+}
+
+/** One provider's signing keys. A failed refresh keeps the cached ones, so authentication outlasts an outage. */
+class IssuerKeys {
+  readonly #issuer: string;
+  readonly #parts: OpenIdParts;
+  #keysUrl: string | undefined;
+  #keys: JWTVerifyGetKey | undefined;
+  #fetchedAtMs = Number.NEGATIVE_INFINITY;
+  #attemptedAtMs = Number.NEGATIVE_INFINITY;
+  #fetching: Promise<void> | undefined;
+  /** Why the last fetch failed; undefined after a success. */
+  #failure: unknown;
+
+  constructor(issuer: string, parts: OpenIdParts) {
+    this.#issuer = issuer;
+    this.#parts = parts;
+  }
+
+  readonly find: JWTVerifyGetKey = async (header, token) => {
+    const { errors } = await import('jose');
+    const cached = async (): Promise<Awaited<ReturnType<JWTVerifyGetKey>> | undefined> => {
+      try {
+        return this.#ageMs < keysAgeMsMax ? await this.#keys?.(header, token) : undefined;
+      } catch (error) {
+        if (error instanceof errors.JWKSNoMatchingKey) return undefined;
+        throw error instanceof errors.JOSENotSupported ? authErrors.REFUSED(otherKey) : error;
+      }
+    };
+    if (this.#ageMs >= refreshAfterMs) await this.#refreshBriefly();
+    const key = (await cached()) ?? (await this.#refresh().then(cached));
+    if (key !== undefined) return key;
+    // During an outage an unknown key may be a new one, so the client is told to retry.
+    throw this.#failure === undefined ? authErrors.REFUSED(otherKey) : authErrors.ISSUER_UNREACHABLE(this.#issuer, { cause: this.#failure });
+  };
+
+  get #ageMs(): number {
+    return this.#parts.clock.monoMs() - this.#fetchedAtMs;
+  }
+
+  /** Waits long enough for a healthy provider to withdraw a key, and not at all for one that is known to be failing. */
+  async #refreshBriefly(): Promise<void> {
+    const refreshed = this.#refresh();
+    if (this.#failure !== undefined) return;
+    await within(this.#parts.clock, refreshWaitMsMax, refreshed);
+  }
+
+  /** Never rejects. */
+  async #refresh(): Promise<void> {
+    const { clock } = this.#parts;
+    const pauseMs = this.#ageMs < keysAgeMsMax ? fetchPauseMs : fetchPauseWithoutKeysMs;
+    if (clock.monoMs() - this.#attemptedAtMs < pauseMs) return;
+    this.#fetching ??= this.#fetch().finally(() => {
+      this.#attemptedAtMs = clock.monoMs();
+      this.#fetching = undefined;
+    });
+    await this.#fetching;
+  }
+
+  async #fetch(): Promise<void> {
+    const { clock, logger } = this.#parts;
+    const issuer = this.#issuer;
+    try {
+      const { createLocalJWKSet } = await import('jose');
+      const url: string = await discover(issuer).catch((error: unknown) => {
+        if (this.#keysUrl === undefined) throw error;
+        return this.#keysUrl;
+      });
+      this.#keysUrl = url;
+      this.#keys = createLocalJWKSet((await fetchJson(url)) as JSONWebKeySet);
+      this.#fetchedAtMs = clock.monoMs();
+      if (this.#failure !== undefined) logger.info({ issuer }, 'the OpenID provider is available again');
+      this.#failure = undefined;
+    } catch (error) {
+      const reason = reasonOf(error);
+      const cachedKeysValidSeconds = Math.max(0, Math.round((keysAgeMsMax - this.#ageMs) / 1000));
+      if (reason !== reasonOf(this.#failure)) logger.warn({ issuer, reason, cachedKeysValidSeconds }, "cannot fetch the OpenID provider's keys");
+      this.#failure = error;
+    }
+  }
+}
+
+/** The URL of the provider's key set. */
+async function discover(issuer: string): Promise<string> {
+  const found = (await fetchJson(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`)) as { issuer?: unknown; jwks_uri?: unknown } | null;
+  if (found?.issuer !== issuer) throw new Error(`the discovery document names the issuer ${JSON.stringify(found?.issuer)}`);
+  if (typeof found.jwks_uri !== 'string') throw new Error('the discovery document has no jwks_uri');
+  return found.jwks_uri;
+}
+
+async function fetchJson(url: string): Promise<unknown> {
+  try {
+    const response = await fetch(url, { signal: AbortSignal.timeout(answerMs), redirect: 'error' });
+    if (response.ok) return await response.json();
+    await response.body?.cancel();
+    throw new Error(`HTTP ${response.status}`);
+  } catch (cause) {
+    throw new Error(`GET ${url}`, { cause });
+  }
+}
+
+/** `fetch` says only "fetch failed": the refused connection or bad certificate is among the causes. */
+function reasonOf(error: unknown): string {
+  if (!(error instanceof Error)) return '';
+  return [error.message || (error as NodeJS.ErrnoException).code, reasonOf(error.cause)].filter(Boolean).join(': ');
+}

@@ -1,0 +1,123 @@
+import { createHash } from 'node:crypto';
+import { type Clock, DaybookError } from '@daybook/runtime';
+import type { JWTPayload, JWTVerifyGetKey, JWTVerifyOptions } from 'jose';
+import { authErrors } from '../../common/contract/auth-errors.js';
+import type { Identity } from '../../common/contract/gate.js';
+import { checkSecret, type TokenKey } from './token-keys.js';
+
+export interface TokenOptions {
+  readonly clock: Clock;
+  /** Or how to find the key of a token. */
+  readonly keys: readonly TokenKey[] | JWTVerifyGetKey;
+  /** Of the role: Pulsar's `tokenAuthClaim`. */
+  readonly roleClaim: string;
+  readonly audienceClaim: string;
+  /** Undefined: tokens for any audience. */
+  readonly audiences: readonly string[] | undefined;
+  readonly clockSkewMs: number;
+}
+
+/** What a token says that somebody signed with one of the keys. `AUTH_REFUSED`. */
+export async function readToken(token: string, options: TokenOptions): Promise<Identity> {
+  const payload = await readClaims(token, options);
+  const { roleClaim, audienceClaim, audiences, clockSkewMs } = options;
+  if (audiences !== undefined && ![payload[audienceClaim]].flat().some((named) => audiences.includes(String(named)))) {
+    throw authErrors.REFUSED(`the token is for another audience: its claim "${audienceClaim}" must include this broker's audience`);
+  }
+  const role = [payload[roleClaim]].flat()[0];
+  if (typeof role !== 'string' || role.trim() === '') throw authErrors.REFUSED(`the token names no role in its claim "${roleClaim}"`);
+  return {
+    role,
+    expiresAtMs: payload.exp === undefined ? undefined : payload.exp * 1000 + clockSkewMs,
+    tokenId: idIn(payload, token),
+  };
+}
+
+function idIn({ jti }: JWTPayload, token: string): string {
+  return typeof jti === 'string' && jti !== '' ? jti : idOfToken(token);
+}
+
+/** For tokens without an id of their own. The signature is not part of it: the same one can be written in several ways. */
+export function idOfToken(token: string): string {
+  return createHash('sha256')
+    .update(token.slice(0, token.lastIndexOf('.')))
+    .digest('hex')
+    .slice(0, 32);
+}
+
+/** What a token claims, when its signature and times are good. `AUTH_REFUSED`. The library is loaded with the first token: no start waits for it. */
+export async function readClaims(
+  token: string,
+  { clock, keys, clockSkewMs }: Pick<TokenOptions, 'clock' | 'keys' | 'clockSkewMs'>,
+): Promise<JWTPayload> {
+  const { errors } = await import('jose');
+  try {
+    // biome-ignore lint/style/noRestrictedGlobals: the library wants a Date; the time in it is the clock's.
+    const currentDate = new Date(clock.wallMs());
+    return await verify(token, typeof keys === 'function' ? keys : keyAmong(keys), { currentDate, clockTolerance: clockSkewMs / 1000 });
+  } catch (error) {
+    if (error instanceof DaybookError) throw error;
+    if (error instanceof errors.JWTExpired) throw authErrors.REFUSED('the token has expired');
+    if (error instanceof errors.JWSSignatureVerificationFailed) {
+      // A secret key may come in two spellings.
+      if (typeof keys !== 'function' && keys[1]?.key instanceof Uint8Array)
+        return await readClaims(token, { clock, keys: keys.slice(1), clockSkewMs });
+      throw authErrors.REFUSED('the token was signed with another key');
+    }
+    if (error instanceof errors.JWTClaimValidationFailed) throw authErrors.REFUSED(`the token cannot be used: ${error.message}`);
+    throw authErrors.REFUSED('the token is not a signed JSON Web Token');
+  }
+}
+
+/** A token without a key id matches several keys while its provider rotates them: each is tried. */
+async function verify(token: string, keys: JWTVerifyGetKey, options: JWTVerifyOptions): Promise<JWTPayload> {
+  const { jwtVerify, errors } = await import('jose');
+  try {
+    return (await jwtVerify(token, keys, options)).payload;
+  } catch (error) {
+    if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error;
+    for await (const key of error) {
+      try {
+        return (await jwtVerify(token, key, options)).payload;
+      } catch (failure) {
+        if (!(failure instanceof errors.JWSSignatureVerificationFailed)) throw failure;
+      }
+    }
+    throw new errors.JWSSignatureVerificationFailed();
+  }
+}
+
+function keyAmong(keys: readonly TokenKey[]): ({ alg }: { alg: string }) => TokenKey['key'] {
+  return ({ alg }) => {
+    const found = keys.find(({ algorithms }) => algorithms.includes(alg));
+    if (found === undefined) throw authErrors.REFUSED(`tokens signed with ${alg.slice(0, 20)} are not accepted`);
+    return found.key;
+  };
+}
+
+/** What stands in a token. */
+export interface TokenFacts {
+  readonly role: string;
+  /** By which it can be revoked. */
+  readonly id: string;
+  /** Undefined: never. */
+  readonly expiresAtS: number | undefined;
+}
+
+/** Signed with HS256; `AUTH_CONFIG_BAD_KEY` for a key that no broker would take. */
+export async function makeToken({ role, id, expiresAtS }: TokenFacts, secret: Uint8Array): Promise<string> {
+  checkSecret('the key', secret);
+  const { SignJWT } = await import('jose');
+  return new SignJWT({ sub: role, jti: id, ...(expiresAtS !== undefined && { exp: expiresAtS }) }).setProtectedHeader({ alg: 'HS256' }).sign(secret);
+}
+
+/** What a token says, whoever signed it; undefined when it is none. */
+export async function factsOfToken(token: string): Promise<TokenFacts | undefined> {
+  const { decodeJwt } = await import('jose');
+  try {
+    const payload = decodeJwt(token);
+    return { role: payload.sub ?? '', id: idIn(payload, token), expiresAtS: payload.exp };
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,252 @@
+import { BookiePool, createLedgerClient, type LedgerClient } from '@daybook/ledger';
+import { MemoryCluster } from '@daybook/ledger/testing';
+import { createLedgerRecords, type MemoryStore, MemoryTree } from '@daybook/metadata';
+import { parseTopicName, type TopicName } from '@daybook/proto';
+import { type LogFields, type Logger, type Metrics, silentLogger } from '@daybook/runtime';
+import { within } from '@daybook/runtime/internal';
+import { EventQueue, SimClock } from '@daybook/runtime/sim';
+import { type Broker, openBroker } from '../../../broker.js';
+import { type BrokerConfig, brokerConfigSchema } from '../../../common/config/config.js';
+import type { BrokerProbes } from '../../../common/contract/broker.js';
+import type { DeadLetterPublisher } from '../../../common/contract/dead-letters.js';
+import { topicErrors } from '../../../common/contract/errors.js';
+import type { SubscribeOptions, Topic } from '../../../common/contract/topic.js';
+import type { TransactionRequest } from '../../../common/contract/transactions.js';
+import type { RemoteLink } from '../../../features/replication/remote-link.js';
+import { TestConsumer, TestProducer, testCaller, testSubscription } from '../../../features/subscriptions/testing/topic-world.js';
+import { Refused } from '../../../front-ends/shared/error-mapping.js';
+import { MemoryObjectStore } from '../../../storage/offload/objects/testing/memory-store.js';
+import { CreepingClock } from './creeping-clock.js';
+import { Links } from './links.js';
+import { MortalStore } from './mortal-store.js';
+
+export interface TestBroker {
+  readonly broker: Broker;
+  readonly store: MemoryStore;
+  readonly ledgers: LedgerClient;
+  readonly clock: SimClock;
+  /** Its way to the metadata, where it can be killed between any two steps. */
+  readonly metadata: MortalStore;
+  /** Which other members it can reach. The metadata store is cut by suspending `store`. */
+  readonly links: Links;
+  /** kill -9: nothing of it happens any more; its session times out by itself. */
+  crash(): void;
+}
+
+/** Brokers over real managed ledgers, with bookies and metadata in memory, on simulated time. */
+export class ClusterWorld {
+  readonly queue: EventQueue;
+  readonly tree = new MemoryTree();
+  readonly bookies: MemoryCluster;
+  readonly clock: SimClock;
+  readonly brokers: TestBroker[] = [];
+  /** For brokers that start from now on: a {@link CreepingClock}, and a metadata server that sometimes lags by up to so long. */
+  conditions = { hasCreepingClocks: false, metadataLagMaxMs: 0 };
+  /** Brokers that start from now on probe each other and the bookies, which takes many events. */
+  detectsPartitions = false;
+  /** Brokers that start from now on wait for bookies as long as in production. */
+  hasDefaultTimeouts = false;
+  /** Gives the brokers that start from now on tiered storage. They all suffer its faults. */
+  bucket: MemoryObjectStore | undefined;
+  /** How the brokers that start from now on reach other clusters. */
+  remoteLink: RemoteLink | ((clock: SimClock) => RemoteLink) | undefined;
+  /** Settings of the brokers that start from now on. */
+  config: Partial<BrokerConfig> = {};
+  /** Holds back a call between brokers. It is delivered afterwards, even if its sender has given up. */
+  holdCall: (() => Promise<void> | undefined) | undefined;
+  /** Warnings of all brokers. */
+  readonly warnings: { readonly text: string; readonly fields: LogFields }[] = [];
+  /** Gets the log lines of all brokers. */
+  print: ((line: string) => void) | undefined;
+
+  /** Several clusters share a queue. */
+  constructor(seed: number | EventQueue = 1) {
+    this.queue = typeof seed === 'number' ? new EventQueue({ seed }) : seed;
+    this.clock = new SimClock(this.queue, { name: 'cluster' });
+    this.bookies = new MemoryCluster({ clock: this.clock, random: this.queue.random.fork('cluster'), bookiesCount: 3, delayMs: 1 });
+  }
+
+  broker(brokerId: string, config: Partial<BrokerConfig> = {}, metrics?: Metrics): Promise<TestBroker> {
+    return this.complete(this.start(brokerId, config, metrics));
+  }
+
+  /** The same while the queue runs. */
+  async start(brokerId: string, config: Partial<BrokerConfig> = {}, metrics?: Metrics): Promise<TestBroker> {
+    const { hasCreepingClocks, metadataLagMaxMs } = this.conditions;
+    const clock = new (hasCreepingClocks ? CreepingClock : SimClock)(this.queue, { name: `${brokerId}-${this.brokers.length}` });
+    const store = this.tree.openSession({ clock, sessionTimeoutMs: 10_000 });
+    const metadata = new MortalStore(store, () => {
+      clock.stop();
+      // The connection is cut from the cluster's side, whose clock goes on.
+      this.clock.after(10_000, () => void store.close());
+    });
+    const random = this.queue.random.fork(`${brokerId}-${this.brokers.length}`);
+    if (metadataLagMaxMs > 0) metadata.lag = async () => (random.chance(0.1) ? clock.sleep(random.between(0, metadataLagMaxMs)) : undefined);
+    const { registry } = this.bookies;
+    const links = new Links(clock);
+    const bookies = new BookiePool({ clock, registry, connect: ({ bookieId }) => links.toBookie(this.bookies.bookie(bookieId).connect()) });
+    const options = this.hasDefaultTimeouts ? {} : { addEntryQuorumTimeoutMs: 3_000, addEntryTimeoutMs: 1_000 };
+    const ledgers = createLedgerClient({ clock, random, records: createLedgerRecords(metadata), registry, bookies, options });
+    const letterboxAt = (ownerId: string) => this.#letterboxAt(ownerId);
+    const parts = { clock, random, store: metadata, ledgers, registry, logger: this.#logger(brokerId), letterboxAt, ...(metrics && { metrics }) };
+    const broker = await openBroker({
+      ...parts,
+      objectStore: this.#bucketClient(clock),
+      remoteLink: typeof this.remoteLink === 'function' ? this.remoteLink(clock) : this.remoteLink,
+      config: brokerConfigSchema.parse({ ...this.config, ...config }),
+      brokerId,
+      version: '0.0.0',
+    });
+    broker.usePeers({
+      letterboxAt,
+      callTransactions: (ownerId, request) => this.callTransactions(clock, ownerId, request),
+      callSegment: (ownerId, request) => this.#call(clock, ownerId, request, (owner, sent) => owner.scalableTopics.serve(sent)),
+      callAdmin: (ownerId, request) => this.#call(clock, ownerId, request, (owner, sent) => owner.cluster.serve(sent)),
+      ...(this.detectsPartitions && { probes: this.#probes(clock, links) }),
+    });
+    const test: TestBroker = { broker, store, ledgers, clock, metadata, links, crash: () => metadata.die() };
+    this.brokers.push(test);
+    return test;
+  }
+
+  #logger(brokerId: string): Logger {
+    const plain = (_key: string, value: unknown): unknown => (value instanceof Error || typeof value === 'bigint' ? String(value) : value);
+    const print = (fields: LogFields, text: string): void =>
+      this.print?.(`${this.queue.nowMs.toFixed(2)} ${brokerId} ${text} ${JSON.stringify(fields, plain)}`);
+    const warn = (fields: LogFields, text: string): void => {
+      this.warnings.push({ text, fields });
+      print(fields, text);
+    };
+    const logger: Logger = { ...silentLogger, info: print, warn, error: print, child: () => logger };
+    return logger;
+  }
+
+  /** Stands in for HTTP: a broker that is down or unreachable lets the request time out. */
+  #probes(from: SimClock, links: Links): BrokerProbes {
+    const ask = async <T>(brokerId: string, question: (other: TestBroker) => Promise<T>): Promise<T> => {
+      await from.sleep(1);
+      const other = this.brokers.findLast(({ broker, clock }) => broker.brokerId === brokerId && clock.state === 'running');
+      const isReachable = other !== undefined && links.reachesBrokers && other.links.reachesBrokers;
+      if (isReachable && other.broker.cutOff !== undefined) throw other.broker.cutOff;
+      const response = isReachable ? question(other) : new Promise<never>(() => undefined);
+      return within(from, 6_000, response, () => topicErrors.UNAVAILABLE('the probe', `${brokerId} does not respond`));
+    };
+    return {
+      liveBrokers: (brokerId) => ask(brokerId, ({ broker }) => broker.liveBrokers()),
+      checkHealth: (brokerId) => ask(brokerId, ({ broker }) => broker.checkHealth()),
+      wallMs: (brokerId) => ask(brokerId, async ({ clock }) => clock.wallMs()),
+    };
+  }
+
+  /** Requests take time on the broker's clock, so a crashed broker makes none. */
+  #bucketClient(clock: SimClock): MemoryObjectStore | undefined {
+    const { bucket } = this;
+    if (bucket === undefined) return undefined;
+    const client = new MemoryObjectStore(bucket);
+    client.fault = (...request) => clock.sleep(1).then(() => bucket.fault(...request));
+    return client;
+  }
+
+  /** In place of its REST API, with the same time limit. */
+  #letterboxAt(brokerId: string): DeadLetterPublisher {
+    const call = async <T>(act: (letterbox: DeadLetterPublisher) => Promise<T>): Promise<T> => {
+      const gone = topicErrors.UNAVAILABLE('the topic', `${brokerId} does not respond`);
+      const owner = this.brokers.findLast(({ broker, clock }) => broker.brokerId === brokerId && clock.state === 'running');
+      if (owner === undefined) throw gone;
+      return Promise.race([act(owner.broker.topics.letterbox), this.clock.sleep(30_000).then(() => Promise.reject(gone))]);
+    };
+    return { arrived: (...args) => call((box) => box.arrived(...args)), send: (...args) => call((box) => box.send(...args)) };
+  }
+
+  /** Stands in for a peer connection: JSON, a delay in each direction, and a time limit. */
+  callTransactions(from: SimClock, brokerId: string, request: TransactionRequest): Promise<unknown> {
+    return this.#call(from, brokerId, request, (owner, sent) => owner.transactions.serve(sent));
+  }
+
+  async #call<R extends { readonly topic: string }>(
+    from: SimClock,
+    brokerId: string,
+    request: R,
+    serve: (owner: Broker, request: R) => Promise<unknown>,
+  ): Promise<unknown> {
+    const gone = topicErrors.UNAVAILABLE(request.topic, `${brokerId} does not respond`);
+    const travel = (): Promise<void> => from.sleep(this.queue.random.between(0, this.queue.random.chance(0.05) ? 300 : 3));
+    await travel();
+    const owner = this.brokers.findLast(({ broker, clock }) => broker.brokerId === brokerId && clock.state === 'running');
+    if (owner === undefined) throw gone;
+    const deliver = (): Promise<unknown> => serve(owner.broker, JSON.parse(JSON.stringify(request)) as R);
+    const served = this.holdCall?.()?.then(deliver) ?? deliver();
+    try {
+      return await Promise.race([served, from.sleep(10_000).then(() => Promise.reject(new Refused(503, gone.message)))]);
+    } finally {
+      await travel();
+    }
+  }
+
+  setDisksFull(isFull: boolean): void {
+    for (const bookie of this.bookies.bookies.values()) {
+      bookie.isFull = isFull;
+      this.bookies.register(bookie.bookieId, { isWritable: !isFull });
+    }
+  }
+
+  complete<T>(promise: Promise<T>): Promise<T> {
+    return this.queue.complete(promise);
+  }
+
+  async settle(ms = 100): Promise<void> {
+    await this.queue.runFor(ms);
+  }
+
+  async producer(topic: Topic, producerName?: string): Promise<TestProducer> {
+    return this.complete(this.attachProducer(topic, producerName));
+  }
+
+  async attachProducer(topic: Topic, producerName?: string): Promise<TestProducer> {
+    const session = new TestProducer();
+    session.producer = await topic.addProducer({ producerName, initialSequenceId: undefined, caller: testCaller }, session);
+    return session;
+  }
+
+  async publish(session: TestProducer, ...texts: string[]): Promise<void> {
+    const before = session.positions.length + session.failedCount;
+    for (const text of texts) session.publish(text);
+    await this.queue.run({
+      until: () => session.positions.length + session.failedCount === before + texts.length,
+      untilMs: this.queue.nowMs + 60_000,
+    });
+  }
+
+  async consumer(topic: Topic, options: Partial<SubscribeOptions> = {}): Promise<TestConsumer> {
+    return this.complete(this.attachConsumer(topic, options));
+  }
+
+  async attachConsumer(topic: Topic, options: Partial<SubscribeOptions> = {}): Promise<TestConsumer> {
+    const session = new TestConsumer(() => this.queue.nowMs);
+    session.consumer = await topic.subscribe({ ...testSubscription, ...options }, session);
+    return session;
+  }
+
+  /** Resolves to undefined if the client's attempt fails or times out. Like a front end, it closes a consumer that attaches later. */
+  async attemptAttach(
+    client: { attempt<T>(work: () => Promise<T>): Promise<T | undefined> },
+    topic: Topic,
+    options: Partial<SubscribeOptions>,
+  ): Promise<TestConsumer | undefined> {
+    let attaching: Promise<TestConsumer> | undefined;
+    const session = await client.attempt(() => {
+      attaching = this.attachConsumer(topic, options);
+      return attaching;
+    });
+    if (session === undefined)
+      attaching?.then(
+        ({ consumer }) => consumer.close(),
+        () => {},
+      );
+    return session;
+  }
+}
+
+export function topicName(text: string): TopicName {
+  return parseTopicName(text);
+}

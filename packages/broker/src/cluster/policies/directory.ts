@@ -1,0 +1,378 @@
+import { deleteKey, type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
+import { deleteEmptyKey, inOneSession } from '@daybook/metadata/internal';
+import { parseTopicName, type TopicName } from '@daybook/proto';
+import { forEachOf } from '@daybook/runtime';
+import { attemptEach } from '../../common/contract/attempt-each.js';
+import type { Directory, TenantInfo } from '../../common/contract/broker.js';
+import { bundleRanges, bundlesOf } from './bundles.js';
+import { directoryErrors } from './errors.js';
+import { Grants } from './grants.js';
+import { incarnationOf, incarnationStore, unlessFenced } from './incarnation.js';
+import { StoredRecords } from './named-records.js';
+import { checkEntityName, checkNewEntityName, splitNamespaceName } from './names.js';
+import { newPolicies, type Policies, shownPolicies } from './namespace-policies.js';
+import { changeRecord, createRecord, readRecord } from './records.js';
+import { policyScopes, resolvedPolicies } from './topic-policies.js';
+
+export interface DirectoryOptions {
+  clusterName: string;
+  bundlesCount: number;
+  topics: NamespaceTopics;
+  /** The field that identifies a new tenant or namespace. */
+  newIncarnation?(): { incarnation?: string };
+  /** Runs the creation of a tenant, or of a namespace of `tenant`, if the limits leave room for it. */
+  admit?<T>(tenant: string | undefined, create: () => Promise<T>): Promise<T>;
+}
+
+/** What the end of a namespace needs to know of its topics. */
+export interface NamespaceTopics {
+  /** Those that exist: one that is being deleted does not. */
+  list(namespaceName: string): Promise<readonly string[]>;
+  /** The topic-level policies, as stored. */
+  policiesOf(name: TopicName): Promise<Readonly<Policies>>;
+  /** Ends deletions that something has stopped. No topic can be made in the namespace meanwhile. */
+  finishDeletionsIn(namespaceName: string, store: MetadataStore): Promise<void>;
+}
+
+const topicsAtOnceMax = 16;
+
+/** What ClusterData has when nobody says otherwise. */
+const clusterDefaults = {
+  brokerClientTlsEnabled: false,
+  tlsAllowInsecureConnection: false,
+  brokerClientTlsEnabledWithKeyStore: false,
+  brokerClientTlsTrustStoreType: 'JKS',
+  brokerClientTlsKeyStoreType: 'JKS',
+  brokerClientSslFactoryPlugin: 'org.apache.pulsar.common.util.DefaultPulsarSslFactory',
+} as const;
+
+/**
+ * Clusters, tenants and namespaces as JSON records at Pulsar's paths. Nothing is kept in memory: any broker may change them.
+ *
+ * A namespace is deleted in steps. It is marked first and does not exist from then on; whoever comes across the mark afterwards goes on.
+ */
+export class StoredDirectory implements Directory {
+  readonly #store: MetadataStore;
+  readonly #options: DirectoryOptions;
+  readonly resourceGroups: StoredRecords;
+  readonly resourceQuotas: StoredRecords;
+  readonly bundlePlaces: StoredRecords;
+  /** The dead-letter topics on which a redrive may be running. */
+  readonly redrives: StoredRecords;
+  /** By name the namespaces that are in an anti-affinity group, or were: nobody has to look through all of them. */
+  readonly #grouped: StoredRecords;
+
+  constructor(store: MetadataStore, options: DirectoryOptions) {
+    this.#store = store;
+    this.resourceGroups = new StoredRecords(store, paths.resourceGroups);
+    this.resourceQuotas = new StoredRecords(store, paths.resourceQuotas);
+    this.bundlePlaces = new StoredRecords(store, paths.bundlePlaces);
+    this.redrives = new StoredRecords(store, paths.redrives);
+    this.#grouped = new StoredRecords(store, paths.antiAffinity);
+    this.#options = options;
+  }
+
+  async clusters(): Promise<string[]> {
+    return (await this.#store.children(paths.clusters)).filter((name) => name !== 'global');
+  }
+
+  async cluster(name: string): Promise<Record<string, unknown> | undefined> {
+    checkEntityName('Cluster', name);
+    return (await readRecord(this.#store, paths.cluster(name)))?.record;
+  }
+
+  watchCluster(name: string, listener: () => void): Watch {
+    return this.#store.watch(paths.cluster(name), listener);
+  }
+
+  async createCluster(name: string, data: Record<string, unknown>): Promise<void> {
+    checkNewEntityName('Cluster', name);
+    if (!(await createRecord(this.#store, paths.cluster(name), clusterRecord(data)))) throw directoryErrors.CLUSTER_EXISTS();
+  }
+
+  async updateCluster(name: string, data: Record<string, unknown>): Promise<void> {
+    checkEntityName('Cluster', name);
+    if (!(await changeRecord(this.#store, paths.cluster(name), () => clusterRecord(data)))) throw directoryErrors.CLUSTER_NOT_FOUND();
+  }
+
+  async deleteCluster(name: string): Promise<void> {
+    if ((await this.cluster(name)) === undefined) throw directoryErrors.CLUSTER_NOT_FOUND();
+    for (const tenant of await this.tenants()) {
+      if ((await this.tenant(tenant))?.allowedClusters.includes(name)) throw directoryErrors.CLUSTER_IN_USE(`tenant ${tenant}`);
+      for (const namespaceName of await this.namespaces(tenant)) {
+        const clusters = (await this.namespace(namespaceName))?.replication_clusters;
+        if (Array.isArray(clusters) && clusters.includes(name)) throw directoryErrors.CLUSTER_IN_USE(`namespace ${namespaceName}`);
+      }
+    }
+    for (const records of [this.failureDomains(name), this.isolationRules(name)]) {
+      for (const one of Object.keys(await records.all())) await records.delete(one);
+    }
+    for (const parent of [paths.failureDomains(name), paths.isolationRules(name)]) await deleteEmptyKey(this.#store, parent);
+    await this.#store.delete(paths.cluster(name), 'any');
+  }
+
+  async remoteClustersOf(name: TopicName): Promise<string[]> {
+    const allowed = (await this.tenant(name.tenant))?.allowedClusters.filter((cluster) => cluster !== this.#options.clusterName) ?? [];
+    if (allowed.length === 0 || name.domain !== 'persistent') return [];
+    const own = texts(resolvedPolicies(await this.#options.topics.policiesOf(name)).replication_clusters);
+    const listed = own.length > 0 ? own : texts((await this.namespace(name.namespaceName))?.replication_clusters);
+    return allowed.filter((cluster) => listed.includes(cluster));
+  }
+
+  failureDomains(cluster: string): StoredRecords {
+    return new StoredRecords(this.#store, paths.failureDomains(cluster));
+  }
+
+  isolationRules(cluster: string): StoredRecords {
+    return new StoredRecords(this.#store, paths.isolationRules(cluster));
+  }
+
+  async tenants(): Promise<string[]> {
+    return this.#store.children(paths.tenants);
+  }
+
+  async tenant(name: string): Promise<TenantInfo | undefined> {
+    checkEntityName('Tenant', name);
+    const found = await readRecord(this.#store, paths.tenant(name));
+    return found === undefined ? undefined : { adminRoles: texts(found.record.adminRoles), allowedClusters: texts(found.record.allowedClusters) };
+  }
+
+  async createTenant(name: string, info: TenantInfo): Promise<void> {
+    checkNewEntityName('Tenant', name);
+    await this.#checkTenantInfo(info);
+    if (!(await this.#create(undefined, paths.tenant(name), tenantRecord(info)))) throw directoryErrors.TENANT_EXISTS();
+  }
+
+  async updateTenant(name: string, info: TenantInfo): Promise<void> {
+    const before = await this.tenant(name);
+    if (before === undefined) throw directoryErrors.TENANT_NOT_FOUND(name);
+    await this.#checkTenantInfo(info);
+    const removed = before.allowedClusters.filter((cluster) => !info.allowedClusters.includes(cluster));
+    if (removed.length > 0) await this.#checkUnused(name, removed);
+    if (
+      !(await changeRecord(this.#store, paths.tenant(name), ({ lastResourceGroup }) => ({
+        ...tenantRecord(info),
+        ...(lastResourceGroup !== undefined && { lastResourceGroup }),
+      })))
+    )
+      throw directoryErrors.TENANT_NOT_FOUND(name);
+  }
+
+  /** Of a tenant, or of a namespace (`tenant/namespace`). Undefined if it does not exist. */
+  async incarnationOf(name: string): Promise<string | undefined> {
+    const found = await readRecord(this.#store, name.includes('/') ? paths.namespace(name) : paths.tenant(name));
+    return found === undefined || found.record.deleted === true ? undefined : incarnationOf(found.record);
+  }
+
+  deleteTenant(name: string, wanted?: string): Promise<void> {
+    return inOneSession(this.#store, async (view) => {
+      checkEntityName('Tenant', name);
+      const incarnation = await this.incarnationOf(name);
+      if (incarnation === undefined || incarnation !== (wanted ?? incarnation)) throw directoryErrors.TENANT_NOT_FOUND(name);
+      const store = incarnationStore(view, paths.tenant(name), incarnation);
+      await this.#finishDeletionsOf(name);
+      const quotas = await store.get(paths.tenantQuota(name));
+      try {
+        for (const parent of paths.parentsOfTenant(name)) await deleteEmptyKey(store, parent);
+        // Its namespaces are children of the record: the store itself refuses while there is one, also one made this moment.
+        await store.delete(paths.tenant(name), 'any');
+      } catch (error) {
+        if (metadataErrors.NOT_EMPTY.is(error)) throw directoryErrors.TENANT_NOT_EMPTY(name, { cause: error });
+        if (metadataErrors.NOT_FOUND.is(error) || metadataErrors.FENCED.is(error)) throw directoryErrors.TENANT_NOT_FOUND(name, { cause: error });
+        throw error;
+      }
+      // A tenant that is created meanwhile may have set its own.
+      if (quotas !== undefined) await deleteKey(view, paths.tenantQuota(name), quotas.version);
+    });
+  }
+
+  async namespaces(tenant: string): Promise<string[]> {
+    if ((await this.tenant(tenant)) === undefined) throw directoryErrors.TENANT_NOT_FOUND(tenant);
+    const names = (await this.#store.children(paths.tenant(tenant))).map((namespace) => `${tenant}/${namespace}`);
+    const exists = await Promise.all(names.map(async (name) => (await this.namespace(name)) !== undefined));
+    return names.filter((_, index) => exists[index]);
+  }
+
+  async namespace(namespaceName: string): Promise<Policies | undefined> {
+    const policies = await this.storedPolicies(namespaceName);
+    return policies?.deleted === true ? undefined : policies;
+  }
+
+  /** Also of a namespace that is being deleted: `deleted` is true then. */
+  async storedPolicies(namespaceName: string): Promise<Policies | undefined> {
+    splitNamespaceName(namespaceName);
+    const found = await readRecord(this.#store, paths.namespace(namespaceName));
+    return found === undefined ? undefined : shownPolicies(found.record);
+  }
+
+  async antiAffinityGroups(): Promise<Map<string, Map<string, string[]>>> {
+    const groups = new Map<string, Map<string, string[]>>();
+    for (const name of Object.keys(await this.#grouped.all())) {
+      const policies = await this.namespace(name);
+      // Not one that has left its group: it may be joining another one right now.
+      if (policies === undefined) await this.#grouped.delete(name);
+      const group = groupIn(policies);
+      if (group !== undefined)
+        groups.set(group, (groups.get(group) ?? new Map()).set(name, bundleRanges(bundlesOf(policies, this.#options.bundlesCount))));
+    }
+    return groups;
+  }
+
+  async createNamespace(namespaceName: string, asked: Policies, { inheritsGroup } = { inheritsGroup: false }): Promise<void> {
+    const { tenant, namespace } = splitNamespaceName(namespaceName);
+    checkNewEntityName('Namespace', namespace);
+    const info = await this.tenant(tenant);
+    if (info === undefined) throw directoryErrors.TENANT_NOT_FOUND(tenant);
+    const policies = newPolicies(asked, { ...this.#options, tenant, allowedClusters: info.allowedClusters });
+    await this.#finishIfMarked(namespaceName);
+    const group = inheritsGroup ? await this.#inheritedGroup(tenant) : undefined;
+    if (group !== undefined) policies.resource_group_name = group;
+    if (!(await this.#create(tenant, paths.namespace(namespaceName), policies))) throw directoryErrors.NAMESPACE_EXISTS();
+    if (groupIn(policies) !== undefined) await this.#grouped.set(namespaceName, {});
+  }
+
+  /** False if the record exists, also at a limit. */
+  async #create(tenant: string | undefined, path: string, record: object): Promise<boolean> {
+    const create = (): Promise<boolean> => createRecord(this.#store, path, { ...record, ...this.#options.newIncarnation?.() });
+    if (this.#options.admit === undefined) return create();
+    return (await readRecord(this.#store, path)) === undefined && this.#options.admit(tenant, create);
+  }
+
+  async #inheritedGroup(tenant: string): Promise<string | undefined> {
+    let group: unknown;
+    for (const part of await this.#store.children(paths.tenant(tenant))) {
+      const policies = await this.namespace(`${tenant}/${part}`);
+      if (policies !== undefined && typeof policies.resource_group_name !== 'string') return undefined;
+      group ??= policies?.resource_group_name;
+    }
+    group ??= (await readRecord(this.#store, paths.tenant(tenant)))?.record.lastResourceGroup;
+    return typeof group === 'string' && (await this.resourceGroups.get(group)) !== undefined ? group : undefined;
+  }
+
+  /** Otherwise a tenant's admin could leave the group by deleting every namespace and creating a new one. */
+  async #rememberGroup(namespaceName: string, { resource_group_name: lastResourceGroup }: Policies): Promise<void> {
+    const path = paths.tenant(splitNamespaceName(namespaceName).tenant);
+    if ((await readRecord(this.#store, path))?.record.lastResourceGroup === lastResourceGroup) return;
+    await changeRecord(this.#store, path, (record) => ({ ...record, lastResourceGroup }));
+  }
+
+  async updateNamespace(namespaceName: string, change: (policies: Policies) => Policies): Promise<void> {
+    if ((await this.namespace(namespaceName)) === undefined) {
+      const isTenant = (await this.tenant(splitNamespaceName(namespaceName).tenant)) !== undefined;
+      throw directoryErrors.NAMESPACE_NOT_FOUND(isTenant ? 'Namespace' : 'Tenant');
+    }
+    let changed: Policies = {};
+    const changing = (policies: Policies) => {
+      changed = change(policies);
+      return changed;
+    };
+    if (!(await changeRecord(this.#store, paths.namespace(namespaceName), changing))) throw directoryErrors.NAMESPACE_NOT_FOUND();
+    if (groupIn(changed) !== undefined) await this.#grouped.set(namespaceName, {});
+  }
+
+  async revokeTopicGrants({ namespaceName, full }: TopicName, store = this.#store): Promise<void> {
+    if (new Grants((await this.storedPolicies(namespaceName)) ?? {}).withoutTopic(full) === undefined) return;
+    await changeRecord(store, paths.namespace(namespaceName), (policies) => new Grants(policies).withoutTopic(full) ?? policies);
+  }
+
+  deleteNamespace(namespaceName: string, wanted?: string): Promise<void> {
+    return inOneSession(this.#store, async (store) => {
+      splitNamespaceName(namespaceName);
+      const path = paths.namespace(namespaceName);
+      const before = (await readRecord(store, path))?.record;
+      const incarnation = wanted ?? incarnationOf(before ?? {});
+      if (before === undefined || before.deleted === true || incarnationOf(before) !== incarnation) throw directoryErrors.NAMESPACE_NOT_FOUND();
+      await this.#checkNoTopics(namespaceName);
+      await this.#rememberGroup(namespaceName, before);
+      if (!(await changeRecord(store, path, marking(incarnation, true)))) throw directoryErrors.NAMESPACE_NOT_FOUND();
+      await this.#finishDeletion(namespaceName, store, incarnation).catch(unlessFenced);
+    });
+  }
+
+  /** Goes on with deletions of namespaces that something has stopped. To be called now and then, by one broker of a cluster. */
+  async finishDeletions(): Promise<void> {
+    await attemptEach(await this.tenants(), (tenant) => this.#finishDeletionsOf(tenant));
+  }
+
+  async #finishDeletionsOf(tenant: string): Promise<void> {
+    await attemptEach(await this.#store.children(paths.tenant(tenant)), (namespace) => this.#finishIfMarked(`${tenant}/${namespace}`));
+  }
+
+  #finishIfMarked(namespaceName: string): Promise<void> {
+    return inOneSession(this.#store, async (store) => {
+      const record = (await readRecord(store, paths.namespace(namespaceName)))?.record;
+      if (record?.deleted === true) await this.#finishDeletion(namespaceName, store, incarnationOf(record)).catch(unlessFenced);
+    });
+  }
+
+  /** The namespace is marked, so that no topic is made in it any more. One that was being made at that moment is seen now, and the namespace stays. */
+  async #finishDeletion(namespaceName: string, view: MetadataStore, incarnation: string): Promise<void> {
+    const path = paths.namespace(namespaceName);
+    const store = incarnationStore(view, path, incarnation);
+    try {
+      await this.#checkNoTopics(namespaceName);
+    } catch (error) {
+      await changeRecord(view, path, marking(incarnation, false));
+      throw error;
+    }
+    await this.#options.topics.finishDeletionsIn(namespaceName, store);
+    for (const parent of paths.parentsOfNamespace(namespaceName)) await deleteEmptyKey(store, parent);
+    const found = await readRecord(store, path);
+    if (found?.record.deleted === true) await deleteEmptyKey(store, path, found.version);
+  }
+
+  async #checkNoTopics(namespaceName: string): Promise<void> {
+    if ((await this.#options.topics.list(namespaceName)).length > 0) throw directoryErrors.NAMESPACE_NOT_EMPTY();
+  }
+
+  async #checkTenantInfo(info: TenantInfo): Promise<void> {
+    if (info.allowedClusters.length === 0 || info.allowedClusters.some((name) => name.trim() === '')) {
+      throw directoryErrors.INVALID('Clusters cannot be empty or blank');
+    }
+    if (info.adminRoles.some((role) => role !== role.trim())) {
+      throw directoryErrors.INVALID('AdminRoles contains whitespace in the beginning or end.');
+    }
+    checkClustersExist(info.allowedClusters, await this.clusters());
+  }
+
+  async #checkUnused(tenant: string, clusters: readonly string[]): Promise<void> {
+    for (const namespaceName of await this.namespaces(tenant)) {
+      const used = texts((await this.namespace(namespaceName))?.replication_clusters).find((name) => clusters.includes(name));
+      if (used !== undefined)
+        throw directoryErrors.INVALID(`Active namespaces: the replication clusters of ${namespaceName} include ${used}, so remove it there first`);
+      const { topics } = this.#options;
+      await forEachOf(await topics.list(namespaceName), topicsAtOnceMax, async (full) => {
+        const lists = Object.values(policyScopes(await topics.policiesOf(parseTopicName(full))));
+        const cluster = lists.flatMap((policies) => texts(policies.replication_clusters)).find((name) => clusters.includes(name));
+        if (cluster !== undefined) throw directoryErrors.INVALID(`The replication clusters of ${full} include ${cluster}`);
+      });
+    }
+  }
+}
+
+export function checkClustersExist(wanted: readonly string[], known: readonly string[]): void {
+  const unknown = wanted.filter((name) => !known.includes(name));
+  if (unknown.length > 0) throw directoryErrors.INVALID(`Clusters do not exist: ${unknown.join(', ').slice(0, 200)}`);
+}
+
+function marking(incarnation: string, deleted: boolean): (policies: Policies) => Policies | undefined {
+  return (policies) => (incarnationOf(policies) === incarnation ? { ...policies, deleted } : undefined);
+}
+
+function clusterRecord(data: Record<string, unknown>): Record<string, unknown> {
+  return { ...clusterDefaults, ...Object.fromEntries(Object.entries(data).filter(([, value]) => value !== null && value !== undefined)) };
+}
+
+function tenantRecord(info: TenantInfo): Record<string, unknown> {
+  return { adminRoles: [...new Set(info.adminRoles)], allowedClusters: [...new Set(info.allowedClusters)] };
+}
+
+function texts(value: unknown): string[] {
+  return Array.isArray(value) ? value.filter((one) => typeof one === 'string') : [];
+}
+
+/** Kept as it was sent: some tools put it in quotes, and others do not. */
+function groupIn(policies: Policies | undefined): string | undefined {
+  const group = policies?.antiAffinityGroup;
+  return typeof group === 'string' ? group.replace(/^"(.*)"$/, '$1') || undefined : undefined;
+}

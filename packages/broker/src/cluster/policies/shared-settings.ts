@@ -1,0 +1,178 @@
+import { type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
+import type { Clock, Logger } from '@daybook/runtime';
+import { type BrokerConfig, brokerConfigSchema } from '../../common/config/config.js';
+import type { SharedSettings } from '../../common/contract/broker.js';
+import { type ClusterMigration, clusterMigrationKey } from '../../common/contract/cluster-migration.js';
+import { directoryErrors } from './errors.js';
+import type { Policies } from './namespace-policies.js';
+import { asOutdated, isOutdated } from './outdated.js';
+import { brokerPolicies, brokerSettingNames } from './policy-table.js';
+import { changeRecord, readRecord } from './records.js';
+
+const retryMs = 1_000;
+
+export interface SharedSettingsParts {
+  readonly config: BrokerConfig;
+  readonly store: MetadataStore;
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'info' | 'warn'>;
+  /** Other policies hold from now on. */
+  changed(): void;
+}
+
+/** Settings that an operator changes for all brokers while they run, over those that each was started with: the lowest level of the policies. */
+export class StoredSettings implements SharedSettings {
+  readonly names: readonly string[] = [
+    ...brokerSettingNames,
+    'createTopicToRemoteClusterForReplication',
+    'forceDeleteNamespaceAllowed',
+    'forceDeleteTenantAllowed',
+    'maxTenants',
+    'maxNamespacesPerTenant',
+  ].sort();
+  readonly initial: Readonly<Record<string, string>>;
+  readonly #parts: SharedSettingsParts;
+  readonly #watch: Watch;
+  #policies: Readonly<Policies>;
+  #hasValues = false;
+  #isReading = false;
+  #isChanged = false;
+  #isClosed = false;
+
+  constructor(parts: SharedSettingsParts) {
+    this.#parts = parts;
+    this.initial = Object.fromEntries(this.names.map((name) => [name, String(parts.config[name as keyof BrokerConfig])]));
+    this.#policies = brokerPolicies(parts.config);
+    this.#watch = parts.store.watch(paths.brokerSettings, () => this.#wake());
+  }
+
+  /** Reads the stored values. The broker awaits this before it serves topics, because the values may forbid deletions. */
+  async load(): Promise<void> {
+    const { values, migration } = await this.#stored().catch((error: unknown) => {
+      if (!isOutdated(this.#policies)) this.#apply(asOutdated(this.#policies));
+      throw error;
+    });
+    const hadValues = this.#hasValues;
+    this.#hasValues = Object.keys(values).length > 0 || migration !== undefined;
+    if (!this.#hasValues && !hadValues && !isOutdated(this.#policies)) return;
+    const known = Object.fromEntries(Object.entries(values).flatMap(([name, text]) => this.#known(name, text)));
+    this.#apply({ ...brokerPolicies({ ...this.#parts.config, ...known }), ...(migration && { [clusterMigrationKey]: migration }) });
+  }
+
+  #apply(policies: Readonly<Policies>): void {
+    this.#policies = policies;
+    this.#parts.changed();
+  }
+
+  /** What the settings say of topics, by field of the policies. */
+  get policies(): Readonly<Policies> {
+    return this.#policies;
+  }
+
+  async values(): Promise<Record<string, string>> {
+    return (await this.#stored()).values;
+  }
+
+  async migration(): Promise<ClusterMigration | undefined> {
+    return (await this.#stored()).migration;
+  }
+
+  async setMigration(migration: ClusterMigration | undefined): Promise<void> {
+    await changeRecord(this.#parts.store, paths.brokerSettings, (before) => ({ ...before, [clusterMigrationKey]: migration }), {});
+  }
+
+  async #stored(): Promise<{ values: Record<string, string>; migration: ClusterMigration | undefined }> {
+    const { [clusterMigrationKey]: migration, ...values } = (await readRecord(this.#parts.store, paths.brokerSettings))?.record ?? {};
+    return { values: values as Record<string, string>, migration: migration as ClusterMigration | undefined };
+  }
+
+  async isEnabled(name: keyof BrokerConfig): Promise<boolean> {
+    return (await this.#current(name)) === true;
+  }
+
+  async limit(name: 'maxTenants' | 'maxNamespacesPerTenant'): Promise<number> {
+    return Number((await this.#current(name)) ?? 0);
+  }
+
+  async #current(name: keyof BrokerConfig): Promise<unknown> {
+    const text = (await this.values())[name];
+    return text === undefined ? this.#parts.config[name] : this.#parsed(name, text);
+  }
+
+  async set(name: string, text: string): Promise<void> {
+    const { store, config } = this.#parts;
+    const parsed = this.#parsed(name, text);
+    // The front ends size their frames when they start.
+    if (name === 'maxMessageSize' && Number(parsed) > config.maxMessageSize)
+      throw directoryErrors.INVALID(`maxMessageSize can be raised above ${config.maxMessageSize} only by a restart`);
+    // Older brokers read a boolean only in lower case.
+    const value = typeof parsed === 'boolean' ? String(parsed) : text;
+    await changeRecord(store, paths.brokerSettings, (before) => ({ ...before, [name]: value }), {});
+  }
+
+  async unset(name: string): Promise<void> {
+    this.#check(name);
+    await changeRecord(this.#parts.store, paths.brokerSettings, ({ [name]: _, ...others }) => others);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#watch.stop();
+  }
+
+  #check(name: string): void {
+    if (!this.names.includes(name)) throw directoryErrors.INVALID("Can't update non-dynamic configuration");
+  }
+
+  /** The text as the setting's type, as in a configuration file: `DIRECTORY_INVALID` when it is none. */
+  #parsed(name: string, text: string): unknown {
+    this.#check(name);
+    const schema = brokerConfigSchema.shape[name as keyof BrokerConfig];
+    for (const value of [asJson(text), text, text.split(','), asJson(text.toLowerCase())]) {
+      const parsed = schema.safeParse(value);
+      if (value !== undefined && parsed.success) return parsed.data;
+    }
+    throw directoryErrors.INVALID(`Invalid dynamic-config value: ${name} cannot be "${text}". ${schema.description ?? ''}`.trim());
+  }
+
+  #wake(): void {
+    this.#isChanged = true;
+    if (!this.#isReading) void this.#read();
+  }
+
+  /** Until nothing changes meanwhile. */
+  async #read(): Promise<void> {
+    const { clock, logger } = this.#parts;
+    this.#isReading = true;
+    while (this.#isChanged && !this.#isClosed) {
+      this.#isChanged = false;
+      try {
+        await this.load();
+      } catch (error) {
+        if (metadataErrors.CLOSED.is(error)) break;
+        logger.info({ error }, 'cannot read the dynamic settings: using the last known values');
+        this.#isChanged = true;
+        await clock.sleep(retryMs);
+      }
+    }
+    this.#isReading = false;
+  }
+
+  /** A broker of another version may know more of them. */
+  #known(name: string, text: string): [string, unknown][] {
+    try {
+      return [[name, this.#parsed(name, text)]];
+    } catch (error) {
+      this.#parts.logger.warn({ setting: name, error }, 'ignoring a dynamic setting');
+      return [];
+    }
+  }
+}
+
+function asJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

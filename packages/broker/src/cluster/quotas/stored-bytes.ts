@@ -1,0 +1,113 @@
+import { managedLedgerName, type TopicName } from '@daybook/proto';
+import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
+import { inOneSlice } from '@daybook/runtime/internal';
+import { compactedLogNames, type ManagedLedgers } from '../../storage/managed-ledger-api.js';
+import type { Ownership } from '../ownership/ownership.js';
+import type { StoredCounts } from './stored-counts.js';
+import type { MeteredTopic, MeteredTopics } from './topic-usage.js';
+
+export interface StoredBytesParts {
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'info'>;
+  readonly stop: AbortSignal;
+  readonly counts: StoredCounts;
+  readonly ledgers: Pick<ManagedLedgers, 'storedBytes' | 'backlogs'>;
+  readonly ownership: Pick<Ownership, 'own'>;
+  topics(): MeteredTopics;
+}
+
+interface Size {
+  readonly name: TopicName;
+  readonly bytes: number;
+  readonly atMs: number;
+  /** {@link StoredBytes.reclaim} has checked the topic since it was unloaded. */
+  isChecked?: boolean;
+}
+
+const readsAtOnceMax = 4;
+/** Another broker may have had a topic between two surveys. */
+const sizeAgeMaxMs = 10 * 60_000;
+
+/** The bytes of a tenant's topics that this broker serves, or would serve if they were loaded. */
+export class StoredBytes {
+  readonly #parts: StoredBytesParts;
+  readonly #tenant: string;
+  /** By full name. */
+  readonly #sizes = new Map<string, Size>();
+
+  constructor(parts: StoredBytesParts, tenant: string) {
+    this.#parts = parts;
+    this.#tenant = tenant;
+  }
+
+  /** Exact for loaded topics, including appends in flight. The others count as of their unload or the last {@link survey}. */
+  measure(): number {
+    for (const topic of this.#parts.topics().servedOf(this.#tenant)) this.note(topic);
+    let total = 0;
+    for (const { bytes } of this.#sizes.values()) total += bytes;
+    return total;
+  }
+
+  note({ name, meteredBytes: bytes }: MeteredTopic): void {
+    if (bytes !== undefined) this.#sizes.set(name.full, { name, bytes, atMs: this.#parts.clock.monoMs() });
+  }
+
+  forget({ full }: TopicName): void {
+    this.#sizes.delete(full);
+  }
+
+  /** Adds the topics that have become this broker's without being loaded, and drops those that are another's by now. */
+  async survey(): Promise<void> {
+    const { clock, counts, ownership, stop } = this.#parts;
+    const others = new Map(this.#sizes);
+    for (const namespaceName of await counts.namespaces(this.#tenant)) {
+      await forEachOf(await ownership.own(await counts.logs(namespaceName)), readsAtOnceMax, async (name) => {
+        others.delete(name.full);
+        const isKnown = clock.monoMs() - (this.#sizes.get(name.full)?.atMs ?? Number.NEGATIVE_INFINITY) < sizeAgeMaxMs;
+        if (!isKnown && !stop.aborted) await inOneSlice(clock, this.#tenant, () => this.#read(name));
+      });
+    }
+    for (const [full, size] of others) if (this.#sizes.get(full) === size) this.#sizes.delete(full);
+  }
+
+  /** Frees acknowledged messages now. Otherwise they would count until their ledger rolls over, or their topic is loaded. */
+  async reclaim(): Promise<void> {
+    const { stop, logger } = this.#parts;
+    for (const size of [...this.#sizes.values()]) {
+      if (stop.aborted || size.bytes === 0 || size.isChecked) continue;
+      await this.#reclaim(size).catch((error: unknown) => logger.info({ topic: size.name.full, error }, 'cannot free acknowledged messages yet'));
+    }
+  }
+
+  async #reclaim(size: Size): Promise<void> {
+    const { ledgers, clock } = this.#parts;
+    const topics = this.#parts.topics();
+    const { name } = size;
+    const wasLoaded = topics.isLoaded(name);
+    if (!wasLoaded) {
+      size.isChecked = true;
+      const backlogs = await ledgers.backlogs(managedLedgerName(name));
+      if (backlogs.length === 0 || backlogs.some(({ backlog }) => backlog > 0)) return;
+    }
+    const topic = await topics.load(name, { create: false });
+    await inOneSlice(clock, this.#tenant, () => topic.freeAcknowledged?.());
+    if (wasLoaded || topic.connectionsCount > 0) return;
+    await topics.unload(name);
+    const after = this.#sizes.get(name.full);
+    if (after !== undefined) after.isChecked = true;
+  }
+
+  /** A size that cannot be read stays as it was until the next survey. */
+  async #read(name: TopicName): Promise<void> {
+    const { ledgers, clock, logger } = this.#parts;
+    const log = managedLedgerName(name);
+    const before = this.#sizes.get(name.full);
+    try {
+      let bytes = 0;
+      for (const one of [log, ...compactedLogNames(log)]) bytes += await ledgers.storedBytes(one);
+      if (this.#sizes.get(name.full) === before) this.#sizes.set(name.full, { name, bytes, atMs: clock.monoMs() });
+    } catch (error) {
+      logger.info({ topic: name.full, error }, 'cannot read the size of a topic that is not loaded');
+    }
+  }
+}

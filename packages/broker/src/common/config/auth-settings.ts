@@ -1,0 +1,129 @@
+import { z } from 'zod';
+import { authConfigErrors } from '../contract/auth-errors.js';
+
+const roles = () => z.array(z.string().min(1));
+const staticToken = () =>
+  z
+    .string()
+    .refine((text) => text.startsWith('file:') || text.length >= 24, 'expected 24 characters or more, or file:PATH')
+    .meta({ secret: true })
+    .optional();
+
+/** Who may use a broker, and how they show who they are: docs/security.md. Names and meaning are Pulsar's. */
+export const authSettings = {
+  authenticationEnabled: z.boolean().default(false).describe('Require clients to authenticate with a token.'),
+  authorizationEnabled: z
+    .boolean()
+    .default(true)
+    .describe("With `authenticationEnabled`, enforce each role's permissions. If `false`, every authenticated client has full access."),
+  allowAnonymous: z
+    .boolean()
+    .default(false)
+    .describe('Allow listening on a non-loopback address without `authenticationEnabled`. Otherwise the broker refuses to start.'),
+  superUserRoles: roles().default([]).describe('Roles with full access.'),
+  adminToken: staticToken().describe(
+    'Static token of at least 24 characters, or `file:PATH`, that authenticates as the first role of `superUserRoles`. ' +
+      'For installations that cannot sign a token, such as the Helm chart.',
+  ),
+  authenticateMetricsEndpoint: z
+    .boolean()
+    .default(false)
+    .describe('Restrict `/metrics` to superusers, `metricsRole` and `metricsToken`. Needs `authenticationEnabled`.'),
+  metricsRole: z.string().min(1).optional().describe('Role that may read `/metrics` with `authenticateMetricsEndpoint`.'),
+  metricsToken: staticToken().describe(
+    'Static token of at least 24 characters, or `file:PATH`, that may only read `/metrics`. Needs `authenticateMetricsEndpoint`.',
+  ),
+  maxFailedAuthenticationsPerIpPerMinute: z
+    .int()
+    .min(0)
+    .default(0)
+    .describe(
+      'Failed authentications per minute after which all requests from an address are refused (429) for the rest of that ' +
+        'minute; 0: no limit. Do not use behind a proxy, where all clients share one address.',
+    ),
+  anonymousUserRole: z.string().min(1).optional().describe('Role of unauthenticated clients. If unset, they are refused.'),
+  brokerServicePort: z
+    .int()
+    .min(-1)
+    .max(65_535)
+    .optional()
+    .describe("Port of Pulsar's binary protocol. Default: 6650, or a free port if that is in use. 0 takes a free port; -1 disables the listener."),
+  brokerServicePortTls: z.int().min(0).max(65_535).optional().describe('Port of the binary protocol with TLS; 0 takes a free port.'),
+  advertisedListeners: z
+    .array(z.string().refine((text) => /^[\w-]+:pulsar(\+ssl)?:\/\/\S+:\d+$/.test(text), 'expected NAME:pulsar://HOST:PORT'))
+    .default([])
+    .describe(
+      'Addresses at which binary-protocol clients reach this broker directly, as `NAME:pulsar://HOST:PORT`. Without any, clients stay on their service URL and brokers relay.',
+    ),
+  basicAuthConf: z
+    .string()
+    .min(1)
+    .meta({ secret: true })
+    .optional()
+    .describe('Enables basic authentication: an htpasswd file with MD5 (`$apr1$`) or crypt hashes. The user name is the role.'),
+  webServicePortTls: z
+    .int()
+    .min(0)
+    .max(65_535)
+    .optional()
+    .describe('TLS port for WebSocket and REST, in addition to the plaintext port; 0 picks a free port.'),
+  tlsCertificateFilePath: z
+    .string()
+    .min(1)
+    .optional()
+    .describe("The broker's TLS certificate (PEM, with intermediate certificates). Reloaded when it changes."),
+  tlsKeyFilePath: z.string().min(1).optional().describe("Private key of the broker's TLS certificate."),
+  tlsTrustCertsFilePath: z
+    .string()
+    .min(1)
+    .optional()
+    .describe('CA certificates (PEM) for client certificate authentication. The common name of a client certificate is its role.'),
+  tlsRequireTrustedClientCertOnConnect: z
+    .boolean()
+    .default(false)
+    .describe('Require a trusted client certificate on TLS connections, including those from other brokers.'),
+  brokerClientTlsEnabled: z
+    .boolean()
+    .default(false)
+    .describe('Use TLS between brokers: they connect to `webServicePortTls` and present the certificate of `tlsCertificateFilePath`.'),
+  brokerClientTrustCertsFilePath: z
+    .string()
+    .min(1)
+    .optional()
+    .describe('CA certificates (PEM) for verifying other brokers. Default: `tlsTrustCertsFilePath`, or else the standard root CAs.'),
+  tokenSecretKey: z
+    .string()
+    .min(1)
+    .meta({ secret: true })
+    .optional()
+    .describe('Key of tokens signed with HS256, HS384 or HS512: `file:///PATH`, `data:;base64,...` or the base64 alone; 32 bytes or more.'),
+  tokenPublicKey: z
+    .string()
+    .min(1)
+    .optional()
+    .describe('Public key for tokens signed with RS, PS, ES or EdDSA: DER or PEM, in the same notation as `tokenSecretKey`.'),
+  tokenPublicAlg: z.string().min(1).optional().describe('The only algorithm accepted with `tokenPublicKey`. Default: all that match the key.'),
+  openIDAllowedTokenIssuers: z
+    .array(z.string().regex(/^(?:https:\/\/|http:\/\/(?:127\.0\.0\.1|localhost)[:/])/, 'expected https://...'))
+    .default([])
+    .describe('Trusted OpenID Connect issuers, exactly as in the `iss` claim. The broker fetches their keys.'),
+  openIDAllowedAudiences: z.array(z.string().min(1)).default([]).describe('Accepted audiences of OpenID Connect tokens.'),
+  openIDRoleClaim: z.string().min(1).default('sub').describe('The claim that contains the role in OpenID Connect tokens.'),
+  tokenAuthClaim: z.string().min(1).default('sub').describe('The claim of a token that names the role.'),
+  tokenAudienceClaim: z.string().min(1).default('aud').describe('The claim of a token that names its audience.'),
+  tokenAudience: z.string().min(1).optional().describe('Accept only tokens for this audience.'),
+  tokenAllowedClockSkewSeconds: z.int().min(0).max(3600).default(0).describe('Allowed clock skew between token issuers and the broker.'),
+};
+
+type MetricsSettings = Pick<
+  z.output<z.ZodObject<typeof authSettings>>,
+  'authenticationEnabled' | 'authenticateMetricsEndpoint' | 'metricsRole' | 'metricsToken'
+>;
+
+/** Refuses settings that would leave `/metrics` open while they appear to protect it. */
+export function checkMetricsSettings(config: MetricsSettings): void {
+  if (config.authenticateMetricsEndpoint && !config.authenticationEnabled)
+    throw authConfigErrors.NEEDS_SETTING('authenticateMetricsEndpoint', 'authenticationEnabled');
+  const idle = (['metricsRole', 'metricsToken'] as const).find((name) => config[name] !== undefined);
+  if (idle !== undefined && !config.authenticateMetricsEndpoint) throw authConfigErrors.NEEDS_SETTING(idle, 'authenticateMetricsEndpoint');
+}

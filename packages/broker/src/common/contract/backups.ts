@@ -1,0 +1,195 @@
+import type { Position, TopicName } from '@daybook/proto';
+import { defineErrors } from '@daybook/runtime';
+import type { StoredEntry } from '../../storage/managed-ledger-api.js';
+
+export const backupErrors = defineErrors('BACKUP', {
+  NOT_FOUND: { retry: 'never', text: (location: string, what: string) => `${location} has no ${what}` },
+  NOT_CHOSEN: {
+    retry: 'never',
+    text: (location: string, what: string) => `${location} has ${what}: see daybook backup list, and name a backup with --id`,
+  },
+  DAMAGED: { retry: 'never', text: (id: string, why: string) => `backup ${id} cannot be restored, and nothing was written: ${why}` },
+  TRIMMED: { retry: 'never', text: (topic: string) => `messages of ${topic} were deleted before they could be copied: run the command again` },
+  TARGET_NOT_EMPTY: {
+    retry: 'never',
+    text: (what: string) => `the target is not empty (${what}): restore into a new standalone or cluster, or use --namespace or --topic`,
+  },
+  TOPIC_NOT_EMPTY: {
+    retry: 'never',
+    text: (topic: string) => `${topic} has messages: export them if they are needed, delete the topic and run the command again`,
+  },
+  RESTORE_UNFINISHED: { retry: 'never', text: (id: string) => `the cluster has an unfinished restore: continue it with daybook restore --id ${id}` },
+  LOAD_CONFLICT: { retry: 'never', text: (topic: string, why: string) => `cannot write to ${topic}: ${why}` },
+  ENTRY_TOO_LARGE: {
+    retry: 'never',
+    text: (topic: string, bytes: number, max: number) =>
+      `an entry of ${topic} has ${bytes} bytes, and maxMessageSize is ${max}: raise it (on Apache bookies, nettyMaxFrameSizeBytes) and run the command again`,
+  },
+  INVALID: { retry: 'never', text: (why: string) => `invalid backup request: ${why}` },
+});
+
+/** A hold lapses unless it is renewed within this time. */
+export const holdLeaseMs = 15 * 60_000;
+/** Before every entry of every topic. */
+export const origin = { ledgerId: -1, entryId: -1 } as Position;
+
+export type TextPairs = readonly (readonly [name: string, value: string])[];
+
+export interface CompletedBackup {
+  readonly id: string;
+  /** A path or `s3://` URL. */
+  readonly location: string;
+}
+
+/* Manifests contain the following types as JSON. Persisted. */
+
+export interface Definitions {
+  readonly clusterName: string;
+  /** Distinguishes clusters of one name. Absent if the source ran release 0.3.0, like `nextLedgerId`. */
+  readonly clusterId?: string | undefined;
+  /** No ledger had this id or a higher one. */
+  readonly nextLedgerId?: number | undefined;
+  /** Metadata keys and their JSON values, parents first. */
+  readonly records: TextPairs;
+}
+
+/** `P` names an entry. Release 0.3.0 restores with the numbers of entries (from 1) instead of their positions. */
+export interface CursorState<P = Position> {
+  readonly name: string;
+  readonly markDelete: P;
+  readonly acknowledged: readonly (readonly [after: P, upTo: P])[];
+  /** Partly acknowledged batches, with the indexes that are still unacknowledged. */
+  readonly batches: readonly (readonly [entry: P, pending: readonly number[]])[];
+  /** The values are 64-bit integers. */
+  readonly properties: TextPairs;
+  readonly notes: TextPairs;
+}
+
+export interface TopicStart {
+  /** Distinguishes topics that have had the same name. */
+  readonly created: string;
+  /** Before the first entry of the log. Only the compacted view has older ones. */
+  readonly start: Position;
+  /** Absent in backups of release 0.3.0. */
+  readonly lastTrimmed?: Position | undefined;
+  readonly isCompacted: boolean;
+  readonly cursors: readonly CursorState[];
+  /** The id of an unfinished restore or migration into the topic. */
+  readonly restoreId?: string | undefined;
+  /** Set while an import into the topic is unfinished. */
+  readonly isLoading?: true;
+}
+
+export interface TopicEnd {
+  readonly end: Position;
+  /** No entry up to here belongs to an open transaction. */
+  readonly lastStable: Position;
+  readonly uncommitted: readonly Position[];
+  readonly properties: TextPairs;
+  readonly sequenceIds: TextPairs;
+  readonly isTerminated: boolean;
+}
+
+export interface EntryRange {
+  readonly created: string;
+  readonly after: Position;
+  readonly upTo: Position;
+  /** Reads the compacted view instead of the log. */
+  readonly isCompacted: boolean;
+}
+
+export interface EntryPage {
+  /** Without those of aborted transactions. */
+  readonly entries: readonly StoredEntry[];
+  /** The next page starts after this position. */
+  readonly reached: Position;
+}
+
+/** A load writes entries to a topic unchanged, for a restore or an import. */
+export interface LoadStatus {
+  /** Of the unfinished or the last finished load. */
+  readonly id: string | undefined;
+  readonly isLoading: boolean;
+  readonly startedMs: number;
+  /** What the unfinished load has stored; without one, the size of the topic. */
+  readonly entriesCount: number;
+  /** Includes the compacted view. Only from {@link Backups.loadStatus}. */
+  readonly hasMessages?: boolean;
+  /** See {@link Backups.setLoadNote}. */
+  readonly note?: string;
+}
+
+export interface RestoredState extends Pick<TopicEnd, 'sequenceIds' | 'isTerminated'> {
+  readonly cursors: readonly CursorState<Position | number>[];
+}
+
+export interface RestoreRequest extends Definitions {
+  /** The topics and partitions that will be restored with their message ids. Release 0.3.0 sends none. */
+  readonly topics?: readonly string[] | undefined;
+  /** Restores only this, into a cluster that may be in use. */
+  readonly scope?: { readonly namespace: string; readonly topic?: string | undefined } | undefined;
+}
+
+export interface RestorePlan {
+  /** Empty topics that have the name of a partitioned one. The caller deletes them through their owners. */
+  readonly displaced: readonly string[];
+  /** The namespace of the scope existed, and has kept its policies. */
+  readonly isNamespaceKept: boolean;
+}
+
+export interface RestoredTopic {
+  readonly properties: TextPairs;
+  /** Entries up to here go to the compacted view. */
+  readonly lastTrimmed?: Position | undefined;
+}
+
+/** The broker's part of backup, restore, export and import: docs/internals/backups.md. Every call can be repeated. */
+export interface Backups {
+  readonly history: {
+    clusterId(): Promise<string>;
+    /** Returns the backup that was recorded before. */
+    record(backup: CompletedBackup): Promise<CompletedBackup | undefined>;
+  };
+  /** The record of `daybook migrate` for each source cluster. It consists of texts by key, where a missing text is empty. */
+  readonly migrations: {
+    read(id: string): Promise<Record<string, string>>;
+    /** Stores `text` if the key has the `expected` one. Returns the key's text afterwards. */
+    replace(id: string, key: string, change: { expected: string; text: string }): Promise<string>;
+    /** During a cut-over, clients that would create a topic in the namespace wait, because the source may have it. */
+    setCuttingOver(namespaceName: string, isCuttingOver: boolean): Promise<void>;
+  };
+  definitions(): Promise<Definitions & { readonly topics: readonly string[] }>;
+  /** `BACKUP_TARGET_NOT_EMPTY` or `BACKUP_TOPIC_NOT_EMPTY`, unless the messages are those of an interrupted restore of this backup. */
+  beginRestore(id: string, request: RestoreRequest): Promise<RestorePlan>;
+  finishRestore(): Promise<void>;
+  /** Moves new ledger ids far beyond those of another cluster, so that its entries can keep their positions here. */
+  skipLedgerIds(sourceNextId: number): Promise<void>;
+
+  /* The rest runs on the topic's owner. */
+
+  /** Takes or renews a hold, which stops trimming. */
+  hold(name: TopicName, id: string): Promise<void>;
+  release(name: TopicName, id: string): Promise<void>;
+  start(name: TopicName): Promise<TopicStart>;
+  end(name: TopicName): Promise<TopicEnd>;
+  read(name: TopicName, range: EntryRange): Promise<EntryPage>;
+
+  loadStatus(name: TopicName): Promise<LoadStatus>;
+  /** Closes the topic to clients and suspends its policies. With `restored` properties, it is created or must be empty. */
+  beginLoad(name: TopicName, id: string, restored?: TextPairs): Promise<LoadStatus>;
+  /** `offset` counts the load's earlier entries. Those that are already stored are only compared. */
+  append(name: TopicName, id: string, offset: number, entries: readonly Buffer[]): Promise<void>;
+  /** Like {@link beginLoad}, for entries that keep their positions. */
+  beginTopicRestore(name: TopicName, id: string, topic: RestoredTopic): Promise<LoadStatus>;
+  /** `page.reached` is the entry before the page. Returns the last entry that the topic has, after which the caller continues. */
+  restoreEntries(name: TopicName, id: string, page: EntryPage, isLast: boolean): Promise<Position>;
+  /** Stores a text with an unfinished load, for the command that continues it. Only `daybook migrate` of 0.4.0 does so. */
+  setLoadNote(name: TopicName, id: string, note: string): Promise<void>;
+  /** Deletes the topic, unless this load has finished. */
+  deleteUnfinished(name: TopicName, id: string): Promise<void>;
+  /** `BACKUP_TOPIC_NOT_EMPTY`. */
+  deleteEmpty(name: TopicName): Promise<void>;
+  finishLoad(name: TopicName, id: string, restored?: RestoredState): Promise<void>;
+  /** Reopens the topic with what has been stored so far. */
+  cancelLoad(name: TopicName): Promise<void>;
+}

@@ -1,0 +1,22 @@
+import type { Position } from '@daybook/proto';
+import type { Cursor } from '../../storage/managed-ledger-api.js';
+
+/** How replication, compaction, transactions, deduplication and dead letters follow the life of a persistent topic. */
+export interface TopicFeature {
+  /** Not during a restore or import. `changed` makes the topic work out again what it may delete. */
+  applyPolicies?(effective: Readonly<Record<string, unknown>>, changed: () => void): void;
+  /** A producer is admitted once this resolves. */
+  ready?(): Promise<void>;
+  /** If true, the topic is not deleted as inactive. */
+  readonly hasPendingWork?: boolean;
+  /** Its cursors that count towards backlog quotas. */
+  backlogCursors?(): readonly Cursor[];
+  /** The TTL or a backlog quota expires everything up to here. */
+  evict?(upTo: Position): void;
+  /** Releases the messages up to here, which are about to be deleted. */
+  truncate?(upTo: Position): Promise<void> | void;
+  /** The topic has stopped serving. Takes effect in the same turn. */
+  stop?(error: Error): void;
+  /** Follows {@link stop}, and waits for its own writes and side logs. */
+  close?(error: Error): Promise<void> | undefined;
+}

@@ -1,0 +1,148 @@
+import type { Position } from '@daybook/proto';
+import { comparePositions, decodeMessage } from '@daybook/proto';
+import type { RedriveRequest, RedriveStatus, TopicDeadLetters } from '../../common/contract/dead-letters.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { TopicFeature } from '../../common/contract/topic-feature.js';
+import { firstLetterIn, originTopicOf } from '../../common/payloads/letter-format.js';
+import { isSubscriptionCursor } from '../../storage/cursor-kinds.js';
+import { acknowledgeRange } from '../../storage/cursors/acknowledge-range.js';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { deadLetterCursor } from '../../storage/managed-ledger-api.js';
+import type { RedriveParts } from './redrive.js';
+import { Redrive } from './redrive.js';
+
+export interface DeadLetterTopicParts extends RedriveParts {
+  /** {@link DeadLetterTopic.isExemptFromExpiry} may have changed, and with it the topic's deletion rules. */
+  marked(): void;
+}
+
+/**
+ * A property of the dead-letter cursor, for topics that a client has chosen as its target. It says whether the namespace's
+ * TTL and eviction apply. Without it they do not. Persisted.
+ */
+const inheritedExpiryKey = 'daybook.inheritedExpiry';
+const inheritedExpiry = { applies: 1n, afterOrdinaryMessage: 2n } as const;
+
+/** Opens the cursor that holds dead letters. A new one starts with the backlog of the slowest subscription, or with everything. */
+export async function holdDeadLetters(log: ManagedLedger): Promise<Cursor> {
+  const known = log.cursors.get(deadLetterCursor);
+  if (known !== undefined) return known;
+  const [slowest] = [...log.cursors.values()].filter(isSubscriptionCursor).sort((a, b) => comparePositions(a.markDelete, b.markDelete));
+  const cursor = await log.openCursor(deadLetterCursor, slowest?.markDelete ?? log.beforeFirst);
+  for (const range of slowest?.stats().individuallyDeletedRanges ?? []) acknowledgeRange(log, cursor, range);
+  return cursor;
+}
+
+/**
+ * A topic in its role as a dead-letter topic. An internal cursor holds every message until a durable subscription
+ * acknowledges it or a redrive moves it, so dead letters need no subscription to survive.
+ */
+export class DeadLetterTopic implements TopicDeadLetters, TopicFeature {
+  readonly #parts: DeadLetterTopicParts;
+  #cursor: Cursor | undefined;
+  #redrive: Redrive | undefined;
+  #isClosed = false;
+
+  constructor(parts: DeadLetterTopicParts) {
+    this.#parts = parts;
+    this.#cursor = parts.log.cursors.get(deadLetterCursor);
+    if (this.#cursor !== undefined) this.#redrive = new Redrive(parts, this.#cursor);
+  }
+
+  get pendingCount(): number {
+    return this.#parts.log.cursors.get(deadLetterCursor)?.backlog ?? 0;
+  }
+
+  get status(): RedriveStatus {
+    return { status: 'NOT_RUN', moved: 0, skipped: 0, lastError: '', ...this.#redrive?.progress, pending: this.pendingCount };
+  }
+
+  /** True if only a TTL or eviction quota that is set on this topic expires its messages. */
+  get isExemptFromExpiry(): boolean {
+    return this.#cursor !== undefined && this.#cursor.properties.get(inheritedExpiryKey) !== inheritedExpiry.applies;
+  }
+
+  /**
+   * Call before the broker stores a consumer's dead letters. The consumer may name any topic that it can publish to, so a
+   * topic with other messages keeps its expiry and its retention policy.
+   */
+  async expectFromBroker({ hasRetention }: { hasRetention: boolean }): Promise<void> {
+    if (this.#parts.log.entriesCount === 0) await this.#hold(inheritedExpiry.afterOrdinaryMessage);
+    else if (!hasRetention) await this.#hold(inheritedExpiry.applies);
+  }
+
+  /** Call when a client says that it publishes dead letters. An empty topic then keeps them as a subscription would. */
+  async expectFromClient(): Promise<void> {
+    if (this.#parts.log.entriesCount === 0) await this.#hold(inheritedExpiry.applies);
+  }
+
+  /** Runs for every message that is not a dead letter. */
+  ordinaryMessagePublished(): void {
+    const cursor = this.#cursor;
+    if (cursor?.properties.get(inheritedExpiryKey) !== inheritedExpiry.afterOrdinaryMessage) return;
+    this.#setInheritedExpiry(cursor, true);
+  }
+
+  /**
+   * Runs before every message of a topic that is named like a dead-letter topic. A role that merely produces must not
+   * escape the namespace's expiry by inventing such a name, nor make real dead letters expire.
+   */
+  publishingUnderName({ mayBeDeadLetter, isAppending }: { mayBeDeadLetter: boolean; isAppending: boolean }): void {
+    if (this.#cursor === undefined || mayBeDeadLetter === this.isExemptFromExpiry) return;
+    if (mayBeDeadLetter || (!isAppending && this.#parts.log.entriesCount === 0)) this.#setInheritedExpiry(this.#cursor, !mayBeDeadLetter);
+  }
+
+  #setInheritedExpiry(cursor: Cursor, applies: boolean): void {
+    const properties = new Map(cursor.properties).set(inheritedExpiryKey, inheritedExpiry.applies);
+    if (!applies) properties.delete(inheritedExpiryKey);
+    cursor.setProperties(properties);
+    // New deletion rules replace the publish control, which is in use right now.
+    this.#parts.host.clock.endOfTurn(() => this.#parts.marked());
+  }
+
+  async #hold(expiry?: bigint): Promise<void> {
+    const cursor = await holdDeadLetters(this.#parts.log);
+    if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.name.full, 'it is being closed');
+    if (this.#cursor !== undefined) return;
+    if (expiry !== undefined) cursor.setProperties(new Map(cursor.properties).set(inheritedExpiryKey, expiry));
+    this.#cursor = cursor;
+    this.#redrive = new Redrive(this.#parts, cursor);
+    this.#parts.marked();
+    await cursor.flush();
+  }
+
+  async redrive(request: RedriveRequest): Promise<void> {
+    if (this.#redrive === undefined && !(await this.#endsWithDeadLetter())) throw topicErrors.NO_DEAD_LETTERS(this.#parts.name.full);
+    await this.#hold();
+    await this.#redrive?.start(request);
+  }
+
+  async cancelRedrive(): Promise<void> {
+    await this.#redrive?.cancel();
+  }
+
+  get hasPendingWork(): boolean {
+    return this.pendingCount > 0;
+  }
+
+  evict(upTo: Position): void {
+    this.#parts.log.cursors.get(deadLetterCursor)?.acknowledgeUpTo(upTo);
+  }
+
+  truncate(upTo: Position): void {
+    this.evict(upTo);
+  }
+
+  stop(): void {
+    this.#isClosed = true;
+    this.#redrive?.close();
+  }
+
+  /** Recognizes a dead-letter topic with a custom name that a client or an earlier release has filled. */
+  async #endsWithDeadLetter(): Promise<boolean> {
+    const { host, name, log } = this.#parts;
+    const entry = await log.readOne(log.lastConfirmed);
+    const letter = entry && (await firstLetterIn({ clock: host.clock, owner: name.tenant }, entry.position, decodeMessage(entry.payload)));
+    return letter !== undefined && originTopicOf(letter) !== undefined;
+  }
+}

@@ -1,0 +1,29 @@
+import type { Letter, MessageRef } from '../../common/contract/dead-letters.js';
+import { chunkFactsOf, refText } from '../../common/payloads/letter-format.js';
+import type { Cursor } from '../../storage/managed-ledger-api.js';
+import { ChunkGroups } from '../subscriptions/chunk-groups.js';
+
+/** Picks the letters that a redrive names, or all of them. The id of any chunk selects all chunks of its message. */
+export class LetterSelection {
+  /** Named chunks whose message has not ended yet. */
+  readonly incompleteIds = new Set<string>();
+  readonly #messageIds: readonly string[] | undefined;
+  readonly #chunks: ChunkGroups;
+
+  constructor(messageIds: readonly string[] | undefined, source: Cursor) {
+    this.#messageIds = messageIds;
+    this.#chunks = new ChunkGroups(source);
+  }
+
+  /** Takes the letters in log order, and returns those to move now. */
+  add({ position, message }: Letter): MessageRef[] {
+    if (this.#messageIds === undefined) return [position];
+    if (this.#messageIds.includes(refText(position))) this.incompleteIds.add(refText(position));
+    const leading = message.metadata.chunkId === undefined ? [] : this.#chunks.add(position, chunkFactsOf(message))?.leading;
+    if (leading === undefined) return [];
+    const positions = [...leading, position];
+    const named = positions.map(refText).filter((id) => this.incompleteIds.has(id));
+    for (const id of named) this.incompleteIds.delete(id);
+    return named.length > 0 ? positions : [];
+  }
+}

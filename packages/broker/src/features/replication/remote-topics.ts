@@ -1,0 +1,95 @@
+import { partitionedTopicOf, type TopicName, topicUrlPath } from '@daybook/proto';
+import type { Clock, Logger } from '@daybook/runtime';
+import { within } from '@daybook/runtime/internal';
+import { KeyedSlots } from '../../cluster/quotas/keyed-slots.js';
+import type { BrokerApi } from '../../common/contract/broker.js';
+import { remoteErrors } from './remote/errors.js';
+import { callRemoteAdmin, type RemoteResponse, refusalIn } from './remote/remote-admin.js';
+
+/** How long an admin call waits for remote clusters. */
+const spreadWaitMaxMs = 2000;
+const attemptsPerClusterMax = 8;
+
+export interface RemoteTopicsParts {
+  readonly broker: Pick<BrokerApi, 'directory' | 'partitionedTopics' | 'settings'>;
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'info'>;
+  readonly stop?: AbortSignal | undefined;
+}
+
+/** Creates partitioned topics in remote clusters, and adds partitions to them. */
+export class RemoteTopics {
+  readonly #parts: RemoteTopicsParts;
+  /** All partitions of a topic share one attempt. */
+  readonly #attempts = new Map<string, Promise<RemotePartitions>>();
+  readonly #slots: KeyedSlots;
+
+  constructor(parts: RemoteTopicsParts) {
+    this.#parts = parts;
+    this.#slots = new KeyedSlots(parts.clock, { slotsMax: attemptsPerClusterMax });
+  }
+
+  /**
+   * Resolves once the remote cluster has this partition, or all partitions of this topic. Otherwise a remote Pulsar would create a
+   * partition as a plain topic. Does nothing for a plain topic, or if topic creation is off or the cluster has no REST address.
+   */
+  async prepare(cluster: string, name: TopicName): Promise<void> {
+    const { directory, partitionedTopics, settings } = this.#parts.broker;
+    const whole = partitionedTopicOf(name);
+    const topic = await partitionedTopics.find(whole);
+    if (topic === undefined || topic.isDeleting || !(await settings.isEnabled('createTopicToRemoteClusterForReplication'))) return;
+    const record = await directory.cluster(cluster);
+    if (record === undefined) throw remoteErrors.CLUSTER_INVALID(cluster, 'it does not exist');
+    if (!record.serviceUrl && !record.serviceUrlTls) return;
+    const key = `${cluster} ${whole.full} ${topic.partitions}`;
+    let attempt = this.#attempts.get(key);
+    if (attempt === undefined) {
+      const { clock, stop } = this.#parts;
+      const call: Call = (method, query, body) =>
+        callRemoteAdmin(clock, cluster, record, { method, path: `${topicUrlPath(whole)}/partitions${query}`, body, stop });
+      attempt = this.#slots.run(cluster, () => raisePartitions(call, topic.partitions)).finally(() => this.#attempts.delete(key));
+      this.#attempts.set(key, attempt);
+    }
+    const { count, refusal } = await attempt;
+    if (refusal !== undefined && count <= (name.partition ?? topic.partitions - 1)) throw refusal;
+  }
+
+  /** Prepares a topic in all of its remote clusters, but waits only briefly. Never rejects: replicators try again before they connect. */
+  async spread(name: TopicName): Promise<void> {
+    const { broker, clock, logger } = this.#parts;
+    const spreading = async (): Promise<void> => {
+      await Promise.all((await broker.directory.remoteClustersOf(name)).map((cluster) => this.prepare(cluster, name).catch(failed(cluster))));
+    };
+    const failed = (cluster?: string) => (error: unknown) =>
+      logger.info({ topic: name.full, cluster, error }, 'could not create the partitions in a remote cluster: its replicators will try again');
+    await within(clock, spreadWaitMaxMs, spreading().catch(failed()));
+  }
+}
+
+type Call = (method: string, query: string, body?: number) => Promise<RemoteResponse>;
+
+interface RemotePartitions {
+  readonly count: number;
+  /** Why there are fewer than wanted. */
+  readonly refusal?: Error;
+}
+
+async function raisePartitions(call: Call, wantedCount: number): Promise<RemotePartitions> {
+  const read = async (): Promise<number> => {
+    const response = await call('GET', '');
+    if (response.status !== 200 && response.status !== 404) throw refusalIn(response, 'count the partitions');
+    return response.status === 404 ? 0 : Number(/"partitions"\s*:\s*(\d+)/.exec(response.text)?.[1] ?? 0);
+  };
+  let count = await read();
+  for (let isRetry = false; count < wantedCount; isRetry = true) {
+    const isNew = count === 0;
+    const response = await (isNew ? call('PUT', '?createLocalTopicOnly=true', wantedCount) : call('POST', '?updateLocalTopicOnly=true', wantedCount));
+    if (response.status < 300) return { count: wantedCount };
+    // Another broker may have been faster.
+    const before = count;
+    count = await read();
+    if (count < wantedCount && (isRetry || count === before))
+      return { count, refusal: refusalIn(response, isNew ? 'create the partitioned topic' : 'add partitions') };
+  }
+  return { count };
+}

@@ -1,0 +1,55 @@
+import { comparePositions, type Position } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { MessageIds, SkipTarget } from '../../common/contract/topic.js';
+import { type Cursor, justBefore, type ManagedLedger } from '../../storage/managed-ledger-api.js';
+import type { TopicReplicator } from './topic-replicator.js';
+
+/** Skipping and expiry on a replicator's cursor, in the form that subscriptions offer them. Both count entries. */
+export class ReplicatorBacklog {
+  readonly cursor: Cursor;
+  readonly #replicator: TopicReplicator;
+  readonly #log: ManagedLedger;
+  readonly #clock: Clock;
+
+  constructor(replicator: TopicReplicator, log: ManagedLedger, clock: Clock) {
+    this.cursor = replicator.cursor;
+    this.#replicator = replicator;
+    this.#log = log;
+    this.#clock = clock;
+  }
+
+  async expire(upTo: MessageIds): Promise<number> {
+    const count = this.#passUpTo(upTo.batchIndexes === undefined ? upTo : justBefore(upTo));
+    this.#replicator.expired.add(this.#clock.monoMs(), count, 0);
+    await this.cursor.flush();
+    return count;
+  }
+
+  async skip(what: SkipTarget): Promise<number> {
+    let count: number;
+    if (what === 'all') count = this.#passUpTo(this.#log.lastConfirmed);
+    else if (typeof what === 'number') count = await this.#skipFirst(what);
+    else if ('upTo' in what) count = this.#passUpTo(what.upTo);
+    else if ('messagesCount' in what) throw topicErrors.UNSUPPORTED("Skipping a part of a replicator's batch (exact=true)");
+    else count = Number(this.cursor.acknowledge(what));
+    this.#replicator.wake();
+    await this.cursor.flush();
+    return count;
+  }
+
+  async #skipFirst(count: number): Promise<number> {
+    const log = this.#log;
+    let skippedCount = 0;
+    while (skippedCount < count && this.cursor.backlog > 0 && this.cursor.acknowledge(log.next(this.cursor.markDelete)))
+      if (++skippedCount % 10_000 === 0) await this.#clock.sleep(0);
+    return skippedCount;
+  }
+
+  #passUpTo({ ledgerId, entryId }: Position): number {
+    const { backlog, markDelete } = this.cursor;
+    if (comparePositions({ ledgerId, entryId }, markDelete) > 0) this.cursor.acknowledgeUpTo({ ledgerId, entryId });
+    this.#replicator.wake();
+    return backlog - this.cursor.backlog;
+  }
+}

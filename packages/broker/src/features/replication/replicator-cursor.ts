@@ -1,0 +1,93 @@
+import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
+import type { Random } from '@daybook/runtime';
+import { replicatorPrefix } from '../../common/contract/replication.js';
+import { incarnationKey } from '../../storage/cursor-kinds.js';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
+
+/* Cursor properties. Persisted. */
+/** Nothing from a later ledger has been sent. */
+const sentLedgerKey = 'daybook.sentLedger';
+/** The last entry that the remote refused. */
+const refusedLedgerKey = 'daybook.refusedLedger';
+const refusedEntryKey = 'daybook.refusedEntry';
+
+/** Creates a replicator's cursor. If a subscription from an earlier release has its name, a `+` is appended, which no cluster name has. */
+export function openReplicatorCursor(log: ManagedLedger, cluster: string, start: Position): Promise<Cursor> {
+  let name = replicatorPrefix + cluster;
+  while (log.cursors.get(name)?.properties.has(incarnationKey) === false) name += '+';
+  return log.openCursor(name, start, new Map([[incarnationKey, 0n]]));
+}
+
+export function clusterOfCursor(name: string): string {
+  return name.slice(replicatorPrefix.length).replace(/\++$/, '');
+}
+
+/**
+ * A receiver drops every entry at or before the highest source position that it has had from a producer name. So the name
+ * includes an incarnation, which changes whenever that position says nothing about this log.
+ */
+export class Incarnation {
+  readonly #cursor: Cursor;
+  readonly #random: Random;
+  /** No later entry has been sent. */
+  #sentUpTo: Position;
+  /** The `sentLedger` that is known to be durable. */
+  #preparedLedgerId = -1;
+
+  constructor(cursor: Cursor, random: Random) {
+    this.#cursor = cursor;
+    this.#random = random;
+    this.#sentUpTo = { ledgerId: this.#number(sentLedgerKey) as LedgerId, entryId: Number.MAX_SAFE_INTEGER as EntryId };
+    if (this.#number(incarnationKey) <= 0) this.#draw();
+  }
+
+  get text(): string {
+    return this.#number(incarnationKey).toString(36);
+  }
+
+  /** The caller flushes the cursor before it uses the new name. */
+  renew(): void {
+    this.#draw();
+    // The remote has no position under the new name, so from now on its duplicates are real.
+    this.#sentUpTo = { ...this.#sentUpTo, ledgerId: Number.MAX_SAFE_INTEGER as LedgerId };
+    if (this.#number(refusedLedgerKey) >= 0) this.#set({ [refusedEntryKey]: -1 });
+  }
+
+  isPrepared(ledgerId: LedgerId): boolean {
+    return ledgerId <= this.#preparedLedgerId;
+  }
+
+  /** Must resolve before the first entry of a ledger is sent. */
+  async prepare(ledgerId: LedgerId): Promise<void> {
+    if (ledgerId > this.#number(sentLedgerKey)) this.#set({ [sentLedgerKey]: ledgerId });
+    await this.#cursor.flush();
+    this.#preparedLedgerId = Math.max(this.#preparedLedgerId, ledgerId);
+  }
+
+  /** Notes a send, and returns true if the remote cannot have this entry yet. */
+  sending(position: Position): boolean {
+    if (comparePositions(position, this.#sentUpTo) <= 0)
+      return position.ledgerId === this.#number(refusedLedgerKey) && position.entryId === this.#number(refusedEntryKey);
+    this.#sentUpTo = position;
+    return true;
+  }
+
+  /** The remote may have stored later entries, and would then take this one for a duplicate. */
+  refused({ ledgerId, entryId }: Position): void {
+    if (ledgerId !== this.#number(refusedLedgerKey) || entryId !== this.#number(refusedEntryKey))
+      this.#set({ [refusedLedgerKey]: ledgerId, [refusedEntryKey]: entryId });
+  }
+
+  #draw(): void {
+    this.#set({ [incarnationKey]: 1 + this.#random.u32() * 2 ** 16 + (this.#random.u32() >>> 16) });
+  }
+
+  #number(key: string): number {
+    return Number(this.#cursor.properties.get(key) ?? -1);
+  }
+
+  #set(values: Readonly<Record<string, number>>): void {
+    const changed = Object.entries(values).map(([key, value]) => [key, BigInt(value)] as const);
+    this.#cursor.setProperties(new Map([...this.#cursor.properties, ...changed]));
+  }
+}

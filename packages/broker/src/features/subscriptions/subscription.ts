@@ -1,0 +1,489 @@
+import { comparePositions, type Position } from '@daybook/proto';
+import { invariant } from '@daybook/runtime';
+import { topicErrors } from '../../common/contract/errors.js';
+import type {
+  ConsumerSession,
+  EndReason,
+  MessageIds,
+  SeekTarget,
+  SkipTarget,
+  SubscribeOptions,
+  SubscriptionType,
+  UndeliverableReport,
+} from '../../common/contract/topic.js';
+import { countAcknowledged, RateWindow, Traffic } from '../../common/contract/traffic.js';
+import type { Cursor } from '../../storage/managed-ledger-api.js';
+import { justBefore, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } from '../../storage/managed-ledger-api.js';
+import { isHeld } from '../../storage/visibility.js';
+import { Books } from './books.js';
+import { Consumer, type ConsumerOwner, randomConsumerName } from './consumer.js';
+import type { DelayedDelivery } from './delayed-delivery.js';
+import { Deliveries } from './deliveries.js';
+import { DispatchLoop } from './dispatch-loop.js';
+import type { Dispatcher } from './dispatcher.js';
+import { newDispatcher } from './dispatchers.js';
+import type { EntryReader } from './entry-reader.js';
+import { explain, type Obstacle } from './explain.js';
+import { ReplicationRole } from './replication-role.js';
+import { SeekTargets } from './seek-targets.js';
+import { Settlement } from './settlement.js';
+import type { SubscriptionParts } from './subscription-parts.js';
+import type { Throttle } from './throttle.js';
+import { TrimmedAcks } from './trimmed-acks.js';
+import { Undeliverable } from './undeliverable.js';
+import { baselineOf } from './view-position.js';
+
+/**
+ * A read position in a topic (cursor), its consumers (dispatcher), and the books between them: every unacknowledged message is either not yet read,
+ * held by exactly one consumer, waiting for its redelivery time, or ready to go out again.
+ */
+export class Subscription implements ConsumerOwner {
+  readonly name: string;
+  readonly cursor: Cursor;
+  readonly traffic = new Traffic();
+  readonly throttle: Throttle;
+  readonly settlement: Settlement;
+  lastMarkDeleteAdvancedMs = 0;
+  /** Messages that were there before it began at the end; 0 when it did not, or that is not known any more. */
+  earlierCount = 0;
+  /** Undefined if it was loaded with its topic. */
+  createdMs: number | undefined;
+  expiredCount = 0;
+  readonly expireRate = new RateWindow();
+  lastExpiredMs = 0;
+  readonly #parts: SubscriptionParts;
+  readonly #books: Books;
+  readonly #deliveries: Deliveries;
+  readonly #loop: DispatchLoop;
+  /** Both are created on first use. */
+  #undeliverable: Undeliverable | undefined;
+  #trimmedAcks: TrimmedAcks | undefined;
+  #unusedSinceMs: number;
+
+  #isClosed = false;
+  #replicationRole: ReplicationRole | undefined;
+  #seekTargets: SeekTargets | undefined;
+
+  constructor(parts: SubscriptionParts) {
+    this.name = parts.name;
+    this.cursor = parts.cursor;
+    this.#parts = parts;
+    this.#books = new Books(parts.cursor);
+    this.settlement = new Settlement(parts, this.#books, this);
+    this.#deliveries = new Deliveries(parts, this.#books, this.settlement);
+
+    this.#unusedSinceMs = parts.clock.monoMs();
+    this.#loop = new DispatchLoop(parts, this.#books, this.#deliveries, this.settlement, this.traffic);
+    this.throttle = this.#loop.throttle;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** The type of the connected consumers, or of the last ones; undefined before the first. */
+  get type(): SubscriptionType | undefined {
+    return this.#dispatcher?.type;
+  }
+
+  get consumers(): readonly Consumer[] {
+    return this.#dispatcher?.consumers ?? [];
+  }
+
+  get activeConsumer(): Consumer | undefined {
+    return this.#dispatcher?.activeConsumer;
+  }
+
+  /** Ready to go out again. */
+  get replayCount(): number {
+    return this.#books.redelivery.readyCount;
+  }
+
+  /** Read, and not to be delivered before their time. */
+  get delayed(): Pick<DelayedDelivery, 'count' | 'bytesCount'> {
+    return this.#loop.delayed;
+  }
+
+  /** Delivered by a connected consumer's count: held, or given back and not yet due. */
+  get unackedCount(): number {
+    let count = 0;
+    for (const consumer of this.consumers) count += consumer.heldCount + consumer.waitingCount;
+    return count;
+  }
+
+  get missedCount(): number {
+    return this.#loop.missedCount;
+  }
+
+  get undeliverableCount(): number {
+    return this.#undeliverable?.count ?? 0;
+  }
+
+  /** How many unacknowledged messages one consumer may hold. */
+  get unackedPerConsumerMax(): number {
+    const { unackedPerConsumerMax, unackedPerSubscriptionMax } = this.#parts.host.limits;
+    return this.#dispatcher?.isOrdered ? Number.POSITIVE_INFINITY : Math.min(unackedPerConsumerMax, unackedPerSubscriptionMax);
+  }
+
+  get isBlockedOnUnacked(): boolean {
+    return this.consumers.length > 0 && this.#books.count >= this.#deliveries.unackedMax;
+  }
+
+  /** True until it has acknowledged the compacted view that it started with. Expiry would cost it keys that never expire. */
+  get isLoadingView(): boolean {
+    const end = baselineOf(this.cursor) ?? (this.activeConsumer?.readsView ? this.#parts.host.compactedView?.upTo : undefined);
+    return end !== undefined && comparePositions(this.cursor.markDelete, end) < 0;
+  }
+
+  /** For how long it has had no consumers, as far as this broker knows: those of a broker that was lost need time to come back. */
+  get unusedMs(): number {
+    return this.consumers.length > 0 ? 0 : this.#parts.clock.monoMs() - this.#unusedSinceMs;
+  }
+
+  get reader(): Pick<EntryReader, 'position' | 'isReading' | 'isReadingAgain' | 'isWaitingForAppend'> {
+    return this.#loop.reader;
+  }
+
+  /** Takes a place; what blocks it from others is free again the moment its consumer closes. `TOPIC_CONSUMER_BUSY`. */
+  addConsumer(options: SubscribeOptions, session: ConsumerSession): Consumer {
+    invariant(!this.#isClosed, 'consumers are added only to open subscriptions');
+    const dispatcher = this.#dispatcherFor(options.type);
+    const nowMs = this.#parts.clock.wallMs();
+    const consumer = new Consumer({
+      owner: this,
+      session,
+      options,
+      consumerName: options.consumerName ?? randomConsumerName(this.#parts.random),
+      connectedSinceMs: nowMs,
+    });
+    dispatcher.add(consumer);
+    this.#loop.serve(dispatcher);
+    if (options.flow.kind === 'window') this.traffic.lastFlowMs = nowMs;
+    this.#loop.arm();
+    this.wake();
+    return consumer;
+  }
+
+  wake(): void {
+    this.#loop.wake();
+  }
+
+  settled(): void {
+    this.#loop.reader.compacted?.advance();
+    this.wake();
+  }
+
+  permitted(consumer: Consumer): void {
+    if (consumer.isPrefetching && consumer.ackTimeoutMs > 0) this.#books.restartAckTimeout(consumer, this.#parts.clock.monoMs());
+    consumer.traffic.lastFlowMs = this.#parts.clock.wallMs();
+    this.traffic.lastFlowMs = consumer.traffic.lastFlowMs;
+    this.wake();
+  }
+
+  acknowledge(consumer: Consumer, ids: readonly MessageIds[]): void {
+    if (this.#isClosed) return;
+    const markBefore = this.cursor.markDelete;
+    let count = 0;
+    // Not delivered here is fine: whoever knows an id of this topic may acknowledge it, and it never comes.
+    for (const id of this.withChunks(ids)) count += this.#settle(id);
+    if (count === 0) return;
+    this.#countAcknowledged(count, [consumer.traffic, this.traffic]);
+    if (comparePositions(this.cursor.markDelete, markBefore) !== 0) this.lastMarkDeleteAdvancedMs = this.traffic.lastAckedMs;
+  }
+
+  #countAcknowledged(count: number, traffics: Traffic[]): void {
+    countAcknowledged(count, this.#parts.clock, traffics);
+    if (count > 0) this.replicationRole.acknowledged();
+  }
+
+  /** Adds the leading chunks to the ids of delivered last chunks. */
+  withChunks(ids: readonly MessageIds[], purpose: 'ack' | 'nack' = 'ack'): readonly MessageIds[] {
+    return this.#deliveries.chunks?.expand(ids, purpose) ?? ids;
+  }
+
+  /** Everything up to and including this message. An id that is none here has no effect. */
+  acknowledgeUpTo(consumer: Consumer, position: MessageIds): void {
+    const { log } = this.#parts;
+    const isStored = comparePositions(log.next(log.previous(position)), position) === 0 && comparePositions(position, log.lastConfirmed) <= 0;
+    if (this.#isClosed || !(isStored || this.isOnlyInView(position))) return;
+    const count = this.#passUpTo(position);
+    if (count > 0) this.#countAcknowledged(count, [consumer.traffic, this.traffic]);
+  }
+
+  /** Resolves when every acknowledgement so far survives a failover. */
+  async persistAcknowledgements(): Promise<void> {
+    if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
+    const { properties, isDurable } = this.cursor;
+    if (isDurable && !properties.has(storesAllBatchesKey)) this.cursor.setProperties(new Map(properties).set(storesAllBatchesKey, 1n));
+    await this.#trimmedAcks?.applied();
+    await this.cursor.flush();
+  }
+
+  /** Applies the acknowledgements of a committed transaction. Durable when it resolves. */
+  async commit(acks: readonly { readonly message: MessageIds; readonly isCumulative: boolean }[]): Promise<void> {
+    const { properties } = this.cursor;
+    if (!properties.has(storesAllBatchesKey) && acks.some(({ message }) => message.batchIndexes !== undefined))
+      this.cursor.setProperties(new Map(properties).set(storesAllBatchesKey, 1n));
+    let count = 0;
+    for (const { message, isCumulative } of acks) count += isCumulative ? this.#passUpTo(message) : this.#settle(message);
+    this.#countAcknowledged(count, [this.traffic]);
+    if (this.#trimmedAcks !== undefined) await this.#trimmedAcks.applied();
+    await this.cursor.flush();
+  }
+
+  /** The transaction that acknowledged these messages has aborted. */
+  redeliver(ids: readonly MessageIds[]): void {
+    for (const id of ids) {
+      this.#track(id);
+      this.#books.restore(id);
+      this.#deliveries.chunks?.reopen(id);
+    }
+    this.wake();
+  }
+
+  reportUndeliverable(report: UndeliverableReport): void {
+    this.#undeliverable ??= new Undeliverable(this.cursor);
+    this.#undeliverable.add(report);
+    for (const position of report.positions) this.#books.freeSlots(position);
+    this.wake();
+  }
+
+  /** What is older than an operator or a policy wants is passed. Durable when it resolves, with how many messages there were. */
+  async expire(upTo: MessageIds): Promise<number> {
+    const count = this.#passUpTo(upTo);
+    if (count > 0) {
+      this.replicationRole.resign();
+      this.#loop.recountDelayed(count);
+      this.expiredCount += count;
+      this.expireRate.add(this.#parts.clock.monoMs(), count, 0);
+      this.lastExpiredMs = this.#parts.clock.wallMs();
+    }
+    await this.cursor.flush();
+    return count;
+  }
+
+  get replicationRole(): ReplicationRole {
+    this.#replicationRole ??= new ReplicationRole(this.cursor);
+    return this.#replicationRole;
+  }
+
+  /** Acknowledges what was consumed in another cluster. */
+  follow(upTo: Position): void {
+    this.#unusedSinceMs = this.#parts.clock.monoMs();
+    const count = comparePositions(upTo, this.cursor.markDelete) > 0 && this.replicationRole.accepts(upTo) ? this.#passUpTo(upTo) : 0;
+    if (count === 0) return;
+    this.replicationRole.resign();
+    this.#loop.recountDelayed(count);
+  }
+
+  /** Begins there again, whatever was acknowledged. Nobody holds anything then; the consumers stay. Durable when it resolves. */
+  async seek(to: SeekTarget): Promise<void> {
+    this.#seekTargets ??= new SeekTargets(this.#parts);
+    const number = this.#seekTargets.begin();
+    const { start, move } = await this.#parts.host.placeOf(to);
+    const { log } = this.#parts;
+    while (this.cursor.isDurable && log.trimInFlight !== undefined) await log.trimInFlight;
+    if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
+    if (!this.#seekTargets.tryApply(number)) return this.cursor.flush();
+    const sessions = this.consumers.map(({ session, heldCount }) => ({ session, heldCount }));
+    this.settlement.cancelSkips();
+    this.#books.forgetUpTo(undefined);
+    this.#loop.delayed.clear();
+    this.#deliveries.deadLetters?.forget();
+    this.#trimmedAcks?.clear();
+    const from = this.cursor.markDelete;
+    this.replicationRole.resign();
+    const isDurable = move(this.cursor);
+    this.replicationRole.rewound(from);
+    this.#loop.rewind();
+    this.#loop.reader.retry(Number.POSITIVE_INFINITY);
+    for (const { session, heldCount } of sessions) session.repositioned?.(start, heldCount);
+    await isDurable;
+  }
+
+  /** Starts a chunked message at its first chunk. */
+  async seekWholeMessage(to: SeekTarget): Promise<void> {
+    if (typeof to === 'string' || !('position' in to) || !to.isInclusive || to.position.batchIndexes !== undefined) return this.seek(to);
+    this.#seekTargets ??= new SeekTargets(this.#parts);
+    const position = await this.#seekTargets.startOf(to.position);
+    if (position !== undefined) await this.seek({ ...to, position });
+  }
+
+  /** Acknowledges messages on an operator's request. Durable when it resolves, with how many were skipped. */
+  async skip(what: SkipTarget): Promise<number> {
+    if (this.cursor.backlog > 0) this.replicationRole.resign();
+    let skippedCount: number;
+    if (what === 'all') skippedCount = this.#passUpTo(this.#parts.log.lastConfirmed);
+    else if (typeof what === 'number') skippedCount = await this.settlement.skip(what, 'entries');
+    else if ('upTo' in what) skippedCount = this.#passUpTo(what.upTo);
+    else if ('messagesCount' in what) skippedCount = await this.settlement.skip(what.messagesCount, 'messages');
+    else skippedCount = this.settlement.settle(what);
+    this.#loop.recountDelayed(skippedCount);
+    this.#loop.reader.retry(Number.POSITIVE_INFINITY);
+    this.wake();
+    await this.cursor.flush();
+    return skippedCount;
+  }
+
+  negativeAcknowledge(consumer: Consumer, ids: readonly MessageIds[] | 'all', askedMs: number | undefined): void {
+    if (this.#isClosed) return;
+    const nowMs = this.#parts.clock.monoMs();
+    if (ids !== 'all') {
+      for (const id of this.withChunks(ids, 'nack')) {
+        this.#track(id);
+        this.#books.giveBack(id, consumer, nowMs, askedMs);
+      }
+    } else if (consumer === this.activeConsumer && consumer.needsRewind) this.#loop.rewind();
+    else this.#books.giveBackAll(consumer, nowMs, askedMs);
+    this.#loop.arm();
+    this.wake();
+  }
+
+  async unsubscribe(consumer: Consumer): Promise<void> {
+    if (this.consumers.length > 1) throw topicErrors.SUBSCRIPTION_IN_USE();
+    consumer.close();
+    // A transient one went with its last consumer.
+    if (!this.#isClosed) await this.#parts.host.remove(this.name);
+  }
+
+  isAtEnd(consumer: Consumer): boolean {
+    const { log } = this.#parts;
+    const { position, compacted } = this.#loop.reader;
+    if (log.terminatedAt === undefined) return false;
+    if (!consumer.needsRewind || consumer !== this.activeConsumer)
+      return !this.#loop.isInView && this.cursor.backlog <= this.#books.entriesHeldBy(consumer);
+    return !compacted?.covers(position) && log.countBetween(position, log.lastConfirmed) + this.#books.redelivery.count === 0;
+  }
+
+  hasBacklogFor(consumer: Consumer): boolean {
+    return (this.#books.dispatcher?.activeConsumer ?? consumer) === consumer && this.#loop.hasWork;
+  }
+
+  hasPassed(position: Position): boolean {
+    const { markDelete } = this.cursor;
+    return this.#loop.isInView ? comparePositions(markDelete, position) >= 0 : comparePositions(this.#parts.log.next(markDelete), position) > 0;
+  }
+
+  /** True for a trimmed position that this subscription may have read from the compacted view. */
+  isOnlyInView(position: Position): boolean {
+    return this.cursor.properties.has(keepsTrimmedKey) && position.entryId >= 0 && precedesTrimmed(this.#parts.log, justBefore(position));
+  }
+
+  closed(consumer: Consumer, isClean: boolean): void {
+    this.#dispatcher?.remove(consumer);
+    if (this.#isClosed) return;
+    this.#books.takeBack(consumer, { isFailure: !isClean });
+    this.#books.disown(consumer);
+    if (this.consumers.length === 0) this.#unusedSinceMs = this.#parts.clock.monoMs();
+    if (this.consumers.length === 0 && !this.cursor.isDurable) {
+      this.#shutDown();
+      this.#parts.host.abandoned(this.name);
+      return;
+    }
+    this.#loop.arm();
+    this.wake();
+  }
+
+  /** Ends all sessions; nothing moves any more. The cursor is left to the topic. */
+  close(reason: EndReason): void {
+    if (this.#isClosed) return;
+    this.#shutDown();
+    for (const consumer of [...this.consumers]) consumer.end(reason);
+  }
+
+  /** What blocks it right now; empty when it moves. */
+  explain(): Obstacle[] {
+    const { consumerName: consumer = '', filteredCount = 0 } = this.activeConsumer ?? {};
+    const count = Math.min(filteredCount, this.cursor.backlog - this.#books.count);
+    const filtered: Obstacle[] = count > 0 ? [{ kind: 'outside-key-ranges', consumer, count }] : [];
+    const undelivered = this.#undeliverable?.explain() ?? [];
+    // Such messages count as held, but no consumer can acknowledge them.
+    const areAllStuck = undelivered.some((one) => one.kind === 'undeliverable' && one.count >= this.#books.heldCount);
+    return [...this.#dispatchObstacles().filter(({ kind }) => kind !== 'all-delivered' || !areAllStuck), ...filtered, ...undelivered];
+  }
+
+  #dispatchObstacles(): Obstacle[] {
+    const dueMs = this.#books.nextRedeliveryMs;
+    const {
+      host: { transactions },
+      log,
+    } = this.#parts;
+    // Without a consumer nothing is read, so the reader never reaches the transaction.
+    const isHeldBack = this.cursor.backlog > 0 && (this.consumers.length === 0 || isHeld(log, log.next(this.#loop.reader.position)));
+    return explain({
+      heldBy: isHeldBack ? transactions?.heldBy : undefined,
+      reservedBy: transactions?.reserved.get(this.name)?.anyHolder,
+      backlogCount: Math.max(this.cursor.backlog, this.#loop.isInView ? this.#books.count + 1 : 0),
+      earlierCount: this.traffic.messagesOutCount + this.expiredCount === 0 ? this.earlierCount : 0,
+      heldCount: this.#books.heldCount,
+      readyCount: this.#books.redelivery.readyCount,
+      waitingCount: this.#books.waitingCount,
+      nextDueInMs: dueMs === undefined ? undefined : Math.max(0, dueMs - this.#parts.clock.monoMs()),
+      unackedMax: this.#deliveries.unackedMax,
+      consumers: this.consumers.map((consumer) => ({
+        name: consumer.consumerName,
+        permitsAvailable: consumer.permits.available,
+        isWritable: consumer.isWritable,
+        heldCount: consumer.heldCount,
+        unackedMax: consumer.unackedMax,
+      })),
+      handingOver: this.#dispatcher?.handingOver?.consumerName,
+      keyWaits: (this.#dispatcher?.keyWaits?.() ?? []).map(({ holder, ...wait }) => ({ consumer: holder.consumerName, ...wait })),
+      delayedCount: this.#loop.delayed.count,
+      delayedUntilMs: this.#loop.delayed.nextDueMs,
+      deadLetters: { count: this.#books.leavingCount, failure: this.#deliveries.deadLetters?.failure },
+      readFailure: this.#loop.reader.failure,
+      isWaitingForMemory: this.#loop.reader.isWaitingForMemory,
+      rate: this.throttle.limitedBy,
+    });
+  }
+
+  get #dispatcher(): Dispatcher | undefined {
+    return this.#books.dispatcher;
+  }
+
+  #dispatcherFor(type: SubscriptionType): Dispatcher {
+    const current = this.#dispatcher;
+    if (current?.type === type) return current;
+    if (current !== undefined && current.consumers.length > 0) {
+      throw topicErrors.CONSUMER_BUSY(
+        `Subscription is of different type. Active subscription type of '${current.type}' is different than the connecting consumer's type '${type}'.`,
+      );
+    }
+    return newDispatcher(type, this.#parts);
+  }
+
+  /** A consumer's acknowledgement. Returns how many messages were unacknowledged. */
+  #settle(id: MessageIds): number {
+    if (!this.isOnlyInView(id) || this.#books.has(id) || this.cursor.isAcknowledged(id)) return this.settlement.settle(id);
+    this.#trimmedAcks ??= new TrimmedAcks(this.#parts.host, this.settlement);
+    this.#trimmedAcks.add(id);
+    return 0;
+  }
+
+  /** Enters a message in the books that was delivered without them, so that it can be redelivered alone. */
+  #track({ ledgerId, entryId }: Position): void {
+    const consumer = this.activeConsumer;
+    const position = { ledgerId, entryId };
+    if (!consumer?.hasUntracked || this.#books.has(position) || this.cursor.isAcknowledged(position)) return;
+    const isDelivered =
+      comparePositions(position, this.#loop.reader.position) <= 0 && this.#parts.log.countBetween(justBefore(position), position) === 1;
+    if (isDelivered) this.#books.holdWithoutSlot(position, consumer);
+  }
+
+  /** Returns how many messages of these were unacknowledged. */
+  #passUpTo(id: MessageIds): number {
+    const count = this.settlement.settleUpTo(id);
+    if (comparePositions(this.#loop.reader.position, this.cursor.markDelete) < 0) this.#loop.readAgainFrom(this.cursor.markDelete);
+
+    if (count > 0) this.lastMarkDeleteAdvancedMs = this.#parts.clock.wallMs();
+    return count;
+  }
+
+  #shutDown(): void {
+    this.#isClosed = true;
+    this.#loop.close();
+    this.#trimmedAcks?.clear();
+    this.#deliveries.deadLetters?.close();
+  }
+}

@@ -1,0 +1,86 @@
+import type { TopicName } from '@daybook/proto';
+import { parseTopicName } from '@daybook/proto';
+import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.js';
+import type { BrokerConfig } from '../../common/config/config.js';
+import type { BrokerApi } from '../../common/contract/broker.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { Topic } from '../../common/contract/topic.js';
+import type {
+  CoordinatorCalls,
+  ParticipantCalls,
+  TransactionCallBody,
+  TransactionCalls,
+  TransactionId,
+  TransactionRequest,
+  Transactions,
+} from '../../common/contract/transactions.js';
+import { checkParticipant, coordinatorsTopic, transactionErrors } from '../../common/contract/transactions.js';
+import type { CoordinatorRules } from './coordinator-state.js';
+
+export interface ClusterTransactionsParts {
+  readonly config: BrokerConfig;
+  readonly broker: Pick<BrokerApi, 'cluster' | 'features' | 'partitionedTopics' | 'topics'> & { readonly quotas: Pick<TenantQuotas, 'account'> };
+}
+
+/** Every persistent topic is one. */
+type TransactionalTopic = Topic & { readonly transactions: ParticipantCalls & { coordinator(): Promise<CoordinatorCalls> } };
+
+/** Routes calls to coordinators and participants, on this broker or another. */
+export class ClusterTransactions implements Transactions {
+  readonly rules: CoordinatorRules;
+  readonly #parts: ClusterTransactionsParts;
+
+  constructor(parts: ClusterTransactionsParts) {
+    const { config } = parts;
+    this.#parts = parts;
+    this.rules = {
+      openMax: config.maxActiveTransactionsPerCoordinator || Number.POSITIVE_INFINITY,
+      timeoutMaxMs: config.transactionMaxTimeoutMs,
+      isSuperuser: (role) => !config.authenticationEnabled || (role !== undefined && config.superUserRoles.includes(role)),
+      tenantRefusal: (tenant, openCount) => {
+        const account = parts.broker.quotas.account(tenant);
+        const max = account?.quotas.maxOpenTransactions;
+        return max && openCount >= max ? transactionErrors.QUOTA_REACHED(account.refuse('maxOpenTransactions')) : undefined;
+      },
+    };
+  }
+
+  async coordinatorsCount(): Promise<number> {
+    const { partitionedTopics } = this.#parts.broker;
+    this.#checkEnabled();
+    const found = await partitionedTopics.find(coordinatorsTopic);
+    if (found !== undefined) return found.partitions;
+    await partitionedTopics.create(coordinatorsTopic, 1, new Map(), { role: undefined, address: '' }).catch((error: unknown) => {
+      if (!topicErrors.EXISTS.is(error)) throw error;
+    });
+    return 1;
+  }
+
+  call<N extends keyof TransactionCalls>(topic: TopicName, name: N, body: TransactionCallBody<N>): ReturnType<TransactionCalls[N]> {
+    return this.#parts.broker.cluster.at({ name: topic }).call('transaction', name, body as never) as ReturnType<TransactionCalls[N]>;
+  }
+
+  async serve({ name, body, topic: full }: TransactionRequest, topic: TopicName = parseTopicName(full)): Promise<unknown> {
+    if (name === 'acknowledge' || name === 'complete' || name === 'inspect') {
+      checkParticipant(topic);
+      return (await this.#load(topic))[name](body as never);
+    }
+    // Transactions that have begun can always end.
+    if (name === 'begin') this.#checkEnabled();
+    const hosting = await this.#load(topic).catch((error: unknown) => {
+      const { id } = body as { id?: TransactionId };
+      throw id !== undefined && topicErrors.NOT_FOUND.is(error) ? transactionErrors.NOT_FOUND(id) : error;
+    });
+    return (await hosting.coordinator())[name](body as never);
+  }
+
+  async #load(name: TopicName): Promise<TransactionalTopic['transactions']> {
+    return ((await this.#parts.broker.topics.load(name, { create: false })) as TransactionalTopic).transactions;
+  }
+
+  #checkEnabled(): void {
+    const { config, broker } = this.#parts;
+    const refusal = config.transactionCoordinatorEnabled ? broker.features.refusal('transactions') : transactionErrors.DISABLED();
+    if (refusal !== undefined) throw refusal;
+  }
+}

@@ -1,0 +1,44 @@
+import type { Position } from '@daybook/proto';
+import { transactionOf } from '../../common/contract/transactions.js';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { entriesOf } from '../../storage/read/entries-of.js';
+import { EntryDelivery } from '../subscriptions/consumer.js';
+import type { ParticipantRecord } from './participant-state.js';
+import { fingerprintOf, ParticipantState } from './participant-state.js';
+import type { StateLogParts } from './state-log.js';
+import { StateLog } from './state-log.js';
+
+/** A property of each topic that transactions have used: a {@link Claim} as JSON. Persisted. */
+export const transactionsKey = '#transactions';
+
+interface Claim {
+  /** The end of the topic before its first transaction. */
+  readonly since: Position;
+  readonly epoch: number;
+}
+
+export interface RecoveredParticipant {
+  readonly state: ParticipantState;
+  readonly stateLog: StateLog<ParticipantRecord>;
+}
+
+/** Opens or creates a topic's transaction state. If the topic has {@link transactionsKey}, this precedes any use of it. */
+export async function recoverParticipant(parts: StateLogParts, log: ManagedLedger): Promise<RecoveredParticipant> {
+  const upTo = log.lastConfirmed;
+  const { since = upTo, epoch = 0 } = JSON.parse(log.properties.get(transactionsKey) ?? '{}') as Partial<Claim>;
+  const state = new ParticipantState(since);
+  const stateLog = await StateLog.open(parts, log, state, (all) => all.set(transactionsKey, JSON.stringify({ since, epoch: epoch + 1 })));
+  try {
+    for await (const entry of entriesOf(log, state.recordedUpTo, upTo)) {
+      const metadata = new EntryDelivery(entry).message?.metadata;
+      const id = metadata && transactionOf(metadata);
+      if (metadata !== undefined && id !== undefined)
+        stateLog.add({ type: 'published', id, fingerprint: fingerprintOf(entry.payload, metadata), position: entry.position });
+    }
+  } catch (error) {
+    await stateLog.close(error as Error);
+    throw error;
+  }
+  log.visibility = state;
+  return { state, stateLog };
+}

@@ -1,0 +1,109 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
+import type { Timer } from '@daybook/runtime';
+import { keepDescriptorReserve } from '@daybook/runtime/internal';
+import { rareWarnings } from '@daybook/runtime/real';
+import type { Listener } from '../../common/contract/broker.js';
+import type { Caller } from '../../common/contract/topic.js';
+import { callerOf } from '../shared/access.js';
+import type { ConnectionLimits } from '../shared/connection-limits.js';
+import { parseListeners } from '../shared/listeners.js';
+import type { TlsListener, TlsOptions } from '../shared/tls-listener.js';
+import { listenWithTls } from '../shared/tls-listener.js';
+import { BrokerAddresses } from './broker-addresses.js';
+import type { Arrival } from './connection.js';
+import { Connection, drainMs } from './connection.js';
+import type { BinaryParts } from './peer.js';
+
+export interface BinaryOptions {
+  /** 0: a free port. Undefined: no unencrypted listener. */
+  readonly port: number | undefined;
+  /** Takes a free port if `port` is in use. */
+  readonly mayChangePort?: boolean;
+  readonly tls?: TlsOptions | undefined;
+  /** Each as `name:pulsar://host:port`. */
+  readonly advertisedListeners?: readonly string[];
+}
+
+const tickMs = 15_000;
+
+/** Serves Pulsar's binary protocol. */
+export class BinaryFrontEnd {
+  /** Where this broker listens; empty before {@link listen}. */
+  urls: Listener = {};
+  readonly #parts: BinaryParts;
+  readonly #limits: ConnectionLimits;
+  readonly #connections = new Set<Connection>();
+  readonly server = createServer((socket) => this.#accept(socket));
+  #tls: TlsListener | undefined;
+  #timer: Timer | undefined;
+  #isClosed = false;
+
+  constructor(parts: Omit<BinaryParts, 'holders' | 'addresses'>, limits: ConnectionLimits) {
+    this.#parts = { ...parts, holders: new Map(), addresses: new BrokerAddresses(parts.broker) };
+    this.#limits = limits;
+    keepDescriptorReserve(this.server, rareWarnings(parts));
+  }
+
+  async listen(host: string, { port, mayChangePort, tls, advertisedListeners = [] }: BinaryOptions): Promise<void> {
+    const { broker, logger } = this.#parts;
+    const bind = (at: number): Promise<unknown> => once(this.server.listen({ port: at, host, backlog: 4096 }), 'listening');
+    if (port !== undefined) {
+      await bind(port).catch((error: NodeJS.ErrnoException) => (mayChangePort && error.code === 'EADDRINUSE' ? bind(0) : Promise.reject(error)));
+    }
+    this.#tls = tls && (await listenWithTls(this.server, { host, ...tls }, this.#parts));
+    const urlOf = (scheme: string, at: number | undefined): string | undefined =>
+      at === undefined ? undefined : `${scheme}://${broker.brokerId.replace(/\d+$/, String(at))}`;
+    this.urls = {
+      brokerServiceUrl: urlOf('pulsar', (this.server.address() as AddressInfo | null)?.port),
+      brokerServiceUrlTls: urlOf('pulsar+ssl', this.#tls?.port),
+    };
+    await broker.advertise({ own: this.urls, listeners: parseListeners(advertisedListeners) });
+    logger.info({ ...this.urls }, 'serving the binary protocol');
+  }
+
+  /** Takes a client connection that another broker relays. */
+  acceptRelayed(socket: Socket, client: Caller): void {
+    // A TLS socket would otherwise end its output with its input.
+    socket.allowHalfOpen = true;
+    this.#add({ socket, client, isRelayed: true, refusal: undefined });
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    const closed = Promise.all([new Promise((resolve) => this.server.close(resolve)), this.#tls?.close()]);
+    const stop = new AbortController();
+    const deadline = this.#parts.clock.sleep(drainMs, stop.signal);
+    await Promise.all([...this.#connections].map((connection) => connection.shutDown(deadline)));
+    stop.abort();
+    await closed;
+  }
+
+  #accept(socket: Socket): void {
+    this.#limits.opened(socket);
+    this.#add({
+      socket,
+      client: { ...callerOf(socket, undefined), protocol: 'binary' },
+      isRelayed: false,
+      refusal: this.#limits.refusalOfClient(socket),
+    });
+  }
+
+  #add(arrival: Arrival): void {
+    if (this.#isClosed) return void arrival.socket.destroy();
+    const connection = new Connection(this.#parts, arrival);
+    this.#connections.add(connection);
+    arrival.socket.once('close', () => this.#connections.delete(connection));
+    this.#arm();
+  }
+
+  /** One timer for all connections, and none while there are none. */
+  #arm(): void {
+    this.#timer ??= this.#parts.clock.after(tickMs, () => {
+      this.#timer = undefined;
+      for (const connection of this.#connections) connection.tick();
+      if (this.#connections.size > 0) this.#arm();
+    });
+  }
+}

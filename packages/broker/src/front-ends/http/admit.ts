@@ -1,0 +1,42 @@
+import { type TopicName, topicNameOf } from '@daybook/proto';
+import type { FastifyRequest } from 'fastify';
+import { authErrors } from '../../common/contract/auth-errors.js';
+import type { Gate, Identity, Rule, Target } from '../../common/contract/gate.js';
+import { credentialsOf } from '../shared/credentials.js';
+import { Refused } from '../shared/error-mapping.js';
+import { lookupRule } from '../shared/lookups.js';
+import { domainOf } from './call.js';
+
+/** Where Pulsar answers 401 to somebody it knows, and 403 elsewhere. */
+const refusedWith401: ReadonlySet<Rule> = new Set(['superuser', 'topic admin', 'topic user', 'producer', 'consumer']);
+
+/** Finds out who calls, and whether they may. Paths without a route tell strangers nothing. */
+export async function admit(request: FastifyRequest, gate: Pick<Gate, 'identify' | 'check'>): Promise<void> {
+  const { rule = 'known', isLookup } = request.routeOptions.config;
+  if (rule === 'anybody') return;
+  const identity = await gate.identify(credentialsOf(request.raw));
+  request.identity = identity;
+  try {
+    await gate.check(isLookup ? lookupRule(targetOf(request).topic as TopicName) : rule, identity, () => targetOf(request));
+  } catch (error) {
+    throw asPulsarRefuses(error, rule);
+  }
+}
+
+/** For the part of a route that only superusers may use. */
+export async function requireSuperuser(gate: Pick<Gate, 'check'>, identity: Identity | null): Promise<void> {
+  await gate.check('superuser', identity as Identity, () => ({})).catch((error: unknown) => Promise.reject(asPulsarRefuses(error, 'superuser')));
+}
+
+function asPulsarRefuses(error: unknown, rule: Rule): unknown {
+  return authErrors.FORBIDDEN.is(error) && refusedWith401.has(rule) ? new Refused(401, error.message, error.code) : error;
+}
+
+/** What a route's path names. */
+function targetOf({ params, originalUrl }: FastifyRequest): Target {
+  const { tenant, namespace, topic, subscription, domain = domainOf(originalUrl) } = params as Readonly<Record<string, string | undefined>>;
+  if (tenant === undefined || namespace === undefined) return { tenant };
+  const namespaceName = `${tenant}/${namespace}`;
+  if (topic === undefined) return { tenant, namespaceName };
+  return { tenant, namespaceName, topic: topicNameOf(domain, tenant, namespace, topic), subscription };
+}

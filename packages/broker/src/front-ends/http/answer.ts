@@ -1,0 +1,62 @@
+import type { IncomingMessage } from 'node:http';
+import { stringifyJson } from '@daybook/proto';
+import type { AuditTarget } from '../../common/contract/audit.js';
+import { refusalBody, retryAfterS } from '../../common/sockets/hang-up.js';
+import { Refused } from '../shared/error-mapping.js';
+
+/** What a route answers. */
+export interface Answer {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+  /** A stream comes from another broker (forward.ts). */
+  readonly body: string | Buffer | IncomingMessage | undefined;
+  /** Of an error, for the audit log. */
+  readonly code?: string | undefined;
+  readonly error?: Error;
+  /** Further fields for the audit entry of a change. */
+  readonly audited?: AuditTarget;
+}
+
+/** Answered with a plain text instead of a reason, as Pulsar's JSON parser does for bodies it cannot read. */
+export class Unreadable extends Refused {
+  constructor(text: string) {
+    super(400, text);
+  }
+}
+
+const json = { 'content-type': 'application/json' };
+
+/** JSON with 64-bit integers (bigint) as plain numbers. Only plain data is printed. */
+export function jsonAnswer(value: unknown, status = 200): Answer {
+  return { status, headers: json, body: stringifyJson(value) };
+}
+
+export function reasonAnswer(status: number, reason: string, code?: string): Answer {
+  const retryAfter = retryAfterS[status];
+  return { status, headers: retryAfter === undefined ? json : { ...json, 'retry-after': retryAfter }, body: refusalBody(status, reason, code), code };
+}
+
+/**
+ * Pulsar's Go admin client, whose user agent is `None`, cannot decode an error whose `code` is not an integer. It gets
+ * the HTTP status there. A forwarded request keeps its user agent, so the owner has already adapted a streamed body.
+ */
+export function forUserAgent(answer: Answer, userAgent: string = ''): Answer {
+  const { status, headers, body } = answer;
+  if (status < 400 || typeof body !== 'string' || headers['content-type'] !== json['content-type']) return answer;
+  if (!/^(None$|pulsar-admin-go|pulsarctl)/i.test(userAgent)) return answer;
+  return { ...answer, body: JSON.stringify({ ...(JSON.parse(body) as object), code: status }) };
+}
+
+export function textAnswer(status: number, text: string): Answer {
+  return { status, headers: { 'content-type': 'text/plain; charset=utf-8' }, body: text };
+}
+
+/** Done, nothing to say. */
+export const noContent: Answer = { status: 204, headers: {}, body: undefined };
+
+/** 200 with an empty body: how Pulsar says "not set", and how it answers some writes. */
+export const emptyAnswer: Answer = { status: 200, headers: {}, body: '' };
+
+export function notSupported(what: string): Refused {
+  return new Refused(405, `${what} is not supported by this version of Daybook`);
+}

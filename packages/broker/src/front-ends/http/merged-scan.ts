@@ -1,0 +1,83 @@
+import { type ScanCursor, type ScanMatch, type ScanRequest, type ScanResult, scanLimits } from '../../common/contract/scan.js';
+import { Refused } from '../shared/error-mapping.js';
+
+/** One for each partition; undefined for the end at which the direction begins. */
+export type ScanCursors = readonly (ScanCursor | undefined)[];
+
+/** Reads `ledger:entry[:index]` for each partition, separated by commas. */
+export function parseCursors(text: string | undefined, topicsCount: number): ScanCursors {
+  const parts = text?.split(',') ?? [];
+  if (parts.length > topicsCount) throw new Refused(400, `The cursor names ${parts.length} partitions, and the topic has ${topicsCount}`);
+  return parts.map((part) => {
+    if (!/^\d{1,15}:\d{1,15}(:\d{1,7})?$/.test(part)) throw new Refused(400, 'cursor must come from an earlier scan, or be ledger:entry');
+    const [ledgerId, entryId, index = 0] = part.split(':').map(Number);
+    return { ledgerId, entryId, index } as ScanCursor;
+  });
+}
+
+function cursorsText(cursors: ScanCursors): string {
+  return Array.from(cursors, (one) => (one === undefined ? '0:0:0' : `${one.ledgerId}:${one.entryId}:${one.index}`)).join(',');
+}
+
+interface Ranked extends ScanMatch {
+  readonly partition: number;
+  /** Orders by publish time without changing the order within a partition. */
+  readonly rank: number;
+}
+
+/** Merges the scans of a topic's partitions into one page. A match that does not fit moves its partition's cursor back. */
+export class MergedScan {
+  readonly #request: Pick<ScanRequest, 'direction' | 'count'>;
+  readonly #cursors: (ScanCursor | undefined)[];
+  readonly #ends: (ScanCursor | undefined)[];
+  readonly #stops = new Set<ScanResult['stoppedBy']>();
+  readonly #heldBy: object[] = [];
+  #matches: Ranked[] = [];
+  #scannedCount = 0;
+  #unreadableCount = 0;
+
+  constructor(request: Pick<ScanRequest, 'direction' | 'count'>, topicsCount: number) {
+    this.#request = request;
+    this.#cursors = new Array(topicsCount);
+    this.#ends = new Array(topicsCount);
+  }
+
+  add(partition: number, topic: string, result: ScanResult): void {
+    this.#cursors[partition] = result.cursor;
+    this.#ends[partition] = result.end;
+    this.#stops.add(result.stoppedBy);
+    this.#scannedCount += result.scannedCount;
+    this.#unreadableCount += result.unreadableCount;
+    if (result.heldBy !== undefined) this.#heldBy.push({ topic, ...result.heldBy });
+    const sign = this.#request.direction === 'forward' ? 1 : -1;
+    let rank = Number.NEGATIVE_INFINITY;
+    for (const match of result.matches) {
+      rank = Math.max(rank, sign * match.publishTimeMs);
+      this.#matches.push({ ...match, partition, rank });
+    }
+    this.#matches.sort((a, b) => a.rank - b.rank || sign * (a.partition - b.partition));
+    this.#trim();
+  }
+
+  page(): object {
+    return {
+      messages: this.#matches.map(({ message }) => message),
+      stoppedBy: (['count', 'scan-limit'] as const).find((stop) => this.#stops.has(stop)) ?? 'end',
+      cursor: cursorsText(this.#cursors),
+      end: cursorsText(this.#ends),
+      scannedCount: this.#scannedCount,
+      unreadableCount: this.#unreadableCount,
+      heldBy: this.#heldBy,
+    };
+  }
+
+  #trim(): void {
+    let keptCount = 0;
+    for (let bytes = 0; keptCount < Math.min(this.#matches.length, this.#request.count) && bytes < scanLimits.returnedBytes; keptCount++)
+      bytes += (this.#matches[keptCount] as Ranked).bytes;
+    for (const { partition, cursor } of this.#matches.splice(keptCount).reverse()) {
+      this.#cursors[partition] = cursor;
+      this.#stops.add('count');
+    }
+  }
+}

@@ -1,0 +1,97 @@
+import { MessageEncoder, type Position, parseJson, parseTopicName, type TopicName } from '@daybook/proto';
+import { DaybookError } from '@daybook/runtime';
+import { type EncodedMessage, publishAll } from '../../common/contract/publish-all.js';
+import type { Caller, Topic, TopicProducer } from '../../common/contract/topic.js';
+import type { RoutingParts } from '../routing/local-owner.js';
+import type { Handlers } from '../routing/peers/peer-messages.js';
+import { type GivenMessages, type Publishable, readMessages, schemaFor } from './given-messages.js';
+
+export interface PublishResult {
+  readonly messageId?: string;
+  readonly errorCode: number;
+  readonly errorMsg?: string;
+  readonly schemaVersion: number;
+}
+
+export interface PublishAnswer {
+  readonly messagePublishResults: readonly PublishResult[];
+  readonly schemaVersion: number;
+}
+
+const timeoutMs = 30_000;
+
+/** Publishes the messages of REST requests to topics of this broker. A message that fails concerns no other. */
+export class MessagePublisher {
+  /** For requests that came in at other brokers. */
+  readonly service: Handlers = {
+    publishRest: ({ topic, caller }, [body]) => this.publish(parseTopicName(topic), parseJson(String(body)) as GivenMessages, caller),
+  };
+  readonly #parts: RoutingParts;
+  /** Requests with one producer name run one after another, because only one producer can have the name. */
+  readonly #turns = new Map<string, Promise<unknown>>();
+
+  constructor(parts: RoutingParts) {
+    this.#parts = parts;
+  }
+
+  async publish(name: TopicName, body: GivenMessages, caller: Caller): Promise<PublishAnswer> {
+    const topic = await this.#parts.broker.topics.load(name, { create: true }, caller);
+    const publishing = () => this.#publishAll(topic, body, caller);
+    return body.producerName ? this.#inTurn(`${name.full} ${body.producerName}`, publishing) : publishing();
+  }
+
+  async #publishAll(topic: Topic, body: GivenMessages, caller: Caller): Promise<PublishAnswer> {
+    const { broker, clock } = this.#parts;
+    let schemaVersion = -1;
+    const outcomes = await publishAll<Publishable | Error>(topic, {
+      options: { producerName: body.producerName || undefined, hasSchema: true, caller },
+      clock,
+      timeoutMs,
+      // Only an admitted producer may give the topic a schema.
+      messages: async () => {
+        const schema = await schemaFor(broker, topic, body, caller);
+        schemaVersion = schema.version;
+        return readMessages({ clock, owner: topic.name.tenant }, schema, body.messages);
+      },
+      encode: (message, producer) => (message instanceof Error ? message : this.#encode(message, producer)),
+    });
+    for (const outcome of outcomes)
+      if (outcome instanceof Error) broker.gate.audit.refused({ caller, action: 'POST', target: { topic: topic.name.full } }, outcome);
+    return { messagePublishResults: outcomes.map((outcome) => resultOf(outcome, topic.name, schemaVersion)), schemaVersion };
+  }
+
+  #encode(message: Publishable, producer: TopicProducer): EncodedMessage | Error {
+    const { broker, clock } = this.#parts;
+    const { producerName } = producer;
+    const publishTimeMs = clock.wallMs();
+    const unsupported = (message.deliverAtMs ?? 0) > publishTimeMs ? broker.features.refusal('delayedDelivery') : undefined;
+    if (unsupported !== undefined) return unsupported;
+    const facts = { ...message, producerName, sequenceId: producer.nextSequenceId(message.ownSequenceId), publishTimeMs, partitionKey: message.key };
+    return { entry: new MessageEncoder(producerName).encodeShared(facts), facts };
+  }
+
+  async #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
+    const before = this.#turns.get(name);
+    const done = before === undefined ? work() : before.then(work);
+    const settled = done.then(
+      () => undefined,
+      () => undefined,
+    );
+    this.#turns.set(name, settled);
+    try {
+      return await done;
+    } finally {
+      if (this.#turns.get(name) === settled) this.#turns.delete(name);
+    }
+  }
+}
+
+function resultOf(published: Position | Error, { partition = -1 }: TopicName, schemaVersion: number): PublishResult {
+  if (!(published instanceof Error)) return { messageId: `${published.ledgerId}:${published.entryId}:${partition}`, errorCode: 0, schemaVersion };
+  const isLater = !(published instanceof DaybookError) || published.retry === 'later';
+  return {
+    errorCode: isLater ? 1 : 2,
+    errorMsg: published.message,
+    schemaVersion,
+  };
+}

@@ -1,0 +1,150 @@
+import type { FastifyInstance, FastifyReply } from 'fastify';
+import type { Rule } from '../../common/contract/gate.js';
+import { Refused } from '../shared/error-mapping.js';
+import { type Answer, Unreadable } from './answer.js';
+import { Call } from './call.js';
+
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    rule?: Rule;
+    isLookup?: boolean | undefined;
+    isRead?: boolean | undefined;
+    bodyBytesMax?: number | undefined;
+  }
+}
+
+/** What we use of JSON Schema. A `description` says in words what a value must be: clients are answered with it. */
+export interface JsonSchema {
+  readonly title?: string;
+  readonly description?: string;
+  readonly type?: string | readonly string[];
+  readonly properties?: Readonly<Record<string, JsonSchema>>;
+  readonly additionalProperties?: JsonSchema | boolean;
+  readonly items?: JsonSchema;
+  readonly maxItems?: number;
+  readonly maxLength?: number;
+  readonly maxProperties?: number;
+  readonly minimum?: number;
+  readonly maximum?: number;
+  readonly required?: readonly string[];
+  readonly anyOf?: readonly JsonSchema[];
+  readonly not?: JsonSchema;
+  readonly enum?: readonly unknown[];
+  readonly pattern?: string;
+  /** Of an answer that is no JSON. Of a body that some clients call JSON though it is a bare text: it is taken as it comes. */
+  readonly contentMediaType?: string;
+}
+
+/**
+ * A route as the API's document shows it. What it says of parameters, query and body is also checked before the handler runs; who may be called what is checked
+ * by {@link Call}, with the rules that WebSockets have. A route without `body` ignores one.
+ */
+export interface RouteSchema {
+  readonly summary: string;
+  /** Not shown: no route of the API. */
+  readonly hide?: boolean;
+  /** Pulsar's clients use it to find a topic, so access is that of a lookup over the binary protocol. */
+  readonly isLookup?: boolean;
+  /** A POST that changes nothing, so only its refusals are audited. */
+  readonly isRead?: boolean;
+  readonly params?: JsonSchema;
+  /** The parameters that the route reads. Those of Pulsar that it does not are in ignored-parameters.ts. */
+  readonly querystring?: JsonSchema;
+  readonly body?: JsonSchema;
+  /** Replaces the server's limit for this route. The caller is authorized before such a body is read. */
+  readonly bodyBytesMax?: number;
+  /** What it answers when all went well. Refusals are the same everywhere: `{"reason": "...", "code": "..."}`. */
+  readonly response: Readonly<Record<number, JsonSchema>>;
+}
+
+export type Handler = (call: Call) => Answer | Promise<Answer>;
+
+export interface Routes {
+  /** `method` may be `*` for any. GET answers HEAD, too. The rule says who may call it (cluster/auth/rules.ts). */
+  add(method: string, path: string, rule: Rule, schema: RouteSchema, handler: Handler): this;
+}
+
+const everyMethod = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'PATCH', 'OPTIONS'];
+
+/** Adds routes to a Fastify server; `send` writes their answers. */
+export function routesOf(app: FastifyInstance, send: (reply: FastifyReply, answer: Answer) => unknown): Routes {
+  return {
+    add(method, path, rule, schema, handler) {
+      app.route({
+        method: method === '*' ? everyMethod : method === 'GET' ? ['GET', 'HEAD'] : method,
+        url: path,
+        schema,
+        config: { rule, isLookup: schema.isLookup, isRead: schema.isRead, bodyBytesMax: schema.bodyBytesMax },
+        handler: async (request, reply) => send(reply, await handler(new Call(request))),
+      });
+      return this;
+    },
+  };
+}
+
+export const names: JsonSchema = { type: 'array', items: { type: 'string' } };
+export const done: JsonSchema = { type: 'null', description: 'done' };
+export const flag: JsonSchema = { type: 'string', description: 'true or false' };
+export const text: JsonSchema = { type: 'string' };
+/** An answer for people, or for Prometheus. */
+export const plainText: JsonSchema = { type: 'string', contentMediaType: 'text/plain' };
+export const force: JsonSchema = { type: 'object', properties: { force: flag } };
+/** For what comes later below a path. */
+export const notYet: RouteSchema = { summary: 'Not supported yet', hide: true, response: { 405: { type: 'object' } } };
+
+/** For a route that tells something. */
+export function tells(summary: string, what: JsonSchema, asked: Omit<RouteSchema, 'summary' | 'response'> = {}): RouteSchema {
+  return { summary, ...asked, response: { 200: what } };
+}
+
+/** For one that does something and has nothing to say then. */
+export function does(summary: string, asked: Omit<RouteSchema, 'summary' | 'response'> = {}): RouteSchema {
+  return { summary, ...asked, response: { 204: done } };
+}
+
+export function query(properties: Readonly<Record<string, JsonSchema>>): JsonSchema {
+  return { type: 'object', properties };
+}
+
+export function object(description: string): JsonSchema {
+  return { type: 'object', description };
+}
+
+/** One of few words. */
+export function oneOf(name: string, ...words: readonly string[]): JsonSchema {
+  return { enum: words, description: `${name} must be ${words.slice(0, -1).join(', ')} or ${words.at(-1)}` };
+}
+
+/**
+ * Checks a part of a request. The library that knows JSON Schema is loaded, and a schema compiled, at the first call that needs it: no start waits for that.
+ */
+export function validatorOf({ schema, httpPart }: { schema: unknown; httpPart?: string | undefined }): (value: unknown) => Promise<void> {
+  let compiled: ReturnType<typeof compile> | undefined;
+  return async (value) => {
+    compiled ??= compile(schema as JsonSchema);
+    const validate = await compiled;
+    if (validate(value)) return;
+    const wrong = nearestWords(schema as JsonSchema, value, validate.errors?.at(-1)?.instancePath ?? '');
+    throw httpPart === 'body' ? new Unreadable(wrong) : new Refused(404, `Not Found: ${wrong}`);
+  };
+}
+
+async function compile(schema: JsonSchema) {
+  const { Ajv } = (await import('ajv')).default;
+  // The schemas are those of our own routes: checking them as well takes 30 ms of a start.
+  return new Ajv({ allowUnionTypes: true, validateSchema: false }).compile(schema);
+}
+
+/** What the schema says of the wrong value, or of the nearest one around it that has a description or, among a path's parts, a title. */
+function nearestWords(schema: JsonSchema, value: unknown, path: string): string {
+  let words = schema.description ?? 'the value has the wrong type';
+  let node: JsonSchema | undefined = schema;
+  let part = value;
+  for (const name of path.split('/').slice(1)) {
+    node = node.properties?.[name] ?? node.items;
+    if (node === undefined) break;
+    part = (part as Record<string, unknown>)[name];
+    words = node.title === undefined ? (node.description ?? words) : `${String(part).slice(0, 60)} is not a valid ${node.title}`;
+  }
+  return words;
+}

@@ -1,0 +1,85 @@
+import type { TopicName } from '@daybook/proto';
+import type { RedriveRequest, RedriveStatus, TopicDeadLetters } from '../../../common/contract/dead-letters.js';
+import { topicErrors } from '../../../common/contract/errors.js';
+import { Refused } from '../../shared/error-mapping.js';
+import type { Answer } from '../answer.js';
+import { jsonAnswer } from '../answer.js';
+import type { Call } from '../call.js';
+import { type JsonSchema, type Routes, tells, text } from '../route.js';
+import { eachPartition, forPartition } from './each-partition.js';
+import type { RouteContext } from './route-context.js';
+import { onOwner, partitionsOf } from './route-context.js';
+
+const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
+const messageIdsMax = 100;
+const count: JsonSchema = { type: 'integer' };
+/** A partitioned topic has the first of these that any partition has. */
+const statuses: readonly RedriveStatus['status'][] = ['RUNNING', 'CANCELLED', 'SUCCESS', 'NOT_RUN'];
+
+const statusSchema: JsonSchema = {
+  type: 'object',
+  properties: { status: { enum: statuses }, moved: count, skipped: count, pending: count, lastError: text },
+  required: ['status', 'moved', 'skipped', 'pending', 'lastError'],
+};
+
+const requestSchema: JsonSchema = {
+  description: 'the body is optional, and may have "subscription" (a name) and "messageIds" (a list of "ledger:entry" or "ledger:entry:batchIndex")',
+  type: ['object', 'null'],
+  properties: { subscription: text, messageIds: { type: 'array', items: { type: 'string', pattern: '^\\d{1,16}:\\d{1,16}(:\\d{1,7})?$' } } },
+  additionalProperties: false,
+};
+
+/** Redrive of dead letters. */
+export function addDeadLetterRoutes(routes: Routes, context: RouteContext): void {
+  const path = `${topicPath}/redrive`;
+  const starts = tells('Starts moving dead letters back to their original topics', statusSchema, { body: requestSchema });
+  routes
+    .add('GET', path, 'topic user', tells('Returns the number of pending dead letters and the progress of the last redrive', statusSchema), (call) =>
+      onDeadLetters(context, call, async () => {}),
+    )
+    .add('POST', path, 'topic admin', starts, async (call) => {
+      const { subscription, messageIds } = call.json<Omit<RedriveRequest, 'mayLeaveTenant'>>() ?? {};
+      if ((messageIds?.length ?? 0) > messageIdsMax) throw new Refused(400, `messageIds may name at most ${messageIdsMax} messages`);
+      const mayLeaveTenant = await isSuperuser(context, call);
+      return onDeadLetters(context, call, (letters) => letters.redrive({ subscription, messageIds, mayLeaveTenant }));
+    })
+    .add('DELETE', path, 'topic admin', tells('Cancels a running redrive', statusSchema), (call) =>
+      onDeadLetters(context, call, (letters) => letters.cancelRedrive()),
+    );
+}
+
+function isSuperuser({ broker }: RouteContext, { identity }: Call): Promise<boolean> {
+  return broker.gate
+    .check('superuser', identity ?? { role: undefined }, () => ({}))
+    .then(
+      () => true,
+      () => false,
+    );
+}
+
+/** Runs `act` on the topic or on each of its partitions, and returns one status for all. */
+async function onDeadLetters(context: RouteContext, call: Call, act: (letters: TopicDeadLetters) => Promise<void>): Promise<Answer> {
+  const name = call.topic();
+  const actOn = async (one: TopicName): Promise<Answer> => {
+    const { deadLetters } = (await context.broker.topics.load(one, { create: false }, call.caller)).storage;
+    await act(deadLetters);
+    return jsonAnswer(deadLetters.status);
+  };
+  const partitions = await partitionsOf(context, name);
+  if (partitions.length === 0) return onOwner(context, call, name, () => actOn(name));
+  const results = await eachPartition(context.clock, { name, partitions }, (one) => onOwner(context, forPartition(call, one), one, () => actOn(one)));
+  const all = results.flatMap((result) => {
+    if ('text' in result) return JSON.parse(result.text) as RedriveStatus;
+    if ((result.error as { code?: unknown }).code === topicErrors.NO_DEAD_LETTERS.code) return [];
+    throw result.error;
+  });
+  if (all.length === 0) throw topicErrors.NO_DEAD_LETTERS(name.full);
+  const sum = (field: 'moved' | 'skipped' | 'pending'): number => all.reduce((total, one) => total + one[field], 0);
+  return jsonAnswer({
+    status: statuses.find((status) => all.some((one) => one.status === status)),
+    ...{ moved: sum('moved'), skipped: sum('skipped'), pending: sum('pending') },
+    lastError: all.find(({ lastError }) => lastError !== '')?.lastError ?? '',
+  });
+}
+
+/** Never retried or forwarded here: after a failure some letters may be stored, and only the sender finds out which. */

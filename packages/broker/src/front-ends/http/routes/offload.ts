@@ -1,0 +1,98 @@
+import type { TopicName } from '@daybook/proto';
+import { inSlices, OneAtATime } from '@daybook/runtime/internal';
+import { passes } from '../../../cluster/auth/passes.js';
+import type { OffloadRequest, OffloadStatus } from '../../../storage/offload/offload-api.js';
+import { Refused } from '../../shared/error-mapping.js';
+import type { ForwardedCall } from '../../shared/forward.js';
+import { type Answer, jsonAnswer, noContent } from '../answer.js';
+import { offloadStatus } from '../answer-schemas.js';
+import type { Call } from '../call.js';
+import { does, object, type Routes, tells } from '../route.js';
+import { slicedJsonAnswer } from '../sliced-json.js';
+import { eachPartition, forPartition } from './each-partition.js';
+import { onOwner, onTopic, partitionsOf, type RouteContext, requireNamespace } from './route-context.js';
+
+const path = '/admin/v2/persistent/:tenant/:namespace/:topic/offload';
+const keepBytes = {
+  type: 'string',
+  pattern: '^\\d{1,19}$',
+  title: 'number of bytes',
+  description: 'Keeps the newest ledgers that fit in this size, and closes the current ledger if it does not fit',
+};
+const noMessage = { ledgerId: -1, entryId: -1, partitionIndex: -1, batchSize: 0, batchIndex: -1 };
+const statusByUrgency = ['ERROR', 'RUNNING', 'SUCCESS', 'NOT_RUN'];
+
+type ShownStatus = Pick<OffloadStatus, 'status' | 'lastError' | 'bookieBytes' | 'offloadedBytes' | 'pendingBytes'> & {
+  firstUnoffloadedMessage: object;
+};
+
+export function addOffloadRoutes(routes: Routes, context: RouteContext): void {
+  const starts = does('Starts moving the closed ledgers before a message to tiered storage', {
+    body: { type: ['object', 'null'], description: 'MessageId' },
+    querystring: { type: 'object', properties: { keepBytes } },
+  });
+  routes
+    .add('PUT', path, 'topic admin', starts, (call) => {
+      const request = requestOf(call);
+      return onTopic(context, call, call.topic(), async ({ storage }) => {
+        if (storage.offload.isEnabled) {
+          if (!Number.isInteger(request.before)) throw new Refused(400, 'messageId needs a whole number as its ledgerId');
+          const refusal = context.broker.features.refusal('offload');
+          if (refusal !== undefined) throw refusal;
+        }
+        await storage.startOffload(request, call.caller);
+        return noContent;
+      });
+    })
+    .add('GET', path, 'topic user', tells('Returns the offload status and the bytes in each tier', offloadStatus), (call) => statusOf(context, call));
+  addScanRoute(routes, context);
+}
+
+function addScanRoute(routes: Routes, { broker, clock }: RouteContext): void {
+  const schema = tells("Compares a namespace's offloaded ledgers with the objects in tiered storage", object('objects, total, errors, unknown'));
+  const scans = new OneAtATime();
+  routes.add('GET', '/admin/v2/namespaces/:tenant/:namespace/scanOffloadedLedgers', 'tenant admin', schema, async (call) => {
+    await requireNamespace(broker, call.namespaceName());
+    // An object without a record may have been any tenant's.
+    const withUnknown = call.identity === null || (await passes(broker.gate, 'superuser', call.identity, {}));
+    const objects = await scans.run(call.tenant(), () => broker.scanOffloaded({ logPrefix: `${call.namespaceName()}/`, withUnknown }));
+    const countOf = (wanted: string): number => objects.filter(({ status }) => status === wanted).length;
+    const [total, unknown] = [objects.length, countOf('UNKNOWN')];
+    return inSlices(clock, call.tenant(), slicedJsonAnswer({ objects, total, errors: total - unknown - countOf('OK'), unknown }, 2));
+  });
+}
+
+function requestOf(call: Call): OffloadRequest {
+  const id = (call.json() ?? undefined) as { ledgerId?: unknown } | undefined;
+  if (id === undefined) throw new Refused(400, 'messageId is null');
+  const before = ['number', 'bigint', 'string'].includes(typeof id.ledgerId) ? Number(id.ledgerId) : Number.NaN;
+  return { before, keepBytes: call.query.keepBytes === undefined ? undefined : Number(call.query.keepBytes) };
+}
+
+/** A partitioned topic has the most urgent status and the total bytes of its partitions. */
+async function statusOf(context: RouteContext, call: Call): Promise<Answer> {
+  const name = call.topic();
+  const ofOne = (forwarded: ForwardedCall, one: TopicName): Promise<Answer> =>
+    onOwner(context, forwarded, one, async () => {
+      const { storage } = await context.broker.topics.load(one, { create: false }, call.caller);
+      return jsonAnswer(shown(storage.offload.status));
+    });
+  const partitions = await partitionsOf(context, name);
+  if (partitions.length === 0) return ofOne(call, name);
+  const results = await eachPartition(context.clock, { name, partitions }, (one) => ofOne(forPartition(call, one), one));
+  const all = results.map((result) => {
+    if ('error' in result) throw result.error;
+    return JSON.parse(result.text) as ShownStatus;
+  });
+  const [worst] = all.sort((a, b) => statusByUrgency.indexOf(a.status) - statusByUrgency.indexOf(b.status));
+  const sums = (['bookieBytes', 'offloadedBytes', 'pendingBytes'] as const).map((field) => [
+    field,
+    all.reduce((sum, one) => sum + (one[field] ?? 0), 0),
+  ]);
+  return jsonAnswer({ ...worst, firstUnoffloadedMessage: noMessage, ...Object.fromEntries(sums) });
+}
+
+function shown({ status, lastError, firstUnoffloadedLedgerId: ledgerId, bookieBytes, offloadedBytes, pendingBytes }: OffloadStatus): ShownStatus {
+  const firstUnoffloadedMessage = status === 'SUCCESS' ? { ...noMessage, ledgerId, entryId: 0 } : noMessage;
+  return { status, lastError, firstUnoffloadedMessage, bookieBytes, offloadedBytes, pendingBytes };
+}

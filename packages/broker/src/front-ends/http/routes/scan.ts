@@ -1,0 +1,144 @@
+import type { TopicName } from '@daybook/proto';
+import { forEachOf } from '@daybook/runtime';
+import { inSlices } from '@daybook/runtime/internal';
+import { LogScan } from '../../../admin/scan/log-scan.js';
+import { topicErrors } from '../../../common/contract/errors.js';
+import { type MessageFilter, type ScanRequest, type ScanResult, scanLimits } from '../../../common/contract/scan.js';
+import { pathOf } from '../../../common/workers/value-filter.js';
+import { Refused } from '../../shared/error-mapping.js';
+import { textOfDone } from '../../shared/forward.js';
+import { type Answer, noContent } from '../answer.js';
+import type { Call } from '../call.js';
+import { MergedScan, parseCursors } from '../merged-scan.js';
+import { withReadMemory } from '../request-memory.js';
+import { type JsonSchema, object, oneOf, type Routes, tells, text } from '../route.js';
+import { slicedJsonAnswer } from '../sliced-json.js';
+import { forPartition } from './each-partition.js';
+import { onOwner, partitionsOf, type RouteContext } from './route-context.js';
+
+const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
+const partitionsAtOnceMax = 8;
+const propertiesMax = 16;
+
+const words = (name: string): JsonSchema => ({
+  type: 'string',
+  maxLength: 4096,
+  description: `${name} must be a string of at most 4,096 characters`,
+});
+const whole = (name: string, minimum: number, maximum: number): JsonSchema => ({
+  ...{ type: 'integer', minimum, maximum },
+  description: `${name} must be a whole number from ${minimum} to ${maximum}`,
+});
+const timeMs = (name: string): JsonSchema => ({ type: 'integer', description: `${name} must be whole milliseconds since 1970` });
+
+/** Refuses unknown members, since a misspelt condition would match everything. */
+function closed(name: string, properties: Record<string, JsonSchema>, required: string[] = []): JsonSchema {
+  const description = `${name} must be an object with no members but ${Object.keys(properties).join(', ')}`;
+  return { type: 'object', properties, required, additionalProperties: false, description };
+}
+
+const options = {
+  direction: oneOf('direction', 'forward', 'backward'),
+  count: whole('count', 1, scanLimits.returnedMessages),
+  format: oneOf('format', 'view', 'export'),
+  filter: closed('filter', {
+    key: words('key'),
+    properties: {
+      ...{ type: 'object', maxProperties: propertiesMax, additionalProperties: { type: ['string', 'null'] } },
+      description: `properties must be an object of at most ${propertiesMax} strings, or nulls for any value`,
+    },
+    sinceMs: timeMs('sinceMs'),
+    untilMs: timeMs('untilMs'),
+    text: words('text'),
+    field: closed('field', { path: words('path'), value: words('value') }, ['path']),
+  }),
+};
+
+const count: JsonSchema = { type: 'integer' };
+const pageSchema: JsonSchema = {
+  type: 'object',
+  properties: {
+    messages: { type: 'array', items: object('as peek returns it, with decoded; or {lines} in the format export') },
+    stoppedBy: { enum: ['count', 'scan-limit', 'end'] },
+    ...{ cursor: text, end: text, scannedCount: count, unreadableCount: count },
+    heldBy: { type: 'array', items: object('topic, transaction, position, entriesCount') },
+  },
+};
+
+const place = whole('a part of a cursor', 0, Number.MAX_SAFE_INTEGER);
+const cursorSchema = closed('cursor', { ledgerId: place, entryId: place, index: place }, ['ledgerId', 'entryId', 'index']);
+
+type GivenScan = Partial<Omit<ScanRequest, 'cursor' | 'partitions'>> & { readonly cursor?: string };
+
+/** Searches a topic's stored messages. The broker of each partition reads and filters them. */
+export function addScanRoutes(routes: Routes, context: RouteContext): void {
+  const summary = 'Returns the stored messages that match a filter, from a scan of about 20,000 at most; its cursor continues the scan';
+  const body = closed('the body', { ...options, cursor: { type: 'string', description: 'cursor must be a string' } });
+  const partitions = whole('partitions', 0, scanLimits.partitions);
+  const part = closed('the body', { ...options, cursor: cursorSchema, partitions }, [...Object.keys(options), 'partitions']);
+  const partSchema = tells("Returns one partition's part of a scan", object('matches'), { body: part, isRead: true, hide: true });
+  routes
+    .add('POST', `${topicPath}/scan`, 'consumer', tells(summary, pageSchema, { body, isRead: true }), (call) => scanTopic(context, call))
+    .add('POST', `${topicPath}/internal/scan`, 'consumer', partSchema, (call) => {
+      const [name, request] = [call.topic(), call.json<ScanRequest>()];
+      if (!request) throw new Refused(400, String(part.description));
+      return onOwner(context, call, name, async () => slicedAnswer(context, name, await scanHere(context, call, name, request)));
+    });
+}
+
+async function scanTopic(context: RouteContext, call: Call): Promise<Answer> {
+  const name = call.topic();
+  const { direction = 'forward', count = 100, format = 'view', filter = {}, cursor } = call.json<GivenScan>() ?? {};
+  checkFilter(filter);
+  const all = await partitionsOf(context, name);
+  const partitions = all.length;
+  if (partitions > scanLimits.partitions)
+    throw new Refused(405, `A scan covers at most ${scanLimits.partitions} partitions: scan one, such as ${all[0]?.full}`);
+  const topics = partitions === 0 ? [name] : all;
+  const cursors = parseCursors(cursor, topics.length);
+  const merged = new MergedScan({ direction, count }, topics.length);
+  await forEachOf(topics.entries(), partitionsAtOnceMax, async ([index, topic]) => {
+    try {
+      merged.add(
+        index,
+        topic.full,
+        await scanAtOwner(context, call, topic, { direction, count, format, filter, partitions, cursor: cursors[index] }),
+      );
+    } catch (error) {
+      // A partition exists only from its first use on.
+      if (partitions === 0 || (error as { code?: unknown }).code !== topicErrors.NOT_FOUND.code) throw error;
+    }
+  });
+  return slicedAnswer(context, name, merged.page());
+}
+
+function checkFilter({ field, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY }: MessageFilter): void {
+  if (field !== undefined && pathOf(field.path).length === 0) throw new Refused(400, 'path must name a field, such as customer.city');
+  if (sinceMs > untilMs) throw new Refused(400, 'The time range is empty: it ends before it begins');
+}
+
+async function scanAtOwner(context: RouteContext, call: Call, name: TopicName, request: ScanRequest): Promise<ScanResult> {
+  const { headers, ...onward } = forPartition(call, name, 'internal/scan');
+  const asked = { ...onward, headers: { ...headers, 'content-type': 'application/json' }, body: Buffer.from(JSON.stringify(request)) };
+  let own: ScanResult | undefined;
+  const answer = await onOwner(context, asked, name, async () => {
+    own = await scanHere(context, call, name, request);
+    return noContent;
+  });
+  if (own !== undefined) return own;
+  const refuseOlder = (error: unknown): never => {
+    const hasNoRoute = error instanceof Refused && ['NOT_FOUND', 'METHOD_NOT_ALLOWED'].includes(error.code);
+    throw hasNoRoute ? new Refused(503, `The broker of ${name.full} runs an earlier release, which cannot scan: finish the upgrade`) : error;
+  };
+  return JSON.parse(await textOfDone(answer).catch(refuseOlder)) as ScanResult;
+}
+
+async function scanHere({ broker, clock }: RouteContext, call: Call, name: TopicName, request: ScanRequest): Promise<ScanResult> {
+  const { log } = (await broker.topics.load(name, { create: false }, call.caller)).storage;
+  const work = { clock, owner: name.tenant, memory: broker.memory.delivering };
+  return withReadMemory(broker.memory, name.tenant, () => new LogScan({ log, name, work, schemas: broker.schemas }, request).run());
+}
+
+function slicedAnswer({ clock }: RouteContext, { tenant }: TopicName, value: object): Promise<Answer> {
+  return inSlices(clock, tenant, slicedJsonAnswer(value, 2));
+}

@@ -1,0 +1,225 @@
+import { entryId, ledgerId, type Position } from '@daybook/proto';
+import { topicErrors } from '../../../common/contract/errors.js';
+import type { BacklogAnalysis, InitialPosition } from '../../../common/contract/topic.js';
+import { Refused } from '../../shared/error-mapping.js';
+import { type Answer, jsonAnswer, noContent, notSupported, Unreadable } from '../answer.js';
+import type { Call } from '../call.js';
+import { isJsonObject, type JsonValue } from '../json-body.js';
+import { does, flag, force, type JsonSchema, names, notYet, object, type Routes, tells } from '../route.js';
+import { applyTo, onOneTopic, onTopic, type RouteContext } from './route-context.js';
+import { propertiesSchema, textsOf } from './topic-properties.js';
+
+const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
+const one = `${topicPath}/subscription/:subscription`;
+
+const startSchema: JsonSchema = {
+  description: 'the position must be "latest", "earliest" or a message id {"ledgerId":...,"entryId":...}',
+  anyOf: [
+    { enum: [null, 'latest', 'earliest'] },
+    // Numbers are looked at later: they may have 64 bits.
+    { type: 'object', properties: { ledgerId: {}, entryId: {}, partitionIndex: {}, batchIndex: {}, excluded: {}, properties: propertiesSchema } },
+  ],
+};
+
+/** One in a path: nothing is found for anything else. */
+function wholeNumber(unit: string): JsonSchema {
+  return { type: 'string', pattern: '^-?\\d{1,19}$', title: 'whole number', description: unit };
+}
+
+/** `/admin/v2/persistent/.../subscription`: answered by the topic's owner. */
+export function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
+  routes
+    .add('GET', `${topicPath}/subscriptions`, 'consumer', tells("Lists a topic's subscriptions", names), (call) =>
+      onTopic(context, call, call.topic(), (topic) => jsonAnswer(topic.subscriptionNames)),
+    )
+    .add(
+      'PUT',
+      one,
+      'consumer',
+      does('Creates a subscription at the end of the topic, or at the position in the body', {
+        querystring: { type: 'object', properties: { replicated: flag } },
+        body: startSchema,
+      }),
+      (call) => createSubscription(call, context),
+    )
+    .add('DELETE', one, 'consumer', does('Deletes a subscription; requires force if it has consumers', { querystring: force }), (call) =>
+      applyTo(context, call, { kind: 'unsubscribe', subscription: call.subscription(), isForced: call.flag('force') }),
+    );
+  addPlaceRoutes(routes, context);
+  addSkipRoute(routes, context);
+  addBacklogRoutes(routes, context);
+  routes.add('*', `${one}/*`, 'consumer', notYet, (call) => {
+    const name = call.topic();
+    return onTopic(context, call, name, (topic) => {
+      const subscription = call.subscription();
+      if (!topic.subscriptionNames.includes(subscription)) throw topicErrors.SUBSCRIPTION_NOT_FOUND(subscription, name.full);
+      throw notSupported(`${call.method} ${call.parameter('*')} of a subscription`);
+    });
+  });
+}
+
+/** Where a subscription goes on: further on, or back. */
+function addPlaceRoutes(routes: Routes, context: RouteContext): void {
+  routes
+    .add('POST', `${one}/skip_all`, 'consumer', does("Clears a subscription's backlog"), (call) =>
+      applyTo(context, call, { kind: 'skip', subscription: call.subscription() }),
+    )
+    .add(
+      'POST',
+      `${one}/resetcursor/:time`,
+      'consumer',
+      does('Resets a subscription to a publish time', {
+        params: { type: 'object', properties: { time: wholeNumber('ms since 1970') } },
+      }),
+      (call) => applyTo(context, call, { kind: 'seek', subscription: call.subscription(), publishTimeMs: Number(call.parameter('time')) }),
+    )
+    .add('POST', `${one}/resetcursor`, 'consumer', does('Resets a subscription to a message, or to just after it', { body: startSchema }), (call) => {
+      const to = requiredPosition(call.json());
+      return onOneTopic(context, call, call.topic(), async (topic) => {
+        await topic.seek(call.subscription(), to, call.caller);
+        return noContent;
+      });
+    })
+    .add(
+      'POST',
+      `${one}/expireMessages/:seconds`,
+      'consumer',
+      does("Expires a subscription's messages older than the given age", { params: { type: 'object', properties: { seconds: wholeNumber('s') } } }),
+      (call) => expire(call, context, call.subscription()),
+    )
+    .add('POST', `${one}/expireMessages`, 'consumer', does("Expires a subscription's messages up to a message id", { body: startSchema }), (call) => {
+      const to = requiredPosition(call.json());
+      return onOneTopic(context, call, call.topic(), async (topic) => {
+        if (to !== 'earliest') await topic.expire(call.subscription(), to === 'latest' ? topic.lastPosition : to.position, call.caller);
+        return noContent;
+      });
+    })
+    .add(
+      'POST',
+      `${topicPath}/all_subscription/expireMessages/:seconds`,
+      'topic admin',
+      does('Expires messages older than the given age on all subscriptions', {
+        params: { type: 'object', properties: { seconds: wholeNumber('s') } },
+      }),
+      (call) => expire(call, context, undefined),
+    );
+}
+
+function addSkipRoute(routes: Routes, context: RouteContext): void {
+  const summary = 'Skips the entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch';
+  routes.add('POST', `${one}/skip/:what`, 'consumer', does(summary, { querystring: { type: 'object', properties: { exact: flag } } }), (call) => {
+    const what = skipped(call.parameter('what'));
+    return onOneTopic(context, call, call.topic(), async (topic) => {
+      await topic.skip(call.subscription(), typeof what === 'number' && call.flag('exact') ? { messagesCount: what } : what, call.caller);
+      return noContent;
+    });
+  });
+}
+
+/** How much is before a subscription. */
+function addBacklogRoutes(routes: Routes, context: RouteContext): void {
+  routes
+    .add(
+      'PUT',
+      `${topicPath}/backlogSize`,
+      'topic user',
+      tells('Returns the backlog size in bytes after a message', { type: 'number' }, { body: startSchema }),
+      (call) => {
+        const start = initialPosition(call.json());
+        const from = typeof start === 'string' ? start : { ...start, isInclusive: false };
+        return onTopic(context, call, call.topic('persistent'), (topic) => jsonAnswer(topic.bytesFrom(from)));
+      },
+    )
+    .add(
+      'POST',
+      `${one}/analyzeBacklog`,
+      'consumer',
+      tells("Counts a subscription's backlog, optionally from a given message", object('entries, messages'), {
+        body: startSchema,
+      }),
+      (call) => {
+        const body = call.json();
+        const from = body === undefined || body === null ? undefined : initialPosition(body);
+        return onOneTopic(context, call, call.topic(), async ({ storage }) =>
+          jsonAnswer(analysisJson(await storage.analyzeBacklog(call.subscription(), from))),
+        );
+      },
+    );
+}
+
+/** There are no filters, which could reject or postpone some of it. */
+function analysisJson({ entries, messages, first, last, isAborted }: BacklogAnalysis): Record<string, unknown> {
+  const id = (position: Position | undefined) => position && `${position.ledgerId}:${position.entryId}`;
+  return {
+    entries,
+    messages,
+    filterRejectedEntries: 0,
+    filterAcceptedEntries: entries,
+    filterRescheduledEntries: 0,
+    filterRejectedMessages: 0,
+    filterAcceptedMessages: messages,
+    filterRescheduledMessages: 0,
+    aborted: isAborted,
+    firstMessageId: id(first),
+    lastMessageId: id(last),
+  };
+}
+
+function createSubscription(call: Call, context: RouteContext): Promise<Answer> {
+  const subscription = call.subscription();
+  const body = call.json();
+  const properties = isJsonObject(body) && isJsonObject(body.properties) ? [...textsOf(body.properties)] : undefined;
+  return applyTo(context, call, {
+    kind: 'subscribe',
+    subscription,
+    initial: initialPosition(body),
+    isReplicated: call.flag('replicated'),
+    properties,
+  });
+}
+
+/** Nothing, `"latest"`, `"earliest"`, or a message id; `excluded` begins after the message instead of with it. */
+function initialPosition(body: JsonValue | undefined): InitialPosition {
+  if (body === undefined || body === null) return 'latest';
+  if (body === 'latest' || body === 'earliest') return body;
+  if (!isJsonObject(body)) throw new Unreadable(String(startSchema.description));
+  if (body.ledgerId === undefined && body.entryId === undefined) return 'latest';
+  const ledger = long(body.ledgerId, 'ledgerId');
+  const entry = long(body.entryId, 'entryId');
+  if (ledger < 0n) return 'earliest';
+  if (ledger > safeMax || entry > safeMax) return 'latest';
+  const position = { ledgerId: ledgerId(ledger), entryId: entryId(entry < 0n ? -1n : entry) };
+  const batchIndex = Number(long(body.batchIndex ?? -1, 'batchIndex'));
+  return { position: batchIndex < 0 ? position : { ...position, batchIndexes: [batchIndex] }, isInclusive: body.excluded !== true };
+}
+
+/** For requests that skip messages, where a missing or mistyped id must not mean `"latest"`. An empty object does. */
+function requiredPosition(body: JsonValue | undefined): InitialPosition {
+  if (body === undefined) throw new Refused(400, 'The request entity cannot be empty: expected a message id {"ledgerId":...,"entryId":...}');
+  if (isJsonObject(body) && body.ledgerId === undefined && Object.keys(body).length > 0) throw new Unreadable(String(startSchema.description));
+  return initialPosition(body);
+}
+
+function expire(call: Call, context: RouteContext, subscription: string | undefined): Promise<Answer> {
+  const ageSeconds = Number(call.parameter('seconds'));
+  if (ageSeconds < 0) throw new Refused(412, 'The expiry time must be 0 seconds or more');
+  return applyTo(context, call, { kind: 'expire', subscription, ageSeconds, publishTimeMs: context.clock.wallMs() - ageSeconds * 1000 });
+}
+
+/** How many messages, or the id of one. */
+function skipped(text: string): Position | number {
+  const [, first = '', second] = /^(\d{1,15})(?::(\d{1,15}))?$/.exec(text) ?? [];
+  if (second !== undefined) return { ledgerId: ledgerId(Number(first)), entryId: entryId(Number(second)) };
+  if (Number(first) === 0)
+    throw new Refused(400, 'Specify the messages: skip/COUNT skips the oldest unacknowledged ones, skip/LEDGER:ENTRY one entry');
+  return Number(first);
+}
+
+const safeMax = BigInt(Number.MAX_SAFE_INTEGER);
+
+function long(value: JsonValue | undefined, name: string): bigint {
+  const number = typeof value === 'number' && Number.isInteger(value) ? BigInt(value) : typeof value === 'bigint' ? value : undefined;
+  if (number === undefined) throw new Unreadable(`${name} must be a whole number`);
+  if (BigInt.asIntN(64, number) !== number) throw new Unreadable(`${name} is beyond 64 bits`);
+  return number;
+}

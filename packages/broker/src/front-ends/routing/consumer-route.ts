@@ -1,0 +1,198 @@
+import type { Position, TopicName } from '@daybook/proto';
+import type { MemoryAccount } from '../../common/contract/fair-budget.js';
+import { smallMessageBytes } from '../../common/contract/message-memory.js';
+import type { Delivery, InitialPosition, MessageIds, SeekTarget, SubscribeOptions } from '../../common/contract/topic.js';
+import { ChunkJoiner } from '../../common/payloads/chunks.js';
+import { Refused } from '../shared/error-mapping.js';
+import type { Route } from './routes.js';
+import { type ConsumerListener, type Ending, ownerLost, type PartitionConsumer, type TopicOwner } from './topic-owner.js';
+import type { WindowHolder } from './window-shares.js';
+
+/** The consumer that a route is part of. */
+export interface RouteParent {
+  readonly isWritable: boolean;
+  readonly joinsChunks: boolean;
+  subscribeOptionsOf(route: ConsumerRoute): SubscribeOptions;
+  started(): void;
+  originTold(origin: string, isChanged: boolean): void;
+  repositioned(start: InitialPosition): void;
+  prefetchExpired(position: Position): void;
+  attached(consumer: PartitionConsumer): void;
+  deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void;
+  discard(route: ConsumerRoute, isReset: boolean): void;
+  /** Opens the account for a route's incomplete chunked messages. */
+  chunkMemory(route: ConsumerRoute, movedBytes: () => number): MemoryAccount;
+  chunksLost(route: ConsumerRoute, ids: readonly Position[]): void;
+  lost(route: ConsumerRoute, ending: Ending): void;
+}
+
+/** A consumer's part in one topic. While the topic moves, its commands wait here. */
+export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
+  readonly topic: TopicName;
+  /** Where it first started; undefined until the owner has reported that. */
+  start: InitialPosition | undefined;
+  consumer: PartitionConsumer | undefined;
+  /** 0 in credit flow, and before the first attempt to attach. */
+  windowSize = 0;
+  /** Acknowledgements since the parent last checked that the owner keeps up. */
+  unprobedCount = 0;
+  readonly #parent: RouteParent;
+  readonly #isDurable: boolean;
+  readonly #chunks = new ChunkJoiner((ids) => this.#parent.chunksLost(this, ids));
+  #chunkMemory: MemoryAccount | undefined;
+  #chargedBytes = 0;
+  readonly #leaving = new AbortController();
+  /** Each gets undefined if the route is closed first. */
+  readonly #waiting: ((consumer: PartitionConsumer | undefined) => void)[] = [];
+  #consumerName: string | undefined;
+  /** For a non-durable subscription this follows the deliveries, so that it continues there after a move. */
+  #initial: InitialPosition;
+
+  constructor(topic: TopicName, initial: InitialPosition, parent: RouteParent) {
+    this.topic = topic;
+    this.#initial = initial;
+    this.#parent = parent;
+    ({ isDurable: this.#isDurable, consumerName: this.#consumerName } = parent.subscribeOptionsOf(this));
+  }
+
+  attach(owner: TopicOwner, create: boolean, isAdmitted: boolean): Promise<void> {
+    const options = { ...this.#parent.subscribeOptionsOf(this), initial: this.#initial, consumerName: this.#consumerName };
+    options.isAdmitted ||= isAdmitted;
+    if (options.flow.kind === 'window') {
+      this.windowSize ||= options.flow.size;
+      options.flow = { kind: 'window', size: this.windowSize };
+    }
+    return owner.subscribe({ topic: this.topic, create, signal: this.#leaving.signal }, options, this);
+  }
+
+  starting(start: InitialPosition): void {
+    this.#initial = start;
+    if (this.start !== undefined) return;
+    this.start = start;
+    this.#parent.started();
+  }
+
+  originTold(origin: string, isChanged: boolean): void {
+    if (isChanged) this.discard(true);
+    this.#parent.originTold(origin, isChanged);
+  }
+
+  repositioned(start: InitialPosition): void {
+    this.discard(true);
+    if (this.#isDurable) return;
+    this.#initial = start;
+    this.#parent.repositioned(start);
+  }
+
+  attached(consumer: PartitionConsumer, consumerName?: string): void {
+    if (this.#leaving.signal.aborted) return void consumer.close({ isClean: true });
+    this.consumer = consumer;
+    this.#consumerName ??= consumerName;
+    for (const task of this.#waiting.splice(0)) task(consumer);
+    this.#parent.attached(consumer);
+  }
+
+  get isWritable(): boolean {
+    return this.#parent.isWritable;
+  }
+
+  deliver(entries: readonly Delivery[]): void {
+    const deliveries = this.#parent.joinsChunks ? this.#chunks.join(entries) : entries;
+    this.#chargeChunks();
+    const last = deliveries.at(-1);
+    if (last === undefined) return;
+    if (!this.#isDurable) this.#initial = { position: last.entry.position, isInclusive: false };
+    this.#parent.deliver(this, deliveries);
+  }
+
+  prefetchExpired(position: Position): void {
+    this.#parent.prefetchExpired(position);
+  }
+
+  expired({ message }: Delivery): void {
+    if (message?.metadata.chunkId === undefined) return;
+    this.#chunks.abandon(message.metadata);
+    this.#chargeChunks();
+  }
+
+  discard(isReset = false): void {
+    this.#chunks.clear();
+    this.#chargeChunks();
+    this.#parent.discard(this, isReset);
+  }
+
+  ended(ending: Ending): void {
+    this.consumer = undefined;
+    // The subscription redelivers them.
+    if (this.#isDurable) this.discard();
+    const hasLostItsPlace = ending.kind === 'moved' && !this.#isDurable && this.#initial === 'latest';
+    this.#parent.lost(this, hasLostItsPlace ? { ...ending, kind: 'serviceRestart' } : ending);
+  }
+
+  acknowledge(ids: readonly MessageIds[]): void {
+    if (this.consumer !== undefined) this.consumer.acknowledge(this.#chunks.withChunks(ids));
+    else this.#whenAttached((consumer) => consumer && this.acknowledge(ids));
+  }
+
+  /** The ids, with the earlier chunks of chunked messages. The route then forgets those. */
+  withChunks(ids: readonly MessageIds[]): readonly MessageIds[] {
+    return this.#chunks.withChunks(ids);
+  }
+
+  acknowledgeUpTo(ids: readonly MessageIds[]): void {
+    for (const id of ids) this.#chunks.forgetUpTo(id);
+    this.#whenAttached((consumer) => consumer?.acknowledge(ids, { isCumulative: true }));
+  }
+
+  negativeAcknowledge(ids: readonly MessageIds[], delayMs: number | undefined): void {
+    this.#whenAttached((consumer) => consumer?.negativeAcknowledge(this.#chunks.withChunks(ids), delayMs));
+  }
+
+  async seek(to: SeekTarget): Promise<Position | undefined> {
+    const before = this.#initial;
+    const position = await this.call((consumer) => consumer.seek(to));
+    // Owners of release 0.3.0 do not report the new start.
+    if (position !== undefined && !this.#isDurable && this.#initial === before) this.#initial = { position, isInclusive: false };
+    return position;
+  }
+
+  async resizeWindow(size: number): Promise<number | undefined> {
+    // If the owner is lost meanwhile, the route attaches again with its former size.
+    const usedCount = await Promise.resolve(this.consumer?.resizeWindow?.(size)).catch(() => undefined);
+    if (usedCount !== undefined) this.windowSize = size;
+    return usedCount;
+  }
+
+  /** Runs a request in order with the other commands. Rejects with status 503 if the owner or the route goes away first. */
+  call<T>(request: (consumer: PartitionConsumer) => T | Promise<T>): T | Promise<T> {
+    if (this.consumer !== undefined) return request(this.consumer);
+    return new Promise((resolve, reject) => {
+      this.#whenAttached((consumer) => (consumer === undefined ? reject(new Refused(503, ownerLost.reason)) : resolve(request(consumer))));
+    });
+  }
+
+  close(isClean: boolean): void {
+    this.consumer?.close({ isClean });
+    this.consumer = undefined;
+    this.#leaving.abort();
+    this.#chunks.clear();
+    this.#chunkMemory?.close();
+    for (const task of this.#waiting.splice(0)) task(undefined);
+  }
+
+  #chargeChunks(): void {
+    const chunks = this.#chunks;
+    // Evicting a consumer with a few small chunks would free nothing.
+    const change = (chunks.bytes > smallMessageBytes ? chunks.bytes : 0) - this.#chargedBytes;
+    if (change === 0 || this.#leaving.signal.aborted) return;
+    this.#chargedBytes += change;
+    this.#chunkMemory ??= this.#parent.chunkMemory(this, () => chunks.receivedBytes);
+    if (change > 0) this.#chunkMemory.take(change);
+    else this.#chunkMemory.release(-change);
+  }
+
+  #whenAttached(task: (consumer: PartitionConsumer | undefined) => void): void {
+    if (this.consumer !== undefined || this.#leaving.signal.aborted) task(this.consumer);
+    else this.#waiting.push(task);
+  }
+}

@@ -1,0 +1,156 @@
+import type { EntryId, Position } from '@daybook/proto';
+import { type Clock, DaybookError, type Logger, type Timer } from '@daybook/runtime';
+import type { EndReason, MessageFacts, ProducerSession, Topic, TopicProducer } from '../../common/contract/topic.js';
+import { isTransactionRefusal } from '../../common/contract/transactions.js';
+import { Refused } from '../shared/error-mapping.js';
+import { ownerLost, type PartitionProducer, type ProducerListener, type ProducerRequest, topicDeleted } from './topic-owner.js';
+import { publishOverheadBytes, UnansweredRing } from './unanswered.js';
+
+const inFlightBytesMax = 16 * 1024 * 1024;
+
+/** A producer on a topic of this broker. Matches the topic's responses with their tags, and applies the send timeout. */
+export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSession {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #topic: Topic;
+  readonly #request: ProducerRequest;
+  readonly #listener: ProducerListener<Tag>;
+  readonly #inFlight = new UnansweredRing<Tag>();
+  #producer!: TopicProducer;
+  #timeout: Timer | undefined;
+  /** Publishes in flight that have timed out. Their outcome is not reported. */
+  #expiredCount = 0;
+  #whenAnswered: (() => void) | undefined;
+  #isEnded = false;
+
+  constructor({ clock, logger }: { clock: Clock; logger: Logger }, topic: Topic, request: ProducerRequest, listener: ProducerListener<Tag>) {
+    this.#clock = clock;
+    this.#logger = logger;
+    this.#topic = topic;
+    this.#request = request;
+    this.#listener = listener;
+  }
+
+  async join(giveUp?: AbortSignal): Promise<void> {
+    this.#producer = await this.#topic.addProducer({ ...this.#request, limitsEachMessage: true, giveUp }, this);
+    if (!this.#isEnded) this.#listener.attached(this);
+  }
+
+  get producerName(): string {
+    return this.#producer.producerName;
+  }
+
+  get topicEpoch(): number | undefined {
+    return this.#producer.topicEpoch;
+  }
+
+  get batchBytesMax(): number {
+    return this.#producer.payloadBytesMax;
+  }
+
+  get isFull(): boolean {
+    return this.#inFlight.bytes >= inFlightBytesMax || this.#producer.isFull;
+  }
+
+  onDrain(task: () => void): void {
+    if (this.#inFlight.bytes >= inFlightBytesMax) this.#whenAnswered = task;
+    else this.#producer.onDrain(task);
+  }
+
+  nextSequenceId(own?: bigint): bigint {
+    return this.#producer.nextSequenceId(own);
+  }
+
+  isDuplicate(sequenceId: bigint): boolean {
+    return this.#producer.isDuplicate(sequenceId);
+  }
+
+  publish(entry: Uint8Array, facts: MessageFacts, tag: Tag, bytes: number): void {
+    this.#inFlight.push(tag, bytes + publishOverheadBytes, this.#clock.monoMs());
+    this.#armTimeout();
+    try {
+      this.#producer.publish(entry, facts);
+    } catch (error) {
+      if (!(error instanceof DaybookError)) throw error;
+      this.#listener.failed(this.#inFlight.pop() as Tag, error);
+    }
+  }
+
+  close(): void {
+    this.#disarmTimeout();
+    this.#producer.close();
+  }
+
+  published({ ledgerId, entryId }: Position, count: number): void {
+    for (let i = this.#skipExpired(count); i < count && this.#inFlight.count > 0; i++)
+      this.#listener.stored(this.#inFlight.shift() as Tag, ledgerId, entryId < 0 ? entryId : ((entryId + i) as EntryId));
+    this.#answered();
+  }
+
+  publishFailed(count: number, cause: Error): void {
+    const error = cause instanceof DaybookError ? cause : new Refused(500, 'the message could not be stored');
+    if (error !== cause) this.#logger.error({ error: cause, topic: this.#topic.name.full }, 'publishing failed unexpectedly');
+    if (this.#listener.needsOrder && !isTransactionRefusal(error)) {
+      this.close();
+      this.#listener.ended({ kind: 'serviceRestart', reason: `Reconnect and resend unconfirmed messages: ${error.message}` });
+      return;
+    }
+    this.#fail(count - this.#skipExpired(count), error);
+    this.#answered();
+  }
+
+  ended(reason: EndReason | 'fenced'): void {
+    const { name } = this.#topic;
+    this.#isEnded = true;
+    this.#disarmTimeout();
+    this.#fail(this.#inFlight.count, new Refused(503, 'the topic was closed before the message was confirmed'));
+    if (reason === 'fenced') this.#listener.ended({ kind: reason, reason: `Another producer has taken exclusive access to topic ${name.full}` });
+    else this.#listener.ended(reason === 'unloaded' ? ownerLost : topicDeleted(name));
+  }
+
+  #fail(count: number, error: Error): void {
+    for (let i = 0; i < count && this.#inFlight.count > 0; i++) this.#listener.failed(this.#inFlight.shift() as Tag, error);
+  }
+
+  #answered(): void {
+    const task = this.#whenAnswered;
+    this.#whenAnswered = undefined;
+    task?.();
+  }
+
+  /** How many of the oldest `count` publishes have timed out. */
+  #skipExpired(count: number): number {
+    const skipped = Math.min(count, this.#expiredCount);
+    this.#expiredCount -= skipped;
+    return skipped;
+  }
+
+  /** The timer fires by the oldest publish's deadline. It stays armed after a receipt, which avoids a timer per message. */
+  #armTimeout(): void {
+    const { sendTimeoutMs } = this.#request;
+    const { oldest } = this.#inFlight;
+    if (this.#timeout !== undefined || sendTimeoutMs === 0 || oldest === undefined) return;
+    this.#timeout = this.#clock.after(Math.max(1, oldest.sentAtMs + sendTimeoutMs - this.#clock.monoMs()), () => {
+      this.#timeout = undefined;
+      this.#expire();
+      this.#armTimeout();
+      this.#answered();
+    });
+  }
+
+  #disarmTimeout(): void {
+    this.#timeout?.cancel();
+    this.#timeout = undefined;
+  }
+
+  #expire(): void {
+    const { sendTimeoutMs } = this.#request;
+    const dueMs = this.#clock.monoMs() - sendTimeoutMs;
+    let error: Error | undefined;
+    while (this.#inFlight.oldest !== undefined && this.#inFlight.oldest.sentAtMs <= dueMs) {
+      if (!this.#producer.withdraw(this.#inFlight.count)) this.#expiredCount++;
+      error ??= new Refused(504, `The message was not confirmed within the send timeout of ${sendTimeoutMs} ms`);
+      this.#fail(1, error);
+    }
+  }
+}

@@ -1,0 +1,57 @@
+import type { LedgerId } from '@daybook/proto';
+import type { Delivery } from '../../common/contract/topic.js';
+import type { ClientMessageId } from '../shared/message-id-text.js';
+import type { Route } from './routes.js';
+
+const ledgersPerTopicMax = 64;
+
+/**
+ * Finds the topic of a message id. An id names its partition but not its topic, so the ledgers that each topic has recently
+ * delivered from tell several topics apart.
+ */
+export class MessageSources<R extends Route> {
+  readonly #byLedger = new Map<LedgerId, R>();
+  readonly #ledgers = new Map<R, LedgerId[]>();
+  /** The messages of non-persistent topics all have one position, so they can only be counted. */
+  readonly #unsettledCounts = new Map<R, number>();
+
+  delivered(route: R, deliveries: readonly Delivery[]): void {
+    const isPersistent = route.topic.domain === 'persistent';
+    for (const { entry, message } of deliveries) {
+      if (!isPersistent) this.#unsettledCounts.set(route, (this.#unsettledCounts.get(route) ?? 0) + (message?.metadata.messagesInBatch ?? 1));
+      else if (this.#byLedger.get(entry.position.ledgerId) !== route) this.#remember(route, entry.position.ledgerId);
+    }
+  }
+
+  /** The routes that the message may be from. Topics ignore ids that are not theirs. */
+  candidates({ ledgerId, partition }: ClientMessageId, all: readonly R[]): readonly R[] {
+    const known = this.#byLedger.get(ledgerId);
+    if (known !== undefined) return [known];
+    const matching = all.filter(({ topic }) => topic.partition === partition);
+    return matching.length > 0 ? matching : all;
+  }
+
+  /** The same for a message that the client acknowledges, positively or negatively. */
+  settle(id: ClientMessageId, all: readonly R[]): readonly R[] {
+    const routes = this.candidates(id, all);
+    if (this.#unsettledCounts.size === 0) return routes;
+    const holder = routes.find((route) => (this.#unsettledCounts.get(route) ?? 0) > 0);
+    if (holder === undefined) return routes;
+    this.#unsettledCounts.set(holder, (this.#unsettledCounts.get(holder) ?? 0) - 1);
+    return routes.filter((route) => route === holder || route.topic.domain === 'persistent');
+  }
+
+  /** Forgets the routes that are not among these. */
+  retain(all: readonly R[]): void {
+    const kept = new Set(all);
+    for (const [ledgerId, route] of this.#byLedger) if (!kept.has(route)) this.#byLedger.delete(ledgerId);
+    for (const byRoute of [this.#ledgers, this.#unsettledCounts]) for (const route of byRoute.keys()) if (!kept.has(route)) byRoute.delete(route);
+  }
+
+  #remember(route: R, ledgerId: LedgerId): void {
+    const ledgers = this.#ledgers.get(route) ?? [];
+    this.#ledgers.set(route, ledgers);
+    this.#byLedger.set(ledgerId, route);
+    if (ledgers.push(ledgerId) > ledgersPerTopicMax) this.#byLedger.delete(ledgers.shift() as LedgerId);
+  }
+}

@@ -1,0 +1,113 @@
+import type { Position } from '@daybook/proto';
+import type { Flow, MessageIds, SeekTarget, UndeliverableReport } from '../../../common/contract/topic.js';
+import { EntryDelivery } from '../../../features/subscriptions/consumer.js';
+import { Prefetch } from '../prefetch.js';
+import type { ConsumerListener, PartitionConsumer, Question } from '../topic-owner.js';
+import type { ClientChannel } from './client-channel.js';
+import { FrameBatch } from './frame-batch.js';
+import { deliveryWindowBytes, type Handlers, toWireId, type WireDelivery, type WireId } from './peer-messages.js';
+
+/** A consumer of another broker's topic. `served-consumer.ts` is the other end. */
+export class PeerConsumer implements PartitionConsumer {
+  readonly handlers: Handlers;
+  readonly #channel: ClientChannel;
+  readonly #listener: ConsumerListener;
+  readonly #prefetch: Prefetch;
+  readonly #acknowledgements = new FrameBatch<WireId>((ids) => this.#channel.send('acknowledge', ids));
+  /** Received, and not yet returned to the owner's window. */
+  #receivedBytes = 0;
+
+  constructor(channel: ClientChannel, flow: Flow, listener: ConsumerListener) {
+    this.#channel = channel;
+    this.#listener = listener;
+    this.#prefetch = new Prefetch(flow, listener, (count) => this.permit(count));
+    this.handlers = {
+      starting: (start) => listener.starting(start),
+      originTold: ({ origin, isChanged }) => listener.originTold(origin, isChanged),
+      consumerAttached: () => {
+        channel.confirm();
+        this.#prefetch.start();
+        listener.attached(this);
+      },
+      deliver: (deliveries, entries) => this.#received(deliveries, entries),
+      prefetchExpired: (position) => this.#prefetch.expire(position),
+      discard: (isReset) => {
+        this.#prefetch.discard(isReset === true);
+        this.writable();
+      },
+    };
+  }
+
+  get hasBacklog(): boolean {
+    return !this.#prefetch.isEmpty;
+  }
+
+  permit(count: number): void {
+    this.#inOrder().send('permit', count);
+  }
+
+  writable(): void {
+    this.#prefetch.release();
+    if (this.#receivedBytes < deliveryWindowBytes / 4 || !this.#prefetch.isEmpty || !this.#listener.isWritable) return;
+    this.#channel.send('consumed', this.#receivedBytes);
+    this.#receivedBytes = 0;
+  }
+
+  acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void {
+    if (options?.isCumulative) this.#inOrder().send('acknowledgeUpTo', ids.map(toWireId));
+    else for (const id of ids) this.#acknowledgements.add(toWireId(id));
+  }
+
+  negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number): void {
+    this.#inOrder().send('negativeAcknowledge', { ids: ids.map(toWireId), delayMs });
+  }
+
+  reportUndeliverable(report: UndeliverableReport): void {
+    this.#inOrder().send('undeliverable', report);
+  }
+
+  async seek(to: SeekTarget): Promise<Position | undefined> {
+    return (await this.#inOrder().call('seek', to)) ?? undefined;
+  }
+
+  async resizeWindow(size: number): Promise<number | undefined> {
+    return (await this.#inOrder().call('resizeWindow', size)) ?? undefined;
+  }
+
+  async query(question: Question): Promise<boolean> {
+    return (await this.#inOrder().call('query', question)) && this.#prefetch.isEmpty;
+  }
+
+  hasOtherConsumers(): Promise<boolean> {
+    return this.#inOrder()
+      .call('hasOtherConsumers', null)
+      .catch(() => false);
+  }
+
+  unsubscribe(): Promise<void> {
+    return this.#inOrder().call('unsubscribe', null);
+  }
+
+  close(how?: { readonly isClean: boolean }): void {
+    this.#inOrder().close(how?.isClean === true);
+  }
+
+  /** No command may overtake the acknowledgements before it. */
+  #inOrder(): ClientChannel {
+    this.#acknowledgements.flush();
+    return this.#channel;
+  }
+
+  #received(listed: readonly WireDelivery[], entries: readonly Buffer[]): void {
+    const deliveries = listed.map(([ledgerId, entryId, redeliveryCount, messagesCount, acknowledgedIndexes], index) => {
+      const delivery = new EntryDelivery({ position: { ledgerId, entryId }, payload: entries[index] as Buffer });
+      delivery.redeliveryCount = redeliveryCount;
+      delivery.messagesCount = messagesCount;
+      if (acknowledgedIndexes !== undefined) delivery.acknowledgedIndexes = acknowledgedIndexes;
+      this.#receivedBytes += delivery.entry.payload.length;
+      return delivery;
+    });
+    this.#prefetch.add(deliveries);
+    this.writable();
+  }
+}

@@ -1,0 +1,108 @@
+import type { EntryId, LedgerId, Position } from '@daybook/proto';
+import { DaybookError, type Retry } from '@daybook/runtime';
+import type { CallRequest } from '../../../common/contract/calls.js';
+import type { GroupRequest } from '../../../common/contract/consumer-groups.js';
+import type { MessageRef, Sender } from '../../../common/contract/dead-letters.js';
+import type { SegmentRequest } from '../../../common/contract/scalable-topics.js';
+import type { Caller, InitialPosition, MessageIds, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../../common/contract/topic.js';
+import type { TransactionRequest } from '../../../common/contract/transactions.js';
+import type { Turn } from '../../shared/earlier-sessions.js';
+import { Refused } from '../../shared/error-mapping.js';
+import type { Ending, ProducerRequest, Question } from '../topic-owner.js';
+
+/** Brokers reach each other through their HTTP ports, which already have TLS and failure detection. */
+export const peerPath = '/ws/internal/peer';
+
+/** The channel for requests that concern no open producer or consumer. */
+export const serviceChannel = 0;
+
+/** The owner stops delivering to a consumer when so many bytes have not been `consumed`. */
+export const deliveryWindowBytes = 1024 * 1024;
+
+/**
+ * What brokers send each other, as `name(body): result`. Bodies and results travel as JSON, entries as attachments. Any message
+ * can be sent as a request or one-way. Brokers of different releases meet here: only add messages and optional fields.
+ */
+export interface PeerMessages {
+  // To the service channel.
+  openProducer(body: OpenChannel & { request: Omit<ProducerRequest, 'initialSequenceId'> }): void;
+  openConsumer(body: OpenChannel & { options: SubscribeOptions }): void;
+  findLetters(body: { topic: string; sender: Sender; wanted: readonly string[] }): readonly string[];
+  /** With one entry per position. */
+  storeLetters(body: { topic: string; sender: Sender; positions: readonly MessageRef[] }): void;
+  /** With one partition's share of a REST request body. The result is the response body. */
+  publishRest(body: { topic: string; caller: Caller }): unknown;
+  transaction(request: TransactionRequest): unknown;
+  segment(request: SegmentRequest | GroupRequest): unknown;
+  /** From feature level 5 on. */
+  admin(request: CallRequest): unknown;
+
+  // To the owner of a producer's or consumer's topic.
+  /** With the entries. */
+  publish(body: { needsOrder: boolean }): void;
+  permit(count: number): void;
+  resizeWindow(size: number): number | null;
+  consumed(bytes: number): void;
+  acknowledge(ids: readonly WireId[]): void;
+  acknowledgeUpTo(ids: readonly WireId[]): void;
+  negativeAcknowledge(body: { ids: readonly WireId[]; delayMs: number | undefined }): void;
+  undeliverable(report: UndeliverableReport): void;
+  seek(to: SeekTarget): Position | null;
+  query(question: Question): boolean;
+  /** Brokers of release 0.3.0 respond with an error. */
+  hasOtherConsumers(body: null): boolean;
+  unsubscribe(body: null): void;
+  close(body: { isClean: boolean }): void;
+
+  // From the owner.
+  producerAttached(body: { producerName: string; topicEpoch: number | undefined; lastSequenceId: string; payloadBytesMax: number }): void;
+  published(body: { outcomes: readonly Outcome[]; isBlocked: boolean; payloadBytesMax: number }): void;
+  /** Repeated when a seek or reset moves a non-durable subscription. */
+  starting(start: InitialPosition): void;
+  /** Only if `openConsumer` had an `origin`. Brokers of release 0.4.0 ignore that. */
+  originTold(body: { origin: string; isChanged: boolean }): void;
+  consumerAttached(body: null): void;
+  /** Never sent by brokers of release 0.3.0, which ignore `isPrefetching`. */
+  prefetchExpired(position: Position): void;
+  /** With one entry per delivery. */
+  deliver(deliveries: readonly WireDelivery[]): void;
+  /** Null from brokers of release 0.3.0. */
+  discard(isReset: boolean | null): void;
+  ended(ending: Ending): void;
+}
+
+export interface OpenChannel {
+  /** Chosen by the broker that opened the connection, and never reused on it. */
+  readonly channelId: number;
+  readonly topic: string;
+  readonly create: boolean;
+  readonly turn: Turn | undefined;
+}
+
+export type MessageName = keyof PeerMessages;
+export type Body<N extends MessageName> = Parameters<PeerMessages[N]>[0];
+export type Result<N extends MessageName> = ReturnType<PeerMessages[N]>;
+export type Handlers = { readonly [N in MessageName]?: (body: Body<N>, attachments: readonly Buffer[]) => Result<N> | Promise<Result<N>> };
+
+export type Outcome = readonly [serial: number, LedgerId, EntryId] | readonly [serial: number, WireError];
+export type WireDelivery = readonly [LedgerId, EntryId, redeliveryCount: number, messagesCount: number, acknowledgedIndexes?: readonly number[]];
+export type WireId = readonly [LedgerId, EntryId, batchIndexes?: readonly number[], batchSize?: number];
+export type WireError = { readonly code: string; readonly message: string } & ({ readonly retry: Retry } | { readonly status: number });
+
+export function toWireId({ ledgerId, entryId, batchIndexes, batchSize = 0 }: MessageIds): WireId {
+  return batchIndexes === undefined ? [ledgerId, entryId] : [ledgerId, entryId, batchIndexes, batchSize];
+}
+
+export function fromWireId([ledgerId, entryId, batchIndexes, batchSize]: WireId): MessageIds {
+  return batchIndexes === undefined ? { ledgerId, entryId } : { ledgerId, entryId, batchIndexes, batchSize };
+}
+
+export function toWireError(error: unknown): WireError {
+  if (error instanceof DaybookError) return { code: error.code, message: error.message, retry: error.retry };
+  const { code, message, status } = error instanceof Refused ? error : new Refused(500, 'an unexpected error, see the log of the broker');
+  return { code, message, status };
+}
+
+export function fromWireError(error: WireError): Error {
+  return 'retry' in error ? new DaybookError(error.code, error.retry, error.message) : new Refused(error.status, error.message, error.code);
+}

@@ -1,0 +1,57 @@
+import { Refused } from '../../shared/error-mapping.js';
+import { type Forwarder, TunnelDeclined } from '../../shared/forward.js';
+import type { RoutingParts } from '../local-owner.js';
+import { type CallOptions, PeerConnection } from './peer-connection.js';
+import { type Body, type MessageName, peerPath, type Result, serviceChannel } from './peer-messages.js';
+
+const callTimeoutMs = 60_000;
+
+/** One connection to each other broker, opened on first use and shared by all clients. */
+export class Peers {
+  readonly #parts: RoutingParts;
+  readonly #forwarder: Pick<Forwarder, 'tunnel'>;
+  readonly #connecting = new Map<string, Promise<PeerConnection | undefined>>();
+  readonly #connections = new Map<string, PeerConnection>();
+  #isClosed = false;
+
+  constructor(parts: RoutingParts, forwarder: Pick<Forwarder, 'tunnel'>) {
+    this.#parts = parts;
+    this.#forwarder = forwarder;
+  }
+
+  /** Undefined if the broker declines, as older releases do. Rejects with status 503 if it cannot be reached. */
+  async connectionTo(brokerId: string): Promise<PeerConnection | undefined> {
+    const known = this.#connections.get(brokerId) ?? this.#connecting.get(brokerId);
+    if (known !== undefined) return known;
+    const connecting = this.#connect(brokerId).finally(() => this.#connecting.delete(brokerId));
+    this.#connecting.set(brokerId, connecting);
+    return connecting;
+  }
+
+  /** Calls one of the services of another broker's `PeerServer`. */
+  async call<N extends MessageName>(brokerId: string, name: N, body: Body<N>, options?: CallOptions): Promise<Result<N>> {
+    const connection = await this.connectionTo(brokerId);
+    if (connection === undefined) throw new Refused(503, `broker ${brokerId} accepts no peer connections: finish the rolling upgrade`);
+    return connection.call(serviceChannel, name, body, { timeoutMs: callTimeoutMs, ...options });
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all(Array.from(this.#connections.values(), (connection) => connection.close(0)));
+  }
+
+  async #connect(brokerId: string): Promise<PeerConnection | undefined> {
+    const socket = await this.#forwarder.tunnel(peerPath, brokerId).catch((error: unknown) => {
+      if (!(error instanceof TunnelDeclined)) throw error;
+    });
+    if (socket === undefined) return undefined;
+    if (this.#isClosed) {
+      socket.destroy();
+      throw new Refused(503, 'the broker is shutting down');
+    }
+    const connection = new PeerConnection(this.#parts, socket);
+    this.#connections.set(brokerId, connection);
+    connection.channels.set(serviceChannel, { handlers: {}, lost: () => this.#connections.delete(brokerId) });
+    return connection;
+  }
+}

@@ -1,0 +1,105 @@
+import type { Position, TopicName } from '@daybook/proto';
+import type { Delivery, InitialPosition, SubscribeOptions } from '../../../common/contract/topic.js';
+import { ClientOrigins } from '../client-origins.js';
+import { type ConsumerClient, RoutedConsumer, type TopicStart } from '../routed-consumer.js';
+import type { Opening, RoutesOptions } from '../routes.js';
+import { isOrigin } from '../topic-origin.js';
+import type { Ending } from '../topic-owner.js';
+import { FrameBatch } from './frame-batch.js';
+import { deliveryWindowBytes, fromWireId, type Handlers, type WireDelivery } from './peer-messages.js';
+import type { ServedChannel, ServedSession } from './served-channel.js';
+
+/** Consumes a topic of this broker for a client of another one. */
+export class ServedConsumer implements ServedSession, ConsumerClient {
+  readonly #channel: ServedChannel;
+  readonly #consumer: RoutedConsumer;
+  readonly #deliveries = new FrameBatch<Delivery>((batch) =>
+    this.#channel.send(
+      'deliver',
+      batch.map(toWire),
+      batch.map(({ entry }) => entry.payload),
+    ),
+  );
+  #unconsumedBytes = 0;
+
+  readonly handlers: Handlers = {
+    permit: (count) => this.#consumer.permit(count),
+    consumed: (bytes) => {
+      this.#unconsumedBytes -= bytes;
+      this.#consumer.writable();
+    },
+    acknowledge: (ids) => this.#consumer.acknowledge(ids.map(fromWireId)),
+    acknowledgeUpTo: (ids) => this.#consumer.acknowledge(ids.map(fromWireId), { isCumulative: true }),
+    negativeAcknowledge: ({ ids, delayMs }) => this.#consumer.negativeAcknowledge(ids.map(fromWireId), delayMs),
+    undeliverable: (report) => this.#consumer.reportUndeliverable(report),
+    seek: async (to) => (await this.#consumer.seek(to)) ?? null,
+    resizeWindow: async (size) => (await this.#consumer.resizeWindow(size)) ?? null,
+    query: (question) => this.#consumer.query(question),
+    hasOtherConsumers: () => this.#consumer.hasOtherConsumers(),
+    unsubscribe: () => this.#consumer.unsubscribe(),
+  };
+
+  constructor(options: RoutesOptions, subscribe: SubscribeOptions, channel: ServedChannel) {
+    this.#channel = channel;
+    const origins = subscribe.origin === undefined ? undefined : new ClientOrigins([subscribe.origin].filter(isOrigin));
+    this.#consumer = new RoutedConsumer({ ...options, subscribe, origins, isForPeer: true }, this);
+  }
+
+  async open(how: Opening): Promise<string | undefined> {
+    const elsewhere = await this.#consumer.open(how);
+    if (elsewhere === undefined) this.#channel.send('consumerAttached', null);
+    return elsewhere;
+  }
+
+  close(isClean: boolean): void {
+    this.#consumer.close({ isClean });
+  }
+
+  get isWritable(): boolean {
+    return this.#unconsumedBytes < deliveryWindowBytes;
+  }
+
+  started(starts: readonly TopicStart[]): void {
+    for (const { start } of starts) this.#channel.send('starting', start);
+  }
+
+  originTold(origin: string, isChanged: boolean): void {
+    this.#channel.send('originTold', { origin, isChanged });
+  }
+
+  deliver(_topic: TopicName, deliveries: readonly Delivery[]): void {
+    for (const delivery of deliveries) {
+      const { length } = delivery.entry.payload;
+      this.#unconsumedBytes += length;
+      this.#deliveries.add(delivery, length);
+    }
+    this.#deliveries.flush();
+  }
+
+  /** The other broker returns the permits of what it drops. */
+  discard(_topic: unknown, isReset: boolean): number {
+    this.#channel.send('discard', isReset);
+    return 0;
+  }
+
+  prefetchExpired(position: Position): void {
+    this.#channel.send('prefetchExpired', position);
+  }
+
+  repositioned(start: InitialPosition): void {
+    this.#channel.send('starting', start);
+  }
+
+  /** The other broker bounds the commands in flight. */
+  resume(): void {}
+
+  ended(ending: Ending): void {
+    this.#channel.end(ending);
+  }
+}
+
+function toWire({ entry, redeliveryCount, messagesCount, acknowledgedIndexes }: Delivery): WireDelivery {
+  const { ledgerId, entryId } = entry.position;
+  if (acknowledgedIndexes.length === 0) return [ledgerId, entryId, redeliveryCount, messagesCount];
+  return [ledgerId, entryId, redeliveryCount, messagesCount, acknowledgedIndexes];
+}

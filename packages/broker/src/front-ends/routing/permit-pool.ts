@@ -1,0 +1,76 @@
+import type { Clock, Timer } from '@daybook/runtime';
+import type { CreditPool, TopicConsumer } from '../../common/contract/topic.js';
+
+export interface PermitUser {
+  readonly consumer: Pick<TopicConsumer, 'hasBacklog'> | undefined;
+}
+
+const reservationMs = 50;
+/** Follows an unused reservation, so that a topic that cannot deliver costs the client at most 5 % of its time. */
+const pauseMs = 1000;
+
+/**
+ * The unused permits of a consumer of several topics. The topic that answers first would get all of them, so one permit
+ * is reserved for each topic with a backlog in turn.
+ */
+export class PermitPool implements CreditPool {
+  available = 0;
+  readonly #clock: Clock;
+  readonly #wake: () => void;
+  #reservation: { readonly user: PermitUser; readonly timer: Timer } | undefined;
+  #nextIndex = 0;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
+
+  /** `wake` is called when a reserved permit becomes available to all topics. */
+  constructor(clock: Clock, wake: () => void) {
+    this.#clock = clock;
+    this.#wake = wake;
+  }
+
+  add(count: number): void {
+    this.available = Math.min(this.available + count, Number.MAX_SAFE_INTEGER);
+  }
+
+  take(count: number): void {
+    this.available -= count;
+  }
+
+  reserveForNext(users: readonly PermitUser[]): void {
+    if (this.available <= 0 || this.#reservation !== undefined || this.#clock.monoMs() < this.#pausedUntilMs) return;
+    for (let i = 0; i < users.length; i++) {
+      const user = users[this.#nextIndex++ % users.length];
+      if (!user?.consumer?.hasBacklog) continue;
+      this.#reservation = { user, timer: this.#clock.after(reservationMs, () => this.#expire()) };
+      return;
+    }
+  }
+
+  cancelReservation(): void {
+    this.#reservation?.timer.cancel();
+    this.#reservation = undefined;
+  }
+
+  /** The permits that one topic may use. */
+  viewOf(user: PermitUser): CreditPool {
+    const availableCount = (): number => {
+      if (this.#reservation === undefined) return this.available;
+      // Another topic's batch may have overdrawn the pool.
+      return this.#reservation.user === user ? Math.max(this.available, 1) : this.available - 1;
+    };
+    return {
+      get available() {
+        return availableCount();
+      },
+      take: (count) => {
+        this.take(count);
+        if (count > 0 && this.#reservation?.user === user) this.cancelReservation();
+      },
+    };
+  }
+
+  #expire(): void {
+    this.#reservation = undefined;
+    this.#pausedUntilMs = this.#clock.monoMs() + pauseMs;
+    this.#wake();
+  }
+}

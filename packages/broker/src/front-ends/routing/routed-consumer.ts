@@ -1,0 +1,377 @@
+import { type Position, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { within } from '@daybook/runtime/internal';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { MemoryAccount } from '../../common/contract/fair-budget.js';
+import { evictionReasons } from '../../common/contract/message-memory.js';
+import { scalableErrors } from '../../common/contract/scalable-topics.js';
+import type { Delivery, InitialPosition, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../common/contract/topic.js';
+import type { TransactionId } from '../../common/contract/transactions.js';
+import { transactionErrors } from '../../common/contract/transactions.js';
+import { positionText } from '../../storage/managed-ledger-api.js';
+import { Refused } from '../shared/error-mapping.js';
+import type { ClientMessageId } from '../shared/message-id-text.js';
+import type { ClientOrigins } from './client-origins.js';
+import { ConsumerRoute, type RouteParent } from './consumer-route.js';
+import { MessageSources } from './message-sources.js';
+import { PermitPool } from './permit-pool.js';
+import { type Opening, Routes, type RoutesOptions } from './routes.js';
+import { type Ending, type PartitionConsumer, type Question, subscriptionDeleted } from './topic-owner.js';
+import { WindowShares } from './window-shares.js';
+
+/** The client is paused while so many of its commands wait for an owner. */
+const pendingMax = 20_000;
+/** Acknowledgements have no response. After a topic's share of this many, a query shows whether its owner keeps up. */
+const acknowledgementsPerProbe = 2000;
+const acknowledgementsPerProbeMin = 50;
+/** How long a closed consumer stays attached to finish an unsubscribe. */
+const unsubscribeWaitMaxMs = 5000;
+
+export interface RoutedConsumerOptions extends RoutesOptions {
+  readonly subscribe: SubscribeOptions;
+  /** For partitions that do not start at `subscribe.initial`. */
+  readonly partitionStarts?: ReadonlyMap<number, InitialPosition> | undefined;
+  /** Set if the client tracks origins. */
+  readonly origins?: ClientOrigins | undefined;
+  readonly isReader?: boolean;
+  /** Entries go on to another broker as they are, which reassembles chunked messages. */
+  readonly isForPeer?: boolean;
+}
+
+export interface TopicStart {
+  readonly topic: TopicName;
+  readonly start: InitialPosition;
+}
+
+export interface ConsumerClient {
+  /** Deliveries from other brokers that are already in flight still arrive while this is false. */
+  readonly isWritable: boolean;
+  /** Called once, when the start in every topic is known. */
+  started(starts: readonly TopicStart[]): void;
+  originTold?(origin: string, isChanged: boolean): void;
+  deliver(topic: TopicName, deliveries: readonly Delivery[]): void;
+  /** Drops what it has not passed on from this topic, and returns the number of messages. */
+  discard(topic: TopicName, isReset: boolean): number;
+  /** A seek or reset has moved a non-durable subscription to `start`. */
+  repositioned?(start: InitialPosition): void;
+  prefetchExpired?(position: Position): void;
+  /** {@link RoutedConsumer.isReady} may have turned true. */
+  resume(): void;
+  ended(ending: Ending): void;
+}
+
+/** A consumer or reader of one topic, or of several on any brokers. */
+export class RoutedConsumer implements PartitionConsumer, RouteParent {
+  readonly #options: RoutedConsumerOptions;
+  readonly #client: ConsumerClient;
+  readonly #routes: Routes<ConsumerRoute>;
+  /** Undefined for a single topic. */
+  readonly #sources: MessageSources<ConsumerRoute> | undefined;
+  /** For several topics in window flow. */
+  readonly #shares: WindowShares | undefined;
+  /** For credit flow. */
+  readonly #pool: PermitPool;
+  #isStarted = false;
+  #isClosed = false;
+  /** The unsubscribe in flight. Unlike `#isUnsubscribing`, this also covers the check for other consumers. */
+  #pendingUnsubscribe: Promise<void> | undefined;
+  #isUnsubscribing = false;
+  #pendingCount = 0;
+  /** The topic that is woken first. It rotates, because that one can take all the room. */
+  #firstIndex = 0;
+
+  constructor(options: RoutedConsumerOptions, client: ConsumerClient) {
+    this.#options = options;
+    this.#client = client;
+    this.#sources = options.spread && new MessageSources();
+    this.#pool = new PermitPool(options.clock, () => this.writable());
+    const { flow } = options.subscribe;
+    if (options.spread !== undefined && flow.kind === 'window') this.#shares = new WindowShares(flow.size, options.clock, () => this.#routes.all);
+    const routeTo = (topic: TopicName, isLate: boolean): ConsumerRoute => {
+      const initial = isLate || options.origins?.isNewPartition(topic) ? 'earliest' : options.subscribe.initial;
+      return new ConsumerRoute(topic, options.partitionStarts?.get(topic.partition ?? -1) ?? initial, this);
+    };
+    const removed = (): void => this.#sources?.retain(this.#routes.all);
+    this.#routes = new Routes(options, { needsEveryTopic: false, routeTo, removed, ended: (ending) => client.ended(ending) });
+    const routeOf = ({ full }: TopicName): ConsumerRoute | undefined => this.#routes.all.find(({ topic }) => topic.full === full);
+    const confirms = async (segment: TopicName, question: Question): Promise<boolean> =>
+      (await Promise.resolve(routeOf(segment)?.consumer?.query(question)).catch(() => false)) === true;
+    options.spread?.topics.segments?.readBy({
+      ...options.subscribe,
+      startedIds: options.partitionStarts?.keys() ?? [],
+      hasRead: (segment) => confirms(segment, 'isEndOfTopic'),
+      hasUnacknowledged: async (segment) => !options.isReader && routeOf(segment) !== undefined && !(await confirms(segment, 'isDrained')),
+    });
+  }
+
+  /** See {@link Routes.open}. */
+  async open(how: Opening): Promise<string | undefined> {
+    const { broker, subscribe, spread } = this.#options;
+    // An owner of an older release would ignore the ranges.
+    const refusal = subscribe.type === 'Exclusive' && subscribe.keyRanges !== undefined ? broker.features.refusal('exclusiveKeyRanges') : undefined;
+    try {
+      if (refusal !== undefined) throw refusal;
+      const elsewhere = await this.#routes.open(how);
+      await spread?.topics.segments?.spreadSubscription();
+      return elsewhere;
+    } catch (error) {
+      this.close({ isClean: true });
+      throw error;
+    }
+  }
+
+  /** False: the client should send no commands until it is resumed. One of several topics may move without that. */
+  get isReady(): boolean {
+    return this.#pendingCount < pendingMax && (this.#sources !== undefined || this.#routes.all[0]?.consumer !== undefined);
+  }
+
+  /** Whether the client's message ids are from another origin. Valid once {@link open} has resolved. */
+  get isOriginReset(): boolean {
+    return this.#options.origins?.isReset(this.#routes.all.length) === true;
+  }
+
+  permit(count: number): void {
+    if (this.#options.subscribe.flow.kind !== 'credit' || count === 0) return;
+    this.#pool.add(count);
+    if (this.#sources === undefined) return void this.#routes.all[0]?.consumer?.permit(count);
+    const { all } = this.#routes;
+    // A non-persistent topic drops a message that finds no permit.
+    if (all.every(({ topic }) => topic.domain === 'persistent')) this.#pool.reserveForNext(all);
+    this.writable();
+  }
+
+  writable(): void {
+    const { all } = this.#routes;
+    const first = this.#firstIndex++;
+    for (let i = 0; i < all.length; i++) all[(first + i) % all.length]?.consumer?.writable();
+  }
+
+  acknowledge(ids: readonly ClientMessageId[], options?: { readonly isCumulative?: boolean }): void {
+    if (!options?.isCumulative) return void this.#settle(ids, acknowledgeOn);
+    const { type } = this.#options.subscribe;
+    if (type === 'Shared' || type === 'Key_Shared') throw topicErrors.CUMULATIVE_REFUSED();
+    this.#settle(ids, (route, own) => route.acknowledgeUpTo(own));
+  }
+
+  /** Resolves when the transaction has reserved all of the messages. */
+  async acknowledgeIn(id: TransactionId, ids: readonly ClientMessageId[], { isCumulative }: { readonly isCumulative: boolean }): Promise<void> {
+    const {
+      broker,
+      subscribe: { subscription, caller },
+    } = this.#options;
+    const byRoute = new Map<ConsumerRoute, ClientMessageId[]>();
+    for (const message of ids) {
+      const [route, other] = this.#sources?.candidates(message, this.#routes.all) ?? this.#routes.all;
+      if (route === undefined || other !== undefined)
+        throw transactionErrors.CONFLICT(id, positionText(message), 'it was not delivered on this connection');
+      if (byRoute.get(route)?.push(message) === undefined) byRoute.set(route, [message]);
+    }
+    await Promise.all(
+      Array.from(byRoute, ([route, own]) =>
+        broker.transactions.call(route.topic, 'acknowledge', {
+          id,
+          role: caller?.role,
+          subscription,
+          isCumulative,
+          ids: isCumulative ? own.slice(-1) : route.withChunks(own),
+        }),
+      ),
+    );
+  }
+
+  negativeAcknowledge(ids: readonly ClientMessageId[], delayMs?: number): void {
+    this.#settle(ids, (route, own) => route.negativeAcknowledge(own, delayMs));
+  }
+
+  /** For a single topic only. */
+  reportUndeliverable(report: UndeliverableReport): void {
+    this.#routes.all[0]?.consumer?.reportUndeliverable?.(report);
+  }
+
+  /** The client cannot be given this message. A subscription keeps it unacknowledged, and a reader moves on. */
+  undeliverable(topic: TopicName, positions: readonly Position[], cause: string, permitsCount: number): void {
+    const { logger, subscribe, clock } = this.#options;
+    const route = this.#routes.all.find((one) => one.topic.full === topic.full);
+    logger.warn({ topic: topic.full, subscription: subscribe.subscription, position: positions.at(-1) }, `a message is not delivered: ${cause}`);
+    const entries = route?.withChunks(positions) ?? positions;
+    route?.consumer?.reportUndeliverable?.({ positions: entries, cause, isSkipped: !subscribe.isDurable });
+    if (!subscribe.isDurable) route?.acknowledge(entries);
+    // The client will not use the permits that the message has taken.
+    clock.endOfTurn(() => this.permit(permitsCount));
+  }
+
+  /** A seek to a message moves only that message's topic. `topicName` identifies it if this consumer did not deliver the message. */
+  async seek(to: SeekTarget, topicName?: string): Promise<Position | undefined> {
+    this.#refuseOnSegments('A seek over WebSocket');
+    let routes = this.#routes.all;
+    if (typeof to === 'object' && 'position' in to) {
+      routes = this.#sources?.candidates(to.position, routes) ?? routes;
+      // Also for a single candidate: the message's topic may have been deleted.
+      if (topicName !== undefined && this.#options.spread?.topics.isMultiTopic) {
+        const named = parseTopicName(topicName).full;
+        routes = routes.filter(({ topic }) => topic.full === named || partitionedTopicOf(topic).full === named);
+      }
+      if (routes.length !== 1) throw new Refused(400, 'the message id does not identify its topic: seek to a time, or on one topic');
+    }
+    const positions = await this.#pending(routes.length, Promise.all(routes.map((route) => route.seek(to))));
+    return positions.length === 1 ? positions[0] : undefined;
+  }
+
+  /** For a single topic only. */
+  async resizeWindow(size: number): Promise<number | undefined> {
+    return this.#routes.all[0]?.resizeWindow(size);
+  }
+
+  /** True if it holds for every topic. */
+  query(question: Question): boolean | Promise<boolean> {
+    if (this.#options.spread?.topics.segments?.isPartial) return false;
+    const answers = this.#routes.all.map((route) => route.call((consumer) => consumer.query(question)));
+    if (answers.every((answer) => typeof answer === 'boolean')) return answers.length > 0 && answers.every(Boolean);
+    return this.#pending(answers.length, Promise.allSettled(answers)).then((all) => all.every((one) => one.status === 'fulfilled' && one.value));
+  }
+
+  unsubscribe(): Promise<void> {
+    this.#pendingUnsubscribe ??= this.#unsubscribe().finally(() => {
+      this.#pendingUnsubscribe = undefined;
+    });
+    return this.#pendingUnsubscribe;
+  }
+
+  async #unsubscribe(): Promise<void> {
+    this.#refuseOnSegments('Unsubscribing over WebSocket');
+    // A refusal by one topic must not drop the backlog of the others.
+    if (this.#routes.all.length > 1 && (await this.hasOtherConsumers())) throw topicErrors.SUBSCRIPTION_IN_USE();
+    const { all } = this.#routes;
+    this.#isUnsubscribing = true;
+    await this.#onAll((consumer) => consumer.unsubscribe()).finally(() => {
+      this.#isUnsubscribing = false;
+    });
+    for (const route of all) this.lost(route, subscriptionDeleted(this.#options.subscribe.subscription));
+  }
+
+  async hasOtherConsumers(): Promise<boolean> {
+    return (await this.#onAll((consumer) => consumer.hasOtherConsumers?.())).includes(true);
+  }
+
+  close(how?: { readonly isClean: boolean }): void {
+    this.#isClosed = true;
+    this.#shares?.close();
+    this.#pool.cancelReservation();
+    const closeRoutes = (): void => this.#routes.close(how?.isClean === true);
+    // An unsubscribe has no response, so a client may close right after sending it.
+    if (this.#pendingUnsubscribe === undefined) closeRoutes();
+    else within(this.#options.clock, unsubscribeWaitMaxMs, this.#pendingUnsubscribe).then(closeRoutes, closeRoutes);
+  }
+
+  /** @internal For the routes, as are the public members below. */
+  get isWritable(): boolean {
+    return !this.#isClosed && this.#client.isWritable;
+  }
+
+  get joinsChunks(): boolean {
+    return this.#options.isForPeer !== true;
+  }
+
+  subscribeOptionsOf(route: ConsumerRoute): SubscribeOptions {
+    const { subscribe, spread, origins } = this.#options;
+    let { flow } = subscribe;
+    if (this.#shares !== undefined) flow = { kind: 'window', size: this.#shares.equalShare };
+    else if (spread !== undefined) flow = { kind: 'credit', pool: this.#pool.viewOf(route) };
+    return { ...subscribe, flow, joinsChunks: true, origin: origins?.of(route.topic) };
+  }
+
+  originTold(origin: string, isChanged: boolean): void {
+    this.#options.origins?.told(origin, isChanged);
+    this.#client.originTold?.(origin, isChanged);
+  }
+
+  started(): void {
+    const { all } = this.#routes;
+    if (this.#isStarted || all.some(({ start }) => start === undefined)) return;
+    this.#isStarted = true;
+    this.#client.started(all as readonly TopicStart[]);
+  }
+
+  attached(consumer: PartitionConsumer): void {
+    if (this.#sources === undefined && this.#pool.available > 0) consumer.permit(this.#pool.available);
+    this.#client.resume();
+  }
+
+  deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void {
+    if (this.#isClosed) return;
+    const count = deliveries.reduce((sum, { messagesCount }) => sum + messagesCount, 0);
+    if (this.#sources !== undefined) this.#sources.delivered(route, deliveries);
+    else if (this.#options.subscribe.flow.kind === 'credit') this.#pool.take(count);
+    this.#client.deliver(route.topic, deliveries);
+    this.#shares?.delivered(route, count);
+  }
+
+  discard(route: ConsumerRoute, isReset: boolean): void {
+    this.permit(this.#client.discard(route.topic, isReset));
+  }
+
+  repositioned(start: InitialPosition): void {
+    this.#client.repositioned?.(start);
+  }
+
+  prefetchExpired(position: Position): void {
+    this.#client.prefetchExpired?.(position);
+  }
+
+  chunkMemory(route: ConsumerRoute, movedBytes: () => number): MemoryAccount {
+    const { broker, subscribe } = this.#options;
+    const { tenant, full: topic } = route.topic;
+    const evict = (): void => {
+      broker.memory.noteEviction('reassembling', { tenant, topic, subscription: subscribe.subscription });
+      this.lost(route, { kind: 'serviceRestart', reason: `${evictionReasons.reassembling}: connect again` });
+    };
+    return broker.memory.reassembling.account(tenant, { movedBytes, isPaused: () => false, waitsForProducer: true, evict });
+  }
+
+  chunksLost(route: ConsumerRoute, ids: readonly Position[]): void {
+    // For a single topic, the pool counts only what was delivered.
+    if (this.#sources === undefined && this.#options.subscribe.flow.kind === 'credit') this.#pool.take(1);
+    this.undeliverable(route.topic, ids, 'its chunks are incomplete, or larger than 64 MiB together', 1);
+  }
+
+  lost(route: ConsumerRoute, ending: Ending): void {
+    if (!(this.#isUnsubscribing && ending.kind === 'subscriptionDeleted')) this.#routes.lost(route, ending);
+  }
+
+  /** The consumer is attached to only some of the segments. */
+  #refuseOnSegments(what: string): void {
+    if (this.#options.spread?.topics.segments !== undefined) throw scalableErrors.NOT_APPLICABLE(what, this.#options.topic.full);
+  }
+
+  #settle(ids: readonly ClientMessageId[], act: typeof acknowledgeOn): void {
+    const { all } = this.#routes;
+    if (this.#sources === undefined) return void act(all[0] as ConsumerRoute, ids);
+    for (const id of ids) {
+      for (const route of this.#sources.settle(id, all)) {
+        act(route, [id]);
+        if (++route.unprobedCount >= Math.max(acknowledgementsPerProbe / all.length, acknowledgementsPerProbeMin)) this.#probe(route);
+      }
+    }
+  }
+
+  #probe(route: ConsumerRoute): void {
+    void this.#pending(route.unprobedCount, Promise.allSettled([route.call((consumer) => consumer.query('isEndOfTopic'))]));
+    route.unprobedCount = 0;
+  }
+
+  #onAll<T>(request: (consumer: PartitionConsumer) => T | Promise<T>): Promise<T[]> {
+    const { all } = this.#routes;
+    return this.#pending(all.length, Promise.all(all.map((route) => route.call(request))));
+  }
+
+  #pending<T>(count: number, work: Promise<T>): Promise<T> {
+    this.#pendingCount += count;
+    return work.finally(() => {
+      this.#pendingCount -= count;
+      this.#client.resume();
+    });
+  }
+}
+
+function acknowledgeOn(route: ConsumerRoute, ids: readonly ClientMessageId[]): void {
+  route.acknowledge(ids);
+}

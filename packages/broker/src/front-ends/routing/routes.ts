@@ -1,0 +1,252 @@
+import type { Watch } from '@daybook/metadata';
+import type { TopicName } from '@daybook/proto';
+import { DaybookError, forEachOf } from '@daybook/runtime';
+import { topicErrors } from '../../common/contract/errors.js';
+import { Refused } from '../shared/error-mapping.js';
+import { atOwner, isPassing } from '../shared/locate-topic.js';
+import { LocalOwner, type RoutingParts } from './local-owner.js';
+import { type Ending, type TopicOwner, topicDeleted } from './topic-owner.js';
+import type { TopicSet } from './topic-sets.js';
+
+const attachingAtOnceMax = 32;
+const refreshAgainMs = 1000;
+const deletionGapMaxMs = 2000;
+/** How long a route waits for a topic that was unloaded or added. */
+const movePatienceMs = 30_000;
+
+export interface RoutesOptions extends RoutingParts {
+  /** The topic that the client named, or the first of them. */
+  readonly topic: TopicName;
+  /** Undefined: only `topic`, and only while this broker serves it. */
+  readonly spread?: Spread | undefined;
+}
+
+/** Topics that may be on any broker. */
+export interface Spread {
+  readonly topics: TopicSet;
+  ownerAt(brokerId: string): Promise<TopicOwner>;
+}
+
+/** A producer's or consumer's part in one topic. It outlives moves of the topic. */
+export interface Route {
+  readonly topic: TopicName;
+  attach(owner: TopicOwner, create: boolean, isAdmitted: boolean): Promise<void>;
+  close(isClean: boolean): void;
+}
+
+export interface RoutesUser<R> {
+  /** Whether losing one topic ends all. */
+  readonly needsEveryTopic: boolean;
+  /** The other topics are attached only after the first has accepted the client. */
+  readonly waitsForFirstTopic?: boolean;
+  /** For a client that queues for the first topic: resolves when it has access. Opening does not wait for that. */
+  readonly firstTopicGranted?: Promise<void> | undefined;
+  /** `isLate`: the topic has appeared after the client connected. */
+  routeTo(topic: TopicName, isLate: boolean): R;
+  ended(ending: Ending): void;
+  removed?(route: R): void;
+}
+
+export interface Opening {
+  readonly create: boolean;
+  /** How long to wait for a topic that is changing owners. */
+  readonly patienceMs: number;
+  isOver?(): boolean;
+}
+
+/** Keeps one route attached to each topic of a set, while topics move, appear and are deleted. */
+export class Routes<R extends Route> {
+  /** The partitions of a topic are in order. */
+  all: readonly R[] = [];
+  readonly #options: RoutesOptions;
+  readonly #user: RoutesUser<R>;
+  #watch: Watch | undefined;
+  /** True at first: changes wait until the initial routes are attached. */
+  #isRefreshing = true;
+  #isChanged = false;
+  #isClosed = false;
+
+  constructor(options: RoutesOptions, user: RoutesUser<R>) {
+    this.#options = options;
+    this.#user = user;
+  }
+
+  /** Attaches every route or none. Without a spread, resolves with the owner's id if that is another broker. */
+  async open(how: Opening): Promise<string | undefined> {
+    const { spread } = this.#options;
+    const { waitsForFirstTopic, firstTopicGranted } = this.#user;
+    const create = how.create && spread?.topics.isOpen !== true;
+    this.#watch = spread?.topics.watch(() => this.#changed());
+    try {
+      const routes = this.#add(spread === undefined ? [this.#options.topic] : await spread.topics.list(), false);
+      const elsewhere = await this.#attachAll(waitsForFirstTopic ? routes.slice(0, 1) : routes, { ...how, create });
+      if (firstTopicGranted !== undefined) this.#afterGrant(() => this.#attachAll(routes.slice(1), { create, patienceMs: movePatienceMs }));
+      else if (waitsForFirstTopic) await this.#attachAll(routes.slice(1), { ...how, create });
+      void this.#refresh();
+      return elsewhere;
+    } catch (error) {
+      this.close(true);
+      throw error;
+    }
+  }
+
+  /** A route has lost its producer or consumer. */
+  lost(route: R, ending: Ending): void {
+    if (this.#isClosed || !this.all.includes(route)) return;
+    const isDeleted = ending.kind === 'topicDeleted' || ending.kind === 'subscriptionDeleted';
+    if (ending.kind === 'moved') this.#reattach(route).catch((error: unknown) => this.#fail(error));
+    else if (isDeleted && !this.#user.needsEveryTopic) this.#drop(route, ending);
+    else this.#end(ending);
+  }
+
+  close(isClean: boolean): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#watch?.stop();
+    for (const route of this.all) route.close(isClean);
+  }
+
+  /** Adds all missing routes at once, so that a producer never sees a partition count that the topic did not have. */
+  #add(names: readonly TopicName[], isLate: boolean): readonly R[] {
+    if (this.#isClosed) return [];
+    const missing = new Map(names.map((name) => [name.full, name]));
+    for (const { topic } of this.all) missing.delete(topic.full);
+    const added = Array.from(missing.values(), (name) => this.#user.routeTo(name, isLate));
+    this.all = [...this.all, ...added];
+    return added;
+  }
+
+  #keepOnly(names: readonly TopicName[]): void {
+    const kept = new Set(names.map(({ full }) => full));
+    for (const route of this.all) if (!kept.has(route.topic.full)) this.#remove(route);
+  }
+
+  #remove(route: R): void {
+    this.all = this.all.filter((other) => other !== route);
+    route.close(true);
+    this.#user.removed?.(route);
+  }
+
+  #drop(route: R, ending: Ending): void {
+    const isTopicDeleted = ending.kind === 'topicDeleted';
+    const topics = this.#options.spread?.topics;
+    // The layout tells whether the segment was pruned or the topic deleted.
+    if (isTopicDeleted && topics?.segments !== undefined) {
+      this.#remove(route);
+      return void this.#changed();
+    }
+    if (this.all.length === 1 && !(isTopicDeleted && topics?.isOpen)) return void this.#end(ending);
+    this.#remove(route);
+    // The topic may exist again by now, or its broker may not have heard of it yet.
+    if (isTopicDeleted) void this.#refreshLater();
+    else if (!topics?.isMultiTopic && topics?.segments === undefined) void this.#endAfterDeletions(ending);
+  }
+
+  /**
+   * A consumer never rejoins a partition that has lost its subscription. It stays while the deletion spreads to the others,
+   * because only a partition that disconnects a consumer refuses to recreate the subscription.
+   */
+  async #endAfterDeletions(ending: Ending): Promise<void> {
+    const { length } = this.all;
+    await this.#options.clock.sleep(deletionGapMaxMs);
+    if (this.all.length >= length) this.#end(ending);
+  }
+
+  #end(ending: Ending): void {
+    if (this.#isClosed) return;
+    this.#user.ended(ending);
+    this.close(true);
+  }
+
+  #fail(error: unknown): void {
+    const { logger, topic } = this.#options;
+    const isExpected = error instanceof DaybookError || error instanceof Refused;
+    if (!isExpected) logger.error({ error, topic: topic.full }, 'a session could not be attached to its topic');
+    this.#end({ kind: 'serviceRestart', reason: isExpected ? error.message : `Topic ${topic.full} cannot be served: connect again` });
+  }
+
+  #changed(): void {
+    this.#isChanged = true;
+    if (!this.#isRefreshing) void this.#refresh();
+  }
+
+  async #refresh(): Promise<void> {
+    this.#isRefreshing = true;
+    while (this.#isChanged && !this.#isClosed) {
+      this.#isChanged = false;
+      try {
+        const names = (await this.#options.spread?.topics.list()) ?? [];
+        const added = this.#add(names, true);
+        if (this.#options.spread?.topics.segments !== undefined) this.#keepOnly(names);
+        const attach = (): Promise<unknown> =>
+          Promise.all(added.map((route) => this.#reattach(route).catch((error: unknown) => this.#notAdded(route, error))));
+        if (this.#user.firstTopicGranted === undefined) await attach();
+        else this.#afterGrant(attach);
+      } catch (error) {
+        // The routes of a deleted topic report that themselves.
+        if (!topicErrors.NOT_FOUND.is(error)) this.#refreshFailed(error);
+        else if (this.#options.spread?.topics.segments !== undefined) this.#end(topicDeleted(this.#options.topic));
+      }
+    }
+    this.#isRefreshing = false;
+  }
+
+  #notAdded(route: R, error: unknown): void {
+    if (this.#user.needsEveryTopic) return void this.#fail(error);
+    this.#remove(route);
+    this.#refreshFailed(error);
+  }
+
+  #refreshFailed(error: unknown): void {
+    if (error instanceof DaybookError && error.retry === 'later') void this.#refreshLater();
+    else this.#fail(error);
+  }
+
+  async #refreshLater(): Promise<void> {
+    await this.#options.clock.sleep(refreshAgainMs);
+    this.#changed();
+  }
+
+  async #reattach(route: R): Promise<void> {
+    try {
+      const elsewhere = await this.#attach(route, { create: false, patienceMs: movePatienceMs }, true);
+      if (elsewhere !== undefined) this.#end({ kind: 'moved', reason: `Topic ${route.topic.full} is served by another broker now: connect again` });
+    } catch (error) {
+      if (!topicErrors.NOT_FOUND.is(error) && !(error instanceof Refused && error.status === 404)) throw error;
+      // A restore replaces an empty topic with a partitioned one.
+      const replacement = await this.#options.broker.partitionedTopics.find(route.topic);
+      if (replacement?.isDeleting === false) this.#end({ kind: 'moved', reason: `Topic ${route.topic.full} is partitioned now: connect again` });
+      else this.lost(route, topicDeleted(route.topic));
+    }
+  }
+
+  #afterGrant(attach: () => Promise<unknown>): void {
+    this.#user.firstTopicGranted?.then(attach).catch((error: unknown) => this.#fail(error));
+  }
+
+  async #attachAll(routes: readonly R[], how: Opening): Promise<string | undefined> {
+    let elsewhere: string | undefined;
+    await forEachOf(routes, Math.min(routes.length, attachingAtOnceMax), async (route) => {
+      elsewhere = await this.#attach(route, how);
+    });
+    return elsewhere;
+  }
+
+  /** A new client is refused at once if its name or place is taken. One that moves waits for it. */
+  async #attach(route: R, how: Opening, isAdmitted = false): Promise<string | undefined> {
+    const { broker, clock, spread } = this.#options;
+    const { create, patienceMs } = how;
+    const { topic } = route;
+    const passes = (error: unknown): boolean => (error instanceof Refused ? error.status === 503 : isPassing(error, { withPlaces: !create }));
+    const isOver = (): boolean => this.#isClosed || how.isOver?.() === true;
+    // A non-persistent topic does not exist on its next owner.
+    const atPeer =
+      spread && (async (brokerId: string) => route.attach(await spread.ownerAt(brokerId), create || topic.domain !== 'persistent', isAdmitted));
+    const done = await atOwner(
+      { broker, clock, topic, patienceMs, passes, isOver },
+      () => route.attach(new LocalOwner(this.#options), create, isAdmitted),
+      atPeer,
+    );
+    return done.kind === 'elsewhere' ? done.brokerId : undefined;
+  }
+}

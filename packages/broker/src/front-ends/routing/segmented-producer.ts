@@ -1,0 +1,291 @@
+import type { Watch } from '@daybook/metadata';
+import { type EntryId, type LedgerId, MessageEncoder, noEntry, partitionOf } from '@daybook/proto';
+import { DaybookError, forEachOf, type Random, type Timer } from '@daybook/runtime';
+import { factsIn } from '../../common/contract/call-forms.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import { scalableErrors } from '../../common/contract/scalable-topics.js';
+import { activeSegments } from '../../common/contract/segment-layout.js';
+import type { MessageFacts } from '../../common/contract/topic.js';
+import { LocalProducer } from './local-producer.js';
+import { type Partition, type ProducerClient, RoutedProducer } from './routed-producer.js';
+import type { Opening, RoutesOptions, Spread } from './routes.js';
+import { SegmentRouter, sequenceBlockSize } from './segment-router.js';
+import { type Ending, type ProducerRequest, topicDeleted } from './topic-owner.js';
+
+interface Publish<Tag> {
+  readonly tag: Tag;
+  /** The order of publishing. */
+  readonly serial: number;
+  readonly bytes: number;
+  /** Our own copy, except during a call that refuses at once. */
+  entry: Uint8Array | undefined;
+}
+
+/** The producer on one active segment. */
+interface Member<Tag> {
+  readonly producer: RoutedProducer<Publish<Tag>>;
+  inFlightCount: number;
+  /** It could not attach again, which is in order if its segment turns out to be sealed. */
+  ending: Ending | undefined;
+}
+
+/** How long a producer waits for the layout after its segment has been sealed. */
+const patienceMs = 30_000;
+const retryMs = 100;
+const attachingAtOnceMax = 32;
+
+/**
+ * A producer on a scalable topic. It looks like one on a plain topic, and routes each entry, whose messages share a key.
+ * Entries that a sealed segment refuses are published again to its children, in their order and before anything newer.
+ */
+export class SegmentedProducer<Tag> implements Partition<Tag> {
+  readonly partitionsCount = 1;
+  encoder!: MessageEncoder;
+  producerName = '';
+  readonly #options: RoutesOptions;
+  readonly #client: ProducerClient<Tag>;
+  readonly #router: SegmentRouter;
+  readonly #members = new Map<number, Member<Tag>>();
+  #request: ProducerRequest;
+  #refused: Publish<Tag>[] = [];
+  #watch: Watch | undefined;
+  #deadline: Timer | undefined;
+  #whenAnswered: (() => void) | undefined;
+  #nextSerial = 0;
+  #lastSequenceId = -1n;
+  /** Higher sequence ids are new in every segment. */
+  #knownSequenceIdMax = -1n;
+  #isRefreshing = true;
+  #isChanged = false;
+  #isSwitching = false;
+  #isClosed = false;
+
+  constructor(
+    options: RoutesOptions & { readonly random: Pick<Random, 'u32'> },
+    request: ProducerRequest,
+    client: ProducerClient<Tag>,
+    isRoundRobin = false,
+  ) {
+    this.#options = options;
+    this.#request = request;
+    this.#client = client;
+    this.#router = new SegmentRouter(
+      options.broker.scalableTopics,
+      options.topic,
+      { producerName: request.producerName, isRoundRobin },
+      options.random.u32(),
+    );
+  }
+
+  async open(how: Opening): Promise<undefined> {
+    const { broker, topic, clock } = this.#options;
+    const { accessMode = 'Shared', initialSequenceId } = this.#request;
+    if (accessMode !== 'Shared') throw scalableErrors.NOT_APPLICABLE(`accessMode=${accessMode}`, topic.full);
+    this.#watch = broker.partitionedTopics.watch(topic, () => this.#changed());
+    try {
+      for (const deadlineMs = clock.monoMs() + how.patienceMs; !(await this.#follow(how)); await clock.sleep(retryMs))
+        if (clock.monoMs() > deadlineMs || how.isOver?.()) throw topicErrors.UNAVAILABLE(topic.full, 'a split or merge has not finished');
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+    this.#lastSequenceId = initialSequenceId ?? this.#knownSequenceIdMax;
+    void this.#refresh();
+    return undefined;
+  }
+
+  get isReady(): boolean {
+    if (this.#isSwitching || this.#refused.length > 0) return false;
+    for (const { producer, ending } of this.#members.values()) if (ending !== undefined || !producer.isReady) return false;
+    return true;
+  }
+
+  partition(): Partition<Tag> {
+    return this;
+  }
+
+  get producer(): this {
+    return this;
+  }
+
+  get batchBytesMax(): number {
+    let bytes = Number.POSITIVE_INFINITY;
+    for (const { producer } of this.#members.values()) bytes = Math.min(bytes, producer.partition(0).producer.batchBytesMax);
+    return bytes;
+  }
+
+  nextSequenceId(own = this.#lastSequenceId + 1n): bigint {
+    this.#lastSequenceId = own;
+    return own;
+  }
+
+  /** Also true at the start of a block of sequence ids: such a message travels alone, so that no entry spans two blocks. */
+  isDuplicate(sequenceId: bigint): boolean {
+    return sequenceId <= this.#knownSequenceIdMax || sequenceId % sequenceBlockSize === 0n;
+  }
+
+  mayShareEntry(first: bigint, count: number): boolean {
+    return first / sequenceBlockSize === (first + BigInt(count - 1)) / sequenceBlockSize;
+  }
+
+  publish(entry: Uint8Array, facts: MessageFacts, tag: Tag, bytes: number): void {
+    const highest = facts.highestSequenceId ?? facts.sequenceId;
+    if (highest > this.#knownSequenceIdMax) this.#knownSequenceIdMax = highest;
+    this.#route(entry, facts, { tag, serial: this.#nextSerial++, bytes, entry: undefined });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#watch?.stop();
+    this.#deadline?.cancel();
+    for (const { producer } of this.#members.values()) producer.close();
+    this.#whenAnswered?.();
+  }
+
+  #route(entry: Uint8Array, facts: MessageFacts, publish: Publish<Tag>): void {
+    if (this.#isClosed) return;
+    const router = this.#router;
+    const hash = router.hashOf(facts.partitionKey, facts.sequenceId);
+    const segmentId = router.segmentIdOf(hash);
+    if (router.isInSealedSegment(hash, facts.highestSequenceId ?? facts.sequenceId))
+      return void this.#client.stored(publish.tag, -1 as LedgerId, noEntry, segmentId);
+    const member = this.#members.get(segmentId) as Member<Tag>;
+    const { producer } = member.producer.partition(0);
+    // A segment of this broker refuses during the call, so the common case needs no copy.
+    const isAnsweredLate = !(producer instanceof LocalProducer) || facts.transactionMostBits !== undefined;
+    publish.entry = isAnsweredLate ? Buffer.from(entry) : entry;
+    member.inFlightCount++;
+    producer.publish(entry, facts, publish, publish.bytes);
+    if (!isAnsweredLate) publish.entry = this.#refused.at(-1) === publish ? Buffer.from(entry) : undefined;
+  }
+
+  #changed(): void {
+    this.#isChanged = true;
+    if (!this.#isRefreshing) void this.#refresh();
+  }
+
+  async #refresh(): Promise<void> {
+    const { clock, topic } = this.#options;
+    this.#isRefreshing = true;
+    while (this.#isChanged && !this.#isClosed) {
+      this.#isChanged = false;
+      try {
+        if (await this.#follow({ create: false, patienceMs })) continue;
+      } catch (error) {
+        if (topicErrors.NOT_FOUND.is(error)) return void this.#end(topicDeleted(topic));
+        // Without a change, the segments go on serving while the metadata cannot be read.
+        if (this.#isSwitching || !(error instanceof DaybookError))
+          return void this.#end({ kind: 'serviceRestart', reason: (error as Error).message });
+      }
+      this.#isChanged = true;
+      await clock.sleep(retryMs);
+    }
+    this.#isRefreshing = false;
+  }
+
+  /** Attaches to the active segments of the stored layout. False if one of them is already being sealed. */
+  async #follow(how: Opening): Promise<boolean> {
+    const layout = await this.#options.broker.scalableTopics.layoutOf(this.#options.topic);
+    const wanted = activeSegments(layout).map(({ segmentId }) => segmentId);
+    const leaving = [...this.#members].filter(([id]) => !wanted.includes(id));
+    const missing = wanted.filter((id) => !this.#members.has(id));
+    this.#isSwitching ||= missing.length > 0;
+    for (const [id, { ending }] of this.#members)
+      if (ending !== undefined && wanted.includes(id) && !layout.pending?.parentIds.includes(id)) this.#end(ending);
+    if (!this.#isSwitching || this.#isClosed) return true;
+    this.#startDeadline();
+    while (!this.#isClosed && leaving.some(([, { inFlightCount }]) => inFlightCount > 0))
+      await new Promise<void>((resolve) => {
+        this.#whenAnswered = resolve;
+      });
+    for (const [id, { producer }] of leaving) if (this.#members.delete(id)) producer.close();
+    const outcomes = await Promise.allSettled([this.#attachAll(missing, how), this.#router.follow(layout)]);
+    const failure = outcomes.find((outcome) => outcome.status === 'rejected');
+    if (failure !== undefined) return topicErrors.TERMINATED.is(failure.reason) ? false : Promise.reject(failure.reason);
+    // A producer that has moved meanwhile cannot take the refused entries yet.
+    if (this.#isClosed || [...this.#members.values()].some(({ producer }) => !producer.isAttached)) return false;
+    if (this.#router.sealedSequenceIdMax > this.#knownSequenceIdMax) this.#knownSequenceIdMax = this.#router.sealedSequenceIdMax;
+    this.#isSwitching = false;
+    this.#deadline?.cancel();
+    this.#deadline = undefined;
+    for (const publish of this.#refused.splice(0).sort((a, b) => a.serial - b.serial))
+      this.#route(publish.entry as Uint8Array, factsIn(publish.entry as Uint8Array), publish);
+    this.#client.resume();
+    return true;
+  }
+
+  /** The first segment names a producer that has no name. */
+  async #attachAll(segmentIds: readonly number[], how: Opening): Promise<void> {
+    const rest = [...segmentIds];
+    if (this.producerName === '' && rest.length > 0) await this.#attach(rest.shift() as number, how);
+    const failures: unknown[] = [];
+    await forEachOf(rest, attachingAtOnceMax, (id) => this.#attach(id, how).catch((error: unknown) => void failures.push(error)));
+    if (failures.length > 0) throw failures[0];
+  }
+
+  async #attach(segmentId: number, how: Opening): Promise<void> {
+    const topic = partitionOf(this.#options.topic, segmentId);
+    const topics = { isOpen: false, list: async () => [topic], watch: () => ({ stop: () => {} }) };
+    const spread = { ...(this.#options.spread as Spread), topics };
+    const request = { ...this.#request, initialSequenceId: undefined, isAdmitted: !how.create };
+    const member: Member<Tag> = {
+      producer: new RoutedProducer(
+        { ...this.#options, topic, spread },
+        request,
+        this.#clientFor(() => member),
+      ),
+      inFlightCount: 0,
+      ending: undefined,
+    };
+    await member.producer.open(how);
+    if (this.#isClosed) return void member.producer.close();
+    this.#members.set(segmentId, member);
+    const partition = member.producer.partition(0);
+    const known = partition.nextSequenceId() - 1n;
+    if (known > this.#knownSequenceIdMax) this.#knownSequenceIdMax = known;
+    if (this.producerName !== '') return;
+    this.producerName = partition.producer.producerName;
+    this.encoder = new MessageEncoder(this.producerName);
+    this.#request = { ...this.#request, producerName: this.producerName };
+  }
+
+  #clientFor(memberOf: () => Member<Tag>): ProducerClient<Publish<Tag>> {
+    const client = this.#client;
+    const answered = (): void => void (--memberOf().inFlightCount === 0 && this.#whenAnswered?.());
+    return {
+      get needsOrder() {
+        return client.needsOrder;
+      },
+      stored({ tag }, ledgerId, entryId: EntryId, segmentId) {
+        client.stored(tag, ledgerId, entryId, segmentId);
+        answered();
+      },
+      failed: (publish, error) => {
+        if (topicErrors.TERMINATED.is(error) && publish.entry !== undefined) {
+          this.#refused.push(publish);
+          this.#startDeadline();
+        } else client.failed(publish.tag, error);
+        answered();
+      },
+      resume: () => client.resume(),
+      ended: (ending) => {
+        // The outcome of publishes in flight is unknown, so the client has to resend them.
+        if (memberOf().inFlightCount > 0) return void this.#end(ending);
+        memberOf().ending = ending;
+        this.#startDeadline();
+        this.#changed();
+      },
+    };
+  }
+
+  #startDeadline(): void {
+    const ending: Ending = { kind: 'serviceRestart', reason: 'a split or merge has not finished: reconnect and resend unconfirmed messages' };
+    if (!this.#isClosed) this.#deadline ??= this.#options.clock.after(patienceMs, () => this.#end(ending));
+  }
+
+  #end(ending: Ending): void {
+    if (this.#isClosed) return;
+    this.close();
+    this.#client.ended(ending);
+  }
+}

@@ -1,0 +1,100 @@
+import { createHash } from 'node:crypto';
+import { ledgerErrors } from '@daybook/ledger';
+import { type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
+import type { BrokerApi } from '../../common/contract/broker.js';
+import type { Topic } from '../../common/contract/topic.js';
+import { beforeAll } from '../../storage/managed-ledger-api.js';
+import { createdKey } from '../../topics/log-properties.js';
+
+/*
+ * Message ids are unique only within one history of one cluster. An origin identifies that history for one topic or
+ * partition, as `NAME.PARTITION~INCARNATION.LEDGER.TIME.MARK`:
+ *
+ * - NAME and INCARNATION are hashes: of the topic's name, and of the cluster's identity with the topic's creation time.
+ * - LEDGER is the newest ledger that the client may have messages from, and TIME is when the owner said so. A copy of the
+ *   cluster's files has the same incarnation and reuses ledger ids, but creates those ledgers after that time.
+ * - MARK is the subscription's mark-delete position, in two fields. The client may never have seen the messages before it.
+ */
+
+const originPattern = /^[\w-]{8}\.\d{0,10}~[\w-]{11}(\.-?[0-9a-z]{1,11}){4}$/;
+
+export function isOrigin(text: unknown): text is string {
+  return typeof text === 'string' && originPattern.test(text);
+}
+
+/** The part of an origin before `~`. */
+export function originKey(topic: TopicName): string {
+  return `${hash(partitionedTopicOf(topic).full, 8)}.${topic.partition ?? ''}`;
+}
+
+/** Differs between clusters, also if they have the same name. */
+export async function clusterIdentity(broker: BrokerApi): Promise<string> {
+  return hash(JSON.stringify([await broker.instanceId?.(), broker.clusterName]), 11);
+}
+
+/** Issues and checks the origins of a persistent topic on its owner, for one consumer. */
+export class TopicOrigin {
+  readonly #broker: Pick<BrokerApi, 'ledgerMetadata'>;
+  readonly #clock: Clock;
+  readonly #topic: Topic;
+  readonly #prefix: string;
+  #issuedLedgerId: number | undefined;
+
+  constructor({ broker, clock }: { broker: BrokerApi; clock: Clock }, topic: Topic, cluster: string) {
+    this.#broker = broker;
+    this.#clock = clock;
+    this.#topic = topic;
+    const incarnation = JSON.stringify([cluster, topic.storage.log.properties.get(createdKey)]);
+    this.#prefix = `${originKey(topic.name)}~${hash(incarnation, 11)}.`;
+  }
+
+  /** Undefined while the previously issued origin still covers every message. */
+  issue(subscription: string, { hasMoved }: { hasMoved: boolean }): string | undefined {
+    const { ledgerId } = this.#topic.lastPosition;
+    if (ledgerId === this.#issuedLedgerId && !hasMoved) return undefined;
+    this.#issuedLedgerId = ledgerId;
+    const mark = this.#topic.markDeleteOf?.(subscription) ?? beforeAll;
+    return this.#prefix + [ledgerId, Math.ceil(this.#clock.wallMs()), mark.ledgerId, mark.entryId].map((field) => field.toString(36)).join('.');
+  }
+
+  /** Whether the message ids of an earlier origin mean the same messages here. */
+  async continues(origin: string): Promise<boolean> {
+    if (!origin.startsWith(this.#prefix)) return false;
+    const { ledgerId, issuedMs } = fieldsOf(origin);
+    const ledgers = this.#topic.storage.log.ledgers();
+    if (ledgerId > (ledgers.at(-1)?.ledgerId ?? ledgerId)) return false;
+    const newest = ledgers.findLast((ledger) => ledger.ledgerId <= ledgerId);
+    if (newest === undefined) return true;
+    try {
+      const { createdAtMs = 0 } = await this.#broker.ledgerMetadata(newest.storedIn ?? newest.ledgerId);
+      return createdAtMs <= issuedMs;
+    } catch (error) {
+      // It was offloaded, or trimmed just now.
+      if (ledgerErrors.NOT_FOUND.is(error)) return true;
+      throw error;
+    }
+  }
+
+  /**
+   * Whether the subscription was created or moved back after an origin was issued. An earlier cumulative acknowledgement
+   * would then cover unseen messages. The creation time is lost when the topic is unloaded, but the position is not.
+   */
+  isSubscriptionReplaced(subscription: string, origin: string): boolean {
+    const { issuedMs, mark } = fieldsOf(origin);
+    const current = this.#topic.markDeleteOf?.(subscription) ?? mark;
+    return (this.#topic.subscriptionCreatedMs?.(subscription) ?? 0) > issuedMs || this.#topic.storage.log.countBetween(current, mark) > 0;
+  }
+}
+
+function fieldsOf(origin: string): { ledgerId: number; issuedMs: number; mark: Position } {
+  const [ledgerId = 0, issuedMs = 0, markLedgerId, entryId] = origin
+    .split('.')
+    .slice(-4)
+    .map((field) => Number.parseInt(field, 36));
+  return { ledgerId, issuedMs, mark: { ledgerId: markLedgerId, entryId } as Position };
+}
+
+function hash(text: string, length: number): string {
+  return createHash('sha256').update(text).digest('base64url').slice(0, length);
+}

@@ -1,0 +1,109 @@
+import type { EntryId, LedgerId, Position, TopicName } from '@daybook/proto';
+import type {
+  Delivery,
+  InitialPosition,
+  MessageFacts,
+  MessageIds,
+  ProducerOptions,
+  SeekTarget,
+  SubscribeOptions,
+  TopicConsumer,
+  TopicProducer,
+} from '../../common/contract/topic.js';
+import type { closeCodes } from '../shared/close-codes.js';
+
+/**
+ * The broker that serves a topic: this one, a peer, or a peer of an older release. Both calls reject as `Topic` does. They
+ * hand their result to the listener, because further events may arrive in the same turn.
+ */
+export interface TopicOwner {
+  /** With `WaitForExclusive` it resolves before the producer is attached. */
+  addProducer<Tag>(target: Attachment, request: ProducerRequest, listener: ProducerListener<Tag>): Promise<void>;
+  subscribe(target: Attachment, options: SubscribeOptions, listener: ConsumerListener): Promise<void>;
+}
+
+export interface Attachment {
+  readonly topic: TopicName;
+  readonly create: boolean;
+  /** Aborted when the client has left. */
+  readonly signal: AbortSignal;
+}
+
+/** Why a producer or consumer has ended. After `moved` it can be attached again without the client noticing. */
+export interface Ending {
+  readonly kind: 'moved' | keyof typeof closeCodes;
+  /** For the client. */
+  readonly reason: string;
+}
+
+export function topicDeleted({ full }: TopicName): Ending {
+  return { kind: 'topicDeleted', reason: `Topic ${full} was deleted` };
+}
+
+export function subscriptionDeleted(subscription: string): Ending {
+  return { kind: 'subscriptionDeleted', reason: `Subscription ${subscription} was deleted` };
+}
+
+export const ownerLost: Ending = { kind: 'moved', reason: 'the broker that serves the topic is unavailable: connect again' };
+
+export interface ProducerRequest extends Omit<ProducerOptions, 'giveUp' | 'queued'> {
+  /** Counts from the moment at which the topic takes an entry. 0: none. */
+  readonly sendTimeoutMs: number;
+}
+
+/** A `TopicProducer` that may be on another broker. There, `isDuplicate` is also true for possible duplicates. */
+export interface PartitionProducer<Tag> extends Omit<TopicProducer, 'publish' | 'refusalOf' | 'withdraw' | 'payloadBytesMax' | 'delayMaxMs'> {
+  /** Messages may share an entry up to this size. A larger message travels alone, so that the topic can refuse it alone. */
+  readonly batchBytesMax: number;
+  /** The listener gets the outcome with `tag`, possibly before this returns. `bytes` is the memory that the publish holds. */
+  publish(entry: Uint8Array, facts: MessageFacts, tag: Tag, bytes: number): void;
+}
+
+export interface ProducerListener<Tag> {
+  /** If true, a storage failure ends the producer, so that no later entry overtakes the failed one. */
+  readonly needsOrder: boolean;
+  attached(producer: PartitionProducer<Tag>): void;
+  /** A duplicate has the position -1:-1. */
+  stored(tag: Tag, ledgerId: LedgerId, entryId: EntryId): void;
+  failed(tag: Tag, error: Error): void;
+  ended(ending: Ending): void;
+}
+
+/** A `TopicConsumer` that may be on another broker. There, queries return promises. */
+export interface PartitionConsumer
+  extends Pick<TopicConsumer, 'hasBacklog' | 'permit' | 'writable' | 'reportUndeliverable' | 'unsubscribe' | 'close'> {
+  acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
+  negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number): void;
+  /** Resolves with the new mark-delete position, if the owner reports it. */
+  seek(to: SeekTarget): Promise<Position | undefined>;
+  /** Undefined, or absent, where the window cannot be resized. */
+  resizeWindow?(size: number): number | undefined | Promise<number | undefined>;
+  query(question: Question): boolean | Promise<boolean>;
+  /** False, or absent, if the owner does not tell. */
+  hasOtherConsumers?(): boolean | Promise<boolean>;
+}
+
+/**
+ * `isCaughtUp`: whether everything that the topic had when the consumer attached is acknowledged. `isDrained`: the same for
+ * what it has now; owners of release 0.3.0 take it for `isCaughtUp`.
+ */
+export type Question = 'isEndOfTopic' | 'isCaughtUp' | 'isDrained';
+
+export interface ConsumerListener {
+  readonly isWritable: boolean;
+  /** Precedes all deliveries. For a non-durable subscription, `latest` is resolved to a position. */
+  starting(start: InitialPosition): void;
+  /** Only if the client tracks origins. Precedes the deliveries that it covers. `isChanged`: the presented origin was not valid. */
+  originTold(origin: string, isChanged: boolean): void;
+  attached(consumer: PartitionConsumer, consumerName?: string): void;
+  deliver(deliveries: readonly Delivery[]): void;
+  /** On the owner: see `ConsumerSession`. */
+  prefetchExpired(position: Position): void;
+  /** The owner has taken this message back instead, along with any leading chunks that were delivered. */
+  expired(delivery: Delivery): void;
+  /** Deliveries that have not reached the client are obsolete. `isReset`: because of a seek, not a move of the topic. */
+  discard(isReset?: boolean): void;
+  /** A seek or reset has moved the subscription to `start`. Implies `discard(true)`. */
+  repositioned(start: InitialPosition): void;
+  ended(ending: Ending): void;
+}

@@ -1,0 +1,29 @@
+import { once } from 'node:events';
+import { get, type IncomingMessage } from 'node:http';
+import type { BrokerApi, BrokerProbes } from '../../common/contract/broker.js';
+import { textOfDone } from './forward.js';
+
+/** In the response of `/healthz`. */
+export const clockHeader = 'x-daybook-clock-ms';
+
+const timeoutMs = 6_000;
+
+/** Each probe opens a new connection, because a pooled one may have been cut silently. */
+export function httpProbes({ gate, toBrokers }: Pick<BrokerApi, 'gate' | 'toBrokers'>): BrokerProbes {
+  const ask = async (brokerId: string, path: string, token?: string): Promise<{ response: IncomingMessage; text: string }> => {
+    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+    const request = get(`http://${brokerId}${path}`, { agent: false, ...toBrokers, headers, signal: AbortSignal.timeout(timeoutMs) });
+    // An error after the response has begun also ends its body.
+    request.on('error', () => undefined);
+    const [response] = (await once(request, 'response')) as [IncomingMessage];
+    return { response, text: await textOfDone({ status: response.statusCode ?? 502, body: response }) };
+  };
+  return {
+    liveBrokers: async (brokerId) => JSON.parse((await ask(brokerId, '/admin/v2/brokers', await gate.brokerToken())).text) as string[],
+    checkHealth: async (brokerId) => void (await ask(brokerId, '/admin/v2/brokers/health', await gate.brokerToken())),
+    async wallMs(brokerId) {
+      const wallMs = Number((await ask(brokerId, '/healthz')).response.headers[clockHeader]);
+      return Number.isFinite(wallMs) ? wallMs : undefined;
+    },
+  };
+}

@@ -1,0 +1,21 @@
+import { schemaStrategy } from '../../cluster/policies/schema-strategy.js';
+import type { BrokerApi } from '../../common/contract/broker.js';
+import type { Schema } from '../../common/contract/schemas.js';
+import type { Caller, Topic } from '../../common/contract/topic.js';
+import { schemaErrors } from '../../common/schemas/errors.js';
+
+/** The version of a schema that a client brings along. It is added if it is new and the policies allow that. */
+export async function versionOfClientSchema(
+  { schemas, directory, gate }: Pick<BrokerApi, 'schemas' | 'directory' | 'gate'>,
+  { name, policies }: Pick<Topic, 'name' | 'policies'>,
+  schema: Schema,
+  caller: Caller,
+): Promise<number> {
+  const namespace = (await directory.namespace(name.namespaceName)) ?? {};
+  const added = (version: number): void => gate.audit.created({ caller, action: 'register-schema', target: { topic: name.full, version } });
+  const version = await (namespace.is_allow_auto_update_schema === false
+    ? schemas.versionOf(name, schema)
+    : schemas.add(name, schema, schemaStrategy(policies, namespace), added));
+  if (version === undefined) throw schemaErrors.UPDATES_DISABLED();
+  return version;
+}

@@ -1,0 +1,54 @@
+import { batchMessagesMax, decodeMessageIdText, messageIdText, type Position, positionOf, protoErrors, type TopicName } from '@daybook/proto';
+import { scanMessageId } from '@daybook/proto/internal';
+import type { InitialPosition, MessageIds } from '../../common/contract/topic.js';
+import { base64Fault } from './strict-base64.js';
+
+/** A message as a client names it. */
+export interface ClientMessageId extends MessageIds {
+  /** Absent for a plain topic. */
+  readonly partition?: number;
+}
+
+/** A message id of a client (base64 of Pulsar's `MessageIdData`) narrowed to what can be stored here. */
+export type ParsedMessageId =
+  | { kind: 'position'; position: ClientMessageId }
+  /** Before everything (-1, -1). */
+  | { kind: 'earliest' }
+  /** Beyond everything that can exist here (2^63-1, and any ledger from 2^53). */
+  | { kind: 'latest' };
+
+/** The place a message id names, or why it cannot be read. */
+export function parseMessageId(text: string): ParsedMessageId | { kind: 'malformed'; fault: string } {
+  const fault = base64Fault(text);
+  if (fault !== undefined) return { kind: 'malformed', fault };
+  try {
+    const id = decodeMessageIdText(text);
+    const position = positionOf(id);
+    const { partition, batchIndex, batchSize } = id;
+    if (position !== undefined) return { kind: 'position', position: idOf(position, partition, batchIndex, batchSize) };
+    return { kind: id.ledgerId < 0n ? 'earliest' : 'latest' };
+  } catch (error) {
+    if (protoErrors.MESSAGE_ID_MALFORMED.is(error)) return { kind: 'malformed', fault: error.message };
+    throw error;
+  }
+}
+
+function idOf({ ledgerId, entryId }: Position, partition: number, batchIndex: number, size = 0): ClientMessageId {
+  if (batchIndex < 0) return partition < 0 ? { ledgerId, entryId } : { ledgerId, entryId, partition };
+  const batchIndexes = [batchIndex];
+  const batchSize = Math.min(size, batchMessagesMax);
+  return partition < 0 ? { ledgerId, entryId, batchIndexes, batchSize } : { ledgerId, entryId, batchIndexes, batchSize, partition };
+}
+
+/** The fast path for an id as this broker prints it. Undefined leaves the decision to {@link parseMessageId}. */
+export function scanClientMessageId(frame: Buffer, from: number, to: number): ClientMessageId | undefined {
+  const id = scanMessageId(frame, from, to);
+  return id && idOf(id, id.partition, id.batchIndex, id.batchSize);
+}
+
+/** A reader's start, as its `messageId` parameter. */
+export function startText(start: InitialPosition, { partition = -1 }: TopicName): string {
+  if (typeof start !== 'object') return start;
+  const { ledgerId, entryId, batchIndexes: [batchIndex = -1] = [], batchSize = 0 } = start.position;
+  return messageIdText(ledgerId, entryId, partition, batchIndex, batchSize);
+}

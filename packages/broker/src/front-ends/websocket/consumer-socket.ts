@@ -1,0 +1,211 @@
+import type { TopicName } from '@daybook/proto';
+import { DaybookError } from '@daybook/runtime';
+import { smallMessageBytes } from '../../common/contract/message-memory.js';
+import type { Delivery, MessageIds } from '../../common/contract/topic.js';
+import { type ConsumerClient, RoutedConsumer, type RoutedConsumerOptions, type TopicStart } from '../routing/routed-consumer.js';
+import type { Opening } from '../routing/routes.js';
+import type { Ending, Question } from '../routing/topic-owner.js';
+import { closeCodes } from '../shared/close-codes.js';
+import { Refused } from '../shared/error-mapping.js';
+import { startText } from '../shared/message-id-text.js';
+import { attachedNotice, caughtUpAnswer, endOfTopicAnswer, originNotice, resetNotice, seekAnswer, startAnswer } from './answer-frames.js';
+import { type Command, scanAcknowledgement } from './command-frame.js';
+import { DeliveryQueue, type DeliveryQueueParts } from './delivery-queue.js';
+import { DeliveryWriter } from './delivery-writer.js';
+import { Responder } from './responder.js';
+import { closeWith, type SessionParts, sendNotice } from './session-parts.js';
+import { type ClientSession, holds, type SessionHandler } from './session-socket.js';
+
+const foreignId = 'the message id is from another cluster, or from an earlier topic or subscription of this name';
+const unreadable = 'it is corrupt, or larger than 64 MiB when decompressed';
+
+export interface ConsumerSocketOptions extends SessionParts, RoutedConsumerOptions {
+  /** Messages go out in binary frames. */
+  isBinary: boolean;
+  isTopicNamed: boolean;
+  /** A frame says where the reader starts, so that it can reconnect there before it has received anything. */
+  isStartTold?: boolean | undefined;
+  hasResetNotices?: boolean | undefined;
+  /** Reads what is not a plain acknowledgement. */
+  readCommand(frame: Buffer): Command;
+}
+
+/** A consumer's or reader's WebSocket, on any number of topics. It turns frames into calls, and deliveries into frames. */
+export class ConsumerSocket implements ConsumerClient, SessionHandler {
+  readonly #options: ConsumerSocketOptions;
+  readonly #session: ClientSession;
+  readonly #consumer: RoutedConsumer;
+  readonly #unsent: DeliveryQueue;
+  #responder: Responder | undefined;
+  /** The client's message ids are from another origin, and it has not confirmed that yet. */
+  #hasForeignIds = false;
+
+  constructor(options: ConsumerSocketOptions) {
+    this.#options = options;
+    this.#session = options.session;
+    const consumer = new RoutedConsumer(options, this);
+    const parts: DeliveryQueueParts = {
+      clock: options.clock,
+      session: options.session,
+      writer: new DeliveryWriter(options.session, options),
+      memory: options.broker.memory.delivering,
+      drained: () => consumer.writable(),
+      unreadable: (topic, { entry, messagesCount }) => consumer.undeliverable(topic, [entry.position], unreadable, messagesCount),
+      failed: (error) => this.#commandFailed('delivery', error),
+    };
+    this.#consumer = consumer;
+    this.#unsent = new DeliveryQueue(parts, options.subscribe.flow.kind === 'credit' ? 0 : Number.POSITIVE_INFINITY);
+  }
+
+  async open(how: Opening): Promise<string | undefined> {
+    const elsewhere = await this.#consumer.open(how);
+    if (elsewhere !== undefined || this.#options.origins === undefined) return elsewhere;
+    this.#hasForeignIds = this.#consumer.isOriginReset;
+    this.#session.send(attachedNotice(this.#hasForeignIds));
+    return undefined;
+  }
+
+  get isReady(): boolean {
+    if (this.#consumer.isReady) return true;
+    this.#session.hold(holds.topic);
+    return false;
+  }
+
+  resume(): void {
+    this.#session.release(holds.topic);
+  }
+
+  message(data: Buffer): void {
+    if (data.length > smallMessageBytes) return void this.tooLargeMessage({ bytes: data.length });
+    if (this.#hasForeignIds) return void this.#obeyWithoutIds(this.#options.readCommand(data));
+    const acknowledged = scanAcknowledgement(data);
+    if (acknowledged !== undefined) this.#consumer.acknowledge([acknowledged]);
+    else this.#obey(this.#options.readCommand(data));
+  }
+
+  binaryMessage(): void {
+    this.#session.close(closeCodes.unsupportedData, 'commands must be text frames, not binary frames');
+  }
+
+  tooLargeMessage({ bytes }: { readonly bytes: number }): void {
+    this.#session.close(closeCodes.tooBig, `a command of ${bytes} bytes is too large`);
+  }
+
+  get isWritable(): boolean {
+    return this.#unsent.hasRoom && this.#session.isWritable;
+  }
+
+  writable(): void {
+    this.#unsent.resume();
+    this.#consumer.writable();
+  }
+
+  closed(): void {
+    this.#consumer.close({ isClean: !this.#session.wasCut });
+    this.#unsent.discard();
+  }
+
+  ended(ending: Ending): void {
+    closeWith(this.#session, ending);
+  }
+
+  started(starts: readonly TopicStart[]): void {
+    if (!this.#options.isStartTold) return;
+    const places = starts.map(({ start, topic }) => startText(start, topic));
+    // Partitions that are added later are read from their beginning.
+    const all = this.#options.spread === undefined ? places : ['earliest', ...places.filter((place) => place !== 'earliest')];
+    this.#session.send(startAnswer(all.join(',')));
+  }
+
+  originTold(origin: string, isChanged: boolean): void {
+    this.#session.send(originNotice(origin, isChanged));
+  }
+
+  deliver(topic: TopicName, deliveries: readonly Delivery[]): void {
+    this.#unsent.add(topic, deliveries);
+  }
+
+  discard(from: TopicName, isReset: boolean): number {
+    if (isReset && this.#options.hasResetNotices) sendNotice(this.#options, resetNotice(from));
+    return this.#unsent.discard(from);
+  }
+
+  /** Here the same ids belong to other messages. Acknowledgements are ignored, and commands that have a response fail. */
+  #obeyWithoutIds(command: Command): void {
+    const isSeekToId = command.kind === 'seek' && typeof command.to === 'object' && 'position' in command.to;
+    if (isSeekToId || command.kind === 'acknowledge-in-transaction') this.#commandFailed(command.kind, new Refused(409, foreignId));
+    else if (!('ids' in command)) this.#obey(command);
+  }
+
+  #obey(command: Command): void {
+    const consumer = this.#consumer;
+    switch (command.kind) {
+      case 'acknowledge':
+        consumer.acknowledge(command.ids);
+        break;
+      case 'acknowledge-up-to':
+        this.#acknowledgeUpTo(command.ids);
+        break;
+      case 'acknowledge-in-transaction':
+        this.#responder ??= new Responder(this.#options);
+        void this.#responder.run(command.context, () => consumer.acknowledgeIn(command.id, command.ids, command).then(() => ({ txnId: command.id })));
+        break;
+      case 'negative-acknowledge':
+        consumer.negativeAcknowledge(command.ids, command.delayMs);
+        break;
+      case 'seek':
+        consumer.seek(command.to, command.topic).then(
+          () => this.#session.send(seekAnswer),
+          (error: unknown) => this.#commandFailed('seek', error),
+        );
+        break;
+      case 'permit':
+        this.#permit(command.count);
+        break;
+      case 'is-end-of-topic':
+        this.#query('isEndOfTopic', endOfTopicAnswer);
+        break;
+      case 'is-caught-up':
+        this.#query('isCaughtUp', (isCaughtUp) => caughtUpAnswer(isCaughtUp && this.#unsent.isEmpty));
+        break;
+      case 'unsubscribe':
+        consumer.unsubscribe().catch((error: unknown) => this.#commandFailed('unsubscribe', error));
+        break;
+      case 'confirm-reset':
+        this.#hasForeignIds = false;
+        break;
+      case 'malformed':
+        this.#session.close(command.code, command.reason);
+        break;
+      case 'nothing':
+    }
+  }
+
+  #query(question: Question, frameOf: (answer: boolean) => string): void {
+    const answer = this.#consumer.query(question);
+    if (typeof answer === 'boolean') this.#session.send(frameOf(answer));
+    else void answer.then((late) => this.#session.send(frameOf(late)));
+  }
+
+  /** In window flow a permit means nothing; 0 asks for nothing. */
+  #permit(count: number): void {
+    if (this.#options.subscribe.flow.kind !== 'credit' || count === 0) return;
+    this.#unsent.permit(count);
+    this.#consumer.permit(count);
+  }
+
+  #acknowledgeUpTo(ids: readonly MessageIds[]): void {
+    try {
+      this.#consumer.acknowledge(ids, { isCumulative: true });
+    } catch (error) {
+      this.#commandFailed('acknowledgeCumulative', error);
+    }
+  }
+
+  #commandFailed(command: string, error: unknown): void {
+    const isExpected = error instanceof DaybookError || error instanceof Refused;
+    if (!isExpected) this.#options.logger.error({ error, topic: this.#options.topic.full, command }, 'a command failed unexpectedly');
+    const code = error instanceof Refused && error.status === 503 ? closeCodes.serviceRestart : closeCodes.commandFailed;
+    this.#session.close(code, `${command} failed: ${isExpected ? error.message : 'see the log of the broker'}`);
+  }
+}

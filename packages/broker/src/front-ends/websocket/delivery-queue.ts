@@ -1,0 +1,198 @@
+import type { StoredMessage, TopicName } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
+import { inOneSlice } from '@daybook/runtime/internal';
+import { codecOf, isPlainBatch } from '../../common/codecs/decompress.js';
+import type { FairBudget } from '../../common/contract/fair-budget.js';
+import type { Delivery } from '../../common/contract/topic.js';
+import { isSmall, type Unpacked, unpack } from '../../common/payloads/unpack.js';
+import type { DeliveryWriter, Progress } from './delivery-writer.js';
+import type { ClientSession } from './session-socket.js';
+
+/** What takes about a millisecond to write as JSON: so many properties, or messages of a batch. */
+const valuesAtOnceMax = 500;
+/** Decompressing so many bytes costs about as much as writing one value. */
+const unpackedBytesPerValue = 256;
+/** The estimated memory of a decoded message of a batch. */
+const batchedMessageBytes = 256;
+const untriedBytesMax = 1024 * 1024;
+
+export interface DeliveryQueueParts {
+  readonly clock: Clock;
+  readonly session: ClientSession;
+  readonly writer: DeliveryWriter;
+  readonly memory: FairBudget;
+  /** The queue has become empty after a wait. */
+  drained(): void;
+  unreadable(topic: TopicName, delivery: Delivery): void;
+  failed(error: unknown): void;
+}
+
+interface Unsent extends Progress {
+  readonly topic: TopicName;
+  readonly deliveries: readonly Delivery[];
+  /** The next delivery. */
+  index: number;
+  /** That delivery, once it is unpacked. A large one is kept for one step only. */
+  current: { readonly unpacked: Unpacked | undefined } | undefined;
+}
+
+/**
+ * The deliveries of a WebSocket consumer that are not written yet. Batches and compressed messages can grow a thousandfold, so
+ * they are unpacked in slices, and only as fast as the client reads.
+ */
+export class DeliveryQueue {
+  readonly #parts: DeliveryQueueParts;
+  #unsent: Unsent[] = [];
+  /** How many more messages the client has asked for. */
+  #permits: number;
+  /** A step is scheduled or running, or an entry is being unpacked. */
+  #isBusy = false;
+  /** Nothing has been written since the queue was empty. */
+  #isUntried = false;
+  #chargedBytes = 0;
+
+  constructor(parts: DeliveryQueueParts, permits: number) {
+    this.#parts = parts;
+    this.#permits = permits;
+  }
+
+  get isEmpty(): boolean {
+    return this.#unsent.length === 0;
+  }
+
+  /** A wait for the first slice does not count as being full, or non-persistent topics would drop messages on a busy broker. */
+  get hasRoom(): boolean {
+    return this.isEmpty || (this.#isUntried && this.#chargedBytes < untriedBytesMax);
+  }
+
+  add(topic: TopicName, deliveries: readonly Delivery[]): void {
+    if (deliveries.length === 0) return;
+    const isFirst = this.#unsent.push({ topic, deliveries, index: 0, sentCount: 0, skippedCount: 0, current: undefined }) === 1;
+    if (isFirst && !this.#isBusy) {
+      this.#isUntried = true;
+      if (deliveries.some(({ message }) => message !== undefined && isPacked(message))) this.#stepInTurn({ hasWaited: false });
+      else this.#step({ hasWaited: false });
+    }
+    this.#charge();
+  }
+
+  permit(count: number): void {
+    this.#permits = Math.min(this.#permits + count, Number.MAX_SAFE_INTEGER);
+    this.resume();
+  }
+
+  /** The client may have room again. */
+  resume(): void {
+    if (!this.#isBusy && this.#canSend) this.#stepInTurn();
+  }
+
+  /** Drops the deliveries of one topic, or all. Returns the number of their unsent messages. */
+  discard(from?: TopicName): number {
+    const isDropped = ({ topic }: Unsent): boolean => from === undefined || topic === from;
+    let count = 0;
+    for (const { deliveries, index, sentCount } of this.#unsent.filter(isDropped))
+      count += deliveries.slice(index).reduce((sum, { messagesCount }) => sum + messagesCount, -sentCount);
+    this.#unsent = this.#unsent.filter((unsent) => !isDropped(unsent));
+    this.#charge();
+    return count;
+  }
+
+  get #canSend(): boolean {
+    const next = this.#unsent[0];
+    if (next === undefined || this.#permits <= 0) return false;
+    const { message } = next.deliveries[next.index] as Delivery;
+    return message === undefined || !isPacked(message) || this.#parts.session.isWritable;
+  }
+
+  /** The slice may run at once. Unless that is within `add`, a dispatcher may have found no room, and waits for `drained`. */
+  #stepInTurn({ hasWaited } = { hasWaited: true }): void {
+    const { clock, failed } = this.#parts;
+    this.#isBusy = true;
+    inOneSlice(clock, this.#unsent[0]?.topic.tenant ?? '', () => this.#step({ hasWaited })).catch(failed);
+    hasWaited = true;
+  }
+
+  #step({ hasWaited }: { hasWaited: boolean }): void {
+    const { clock, writer, drained, failed } = this.#parts;
+    let unpacking: Promise<void> | undefined;
+    this.#isUntried = false;
+    this.#isBusy = true;
+    for (let valuesLeft = valuesAtOnceMax; valuesLeft > 0 && unpacking === undefined && this.#canSend; ) {
+      const written = this.#writeNext(this.#unsent[0] as Unsent, valuesLeft);
+      if (typeof written === 'number') valuesLeft -= written;
+      else unpacking = written;
+    }
+    writer.flush();
+    const next = this.#unsent[0];
+    const message = next?.deliveries[next.index]?.message;
+    if (next !== undefined && message !== undefined && !isSmall(message)) next.current = undefined;
+    this.#charge();
+    if (unpacking !== undefined) unpacking.then(() => this.#stepInTurn(), failed);
+    else if (this.#canSend) clock.endOfTurn(() => this.#stepInTurn());
+    else this.#isBusy = false;
+    if (next === undefined && hasWaited) drained();
+  }
+
+  /** Returns the cost in values, or a promise if the entry has to be unpacked first. */
+  #writeNext(next: Unsent, valuesMax: number): number | Promise<void> {
+    const { clock, memory, writer } = this.#parts;
+    const { topic, sentCount } = next;
+    const delivery = next.deliveries[next.index] as Delivery;
+    const { message, messagesCount } = delivery;
+    let values = 0;
+    if (messagesCount > 0 && message !== undefined && next.current === undefined && isPacked(message)) {
+      const unpacked = unpack({ clock, owner: topic.tenant, memory }, message);
+      if (unpacked instanceof Promise)
+        return unpacked.then((late) => {
+          next.current = { unpacked: late };
+        });
+      next.current = { unpacked };
+      if (isSmall(message)) values += (message.metadata.uncompressedBytes ?? 0) / unpackedBytesPerValue + (unpacked?.batch?.length ?? 0) / 4;
+    }
+    const plain = next.current === undefined ? message : next.current.unpacked?.message;
+    const batch = next.current?.unpacked?.batch;
+    if (batch !== undefined) {
+      const count = Math.min(messagesCount - sentCount, this.#permits);
+      values += writer.writeBatch(topic, delivery, batch, next, { count, values: valuesMax });
+      this.#permits -= next.sentCount - sentCount;
+    } else if (messagesCount > 0) {
+      // Of an encrypted batch only its readers can tell the messages apart.
+      if (plain === undefined || isPlainBatch(plain)) this.#parts.unreadable(topic, delivery);
+      else {
+        values += writer.write(topic, delivery, plain);
+        this.#permits = Math.max(0, this.#permits - messagesCount);
+      }
+      next.sentCount = messagesCount;
+    }
+    if (next.sentCount < messagesCount) return values;
+    next.sentCount = next.skippedCount = 0;
+    next.current = undefined;
+    if (++next.index === next.deliveries.length && this.#unsent[0] === next) this.#unsent.shift();
+    return values;
+  }
+
+  /** What waits here counts towards the connection's memory. */
+  #charge(): void {
+    let bytes = 0;
+    for (const { deliveries, index, current } of this.#unsent) {
+      for (let at = index; at < deliveries.length; at++) bytes += bytesOf(deliveries[at] as Delivery);
+      const { message, batch } = current?.unpacked ?? {};
+      const stored = deliveries[index]?.message;
+      if (message !== undefined && stored !== undefined && isSmall(stored))
+        bytes += message.payload.length + (batch?.length ?? 0) * batchedMessageBytes;
+    }
+    const change = bytes - this.#chargedBytes;
+    this.#chargedBytes = bytes;
+    if (change > 0) this.#parts.session.memory.take(change);
+    else if (change < 0) this.#parts.session.memory.release(-change);
+  }
+}
+
+/** The entry of a reassembled message is only its last chunk. */
+function bytesOf({ entry, message }: Delivery): number {
+  return Math.max(entry.payload.length, message?.payload.length ?? 0);
+}
+
+function isPacked(message: StoredMessage): boolean {
+  return isPlainBatch(message) || codecOf(message.metadata) !== undefined;
+}

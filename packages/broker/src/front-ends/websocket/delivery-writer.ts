@@ -1,0 +1,99 @@
+import { type BatchedMessage, type MessageMetadata, messageIdText, partitionedTopicOf, type StoredMessage, type TopicName } from '@daybook/proto';
+import type { Delivery, MessageIds } from '../../common/contract/topic.js';
+import type { Batch } from '../../common/payloads/unpack.js';
+import { type DeliveredMessage, deliveryText, jsonText } from './answer-frames.js';
+import type { ClientSession } from './session-socket.js';
+
+/** A binary frame with more is sent, and the next one begun. */
+const frameBytes = 256 * 1024;
+const frameMessages = 1000;
+
+/** How far a delivery has been written. */
+export interface Progress {
+  sentCount: number;
+  /** How many of its `acknowledgedIndexes` have been passed. */
+  skippedCount: number;
+}
+
+/** Writing so many bytes costs about as much as one more message or property. */
+const bytesPerValue = 512;
+
+/** Turns deliveries into frames: a text frame for each message, or binary ones with many. */
+export class DeliveryWriter {
+  readonly #session: ClientSession;
+  readonly #isBinary: boolean;
+  readonly #isTopicNamed: boolean;
+  /** The topic of the last delivery. */
+  #topic: TopicName | undefined;
+  #partition = -1;
+  #topicMember = '';
+  /** The binary frame to come. */
+  #members: string[] = [];
+  #payloads = '';
+
+  constructor(session: ClientSession, { isBinary, isTopicNamed }: { isBinary: boolean; isTopicNamed: boolean }) {
+    this.#session = session;
+    this.#isTopicNamed = isTopicNamed;
+    this.#isBinary = isBinary;
+  }
+
+  /** Writes a delivery that is one message, and returns the cost in values. {@link flush} has to follow. */
+  write(topic: TopicName, { entry, redeliveryCount }: Delivery, { metadata, payload }: StoredMessage): number {
+    if (topic !== this.#topic) this.#switchTo(topic);
+    const { properties, publishTimeMs, partitionKey, eventTimeMs = 0 } = metadata;
+    // A broker of an older release delivers a batch message by message.
+    const { ledgerId, entryId, batchIndexes, batchSize = 0 }: MessageIds = entry.position;
+    const messageId = messageIdText(ledgerId, entryId, this.#partition, batchIndexes?.[0] ?? -1, batchSize);
+    this.#add({ messageId, properties, publishTimeMs, redeliveryCount, eventTimeMs, partitionKey, metadata }, payload);
+    return properties.length + Math.max(0, payload.length - entry.payload.length) / bytesPerValue;
+  }
+
+  /** Like {@link write} for the next messages of a batch, until one of the limits is reached. */
+  writeBatch(topic: TopicName, delivery: Delivery, batch: Batch, progress: Progress, limits: { count: number; values: number }): number {
+    if (topic !== this.#topic) this.#switchTo(topic);
+    const { entry, redeliveryCount, acknowledgedIndexes } = delivery;
+    const { ledgerId, entryId } = entry.position;
+    const metadata = delivery.message?.metadata as MessageMetadata;
+    const { publishTimeMs } = metadata;
+    let valuesCount = 0;
+    for (let left = limits.count; left > 0 && valuesCount < limits.values; left--) {
+      while (acknowledgedIndexes[progress.skippedCount] === progress.sentCount + progress.skippedCount) progress.skippedCount++;
+      const index = progress.sentCount++ + progress.skippedCount;
+      const { metadata: own, payload } = batch.at(index) as BatchedMessage;
+      const { properties, partitionKey, eventTimeMs = 0 } = own;
+      valuesCount += 1 + properties.reduce((sum, { key, value }) => sum + 1 + (key.length + value.length) / bytesPerValue, 0);
+      valuesCount += (payload.length + (partitionKey?.length ?? 0)) / bytesPerValue;
+      if (own.isCompactedOut) continue;
+      const messageId = messageIdText(ledgerId, entryId, this.#partition, index, batch.length);
+      this.#add({ messageId, properties, publishTimeMs, redeliveryCount, eventTimeMs, partitionKey, metadata }, payload);
+    }
+    return valuesCount;
+  }
+
+  flush(): void {
+    if (this.#members.length === 0) return;
+    const list = `[${this.#members.join(',')}]`;
+    const { length } = list;
+    this.#session.sendBinary(
+      String.fromCharCode(length >>> 24, (length >>> 16) & 0xff, (length >>> 8) & 0xff, length & 0xff) + list + this.#payloads,
+    );
+    this.#members = [];
+    this.#payloads = '';
+  }
+
+  #switchTo(topic: TopicName): void {
+    this.#topic = topic;
+    this.#partition = topic.partition ?? -1;
+    if (this.#isTopicNamed) this.#topicMember = `,"topic":${jsonText(partitionedTopicOf(topic).full)}`;
+  }
+
+  #add(message: DeliveredMessage, payload: Buffer): void {
+    if (!this.#isBinary) {
+      this.#session.send(deliveryText(message, `"payload":"${payload.toString('base64')}"${this.#topicMember}`));
+      return;
+    }
+    this.#members.push(deliveryText(message, `"size":${payload.length}${this.#topicMember}`));
+    this.#payloads += payload.toString('latin1');
+    if (this.#payloads.length >= frameBytes || this.#members.length >= frameMessages) this.flush();
+  }
+}

@@ -1,0 +1,299 @@
+import { type EntryId, encodeSharedBatch, encodeSharedPlainBatch, inTransaction, type LedgerId, plainBatchBytesMax } from '@daybook/proto';
+import { factsIn } from '../../common/contract/call-forms.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import { transactionIdFault, transactionIdParts } from '../../common/contract/transactions.js';
+import { PartitionRouter } from '../routing/partition-router.js';
+import { type Partition, type ProducerClient, RoutedProducer } from '../routing/routed-producer.js';
+import type { Opening } from '../routing/routes.js';
+import { SegmentedProducer } from '../routing/segmented-producer.js';
+import { clusterIdentity } from '../routing/topic-origin.js';
+import type { Ending } from '../routing/topic-owner.js';
+import { encryptedEntry, encryptionFault } from '../shared/encryption.js';
+import { PublishRequest } from '../shared/entry-codec.js';
+import { groupIntoEntries } from '../shared/shared-entries.js';
+import type { WebSocketLimits } from './limits.js';
+import { isMessageList, type ListedMessage, readBinaryList, readTextList } from './message-list.js';
+import { type PlainList, scanPlainList } from './plain-list.js';
+import { type Echo, ListAnswer, ProducerAnswers } from './producer-answers.js';
+import { contextAtEnd, type PublishRefusal, readProducerFrame } from './producer-frame.js';
+import { closeWith, type SessionParts, sendNotice } from './session-parts.js';
+import type { ProducerParameters } from './session-request.js';
+import { type ClientSession, holds, type SessionHandler, type TooLargeMessage } from './session-socket.js';
+import { topicEpochsText } from './topic-epochs.js';
+
+export interface ProducerSocketOptions extends SessionParts {
+  parameters: ProducerParameters;
+}
+
+/** Of the frame being read: all sockets share it, as nothing of it outlives that. */
+const request = new PublishRequest();
+
+/** So many lists may wait for their answers. */
+const listsMax = 1000;
+
+/**
+ * A producer's WebSocket, on a plain topic or on all partitions of one. Responses come in publish order for each partition,
+ * except that a refused frame is answered at once.
+ */
+export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
+  readonly #options: ProducerSocketOptions;
+  readonly #session: ClientSession;
+  readonly #answers = new ProducerAnswers((octets) => this.#session.send(octets));
+  readonly #producer: RoutedProducer<Echo> | SegmentedProducer<Echo>;
+  /** Only for a partitioned topic. */
+  readonly #router: PartitionRouter | undefined;
+  #isAtListsLimit = false;
+
+  constructor(options: ProducerSocketOptions) {
+    const { session, parameters, spread, random } = options;
+    const { producerName, initialSequenceId, accessMode, sendTimeoutMs, encryptionKeys, schemaVersion } = parameters;
+    const format = { isEncrypted: encryptionKeys !== undefined, hasSchema: schemaVersion !== undefined };
+    this.#options = options;
+    this.#session = session;
+    const request = { producerName, initialSequenceId, accessMode, sendTimeoutMs, ...format, caller: session.caller };
+    const isScalable = spread?.topics.segments !== undefined;
+    this.#producer = isScalable ? new SegmentedProducer(options, request, this, parameters.isRoundRobin) : new RoutedProducer(options, request, this);
+    this.#router = spread && !isScalable ? new PartitionRouter(parameters, random, spread.topics) : undefined;
+  }
+
+  async open(how: Opening): Promise<string | undefined> {
+    const { parameters, broker } = this.#options;
+    if (parameters.isClusterTold) sendNotice(this.#options, `{"cluster":"${await clusterIdentity(broker)}"}`);
+    return this.#producer.open(how);
+  }
+
+  /** At a bound the socket is not read until there is room again. */
+  get isReady(): boolean {
+    this.#isAtListsLimit = this.#answers.listsCount >= listsMax;
+    if (!this.#isAtListsLimit && this.#producer.isReady) return true;
+    this.#session.hold(holds.topic);
+    return false;
+  }
+
+  resume(): void {
+    this.#session.release(holds.topic);
+  }
+
+  previousEpoch(index: number): number | undefined {
+    return this.#options.parameters.topicEpochs?.(index);
+  }
+
+  attached(epochs: readonly (number | undefined)[]): void {
+    if (this.#options.parameters.topicEpochs !== undefined) sendNotice(this.#options, `{"topicEpochs":"${topicEpochsText(epochs)}"}`);
+  }
+
+  binaryMessage(data: Buffer): void {
+    const plain = scanPlainList(data);
+    if (plain === undefined || !this.#publishPlain(plain)) this.#publishList(readBinaryList(data, this.#options.clock.wallMs()));
+  }
+
+  tooLargeMessage(message: TooLargeMessage): void {
+    this.#auditRefusal(topicErrors.FRAME_TOO_LARGE);
+    const { refusal, isList } = frameTooLarge(message, this.#options.limits);
+    if (isList) this.#answers.refuseList(refusal);
+    else this.#answers.refuse(refusal);
+  }
+
+  writable(): void {}
+
+  closed(): void {
+    this.#producer.close();
+  }
+
+  /** Clients that send lists resend them after a failure. */
+  get needsOrder(): boolean {
+    return this.#answers.listsCount > 0;
+  }
+
+  stored(echo: Echo, ledgerId: LedgerId, entryId: EntryId, partition: number): void {
+    this.#answers.stored(echo, ledgerId, entryId, partition);
+    this.#answered();
+  }
+
+  failed(echo: Echo, error: Error): void {
+    this.#auditRefusal(error);
+    this.#answers.failed(echo, error.message);
+    this.#answered();
+  }
+
+  ended(ending: Ending): void {
+    closeWith(this.#session, ending);
+  }
+
+  #answered(): void {
+    if (!this.#isAtListsLimit) return;
+    this.#isAtListsLimit = false;
+    this.#options.clock.endOfTurn(() => this.resume());
+  }
+
+  message(data: Buffer): void {
+    const nowMs = this.#options.clock.wallMs();
+    if (isMessageList(data)) this.#publishList(readTextList(data, nowMs));
+    else {
+      const refusal = readProducerFrame(data, nowMs, request) ?? this.#publishOne(request, nowMs);
+      if (refusal !== undefined) this.#answers.refuse(refusal);
+    }
+  }
+
+  #publishOne(message: PublishRequest, nowMs: number): PublishRefusal | undefined {
+    const partition = this.#producer.partition(this.#router?.route(message.partitionKey, this.#producer.partitionsCount) ?? 0);
+    const fault = this.#faultOf(message);
+    if (fault !== undefined) return fault;
+    this.#complete(message, partition, undefined, nowMs);
+    const entry = this.#encode(message, partition);
+    const facts = message.transaction === undefined ? message : factsIn(entry);
+    partition.producer.publish(entry, facts, message.context, entry.length + (message.context?.length ?? 0));
+    return undefined;
+  }
+
+  /** False, with nothing published, unless all messages are new and fit into one entry. */
+  #publishPlain(list: PlainList): boolean {
+    const { clock, parameters } = this.#options;
+    const sequenceId = BigInt(list.firstSequenceId);
+    const index = this.#router === undefined ? 0 : this.#router.routeTogether(sequenceId, this.#producer.partitionsCount);
+    if (index === undefined) return false;
+    const partition = this.#producer.partition(index);
+    const { producer } = partition;
+    if (plainBatchBytesMax(list) > this.#batchBytesMax(partition) || producer.isDuplicate(sequenceId)) return false;
+    if (partition.mayShareEntry?.(sequenceId, list.sizes.length) === false) return false;
+    const { producerName } = producer;
+    const publishTimeMs = clock.wallMs();
+    const messagesInBatch = list.sizes.length;
+    const highestSequenceId = partition.nextSequenceId(sequenceId + BigInt(messagesInBatch - 1));
+    const entry = encodeSharedPlainBatch(producerName, { ...list, publishTimeMs, schemaVersion: parameters.schemaVersion });
+    const answer = new ListAnswer(new Array(messagesInBatch), parameters.hasBatchReceipts);
+    this.#answers.begin(answer);
+    const facts = { producerName, sequenceId, highestSequenceId, publishTimeMs, partitionKey: undefined, messagesInBatch };
+    producer.publish(entry, facts, { list: answer, places: list.sizes.map((_, place) => place) }, entry.length);
+    return true;
+  }
+
+  /** Several messages of one frame: those that may share an entry do, and one that is refused concerns no other. */
+  #publishList(list: readonly ListedMessage[] | PublishRefusal): void {
+    if ('code' in list) return void this.#answers.refuseList(list);
+    const answer = new ListAnswer(
+      list.map(({ context }) => context),
+      this.#options.parameters.hasBatchReceipts,
+    );
+    this.#answers.begin(answer);
+    const indexes = this.#router?.routeList(
+      list.map((message) => ('code' in message ? {} : message)),
+      this.#producer.partitionsCount,
+    );
+    if (indexes?.some((index) => index !== indexes[0])) numberAll(list);
+    const shares = new Map<number, PublishRequest[]>();
+    for (const [place, message] of list.entries()) {
+      if (!(message instanceof PublishRequest)) {
+        answer.refuse(place, message);
+        continue;
+      }
+      message.place = place;
+      const index = indexes?.[place] ?? 0;
+      const share = shares.get(index);
+      if (share === undefined) shares.set(index, [message]);
+      else share.push(message);
+    }
+    for (const [index, share] of shares) this.#publishShare(share, this.#producer.partition(index), answer);
+    this.#answers.end();
+  }
+
+  #publishShare(share: readonly PublishRequest[], partition: Partition<Echo>, answer: ListAnswer): void {
+    const { clock } = this.#options;
+    const { producer } = partition;
+    const nowMs = clock.wallMs();
+    const taken = share.filter((message) => {
+      const refusal = this.#faultOf(message);
+      if (refusal === undefined) this.#complete(message, partition, message.ownSequenceId, nowMs);
+      else answer.refuse(message.place, refusal);
+      return refusal === undefined;
+    });
+    const isDuplicate = ({ sequenceId }: PublishRequest) => producer.isDuplicate(sequenceId);
+    for (const messages of groupIntoEntries(taken, this.#batchBytesMax(partition), isDuplicate)) this.#publishListed(messages, partition, answer);
+  }
+
+  #batchBytesMax({ producer }: Partition<Echo>): number {
+    const { parameters, broker, limits } = this.#options;
+    // Clients encrypt message by message.
+    const mayBatch = parameters.encryptionKeys === undefined && broker.features.supports('batches');
+    return mayBatch ? Math.min(limits.messageBytesMax, producer.batchBytesMax) : 0;
+  }
+
+  #publishListed(messages: readonly PublishRequest[], partition: Partition<Echo>, answer: ListAnswer): void {
+    const first = messages[0] as PublishRequest;
+    const isBatch = messages.length > 1;
+    const entry = isBatch ? withTransaction(encodeSharedBatch(first.producerName, messages), first) : this.#encode(first, partition);
+    const { producerName, sequenceId, publishTimeMs, partitionKey, schemaVersion } = first;
+    const highestSequenceId = messages.at(-1)?.sequenceId;
+    const facts = isBatch
+      ? { producerName, sequenceId, highestSequenceId, publishTimeMs, partitionKey, schemaVersion, messagesInBatch: messages.length }
+      : first;
+    partition.producer.publish(
+      entry,
+      first.transaction === undefined ? facts : factsIn(entry),
+      { list: answer, places: messages.map(({ place }) => place) },
+      entry.length,
+    );
+  }
+
+  /** Fills in the fields that the session supplies. */
+  #complete(message: PublishRequest, partition: Partition<Echo>, ownSequenceId: bigint | undefined, nowMs: number): void {
+    message.producerName = partition.producer.producerName;
+    message.sequenceId = partition.nextSequenceId(ownSequenceId);
+    message.publishTimeMs = nowMs;
+    message.encryptionKeys = this.#options.parameters.encryptionKeys;
+    message.schemaVersion ??= this.#options.parameters.schemaVersion;
+  }
+
+  #encode(message: PublishRequest, { encoder }: Partition<Echo>): Buffer {
+    const { encryptionKeys } = this.#options.parameters;
+    return withTransaction(encryptionKeys === undefined ? encoder.encodeShared(message) : encryptedEntry(message, encryptionKeys), message);
+  }
+
+  /** Why this broker cannot encode or forward the message. The topic checks it against its policies. */
+  #faultOf(message: PublishRequest): PublishRefusal | undefined {
+    const { context, payload } = message;
+    const { limits, parameters } = this.#options;
+    const error =
+      payload.length > limits.messageBytesMax ? topicErrors.TOO_LARGE(payload.length, limits.messageBytesMax) : this.#unsupported(message);
+    if (error !== undefined) {
+      this.#auditRefusal(error);
+      return { code: 8, text: error.message, context };
+    }
+    const fault = parameters.encryptionKeys === undefined ? undefined : encryptionFault(message);
+    return fault === undefined ? undefined : { code: 7, text: fault, context };
+  }
+
+  #auditRefusal(error: unknown): void {
+    const { broker, topic } = this.#options;
+    broker.gate.audit.refused({ caller: this.#session.caller, action: 'send', target: { topic: topic.full } }, error);
+  }
+
+  #unsupported({ deliverAtMs, transaction }: PublishRequest): Error | undefined {
+    const { broker, clock, parameters } = this.#options;
+    if (transaction !== undefined) return transactionIdFault(transaction) ?? broker.features.refusal('transactions');
+    const delayRefusal = deliverAtMs !== undefined && deliverAtMs > clock.wallMs() ? broker.features.refusal('delayedDelivery') : undefined;
+    return delayRefusal ?? (parameters.encryptionKeys === undefined ? undefined : broker.features.refusal('encryption'));
+  }
+}
+
+/** A message without a sequence id follows the one before it, which may go to another partition. */
+function numberAll(list: readonly ListedMessage[]): void {
+  let next: bigint | undefined;
+  for (const message of list) {
+    if (message instanceof PublishRequest) {
+      message.ownSequenceId ??= next;
+      next = message.ownSequenceId;
+    }
+    if (next !== undefined) next++;
+  }
+}
+
+/** Why a frame was passed over, and whether it held a list, which is answered in its turn. */
+function frameTooLarge({ bytes, end, isText }: TooLargeMessage, { messageBytesMax }: WebSocketLimits): { refusal: PublishRefusal; isList: boolean } {
+  const text = topicErrors.FRAME_TOO_LARGE(bytes, messageBytesMax).message;
+  return { refusal: { code: 8, text, context: contextAtEnd(end) }, isList: !isText || end.toString('latin1').trimEnd().endsWith(']') };
+}
+
+function withTransaction(entry: Buffer, { transaction }: PublishRequest): Buffer {
+  return transaction === undefined ? entry : inTransaction(entry, transactionIdParts(transaction));
+}

@@ -1,0 +1,42 @@
+import type { Logger } from '@daybook/runtime';
+import type { Audit } from '../../common/contract/audit.js';
+import { Refused, statusOf } from '../shared/error-mapping.js';
+import { octets } from './answer-frames.js';
+import type { SessionParts } from './session-parts.js';
+import type { ClientSession } from './session-socket.js';
+import { holds } from './session-socket.js';
+
+const runningMax = 1000;
+
+/** Runs a socket's transaction commands, each of which gets one response, in any order. */
+export class Responder {
+  readonly #session: ClientSession;
+  readonly #logger: Pick<Logger, 'error'>;
+  readonly #audit: Audit;
+  #runningCount = 0;
+
+  constructor({ session, logger, broker }: Pick<SessionParts, 'session' | 'logger' | 'broker'>) {
+    this.#audit = broker.gate.audit;
+    this.#session = session;
+    this.#logger = logger;
+  }
+
+  async run(context: unknown, work: () => Promise<object>): Promise<void> {
+    if (++this.#runningCount === runningMax) this.#session.hold(holds.commands);
+    const response = await work().then(
+      (result) => ({ result: 'ok', ...result }),
+      (error: unknown) => this.#failure(error),
+    );
+    this.#session.send(octets(JSON.stringify({ ...response, context })));
+    this.#runningCount--;
+    this.#session.release(holds.commands);
+  }
+
+  #failure(error: unknown): object {
+    this.#audit.refused({ caller: this.#session.caller, action: 'transaction' }, error);
+    const status = statusOf(error);
+    if (status === undefined) this.#logger.error({ error }, 'a transaction command failed unexpectedly');
+    const { code, message } = status === undefined ? new Refused(500, "Unexpected error: see the broker's log") : (error as Refused);
+    return { result: 'error', status: status ?? 500, code, errorMsg: message };
+  }
+}

@@ -1,0 +1,95 @@
+import { smallMessageBytes } from '../../common/contract/message-memory.js';
+import { closeCodes } from '../shared/close-codes.js';
+import { Refused } from '../shared/error-mapping.js';
+import { jsonText } from './answer-frames.js';
+import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.js';
+import { holds } from './session-socket.js';
+
+/** Enough for the positions and origins of about 50,000 partitions. */
+const queryBytesMax = 4 * 1024 * 1024;
+
+export interface ResumingParts {
+  readonly session: ClientSession;
+  /** Attaches with the parameters that the client has sent. */
+  attach(query: string): Promise<SessionHandler>;
+  refusalOf(error: unknown): Refused;
+}
+
+/** A consumer's or reader's socket whose positions are too long for a URL. It collects them from frames, and attaches afterwards. */
+export class ResumingSocket implements SessionHandler {
+  readonly #parts: ResumingParts;
+  /** Undefined once it is complete. */
+  #query: string | undefined = '';
+  #attached: SessionHandler | undefined;
+
+  constructor(parts: ResumingParts) {
+    this.#parts = parts;
+  }
+
+  get isReady(): boolean {
+    return this.#attached?.isReady ?? this.#query !== undefined;
+  }
+
+  message(data: Buffer): void {
+    if (this.#attached !== undefined) return void this.#attached.message(data);
+    const { session } = this.#parts;
+    const part = partIn(data);
+    if (part === undefined || this.#query === undefined) return void this.#refuse(new Refused(400, 'expected a resume command'));
+    if (this.#query.length + part.query.length > queryBytesMax) return void this.#refuse(new Refused(400, 'the resume commands are too large'));
+    session.memory.take(part.query.length);
+    this.#query += part.query;
+    if (!part.isLast) return;
+    void this.#attach(this.#query);
+  }
+
+  binaryMessage(data: Buffer): void {
+    if (this.#attached === undefined) this.#refuse(new Refused(400, 'expected a resume command'));
+    else this.#attached.binaryMessage(data);
+  }
+
+  tooLargeMessage(message: TooLargeMessage): void {
+    if (this.#attached === undefined) this.#refuse(new Refused(400, 'expected a resume command'));
+    else this.#attached.tooLargeMessage(message);
+  }
+
+  writable(): void {
+    this.#attached?.writable();
+  }
+
+  closed(): void {
+    this.#attached?.closed();
+  }
+
+  async #attach(query: string): Promise<void> {
+    const { session, attach, refusalOf } = this.#parts;
+    this.#query = undefined;
+    session.memory.release(query.length);
+    session.hold(holds.commands);
+    try {
+      this.#attached = await attach(query);
+    } catch (error) {
+      return this.#refuse(refusalOf(error));
+    }
+    if (session.isEnded) return this.#attached.closed();
+    session.release(holds.commands);
+    // The socket may have drained while nothing was attached.
+    this.#attached.writable();
+  }
+
+  /** A close frame has no room for the whole reason, and its codes have other meanings. */
+  #refuse({ status, message }: Refused): void {
+    const { session } = this.#parts;
+    session.send(`{"refused":{"status":${status},"reason":${jsonText(message)}}}`);
+    session.close(closeCodes.commandFailed, message);
+  }
+}
+
+function partIn(frame: Buffer): { query: string; isLast: boolean } | undefined {
+  if (frame.length > smallMessageBytes) return undefined;
+  try {
+    const { type, query, isLast } = JSON.parse(frame.toString('utf8')) as Record<string, unknown>;
+    return type === 'resume' && typeof query === 'string' ? { query, isLast: isLast === true } : undefined;
+  } catch {
+    return undefined;
+  }
+}

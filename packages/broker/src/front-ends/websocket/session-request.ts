@@ -1,0 +1,378 @@
+import {
+  checkNewTopicName,
+  decodeMessageIdText,
+  type EncryptionKey,
+  isAddressableFreeName,
+  isValidFreeName,
+  parseTopicName,
+  partitionedTopicOf,
+  protoErrors,
+  type TopicName,
+  topicNameOf,
+} from '@daybook/proto';
+import { schemaVersionBytes } from '../../common/contract/schemas.js';
+import type { AccessMode, Flow, InitialPosition, KeyRange, SubscribeOptions, SubscriptionType } from '../../common/contract/topic.js';
+import { defaultDeadLetterTopic } from '../../common/payloads/letter-format.js';
+import { isOrigin } from '../routing/topic-origin.js';
+import { readEncryptionKeys } from '../shared/encryption.js';
+import { Refused } from '../shared/error-mapping.js';
+import { parseMessageId } from '../shared/message-id-text.js';
+import { parseRequestTarget, type RequestTarget } from '../shared/request-target.js';
+import { parseTopicEpochs, type TopicEpochs } from './topic-epochs.js';
+
+/** A path or parameter that cannot be taken, in Pulsar's words. */
+export class InvalidParameter extends Refused {
+  constructor(detail: string) {
+    super(400, `Invalid query params: ${detail}`);
+  }
+}
+
+export interface ProducerParameters {
+  producerName: string | undefined;
+  initialSequenceId: bigint | undefined;
+  accessMode: AccessMode;
+  /** Set if the client keeps the epochs of its exclusive access across connections. */
+  topicEpochs?: TopicEpochs;
+  /** The client encrypts its messages with them. */
+  encryptionKeys: EncryptionKey[] | undefined;
+  /** 0: none. */
+  sendTimeoutMs: number;
+  /** Of messages that do not say their own. */
+  schemaVersion?: Uint8Array | undefined;
+  /** One receipt may stand for all messages of a batch. */
+  hasBatchReceipts?: boolean;
+  /** The client is told the cluster's identity. */
+  isClusterTold?: boolean;
+  /** How a message's key chooses its partition. */
+  hashingScheme: 'JavaStringHash' | 'Murmur3_32Hash';
+  /** Messages without a key go to each partition in turn, else all to one. */
+  isRoundRobin: boolean;
+}
+
+export interface ConsumerParameters {
+  isBinary: boolean;
+  /** Messages say which topic they are from. */
+  isTopicNamed: boolean;
+  type: SubscriptionType;
+  isDurable: boolean;
+  initial: InitialPosition;
+  consumerName: string | undefined;
+  priorityLevel: number;
+  keyRanges?: readonly KeyRange[] | undefined;
+  deadLetters?: SubscribeOptions['deadLetters'];
+  /** The client is told when the subscription is reset. */
+  hasResetNotices?: boolean;
+  /** Readers alone. */
+  isStartTold?: boolean;
+  isCompacted?: boolean;
+  needsDeletions?: boolean;
+  /** Where a reader begins in partitions that do not begin at `initial`. */
+  partitionStarts?: ReadonlyMap<number, InitialPosition>;
+  negativeAckDelayMaxMs?: number;
+  negativeAckDelayMs: number;
+  ackTimeoutMs: number;
+  flow: Flow;
+}
+
+/** What a client asks for with the address of its WebSocket. */
+export type SessionRequest = {
+  readonly query: Query;
+  /** A consumer of several topics: these, or those of its topic's namespace whose names the name matches. */
+  readonly several?: readonly TopicName[] | 'pattern';
+} & (
+  | { kind: 'producer'; topic: TopicName; parameters: ProducerParameters }
+  | { kind: 'consumer'; topic: TopicName; subscription: string; parameters: ConsumerParameters }
+  | { kind: 'reader'; topic: TopicName; parameters: ConsumerParameters }
+);
+
+type Query = ReadonlyMap<string, string>;
+
+const int32Max = 0x7fff_ffff;
+const queueSizeMax = 1000;
+
+/**
+ * `/ws/v2/producer/{domain}/{tenant}/{namespace}/{topic}`, the same with `reader`, and `/ws/v2/consumer/.../{topic}/{subscription}`. The path is split while
+ * it is still encoded, so that a subscription may contain `%2F`; a topic may not contain a slash at all. Throws {@link Refused}.
+ */
+export function parseSessionRequest(url: string): SessionRequest {
+  const target = parseRequestTarget(url);
+  if (target === undefined) throw new Refused(400, 'Bad Message 400: the path has a broken escape');
+  const { segments, query } = target;
+  const [root, version, kind, ...rest] = segments;
+  if (root === 'ws' && version === 'v3' && kind === 'consumer') return severalTopics(rest, target);
+  if (root !== 'ws' || version !== 'v2' || (kind !== 'producer' && kind !== 'consumer' && kind !== 'reader')) {
+    throw new Refused(404, 'Not Found: WebSockets are at /ws/v2/{producer|consumer|reader}/persistent/{tenant}/{namespace}/{topic}');
+  }
+  if (kind === 'consumer') {
+    const source = subscriptionOf(rest, target);
+    return { kind, query, ...source, parameters: consumerParameters(query, source) };
+  }
+  const topic = topicOf(rest);
+  if (rest.length > 4) throw new InvalidParameter('Invalid topic name format: a topic name must not contain a slash');
+  return kind === 'producer'
+    ? { kind, query, topic, parameters: producerParameters(query) }
+    : { kind, query, topic, parameters: readerParameters(query) };
+}
+
+interface Source {
+  readonly topic: TopicName;
+  readonly subscription: string;
+}
+
+function subscriptionOf(parts: readonly string[], { endsWithSlash }: RequestTarget): Source {
+  const subscription = parts[4];
+  if (parts.length === 4 && endsWithSlash) throw new InvalidParameter('Empty subscription name');
+  if (subscription === undefined || parts.length > 5) throw new InvalidParameter('Invalid topic name format');
+  const topic = topicOf(parts);
+  // A stored subscription may have a name that a new one cannot have. Its topic decides.
+  const isValid = topic.domain === 'persistent' ? isAddressableFreeName : isValidFreeName;
+  if (!isValid(subscription)) throw new InvalidParameter('Subscription name is not valid');
+  return { topic, subscription };
+}
+
+function topicOf([domain, tenant, namespace, local]: readonly string[]): TopicName {
+  if (domain === undefined || tenant === undefined || namespace === undefined || local === undefined) {
+    throw new InvalidParameter('Invalid topic name format');
+  }
+  try {
+    return topicNameOf(domain, tenant, namespace, local);
+  } catch (error) {
+    if (protoErrors.TOPIC_NAME_INVALID.is(error)) throw new InvalidParameter(error.message);
+    throw error;
+  }
+}
+
+/** `/ws/v3/consumer/{subscription}?topics=T1,T2` or `?topicsPattern=...`: names as they are, short or in full. */
+function severalTopics([subscription, ...more]: readonly string[], { query }: RequestTarget): SessionRequest {
+  const [topics, pattern] = [query.get('topics'), query.get('topicsPattern')];
+  if ((topics === undefined) === (pattern === undefined)) {
+    throw new InvalidParameter(topics === undefined ? 'Should set topics or topicsPattern' : 'Topics must be null when use topicsPattern');
+  }
+  if (subscription === undefined) throw new InvalidParameter('Empty subscription name');
+  if (more.length > 0 || !isValidFreeName(subscription)) throw new InvalidParameter('Subscription name is not valid');
+  const names = [...new Set((topics ?? pattern ?? '').split(topics === undefined ? /$^/ : ','))].map((text) => named(text.trim()));
+  const topic = names[0] as TopicName;
+  if (pattern !== undefined && topic.domain !== 'persistent') throw new InvalidParameter('topicsPattern supports only persistent topics');
+  const several = pattern === undefined ? names : 'pattern';
+  const parameters = consumerParameters(query, { topic, subscription });
+  const target = parameters.deadLetters && partitionedTopicOf(parameters.deadLetters.topic).full;
+  if (names.some((name) => partitionedTopicOf(name).full === target))
+    throw new InvalidParameter(`the dead-letter topic ${target} cannot be one of the consumer's topics`);
+  return { kind: 'consumer', query, topic, several, subscription, parameters };
+}
+
+function named(text: string): TopicName {
+  try {
+    return parseTopicName(text);
+  } catch (error) {
+    if (protoErrors.TOPIC_NAME_INVALID.is(error)) throw new InvalidParameter(error.message);
+    throw error;
+  }
+}
+
+function producerParameters(query: Query): ProducerParameters {
+  const initialSequenceId = query.has('initialSequenceId') ? long(query, 'initialSequenceId') : undefined;
+  const hashingScheme = choice(query, 'hashingScheme', ['JavaStringHash', 'Murmur3_32Hash'], 'JavaStringHash');
+  const sendTimeoutMs = int(query, 'sendTimeoutMillis', 30_000);
+  if (sendTimeoutMs < 0) throw new InvalidParameter('sendTimeout needs to be >= 0');
+  const routing = choice(query, 'messageRoutingMode', ['SinglePartition', 'RoundRobinPartition', 'CustomPartition'], 'SinglePartition');
+  choice(query, 'compressionType', ['NONE', 'LZ4', 'ZLIB', 'ZSTD', 'SNAPPY'], 'NONE');
+  // It may do nothing: how messages are stored is nothing that a client sees.
+  if (bool(query, 'batchingEnabled')) {
+    int(query, 'batchingMaxMessages', 1000);
+    int(query, 'batchingMaxPublishDelay', 10);
+    if (int(query, 'maxPendingMessages', 0) < 0) throw new InvalidParameter('maxPendingMessages needs to be >= 0');
+  }
+  const encryptionKeys = query.has('encryptionKeys') ? readEncryptionKeys(query.get('encryptionKeys') as string) : undefined;
+  if (query.has('encryptionKeys') && encryptionKeys === undefined) {
+    throw new InvalidParameter('encryptionKeys must be {"name":{"keyValue":"<base64>","metadata":{}}} in base64: clients encrypt, not the broker');
+  }
+  const producerName = query.get('producerName')?.trim();
+  // An addition to Pulsar's parameters, with the name and the values of its statistics.
+  const accessMode = choice(query, 'accessMode', ['Shared', 'Exclusive', 'WaitForExclusive', 'ExclusiveWithFencing'], 'Shared');
+  return {
+    producerName: producerName === '' ? undefined : producerName,
+    initialSequenceId,
+    accessMode,
+    ...(query.has('topicEpochs') && { topicEpochs: topicEpochs(query, accessMode) }),
+    encryptionKeys,
+    sendTimeoutMs,
+    schemaVersion: query.has('schemaVersion') ? schemaVersionBytes(long(query, 'schemaVersion')) : undefined,
+    ...(bool(query, 'batchReceipts') && { hasBatchReceipts: true }),
+    ...(bool(query, 'tellCluster') && { isClusterTold: true }),
+    hashingScheme,
+    isRoundRobin: routing === 'RoundRobinPartition',
+  };
+}
+
+function topicEpochs(query: Query, accessMode: AccessMode): TopicEpochs {
+  if (accessMode === 'Shared') throw new InvalidParameter('topicEpochs requires an exclusive accessMode');
+  const epochs = parseTopicEpochs(query.get('topicEpochs') as string);
+  if (epochs === undefined) throw new InvalidParameter('topicEpochs must be "new", or the last value that the broker sent');
+  return epochs;
+}
+
+function consumerParameters(query: Query, source: Source): ConsumerParameters {
+  const ackTimeoutMs = int(query, 'ackTimeoutMillis', 0);
+  if (ackTimeoutMs !== 0 && ackTimeoutMs < 1000) throw new InvalidParameter('Ack timeout should be greater than 1000 ms');
+  const type = choice(query, 'subscriptionType', ['Exclusive', 'Shared', 'Failover', 'Key_Shared'], 'Exclusive');
+  const isDurable = choice(query, 'subscriptionMode', ['Durable', 'NonDurable'], 'Durable') === 'Durable';
+  const position = choice(query, 'subscriptionInitialPosition', ['Latest', 'Earliest'], 'Latest');
+  const size = queueSize(query);
+  const consumerName = query.get('consumerName');
+  if (consumerName?.trim() === '') throw new InvalidParameter('consumerName cannot be blank');
+  const priorityLevel = int(query, 'priorityLevel', 0);
+  if (priorityLevel < 0) throw new InvalidParameter('priorityLevel needs to be >= 0');
+  const negativeAckDelayMs = int(query, 'negativeAckRedeliveryDelay', 60_000);
+  if (negativeAckDelayMs < 0) throw new InvalidParameter('redeliveryDelay needs to be >= 0');
+  const negativeAckDelayMaxMs = int(query, 'negativeAckRedeliveryDelayMax', negativeAckDelayMs);
+  if (negativeAckDelayMaxMs < negativeAckDelayMs)
+    throw new InvalidParameter('negativeAckRedeliveryDelayMax must not be below negativeAckRedeliveryDelay');
+  const isCompacted = bool(query, 'readCompacted');
+  if (isCompacted && type !== 'Exclusive' && type !== 'Failover')
+    throw new InvalidParameter('readCompacted requires subscriptionType=Exclusive or Failover');
+  if (isCompacted && query.has('maxRedeliverCount')) throw new InvalidParameter('readCompacted cannot be combined with maxRedeliverCount');
+  return {
+    isBinary: bool(query, 'binary'),
+    isTopicNamed: bool(query, 'topicNames'),
+    ...(bool(query, 'resetNotices') && { hasResetNotices: true }),
+    isCompacted,
+    type,
+    isDurable,
+    initial: position === 'Earliest' ? 'earliest' : 'latest',
+    consumerName,
+    priorityLevel,
+    keyRanges: keyRanges(query, type),
+    deadLetters: deadLetters(query, source),
+    negativeAckDelayMaxMs,
+    negativeAckDelayMs,
+    ackTimeoutMs,
+    flow: bool(query, 'pullMode') ? { kind: 'credit' } : { kind: 'window', size },
+  };
+}
+
+/** `0-32767,40000-40000`: an addition to Pulsar's parameters, with the meaning of its sticky ranges. */
+function keyRanges(query: Query, type: SubscriptionType): KeyRange[] | undefined {
+  const text = query.get('keyRanges');
+  if (text === undefined) return undefined;
+  if (type !== 'Key_Shared' && type !== 'Exclusive') throw new InvalidParameter('keyRanges requires subscriptionType=Key_Shared or Exclusive');
+  const ranges = text.split(',').map((part) => {
+    const [, first, last] = /^(\d{1,5})-(\d{1,5})$/.exec(part) ?? [];
+    return { first: Number(first), last: Number(last) };
+  });
+  if (!ranges.every(({ first, last }) => first <= last && last <= 65_535)) {
+    throw new InvalidParameter(`keyRanges must look like 0-32767,40000-65535, not ${text.slice(0, 60)}`);
+  }
+  return ranges;
+}
+
+function deadLetters(query: Query, { topic, subscription }: Source): ConsumerParameters['deadLetters'] {
+  const asked = query.get('deadLetterTopic');
+  if (!query.has('maxRedeliverCount') && asked === undefined) return undefined;
+  const maxRedeliverCount = int(query, 'maxRedeliverCount', 0);
+  if (maxRedeliverCount <= 0) throw new InvalidParameter('MaxRedeliverCount must be > 0.');
+  const name = asked ?? defaultDeadLetterTopic(topic, subscription);
+  try {
+    const target = parseTopicName(name);
+    checkNewTopicName(target);
+    if (target.domain === 'persistent' && partitionedTopicOf(target).full !== partitionedTopicOf(topic).full)
+      return { maxRedeliverCount, topic: target };
+  } catch (error) {
+    if (!protoErrors.TOPIC_NAME_INVALID.is(error)) throw error;
+  }
+  throw new InvalidParameter(`dead letters cannot go to ${name.slice(0, 200)}: name another persistent topic as deadLetterTopic`);
+}
+
+/**
+ * A reader is an Exclusive consumer with a subscription of its own that lives in memory: it holds nothing back from trimming and ends with its socket. Only
+ * acknowledgements of what was delivered to it free a slot.
+ */
+function readerParameters(query: Query): ConsumerParameters {
+  const readerName = query.get('readerName')?.trim();
+  // A `+` that was not percent-encoded has become a blank.
+  const [start = '', ...ofPartitions] = (query.get('messageId') ?? '').trim().replaceAll(' ', '+').split(',');
+  return {
+    isBinary: bool(query, 'binary'),
+    isTopicNamed: bool(query, 'topicNames'),
+    type: 'Exclusive',
+    isDurable: false,
+    consumerName: readerName === '' ? undefined : readerName,
+    priorityLevel: 0,
+    negativeAckDelayMs: 60_000,
+    ackTimeoutMs: 0,
+    flow: { kind: 'window', size: queueSize(query) },
+    initial: startOf(start),
+    partitionStarts: new Map(ofPartitions.map(partitionStart)),
+    keyRanges: keyRanges(query, 'Exclusive'),
+    isStartTold: bool(query, 'tellStart'),
+    isCompacted: bool(query, 'readCompacted'),
+    needsDeletions: bool(query, 'deletions'),
+  };
+}
+
+/** Delivery starts after the given id. */
+export function startOf(text: string): InitialPosition {
+  if (text === '' || text === 'latest') return 'latest';
+  if (text === 'earliest') return 'earliest';
+  const id = parseMessageId(text);
+  switch (id.kind) {
+    case 'malformed':
+      throw new InvalidParameter(`messageId must be earliest, latest or a message id: ${id.fault}`);
+    case 'position':
+      return { position: id.position, isInclusive: false };
+    case 'earliest':
+    case 'latest':
+      return id.kind;
+  }
+}
+
+/** The origins that a client presents. */
+export function originsIn(query: Query): string[] {
+  const origins = query.get('origins')?.split(',') ?? [];
+  if (!origins.every(isOrigin)) throw new InvalidParameter('origins must be a list of origins that a broker has sent');
+  return origins;
+}
+
+function queueSize(query: Query): number {
+  const size = int(query, 'receiverQueueSize', queueSizeMax);
+  if (size < 0) throw new InvalidParameter('receiverQueueSize needs to be >= 0');
+  return Math.min(Math.max(size, 1), queueSizeMax);
+}
+
+function integer(text: string): bigint {
+  if (!/^[+-]?\d{1,25}$/.test(text)) throw new InvalidParameter(`For input string: "${text.slice(0, 60)}"`);
+  return BigInt(text.replace(/^\+/, ''));
+}
+
+function int(query: Query, name: string, fallback: number): number {
+  const text = query.get(name);
+  if (text === undefined) return fallback;
+  const value = Number(integer(text));
+  if (value > int32Max || value < -int32Max - 1) throw new InvalidParameter(`For input string: "${text}"`);
+  return value;
+}
+
+function long(query: Query, name: string): bigint {
+  const text = query.get(name) as string;
+  const value = integer(text);
+  if (BigInt.asIntN(64, value) !== value) throw new InvalidParameter(`For input string: "${text}"`);
+  return value;
+}
+
+/** `true` in any case is true, everything else is false. */
+function bool(query: Query, name: string): boolean {
+  return query.get(name)?.toLowerCase() === 'true';
+}
+
+function choice<T extends string>(query: Query, name: string, allowed: readonly T[], fallback: T): T {
+  const text = query.get(name);
+  if (text === undefined) return fallback;
+  const found = allowed.find((value) => value === text);
+  if (found === undefined) throw new InvalidParameter(`Invalid ${name} ${text.slice(0, 60)}: one of ${allowed.join(', ')}`);
+  return found;
+}
+
+function partitionStart(id: string): [partition: number, start: InitialPosition] {
+  const start = startOf(id);
+  return [decodeMessageIdText(id).partition, start];
+}

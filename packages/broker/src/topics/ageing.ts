@@ -1,0 +1,117 @@
+import { comparePositions, type Position } from '@daybook/proto';
+import type { Clock, Logger } from '@daybook/runtime';
+import type { AgeLimits } from '../cluster/policies/ageing.js';
+import { DueTimer } from '../features/subscriptions/due-timer.js';
+import { lastLedgerStoredBefore, lastStoredBefore, storedAtMs } from '../features/subscriptions/entry-times.js';
+import type { Cursor, ManagedLedger } from '../storage/managed-ledger-api.js';
+import { lastLedgerBeyond } from './entry-sizes.js';
+
+/** Between two looks. */
+const pauseMinMs = 1000;
+const pauseMaxMs = 60_000;
+
+export interface AgeingParts {
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'warn'>;
+  readonly topicName: string;
+  readonly log: ManagedLedger;
+  /** The durable cursors. */
+  cursors(): readonly Cursor[];
+  /** Acknowledges everything up to `mark` on all of them. */
+  expire(mark: Position): void;
+}
+
+/** What time does to a topic: unacknowledged messages expire, and acknowledged ones are kept for a while. */
+export class Ageing {
+  readonly #parts: AgeingParts;
+  readonly #timer: DueTimer;
+  #limits: AgeLimits | undefined;
+  #running: Promise<void> | undefined;
+  #isClosed = false;
+
+  constructor(parts: AgeingParts) {
+    this.#parts = parts;
+    this.#timer = new DueTimer(parts.clock, () => this.#start());
+    // Until it is known what holds, nothing goes.
+    parts.log.keepAfter = parts.log.beforeFirst;
+  }
+
+  apply(limits: AgeLimits): void {
+    this.#limits = limits;
+    // The boundary from the previous limits no longer counts, and finding the new one takes reads that may fail.
+    this.#parts.log.keepAfter = this.#parts.log.beforeFirst;
+    this.#timer.arm(undefined);
+    this.#start();
+  }
+
+  /** Checks now instead of at the next interval. */
+  refresh(): void {
+    this.#start();
+  }
+
+  /** The check in progress, if there is one. It never rejects. */
+  get running(): Promise<void> | undefined {
+    return this.#running;
+  }
+
+  #start(): void {
+    // Without limits, #run would finish synchronously and leave #running set forever.
+    if (!this.#isClosed && this.#limits !== undefined) this.#running ??= this.#run();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer.arm(undefined);
+  }
+
+  async #run(): Promise<void> {
+    const { clock, logger, topicName } = this.#parts;
+    let nextMs: number | undefined;
+    let limits: AgeLimits | undefined;
+    do {
+      limits = this.#limits;
+      if (limits === undefined || this.#isClosed) break;
+      try {
+        nextMs = Math.min(await this.#expire(limits), this.#retain(limits));
+      } catch (error) {
+        if (!this.#isClosed) logger.warn({ topic: topicName, error }, 'cannot check the age of messages: expiry is postponed');
+        nextMs = pauseMinMs;
+      }
+      // They may have changed meanwhile.
+    } while (limits !== this.#limits);
+    this.#running = undefined;
+    if (this.#isClosed || nextMs === undefined || nextMs === Number.POSITIVE_INFINITY) return;
+    this.#timer.arm(clock.monoMs() + Math.min(Math.max(nextMs, pauseMinMs), pauseMaxMs));
+  }
+
+  /** Returns after how long something may expire next. */
+  async #expire(limits: AgeLimits): Promise<number> {
+    const { ttlMs } = limits;
+    if (ttlMs === undefined) return Number.POSITIVE_INFINITY;
+    const { clock, log, cursors, expire } = this.#parts;
+    const [slowest] = cursors()
+      .flatMap(({ backlog, markDelete }) => (backlog > 0 ? [markDelete] : []))
+      .sort(comparePositions);
+    if (slowest === undefined) return ttlMs;
+    const oldest = await log.readOne(log.next(slowest));
+    const leftMs = oldest === undefined ? 0 : Math.min(storedAtMs(log, oldest) - clock.wallMs(), pauseMaxMs) + ttlMs;
+    if (leftMs > 0) return leftMs;
+    const mark = await lastStoredBefore(log, clock.wallMs() - ttlMs + 1);
+    if (!this.#isClosed && limits === this.#limits) expire(mark);
+    return 0;
+  }
+
+  /** Returns when to check again. */
+  #retain(limits: AgeLimits): number {
+    const { clock, log } = this.#parts;
+    const { ageMs, bytes } = limits.retention;
+    let keepAfter: Position | undefined;
+    if (ageMs !== 0 && bytes !== 0) {
+      const old = lastLedgerStoredBefore(log, clock.wallMs() - ageMs);
+      const surplus = lastLedgerBeyond(log, bytes);
+      keepAfter = comparePositions(old, surplus) > 0 ? old : surplus;
+    }
+    if (limits === this.#limits) log.keepAfter = keepAfter;
+    return keepAfter === undefined || Math.min(ageMs, bytes) === Number.POSITIVE_INFINITY ? Number.POSITIVE_INFINITY : pauseMaxMs;
+  }
+}

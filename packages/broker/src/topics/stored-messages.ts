@@ -1,0 +1,249 @@
+import { comparePositions, entryId, type LedgerId, type Position, type TopicName } from '@daybook/proto';
+import type { TopicDeadLetters } from '../common/contract/dead-letters.js';
+import { topicErrors } from '../common/contract/errors.js';
+import type {
+  BacklogAnalysis,
+  Caller,
+  InitialPosition,
+  MessageIds,
+  ReadEntry,
+  SeekTarget,
+  SubscriptionNotes,
+  TopicStorage,
+} from '../common/contract/topic.js';
+import type { TopicFeature } from '../common/contract/topic-feature.js';
+import type { Compaction } from '../features/compaction/compaction.js';
+import { deletedGeneration } from '../features/replication/deleted-subscriptions.js';
+import type { TopicReplication } from '../features/replication/topic-replication.js';
+import { EntryDelivery } from '../features/subscriptions/consumer.js';
+import { beforeFirstPublished, lastStoredBefore } from '../features/subscriptions/entry-times.js';
+import { isReplicated, replicatedMark } from '../features/subscriptions/replication-role.js';
+import { indexesExcept } from '../features/subscriptions/split-batches.js';
+import type { Subscription } from '../features/subscriptions/subscription.js';
+import type { ManagedLedger } from '../storage/managed-ledger-api.js';
+import { positionText } from '../storage/managed-ledger-api.js';
+import type { Offload, OffloadRequest } from '../storage/offload/offload-api.js';
+import { isAborted, isPassed, lastReadable, lastStable } from '../storage/visibility.js';
+import type { DeduplicationLog } from './deduplication-log.js';
+import { resolvedStart, startOf, withBatchSize } from './start-position.js';
+import type { Subscriptions } from './subscriptions.js';
+import type { TopicHost } from './topic-host.js';
+import type { TopicTransactions } from './topic-transactions.js';
+
+interface StoredTopic {
+  readonly isLoading: boolean;
+  readonly name: TopicName;
+  readonly subscriptions: Pick<Subscriptions, 'get' | 'list'>;
+  readonly compaction: Compaction;
+  readonly transactions: TopicTransactions;
+  readonly publishing: { readonly deduplication: DeduplicationLog; takeSnapshots(): Promise<void> };
+  readonly deadLetters: TopicDeadLetters;
+  readonly features: readonly TopicFeature[];
+  readonly replication: Pick<TopicReplication, 'subscriptions'> | undefined;
+  backlogOf(name: string): Pick<Subscription, 'cursor' | 'expire'>;
+  policiesApplied(): Promise<void>;
+  checkAges(): Promise<void>;
+  read(position: Position): Promise<ReadEntry | undefined>;
+}
+
+/** As in Pulsar: more takes too long for a call. */
+const analyzedEntriesMax = 10_000;
+const analyzedAtOnceBytes = 1024 * 1024;
+
+/** A persistent topic as its operators see it: made for one call. */
+export class StoredMessages implements TopicStorage {
+  readonly #host: TopicHost;
+  readonly #topic: StoredTopic;
+  readonly #log: ManagedLedger;
+
+  constructor(host: TopicHost, topic: StoredTopic, log: ManagedLedger) {
+    this.#host = host;
+    this.#topic = topic;
+    this.#log = log;
+  }
+
+  get log(): ManagedLedger {
+    return this.#log;
+  }
+
+  get deadLetters(): TopicDeadLetters {
+    return this.#topic.deadLetters;
+  }
+
+  async lastSequenceIds(): Promise<ReadonlyMap<string, bigint>> {
+    // A migration adds partitions to a topic that is still closed.
+    if (this.#topic.isLoading) return new Map();
+    await this.#topic.policiesApplied();
+    await this.#topic.publishing.deduplication.ready();
+    return this.#topic.publishing.deduplication.lastSequenceIds();
+  }
+
+  async readUncommitted(position: Position): Promise<ReadEntry | undefined> {
+    const entry = await this.#log.readOne(position);
+    return entry && new EntryDelivery(entry);
+  }
+
+  async peek(subscription: string, number: number): Promise<ReadEntry | undefined> {
+    await this.#topic.policiesApplied();
+    const { cursor } = this.#topic.backlogOf(subscription);
+    if (number > cursor.backlog) return undefined;
+    let position = this.#log.next(cursor.markDelete);
+    for (let passed = 1, left = number; ; passed++, position = this.#log.next(position)) {
+      if (!isPassed(this.#log, cursor, position) && --left === 0) return this.#topic.read(position);
+      if (comparePositions(position, this.#log.lastConfirmed) >= 0) return undefined;
+      // Others want their turn.
+      if (passed % 10_000 === 0) await this.#host.clock.sleep(0);
+    }
+  }
+
+  async expire(name: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller: Caller | undefined): Promise<void> {
+    const topic = this.#topic.name.full;
+    const subscription = this.#topic.backlogOf(name);
+    if (subscription.cursor.backlog === 0) throw topicErrors.NOTHING_TO_EXPIRE(name, topic);
+    if ('ledgerId' in upTo && isOfAnotherLog(this.#log, upTo)) throw topicErrors.FOREIGN_MESSAGE_ID(positionText(upTo), topic);
+    const mark = 'publishTimeMs' in upTo ? await lastStoredBefore(this.#log, upTo.publishTimeMs + 1) : await withBatchSize(this.#log, upTo);
+    const expiredCount = await subscription.expire(mark);
+    this.#host.logger.info({ topic, subscription: name, expiredCount, caller: caller?.address }, 'messages expired on request');
+  }
+
+  async positionAt(publishTimeMs: number): Promise<Position> {
+    const log = this.#log;
+    const before = await beforeFirstPublished(log, publishTimeMs);
+    // Behind the last one there is only a place.
+    return before.ledgerId === log.lastConfirmed.ledgerId && before.entryId === log.lastConfirmed.entryId
+      ? { ledgerId: before.ledgerId, entryId: entryId(before.entryId + 1) }
+      : log.next(before);
+  }
+
+  startOf(to: SeekTarget): Promise<InitialPosition> {
+    return resolvedStart(this.#log, to, this.#topic.compaction);
+  }
+
+  async lastMessage({ isCompacted }: { isCompacted: boolean }): ReturnType<TopicStorage['lastMessage']> {
+    const log = this.#log;
+    const { compaction } = this.#topic;
+    const view = isCompacted ? compaction.view : undefined;
+    const isInView = view !== undefined && (log.entriesCount === 0 || !isAfter(lastReadable(log), view.upTo));
+    const compacted = isInView ? await compaction.withView((current) => current.lastLiveEntry()) : undefined;
+    const entry = isInView ? compacted?.entry : await log.readOne(lastReadable(log));
+    if (entry === undefined) return undefined;
+    const size = new EntryDelivery(entry).message?.metadata.messagesInBatch ?? 0;
+    const hidden = compacted === undefined ? [] : [...compacted.droppedIndexes, ...compacted.tombstoneIndexes];
+    return { ...entry.position, batchIndex: indexesExcept(size, hidden).at(-1) ?? -1 };
+  }
+
+  async examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {
+    const log = this.#log;
+    if (log.visibility !== undefined) return this.#examineVisible(from, number);
+    const stored = log.internalStats().ledgers.filter(({ entries }) => entries > 0);
+    let left = number;
+    let found: Position | undefined;
+    for (const { ledgerId, entries } of from === 'earliest' ? stored : stored.reverse()) {
+      const passed = Math.min(left, entries);
+      found = { ledgerId: ledgerId as LedgerId, entryId: entryId(from === 'earliest' ? passed - 1 : entries - passed) };
+      left -= passed;
+      if (left === 0) break;
+    }
+    const entry = found && (await log.readOne(found));
+    return entry && new EntryDelivery(entry);
+  }
+
+  async #examineVisible(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {
+    const log = this.#log;
+    const last = lastStable(log);
+    let found: Position | undefined;
+    let at = from === 'earliest' ? log.next(log.beforeFirst) : last;
+    for (let left = log.countBetween(log.beforeFirst, last), count = 0; left > 0 && count < number; left--) {
+      if (!isAborted(log, at)) {
+        found = at;
+        count++;
+      }
+      at = from === 'earliest' ? log.next(at) : log.previous(at);
+      if (left % 10_000 === 0) await this.#host.clock.sleep(0);
+    }
+    return found && this.#topic.read(found);
+  }
+
+  stateLog(): ReturnType<TopicStorage['stateLog']> {
+    return this.#topic.transactions.stateLog();
+  }
+
+  get offload(): Offload {
+    return this.#log.offload;
+  }
+
+  async startOffload(request: OffloadRequest, caller: Caller): Promise<void> {
+    await this.#topic.policiesApplied();
+    await this.#log.offload.request(request);
+    this.#host.logger.info({ topic: this.#topic.name.full, caller: caller.address }, 'offload requested');
+  }
+
+  async trim(): Promise<void> {
+    await this.#topic.checkAges();
+    await this.#log.trim();
+  }
+
+  async truncate(caller: Caller): Promise<void> {
+    const log = this.#log;
+    const { name, subscriptions, features, publishing, isLoading } = this.#topic;
+    if (isLoading) throw topicErrors.BEING_LOADED(name.full);
+    // The log rolls first, or a concurrent publish would keep the last ledger. If the roll fails on full disks, trimming still frees space.
+    const rolled = log.entriesCount > 0 && log.terminatedAt === undefined ? log.roll() : undefined;
+    await Promise.allSettled([rolled]);
+    for (const feature of features) await feature.truncate?.(log.lastConfirmed);
+    await publishing.takeSnapshots();
+    for (const subscription of subscriptions.list()) await subscription.skip('all');
+    await log.trim({ isForced: true });
+    await rolled;
+    this.#host.logger.info({ topic: name.full, caller: caller.address }, 'topic truncated on request');
+  }
+
+  async analyzeBacklog(subscription: string, from: InitialPosition | undefined): Promise<BacklogAnalysis> {
+    const log = this.#log;
+    const { cursor } = this.#topic.backlogOf(subscription);
+    const found = { entries: 0, messages: 0, first: undefined as Position | undefined, last: undefined as Position | undefined };
+    let after = from === undefined ? cursor.markDelete : startOf(log, from);
+    for (;;) {
+      const read = await log.read(after, { entriesMax: 100, bytesMax: analyzedAtOnceBytes });
+      if (read.length === 0) return { ...found, isAborted: false };
+      for (const entry of read) {
+        after = entry.position;
+        if (isAborted(log, after) || (from === undefined && cursor.isAcknowledged(after))) continue;
+        if (found.entries === analyzedEntriesMax) return { ...found, isAborted: true };
+        found.entries++;
+        found.messages += new EntryDelivery(entry).message?.metadata.messagesInBatch ?? 1;
+        found.first ??= after;
+        found.last = after;
+      }
+    }
+  }
+
+  acknowledgedInBatch(subscription: string, position: Position, size: number): readonly number[] {
+    return this.#topic.backlogOf(subscription).cursor.acknowledgedPart(position, size);
+  }
+
+  notesOf(subscription: string): SubscriptionNotes {
+    const { cursor } = this.#topic.subscriptions.get(subscription);
+    return { properties: cursor.notes, isReplicated: isReplicated(cursor) };
+  }
+
+  async setNotes(subscription: string, notes: Partial<SubscriptionNotes>): Promise<void> {
+    const { cursor, replicationRole } = this.#topic.subscriptions.get(subscription);
+    if (!cursor.isDurable) throw topicErrors.UNSUPPORTED('Storing properties on a non-durable subscription');
+    if (notes.isReplicated === false) cursor.setProperties(new Map(cursor.properties).set(replicatedMark, 0n));
+    // The time exceeds generations that this cluster has never seen.
+    else if (notes.isReplicated && !isReplicated(cursor))
+      replicationRole.begin(Math.max(Math.floor(this.#host.clock.wallMs()), deletedGeneration(this.#log, subscription) + 1));
+    this.#topic.replication?.subscriptions.wake();
+    await (notes.properties === undefined ? cursor.flush() : cursor.setNotes(notes.properties));
+  }
+}
+
+/** False for an id before the first ledger, which may have been trimmed. */
+function isOfAnotherLog(log: ManagedLedger, id: Position): boolean {
+  return comparePositions(id, log.beforeFirst) > 0 && !log.internalStats().ledgers.some(({ ledgerId }) => ledgerId === id.ledgerId);
+}
+
+function isAfter(entry: Position, position: Position): boolean {
+  return entry.entryId >= 0 && comparePositions(entry, position) > 0;
+}
