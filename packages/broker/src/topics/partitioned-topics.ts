@@ -1,5 +1,5 @@
 import { deleteKey, type MetadataStore, paths, type Watch } from '@daybook/metadata';
-import { type Features, inOneSession } from '@daybook/metadata/internal';
+import { inOneSession } from '@daybook/metadata/internal';
 import {
   checkNewTopicName,
   formDecode,
@@ -11,8 +11,6 @@ import {
   topicNameOf,
   topicNameOfManagedLedger,
 } from '@daybook/proto';
-import { type Clock, type Logger, type Random, uuid } from '@daybook/runtime';
-import { leasedStore } from '../cluster/ownership/lease.js';
 import { incarnationOf, incarnationStore, newIncarnation, unlessFenced } from '../cluster/policies/incarnation.js';
 import { LiveRecords } from '../cluster/policies/live-records.js';
 import type { Policies } from '../cluster/policies/namespace-policies.js';
@@ -20,8 +18,7 @@ import { isOutdated } from '../cluster/policies/outdated.js';
 import { changeRecord, createRecord, readRecord } from '../cluster/policies/records.js';
 import { noPolicies, type RevisedPolicies, revised } from '../cluster/policies/topic-policies.js';
 import { KeyedSlots } from '../cluster/quotas/keyed-slots.js';
-import type { TenantAccount } from '../cluster/quotas/tenant-account.js';
-import type { DeletePartition, Growth, LastSequenceIds, PartitionedTopic, PartitionedTopics } from '../common/contract/broker.js';
+import type { DeletePartition, LastSequenceIds, PartitionedTopic, PartitionedTopics } from '../common/contract/broker.js';
 import type { TopicRef } from '../common/contract/calls.js';
 import { topicErrors } from '../common/contract/errors.js';
 import { quotaErrors } from '../common/contract/quotas.js';
@@ -29,44 +26,17 @@ import { type Layout, scalableErrors } from '../common/contract/scalable-topics.
 import type { Caller } from '../common/contract/topic.js';
 import { partitionsMax, type TopicGroup } from '../common/contract/topic-groups.js';
 import { isCoordinatorTopic, transactionErrors } from '../common/contract/transactions.js';
-import { managedLedgerErrors } from '../storage/errors.js';
-import type { ManagedLedgerOptions, ManagedLedgers } from '../storage/managed-ledger-api.js';
-import { copiedPolicies, describePartitions, preparePartitions, withGrowth } from './new-partitions.js';
+import { copiedPolicies, describePartitions } from './new-partitions.js';
 import type { SharedPolicies } from './own-policies.js';
+import { type GrowthParts, PartitionGrowth } from './partition-growth.js';
+import { isUnchanged, topicOfRecord } from './partition-record.js';
 import type { Tombstones } from './tombstones.js';
 
-const growthAttemptsMax = 5;
-const growthRetryMs = 50;
-const growthPrefix = 'growth-';
-
-interface PlannedGrowth {
-  readonly name: TopicName;
-  readonly topic: PartitionedTopic;
-  readonly partitions: number;
-  readonly sharedPolicies: Readonly<Policies> | undefined;
-  readonly lastSequenceIds: LastSequenceIds | undefined;
-}
-
-export function isGrowth(operationId: string | undefined): boolean {
-  return operationId?.startsWith(growthPrefix) === true;
-}
-
-export interface StoredPartitionsParts {
-  readonly store: MetadataStore;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly features: Features;
+export interface StoredPartitionsParts extends GrowthParts {
   /** Removes the grants and the schema of a deleted topic. */
   forget(topic: TopicName, store: MetadataStore): Promise<void>;
-  readonly ledgers: ManagedLedgers;
-  readonly ledgerOptions: (policies: Readonly<Policies>) => ManagedLedgerOptions;
-  /** Names that clients do not make again by connecting, for a while. */
+  /** Names that clients may not create by connecting, for a while. */
   readonly tombstones: Tombstones;
-  readonly logger: Pick<Logger, 'info'>;
-  policies(namespaceName: string): Promise<Policies | undefined>;
-  /** Runs `create` within the limits on topics. Each partition counts. */
-  admit<T>(name: TopicName, newCount: number, create: () => Promise<T>): Promise<T>;
-  accountOf(tenant: string): TenantAccount | undefined;
   /** A partition of this topic was loaded, or the record has changed while one is. */
   saw?(name: TopicName, topic: PartitionedTopic): void;
 }
@@ -142,17 +112,7 @@ export class StoredPartitions implements PartitionedTopics {
   grow(name: TopicName, partitions: number, caller?: Caller, lastSequenceIds?: LastSequenceIds): Promise<void> {
     return this.#turns.run(name.tenant, async () => {
       checkCount(partitions);
-      const topic = checkGrowable(name, await this.find(name));
-      if (partitions < topic.partitions) throw topicErrors.FEWER_PARTITIONS(partitions, topic.partitions);
-      if (partitions === topic.partitions) return;
-      await this.#parts.admit(name, partitions - topic.partitions, async () => {
-        for (let attempt = 0; attempt < growthAttemptsMax; attempt++) {
-          if (await this.#tryGrow({ name, incarnation: topic.incarnation }, partitions, lastSequenceIds)) return;
-          await this.#parts.clock.sleep(growthRetryMs * attempt);
-        }
-        throw topicErrors.UNAVAILABLE(name.full, 'its subscriptions kept changing while partitions were being added');
-      });
-      this.#parts.logger.info({ topic: name.full, partitions, before: topic.partitions, caller: caller?.address }, 'partitions added');
+      await new PartitionGrowth(this.#parts, this).run(name, partitions, caller, lastSequenceIds);
     });
   }
 
@@ -179,57 +139,6 @@ export class StoredPartitions implements PartitionedTopics {
   async endOperation(name: TopicName, id: string): Promise<void> {
     await deleteKey(this.#parts.store, paths.operation(id));
     await changeRecord(this.#parts.store, paths.partitionedTopic(name), ({ operation, ...record }) => (operation === id ? record : undefined));
-  }
-
-  /**
-   * False if another operation has come first. A growth takes effect with its last write, so it is never resumed: its plan is
-   * an empty key, which every write requires and which the next operation deletes.
-   */
-  async #tryGrow({ name, incarnation }: TopicRef, partitions: number, lastSequenceIds: LastSequenceIds | undefined): Promise<boolean> {
-    const { store, features, random } = this.#parts;
-    const sharedPolicies = await this.migratePolicies(name);
-    const topic = checkGrowable(name, await this.find(name));
-    if (topic.incarnation !== incarnation) throw topicErrors.NOT_FOUND(name.full);
-    if (topic.partitions >= partitions) return true;
-    const growth = { name, topic, partitions, sharedPolicies, lastSequenceIds };
-    if (isGrowth(topic.operationId)) await this.endOperation(name, topic.operationId as string);
-    if (!features.supports('adminCalls')) return topic.operationId === undefined && this.#addPartitions(growth, undefined);
-    const operationId = `${growthPrefix}${uuid(random)}`;
-    const lease = paths.operation(operationId);
-    await store.put(lease, new Uint8Array(0), 'absent', { ephemeral: true });
-    try {
-      if (!(await this.beginOperation(name, topic, operationId))) return false;
-      const begun = { ...topic, operationId, growthFence: (topic.growthFence ?? 0) + 1 };
-      const leased = leasedStore(store, lease, () => managedLedgerErrors.FENCED(name.full));
-      return await this.#addPartitions({ ...growth, topic: begun }, leased);
-    } catch (error) {
-      if (managedLedgerErrors.FENCED.is(error)) return false;
-      throw error;
-    } finally {
-      await this.endOperation(name, operationId).catch(() => undefined);
-    }
-  }
-
-  async #addPartitions(
-    { name, topic, partitions, sharedPolicies, lastSequenceIds }: PlannedGrowth,
-    leased: MetadataStore | undefined,
-  ): Promise<boolean> {
-    const { store, ledgers, ledgerOptions, policies } = this.#parts;
-    await preparePartitions(ledgers, {
-      name,
-      from: topic.partitions,
-      to: partitions,
-      currentCount: async () => (await this.find(name))?.partitions ?? 0,
-      options: ledgerOptions((await policies(name.namespaceName)) ?? {}),
-      store: leased,
-      sharedPolicies,
-      account: this.#parts.accountOf(name.tenant),
-    });
-    const growths = withGrowth(topic.growths ?? [], topic.partitions, (await lastSequenceIds?.()) ?? new Map());
-    return changeRecord(store, paths.partitionedTopic(name), ({ operation, ...record }) => {
-      const isCurrent = isUnchanged(checkGrowable(name, topicOfRecord(record)), topic) && operation === topic.operationId;
-      return isCurrent ? { ...record, ...(growths.length > 0 && { growths }), partitions } : undefined;
-    });
   }
 
   /**
@@ -426,26 +335,6 @@ export class StoredPartitions implements PartitionedTopics {
   }
 }
 
-function topicOfRecord(record: Readonly<Record<string, unknown>>): PartitionedTopic {
-  const { partitions, deleted, properties, growths, policies, layout, operation, growthFence } = record;
-  return {
-    incarnation: incarnationOf(record),
-    ...(operation !== undefined && { operationId: String(operation) }),
-    ...(growthFence !== undefined && { growthFence: Number(growthFence) }),
-    partitions: Number(partitions),
-    isDeleting: deleted === true,
-    ...(growths !== undefined && { growths: growths as Growth[] }),
-    ...(layout !== undefined && { layout: layout as Layout }),
-    ...(policies !== undefined && { policies: policies as Policies }),
-    properties: new Map(Object.entries((properties ?? {}) as Record<string, string>)),
-  };
-}
-
-/** No partition has been added, and no operation has begun. */
-function isUnchanged(now: PartitionedTopic, before: PartitionedTopic): boolean {
-  return now.incarnation === before.incarnation && now.partitions === before.partitions && now.growthFence === before.growthFence;
-}
-
 function policiesOfRecord({ policies = noPolicies.policies, policyRevisions = noPolicies.policyRevisions }: Readonly<Policies>): RevisedPolicies {
   return { policies, policyRevisions } as RevisedPolicies;
 }
@@ -456,12 +345,6 @@ function partitionsNamed(name: TopicName, count: number): TopicName[] {
 
 function isAtLimit(error: unknown): boolean {
   return topicErrors.TOO_MANY_TOPICS.is(error) || quotaErrors.QUOTA_REACHED.is(error);
-}
-
-function checkGrowable(name: TopicName, topic: PartitionedTopic | undefined): PartitionedTopic {
-  if (topic === undefined || topic.isDeleting) throw topicErrors.NOT_PARTITIONED(name.full);
-  if (topic.layout !== undefined) throw scalableErrors.NOT_APPLICABLE('Adding partitions', name.full);
-  return topic;
 }
 
 function checkCount(partitions: number): void {

@@ -10,7 +10,7 @@ import type { PartitionedTopic } from '../../common/contract/broker.js';
 import { type Outcome, type Requester, resultsOf, type TopicRef } from '../../common/contract/calls.js';
 import { isLimitReached, topicErrors } from '../../common/contract/errors.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
-import { isGrowth } from '../../topics/partitioned-topics.js';
+import { isGrowth } from '../../topics/partition-growth.js';
 import type { AdminParts } from './admin-parts.js';
 
 /** An operation that has passed its check. Persisted, under its id. */
