@@ -27,6 +27,8 @@ async function administer(t, url, namespace, brokerIds) {
     await admin.put(subscription, { properties: { team: 'x' } });
     await admin.post(`${topic}/partitions`, 4);
     t.same(await admin.get(`${subscription}/properties`), { team: 'x' });
+    await admin.put(`${subscription}/properties`, { team: 'y' });
+    t.same(await admin.get(`${subscription}/properties`), { team: 'y' });
     for (let index = 0; index < 4; index++) {
       const producer = client.producer(`${name}-partition-${index}`);
       await producer.send('m');

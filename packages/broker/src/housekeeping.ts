@@ -49,7 +49,6 @@ export class Housekeeping {
     const healthChecks = new HealthCheckCleanup(parts);
     const chores: Chore[] = [
       { name: 'deletions of topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => topics.finishDeletions() },
-      { name: 'operations on topics', isLeaders: true, everyRounds: 1, dueRound: 0, run: () => operations.completeAll() },
       { name: 'deletions of namespaces', isLeaders: true, everyRounds: 10, dueRound: 0, run: () => directory.finishDeletions() },
       { name: 'split bundles', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => topics.unloadSplitBundles() },
       { name: 'compaction', isLeaders: false, everyRounds: 1, dueRound: 1, run: async () => topics.compactDue() },
@@ -65,9 +64,10 @@ export class Housekeeping {
       // What this broker's last life left is old enough by then to be told from what is being made.
       { name: 'unnamed ledgers', isLeaders: true, everyRounds: 60, dueRound: 2, run: (stop) => ledgers.removeUnnamedLedgers(stop) },
     ];
-    // In a loop of its own, so that a slow bucket delays no other task.
+    // In loops of their own, so that a slow bucket or an unavailable partition delays no other task.
+    const unfinished: Chore = { name: 'operations on topics', isLeaders: true, everyRounds: 1, dueRound: 0, run: () => operations.completeAll() };
     const objects: Chore = { name: 'unlisted objects', isLeaders: true, everyRounds: 5, dueRound: 0, run: () => ledgers.removeUnlistedObjects() };
-    this.#running = Promise.all([this.#run(chores), this.#run([objects])]).then(() => undefined);
+    this.#running = Promise.all([this.#run(chores), this.#run([unfinished]), this.#run([objects])]).then(() => undefined);
   }
 
   /** Waits for what it is at. */

@@ -19,6 +19,7 @@ import type { CompactedView } from '../features/subscriptions/compacted-view.js'
 import { type Consumer, readsView } from '../features/subscriptions/consumer.js';
 import { copyProperties, generationOf, isReplicated, replicatedMark } from '../features/subscriptions/replication-role.js';
 import { Subscription } from '../features/subscriptions/subscription.js';
+import { withNewSubscriptionId } from '../features/subscriptions/subscription-id.js';
 import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../features/subscriptions/subscription-parts.js';
 import { baselineOf, migrateViewPosition, startingAt, withBaseline } from '../features/subscriptions/view-position.js';
 import { ParticipantState } from '../features/transactions/participant-state.js';
@@ -356,7 +357,8 @@ export class Subscriptions implements SubscriptionHost {
   async #open(name: string, initial: InitialPosition, { mark, properties }: CursorStart): Promise<void> {
     this.#openingCount++;
     try {
-      const cursor = await this.#log.openCursor(name, mark, properties);
+      const needsId = this.#topic.partition !== undefined && this.#log.mayWrite('incarnations');
+      const cursor = await this.#log.openCursor(name, mark, needsId ? withNewSubscriptionId(properties, this.#host.random) : properties);
       this.#assertOpen();
       this.#add(begun(cursor, initial), initial);
     } finally {

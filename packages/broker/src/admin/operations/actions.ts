@@ -1,7 +1,10 @@
 import { comparePositions, type Position } from '@daybook/proto';
+import type { Random } from '@daybook/runtime';
 import type { Action, Mark } from '../../common/contract/admin-calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Caller, Topic } from '../../common/contract/topic.js';
+import { subscriptionIdOf, withNewSubscriptionId } from '../../features/subscriptions/subscription-id.js';
+import type { Cursor } from '../../storage/managed-ledger-api.js';
 import { admitSubscription } from '../../topics/admission.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
 import { startInView } from '../../topics/start-position.js';
@@ -17,16 +20,40 @@ export async function checkAction(topic: PersistentTopic, action: Action): Promi
     admitSubscription(topic.name, topic.subscriptions, action.subscription);
   } else if (action.kind === 'unsubscribe') {
     if (topic.subscriptions.get(action.subscription).consumers.length > 0 && !action.isForced) throw topicErrors.SUBSCRIPTION_IN_USE();
+  } else if (action.kind === 'annotate') {
+    if (!topic.subscriptions.get(action.subscription).cursor.isDurable)
+      throw topicErrors.UNSUPPORTED('Storing properties on a non-durable subscription');
   } else if (action.kind === 'skip') {
     topic.backlogOf(action.subscription);
   } else if (action.kind === 'seek') {
     topic.subscriptions.get(action.subscription);
     mark = startInView(topic.log, await topic.storage.startOf({ publishTimeMs: action.publishTimeMs }));
   }
-  return [mark.ledgerId, mark.entryId];
+  return [mark.ledgerId, mark.entryId, subscriptionIdOf(cursorOf(topic, action) ?? { properties: new Map() })];
 }
 
-/** With a `mark`, the action has passed its check on every partition. It is then not refused, and may be applied again. */
+/** Applies a step of a stored operation, unless its subscription has had it, or has been recreated since the check. */
+export async function applyStep(
+  topic: PersistentTopic,
+  action: Action,
+  mark: Mark,
+  { caller, random }: { caller: Caller; random: Random },
+): Promise<void> {
+  const cursor = cursorOf(topic, action);
+  if (cursor !== undefined && subscriptionIdOf(cursor) !== mark[2]) return;
+  await applyAction(topic, action, caller, mark);
+  if (cursor === undefined || cursorOf(topic, action) !== cursor) return;
+  cursor.setProperties(withNewSubscriptionId(cursor.properties, random));
+  await cursor.flush();
+}
+
+/** The existing cursor that an action changes. */
+function cursorOf(topic: PersistentTopic, action: Action): Cursor | undefined {
+  const name = action.kind !== 'subscribe' && 'subscription' in action ? action.subscription : undefined;
+  return name === undefined ? undefined : (topic.subscriptions.find(name)?.cursor ?? topic.log.cursors.get(name));
+}
+
+/** With a `mark`, the action has passed its check on every partition. It is then not refused. */
 export async function applyAction(topic: Topic, action: Action, caller: Caller, mark?: Mark): Promise<Position | null> {
   const position = mark && { ledgerId: mark[0], entryId: mark[1] };
   const afterMark = position && { position, isInclusive: false };
@@ -38,8 +65,20 @@ export async function applyAction(topic: Topic, action: Action, caller: Caller, 
       const { subscription, initial, isReplicated, properties } = action;
       const isLate = initial === 'latest' && position !== undefined && comparePositions(position, topic.lastPosition) < 0;
       await topic.createSubscription(subscription, (isLate && afterMark) || initial, caller).catch(unlessDone);
-      if (isReplicated || properties !== undefined)
-        await topic.storage.setNotes(subscription, { ...(isReplicated && { isReplicated }), ...(properties && { properties: new Map(properties) }) });
+      if (isReplicated || properties)
+        await applyAction(
+          topic,
+          { kind: 'annotate', subscription, ...(isReplicated && { isReplicated }), ...(properties && { properties }) },
+          caller,
+          mark,
+        );
+      break;
+    }
+    case 'annotate': {
+      const { subscription, isReplicated, properties } = action;
+      await topic.storage
+        .setNotes(subscription, { ...(isReplicated !== undefined && { isReplicated }), ...(properties && { properties: new Map(properties) }) })
+        .catch(unlessDone);
       break;
     }
     case 'unsubscribe':

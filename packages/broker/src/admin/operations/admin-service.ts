@@ -6,8 +6,7 @@ import { topicErrors } from '../../common/contract/errors.js';
 import { replicatorPrefix } from '../../common/contract/replication.js';
 import type { Caller } from '../../common/contract/topic.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
-import type { ServedTopic } from '../../topics/topics.js';
-import { applyAction, checkAction } from './actions.js';
+import { applyAction, applyStep, checkAction } from './actions.js';
 import { type AdminParts, callerOf } from './admin-parts.js';
 import { deletePartitionedHere } from './deletions.js';
 
@@ -15,8 +14,6 @@ import { deletePartitionedHere } from './deletions.js';
 export class AdminService {
   readonly #parts: AdminParts;
   readonly #turns = new OneAtATime();
-  /** The last operation of each loaded partition. Several brokers may be completing it. */
-  readonly #lastApplied = new WeakMap<ServedTopic, string>();
 
   constructor(parts: AdminParts) {
     this.#parts = parts;
@@ -53,18 +50,13 @@ export class AdminService {
     };
   }
 
-  /** The record is read after the load, so a step never reaches a topic or subscription from after its operation. */
+  /** The record is read after the load, so a step never reaches a recreated topic. Several brokers may send the same one. */
   #applyStep(name: TopicName, action: Action, { operationId, mark }: Step, caller: Caller): Promise<Position | null> {
     const { topics, partitionedTopics } = this.#parts.broker;
     return this.#turns.run(name.full, async () => {
       const topic = (await topics.load(name, { create: false }, caller)) as PersistentTopic;
-      const subscription = (): unknown => 'subscription' in action && topic.subscriptions.find(action.subscription ?? '');
-      const before = subscription();
-      const isPending = (await partitionedTopics.find(partitionedTopicOf(name)))?.operationId === operationId;
-      if (isPending && this.#lastApplied.get(topic) !== operationId && subscription() === before) {
-        await applyAction(topic, action, caller, mark);
-        this.#lastApplied.set(topic, operationId);
-      }
+      if ((await partitionedTopics.find(partitionedTopicOf(name)))?.operationId === operationId)
+        await applyStep(topic, action, mark, { caller, random: this.#parts.random });
       topic.assertOpen();
       return topic.log.terminatedAt ?? null;
     });

@@ -25,7 +25,7 @@ export class ClusterAdmin implements Admin {
     const plain = action.kind === 'subscribe' ? Promise.resolve({ name }) : topics.refTo(name);
     const [topic] = await Promise.all([name.partition === undefined ? partitionedTopics.find(name) : undefined, plain.catch(() => {})]);
     if (topic?.isDeleting === false) {
-      const run = (): Promise<(Position | null)[]> => this.operations.run({ name, incarnation: topic.incarnation }, action, requester);
+      const run = (): Promise<(Position | null)[]> => this.operations.run(name, topic, action, requester);
       if (action.kind !== 'subscribe') return run();
       return quotas.admitToPartitions({ name, partitions: partitionRefs(name, topic).map((one) => one.name) }, action.subscription, run);
     }

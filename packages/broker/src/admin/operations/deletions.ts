@@ -105,7 +105,7 @@ function unlessMissing(error: unknown): void {
 /** Below feature level 5 there are no incarnations. The name may then be in use again once this broker has lost its session. */
 function inSession(requester: Requester, scope: SessionScope): Requester {
   const { callOlder } = requester;
-  return { ...requester, callOlder: callOlder && (async (...call) => checkSession(scope) ?? callOlder(...call)) };
+  return { caller: requester.caller, callOlder: callOlder && (async (...call) => checkSession(scope) ?? callOlder(...call)) };
 }
 
 function checkSession({ session }: SessionScope): undefined {

@@ -134,3 +134,24 @@ t.test('a record has lost the key of its incarnation → it can still be changed
   await world.complete(broker.admin.deletePartitioned(name, force));
   t.equal(await broker.partitionedTopics.find(name), undefined);
 });
+
+t.test('two brokers finish the deletion of a topic with grants → the slower one ends without an error', async (t) => {
+  const world = new ClusterWorld();
+  const [next, former] = [await world.broker('b:8080'), await world.broker('a:8080')];
+  const grant = () =>
+    next.broker.directory.updateNamespace(name.namespaceName, (policies) => ({
+      ...policies,
+      auth_policies: { destination_auth: { [name.full]: { app: ['produce'] } } },
+    }));
+  await world.complete(create(next.broker, 2));
+  await changeRecord(next.store, paths.partitionedTopic(name), (record) => ({ ...record, deleted: true }));
+  await grant();
+  const put = former.metadata.put.bind(former.metadata);
+  former.metadata.put = async (...write) => {
+    former.metadata.put = put;
+    await create(next.broker, 5).then(grant);
+    return put(...write);
+  };
+  await t.resolves(world.complete(former.broker.partitionedTopics.finishDeletion(name, async () => {})));
+  t.ok(name.full in (await next.broker.directory.namespace(name.namespaceName)).auth_policies.destination_auth);
+});

@@ -2,6 +2,7 @@ import { paths } from '@daybook/metadata';
 import { partitionOf } from '@daybook/proto';
 import t from 'tap';
 import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
+import { topicErrors } from '../../common/contract/errors.js';
 
 const name = topicName('orders');
 const partitions = [0, 1, 2].map((index) => partitionOf(name, index));
@@ -95,4 +96,43 @@ t.test('a growth is interrupted at any write, and a subscription is then deleted
     await world.complete(owner.admin.grow(name, 4));
     t.same(await world.brokers[0].store.children('/managed-ledgers/public/default/persistent/orders-partition-3'), ['kept'], `step ${step}`);
   }
+});
+
+/** Until the returned function is called, the last partition refuses every step. Checks still pass. */
+function failSteps(owner) {
+  const { load } = owner.topics;
+  owner.topics.load = (one, ...rest) =>
+    one.partition === 2 ? Promise.reject(topicErrors.UNAVAILABLE(one.full, 'test')) : load.call(owner.topics, one, ...rest);
+  return () => delete owner.topics.load;
+}
+
+t.test('a partition has had its step, and reloads while the operation is unfinished → the step is not repeated', async (t) => {
+  const changes = {
+    unsubscribe: (topic) => topic.createSubscription('s', 'earliest'),
+    skip: (topic) => topic.seek('s', 'earliest'),
+  };
+  for (const [kind, change] of Object.entries(changes)) {
+    const world = new ClusterWorld();
+    const { owner, other } = await world.complete(started(world));
+    const repair = failSteps(owner);
+    await t.rejects(world.complete(other.broker.admin.apply(name, { kind, subscription: 's' })), { code: 'TOPIC_UNAVAILABLE' });
+    await world.complete(change(owner.topics.loadedAs(partitions[0])));
+    await world.complete(owner.topics.unload(partitions[0]).then(() => owner.topics.load(partitions[0], { create: false })));
+    repair();
+    await world.settle(120_000);
+    t.same(backlogs(owner), kind === 'skip' ? [1, 0, 0] : [1, undefined, undefined]);
+  }
+});
+
+t.test('a partition is unavailable for long → waiting requests are refused, truncation works, and the operation is abandoned', async (t) => {
+  const world = new ClusterWorld();
+  const { owner, other } = await world.complete(started(world));
+  const repair = failSteps(owner);
+  const skips = Array.from({ length: 20 }, () => other.broker.admin.apply(name, { kind: 'skip', subscription: 's' }).catch(({ code }) => code));
+  t.same(new Set(await world.queue.complete(Promise.all(skips), { withinMs: 60_000 })), new Set(['TOPIC_UNAVAILABLE']));
+  await world.complete(other.broker.admin.apply(name, { kind: 'truncate' }));
+  await world.settle(3_700_000);
+  t.equal((await owner.partitionedTopics.find(name)).operationId, undefined);
+  t.match(world.warnings.at(-1).text, /abandoned an unfinished operation/);
+  repair();
 });

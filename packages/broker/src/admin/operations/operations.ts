@@ -29,6 +29,10 @@ const takeOverMs = { layout: 1000, operation: 3000 };
 /** A plan is stored before its operation begins, so one that seems unused is kept for this long. */
 const unusedPlanMaxMs = 600_000;
 const attemptsMax = 20;
+/** A request that waits for longer than this behind others is refused, because its client may have given up. */
+const beginMaxMs = 20_000;
+/** An older plan is abandoned: nobody expects it any more. */
+const planAgeMaxMs = 3_600_000;
 
 /**
  * Runs actions on all partitions or segments of a topic. Every partition is checked first. The plan is then stored, and the topic's
@@ -44,11 +48,14 @@ export class Operations {
     this.#parts = parts;
   }
 
-  run(topic: TopicRef, action: Action, requester: Requester): Promise<Results> {
-    const { name } = topic;
+  async run(name: TopicName, topic: PartitionedTopic, action: Action, requester: Requester): Promise<Results> {
+    // A resumed truncation would delete later messages. These must also work while another operation cannot end.
+    if (name.domain !== 'persistent' || action.kind === 'truncate' || action.kind === 'expire')
+      return this.#runUnstored(name, topic, action, requester);
+    const deadlineMs = this.#parts.clock.monoMs() + beginMaxMs;
     return this.#turns.run(name.full, async () => {
-      for (let attempt = 0; attempt < attemptsMax; attempt++) {
-        const results = await this.#attempt(topic, action, requester);
+      for (let attempt = 0; attempt < attemptsMax && this.#parts.clock.monoMs() < deadlineMs; attempt++) {
+        const results = await this.#attempt({ name, incarnation: topic.incarnation }, action, requester);
         if (results !== undefined) return results;
       }
       throw topicErrors.UNAVAILABLE(name.full, 'other operations on it keep coming first');
@@ -104,11 +111,7 @@ export class Operations {
     const topic = await this.complete(name);
     if (topic === undefined || topic.incarnation !== incarnation) throw topicErrors.NOT_FOUND(name.full);
     const partitions = partitionRefs(name, topic);
-    const each = broker.cluster.atEach(partitions, requester);
-    // A resumed truncation would delete later messages. Expiry has no refusal to check for.
-    if (name.domain !== 'persistent' || action.kind === 'truncate' || action.kind === 'expire')
-      return settled(await each.call('apply', () => ({ action })));
-    const checks = settled(await each.call('check', () => ({ action })));
+    const checks = settled(await broker.cluster.atEach(partitions, requester).call('check', () => ({ action })));
     if (!broker.features.supports('adminCalls') || checks.includes(null)) return this.#runUnstored(name, topic, action, requester);
     const marks = Object.fromEntries(partitions.flatMap(({ name: { partition } }, at) => (checks[at] ? [[partition, checks[at]]] : [])));
     const plan: Plan = { topic: name.full, action, marks, createdMs: clock.wallMs() };
@@ -119,7 +122,7 @@ export class Operations {
     return undefined;
   }
 
-  /** Below feature level 5, an interrupted request has to be repeated. */
+  /** An interrupted request has to be repeated. All run like this below feature level 5. */
   async #runUnstored(name: TopicName, topic: PartitionedTopic, action: Action, requester: Requester): Promise<Results> {
     const { cluster, partitionedTopics } = this.#parts.broker;
     const partitions = partitionRefs(name, topic);
@@ -132,11 +135,15 @@ export class Operations {
   }
 
   async #resume(name: TopicName, id: string): Promise<void> {
+    const { broker, clock, logger } = this.#parts;
     const plan = await this.#planOf(id);
-    if (plan === undefined) return this.#parts.broker.partitionedTopics.endOperation(name, id);
+    if (plan === undefined || !broker.features.supports('adminCalls') || clock.wallMs() - plan.createdMs > planAgeMaxMs) {
+      if (plan !== undefined) logger.warn({ topic: name.full, action: plan.action }, 'abandoned an unfinished operation: repeat the request');
+      return broker.partitionedTopics.endOperation(name, id);
+    }
     for (const outcome of await this.#execute(name, id, plan, {}))
       if ('error' in outcome && !isAlreadyDone(outcome.error))
-        this.#parts.logger.warn({ topic: name.full, error: outcome.error }, 'a partition refused its step');
+        logger.warn({ topic: name.full, error: outcome.error }, 'a partition refused its step');
   }
 
   /** Rejects, and leaves the operation unfinished, if a partition is unavailable. */

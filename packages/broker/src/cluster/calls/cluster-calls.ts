@@ -36,7 +36,10 @@ export class ClusterCalls implements Cluster {
   }
 
   at(topic: TopicRef, requester: Requester = {}): ReturnType<Cluster['at']> {
-    return { call: (service, name, body) => this.#atOwner(topic, { service, name: name as string, body }, requester) as never };
+    // Two brokers that disagree about the owner must not pass a REST request back and forth.
+    const notAgain = (brokerId: string): Promise<never> => Promise.reject(topicErrors.OWNED_ELSEWHERE(topic.name.full, brokerId));
+    const own = requester.isForwarded ? { ...requester, callOlder: notAgain } : requester;
+    return { call: (service, name, body) => this.#atOwner(topic, { service, name: name as string, body }, own) as never };
   }
 
   atEach(partitions: readonly TopicRef[], requester: Requester = {}): ReturnType<Cluster['atEach']> {

@@ -52,10 +52,15 @@ export function changeRecord(
   initial?: Record<string, unknown>,
 ): Promise<boolean> {
   let incarnation = '';
+  const conflictIfRecreated = async (error: unknown): Promise<never> => {
+    // `store` may have a lease of its own.
+    const isRecreated = metadataErrors.FENCED.is(error) && incarnationOf((await readRecord(store, path))?.record ?? {}) !== incarnation;
+    throw isRecreated ? metadataErrors.BAD_VERSION(path) : error;
+  };
   const put: MetadataStore['put'] = (...write) =>
     incarnationStore(store, path, incarnation)
       .put(...write)
-      .catch((error: unknown) => Promise.reject(incarnation !== '' && metadataErrors.FENCED.is(error) ? metadataErrors.BAD_VERSION(path) : error));
+      .catch(conflictIfRecreated);
   return updateKey({ get: () => store.get(path), put }, path, (found) => {
     const record = found?.value.length ? decodeRecord(path, found) : initial;
     const changed = record && change(record);

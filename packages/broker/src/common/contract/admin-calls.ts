@@ -2,6 +2,8 @@ import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import type { QuotaValues } from './quotas.js';
 import type { InitialPosition } from './topic.js';
 
+type Properties = readonly (readonly [string, string])[];
+
 /** A change that applies to a plain topic, or to every partition or segment of a topic. Persisted in plans. */
 export type Action =
   | {
@@ -9,8 +11,10 @@ export type Action =
       readonly subscription: string;
       readonly initial: InitialPosition;
       readonly isReplicated: boolean;
-      readonly properties: readonly (readonly [string, string])[] | undefined;
+      readonly properties: Properties | undefined;
     }
+  /** Sets the fields that are given. */
+  | { readonly kind: 'annotate'; readonly subscription: string; readonly isReplicated?: boolean; readonly properties?: Properties }
   | { readonly kind: 'unsubscribe'; readonly subscription: string; readonly isForced: boolean }
   | { readonly kind: 'seek'; readonly subscription: string; readonly publishTimeMs: number }
   | { readonly kind: 'skip'; readonly subscription: string }
@@ -18,8 +22,8 @@ export type Action =
   | { readonly kind: 'expire'; readonly subscription: string | undefined; readonly publishTimeMs: number; readonly ageSeconds: number }
   | { readonly kind: 'truncate' | 'terminate' };
 
-/** The position after which a subscription continues. It is fixed in advance, so that a late step skips no later message. */
-export type Mark = readonly [LedgerId, EntryId];
+/** Where a subscription is to continue, and which one. It is fixed in advance, so that a late step drops no later message. */
+export type Mark = readonly [LedgerId, EntryId, subscriptionId: number];
 
 /** One partition's part of a stored operation. It has no effect once the operation has ended. */
 export interface Step {

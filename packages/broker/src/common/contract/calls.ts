@@ -37,7 +37,7 @@ export interface Requester {
   readonly caller?: Caller | undefined;
   /** Carries `topic` and `broker` calls below feature level 5, with the caller's credentials. */
   readonly callOlder?: ((brokerId: string, request: CallRequest) => Promise<unknown>) | undefined;
-  /** Another broker has sent the request to all brokers already. */
+  /** Another broker has forwarded the request, to the topic's owner or to all brokers. */
   readonly isForwarded?: boolean;
 }
 

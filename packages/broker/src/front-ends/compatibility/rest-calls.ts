@@ -68,6 +68,10 @@ function applyByRest(send: Send, action: Action): Promise<unknown> {
         properties || typeof initial === 'object' ? { ...start, properties: properties && Object.fromEntries(properties) } : initial,
       );
     }
+    case 'annotate':
+      return action.properties === undefined
+        ? send('POST', `${path}/replicatedSubscriptionStatus`, action.isReplicated)
+        : send('PUT', `${path}/properties`, Object.fromEntries(action.properties));
     case 'unsubscribe':
       return send('DELETE', `${path}?force=${action.isForced}`);
     case 'seek':

@@ -1,8 +1,8 @@
 import { textOfDone } from '../../shared/forward.js';
-import { type Answer, jsonAnswer, noContent } from '../answer.js';
+import { type Answer, jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { does, type JsonSchema, type Routes, tells } from '../route.js';
-import { onTopic, type RouteContext } from './route-context.js';
+import { applyTo, onTopic, type RouteContext } from './route-context.js';
 import { propertiesOf, propertiesSchema } from './topic-properties.js';
 
 const one = '/admin/v2/persistent/:tenant/:namespace/:topic/subscription/:subscription';
@@ -14,13 +14,9 @@ export function addSubscriptionNotes(routes: Routes, context: RouteContext): voi
     .add('GET', `${one}/properties`, 'consumer', tells("Returns a subscription's properties", propertiesSchema), (call) =>
       onTopic(context, call, call.topic(), ({ storage }) => jsonAnswer(Object.fromEntries(storage.notesOf(call.subscription()).properties))),
     )
-    .add('PUT', `${one}/properties`, 'consumer', does("Replaces a subscription's properties", { body: propertiesSchema }), (call) => {
-      const properties = propertiesOf(call);
-      return onTopic(context, call, call.topic(), async ({ storage }) => {
-        await storage.setNotes(call.subscription(), { properties });
-        return noContent;
-      });
-    })
+    .add('PUT', `${one}/properties`, 'consumer', does("Replaces a subscription's properties", { body: propertiesSchema }), (call) =>
+      applyTo(context, call, { kind: 'annotate', subscription: call.subscription(), properties: [...propertiesOf(call)] }),
+    )
     .add('GET', `${one}/replicatedSubscriptionStatus`, 'consumer', tells('Returns whether a subscription is marked as replicated', flags), (call) =>
       statusOf(context, call),
     )
@@ -31,13 +27,7 @@ export function addSubscriptionNotes(routes: Routes, context: RouteContext): voi
       does('Starts or stops replicating a subscription to the other clusters', {
         body: { type: ['boolean', 'null'], description: 'the body must be true or false' },
       }),
-      (call) => {
-        const isReplicated = call.json() === true;
-        return onTopic(context, call, call.topic(), async ({ storage }) => {
-          await storage.setNotes(call.subscription(), { isReplicated });
-          return noContent;
-        });
-      },
+      (call) => applyTo(context, call, { kind: 'annotate', subscription: call.subscription(), isReplicated: call.json() === true }),
     );
 }
 
