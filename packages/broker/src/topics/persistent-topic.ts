@@ -219,10 +219,11 @@ export class PersistentTopic implements Topic {
     for (const feature of this.features) feature.evict?.(upTo);
   }
 
-  /** Trims the current ledger too, once every subscription has acknowledged it. Without a subscription, readers may still want it. */
+  /** Trims the current ledger too, once every subscription has acknowledged it. Without a subscription, connected readers count instead. */
   async freeAcknowledged(): Promise<void> {
-    const cursors = this.backlogCursors();
-    if (this.isLoading || cursors.length === 0 || cursors.some(({ backlog }) => backlog > 0)) return;
+    const durable = this.backlogCursors();
+    const cursors = durable.length > 0 ? durable : this.subscriptions.list().map(({ cursor }) => cursor);
+    if (this.isLoading || cursors.some(({ backlog }) => backlog > 0)) return;
     await this.checkAges();
     if (snapshotCursors.some((name) => this.#log.cursors.get(name)?.backlog)) await this.publishing.takeSnapshots();
     await this.#log.trimIfConsumed();

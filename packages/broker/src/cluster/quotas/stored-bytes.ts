@@ -87,7 +87,7 @@ export class StoredBytes {
     if (!wasLoaded) {
       size.isChecked = true;
       const backlogs = await ledgers.backlogs(managedLedgerName(name));
-      if (backlogs.length === 0 || backlogs.some(({ backlog }) => backlog > 0)) return;
+      if (backlogs.some(({ backlog }) => backlog > 0)) return;
     }
     const topic = await topics.load(name, { create: false });
     await inOneSlice(clock, this.#tenant, () => topic.freeAcknowledged?.());

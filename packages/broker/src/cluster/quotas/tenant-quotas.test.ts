@@ -178,6 +178,23 @@ t.test('maxStoredBytes refuses messages on every broker and after a restart, unt
   t.ok((await usage()).maxStoredBytes < 25_000);
 });
 
+t.test('maxStoredBytes is reached by a topic without subscriptions → it is freed, unless retention or a reader needs it', async (t) => {
+  const freed = {};
+  for (const holder of ['nobody', 'nobody, unloaded', 'retention', 'reader']) {
+    const { world, run, load, ownerOf, usage, setQuotas } = await setUp({});
+    const topic = await run(load(nameOf('t')));
+    await run(topic.setPolicy('inactive_topic_policies', { deleteWhileInactive: false }));
+    if (holder === 'retention') await run(topic.setPolicy('retention_policies', { retentionTimeInMinutes: -1, retentionSizeInMB: -1 }));
+    if (holder === 'reader') await world.consumer(topic, { isDurable: false });
+    await world.publish(await world.producer(topic), ...numbers(30).map(() => kilobyte));
+    if (holder.endsWith('unloaded')) await run((await run(ownerOf(topic.name))).topics.unload(topic.name));
+    await setQuotas({ maxStoredBytes: 20_000 });
+    await world.settle(20_000);
+    freed[holder] = (await usage()).maxStoredBytes === 0;
+  }
+  t.same(freed, { nobody: true, 'nobody, unloaded': true, retention: false, reader: false });
+});
+
 t.test('the ledgers that a crash leaves open count in full, with and without a quota', async (t) => {
   for (const quotas of [{}, { maxStoredBytes: 20_000 }]) {
     const { world, run, load, onBoth, usage, restart } = await setUp(quotas);
