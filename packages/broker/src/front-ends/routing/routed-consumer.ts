@@ -307,6 +307,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   discard(route: ConsumerRoute, isReset: boolean): void {
     this.permit(this.#client.discard(route.topic, isReset));
+    if (isReset && this.#options.spread?.topics.segments?.followsAncestors(route.topic)) this.#routes.suspend(route);
   }
 
   repositioned(start: InitialPosition): void {

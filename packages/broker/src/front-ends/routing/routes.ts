@@ -99,6 +99,13 @@ export class Routes<R extends Route> {
     else this.#end(ending);
   }
 
+  /** Detaches a route until the set lists its topic again. */
+  suspend(route: R): void {
+    if (this.#isClosed || !this.all.includes(route)) return;
+    this.#remove(route);
+    this.#changed();
+  }
+
   close(isClean: boolean): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

@@ -21,6 +21,8 @@ const callsAtOnceMax = 16;
 const waitingMs = { min: 20, max: 500 };
 /** A reset of the subscription can bring drained segments back. */
 const drainedCheckMs = 5000;
+/** An operation that takes longer has an unavailable segment, and must not stop the consumer. */
+const operationWaitMaxMs = 10_000;
 
 /**
  * The segments that a consumer reads now. Shared takes all that have messages. Every other type, and a reader, gets a
@@ -36,6 +38,7 @@ export class SegmentSet {
   #first: Layout | undefined;
   /** Of a reader. */
   #read = new Set<number>();
+  #childIds: ReadonlySet<number> = new Set();
   #epoch = -1;
   #waitMs = waitingMs.min;
   #timer: Timer | undefined;
@@ -59,11 +62,35 @@ export class SegmentSet {
       await this.#broker.scalableTopics.createSubscription(this.#name, subscription, initial === 'latest' ? 'latest' : 'earliest', this.#first);
   }
 
+  /** After a seek, such a segment has to wait for them again. */
+  followsAncestors({ partition }: TopicName): boolean {
+    return this.#isOrderedByBacklog && this.#childIds.has(partition ?? -1);
+  }
+
+  get #isOrderedByBacklog(): boolean {
+    return this.#consumer.isDurable && this.#consumer.type !== 'Shared';
+  }
+
+  /** A seek in progress may have rewound a child, and not yet its parent. So the backlogs are read between operations. */
+  async #progress(): Promise<{ layout: Layout; drained: ReadonlySet<number> }> {
+    const { partitionedTopics } = this.#broker;
+    for (const deadlineMs = this.#clock.monoMs() + operationWaitMaxMs; ; await this.#clock.sleep(waitingMs.min)) {
+      const topic = await partitionedTopics.find(this.#name);
+      const layout = topic?.isDeleting === false ? topic.layout : undefined;
+      if (topic === undefined || layout === undefined) throw topicErrors.NOT_FOUND(this.#name.full);
+      if (this.#first === undefined) this.#begin(layout);
+      const mustWait = this.#isOrderedByBacklog && layout.segments.some(({ state }) => state === 'SEALED') && this.#clock.monoMs() < deadlineMs;
+      if (mustWait && topic.operationId !== undefined) continue;
+      const drained = await (this.#consumer.isDurable ? this.#drainedIn(layout) : this.#readIn(layout));
+      if (!mustWait || drained.size === 0 || (await partitionedTopics.find(this.#name))?.growthFence === topic.growthFence)
+        return { layout, drained };
+    }
+  }
+
   async list(): Promise<TopicName[]> {
-    const layout = await this.#broker.scalableTopics.layoutOf(this.#name);
+    const { layout, drained } = await this.#progress();
     const { type, isDurable } = this.#consumer;
-    if (this.#first === undefined) this.#begin(layout);
-    const drained = isDurable ? await this.#drainedIn(layout) : await this.#readIn(layout);
+    this.#childIds = new Set(layout.segments.flatMap(({ segmentId, parentIds }) => (parentIds.length > 0 ? segmentId : [])));
     const kept = isDurable ? [] : await this.#unacknowledgedOf(drained);
     const undrained = layout.segments.filter(({ segmentId }) => !drained.has(segmentId));
     const readable = type === 'Shared' && isDurable ? undrained : readableSegments(layout, (id) => drained.has(id));
