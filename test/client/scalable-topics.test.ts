@@ -1,3 +1,5 @@
+import { setTimeout } from 'node:timers/promises';
+import { TestClient } from '@daybook/broker/front-end/testing';
 import { Client, type ConnectionEvent, type Consumer } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
@@ -120,4 +122,82 @@ t.test('a child that waits for its parent is not reported as a subscription with
   t.match(JSON.stringify(await admin.get('persistent/public/default/orders/subscription/s/explain')), /when its parents are drained/);
   await consumer.close();
   await until(async () => (await kinds()).includes('no-consumers'), 'it is reported once the consumer has left');
+});
+
+/** A topic on two brokers that keeps its messages. `send` takes `KEY=VALUE`. */
+async function history(t) {
+  const { first, admin } = await twoBrokers(t);
+  const client = new Client({ url: `http://${first.base}` });
+  t.teardown(() => client.close({ timeoutMs: 100 }));
+  await admin.put(path);
+  await admin.post('persistent/public/default/orders/retention', { retentionTimeInMinutes: -1, retentionSizeInMB: -1 });
+  const producer = client.producer(topic);
+  const send = async (...pairs) => {
+    for (const [key, value] of pairs.map((pair) => pair.split('='))) await producer.send(value, { key });
+  };
+  const compact = async (id) => {
+    const compaction = `persistent/public/default/orders-partition-${id}/compaction`;
+    await admin.put(compaction);
+    await until(async () => (await admin.get(compaction)).status === 'SUCCESS', 'the compaction');
+  };
+  return { base: first.base, client, admin, send, compact };
+}
+
+for (const type of ['Exclusive', 'Failover', 'Key_Shared']) {
+  t.test(`a seek to before a split and a merge → a connected ${type} consumer gets the key in order again`, async (t) => {
+    const { client, admin, send } = await history(t);
+    const consumer = client.consumer(topic, 's', { type });
+    await consumer.ready();
+    const received = [];
+    consumer.run(({ text }) => void received.push(text)).catch(() => {});
+    await send('k=1', 'k=2');
+    await admin.post(`${path}/split/0`);
+    await send('k=3', 'k=4');
+    await admin.post(`${path}/merge/1/2`);
+    await send('k=5', 'k=6');
+    for (let round = 0; round < 3; round++) {
+      const isAcknowledged = async () => (await admin.get('persistent/public/default/orders/partitioned-stats')).subscriptions.s.msgBacklog === 0;
+      await until(async () => received.length >= 6 && (await isAcknowledged()), 'all messages');
+      t.equal(received.splice(0).join(''), '123456');
+      await admin.post(`${path}/subscriptions/s/seek?timestamp=1`);
+    }
+  });
+}
+
+t.test('a key is deleted after a split, and every segment is compacted → a new table view lacks it', async (t) => {
+  const { client, admin, send, compact } = await history(t);
+  await send('erased=1', 'kept=1');
+  await admin.post(`${path}/split/0`);
+  await send('erased=');
+  for (const id of [0, 1, 2, 1, 2]) await compact(id);
+  const table = client.tableView(topic);
+  await table.ready();
+  t.same([...table.keys()], ['kept']);
+});
+
+t.test('only the compacted view has the keys of a parent → a subscription gets them first if it reads compacted, and else passes', async (t) => {
+  const { base, admin, send, compact } = await history(t);
+  await admin.delete('persistent/public/default/orders/retention');
+  await send('a=1', 'b=2', 'c=3', 'd=4');
+  await compact(0);
+  await admin.post(`${path}/split/0`);
+  await admin.post('persistent/public/default/orders-partition-0/trim');
+  await admin.post('persistent/public/default/orders/retention', { retentionTimeInMinutes: -1, retentionSizeInMB: -1 });
+  await send('a=5');
+  for (const [readCompacted, expected] of [
+    [true, '12345'],
+    [false, '5'],
+  ]) {
+    const query = `subscriptionInitialPosition=Earliest&readCompacted=${readCompacted}&receiverQueueSize=1`;
+    const consumer = await TestClient.open(base, `consumer/topic/public/default/orders/${readCompacted}?${query}`);
+    let received = '';
+    while (!received.endsWith('5')) {
+      const [{ payload, messageId }] = await consumer.take(1);
+      received += Buffer.from(payload, 'base64').toString();
+      await setTimeout(50);
+      consumer.send({ messageId });
+    }
+    consumer.socket.terminate();
+    t.equal(received, expected);
+  }
 });

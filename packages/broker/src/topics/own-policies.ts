@@ -10,6 +10,8 @@ import { policiesIn, policiesKey, policyRevisionsKey } from './log-properties.js
 export interface SharedPolicies {
   readonly initial: RevisedPolicies;
   readonly isScalable?: boolean;
+  /** A segment whose keys may have older values in its ancestors. */
+  readonly hasParents?: boolean;
   follow(listener: (shared: RevisedPolicies, isOutdated?: boolean) => void): Watch;
 }
 

@@ -209,9 +209,12 @@ export class StoredPartitions implements PartitionedTopics {
     const name = partitionedTopicOf(partition);
     const found = await readRecord(this.#parts.store, paths.partitionedTopic(name));
     if (found === undefined || found.record.deleted === true) throw topicErrors.NOT_FOUND(partition.full);
+    const { layout } = topicOfRecord(found.record);
+    const segment = [...(layout?.segments ?? []), ...(layout?.pending?.children ?? [])].find(({ segmentId }) => segmentId === partition.partition);
     return {
+      hasParents: segment !== undefined && segment.parentIds.length > 0,
       initial: policiesOfRecord(found.record),
-      isScalable: found.record.layout !== undefined,
+      isScalable: layout !== undefined,
       follow: (listener) =>
         this.#followed.follow(name.full, (record) => {
           // A partition that outlives its topic's record keeps the last policies.

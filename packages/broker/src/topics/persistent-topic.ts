@@ -126,7 +126,7 @@ export class PersistentTopic implements Topic {
     // Field by field: an object that is spread from another one has a hidden class of its own, half a kilobyte for each topic.
     const { clock, logger } = host;
     const tombstonesNeededAfter = (): Position[] => this.subscriptions.tombstonesNeededAfter();
-    this.compaction = new Compaction({ clock, logger, topicName: name, log, tombstonesNeededAfter });
+    this.compaction = new Compaction({ clock, logger, topicName: name, log, tombstonesNeededAfter, hasOlderValues: shared?.hasParents });
     this.subscriptions = new Subscriptions(host, name, log, this.inflow, this.compaction);
     const { subscriptions } = this;
     this.#ageing = new Ageing({

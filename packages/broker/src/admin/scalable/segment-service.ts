@@ -1,6 +1,7 @@
 import { topicErrors } from '../../common/contract/errors.js';
 import type { SegmentCalls, SegmentReport } from '../../common/contract/scalable-topics.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
+import { awaitsView } from '../../features/subscriptions/view-position.js';
 import { loadedKey } from '../../topics/log-properties.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
 
@@ -43,8 +44,10 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
   };
 }
 
-function reportOf({ subscriptions }: PersistentTopic, subscription: Subscription): SegmentReport['subscriptions'][number] {
-  const { name, notes, backlog } = subscription.cursor;
+function reportOf({ subscriptions, compaction, log }: PersistentTopic, subscription: Subscription): SegmentReport['subscriptions'][number] {
+  const { cursor } = subscription;
+  const { name, notes } = cursor;
+  const backlog = cursor.backlog + Number(compaction.view !== undefined && awaitsView(log, cursor));
   const hasPendingAcks = subscriptions.transactions?.reserved.has(name) === true;
   return { name, notes: [...notes], backlog, isStalled: isStalled(subscription), hasPendingAcks };
 }

@@ -74,7 +74,7 @@ export interface SegmentReport {
 }
 
 export interface SubscriptionProgress {
-  /** Includes what open transactions hold back. */
+  /** Includes what open transactions hold back. Unread entries that only the compacted view has count as one. */
   readonly backlog: number;
   /** An Exclusive consumer has been sent the rest of this sealed segment, and has acknowledged nothing since it connected. */
   readonly isStalled?: boolean;

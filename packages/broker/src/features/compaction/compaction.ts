@@ -29,6 +29,8 @@ export interface CompactionParts {
   /** Here lie the compacted logs, beside the topic's own. */
   /** For each subscription that reads compacted, the position after which it still needs tombstones. */
   tombstonesNeededAfter(): readonly Position[];
+  /** Another log may have older values of its keys, so every reader needs its tombstones. */
+  readonly hasOlderValues?: boolean | undefined;
 }
 
 /**
@@ -242,7 +244,7 @@ export class Compaction implements TopicFeature {
     const { clock, topicName } = this.#parts;
     for (;;) {
       await this.#deleteLog(slot);
-      const last = new LastOfKeys({ clock, owner: topicName.tenant }, keyBytesMax, tombstonesAfter);
+      const last = new LastOfKeys({ clock, owner: topicName.tenant }, keyBytesMax, tombstonesAfter, this.#parts.hasOlderValues);
       for await (const entry of this.#entries(this.#view, upTo)) await last.note(entry);
       const written = await this.#write(slot, this.#entries(this.#view, upTo), last);
       if (last.passesMatch) return { ...written, removedCount: last.removedCount };

@@ -39,11 +39,12 @@ export class LastOfKeys {
   #keyBytes = 0;
   readonly #noting = new Numbering();
   readonly #keeping = new Numbering();
-  /** The view has a batch that only clients can read. Any key may be in it, so later tombstones stay for every reader. */
-  #hasOpaqueBatch = false;
+  /** Any key may be in a parent segment, or in an earlier batch that only clients can read. Tombstones then stay for every reader. */
+  #hasUnknownKeys: boolean;
 
   /** Tombstones up to `tombstonesAfter` are removed. */
-  constructor(work: Work, keyBytesMax: number, tombstonesAfter: Position) {
+  constructor(work: Work, keyBytesMax: number, tombstonesAfter: Position, hasOlderValues = false) {
+    this.#hasUnknownKeys = hasOlderValues;
     this.#work = work;
     this.#keyBytesMax = keyBytesMax;
     this.#tombstonesAfter = tombstonesAfter;
@@ -76,13 +77,13 @@ export class LastOfKeys {
     const { message, isReadable } = await this.#keeping.visit(this.#work, compacted, (one) => {
       const isLast = this.#isLast(one);
       visitedCount++;
-      if (isLast && (!one.isTombstone || this.#hasOpaqueBatch)) return void kept.push(one.index);
+      if (isLast && (!one.isTombstone || this.#hasUnknownKeys)) return void kept.push(one.index);
       if (!isOld[one.index]) this.removedCount++;
       if (isLast && isRecent) tombstoneIndexes.push(one.index);
     });
     const publishTimeMs = message?.metadata.publishTimeMs ?? 0;
     if (message === undefined || !isReadable) {
-      this.#hasOpaqueBatch ||= message !== undefined;
+      this.#hasUnknownKeys ||= message !== undefined;
       return { ...compacted, isLive: true, publishTimeMs };
     }
     const isLive = kept.length > 0 && !isLeadingChunk(message.metadata);

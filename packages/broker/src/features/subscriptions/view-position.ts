@@ -28,6 +28,11 @@ export function startingAt(log: ManagedLedger, mark: Position, properties: Prope
   return precedesTrimmed(log, mark) ? fresh.set(keepsTrimmedKey, 1n).set(owesViewKey, 1n) : fresh;
 }
 
+/** The compacted view has entries for it that the log has lost, and which its backlog therefore does not count. */
+export function awaitsView(log: ManagedLedger, { properties, markDelete }: Cursor): boolean {
+  return properties.has(keepsTrimmedKey) && precedesTrimmed(log, markDelete);
+}
+
 /** The subscription is read without compaction, so trimmed entries count as acknowledged again. */
 export function leaveView(cursor: Cursor): void {
   if (cursor.properties.has(keepsTrimmedKey)) cursor.setProperties(new Map([...cursor.properties].filter(([key]) => !viewKeys.includes(key))));
