@@ -65,7 +65,7 @@ export class Housekeeping {
       { name: 'unnamed ledgers', isLeaders: true, everyRounds: 60, dueRound: 2, run: (stop) => ledgers.removeUnnamedLedgers(stop) },
     ];
     // In loops of their own, so that a slow bucket or an unavailable partition delays no other task.
-    const unfinished: Chore = { name: 'operations on topics', isLeaders: true, everyRounds: 1, dueRound: 0, run: () => operations.completeAll() };
+    const unfinished: Chore = { name: 'operations on topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => operations.completeAll() };
     const objects: Chore = { name: 'unlisted objects', isLeaders: true, everyRounds: 5, dueRound: 0, run: () => ledgers.removeUnlistedObjects() };
     this.#running = Promise.all([this.#run(chores), this.#run([unfinished]), this.#run([objects])]).then(() => undefined);
   }

@@ -92,7 +92,7 @@ export class Operations {
     if (unfinishedIn(topic) !== undefined && !this.#watched.has(name.full)) void this.#takeOver(name);
   }
 
-  /** Completes the operations on topics without clients. For one broker of a cluster. */
+  /** Completes the operations on topics without clients. Several brokers may do so at once. */
   async completeAll(): Promise<void> {
     const { store, clock, broker } = this.#parts;
     await attemptEach(await store.children(paths.operations), async (id) => {
