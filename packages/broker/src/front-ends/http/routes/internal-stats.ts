@@ -4,6 +4,7 @@ import { forEachOf } from '@daybook/runtime';
 import { isoTime } from '../../../common/codecs/iso-time.js';
 import type { BrokerApi } from '../../../common/contract/broker.js';
 import type { SubscriptionReading, TopicInternalStats } from '../../../common/contract/topic.js';
+import { subscriptionIdKey } from '../../../features/subscriptions/subscription-id.js';
 import { type CursorStats, positionText } from '../../../storage/managed-ledger-api.js';
 
 /** The managed ledger's state as Pulsar's PersistentTopicInternalStats: names are Pulsar's, `ensemble` is ours. */
@@ -63,7 +64,7 @@ function cursorJson(cursor: CursorStats, reading: SubscriptionReading | undefine
     totalNonContiguousDeletedMessagesRange: cursor.individuallyDeletedRangesCount,
     subscriptionHavePendingRead: (isReading && !isReadingAgain) || (reading?.isWaitingForAppend ?? false),
     subscriptionHavePendingReplayRead: isReadingAgain,
-    properties: Object.fromEntries(Array.from(cursor.properties, ([key, value]) => [key, Number(value)])),
+    properties: Object.fromEntries(shownProperties(cursor).map(([key, value]) => [key, Number(value)])),
   };
 }
 
@@ -102,7 +103,7 @@ function cursorInfoJson(cursor: CursorStats): Record<string, unknown> {
     cursorsLedgerId: cursor.cursorLedgerId ?? -1,
     markDelete: cursor.markDeletePosition,
     individualDeletedMessages: cursor.individuallyDeletedRanges.map(({ after, upTo }) => ({ from: after, to: upTo })),
-    properties: Object.fromEntries(cursor.properties),
+    properties: Object.fromEntries(shownProperties(cursor)),
   };
 }
 
@@ -132,4 +133,9 @@ function textOf(record: LedgerMetadata | undefined): string | undefined {
   const sizes = `ensembleSize=${record.ensembleSize}, writeQuorumSize=${record.writeQuorumSize}, ackQuorumSize=${record.ackQuorumSize}`;
   const rest = `digestType=${record.digestType}, password=OMITTED, ensembles={${ensembles.join(', ')}}, customMetadata={${custom.join(', ')}}`;
   return `LedgerMetadata{formatVersion=${record.formatVersion}, ${sizes}, state=${record.state}${end}, ${rest}}`;
+}
+
+/** Incarnation ids are internal. */
+function shownProperties({ properties }: { readonly properties: ReadonlyMap<string, bigint> }): [string, bigint][] {
+  return [...properties].filter(([key]) => key !== subscriptionIdKey);
 }
