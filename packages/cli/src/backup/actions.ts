@@ -114,7 +114,9 @@ async function writeOutput(path: string, chunks: AsyncIterable<string>): Promise
   if (existing?.isFile() === false) return pipeline(chunks, createWriteStream(file));
   const partial = `${file}.${process.pid}.part`;
   await withTemporary(partial, async () => {
-    await pipeline(chunks, createWriteStream(partial, { flush: true, mode: existing?.mode }));
+    // Opened first: a stream that fails early would create the file after its removal.
+    const output = await open(partial, 'w', existing?.mode);
+    await pipeline(chunks, output.createWriteStream({ flush: true }));
     await rename(partial, file);
   });
 }
