@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { performance } from 'node:perf_hooks';
 import type { Clock, Timer } from '../clock.js';
 
@@ -31,6 +32,8 @@ export class RealClock implements Clock {
         resolve();
       };
       const timer = new RealTimer(delayMs, done, true);
+      // Any number of tasks may sleep until one signal.
+      if (stop !== undefined) setMaxListeners(0, stop);
       stop?.addEventListener('abort', done, { once: true });
     });
   }
