@@ -24,6 +24,7 @@ import { BrokerDiagnosis } from './admin/diagnosis/broker-diagnosis.js';
 import { ClusterAdmin } from './admin/operations/cluster-admin.js';
 import { type ReplicationParts, ReplicationService } from './admin/replication/replication-service.js';
 import { ClusterScalableTopics } from './admin/scalable/cluster-scalable-topics.js';
+import { olderValuesAmong } from './admin/scalable/older-values.js';
 import { addBrokerMetrics } from './broker-metrics.js';
 import { AuditLog } from './cluster/audit/audit-log.js';
 import { BrokerGate } from './cluster/auth/gate.js';
@@ -224,6 +225,7 @@ class RunningBroker implements Broker {
       ...{ store, clock, random, features: this.features, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
       admit: (name, newCount, create) => this.topics.admit(name, newCount, create),
       accountOf: (tenant) => this.quotas.account(tenant),
+      olderValuesAmong: (partition, keys) => olderValuesAmong(this, partition, keys),
       saw: (name, topic) => this.admin.notice(name, topic),
     });
     this.replication = new ReplicationService(this.#parts, this, { ownership: this.#ownership, ledgers: this.#managedLedgers }, this.#stop.signal);
@@ -465,7 +467,7 @@ class RunningBroker implements Broker {
       topics,
       directory,
       ledgers: this.#managedLedgers,
-      operations: this.admin.operations,
+      admin: this.admin,
       balance: this.#loadBalance(),
       idle: new IdleTopics({
         topics,

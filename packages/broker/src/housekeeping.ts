@@ -1,6 +1,6 @@
 import type { MetadataStore } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
-import type { Operations } from './admin/operations/operations.js';
+import type { ClusterAdmin } from './admin/operations/cluster-admin.js';
 import type { LoadBalance } from './cluster/ownership/load-balance.js';
 import type { StoredDirectory } from './cluster/policies/directory.js';
 import type { ManagedLedgers } from './storage/managed-ledger-api.js';
@@ -30,7 +30,7 @@ export interface HousekeepingParts {
   idle: IdleTopics;
   directory: StoredDirectory;
   ledgers: ManagedLedgers;
-  operations: Operations;
+  admin: ClusterAdmin;
   balance: LoadBalance;
   isLeader: () => boolean;
   liveBrokers: () => Promise<readonly string[]>;
@@ -44,7 +44,7 @@ export class Housekeeping {
   #brokersBefore = '';
 
   constructor(parts: HousekeepingParts) {
-    const { topics, idle, directory, ledgers, balance, operations } = parts;
+    const { topics, idle, directory, ledgers, balance, admin } = parts;
     this.#parts = parts;
     const healthChecks = new HealthCheckCleanup(parts);
     const chores: Chore[] = [
@@ -52,7 +52,6 @@ export class Housekeeping {
       { name: 'deletions of namespaces', isLeaders: true, everyRounds: 10, dueRound: 0, run: () => directory.finishDeletions() },
       { name: 'split bundles', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => topics.unloadSplitBundles() },
       { name: 'compaction', isLeaders: false, everyRounds: 1, dueRound: 1, run: async () => topics.compactDue() },
-      { name: 'unused subscriptions', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => topics.removeUnusedSubscriptions() },
       { name: 'space of idle topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: (stop) => idle.trim(stop) },
       { name: 'redrives', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => idle.resumeRedrives() },
       { name: 'offloaded topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: (stop) => idle.loadOffloaded(stop) },
@@ -65,9 +64,16 @@ export class Housekeeping {
       { name: 'unnamed ledgers', isLeaders: true, everyRounds: 60, dueRound: 2, run: (stop) => ledgers.removeUnnamedLedgers(stop) },
     ];
     // In loops of their own, so that a slow bucket or an unavailable partition delays no other task.
-    const unfinished: Chore = { name: 'operations on topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => operations.completeAll() };
+    const unfinished: Chore = {
+      name: 'operations on topics',
+      isLeaders: false,
+      everyRounds: 1,
+      dueRound: 0,
+      run: () => admin.operations.completeAll(),
+    };
+    const expiry: Chore = { name: 'unused subscriptions', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => admin.expireSubscriptions() };
     const objects: Chore = { name: 'unlisted objects', isLeaders: true, everyRounds: 5, dueRound: 0, run: () => ledgers.removeUnlistedObjects() };
-    this.#running = Promise.all([this.#run(chores), this.#run([unfinished]), this.#run([objects])]).then(() => undefined);
+    this.#running = Promise.all([this.#run(chores), this.#run([unfinished]), this.#run([expiry]), this.#run([objects])]).then(() => undefined);
   }
 
   /** Waits for what it is at. */

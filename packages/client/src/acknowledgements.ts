@@ -20,8 +20,8 @@ export class Acknowledgements {
   isOneByOne = false;
   readonly #socket: () => Socket | undefined;
   #ids: string[] = [];
-  /** A cumulative acknowledgement covers one partition of one topic. */
-  readonly #upTo = new Map<string, string>();
+  /** The last cumulative acknowledgement of each partition. */
+  readonly #upTo = new Map<string, { messageId: string; isPartitionOnly: true | undefined }>();
   #isDue = false;
   #sent: { readonly command: string; readonly atMs: number }[] = [];
   #again: string[] = [];
@@ -35,8 +35,9 @@ export class Acknowledgements {
     this.#schedule();
   }
 
-  addUpTo({ topic, id }: { topic: string; id: string }): void {
-    this.#upTo.set(`${partitionIn(id)} ${topic}`, id);
+  /** `isCurrent`: the message came on this connection, so the broker knows which messages of other partitions came before it. */
+  addUpTo({ topic, id }: { topic: string; id: string }, isCurrent: boolean): void {
+    this.#upTo.set(`${partitionIn(id)} ${topic}`, { messageId: id, isPartitionOnly: isCurrent ? undefined : true });
     this.#schedule();
   }
 
@@ -58,7 +59,7 @@ export class Acknowledgements {
     const socket = this.#socket();
     if (socket === undefined) return;
     const commands = this.#again;
-    for (const messageId of this.#upTo.values()) commands.push(JSON.stringify({ type: 'acknowledgeCumulative', messageId }));
+    for (const upTo of this.#upTo.values()) commands.push(JSON.stringify({ type: 'acknowledgeCumulative', ...upTo }));
     for (let at = 0; at < this.#ids.length; at += idsMax) commands.push(JSON.stringify({ messageIds: this.#ids.slice(at, at + idsMax) }));
     this.#again = [];
     this.#ids = [];

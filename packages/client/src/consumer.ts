@@ -65,9 +65,10 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   #seek: Asked | undefined;
   #unsubscribe: Asked | undefined;
   readonly #resets: Resets;
-  /** Replaced at each reset, so a message's owner knows which resets followed its arrival. */
+  /** Replaced at each reset and connection, so a message's owner knows which resets followed its arrival. */
   #owner: MessageOwner;
   #originsCount = 0;
+  #connectionsCount = 0;
   /** Once the origin has changed: the unsettled ids that the application has received since. Any other bare id may be foreign. */
   #takenIds: Set<string> | undefined;
 
@@ -255,6 +256,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   }
 
   #opened(socket: Socket): void {
+    this.#connectionsCount++;
+    this.#owner = this.#newOwner();
     this.#permits.reset();
     if (this.#seek === undefined) {
       this.#acknowledgements.flush();
@@ -358,7 +361,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   #newOwner(): MessageOwner {
     const { count } = this.#resets;
-    const originsCount = this.#originsCount;
+    const [originsCount, connectionsCount] = [this.#originsCount, this.#connectionsCount];
     const isStale = (message: Settled): boolean => this.#resets.affects(message, count);
     return {
       topic: this.#topic,
@@ -374,7 +377,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         if (type === 'Shared' || type === 'Key_Shared')
           throw badArgument(`ackUpToHere is not supported on ${type} subscriptions: other consumers may hold earlier messages`);
         if (isStale(message)) return void this.#done(message);
-        this.#acknowledgements.addUpTo(message);
+        this.#acknowledgements.addUpTo(message, connectionsCount === this.#connectionsCount);
         this.#settled(message);
       },
       reserve: async (message, txnId) => {

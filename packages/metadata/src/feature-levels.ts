@@ -35,6 +35,7 @@ export const featureLevels = {
   // Release 0.5.0.
   adminCalls: 5,
   incarnations: 5,
+  topicWideDecisions: 5,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

@@ -21,7 +21,6 @@ import { AbortedEntries } from '../features/transactions/aborted-entries.js';
 import { CoordinatorState } from '../features/transactions/coordinator-state.js';
 import { ReservedMessages } from '../features/transactions/reserved-messages.js';
 import { SegmentRouter } from '../front-ends/routing/segment-router.js';
-import { SegmentSet } from '../front-ends/routing/segment-set.js';
 import { AckSet } from '../storage/cursors/ack-set.js';
 import { BatchAcks } from '../storage/cursors/batch-acks.js';
 import { CursorStore } from '../storage/cursors/cursor-store.js';
@@ -203,15 +202,7 @@ export const geoDefects: readonly BrokerDefect[] = [
 ];
 
 export const scalableDefects: readonly BrokerDefect[] = [
-  instead(
-    'children are read before their parents are drained',
-    SegmentSet,
-    'readBy',
-    (original) =>
-      function (this: SegmentSet, consumer) {
-        original.call(this, { ...consumer, type: 'Shared' });
-      },
-  ),
+  instead('children are read before their parents have been received', Subscription, 'hasDeliveredAllTo', () => () => true),
   instead('a message that a sealed segment has counts as new', SegmentRouter, 'isInSealedSegment', () => () => false),
   instead('nobody completes an interrupted change', Operations, 'notice', () => () => {}),
 ];

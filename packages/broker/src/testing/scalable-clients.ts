@@ -12,7 +12,7 @@ import { RoutedConsumer } from '../front-ends/routing/routed-consumer.js';
 import type { RoutesOptions } from '../front-ends/routing/routes.js';
 import { SegmentedProducer } from '../front-ends/routing/segmented-producer.js';
 import type { PartitionProducer, ProducerListener, TopicOwner } from '../front-ends/routing/topic-owner.js';
-import { segmentsOf } from '../front-ends/routing/topic-sets.js';
+import { named } from '../front-ends/routing/topic-sets.js';
 import { positionText } from '../storage/managed-ledger-api.js';
 import { pick } from './life-clients.js';
 import { Pipe } from './pipe.js';
@@ -57,8 +57,9 @@ export class ScalableClients {
         producer.close();
       };
       const request = { producerName, initialSequenceId: undefined, sendTimeoutMs: 0 };
+      const routing = { producerName, isRoundRobin: false, hashingScheme: 'JavaStringHash' } as const;
       const client = { needsOrder: true, stored: (id: bigint) => void (isOver || unconfirmed.delete(id)), failed: end, ended: end, resume: () => {} };
-      const producer: SegmentedProducer<bigint> = new SegmentedProducer({ ...this.#options(), random: this.#random }, request, client);
+      const producer: SegmentedProducer<bigint> = new SegmentedProducer({ ...this.#options(), random: this.#random }, request, client, routing);
       const queued = [...unconfirmed.keys()];
       if (!(await this.#opens(producer))) end();
       for (
@@ -150,7 +151,7 @@ export class ScalableClients {
 
   #options(): RoutesOptions {
     const { broker, clock } = pick(this.#random, [...this.live]) as TestBroker;
-    const spread = { topics: segmentsOf(broker, clock, scalableTopic), ownerAt: async (brokerId: string) => this.#ownerAt(brokerId) };
+    const spread = { topics: named(broker, [scalableTopic]), ownerAt: async (brokerId: string) => this.#ownerAt(brokerId) };
     return { broker, clock, logger: silentLogger, topic: scalableTopic, spread };
   }
 

@@ -1,13 +1,18 @@
+import type { Clock } from '@daybook/runtime';
 import { topicErrors } from '../common/contract/errors.js';
 import type { ProducerOptions } from '../common/contract/topic.js';
 import type { Producer } from './producers.js';
 
+/** How long a new segment waits for the exclusive producer of its parent. */
+const reservationMs = 5000;
 const gaveUp = 'The producer stopped waiting for exclusive access';
 
 /** Who has the topic for itself, or is about to. */
 interface Turn {
   /** Undefined while the new epoch is being stored. */
   producer: Producer | undefined;
+  /** The name of a producer that is expected. */
+  readonly reservedFor?: string;
 }
 
 interface Waiting {
@@ -17,6 +22,7 @@ interface Waiting {
 }
 
 export interface ExclusiveAccessParts {
+  readonly clock: Clock;
   /** Those that are connected. */
   producers(): readonly Producer[];
   /** How often the topic has been taken so far. */
@@ -42,13 +48,25 @@ export class ExclusiveAccess {
     return this.#waiting.length;
   }
 
+  get holder(): Producer | undefined {
+    return this.#turn?.producer;
+  }
+
+  /** Keeps others out for a while, unless the topic is in use already. */
+  reserveFor(producerName: string): void {
+    if (this.#turn?.reservedFor === undefined && (this.#turn !== undefined || this.#parts.producers().length > 0)) return;
+    const turn = { producer: undefined, reservedFor: producerName };
+    this.#turn = turn;
+    this.#parts.clock.after(reservationMs, () => this.#turn === turn && this.#free());
+  }
+
   /** Before a producer joins that shares the topic: `TOPIC_PRODUCER_BUSY`. */
   checkShared(): void {
-    if (this.#turn !== undefined || this.#waiting.length > 0) throw topicErrors.TAKEN(this.#holder);
+    if (this.#turn !== undefined || this.#waiting.length > 0) throw topicErrors.TAKEN(this.#refusalText);
   }
 
   /** `join` is called when the topic is this producer's, in the same turn. `TOPIC_PRODUCER_FENCED`. */
-  async take({ accessMode, topicEpoch, giveUp, queued }: ProducerOptions, join: (epoch: number) => Producer): Promise<Producer> {
+  async take({ accessMode, producerName, topicEpoch, giveUp, queued }: ProducerOptions, join: (epoch: number) => Producer): Promise<Producer> {
     const { producers, epoch, raiseEpoch } = this.#parts;
     if (giveUp?.aborted) throw topicErrors.PRODUCER_FENCED(gaveUp);
     if (topicEpoch !== undefined && topicEpoch < epoch()) {
@@ -56,11 +74,12 @@ export class ExclusiveAccess {
     }
     const turn: Turn = { producer: undefined };
     if (accessMode === 'ExclusiveWithFencing') this.#takeFromAll(turn);
+    else if (producerName !== undefined && this.#turn?.reservedFor === producerName) this.#turn = turn;
     else if (this.#turn === undefined && this.#waiting.length === 0 && producers().length === 0) this.#turn = turn;
     else if (accessMode === 'WaitForExclusive') {
       queued?.();
       await this.#wait(turn, giveUp);
-    } else throw topicErrors.PRODUCER_FENCED(this.#holder);
+    } else throw topicErrors.PRODUCER_FENCED(this.#refusalText);
     try {
       const taken = topicEpoch === epoch() ? topicEpoch : await raiseEpoch();
       if (this.#turn !== turn) throw topicErrors.PRODUCER_FENCED('Another producer has taken exclusive access to the topic');
@@ -82,8 +101,8 @@ export class ExclusiveAccess {
     for (const waiting of this.#waiting.splice(0)) waiting.reject(error);
   }
 
-  get #holder(): string {
-    const name = this.#turn?.producer?.producerName;
+  get #refusalText(): string {
+    const name = this.#turn?.producer?.producerName ?? this.#turn?.reservedFor;
     return name === undefined
       ? 'Topic has other producers, or one is acquiring exclusive access'
       : `Topic has an existing exclusive producer: ${name}`;

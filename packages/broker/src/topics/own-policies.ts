@@ -3,15 +3,17 @@ import { managedLedgerName, partitionedTopicOf, type TopicName } from '@daybook/
 import type { Policies } from '../cluster/policies/namespace-policies.js';
 import { noPolicies, partitionPolicies, type RevisedPolicies, withException } from '../cluster/policies/topic-policies.js';
 import type { PartitionedTopics } from '../common/contract/broker.js';
+import type { DeletedKeys, Layout } from '../common/contract/scalable-topics.js';
 import type { ManagedLedger, ManagedLedgers } from '../storage/managed-ledger-api.js';
 import { policiesIn, policiesKey, policyRevisionsKey } from './log-properties.js';
 
 /** The policies of a partition's topic. They are read before the partition opens, so it never acts without them. */
 export interface SharedPolicies {
   readonly initial: RevisedPolicies;
-  readonly isScalable?: boolean;
-  /** A segment whose keys may have older values in its ancestors. */
-  readonly hasParents?: boolean;
+  /** The current one, if the topic is scalable. */
+  readonly layout?: Layout | undefined;
+  /** Those of the keys that have an older value in an ancestor or a former partition. */
+  olderValuesAmong?(keys: DeletedKeys): Promise<ReadonlySet<string>>;
   follow(listener: (shared: RevisedPolicies, isOutdated?: boolean) => void): Watch;
 }
 

@@ -123,7 +123,7 @@ export class PartitionGrowth {
     const growths = withGrowth(topic.growths ?? [], topic.partitions, (await lastSequenceIds?.()) ?? new Map());
     return changeRecord(store, paths.partitionedTopic(name), ({ operation, ...record }) => {
       const isCurrent = isUnchanged(checkGrowable(name, topicOfRecord(record)), topic) && operation === topic.operationId;
-      return isCurrent ? { ...record, ...(growths.length > 0 && { growths }), partitions } : undefined;
+      return isCurrent ? { ...record, ...(growths.length > 0 && { growths }), partitions, hasGrown: true } : undefined;
     });
   }
 }

@@ -4,7 +4,7 @@ import type { Growth, PartitionedTopic } from '../common/contract/broker.js';
 import type { Layout } from '../common/contract/scalable-topics.js';
 
 export function topicOfRecord(record: Readonly<Record<string, unknown>>): PartitionedTopic {
-  const { partitions, deleted, properties, growths, policies, layout, operation, growthFence } = record;
+  const { partitions, deleted, properties, growths, policies, layout, operation, growthFence, hasGrown } = record;
   return {
     incarnation: incarnationOf(record),
     ...(operation !== undefined && { operationId: String(operation) }),
@@ -12,6 +12,7 @@ export function topicOfRecord(record: Readonly<Record<string, unknown>>): Partit
     partitions: Number(partitions),
     isDeleting: deleted === true,
     ...(growths !== undefined && { growths: growths as Growth[] }),
+    ...(hasGrown === true && { hasGrown }),
     ...(layout !== undefined && { layout: layout as Layout }),
     ...(policies !== undefined && { policies: policies as Policies }),
     properties: new Map(Object.entries((properties ?? {}) as Record<string, string>)),

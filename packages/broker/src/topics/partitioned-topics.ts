@@ -22,7 +22,7 @@ import type { DeletePartition, LastSequenceIds, PartitionedTopic, PartitionedTop
 import type { TopicRef } from '../common/contract/calls.js';
 import { topicErrors } from '../common/contract/errors.js';
 import { quotaErrors } from '../common/contract/quotas.js';
-import { type Layout, scalableErrors } from '../common/contract/scalable-topics.js';
+import { type DeletedKeys, type Layout, scalableErrors } from '../common/contract/scalable-topics.js';
 import type { Caller } from '../common/contract/topic.js';
 import { partitionsMax, type TopicGroup } from '../common/contract/topic-groups.js';
 import { isCoordinatorTopic, transactionErrors } from '../common/contract/transactions.js';
@@ -37,6 +37,7 @@ export interface StoredPartitionsParts extends GrowthParts {
   forget(topic: TopicName, store: MetadataStore): Promise<void>;
   /** Names that clients may not create by connecting, for a while. */
   readonly tombstones: Tombstones;
+  olderValuesAmong?(partition: TopicName, keys: DeletedKeys): Promise<ReadonlySet<string>>;
   /** A partition of this topic was loaded, or the record has changed while one is. */
   saw?(name: TopicName, topic: PartitionedTopic): void;
 }
@@ -127,11 +128,12 @@ export class StoredPartitions implements PartitionedTopics {
   }
 
   /** False if the topic has changed since `checked` was read. Partitions are not added until {@link endOperation}. */
-  beginOperation(name: TopicName, checked: PartitionedTopic, id: string): Promise<boolean> {
+  beginOperation(name: TopicName, checked: PartitionedTopic, id: string, terminates = false): Promise<boolean> {
     return changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) => {
       const topic = topicOfRecord(record);
       const isFree = !topic.isDeleting && topic.operationId === undefined && topic.layout?.pending === undefined;
-      return isFree && isUnchanged(topic, checked) ? { ...record, operation: id, growthFence: (topic.growthFence ?? 0) + 1 } : undefined;
+      const layout = terminates && topic.layout !== undefined && { layout: { ...topic.layout, isTerminated: true } };
+      return isFree && isUnchanged(topic, checked) ? { ...record, ...layout, operation: id, growthFence: (topic.growthFence ?? 0) + 1 } : undefined;
     });
   }
 
@@ -209,14 +211,16 @@ export class StoredPartitions implements PartitionedTopics {
     const name = partitionedTopicOf(partition);
     const found = await readRecord(this.#parts.store, paths.partitionedTopic(name));
     if (found === undefined || found.record.deleted === true) throw topicErrors.NOT_FOUND(partition.full);
-    const { layout } = topicOfRecord(found.record);
-    const segment = [...(layout?.segments ?? []), ...(layout?.pending?.children ?? [])].find(({ segmentId }) => segmentId === partition.partition);
+    let { layout } = topicOfRecord(found.record);
     return {
-      hasParents: segment !== undefined && segment.parentIds.length > 0,
       initial: policiesOfRecord(found.record),
-      isScalable: layout !== undefined,
+      get layout() {
+        return layout;
+      },
+      olderValuesAmong: async (keys) => (await this.#parts.olderValuesAmong?.(partition, keys)) ?? new Set(),
       follow: (listener) =>
         this.#followed.follow(name.full, (record) => {
+          layout = (record.layout as Layout | undefined) ?? layout;
           // A partition that outlives its topic's record keeps the last policies.
           if (record.partitions !== undefined) listener(policiesOfRecord(record), isOutdated(record));
           if (record.layout !== undefined || record.operation !== undefined) this.#parts.saw?.(name, topicOfRecord(record));

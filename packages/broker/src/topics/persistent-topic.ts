@@ -12,6 +12,8 @@ import { replicatorDispatchRate } from '../cluster/policies/rates.js';
 import { type TopicLimits, topicLimits } from '../cluster/policies/topic-limits.js';
 import { topicErrors } from '../common/contract/errors.js';
 import type { Reason, SubscriptionExplanation, TopicExplanation } from '../common/contract/explanation.js';
+import type { Inheritance } from '../common/contract/scalable-topics.js';
+import { activeSegments } from '../common/contract/segment-layout.js';
 import type {
   Caller,
   CompactionStatus,
@@ -34,7 +36,7 @@ import type { TopicFeature } from '../common/contract/topic-feature.js';
 import type { TopicStats } from '../common/contract/topic-stats.js';
 import { Inflow } from '../common/contract/traffic.js';
 import { isCoordinatorTopic } from '../common/contract/transactions.js';
-import { Compaction } from '../features/compaction/compaction.js';
+import { Compaction, compactionWantedKey } from '../features/compaction/compaction.js';
 import { DeadLetterTopic } from '../features/dead-letters/dead-letter-topic.js';
 import { type ReplicationHost, remoteClustersOf } from '../features/replication/replication-host.js';
 import { TopicReplication } from '../features/replication/topic-replication.js';
@@ -50,7 +52,7 @@ import { Ageing } from './ageing.js';
 import { whenHoldsLapse } from './backup-holds.js';
 import { beingLoaded, explainPublishing, sealedSegment, segmentWithoutConsumers } from './explain-publishing.js';
 import type { Usage } from './inactive-topics.js';
-import { changeUserProperties, isImporting, loadingKey, userProperties } from './log-properties.js';
+import { changeUserProperties, epochKey, isImporting, loadingKey, userProperties } from './log-properties.js';
 import { OldestMessages } from './oldest-messages.js';
 import { OwnPolicies, type SharedPolicies } from './own-policies.js';
 import { persistentTopicInternalStats, persistentTopicStats } from './persistent-topic-stats.js';
@@ -97,8 +99,7 @@ export class PersistentTopic implements Topic {
   readonly features: TopicFeature[];
   readonly #host: TopicHost;
   readonly #log: ManagedLedger;
-  /** Segments are not replicated. */
-  readonly #isSegment: boolean;
+  readonly #shared: SharedPolicies | undefined;
 
   readonly #ageing: Ageing;
   readonly #policies: { stop(): void };
@@ -117,7 +118,7 @@ export class PersistentTopic implements Topic {
   constructor(host: TopicHost, name: TopicName, log: ManagedLedger, recovered?: RecoveredParticipant, shared?: SharedPolicies) {
     this.name = name;
     this.#log = log;
-    this.#isSegment = shared?.isScalable === true;
+    this.#shared = shared;
     this.#host = host;
     this.isLoading = log.properties.has(loadingKey);
     this.#ownPolicies = new OwnPolicies(log, shared, () => this.#applyPolicies());
@@ -126,7 +127,7 @@ export class PersistentTopic implements Topic {
     // Field by field: an object that is spread from another one has a hidden class of its own, half a kilobyte for each topic.
     const { clock, logger } = host;
     const tombstonesNeededAfter = (): Position[] => this.subscriptions.tombstonesNeededAfter();
-    this.compaction = new Compaction({ clock, logger, topicName: name, log, tombstonesNeededAfter, hasOlderValues: shared?.hasParents });
+    this.compaction = new Compaction({ clock, logger, topicName: name, log, tombstonesNeededAfter, olderValuesAmong: shared?.olderValuesAmong });
     this.subscriptions = new Subscriptions(host, name, log, this.inflow, this.compaction);
     const { subscriptions } = this;
     this.#ageing = new Ageing({
@@ -306,6 +307,17 @@ export class PersistentTopic implements Topic {
     this.#holdTimer = whenHoldsLapse(this.#host.clock, this.#log, () => this.applyHolds());
   }
 
+  /** Takes over from a parent segment what its producers and readers rely on. */
+  async inherit({ isCompacted, producerEpoch, exclusiveProducer }: Inheritance): Promise<void> {
+    if (exclusiveProducer !== undefined) this.publishing.access.reserveFor(exclusiveProducer);
+    if (!isCompacted && producerEpoch === undefined) return;
+    await this.#log.setProperties((all) => {
+      if (isCompacted) all.set(compactionWantedKey, '');
+      if (producerEpoch !== undefined) all.set(epochKey, String(Math.max(producerEpoch, Number(all.get(epochKey) ?? -1))));
+    });
+    this.#applyPolicies();
+  }
+
   #applyPolicies(): void {
     const namespace = this.#namespacePolicies;
     if (namespace === undefined || this.#state !== 'open') return;
@@ -333,7 +345,7 @@ export class PersistentTopic implements Topic {
 
   #replicate(namespace: Readonly<Policies>, effective: Readonly<Policies>, ttlMs: number | undefined): void {
     const host = this.#host.replication;
-    if (host === undefined || isCoordinatorTopic(this.name) || this.#isSegment) return;
+    if (host === undefined || isCoordinatorTopic(this.name) || this.isSegment) return;
     const isRestoring = this.isLoading && !isImporting(this.#log.properties);
     const remotes = isRestoring ? undefined : remoteClustersOf(host.clusterName, namespace, effective);
     if (remotes?.length && this.replication === undefined) this.#addReplication(host);
@@ -460,8 +472,15 @@ export class PersistentTopic implements Topic {
     return this.#log.bytesAfter(startOf(this.#log, initial));
   }
 
+  get isSegment(): boolean {
+    return this.#shared?.layout !== undefined;
+  }
+
+  /** Other segments have taken over its keys. */
   get isSealed(): boolean {
-    return this.#isSegment && this.#log.terminatedAt !== undefined;
+    const layout = this.#shared?.layout;
+    const isLast = layout?.isTerminated && activeSegments(layout).some(({ segmentId }) => segmentId === this.name.partition);
+    return layout !== undefined && this.#log.terminatedAt !== undefined && !isLast;
   }
 
   explain(): TopicExplanation {
@@ -479,7 +498,7 @@ export class PersistentTopic implements Topic {
   explainSubscription(name: string): SubscriptionExplanation {
     const subscription = this.subscriptions.get(name);
     const reasons = this.isLoading ? [beingLoaded(this.log)] : reasonsOf(subscription.explain());
-    const ofSegment = (reason: Reason): Reason => (this.#isSegment && reason.code === 'no-consumers' ? segmentWithoutConsumers : reason);
+    const ofSegment = (reason: Reason): Reason => (this.isSegment && reason.code === 'no-consumers' ? segmentWithoutConsumers : reason);
     return { backlog: subscription.cursor.backlogMessages, reasons: reasons.map(ofSegment) };
   }
 

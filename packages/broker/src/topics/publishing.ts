@@ -90,6 +90,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     const { clock, logger, producerInactiveMs: inactiveMs } = host;
     this.access = new ExclusiveAccess({
       producers: () => this.producers.list(),
+      clock: host.clock,
       epoch: () => Number(log.properties.get(epochKey) ?? -1),
       raiseEpoch: () => this.#raiseEpoch(),
     });

@@ -51,6 +51,11 @@ interface CursorStart {
   readonly properties: Cursor['properties'];
 }
 
+/** A closed one may have passed its name on, and the consumers of a replicated one may be connected to another cluster. */
+export function hasExpired({ cursor, unusedMs, isClosed }: Subscription, { unusedSubscriptionMaxMs }: DeletionRules): boolean {
+  return !isClosed && cursor.isDurable && unusedMs >= unusedSubscriptionMaxMs && !isReplicated(cursor);
+}
+
 /** The subscriptions of one topic, by name: those with a durable cursor from the start, transient ones while their consumers live. */
 export class Subscriptions implements SubscriptionHost {
   limits: TopicLimits;
@@ -327,12 +332,10 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   /** Deletes the durable subscriptions that have been inactive for longer than the policies allow. */
-  async removeUnused({ unusedSubscriptionMaxMs }: DeletionRules): Promise<void> {
-    await attemptEach(this.list(), async ({ name, cursor, unusedMs, isClosed }) => {
-      // If it was closed during an earlier deletion, its name may already belong to a new subscription.
-      if (isClosed || !cursor.isDurable || unusedMs < unusedSubscriptionMaxMs) return;
-      // Its consumers may be connected to another cluster.
-      if (isReplicated(cursor)) return;
+  async removeUnused(rules: DeletionRules): Promise<void> {
+    await attemptEach(this.list(), async (subscription) => {
+      const { name, unusedMs } = subscription;
+      if (!hasExpired(subscription, rules)) return;
       await this.remove(name);
       this.#host.logger.info({ topic: this.#topic.full, subscription: name, unusedMs }, 'deleted an inactive subscription');
     });

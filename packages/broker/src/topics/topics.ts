@@ -299,9 +299,10 @@ export class ServedTopics implements Topics {
 
   /** Those with more to compact than their policies want. */
   compactDue(): void {
-    for (const { compaction, effectivePolicies: policies } of this.loaded()) {
+    for (const { compaction, effectivePolicies: policies, isSealed } of this.loaded()) {
       const threshold = Number(policies?.compaction_threshold ?? 0);
-      if (threshold > 0 && compaction.bytesSince >= threshold && compaction.status.status !== 'RUNNING') compaction.start();
+      // A sealed segment will never reach the threshold.
+      if (threshold > 0 && compaction.bytesSince >= (isSealed ? 1 : threshold) && compaction.status.status !== 'RUNNING') compaction.start();
     }
   }
 
@@ -311,10 +312,6 @@ export class ServedTopics implements Topics {
 
   idleDeadLetterCounts(): ReadonlyMap<string, number> {
     return new Map(this.idleBacklogs.topics().flatMap(({ name, deadLetters }) => (deadLetters ? [[name.full, deadLetters.backlog]] : [])));
-  }
-
-  async removeUnusedSubscriptions(): Promise<void> {
-    await attemptEach(this.loaded(), ({ subscriptions, deletionRules }) => subscriptions.removeUnused(deletionRules));
   }
 
   /** The broker's settings have changed. */

@@ -1,13 +1,16 @@
-import { comparePositions, type Position } from '@daybook/proto';
+import { comparePositions, type Position, partitionedTopicOf } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
 import type { Action, Mark } from '../../common/contract/admin-calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
+import { scalableErrors } from '../../common/contract/scalable-topics.js';
 import type { Caller, Topic } from '../../common/contract/topic.js';
+import type { Subscription } from '../../features/subscriptions/subscription.js';
 import { subscriptionIdOf, withNewSubscriptionId } from '../../features/subscriptions/subscription-id.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 import { admitSubscription } from '../../topics/admission.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
 import { startInView } from '../../topics/start-position.js';
+import { hasExpired } from '../../topics/subscriptions.js';
 
 /* What an action does to one topic or partition that this broker serves. */
 
@@ -19,17 +22,24 @@ export async function checkAction(topic: PersistentTopic, action: Action): Promi
     if (topic.subscriptionNames.includes(action.subscription)) throw topicErrors.SUBSCRIPTION_EXISTS();
     admitSubscription(topic.name, topic.subscriptions, action.subscription);
   } else if (action.kind === 'unsubscribe') {
-    if (topic.subscriptions.get(action.subscription).consumers.length > 0 && !action.isForced) throw topicErrors.SUBSCRIPTION_IN_USE();
+    const subscription = topic.subscriptions.get(action.subscription);
+    const isInUse = action.isExpiry ? !hasExpired(subscription, topic.deletionRules) : hasOtherConsumers(subscription, action.consumerName);
+    if (isInUse && !action.isForced) throw topicErrors.SUBSCRIPTION_IN_USE();
   } else if (action.kind === 'annotate') {
     if (!topic.subscriptions.get(action.subscription).cursor.isDurable)
       throw topicErrors.UNSUPPORTED('Storing properties on a non-durable subscription');
   } else if (action.kind === 'skip') {
     topic.backlogOf(action.subscription);
   } else if (action.kind === 'seek') {
-    topic.subscriptions.get(action.subscription);
+    if (!topic.subscriptions.get(action.subscription).cursor.isDurable && topic.isSegment)
+      throw scalableErrors.NOT_APPLICABLE('Seeking a NonDurable subscription', partitionedTopicOf(topic.name).full);
     mark = startInView(topic.log, await topic.storage.startOf({ publishTimeMs: action.publishTimeMs }));
   }
   return [mark.ledgerId, mark.entryId, subscriptionIdOf(cursorOf(topic, action) ?? { properties: new Map() })];
+}
+
+function hasOtherConsumers({ consumers }: Subscription, consumerName: string | undefined): boolean {
+  return consumers.length > 1 || consumers.some((one) => one.consumerName !== consumerName);
 }
 
 /** Applies a step of a stored operation, unless its subscription has had it, or has been recreated since the check. */
@@ -41,7 +51,13 @@ export async function applyStep(
 ): Promise<void> {
   const cursor = cursorOf(topic, action);
   if (cursor !== undefined && subscriptionIdOf(cursor) !== mark[2]) return;
-  await applyAction(topic, action, caller, mark);
+  const subscription = 'subscription' in action ? topic.subscriptions.find(action.subscription ?? '') : undefined;
+  const start = action.kind === 'seek' ? action.starts?.[topic.name.partition ?? -1] : undefined;
+  // A forced deletion would refuse the name for a while, because its consumers reconnect.
+  const isByOwnConsumer = action.kind === 'unsubscribe' && subscription !== undefined && !hasOtherConsumers(subscription, action.consumerName);
+  if (start !== undefined) await subscription?.seekWholeMessage(start);
+  else if (isByOwnConsumer) await topic.subscriptions.remove(subscription.name);
+  else await applyAction(topic, action, caller, mark);
   if (cursor === undefined || cursorOf(topic, action) !== cursor) return;
   cursor.setProperties(withNewSubscriptionId(cursor.properties, random));
   await cursor.flush();

@@ -8,6 +8,7 @@ import type { LayoutChange } from '../../common/contract/scalable-topics.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
 import type { AdminParts } from './admin-parts.js';
 import { deleteNamespace, deletePartitioned, deleteTenant, deleteTopic, liveTopics, partitionDeleter } from './deletions.js';
+import { expireSubscriptions } from './expire-subscriptions.js';
 import { Operations } from './operations.js';
 
 /** The entry point of administration, which any broker serves for any topic. */
@@ -25,6 +26,8 @@ export class ClusterAdmin implements Admin {
     const plain = action.kind === 'subscribe' ? Promise.resolve({ name }) : topics.refTo(name);
     const [topic] = await Promise.all([name.partition === undefined ? partitionedTopics.find(name) : undefined, plain.catch(() => {})]);
     if (topic?.isDeleting === false) {
+      const refusal = action.kind === 'terminate' && topic.layout ? this.#parts.broker.features.refusal('topicWideDecisions') : undefined;
+      if (refusal !== undefined) throw refusal;
       const run = (): Promise<(Position | null)[]> => this.operations.run(name, topic, action, requester);
       if (action.kind !== 'subscribe') return run();
       return quotas.admitToPartitions({ name, partitions: partitionRefs(name, topic).map((one) => one.name) }, action.subscription, run);
@@ -36,6 +39,10 @@ export class ClusterAdmin implements Admin {
       if (topic === undefined && topicErrors.IS_PARTITIONED.is(error)) return this.apply(name, action, requester);
       throw error;
     }
+  }
+
+  expireSubscriptions(): Promise<void> {
+    return expireSubscriptions(this.#parts, this);
   }
 
   /** A partition of the topic is loaded here, and this is its current record. */

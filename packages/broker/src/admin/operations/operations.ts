@@ -112,12 +112,17 @@ export class Operations {
     if (topic === undefined || topic.incarnation !== incarnation) throw topicErrors.NOT_FOUND(name.full);
     const partitions = partitionRefs(name, topic);
     const checks = settled(await broker.cluster.atEach(partitions, requester).call('check', () => ({ action })));
-    if (!broker.features.supports('adminCalls') || checks.includes(null)) return this.#runUnstored(name, topic, action, requester);
+    if (!broker.features.supports('adminCalls') || checks.includes(null)) {
+      // An older broker has joined, and would delete the subscription without asking for how long it was inactive.
+      if (action.kind === 'unsubscribe' && action.isExpiry) throw topicErrors.SUBSCRIPTION_IN_USE();
+      return this.#runUnstored(name, topic, action, requester);
+    }
     const marks = Object.fromEntries(partitions.flatMap(({ name: { partition } }, at) => (checks[at] ? [[partition, checks[at]]] : [])));
     const plan: Plan = { topic: name.full, action, marks, createdMs: clock.wallMs() };
     const id = uuid(random);
     await createRecord(store, paths.operation(id), plan);
-    if (await broker.partitionedTopics.beginOperation(name, topic, id)) return settled(await this.#execute(name, id, plan, requester));
+    if (await broker.partitionedTopics.beginOperation(name, topic, id, action.kind === 'terminate'))
+      return settled(await this.#execute(name, id, plan, requester));
     await deleteKey(store, paths.operation(id));
     return undefined;
   }

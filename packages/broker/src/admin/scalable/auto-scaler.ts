@@ -96,7 +96,7 @@ export class AutoScaler {
     const restored = new Map([...reports].filter(([, { isJustRestored }]) => isJustRestored));
     if ((await this.#repair({ name, incarnation }, layout, restored.size > 0 ? restored : reports)) || restored.size > 0) return;
     await this.#prune({ name, incarnation }, layout, reports, watched);
-    if (!policy.enabled) return;
+    if (!policy.enabled || layout.isTerminated) return;
     const contradiction = contradictionIn(policy);
     if (contradiction !== undefined) throw new Error(`its scaling policy is contradictory: ${contradiction}`);
     const loads = new Map(
@@ -121,7 +121,7 @@ export class AutoScaler {
     for (const { segmentId, state, bucketsCount } of layout.segments) {
       const isTerminated = reports.get(segmentId)?.isTerminated;
       if (state === 'SEALED' && isTerminated === false) await topics.call(partitionOf(name, segmentId), 'seal', {}, incarnation);
-      if (state !== 'ACTIVE' || isTerminated !== true) continue;
+      if (state !== 'ACTIVE' || isTerminated !== true || layout.isTerminated) continue;
       // The report may be newer than the layout.
       const { epoch, pending } = await topics.layoutOf(name);
       if (epoch === layout.epoch && pending === undefined) await topics.change(name, { kind: 'rebucket', segmentId, bucketsCount });

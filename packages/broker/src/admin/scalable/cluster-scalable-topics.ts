@@ -212,17 +212,16 @@ export class ClusterScalableTopics implements ScalableTopics {
     const { parentIds, children } = layout.pending;
     const inherited = new Set<string>();
     const inheritAfter = async (step: 'inspect' | 'seal'): Promise<void> => {
-      const found: SegmentReport['subscriptions'][number][] = [];
-      await forEachOf(
-        parentIds,
-        callsAtOnceMax,
-        async (id) => void found.push(...(await this.call(partitionOf(name, id), step, {}, incarnation)).subscriptions),
-      );
-      const subscriptions = found.filter((one) => !inherited.has(one.name) && inherited.add(one.name));
-      if (step === 'inspect' || subscriptions.length > 0)
-        await forEachOf(children, callsAtOnceMax, ({ segmentId }) =>
-          this.call(partitionOf(name, segmentId), 'prepare', { subscriptions }, incarnation),
-        );
+      const reports: SegmentReport[] = [];
+      await forEachOf(parentIds.entries(), callsAtOnceMax, async ([at, id]) => {
+        reports[at] = await this.call(partitionOf(name, id), step, {}, incarnation);
+      });
+      const subscriptions = reports.flatMap((report) => report.subscriptions).filter((one) => !inherited.has(one.name) && inherited.add(one.name));
+      // The segment with the lowest hashes is the lock of exclusive producers.
+      const { producerEpoch, exclusiveProducer } = reports[0] ?? {};
+      const body = { subscriptions, isCompacted: reports.some(({ isCompacted }) => isCompacted), producerEpoch, exclusiveProducer };
+      if (step === 'inspect' || subscriptions.length > 0 || body.isCompacted || producerEpoch !== undefined)
+        await forEachOf(children, callsAtOnceMax, ({ segmentId }) => this.call(partitionOf(name, segmentId), 'prepare', body, incarnation));
     };
     await inheritAfter('inspect');
     await inheritAfter('seal');

@@ -1,8 +1,10 @@
+import { comparePositions } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { SegmentCalls, SegmentReport } from '../../common/contract/scalable-topics.js';
+import { publishTimeOf } from '../../features/subscriptions/entry-times.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
 import { awaitsView } from '../../features/subscriptions/view-position.js';
-import { loadedKey } from '../../topics/log-properties.js';
+import { epochKey, loadedKey } from '../../topics/log-properties.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
 
 /** The calls on a segment that this broker serves. */
@@ -11,9 +13,15 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
     await topic.policiesApplied();
     const { inflow } = topic;
     const isSealed = topic.log.terminatedAt !== undefined;
+    const { holder } = topic.publishing.access;
+    const epoch = topic.log.properties.get(epochKey);
     const out = topic.subscriptions.outTotals();
     return {
       isTerminated: isSealed,
+      isCompacted: topic.compaction.isWanted(0),
+      producerEpoch: epoch === undefined ? undefined : Number(epoch),
+      // Pulsar 5's producers have another name in each segment.
+      exclusiveProducer: holder?.caller.protocol === 'websocket' ? holder.producerName : undefined,
       isJustRestored: topic.isHeld && topic.log.properties.has(loadedKey),
       totals: { MsgRateIn: inflow.messagesCount, BytesRateIn: inflow.bytesCount, MsgRateOut: out.messages, BytesRateOut: out.bytes },
       // A resent message is recognised by the producers that its sealed segment remembers.
@@ -23,15 +31,21 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
   };
   return {
     inspect,
-    async prepare({ subscriptions }) {
+    async prepare({ subscriptions, ...inheritance }) {
       const missing = subscriptions.filter(({ name }) => !topic.subscriptionNames.includes(name));
       await topic.policiesApplied();
+      await topic.inherit(inheritance);
       await Promise.all(
         missing.map(async ({ name, notes }) => {
           await topic.subscriptions.inherit(name).catch(unlessItExists);
           if (notes.length > 0) await topic.storage.setNotes(name, { properties: new Map(notes) });
         }),
       );
+    },
+    keysWithValues: ({ keys }) => topic.compaction.keysWithValues(keys),
+    async publishTimeOf(position) {
+      const entry = await topic.log.readOne(position);
+      return entry === undefined ? (comparePositions(position, topic.log.beforeFirst) <= 0 ? 0 : null) : (publishTimeOf(entry) ?? 0);
     },
     subscribe: ({ subscription, initial }) => topic.createSubscription(subscription, initial).catch(unlessItExists),
     lastSequenceId: async ({ producerName }) => (await topic.storage.lastSequenceIds()).get(producerName)?.toString() ?? null,
@@ -49,7 +63,7 @@ function reportOf({ subscriptions, compaction, log }: PersistentTopic, subscript
   const { name, notes } = cursor;
   const backlog = cursor.backlog + Number(compaction.view !== undefined && awaitsView(log, cursor));
   const hasPendingAcks = subscriptions.transactions?.reserved.has(name) === true;
-  return { name, notes: [...notes], backlog, isStalled: isStalled(subscription), hasPendingAcks };
+  return { name, notes: [...notes], backlog, hasConsumers: subscription.consumers.length > 0, isStalled: isStalled(subscription), hasPendingAcks };
 }
 
 function isStalled(subscription: Subscription): boolean {
@@ -60,9 +74,7 @@ function isStalled(subscription: Subscription): boolean {
 
 /** Only ordinary retention deletes messages. A sealed segment stays empty, so no later subscription or seek can make it needed again. */
 function isEmptyAndUnused({ log, deadLetters, compaction, isHeld }: PersistentTopic): boolean {
-  return (
-    log.entriesCount === 0 && log.visibility?.heldFrom === undefined && deadLetters.pendingCount === 0 && compaction.view === undefined && !isHeld
-  );
+  return log.entriesCount === 0 && log.visibility?.heldFrom === undefined && deadLetters.pendingCount === 0 && !compaction.last?.bytes && !isHeld;
 }
 
 function unlessItExists(error: unknown): void {

@@ -15,8 +15,22 @@ export type Action =
     }
   /** Sets the fields that are given. */
   | { readonly kind: 'annotate'; readonly subscription: string; readonly isReplicated?: boolean; readonly properties?: Properties }
-  | { readonly kind: 'unsubscribe'; readonly subscription: string; readonly isForced: boolean }
-  | { readonly kind: 'seek'; readonly subscription: string; readonly publishTimeMs: number }
+  | {
+      readonly kind: 'unsubscribe';
+      readonly subscription: string;
+      readonly isForced: boolean;
+      /** The consumer that asks for it, and may be connected. */
+      readonly consumerName?: string | undefined;
+      /** Only if every partition has found it inactive for long enough. */
+      readonly isExpiry?: true;
+    }
+  /** `starts` are exceptions, by segment id. */
+  | {
+      readonly kind: 'seek';
+      readonly subscription: string;
+      readonly publishTimeMs: number;
+      readonly starts?: Readonly<Record<number, InitialPosition>>;
+    }
   | { readonly kind: 'skip'; readonly subscription: string }
   /** Without a subscription, on all. Older brokers take the age instead of the time. */
   | { readonly kind: 'expire'; readonly subscription: string | undefined; readonly publishTimeMs: number; readonly ageSeconds: number }

@@ -260,6 +260,8 @@ export interface PartitionedTopic {
   readonly layout?: Layout;
   /** Nobody can use it any more, and what it held is being deleted. */
   readonly isDeleting: boolean;
+  /** Partitions were added by release 0.5.0 or later, so a key may have messages in several. */
+  readonly hasGrown?: boolean;
   /** Oldest first. */
   readonly growths?: readonly Growth[];
   /** Undefined while they are stored only on its partitions. */

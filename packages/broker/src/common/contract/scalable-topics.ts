@@ -1,4 +1,4 @@
-import type { TopicName } from '@daybook/proto';
+import type { Position, TopicName } from '@daybook/proto';
 import { defineErrors } from '@daybook/runtime';
 import type { ConsumerGroups, GroupRequest } from './consumer-groups.js';
 import type { Caller } from './topic.js';
@@ -49,6 +49,8 @@ export interface Layout {
   readonly changedAtMs?: Readonly<Partial<Record<LayoutChange['kind'], number>>> | undefined;
   /** Pruned segments whose logs may still exist. */
   readonly prunedIds?: readonly number[] | undefined;
+  /** The active segments take no more messages, and are never replaced. */
+  readonly isTerminated?: boolean;
 }
 
 export type LayoutChange =
@@ -61,7 +63,19 @@ export interface SubscriptionTemplate {
   readonly notes: readonly (readonly [string, string])[];
 }
 
-export interface SegmentReport {
+/** What children take over from their parents, besides subscriptions. */
+export interface Inheritance {
+  readonly isCompacted?: boolean | undefined;
+  /** How often exclusive access has been taken. */
+  readonly producerEpoch?: number | undefined;
+  /** The name of the WebSocket producer that has it now. */
+  readonly exclusiveProducer?: string | undefined;
+}
+
+/** Keys, each with the publish time of its tombstone. */
+export type DeletedKeys = readonly (readonly [key: string, publishTimeMs: number])[];
+
+export interface SegmentReport extends Inheritance {
   readonly isTerminated: boolean;
   /** A restore has filled it recently, and may not have reached the other segments yet. */
   readonly isJustRestored: boolean;
@@ -76,6 +90,7 @@ export interface SegmentReport {
 export interface SubscriptionProgress {
   /** Includes what open transactions hold back. Unread entries that only the compacted view has count as one. */
   readonly backlog: number;
+  readonly hasConsumers?: boolean;
   /** An Exclusive consumer has been sent the rest of this sealed segment, and has acknowledged nothing since it connected. */
   readonly isStalled?: boolean;
   /** An open transaction has acknowledged some of the backlog. */
@@ -86,7 +101,11 @@ export interface SubscriptionProgress {
 export interface SegmentCalls {
   inspect(body: object): Promise<SegmentReport>;
   /** Creates the missing subscriptions at the earliest message. */
-  prepare(body: { readonly subscriptions: readonly SubscriptionTemplate[] }): Promise<void>;
+  prepare(body: Inheritance & { readonly subscriptions: readonly SubscriptionTemplate[] }): Promise<void>;
+  /** Those of the keys whose last message here is a value of that time or earlier. Also for a partition. */
+  keysWithValues(body: { readonly keys: DeletedKeys }): Promise<string[]>;
+  /** 0 for a trimmed entry, and null for one that this segment has never had. */
+  publishTimeOf(body: Position): Promise<number | null>;
   /** Creates a subscription unless it exists, within the topic's limits. */
   subscribe(body: { readonly subscription: string; readonly initial: 'earliest' | 'latest' }): Promise<void>;
   /** Deletes the log of a segment that the layout lists as pruned. */

@@ -40,6 +40,7 @@ export function migratingLayout(partitions: number, nowMs: number): Layout {
 
 /** The layout with the change pending. */
 export function begun(layout: Layout, change: LayoutChange, nowMs: number): Layout {
+  if (layout.isTerminated) throw scalableErrors.INVALID('the topic is terminated');
   if (layout.pending !== undefined) throw scalableErrors.CHANGING();
   const ids = change.kind === 'merge' ? change.segmentIds : [change.segmentId];
   const parents = ids.map((id) => activeSegment(layout, id)).sort(byRange);
@@ -93,6 +94,25 @@ export function readableSegments({ segments }: Layout, isDrained: (segmentId: nu
     else readable.push(segment);
   }
   return readable.sort(byRange);
+}
+
+/** Of these segments, without themselves unless they are related. */
+export function ancestorsOf({ segments }: Layout, segmentIds: readonly number[]): Set<number> {
+  const found = new Set<number>();
+  for (const { segmentId, parentIds } of segments.toReversed())
+    if (found.has(segmentId) || segmentIds.includes(segmentId)) for (const id of parentIds) found.add(id);
+  return found;
+}
+
+export function descendantsOf({ segments }: Layout, segmentIds: readonly number[]): Set<number> {
+  const found = new Set<number>();
+  for (const { segmentId, parentIds } of segments) if (parentIds.some((id) => found.has(id) || segmentIds.includes(id))) found.add(segmentId);
+  return found;
+}
+
+/** The partitions of a converted topic are not sealed yet, and nobody may route keys by their ranges. */
+export function isConverting({ segments }: Layout): boolean {
+  return segments.some(({ isLegacy, state }) => isLegacy && state === 'ACTIVE');
 }
 
 /** The first hash of each entry bucket but the first. */

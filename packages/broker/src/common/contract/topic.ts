@@ -446,6 +446,8 @@ export interface TopicConsumer {
   unsubscribe(): Promise<void>;
   /** True when the topic was terminated, and all that is unacknowledged is with this consumer: nothing new will come. */
   isEndOfTopic(): boolean;
+  /** As {@link isEndOfTopic}, but messages that wait for their delivery time or for a retry do not count. */
+  hasReceivedAll?(): boolean;
   /** Whether all messages up to there were acknowledged. */
   hasPassed(position: Position): boolean;
   /** Frees the place at once. Unacknowledged messages are redelivered; their count rises unless the close is clean. */

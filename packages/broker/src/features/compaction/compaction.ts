@@ -1,6 +1,7 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.js';
+import type { DeletedKeys } from '../../common/contract/scalable-topics.js';
 import type { CompactionStatus } from '../../common/contract/topic.js';
 import type { TopicFeature } from '../../common/contract/topic-feature.js';
 import { beforeAll, type Cursor, compactedLogNames, compactionCursor, type ManagedLedger } from '../../storage/managed-ledger-api.js';
@@ -8,7 +9,7 @@ import { entriesOf } from '../../storage/read/entries-of.js';
 import { isAbortedOrTrimmed, lastStable } from '../../storage/visibility.js';
 import { type CompactedEntry, decodeCompactedEntry } from '../subscriptions/compacted-entry.js';
 import { CompactedView, type ViewRecord } from '../subscriptions/compacted-view.js';
-import { LastOfKeys } from './last-of-keys.js';
+import { keysWithValues, LastOfKeys } from './last-of-keys.js';
 import { ViewWriter } from './view-writer.js';
 
 /** A topic with more has to be divided. */
@@ -29,8 +30,8 @@ export interface CompactionParts {
   /** Here lie the compacted logs, beside the topic's own. */
   /** For each subscription that reads compacted, the position after which it still needs tombstones. */
   tombstonesNeededAfter(): readonly Position[];
-  /** Another log may have older values of its keys, so every reader needs its tombstones. */
-  readonly hasOlderValues?: boolean | undefined;
+  /** The keys that have older values in other logs of the topic. Every reader needs their tombstones. */
+  readonly olderValuesAmong?: ((keys: DeletedKeys) => Promise<ReadonlySet<string>>) | undefined;
 }
 
 /**
@@ -133,6 +134,17 @@ export class Compaction implements TopicFeature {
       }
     }
     return undefined;
+  }
+
+  /** Those of the keys whose last message is a value that was published by the given time. */
+  async keysWithValues(keys: DeletedKeys): Promise<string[]> {
+    const { clock, topicName, log } = this.#parts;
+    const search = (view: CompactedView | undefined): Promise<string[]> =>
+      keysWithValues({ clock, owner: topicName.tenant }, this.#entries(view, log.lastConfirmed), keys);
+    const view = this.#view;
+    const found = await search(view);
+    // After a compaction, entries may have been trimmed before the search reached them.
+    return view === this.#view ? found : keys.map(([key]) => key);
   }
 
   async close(): Promise<void> {
@@ -244,8 +256,9 @@ export class Compaction implements TopicFeature {
     const { clock, topicName } = this.#parts;
     for (;;) {
       await this.#deleteLog(slot);
-      const last = new LastOfKeys({ clock, owner: topicName.tenant }, keyBytesMax, tombstonesAfter, this.#parts.hasOlderValues);
+      const last = new LastOfKeys({ clock, owner: topicName.tenant }, keyBytesMax, tombstonesAfter);
       for await (const entry of this.#entries(this.#view, upTo)) await last.note(entry);
+      if (last.deleted.size > 0) last.keysWithOlderValues = await this.#parts.olderValuesAmong?.([...last.deleted]);
       const written = await this.#write(slot, this.#entries(this.#view, upTo), last);
       if (last.passesMatch) return { ...written, removedCount: last.removedCount };
     }

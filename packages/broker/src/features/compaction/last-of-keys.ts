@@ -1,5 +1,6 @@
 import { type BatchedMessage, comparePositions, type Position, type StoredMessage } from '@daybook/proto';
 import { isPlainBatch } from '../../common/codecs/decompress.js';
+import type { DeletedKeys } from '../../common/contract/scalable-topics.js';
 import type { Work } from '../../common/contract/work.js';
 import { chunkedMessageKey, isLeadingChunk } from '../../common/payloads/chunks.js';
 import { eachMessage, readUnpacked } from '../../common/payloads/unpack.js';
@@ -16,6 +17,7 @@ interface KeyedMessage {
   readonly index: number;
   readonly key: string | undefined;
   readonly isTombstone: boolean;
+  readonly publishTimeMs: number;
   /** Numbers the messages of one pass. The chunks of a message share theirs. */
   readonly number: number;
   readonly isLeadingChunk: boolean;
@@ -31,6 +33,10 @@ export interface KeptEntry extends CompactedEntry {
 /** Finds the last message of each key in entries that are shown twice, in the same order: first to {@link note}, then to {@link keep}. */
 export class LastOfKeys {
   removedCount = 0;
+  /** After the first pass: the keys whose last message is a tombstone that readers still get, with its publish time. */
+  readonly deleted = new Map<string, number>();
+  /** Their tombstones stay for every reader. */
+  keysWithOlderValues: ReadonlySet<string> | undefined;
   readonly #work: Work;
   readonly #keyBytesMax: number;
   readonly #tombstonesAfter: Position;
@@ -39,12 +45,11 @@ export class LastOfKeys {
   #keyBytes = 0;
   readonly #noting = new Numbering();
   readonly #keeping = new Numbering();
-  /** Any key may be in a parent segment, or in an earlier batch that only clients can read. Tombstones then stay for every reader. */
-  #hasUnknownKeys: boolean;
+  /** Any key may be in an earlier batch that only clients can read. Tombstones then stay for every reader. */
+  #hasUnknownKeys = false;
 
   /** Tombstones up to `tombstonesAfter` are removed. */
-  constructor(work: Work, keyBytesMax: number, tombstonesAfter: Position, hasOlderValues = false) {
-    this.#hasUnknownKeys = hasOlderValues;
+  constructor(work: Work, keyBytesMax: number, tombstonesAfter: Position) {
     this.#work = work;
     this.#keyBytesMax = keyBytesMax;
     this.#tombstonesAfter = tombstonesAfter;
@@ -57,12 +62,14 @@ export class LastOfKeys {
 
   async note(entry: CompactedEntry): Promise<void> {
     const isOld = maskOf(entry.tombstoneIndexes);
-    await this.#noting.visit(this.#work, entry, ({ index, key, number, isLeadingChunk }) => {
+    await this.#noting.visit(this.#work, entry, ({ index, key, number, isLeadingChunk, isTombstone, publishTimeMs }) => {
       // The previous view has no other message with the key of a tombstone, so that key needs no memory.
       if (key === undefined || isLeadingChunk || isOld[index]) return;
       if (!this.#last.has(key)) this.#keyBytes += 2 * key.length + 64;
       if (this.#keyBytes > this.#keyBytesMax) throw new Error(`its keys take more than ${this.#keyBytesMax} bytes of memory`);
       this.#last.set(key, number);
+      if (isTombstone) this.deleted.set(key, publishTimeMs);
+      else this.deleted.delete(key);
     });
   }
 
@@ -77,7 +84,7 @@ export class LastOfKeys {
     const { message, isReadable } = await this.#keeping.visit(this.#work, compacted, (one) => {
       const isLast = this.#isLast(one);
       visitedCount++;
-      if (isLast && (!one.isTombstone || this.#hasUnknownKeys)) return void kept.push(one.index);
+      if (isLast && (!one.isTombstone || this.#hasUnknownKeys || this.keysWithOlderValues?.has(one.key as string))) return void kept.push(one.index);
       if (!isOld[one.index]) this.removedCount++;
       if (isLast && isRecent) tombstoneIndexes.push(one.index);
     });
@@ -101,6 +108,20 @@ export class LastOfKeys {
     if (isLeadingChunk && this.#noting.isIncomplete(number)) return true;
     return (this.#last.get(key) ?? (isLeadingChunk ? -1 : number)) === number;
   }
+}
+
+/** Those of the keys whose last message among the entries is a value from their time or earlier. An unreadable batch may have any key. */
+export async function keysWithValues(work: Work, entries: AsyncIterable<CompactedEntry>, keys: DeletedKeys): Promise<string[]> {
+  const [deletedMs, found, numbering] = [new Map(keys), new Set<string>(), new Numbering()];
+  for await (const entry of entries) {
+    const { message, isReadable } = await numbering.visit(work, entry, ({ key, isTombstone, publishTimeMs }) => {
+      if (key === undefined || !deletedMs.has(key)) return;
+      if (isTombstone || publishTimeMs > (deletedMs.get(key) as number)) found.delete(key);
+      else found.add(key);
+    });
+    if (message !== undefined && !isReadable) return [...deletedMs.keys()];
+  }
+  return [...found];
 }
 
 /** Numbers the messages of one pass. A uuid alone does not identify a chunked message: a restarted producer reuses it. */
@@ -131,7 +152,8 @@ class Numbering {
     const isDropped = maskOf(droppedIndexes);
     const visitBatched = ({ metadata: { partitionKey: key, isCompactedOut, isNullValue }, payload }: BatchedMessage, index: number): void => {
       if (isDropped[index] || isCompactedOut) return;
-      visit({ index, key, isTombstone: isNullValue === true || payload.length === 0, number: this.#count++, isLeadingChunk: false });
+      const isTombstone = isNullValue === true || payload.length === 0;
+      visit({ index, key, isTombstone, publishTimeMs: message.metadata.publishTimeMs, number: this.#count++, isLeadingChunk: false });
     };
     return readUnpacked(work, message, function* (unpacked) {
       if (unpacked?.batch !== undefined) yield* eachMessage(unpacked.batch, visitBatched);
@@ -145,7 +167,7 @@ class Numbering {
     const isLeading = isLeadingChunk(metadata);
     const isTombstone = !isLeading && (isNullValue === true || payload.length === 0 || (isEncoded && uncompressedBytes === 0));
     const number = chunkId === undefined ? this.#count++ : this.#chunkNumber(chunkedMessageKey(metadata), chunkId, isLeading);
-    return { index: 0, key: number < 0 ? undefined : key, isTombstone, number, isLeadingChunk: isLeading };
+    return { index: 0, key: number < 0 ? undefined : key, isTombstone, publishTimeMs: metadata.publishTimeMs, number, isLeadingChunk: isLeading };
   }
 
   /** -1 for a chunk that continues no message, as when a producer resends the last chunks of a stored one. */

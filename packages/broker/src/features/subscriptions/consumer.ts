@@ -36,6 +36,7 @@ export interface ConsumerOwner {
   unsubscribe(consumer: Consumer): Promise<void>;
   /** The topic was terminated, and nobody else has what this consumer could still get. */
   isAtEnd(consumer: Consumer): boolean;
+  hasDeliveredAllTo(consumer: Consumer): boolean;
   hasBacklogFor(consumer: Consumer): boolean;
   persistAcknowledgements(): Promise<void>;
   reportUndeliverable(report: UndeliverableReport): void;
@@ -249,6 +250,10 @@ export class Consumer implements TopicConsumer, ResizableWindow {
 
   isEndOfTopic(): boolean {
     return this.#owner.isAtEnd(this);
+  }
+
+  hasReceivedAll(): boolean {
+    return this.#owner.hasDeliveredAllTo(this);
   }
 
   hasPassed(position: Position): boolean {

@@ -355,6 +355,14 @@ export class Subscription implements ConsumerOwner {
     return !compacted?.covers(position) && log.countBetween(position, log.lastConfirmed) + this.#books.redelivery.count === 0;
   }
 
+  hasDeliveredAllTo(consumer: Consumer): boolean {
+    const { log } = this.#parts;
+    const { position, compacted } = this.#loop.reader;
+    if (log.terminatedAt === undefined || this.isAtEnd(consumer)) return log.terminatedAt !== undefined;
+    const isAlone = (this.activeConsumer ?? consumer) === consumer && this.consumers.every((one) => one === consumer || one.heldCount === 0);
+    return isAlone && this.replayCount === 0 && !compacted?.covers(position) && log.countBetween(position, log.lastConfirmed) === 0;
+  }
+
   hasBacklogFor(consumer: Consumer): boolean {
     return (this.#books.dispatcher?.activeConsumer ?? consumer) === consumer && this.#loop.hasWork;
   }

@@ -15,7 +15,8 @@ export async function untilReplaced({ parts: { broker, clock } }: Peer, segment:
   if (segment.partition === undefined) return;
   const isActive = (): Promise<boolean | undefined> =>
     broker.partitionedTopics.recent(partitionedTopicOf(segment)).then(
-      (topic) => topic?.layout?.segments.some(({ segmentId, state }) => segmentId === segment.partition && state === 'ACTIVE'),
+      (topic) =>
+        !topic?.layout?.isTerminated && topic?.layout?.segments.some(({ segmentId, state }) => segmentId === segment.partition && state === 'ACTIVE'),
       () => true,
     );
   const endMs = clock.monoMs() + waitMsMax;

@@ -26,6 +26,10 @@ export class ClientOrigins {
     return this.#names.has(nameIn(key)) && !this.#byKey.has(key);
   }
 
+  forget(topic: TopicName): void {
+    this.#byKey.delete(originKey(topic));
+  }
+
   told(origin: string, isChanged: boolean): void {
     this.#counts.told++;
     if (isChanged) this.#counts.changed++;

@@ -86,8 +86,10 @@ export class LocalOwner implements TopicOwner {
       negativeAcknowledge: (ids, delayMs) => consumer.negativeAcknowledge(ids, delayMs),
       reportUndeliverable: (report) => consumer.reportUndeliverable?.(report),
       seek: (to) => audited('seek', consumer.seek(to)).then(() => consumer.markDelete),
-      query: (question) =>
-        question === 'isEndOfTopic' ? consumer.isEndOfTopic() : consumer.hasPassed(question === 'isDrained' ? readableEnd() : initialEnd),
+      query(question) {
+        if (question === 'hasReceivedAll') return consumer.hasReceivedAll?.() === true;
+        return question === 'isEndOfTopic' ? consumer.isEndOfTopic() : consumer.hasPassed(question === 'isDrained' ? readableEnd() : initialEnd);
+      },
       hasOtherConsumers: () => (topic.stats().subscriptions[options.subscription]?.consumers.length ?? 0) > 1,
       resizeWindow: (size) => consumer.resizeWindow?.(size),
       unsubscribe: () => audited('unsubscribe', consumer.unsubscribe()),

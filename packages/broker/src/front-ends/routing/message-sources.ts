@@ -23,6 +23,11 @@ export class MessageSources<R extends Route> {
     }
   }
 
+  /** Undefined unless a route has recently delivered from the message's ledger. */
+  sourceOf({ ledgerId }: ClientMessageId): R | undefined {
+    return this.#byLedger.get(ledgerId);
+  }
+
   /** The routes that the message may be from. Topics ignore ids that are not theirs. */
   candidates({ ledgerId, partition }: ClientMessageId, all: readonly R[]): readonly R[] {
     const known = this.#byLedger.get(ledgerId);

@@ -1,5 +1,7 @@
 import { type Position, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
+import type { Action } from '../../common/contract/admin-calls.js';
+import { callerIn } from '../../common/contract/call-forms.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { MemoryAccount } from '../../common/contract/fair-budget.js';
 import { evictionReasons } from '../../common/contract/message-memory.js';
@@ -11,10 +13,14 @@ import { positionText } from '../../storage/managed-ledger-api.js';
 import { Refused } from '../shared/error-mapping.js';
 import type { ClientMessageId } from '../shared/message-id-text.js';
 import type { ClientOrigins } from './client-origins.js';
+import { ConsumedTopics } from './consumed-topics.js';
 import { ConsumerRoute, type RouteParent } from './consumer-route.js';
+import { DeliveryOrder } from './delivery-order.js';
 import { MessageSources } from './message-sources.js';
 import { PermitPool } from './permit-pool.js';
 import { type Opening, Routes, type RoutesOptions } from './routes.js';
+import { seekAction } from './seek-segments.js';
+import type { SegmentConsumer, SegmentSet } from './segment-set.js';
 import { type Ending, type PartitionConsumer, type Question, subscriptionDeleted } from './topic-owner.js';
 import { WindowShares } from './window-shares.js';
 
@@ -66,6 +72,9 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   readonly #routes: Routes<ConsumerRoute>;
   /** Undefined for a single topic. */
   readonly #sources: MessageSources<ConsumerRoute> | undefined;
+  readonly #topics: ConsumedTopics | undefined;
+  /** For cumulative acknowledgements on several partitions. */
+  readonly #order: DeliveryOrder | undefined;
   /** For several topics in window flow. */
   readonly #shares: WindowShares | undefined;
   /** For credit flow. */
@@ -84,34 +93,58 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     this.#client = client;
     this.#sources = options.spread && new MessageSources();
     this.#pool = new PermitPool(options.clock, () => this.writable());
-    const { flow } = options.subscribe;
+    const { flow, type } = options.subscribe;
+    if (options.spread !== undefined && !options.isReader && (type === 'Exclusive' || type === 'Failover')) this.#order = new DeliveryOrder();
     if (options.spread !== undefined && flow.kind === 'window') this.#shares = new WindowShares(flow.size, options.clock, () => this.#routes.all);
     const routeTo = (topic: TopicName, isLate: boolean): ConsumerRoute => {
+      const segments = this.#topics?.segmentsOf(topic);
+      // A segment joins again after a seek on this connection, which is no change of origin.
+      if (isLate && segments !== undefined) options.origins?.forget(topic);
       const initial = isLate || options.origins?.isNewPartition(topic) ? 'earliest' : options.subscribe.initial;
-      return new ConsumerRoute(topic, options.partitionStarts?.get(topic.partition ?? -1) ?? initial, this);
+      const route = new ConsumerRoute(topic, options.partitionStarts?.get(topic.partition ?? -1) ?? initial, this);
+      for (const { id, isCumulative } of segments?.takeEarlyAcks(topic) ?? []) route[isCumulative ? 'acknowledgeUpTo' : 'acknowledge']([id]);
+      return route;
     };
-    const removed = (): void => this.#sources?.retain(this.#routes.all);
-    this.#routes = new Routes(options, { needsEveryTopic: false, routeTo, removed, ended: (ending) => client.ended(ending) });
-    const routeOf = ({ full }: TopicName): ConsumerRoute | undefined => this.#routes.all.find(({ topic }) => topic.full === full);
-    const confirms = async (segment: TopicName, question: Question): Promise<boolean> =>
-      (await Promise.resolve(routeOf(segment)?.consumer?.query(question)).catch(() => false)) === true;
-    options.spread?.topics.segments?.readBy({
-      ...options.subscribe,
-      startedIds: options.partitionStarts?.keys() ?? [],
-      hasRead: (segment) => confirms(segment, 'isEndOfTopic'),
-      hasUnacknowledged: async (segment) => !options.isReader && routeOf(segment) !== undefined && !(await confirms(segment, 'isDrained')),
+    const { spread } = options;
+    const topics = spread && new ConsumedTopics(options, spread.topics, this.#asSegmentConsumer());
+    this.#topics = topics;
+    this.#routes = new Routes(spread && topics ? { ...options, spread: { ...spread, topics } } : options, {
+      needsEveryTopic: false,
+      routeTo,
+      removed: () => this.#sources?.retain(this.#routes.all),
+      isSegment: (topic) => topics?.segmentsOf(topic) !== undefined,
+      ended: (ending) => client.ended(ending),
     });
+  }
+
+  #asSegmentConsumer(): SegmentConsumer {
+    const { subscribe, isReader = false, partitionStarts } = this.#options;
+    const ask = async (route: ConsumerRoute, question: Question): Promise<boolean> => (await route.consumer?.query(question)) === true;
+    return {
+      ...subscribe,
+      isReader,
+      startedIds: [...(partitionStarts?.keys() ?? [])],
+      attached: () => this.#routes.all.map(({ topic }) => topic),
+      confirms: ({ full }, question) => {
+        const route = this.#routeTo(full);
+        return route && ask(route, question).catch(() => false);
+      },
+    };
+  }
+
+  #routeTo(full: string): ConsumerRoute | undefined {
+    return this.#routes.all.find(({ topic }) => topic.full === full);
   }
 
   /** See {@link Routes.open}. */
   async open(how: Opening): Promise<string | undefined> {
-    const { broker, subscribe, spread } = this.#options;
+    const { broker, subscribe } = this.#options;
     // An owner of an older release would ignore the ranges.
     const refusal = subscribe.type === 'Exclusive' && subscribe.keyRanges !== undefined ? broker.features.refusal('exclusiveKeyRanges') : undefined;
     try {
       if (refusal !== undefined) throw refusal;
       const elsewhere = await this.#routes.open(how);
-      await spread?.topics.segments?.spreadSubscription();
+      for (const segments of this.#topics?.scalable ?? []) await segments.spreadSubscription();
       return elsewhere;
     } catch (error) {
       this.close({ isClean: true });
@@ -145,11 +178,19 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     for (let i = 0; i < all.length; i++) all[(first + i) % all.length]?.consumer?.writable();
   }
 
-  acknowledge(ids: readonly ClientMessageId[], options?: { readonly isCumulative?: boolean }): void {
-    if (!options?.isCumulative) return void this.#settle(ids, acknowledgeOn);
+  /** `isPartitionOnly`: the client has the message from another connection, which may have delivered in another order. */
+  acknowledge(ids: readonly ClientMessageId[], options?: { readonly isCumulative?: boolean; readonly isPartitionOnly?: boolean }): void {
     const { type } = this.#options.subscribe;
-    if (type === 'Shared' || type === 'Key_Shared') throw topicErrors.CUMULATIVE_REFUSED();
-    this.#settle(ids, (route, own) => route.acknowledgeUpTo(own));
+    const isCumulative = options?.isCumulative === true;
+    if (isCumulative && (type === 'Shared' || type === 'Key_Shared')) throw topicErrors.CUMULATIVE_REFUSED();
+    for (const segments of this.#topics?.scalable ?? [])
+      for (const id of ids) if (this.#sources?.sourceOf(id) === undefined) segments.keepIfWaiting(id.partition ?? -1, { id, isCumulative });
+    if (!isCumulative) return void this.#settle(ids, acknowledgeOn);
+    this.#settle(ids, (route, own) => {
+      route.acknowledgeUpTo(own);
+      for (const id of options?.isPartitionOnly ? [] : own)
+        for (const [full, position] of this.#order?.takeBefore(route.topic, id) ?? []) this.#routeTo(full)?.acknowledgeUpTo([position]);
+    });
   }
 
   /** Resolves when the transaction has reserved all of the messages. */
@@ -164,6 +205,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
       if (route === undefined || other !== undefined)
         throw transactionErrors.CONFLICT(id, positionText(message), 'it was not delivered on this connection');
       if (byRoute.get(route)?.push(message) === undefined) byRoute.set(route, [message]);
+      for (const [full, position] of (isCumulative && this.#order?.before(route.topic, message)) || []) {
+        const earlier = this.#routeTo(full);
+        if (earlier !== undefined) byRoute.set(earlier, [position]);
+      }
     }
     await Promise.all(
       Array.from(byRoute, ([route, own]) =>
@@ -190,7 +235,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   /** The client cannot be given this message. A subscription keeps it unacknowledged, and a reader moves on. */
   undeliverable(topic: TopicName, positions: readonly Position[], cause: string, permitsCount: number): void {
     const { logger, subscribe, clock } = this.#options;
-    const route = this.#routes.all.find((one) => one.topic.full === topic.full);
+    const route = this.#routeTo(topic.full);
     logger.warn({ topic: topic.full, subscription: subscribe.subscription, position: positions.at(-1) }, `a message is not delivered: ${cause}`);
     const entries = route?.withChunks(positions) ?? positions;
     route?.consumer?.reportUndeliverable?.({ positions: entries, cause, isSkipped: !subscribe.isDurable });
@@ -199,20 +244,30 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     clock.endOfTurn(() => this.permit(permitsCount));
   }
 
-  /** A seek to a message moves only that message's topic. `topicName` identifies it if this consumer did not deliver the message. */
+  /** A seek to a message moves only that message's topic or partition. `topicName` identifies it if this consumer did not deliver the message. */
   async seek(to: SeekTarget, topicName?: string): Promise<Position | undefined> {
-    this.#refuseOnSegments('A seek over WebSocket');
     let routes = this.#routes.all;
+    let scalable = this.#topics?.scalable ?? [];
     if (typeof to === 'object' && 'position' in to) {
-      routes = this.#sources?.candidates(to.position, routes) ?? routes;
+      const source = this.#sources?.sourceOf(to.position);
       // Also for a single candidate: the message's topic may have been deleted.
-      if (topicName !== undefined && this.#options.spread?.topics.isMultiTopic) {
-        const named = parseTopicName(topicName).full;
-        routes = routes.filter(({ topic }) => topic.full === named || partitionedTopicOf(topic).full === named);
-      }
-      if (routes.length !== 1) throw new Refused(400, 'the message id does not identify its topic: seek to a time, or on one topic');
+      const named = topicName !== undefined && this.#topics?.isMultiTopic ? parseTopicName(topicName).full : undefined;
+      const fits = (topic: TopicName): boolean => named === undefined || topic.full === named || partitionedTopicOf(topic).full === named;
+      routes = (this.#sources?.candidates(to.position, routes) ?? routes).filter(({ topic }) => fits(topic));
+      scalable = scalable.filter((segments) => fits(segments.name) && (source === undefined || this.#topics?.segmentsOf(source.topic) === segments));
+      if (this.#outsideSegments(routes).length + scalable.length !== 1)
+        throw new Refused(400, 'the message id does not identify its topic: seek to a time, or on one topic');
     }
-    const positions = await this.#pending(routes.length, Promise.all(routes.map((route) => route.seek(to))));
+    const { broker, subscribe } = this.#options;
+    for (const { name } of scalable) if (!subscribe.isDurable) throw scalableErrors.NOT_APPLICABLE('Seeking a NonDurable subscription', name.full);
+    const seekSegments = async (segments: SegmentSet): Promise<undefined> => {
+      // Earlier acknowledgements must not follow the seek, and its reset notices must precede its response.
+      await this.#roundTrip();
+      await this.#onAllSegments(segments, () => seekAction(broker, segments.name, subscribe.subscription, to));
+      await this.#roundTrip();
+    };
+    const seeks = [...this.#outsideSegments(routes).map((route) => route.seek(to)), ...scalable.map(seekSegments)];
+    const positions = await this.#pending(seeks.length, Promise.all(seeks));
     return positions.length === 1 ? positions[0] : undefined;
   }
 
@@ -223,7 +278,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   /** True if it holds for every topic. */
   query(question: Question): boolean | Promise<boolean> {
-    if (this.#options.spread?.topics.segments?.isPartial) return false;
+    if (this.#topics?.scalable.some(({ isPartial }) => isPartial)) return false;
     const answers = this.#routes.all.map((route) => route.call((consumer) => consumer.query(question)));
     if (answers.every((answer) => typeof answer === 'boolean')) return answers.length > 0 && answers.every(Boolean);
     return this.#pending(answers.length, Promise.allSettled(answers)).then((all) => all.every((one) => one.status === 'fulfilled' && one.value));
@@ -237,15 +292,25 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   }
 
   async #unsubscribe(): Promise<void> {
-    this.#refuseOnSegments('Unsubscribing over WebSocket');
-    // A refusal by one topic must not drop the backlog of the others.
-    if (this.#routes.all.length > 1 && (await this.hasOtherConsumers())) throw topicErrors.SUBSCRIPTION_IN_USE();
-    const { all } = this.#routes;
-    this.#isUnsubscribing = true;
-    await this.#onAll((consumer) => consumer.unsubscribe()).finally(() => {
+    const { subscription, isDurable, consumerName } = this.#options.subscribe;
+    const scalable = this.#topics?.scalable ?? [];
+    for (const segments of scalable) segments.isFrozen = true;
+    try {
+      // A refusal by one topic must not drop the backlog of the others.
+      if (this.#routes.all.length + scalable.length > 1 && (await this.hasOtherConsumers())) throw topicErrors.SUBSCRIPTION_IN_USE();
+      this.#isUnsubscribing = true;
+      const action = { kind: 'unsubscribe', subscription, isForced: false, consumerName } as const;
+      for (const segments of isDurable ? scalable : []) await this.#onAllSegments(segments, async () => action);
+      const routes = isDurable ? this.#outsideSegments(this.#routes.all) : this.#routes.all;
+      await this.#pending(routes.length, Promise.all(routes.map((route) => route.call((consumer) => consumer.unsubscribe()))));
+    } catch (error) {
+      for (const segments of scalable) segments.isFrozen = false;
+      for (const segments of scalable) segments.recheck();
+      throw error;
+    } finally {
       this.#isUnsubscribing = false;
-    });
-    for (const route of all) this.lost(route, subscriptionDeleted(this.#options.subscribe.subscription));
+    }
+    for (const route of this.#routes.all) this.lost(route, subscriptionDeleted(subscription));
   }
 
   async hasOtherConsumers(): Promise<boolean> {
@@ -301,13 +366,23 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     const count = deliveries.reduce((sum, { messagesCount }) => sum + messagesCount, 0);
     if (this.#sources !== undefined) this.#sources.delivered(route, deliveries);
     else if (this.#options.subscribe.flow.kind === 'credit') this.#pool.take(count);
+    this.#order?.delivered(route.topic, deliveries);
     this.#client.deliver(route.topic, deliveries);
     this.#shares?.delivered(route, count);
   }
 
   discard(route: ConsumerRoute, isReset: boolean): void {
-    this.permit(this.#client.discard(route.topic, isReset));
-    if (isReset && this.#options.spread?.topics.segments?.followsAncestors(route.topic)) this.#routes.suspend(route);
+    const isAttaching = isReset && route.consumer === undefined;
+    const waiting = (!isAttaching && this.#topics?.segmentsOf(route.topic)?.rewound(route.topic, { isSeek: isReset })) || [];
+    for (const { full } of waiting) this.#routes.suspend(this.#routeTo(full) as ConsumerRoute);
+    let unsentCount = 0;
+    for (const topic of [route.topic, ...waiting.filter(({ full }) => full !== route.topic.full)]) {
+      const count = this.#client.discard(topic, isReset);
+      if (isReset) this.#order?.forgetTopic(topic);
+      else if (count > 0) this.#order?.forgetPartition(topic);
+      unsentCount += count;
+    }
+    this.permit(unsentCount);
   }
 
   repositioned(start: InitialPosition): void {
@@ -335,12 +410,28 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   }
 
   lost(route: ConsumerRoute, ending: Ending): void {
+    const segments = this.#topics?.segmentsOf(route.topic);
+    if (segments !== undefined && ending.kind === 'subscriptionDeleted') segments.isFrozen = true;
     if (!(this.#isUnsubscribing && ending.kind === 'subscriptionDeleted')) this.#routes.lost(route, ending);
   }
 
-  /** The consumer is attached to only some of the segments. */
-  #refuseOnSegments(what: string): void {
-    if (this.#options.spread?.topics.segments !== undefined) throw scalableErrors.NOT_APPLICABLE(what, this.#options.topic.full);
+  #outsideSegments(routes: readonly ConsumerRoute[]): ConsumerRoute[] {
+    return routes.filter(({ topic }) => this.#topics?.segmentsOf(topic) === undefined);
+  }
+
+  /** The consumer is attached to only some of them, so this takes an operation. */
+  async #onAllSegments({ name }: SegmentSet, actionOf: () => Promise<Action>): Promise<void> {
+    const { broker, subscribe } = this.#options;
+    const refusal = broker.features.refusal('topicWideDecisions');
+    if (refusal !== undefined) throw refusal;
+    const [action, caller] = [await actionOf(), callerIn(subscribe)];
+    const target = { topic: name.full, subscription: subscribe.subscription };
+    await broker.gate.audit.change({ caller, action: action.kind, target }, broker.admin.apply(name, action, { caller }));
+  }
+
+  /** Resolves when every owner has handled the commands so far. */
+  async #roundTrip(): Promise<void> {
+    await Promise.allSettled(this.#routes.all.map((route) => route.call((consumer) => consumer.query('isEndOfTopic'))));
   }
 
   #settle(ids: readonly ClientMessageId[], act: typeof acknowledgeOn): void {

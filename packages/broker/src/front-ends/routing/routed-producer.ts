@@ -1,4 +1,6 @@
 import { type EntryId, type LedgerId, MessageEncoder, type TopicName } from '@daybook/proto';
+import { topicErrors } from '../../common/contract/errors.js';
+import { Refused } from '../shared/error-mapping.js';
 import { type Opening, type Route, Routes, type RoutesOptions } from './routes.js';
 import type { Ending, PartitionProducer, ProducerListener, ProducerRequest, TopicOwner } from './topic-owner.js';
 
@@ -28,6 +30,22 @@ interface Shared<Tag> {
   readonly routes: Routes<ProducerRoute<Tag>>;
   readonly detached: Set<Route>;
   granted(): void;
+  /** For a partitioned topic. */
+  readonly isConverted: (() => Promise<boolean>) | undefined;
+}
+
+const converted: Ending = { kind: 'serviceRestart', reason: 'the topic has become scalable: reconnect and resend unconfirmed messages' };
+
+/** Segments take another kind of producer. */
+function untilScalable(options: RoutesOptions): RoutesOptions {
+  const { spread } = options;
+  if (spread === undefined) return options;
+  const list = async (): Promise<readonly TopicName[]> => {
+    const names = await spread.topics.list();
+    if (names[0]?.isScalable) throw new Refused(503, converted.reason);
+    return names;
+  };
+  return { ...options, spread: { ...spread, topics: { ...spread.topics, list } } };
 }
 
 /** A producer on one topic, or on all partitions of one. */
@@ -50,14 +68,16 @@ export class RoutedProducer<Tag> {
             granted = resolve;
           })
         : undefined;
-    const routes = new Routes(options, {
+    const routes = new Routes(untilScalable(options), {
       needsEveryTopic: true,
       waitsForFirstTopic,
       firstTopicGranted,
       routeTo,
       ended: (ending) => client.ended(ending),
     });
-    this.#shared = { client, routes, detached: new Set(), granted };
+    const isConverted = async (): Promise<boolean> => (await options.broker.partitionedTopics.find(options.topic))?.layout !== undefined;
+    const mayBeConverted = options.spread !== undefined && options.topic.partition === undefined;
+    this.#shared = { client, routes, detached: new Set(), granted, isConverted: mayBeConverted ? isConverted : undefined };
   }
 
   /** See {@link Routes.open}. */
@@ -160,7 +180,13 @@ class ProducerRoute<Tag> implements Route, Partition<Tag>, ProducerListener<Tag>
   }
 
   failed(tag: Tag, error: Error): void {
-    this.#shared.client.failed(tag, error);
+    const { client, routes, isConverted } = this.#shared;
+    if (isConverted === undefined || !topicErrors.TERMINATED.is(error)) return void client.failed(tag, error);
+    // A conversion seals the partitions, which is no reason to fail a message.
+    isConverted().then(
+      (isSealed) => (isSealed ? routes.lost(this, converted) : client.failed(tag, error)),
+      () => client.failed(tag, error),
+    );
   }
 
   ended(ending: Ending): void {

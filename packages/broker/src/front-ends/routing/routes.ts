@@ -24,6 +24,8 @@ export interface RoutesOptions extends RoutingParts {
 /** Topics that may be on any broker. */
 export interface Spread {
   readonly topics: TopicSet;
+  /** The client has named one scalable topic. */
+  readonly isScalable?: boolean;
   ownerAt(brokerId: string): Promise<TopicOwner>;
 }
 
@@ -45,6 +47,8 @@ export interface RoutesUser<R> {
   routeTo(topic: TopicName, isLate: boolean): R;
   ended(ending: Ending): void;
   removed?(route: R): void;
+  /** The set lists such a topic only for a time, and tells whether it was pruned or deleted with its scalable topic. */
+  isSegment?(topic: TopicName): boolean;
 }
 
 export interface Opening {
@@ -123,9 +127,10 @@ export class Routes<R extends Route> {
     return added;
   }
 
-  #keepOnly(names: readonly TopicName[]): void {
-    const kept = new Set(names.map(({ full }) => full));
-    for (const route of this.all) if (!kept.has(route.topic.full)) this.#remove(route);
+  #leaveSegments(listed: readonly TopicName[]): void {
+    const segments = this.all.filter(({ topic }) => this.#user.isSegment?.(topic));
+    const kept = new Set(segments.length === 0 ? [] : listed.map(({ full }) => full));
+    for (const route of segments) if (!kept.has(route.topic.full)) this.#remove(route);
   }
 
   #remove(route: R): void {
@@ -137,8 +142,7 @@ export class Routes<R extends Route> {
   #drop(route: R, ending: Ending): void {
     const isTopicDeleted = ending.kind === 'topicDeleted';
     const topics = this.#options.spread?.topics;
-    // The layout tells whether the segment was pruned or the topic deleted.
-    if (isTopicDeleted && topics?.segments !== undefined) {
+    if (isTopicDeleted && this.#user.isSegment?.(route.topic)) {
       this.#remove(route);
       return void this.#changed();
     }
@@ -146,7 +150,7 @@ export class Routes<R extends Route> {
     this.#remove(route);
     // The topic may exist again by now, or its broker may not have heard of it yet.
     if (isTopicDeleted) void this.#refreshLater();
-    else if (!topics?.isMultiTopic && topics?.segments === undefined) void this.#endAfterDeletions(ending);
+    else if (!topics?.isMultiTopic) void this.#endAfterDeletions(ending);
   }
 
   /**
@@ -184,15 +188,16 @@ export class Routes<R extends Route> {
       try {
         const names = (await this.#options.spread?.topics.list()) ?? [];
         const added = this.#add(names, true);
-        if (this.#options.spread?.topics.segments !== undefined) this.#keepOnly(names);
+        if (this.all.length === 0 && !this.#options.spread?.topics.isOpen) this.#end(topicDeleted(this.#options.topic));
         const attach = (): Promise<unknown> =>
           Promise.all(added.map((route) => this.#reattach(route).catch((error: unknown) => this.#notAdded(route, error))));
         if (this.#user.firstTopicGranted === undefined) await attach();
         else this.#afterGrant(attach);
+        // Only now, so that a consumer always holds its place on some segment.
+        this.#leaveSegments(names);
       } catch (error) {
         // The routes of a deleted topic report that themselves.
         if (!topicErrors.NOT_FOUND.is(error)) this.#refreshFailed(error);
-        else if (this.#options.spread?.topics.segments !== undefined) this.#end(topicDeleted(this.#options.topic));
       }
     }
     this.#isRefreshing = false;

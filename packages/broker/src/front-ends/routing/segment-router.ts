@@ -1,12 +1,13 @@
 import { mixed, partitionOf, type TopicName } from '@daybook/proto';
 import { wholeMurmur3 } from '@daybook/proto/internal';
 import { forEachOf } from '@daybook/runtime';
+import type { BrokerApi } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { HashRange, Layout, ScalableTopics, Segment } from '../../common/contract/scalable-topics.js';
+import type { HashRange, Layout, Segment } from '../../common/contract/scalable-topics.js';
 import { activeSegments } from '../../common/contract/segment-layout.js';
-import type { RoutingParameters } from './partition-router.js';
+import { PartitionRouter, type RoutingParameters } from './partition-router.js';
 
-export type SegmentRouting = Pick<RoutingParameters, 'producerName' | 'isRoundRobin'>;
+type Source = Pick<BrokerApi, 'scalableTopics' | 'partitionedTopics'>;
 
 /** Messages without a key go to one segment for so many sequence ids. */
 export const sequenceBlockSize = 16_384n;
@@ -18,20 +19,25 @@ const callsAtOnceMax = 16;
  * since, so the router also knows how far the producer got in those.
  */
 export class SegmentRouter {
-  readonly #topics: Pick<ScalableTopics, 'call'>;
+  readonly #broker: Source;
+  readonly #parameters: RoutingParameters;
   readonly #name: TopicName;
   readonly #producerName: string | undefined;
   /** Undefined where the segment has nothing of this producer. */
   #sealed = new Map<number, { readonly hashRange: HashRange; readonly lastSequenceId: bigint } | undefined>();
   #active: readonly Segment[] = [];
   #sealedSequenceIdMax = -1n;
+  /** The partitions of a converted topic, while the producer is known in one of them. */
+  #former: { readonly count: number; readonly router: PartitionRouter } | undefined;
   readonly #isRoundRobin: boolean;
   readonly #nameHash: number;
   #turn: number;
 
   /** Without a name nothing is resent, so messages without a key start at the hash of `turn`. */
-  constructor(topics: Pick<ScalableTopics, 'call'>, name: TopicName, { producerName, isRoundRobin }: SegmentRouting, turn: number) {
-    this.#topics = topics;
+  constructor(broker: Source, name: TopicName, parameters: RoutingParameters, turn: number) {
+    const { producerName, isRoundRobin } = parameters;
+    this.#broker = broker;
+    this.#parameters = parameters;
     this.#name = name;
     this.#producerName = producerName;
     this.#isRoundRobin = isRoundRobin;
@@ -49,12 +55,18 @@ export class SegmentRouter {
     const sealed = new Map(this.#sealed);
     const unknown = producerName === undefined ? [] : layout.segments.filter(({ segmentId, state }) => state === 'SEALED' && !sealed.has(segmentId));
     await forEachOf(unknown, callsAtOnceMax, async ({ segmentId, hashRange }) => {
-      const found = await this.#topics
+      const found = await this.#broker.scalableTopics
         .call(partitionOf(this.#name, segmentId), 'lastSequenceId', { producerName: producerName as string })
         // It has just been pruned.
         .catch((error: unknown) => (topicErrors.NOT_FOUND.is(error) ? null : Promise.reject(error)));
       sealed.set(segmentId, found === null ? undefined : { hashRange, lastSequenceId: BigInt(found) });
     });
+    if (this.#former === undefined && layout.segments.some(({ segmentId, isLegacy }) => isLegacy && sealed.get(segmentId) !== undefined)) {
+      // The first children follow the partitions, and outlive them.
+      const count = (layout.segments.find(({ isLegacy }) => !isLegacy) as Segment).segmentId;
+      const topic = await this.#broker.partitionedTopics.find(this.#name);
+      this.#former = { count, router: new PartitionRouter(this.#parameters, { u32: () => 0 }, topic ?? {}) };
+    }
     this.#sealed = new Map(layout.segments.flatMap(({ segmentId }) => (sealed.has(segmentId) ? [[segmentId, sealed.get(segmentId)]] : [])));
     this.#sealedSequenceIdMax = [...this.#sealed.values()].reduce(
       (max, one) => (one !== undefined && one.lastSequenceId > max ? one.lastSequenceId : max),
@@ -74,10 +86,14 @@ export class SegmentRouter {
     return (this.#active.find(({ hashRange }) => hash <= hashRange.end) as Segment).segmentId;
   }
 
-  isInSealedSegment(hash: number, sequenceId: bigint): boolean {
+  isInSealedSegment(hash: number, key: string | undefined, sequenceId: bigint): boolean {
     if (sequenceId > this.#sealedSequenceIdMax) return false;
-    return [...this.#sealed.values()].some(
-      (one) => one && one.hashRange.start <= hash && hash <= one.hashRange.end && sequenceId <= one.lastSequenceId,
-    );
+    const { count = 0, router } = this.#former ?? {};
+    const has = (segmentId: number): boolean => sequenceId <= (this.#sealed.get(segmentId)?.lastSequenceId ?? -1n);
+    for (const [id, one] of this.#sealed) if (id >= count && one && one.hashRange.start <= hash && hash <= one.hashRange.end && has(id)) return true;
+    if (router === undefined) return false;
+    // Only the partition that a message went to can tell. Round robin leaves that open, and a duplicate is better than a loss.
+    if (key === undefined && this.#isRoundRobin) return [...new Array(count).keys()].every(has);
+    return has(router.routeList([{ partitionKey: key, ownSequenceId: sequenceId }], count)[0] as number);
   }
 }

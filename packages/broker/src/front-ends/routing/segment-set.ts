@@ -1,23 +1,33 @@
 import type { Watch } from '@daybook/metadata';
-import { partitionOf, type TopicName } from '@daybook/proto';
-import { type Clock, forEachOf, type Timer } from '@daybook/runtime';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
+import { forEachOf, type Timer } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Layout } from '../../common/contract/scalable-topics.js';
-import { readableSegments } from '../../common/contract/segment-layout.js';
-import type { SubscribeOptions } from '../../common/contract/topic.js';
+import { ancestorsOf, descendantsOf, readableSegments } from '../../common/contract/segment-layout.js';
+import type { MessageIds, SubscribeOptions } from '../../common/contract/topic.js';
+import type { RoutingParts } from './local-owner.js';
+import type { Question } from './topic-owner.js';
 
 /** Who reads the segments. */
 export interface SegmentConsumer extends Pick<SubscribeOptions, 'subscription' | 'type' | 'isDurable' | 'initial'> {
+  readonly isReader: boolean;
   /** The segments in which a reader that reconnects has a position. */
-  readonly startedIds: Iterable<number>;
-  /** For a non-durable subscription: whether it has been given all of this sealed segment. */
-  hasRead(segment: TopicName): Promise<boolean>;
-  /** If true, the consumer stays on a segment that it has read, for redeliveries. */
-  hasUnacknowledged(segment: TopicName): Promise<boolean>;
+  readonly startedIds: readonly number[];
+  /** The topics that it has routes to. */
+  attached(): readonly TopicName[];
+  /** Undefined without a route to the segment. */
+  confirms(segment: TopicName, question: Question): Promise<boolean> | undefined;
+}
+
+/** An acknowledgement that arrives while its segment waits for its ancestors. */
+export interface EarlyAck {
+  readonly id: MessageIds;
+  readonly isCumulative: boolean;
 }
 
 const callsAtOnceMax = 16;
+/** Beyond this many, acknowledgements for waiting segments are dropped, and their messages come again. */
+const earlyAcksMax = 20_000;
 const waitingMs = { min: 20, max: 500 };
 /** A reset of the subscription can bring drained segments back. */
 const drainedCheckMs = 5000;
@@ -25,144 +35,198 @@ const drainedCheckMs = 5000;
 const operationWaitMaxMs = 10_000;
 
 /**
- * The segments that a consumer reads now. Shared takes all that have messages. Every other type, and a reader, gets a
- * segment only once all its ancestors are drained, which keeps each key in order.
+ * The segments of one topic that a consumer reads now. A durable Shared consumer takes all that have messages. Any other gets a
+ * segment once it has *passed* all ancestors, which keeps each key in order: it has received whatever is left in them. It stays on
+ * a passed segment until that is *drained*, for acknowledgements and redeliveries.
  */
 export class SegmentSet {
+  readonly name: TopicName;
   /** Some segments wait for their ancestors. */
   isPartial = false;
-  readonly #broker: Pick<BrokerApi, 'scalableTopics' | 'partitionedTopics'>;
-  readonly #clock: Clock;
-  readonly #name: TopicName;
-  #consumer!: SegmentConsumer;
-  #first: Layout | undefined;
-  /** Of a reader. */
-  #read = new Set<number>();
-  #childIds: ReadonlySet<number> = new Set();
-  #epoch = -1;
+  /** The subscription is being deleted. Attaching to a further segment would create it again there. */
+  isFrozen = false;
+  readonly #parts: RoutingParts;
+  readonly #consumer: SegmentConsumer;
+  readonly #isLate: boolean;
+  readonly #changed: () => void;
+  readonly #watch: Watch;
+  #first: { readonly layout: Layout; readonly incarnation: string } | undefined;
+  #layout: Layout | undefined;
+  #passed = new Set<number>();
+  #drained: ReadonlySet<number> = new Set();
+  #current: readonly TopicName[] = [];
+  #earlyAcks: (EarlyAck & { readonly segmentId: number })[] = [];
+  #rewindsCount = 0;
+  #isSpread = false;
+  #isDue = true;
+  #isStopped = false;
   #waitMs = waitingMs.min;
   #timer: Timer | undefined;
-  #changed: (() => void) | undefined;
 
-  constructor(broker: Pick<BrokerApi, 'scalableTopics' | 'partitionedTopics'>, clock: Clock, name: TopicName) {
-    this.#broker = broker;
-    this.#clock = clock;
-    this.#name = name;
+  /** `isLate`: the topic has appeared, or has become scalable, after the client connected. */
+  constructor(parts: RoutingParts, name: TopicName, consumer: SegmentConsumer, { isLate, changed }: { isLate: boolean; changed(): void }) {
+    this.#parts = parts;
+    this.name = name;
+    this.#consumer = consumer;
+    this.#isLate = isLate;
+    this.#changed = changed;
+    this.#watch = parts.broker.partitionedTopics.watch(name, () => this.recheck());
   }
 
-  /** Call it before {@link list}. */
-  readBy(consumer: SegmentConsumer): void {
-    this.#consumer = consumer;
+  /** As of the last {@link update}. */
+  get current(): readonly TopicName[] {
+    return this.isFrozen ? this.#attached() : this.#current;
   }
 
   /** Call it once the consumer has been admitted to the first segments: the others must keep their messages for it too. */
   async spreadSubscription(): Promise<void> {
     const { subscription, isDurable, initial } = this.#consumer;
-    if (isDurable)
-      await this.#broker.scalableTopics.createSubscription(this.#name, subscription, initial === 'latest' ? 'latest' : 'earliest', this.#first);
+    const start = initial === 'latest' && !this.#isLate ? 'latest' : 'earliest';
+    if (isDurable && !this.#isSpread) await this.#parts.broker.scalableTopics.createSubscription(this.name, subscription, start, this.#first?.layout);
+    this.#isSpread = true;
   }
 
-  /** After a seek, such a segment has to wait for them again. */
-  followsAncestors({ partition }: TopicName): boolean {
-    return this.#isOrderedByBacklog && this.#childIds.has(partition ?? -1);
+  /** The segment delivers again, after a seek or a move. Returns the segments that have to be detached, and wait for their ancestors. */
+  rewound({ partition = -1 }: TopicName, { isSeek }: { isSeek: boolean }): TopicName[] {
+    const layout = this.#layout;
+    if (isSeek) this.#earlyAcks = [];
+    if (layout === undefined || !this.#consumer.isDurable || !this.#isOrdered) return [];
+    const later = descendantsOf(layout, [partition]);
+    // A seek may reach its ancestors after it.
+    if (isSeek && ancestorsOf(layout, [partition]).size > 0) later.add(partition);
+    if (isSeek) this.#passed.clear();
+    for (const id of [partition, ...later]) this.#passed.delete(id);
+    this.#rewindsCount++;
+    this.#current = this.#current.filter((segment) => !later.has(segment.partition ?? -1));
+    if (later.size > 0) this.#isDue = true;
+    return this.#attached().filter((segment) => later.has(segment.partition ?? -1));
   }
 
-  get #isOrderedByBacklog(): boolean {
-    return this.#consumer.isDurable && this.#consumer.type !== 'Shared';
+  /** The client may have messages of a waiting segment from before a move or a reconnection. */
+  keepIfWaiting(segmentId: number, ack: EarlyAck): void {
+    if (this.#drained.has(segmentId) || this.#earlyAcks.length >= earlyAcksMax || !this.#consumer.isDurable) return;
+    const isWaiting =
+      this.#layout?.segments.some((one) => one.segmentId === segmentId) && !this.#attached().some(({ partition }) => partition === segmentId);
+    if (isWaiting) this.#earlyAcks.push({ ...ack, segmentId });
+  }
+
+  takeEarlyAcks({ partition }: TopicName): EarlyAck[] {
+    const own = this.#earlyAcks.filter(({ segmentId }) => segmentId === partition);
+    if (own.length > 0) this.#earlyAcks = this.#earlyAcks.filter(({ segmentId }) => segmentId !== partition);
+    return own;
+  }
+
+  recheck(): void {
+    this.#isDue = true;
+    this.#changed();
+  }
+
+  /** Brings {@link current} up to date. `TOPIC_NOT_FOUND` once the topic is deleted. */
+  async update(): Promise<void> {
+    if (!this.#isDue) return;
+    this.#isDue = false;
+    this.#timer?.cancel();
+    const layout = await this.#readProgress().catch((error: unknown) => {
+      this.#isDue = true;
+      throw error;
+    });
+    const isReadable = new Set(readableSegments(layout, (id) => this.#passed.has(id)).map(({ segmentId }) => segmentId));
+    const undrained = layout.segments.map(({ segmentId }) => segmentId).filter((id) => !this.#drained.has(id));
+    const ids = undrained.filter((id) => !this.#isOrdered || isReadable.has(id) || this.#passed.has(id));
+    const isSame = ids.length === this.#current.length && ids.every((id, at) => id === this.#current[at]?.partition);
+    this.#waitMs = isSame && layout.epoch === this.#layout?.epoch ? Math.min(waitingMs.max, 2 * this.#waitMs) : waitingMs.min;
+    this.#layout = layout;
+    this.#current = ids.map((id) => partitionOf(this.name, id));
+    this.isPartial = ids.length < undrained.length;
+    const mayChange = layout.segments.some(({ segmentId, state }) => state === 'SEALED' && (this.#consumer.isDurable || ids.includes(segmentId)));
+    if (mayChange && !this.#isStopped) this.#timer = this.#parts.clock.after(this.isPartial ? this.#waitMs : drainedCheckMs, () => this.recheck());
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#watch.stop();
+    this.#timer?.cancel();
+  }
+
+  get #isOrdered(): boolean {
+    return !this.#consumer.isDurable || this.#consumer.type !== 'Shared';
+  }
+
+  #attached(): TopicName[] {
+    return this.#consumer.attached().filter((topic) => topic.partition !== undefined && partitionedTopicOf(topic).full === this.name.full);
   }
 
   /** A seek in progress may have rewound a child, and not yet its parent. So the backlogs are read between operations. */
-  async #progress(): Promise<{ layout: Layout; drained: ReadonlySet<number> }> {
-    const { partitionedTopics } = this.#broker;
-    for (const deadlineMs = this.#clock.monoMs() + operationWaitMaxMs; ; await this.#clock.sleep(waitingMs.min)) {
-      const topic = await partitionedTopics.find(this.#name);
+  async #readProgress(): Promise<Layout> {
+    const { broker, clock } = this.#parts;
+    for (const deadlineMs = clock.monoMs() + operationWaitMaxMs; ; await clock.sleep(waitingMs.min)) {
+      const topic = await broker.partitionedTopics.find(this.name);
       const layout = topic?.isDeleting === false ? topic.layout : undefined;
-      if (topic === undefined || layout === undefined) throw topicErrors.NOT_FOUND(this.#name.full);
-      if (this.#first === undefined) this.#begin(layout);
-      const mustWait = this.#isOrderedByBacklog && layout.segments.some(({ state }) => state === 'SEALED') && this.#clock.monoMs() < deadlineMs;
+      if (topic === undefined || layout === undefined || topic.incarnation !== (this.#first ?? topic).incarnation)
+        throw topicErrors.NOT_FOUND(this.name.full);
+      if (this.#first === undefined) this.#begin(layout, topic.incarnation);
+      if (this.#isLate) await this.spreadSubscription();
+      const mustWait = this.#consumer.isDurable && layout.segments.some(({ state }) => state === 'SEALED') && clock.monoMs() < deadlineMs;
       if (mustWait && topic.operationId !== undefined) continue;
-      const drained = await (this.#consumer.isDurable ? this.#drainedIn(layout) : this.#readIn(layout));
-      if (!mustWait || drained.size === 0 || (await partitionedTopics.find(this.#name))?.growthFence === topic.growthFence)
-        return { layout, drained };
+      const rewindsCount = this.#rewindsCount;
+      const { passed, drained } = await this.#progressIn(layout);
+      if (mustWait && passed.size > 0 && (await broker.partitionedTopics.find(this.name))?.growthFence !== topic.growthFence) continue;
+      if (rewindsCount !== this.#rewindsCount) continue;
+      [this.#passed, this.#drained] = [passed, drained];
+      return layout;
     }
-  }
-
-  async list(): Promise<TopicName[]> {
-    const { layout, drained } = await this.#progress();
-    const { type, isDurable } = this.#consumer;
-    this.#childIds = new Set(layout.segments.flatMap(({ segmentId, parentIds }) => (parentIds.length > 0 ? segmentId : [])));
-    const kept = isDurable ? [] : await this.#unacknowledgedOf(drained);
-    const undrained = layout.segments.filter(({ segmentId }) => !drained.has(segmentId));
-    const readable = type === 'Shared' && isDurable ? undrained : readableSegments(layout, (id) => drained.has(id));
-    this.isPartial = readable.length < undrained.length;
-    this.#waitMs = layout.epoch === this.#epoch ? Math.min(waitingMs.max, 2 * this.#waitMs) : waitingMs.min;
-    this.#epoch = layout.epoch;
-    this.#timer?.cancel();
-    if (this.#changed !== undefined && (this.isPartial || kept.length > 0 || (isDurable && layout.segments.some(({ state }) => state === 'SEALED'))))
-      this.#timer = this.#clock.after(this.isPartial ? this.#waitMs : drainedCheckMs, () => this.#changed?.());
-    return [...kept, ...readable.map(({ segmentId }) => partitionOf(this.#name, segmentId))];
-  }
-
-  watch(changed: () => void): Watch {
-    const watch = this.#broker.partitionedTopics.watch(this.#name, changed);
-    this.#changed = changed;
-    return {
-      stop: () => {
-        watch.stop();
-        this.#timer?.cancel();
-        this.#changed = undefined;
-      },
-    };
   }
 
   /** A reader has finished the ancestors of every segment that it has begun, and needs all of their descendants. */
-  #begin(layout: Layout): void {
+  #begin(layout: Layout, incarnation: string): void {
     const { initial, startedIds } = this.#consumer;
-    const begun = new Set(startedIds);
-    this.#first = layout;
-    const following = new Set(begun);
-    for (const { segmentId, parentIds } of layout.segments) if (parentIds.some((id) => following.has(id))) following.add(segmentId);
-    for (const { segmentId, parentIds, state } of layout.segments.toReversed()) {
-      if (initial === 'latest' && state === 'SEALED' && !following.has(segmentId)) this.#read.add(segmentId);
-      if (begun.has(segmentId) || this.#read.has(segmentId)) for (const id of parentIds) this.#read.add(id);
-    }
+    this.#first = { layout, incarnation };
+    if (this.#isLate) return;
+    const following = descendantsOf(layout, startedIds);
+    const isSkipped = ({ segmentId, state }: Layout['segments'][number]): boolean =>
+      initial === 'latest' && state === 'SEALED' && !following.has(segmentId) && !startedIds.includes(segmentId);
+    const skipped = layout.segments.filter(isSkipped).map(({ segmentId }) => segmentId);
+    this.#drained = new Set([...skipped, ...ancestorsOf(layout, [...startedIds, ...skipped])]);
   }
 
-  async #readIn(layout: Layout): Promise<ReadonlySet<number>> {
-    this.#read = new Set(layout.segments.flatMap(({ segmentId }) => (this.#read.has(segmentId) ? segmentId : [])));
-    const sealed = readableSegments(layout, (id) => this.#read.has(id)).filter(({ state }) => state === 'SEALED');
-    await forEachOf(sealed, callsAtOnceMax, async ({ segmentId }) => {
-      if (await this.#consumer.hasRead(partitionOf(this.#name, segmentId))) this.#read.add(segmentId);
-    });
-    return this.#read;
-  }
-
-  async #unacknowledgedOf(segmentIds: Iterable<number>): Promise<TopicName[]> {
-    const segments: TopicName[] = [];
-    await forEachOf(segmentIds, callsAtOnceMax, async (id) => {
-      const segment = partitionOf(this.#name, id);
-      if (await this.#consumer.hasUnacknowledged(segment)) segments.push(segment);
-    });
-    return segments;
-  }
-
-  /** A segment without the subscription counts as drained only if the subscription starts behind it. */
-  async #drainedIn(layout: Layout): Promise<ReadonlySet<number>> {
-    const { subscription, type } = this.#consumer;
-    const drained = new Set<number>();
-    const inspected = new Set<number>();
+  async #progressIn(layout: Layout): Promise<{ passed: Set<number>; drained: Set<number> }> {
+    const [passed, drained, inspected] = [new Set<number>(), new Set<number>(), new Set<number>()];
     for (;;) {
-      const candidates = type === 'Shared' ? layout.segments : readableSegments(layout, (id) => drained.has(id));
+      const candidates = this.#isOrdered ? readableSegments(layout, (id) => passed.has(id)) : layout.segments;
       const sealed = candidates.filter(({ segmentId, state }) => state === 'SEALED' && !inspected.has(segmentId) && inspected.add(segmentId));
-      if (sealed.length === 0) return drained;
+      if (sealed.length === 0) return { passed, drained };
       await forEachOf(sealed, callsAtOnceMax, async ({ segmentId }) => {
-        const report = await this.#broker.scalableTopics
-          .call(partitionOf(this.#name, segmentId), 'inspect', {})
-          .catch((error: unknown) => (topicErrors.NOT_FOUND.is(error) ? undefined : Promise.reject(error)));
-        const backlog = report?.subscriptions.find(({ name }) => name === subscription)?.backlog;
-        const isPruned = report === undefined;
-        if (isPruned || (backlog === undefined ? this.#read.has(segmentId) : backlog === 0 && report.isTerminated)) drained.add(segmentId);
+        const state = await (this.#consumer.isDurable ? this.#durableState(segmentId) : this.#nonDurableState(segmentId));
+        if (state !== 'unread') passed.add(segmentId);
+        if (state === 'drained') drained.add(segmentId);
       });
     }
+  }
+
+  /** A segment without the subscription is drained only if the subscription starts behind it, or has been deleted since. */
+  async #durableState(segmentId: number): Promise<'unread' | 'passed' | 'drained'> {
+    const report = await this.#parts.broker.scalableTopics
+      .call(partitionOf(this.name, segmentId), 'inspect', {})
+      .catch((error: unknown) => (topicErrors.NOT_FOUND.is(error) ? undefined : Promise.reject(error)));
+    const { backlog, hasConsumers } = report?.subscriptions.find(({ name }) => name === this.#consumer.subscription) ?? {};
+    const isPruned = report === undefined;
+    const isDrained = isPruned || (backlog === undefined ? this.#drained.has(segmentId) : backlog === 0 && report.isTerminated);
+    // A newcomer must be admitted beside the consumers that have not moved on yet.
+    if (isDrained) return hasConsumers && this.#layout === undefined ? 'passed' : 'drained';
+    // A seek has brought it back.
+    if (this.#drained.has(segmentId)) this.#passed.delete(segmentId);
+    return this.#isOrdered && (await this.#hasPassed(segmentId)) ? 'passed' : 'unread';
+  }
+
+  async #nonDurableState(segmentId: number): Promise<'unread' | 'passed' | 'drained'> {
+    if (this.#drained.has(segmentId)) return 'drained';
+    if (!(await this.#hasPassed(segmentId))) return 'unread';
+    const { isReader, confirms } = this.#consumer;
+    return isReader || ((await confirms(partitionOf(this.name, segmentId), 'isDrained')) ?? true) ? 'drained' : 'passed';
+  }
+
+  async #hasPassed(segmentId: number): Promise<boolean> {
+    const question = this.#parts.broker.features.supports('topicWideDecisions') ? 'hasReceivedAll' : 'isEndOfTopic';
+    return this.#passed.has(segmentId) || (await this.#consumer.confirms(partitionOf(this.name, segmentId), question)) === true;
   }
 }

@@ -3,10 +3,10 @@ import { type EntryId, type LedgerId, MessageEncoder, noEntry, partitionOf } fro
 import { DaybookError, forEachOf, type Random, type Timer } from '@daybook/runtime';
 import { factsIn } from '../../common/contract/call-forms.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import { scalableErrors } from '../../common/contract/scalable-topics.js';
-import { activeSegments } from '../../common/contract/segment-layout.js';
+import { activeSegments, isConverting } from '../../common/contract/segment-layout.js';
 import type { MessageFacts } from '../../common/contract/topic.js';
 import { LocalProducer } from './local-producer.js';
+import type { RoutingParameters } from './partition-router.js';
 import { type Partition, type ProducerClient, RoutedProducer } from './routed-producer.js';
 import type { Opening, RoutesOptions, Spread } from './routes.js';
 import { SegmentRouter, sequenceBlockSize } from './segment-router.js';
@@ -50,9 +50,14 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
   #refused: Publish<Tag>[] = [];
   #watch: Watch | undefined;
   #deadline: Timer | undefined;
-  #whenAnswered: (() => void) | undefined;
+  #wake: (() => void) | undefined;
   #nextSerial = 0;
-  #lastSequenceId = -1n;
+  /** Undefined until the first message. */
+  #lastSequenceId: bigint | undefined;
+  /** Of an exclusive producer, once it has access. */
+  #epoch: number | undefined;
+  #isAdmitted = false;
+  #isTerminated = false;
   /** Higher sequence ids are new in every segment. */
   #knownSequenceIdMax = -1n;
   #isRefreshing = true;
@@ -64,32 +69,27 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
     options: RoutesOptions & { readonly random: Pick<Random, 'u32'> },
     request: ProducerRequest,
     client: ProducerClient<Tag>,
-    isRoundRobin = false,
+    routing: RoutingParameters,
   ) {
     this.#options = options;
     this.#request = request;
     this.#client = client;
-    this.#router = new SegmentRouter(
-      options.broker.scalableTopics,
-      options.topic,
-      { producerName: request.producerName, isRoundRobin },
-      options.random.u32(),
-    );
+    this.#router = new SegmentRouter(options.broker, options.topic, routing, options.random.u32());
   }
 
   async open(how: Opening): Promise<undefined> {
     const { broker, topic, clock } = this.#options;
-    const { accessMode = 'Shared', initialSequenceId } = this.#request;
-    if (accessMode !== 'Shared') throw scalableErrors.NOT_APPLICABLE(`accessMode=${accessMode}`, topic.full);
     this.#watch = broker.partitionedTopics.watch(topic, () => this.#changed());
     try {
-      for (const deadlineMs = clock.monoMs() + how.patienceMs; !(await this.#follow(how)); await clock.sleep(retryMs))
-        if (clock.monoMs() > deadlineMs || how.isOver?.()) throw topicErrors.UNAVAILABLE(topic.full, 'a split or merge has not finished');
+      // Such a client waits with an open socket.
+      if (this.#request.accessMode === 'WaitForExclusive') [this.#isSwitching, this.#isChanged] = [true, true];
+      else
+        for (const deadlineMs = clock.monoMs() + how.patienceMs; !(await this.#follow(how)); await clock.sleep(retryMs))
+          if (clock.monoMs() > deadlineMs || how.isOver?.()) throw topicErrors.UNAVAILABLE(topic.full, 'a split or merge has not finished');
     } catch (error) {
       this.close();
       throw error;
     }
-    this.#lastSequenceId = initialSequenceId ?? this.#knownSequenceIdMax;
     void this.#refresh();
     return undefined;
   }
@@ -114,7 +114,7 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
     return bytes;
   }
 
-  nextSequenceId(own = this.#lastSequenceId + 1n): bigint {
+  nextSequenceId(own = (this.#lastSequenceId ?? this.#request.initialSequenceId ?? this.#knownSequenceIdMax) + 1n): bigint {
     this.#lastSequenceId = own;
     return own;
   }
@@ -139,7 +139,7 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
     this.#watch?.stop();
     this.#deadline?.cancel();
     for (const { producer } of this.#members.values()) producer.close();
-    this.#whenAnswered?.();
+    this.#wake?.();
   }
 
   #route(entry: Uint8Array, facts: MessageFacts, publish: Publish<Tag>): void {
@@ -147,7 +147,7 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
     const router = this.#router;
     const hash = router.hashOf(facts.partitionKey, facts.sequenceId);
     const segmentId = router.segmentIdOf(hash);
-    if (router.isInSealedSegment(hash, facts.highestSequenceId ?? facts.sequenceId))
+    if (router.isInSealedSegment(hash, facts.partitionKey, facts.highestSequenceId ?? facts.sequenceId))
       return void this.#client.stored(publish.tag, -1 as LedgerId, noEntry, segmentId);
     const member = this.#members.get(segmentId) as Member<Tag>;
     const { producer } = member.producer.partition(0);
@@ -161,6 +161,7 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
 
   #changed(): void {
     this.#isChanged = true;
+    this.#wake?.();
     if (!this.#isRefreshing) void this.#refresh();
   }
 
@@ -173,6 +174,7 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
         if (await this.#follow({ create: false, patienceMs })) continue;
       } catch (error) {
         if (topicErrors.NOT_FOUND.is(error)) return void this.#end(topicDeleted(topic));
+        if (topicErrors.PRODUCER_FENCED.is(error)) return void this.#end({ kind: 'fenced', reason: (error as Error).message });
         // Without a change, the segments go on serving while the metadata cannot be read.
         if (this.#isSwitching || !(error instanceof DaybookError))
           return void this.#end({ kind: 'serviceRestart', reason: (error as Error).message });
@@ -186,26 +188,25 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
   /** Attaches to the active segments of the stored layout. False if one of them is already being sealed. */
   async #follow(how: Opening): Promise<boolean> {
     const layout = await this.#options.broker.scalableTopics.layoutOf(this.#options.topic);
+    if (isConverting(layout)) return false;
     const wanted = activeSegments(layout).map(({ segmentId }) => segmentId);
+    if (layout.isTerminated) return this.#terminated(wanted);
     const leaving = [...this.#members].filter(([id]) => !wanted.includes(id));
     const missing = wanted.filter((id) => !this.#members.has(id));
     this.#isSwitching ||= missing.length > 0;
     for (const [id, { ending }] of this.#members)
       if (ending !== undefined && wanted.includes(id) && !layout.pending?.parentIds.includes(id)) this.#end(ending);
     if (!this.#isSwitching || this.#isClosed) return true;
-    this.#startDeadline();
-    while (!this.#isClosed && leaving.some(([, { inFlightCount }]) => inFlightCount > 0))
-      await new Promise<void>((resolve) => {
-        this.#whenAnswered = resolve;
-      });
+    if (this.#isAdmitted || this.#request.accessMode !== 'WaitForExclusive') this.#startDeadline();
+    await this.#until(() => leaving.every(([, { inFlightCount }]) => inFlightCount === 0));
     for (const [id, { producer }] of leaving) if (this.#members.delete(id)) producer.close();
-    const outcomes = await Promise.allSettled([this.#attachAll(missing, how), this.#router.follow(layout)]);
+    const outcomes = await Promise.allSettled([this.#attachAll(missing, wanted[0], how), this.#router.follow(layout)]);
     const failure = outcomes.find((outcome) => outcome.status === 'rejected');
     if (failure !== undefined) return topicErrors.TERMINATED.is(failure.reason) ? false : Promise.reject(failure.reason);
     // A producer that has moved meanwhile cannot take the refused entries yet.
     if (this.#isClosed || [...this.#members.values()].some(({ producer }) => !producer.isAttached)) return false;
     if (this.#router.sealedSequenceIdMax > this.#knownSequenceIdMax) this.#knownSequenceIdMax = this.#router.sealedSequenceIdMax;
-    this.#isSwitching = false;
+    [this.#isSwitching, this.#isAdmitted] = [false, true];
     this.#deadline?.cancel();
     this.#deadline = undefined;
     for (const publish of this.#refused.splice(0).sort((a, b) => a.serial - b.serial))
@@ -214,20 +215,45 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
     return true;
   }
 
-  /** The first segment names a producer that has no name. */
-  async #attachAll(segmentIds: readonly number[], how: Opening): Promise<void> {
-    const rest = [...segmentIds];
-    if (this.producerName === '' && rest.length > 0) await this.#attach(rest.shift() as number, how);
+  /** The refused entries have nowhere to go. */
+  #terminated(activeIds: readonly number[]): true {
+    const error = topicErrors.TERMINATED(this.#options.topic.full);
+    if (activeIds.some((id) => !this.#members.has(id))) throw error;
+    this.#isTerminated = true;
+    this.#deadline?.cancel();
+    for (const { tag } of this.#refused.splice(0).sort((a, b) => a.serial - b.serial)) this.#client.failed(tag, error);
+    for (const { ending } of this.#members.values()) if (ending !== undefined) this.#end(ending);
+    this.#client.resume();
+    return true;
+  }
+
+  async #until(isDone: () => boolean): Promise<void> {
+    while (!this.#isClosed && !isDone())
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+  }
+
+  /** The first active segment names a producer that has no name, and is the lock of exclusive producers. */
+  async #attachAll(segmentIds: readonly number[], firstId: number | undefined, how: Opening): Promise<void> {
+    const isFirstAlone = segmentIds[0] === firstId && (this.producerName === '' || (this.#request.accessMode ?? 'Shared') !== 'Shared');
+    if (isFirstAlone) await this.#attach(firstId as number, how, { isLock: true });
+    const rest = segmentIds.slice(Number(isFirstAlone));
     const failures: unknown[] = [];
-    await forEachOf(rest, attachingAtOnceMax, (id) => this.#attach(id, how).catch((error: unknown) => void failures.push(error)));
+    await forEachOf(rest, attachingAtOnceMax, (id) => this.#attach(id, how, { isLock: false }).catch((error: unknown) => void failures.push(error)));
     if (failures.length > 0) throw failures[0];
   }
 
-  async #attach(segmentId: number, how: Opening): Promise<void> {
+  async #attach(segmentId: number, how: Opening, { isLock }: { isLock: boolean }): Promise<void> {
     const topic = partitionOf(this.#options.topic, segmentId);
     const topics = { isOpen: false, list: async () => [topic], watch: () => ({ stop: () => {} }) };
     const spread = { ...(this.#options.spread as Spread), topics };
-    const request = { ...this.#request, initialSequenceId: undefined, isAdmitted: !how.create };
+    const request = {
+      ...this.#request,
+      initialSequenceId: undefined,
+      isAdmitted: this.#isAdmitted,
+      topicEpoch: isLock ? (this.#epoch ?? this.#client.previousEpoch?.(0)) : undefined,
+    };
     const member: Member<Tag> = {
       producer: new RoutedProducer(
         { ...this.#options, topic, spread },
@@ -238,9 +264,14 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
       ending: undefined,
     };
     await member.producer.open(how);
+    await this.#untilGranted(segmentId, member);
     if (this.#isClosed) return void member.producer.close();
     this.#members.set(segmentId, member);
     const partition = member.producer.partition(0);
+    if (isLock && partition.producer.topicEpoch !== this.#epoch) {
+      this.#epoch = partition.producer.topicEpoch;
+      this.#client.attached?.([this.#epoch]);
+    }
     const known = partition.nextSequenceId() - 1n;
     if (known > this.#knownSequenceIdMax) this.#knownSequenceIdMax = known;
     if (this.producerName !== '') return;
@@ -249,9 +280,29 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
     this.#request = { ...this.#request, producerName: this.producerName };
   }
 
+  /** A producer may wait for exclusive access for longer than its segment lives. It then rejects with `TOPIC_TERMINATED`. */
+  async #untilGranted(segmentId: number, member: Member<Tag>): Promise<void> {
+    const { broker, topic } = this.#options;
+    if (member.producer.isAttached) return;
+    try {
+      while (!this.#isClosed && !member.producer.isAttached) {
+        await this.#until(() => member.producer.isAttached || member.ending !== undefined || this.#isChanged);
+        this.#isChanged = false;
+        const layout = await broker.scalableTopics.layoutOf(topic);
+        this.#isChanged ||= member.producer.isAttached;
+        const isActive = activeSegments(layout).some((one) => one.segmentId === segmentId) && !layout.pending?.parentIds.includes(segmentId);
+        if (!isActive || layout.isTerminated) throw topicErrors.TERMINATED(topic.full);
+        if (member.ending !== undefined) this.#end(member.ending);
+      }
+    } catch (error) {
+      member.producer.close();
+      throw error;
+    }
+  }
+
   #clientFor(memberOf: () => Member<Tag>): ProducerClient<Publish<Tag>> {
     const client = this.#client;
-    const answered = (): void => void (--memberOf().inFlightCount === 0 && this.#whenAnswered?.());
+    const answered = (): void => void (--memberOf().inFlightCount === 0 && this.#wake?.());
     return {
       get needsOrder() {
         return client.needsOrder;
@@ -261,13 +312,16 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
         answered();
       },
       failed: (publish, error) => {
-        if (topicErrors.TERMINATED.is(error) && publish.entry !== undefined) {
+        if (topicErrors.TERMINATED.is(error) && publish.entry !== undefined && !this.#isTerminated) {
           this.#refused.push(publish);
           this.#startDeadline();
         } else client.failed(publish.tag, error);
         answered();
       },
-      resume: () => client.resume(),
+      resume: () => {
+        this.#wake?.();
+        client.resume();
+      },
       ended: (ending) => {
         // The outcome of publishes in flight is unknown, so the client has to resend them.
         if (memberOf().inFlightCount > 0) return void this.#end(ending);

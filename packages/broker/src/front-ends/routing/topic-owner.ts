@@ -85,9 +85,9 @@ export interface PartitionConsumer
 
 /**
  * `isCaughtUp`: whether everything that the topic had when the consumer attached is acknowledged. `isDrained`: the same for
- * what it has now; owners of release 0.3.0 take it for `isCaughtUp`.
+ * what it has now; owners of release 0.3.0 take it for `isCaughtUp`. `hasReceivedAll` needs feature level 5.
  */
-export type Question = 'isEndOfTopic' | 'isCaughtUp' | 'isDrained';
+export type Question = 'isEndOfTopic' | 'isCaughtUp' | 'isDrained' | 'hasReceivedAll';
 
 export interface ConsumerListener {
   readonly isWritable: boolean;

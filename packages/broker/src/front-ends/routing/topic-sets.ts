@@ -1,17 +1,14 @@
 import type { Watch } from '@daybook/metadata';
 import { parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
-import type { Clock } from '@daybook/runtime';
 import { inSlices, mapInSteps } from '@daybook/runtime/internal';
 import type { BrokerApi, Growth } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import { scalableErrors } from '../../common/contract/scalable-topics.js';
 import { sortedNames, type TopicGroup } from '../../common/contract/topic-groups.js';
 import { allOf } from '../../common/contract/watches.js';
 import type { Work } from '../../common/contract/work.js';
 import { hasDeadLetterName } from '../../common/payloads/letter-format.js';
 import { Refused } from '../shared/error-mapping.js';
 import { matchingTopics } from '../shared/topic-pattern.js';
-import { SegmentSet } from './segment-set.js';
 
 type Source = Pick<BrokerApi, 'partitionedTopics' | 'topics'>;
 
@@ -23,8 +20,7 @@ export interface TopicSet {
   readonly isMultiTopic?: boolean;
   /** For one partitioned topic, as of the last `list`. */
   growths?: readonly Growth[];
-  /** For a scalable topic. A topic that its list no longer has is left. */
-  readonly segments?: SegmentSet;
+  /** A scalable topic is listed by its own name, with `isScalable`. */
   list(): Promise<readonly TopicName[]>;
   /** Calls when the list may have changed. */
   watch(changed: () => void): Watch;
@@ -35,11 +31,6 @@ export interface TopicSelection {
   /** These topics instead, or those that `topic` matches as a pattern. */
   readonly several?: readonly TopicName[] | 'pattern';
   readonly deadLetterTopic: TopicName | undefined;
-}
-
-export function segmentsOf(broker: BrokerApi, clock: Clock, name: TopicName): TopicSet {
-  const segments = new SegmentSet(broker, clock, name);
-  return { isOpen: false, segments, list: () => segments.list(), watch: (changed) => segments.watch(changed) };
 }
 
 /** Undefined for a single plain topic. */
@@ -71,7 +62,7 @@ async function partitionsOf(broker: Source, name: TopicName): Promise<TopicSet |
   return partitions;
 }
 
-function named(broker: Source, names: readonly TopicName[]): TopicSet {
+export function named(broker: Source, names: readonly TopicName[]): TopicSet {
   const { partitionedTopics } = broker;
   let isBeginning = true;
   return {
@@ -104,14 +95,18 @@ function matching({ topics, partitionedTopics }: Source, { namespaceName, local 
     return growthWatches.size > size;
   };
   function* namesOf(groups: readonly TopicGroup[]): Generator<void, TopicName[]> {
-    return yield* mapInSteps(yield* sortedNames(groups), 500, (full) => parseTopicName(full));
+    const names = yield* sortedNames(groups.filter(({ layout }) => layout === undefined));
+    const scalable = groups.flatMap(({ name, layout }) => (layout === undefined ? [] : { ...name, isScalable: true as const }));
+    return (yield* mapInSteps(names, 500, (full) => parseTopicName(full))).concat(scalable);
   }
   const list = async (): Promise<TopicName[]> => {
     const { groups, names } = await topics.withGroups(namespaceName, async (all, work) => {
-      const groups = (await matched(work, local, all)).filter(({ name, layout }) => !isExcluded(name) && layout === undefined);
+      const groups = (await matched(work, local, all)).filter(({ name }) => !isExcluded(name));
       return { groups, names: await inSlices(work.clock, work.owner, namesOf(groups)) };
     });
-    return watchGrowth(new Set(groups.filter(({ partitions }) => partitions > 0).map(({ name }) => name.full))) ? list() : names;
+    return watchGrowth(new Set(groups.flatMap(({ name, partitions, layout }) => (partitions > 0 && layout === undefined ? name.full : []))))
+      ? list()
+      : names;
   };
   return {
     isOpen: true,
@@ -139,8 +134,8 @@ async function matched(work: Work, pattern: string, groups: readonly TopicGroup[
 /** Its partitions, or itself: one that is missing at the beginning is made, and later it was deleted. */
 async function partsOf({ partitionedTopics, topics }: Source, name: TopicName, isBeginning: boolean): Promise<TopicName[]> {
   const found = name.partition === undefined ? await partitionedTopics.find(name) : undefined;
-  if (found?.layout !== undefined || name.isScalable) throw scalableErrors.NOT_APPLICABLE('Consuming together with other topics', name.full);
   if (found?.isDeleting && isBeginning) throw topicErrors.NOT_FOUND(name.full);
+  if (found?.layout !== undefined && !found.isDeleting) return [{ ...name, isScalable: true }];
   if (found === undefined) return isBeginning || (await topics.exists(name)) ? [name] : [];
   return found.isDeleting ? [] : Array.from({ length: found.partitions }, (_, index) => partitionOf(name, index));
 }

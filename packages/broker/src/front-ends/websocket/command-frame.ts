@@ -6,7 +6,7 @@ import { type ClientMessageId, type ParsedMessageId, parseMessageId, scanClientM
 
 /** What a consumer's or reader's client asks for. */
 export type Command =
-  | { kind: 'acknowledge' | 'acknowledge-up-to'; ids: readonly ClientMessageId[] }
+  | { kind: 'acknowledge' | 'acknowledge-up-to'; ids: readonly ClientMessageId[]; isPartitionOnly?: true }
   /** Without a delay: that of the consumer. */
   | { kind: 'negative-acknowledge'; ids: readonly ClientMessageId[]; delayMs?: number }
   | { kind: 'acknowledge-in-transaction'; id: string; ids: readonly ClientMessageId[]; isCumulative: boolean; context: string | undefined }
@@ -114,6 +114,7 @@ function withPositions(kind: 'acknowledge' | 'acknowledge-up-to' | 'negative-ack
 function acknowledgement(kind: 'acknowledge' | 'acknowledge-up-to', members: Map<string, LiteralJson>): Command {
   const command = withPositions(kind, members);
   const id = members.get('txnId') ?? null;
+  if (id === null && command.kind === 'acknowledge-up-to' && members.get('isPartitionOnly') === true) return { ...command, isPartitionOnly: true };
   if (id === null || command.kind === 'malformed') return command;
   const context = members.get('context') ?? undefined;
   if (typeof id !== 'string' || (context !== undefined && typeof context !== 'string')) return malformed('txnId and context must be strings');

@@ -144,7 +144,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         consumer.acknowledge(command.ids);
         break;
       case 'acknowledge-up-to':
-        this.#acknowledgeUpTo(command.ids);
+        this.#acknowledgeUpTo(command.ids, command.isPartitionOnly === true);
         break;
       case 'acknowledge-in-transaction':
         this.#responder ??= new Responder(this.#options);
@@ -194,9 +194,9 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     this.#consumer.permit(count);
   }
 
-  #acknowledgeUpTo(ids: readonly MessageIds[]): void {
+  #acknowledgeUpTo(ids: readonly MessageIds[], isPartitionOnly: boolean): void {
     try {
-      this.#consumer.acknowledge(ids, { isCumulative: true });
+      this.#consumer.acknowledge(ids, { isCumulative: true, isPartitionOnly });
     } catch (error) {
       this.#commandFailed('acknowledgeCumulative', error);
     }

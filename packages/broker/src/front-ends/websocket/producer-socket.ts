@@ -51,8 +51,8 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     this.#options = options;
     this.#session = session;
     const request = { producerName, initialSequenceId, accessMode, sendTimeoutMs, ...format, caller: session.caller };
-    const isScalable = spread?.topics.segments !== undefined;
-    this.#producer = isScalable ? new SegmentedProducer(options, request, this, parameters.isRoundRobin) : new RoutedProducer(options, request, this);
+    const isScalable = spread?.isScalable === true;
+    this.#producer = isScalable ? new SegmentedProducer(options, request, this, parameters) : new RoutedProducer(options, request, this);
     this.#router = spread && !isScalable ? new PartitionRouter(parameters, random, spread.topics) : undefined;
   }
 

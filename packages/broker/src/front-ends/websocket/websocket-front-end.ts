@@ -18,7 +18,7 @@ import { PeerOwner } from '../routing/peers/peer-owner.js';
 import type { Peers } from '../routing/peers/peers.js';
 import type { Opening } from '../routing/routes.js';
 import type { TopicOwner } from '../routing/topic-owner.js';
-import { segmentsOf, topicSetOf } from '../routing/topic-sets.js';
+import { topicSetOf } from '../routing/topic-sets.js';
 import type { Access } from '../shared/access.js';
 import type { ClientConnections, ConnectionUse } from '../shared/client-connections.js';
 import { closeCodes } from '../shared/close-codes.js';
@@ -247,8 +247,9 @@ export class WebSocketFrontEnd implements SessionHost {
     const { caller } = parts.session;
     const deadLetterTopic = asked.kind === 'consumer' ? asked.parameters.deadLetters?.topic : undefined;
     const isScalable = asked.several === undefined && (await layoutForClient(broker, asked.topic, caller)) !== undefined;
-    const topics = isScalable ? segmentsOf(broker, this.clock, asked.topic) : await topicSetOf(broker, { ...asked, deadLetterTopic });
-    const spread = topics && { topics, ownerAt: (brokerId: string) => this.#ownerAt(brokerId, admitted, caller) };
+    for (const name of Array.isArray(asked.several) ? asked.several : []) if (name.isScalable) await layoutForClient(broker, name, caller);
+    const topics = await topicSetOf(broker, { ...asked, deadLetterTopic });
+    const spread = topics && { topics, isScalable, ownerAt: (brokerId: string) => this.#ownerAt(brokerId, admitted, caller) };
     const opening = { create: true, patienceMs: limits.handshakeMs, isOver: () => !socket.readable || this.#isClosing };
     // A plain topic may need forwarding before the upgrade. It has no use for the positions of many partitions anyway.
     if (spread !== undefined && isResuming(admitted)) return this.#resuming({ ...parts, spread }, admitted, opening);

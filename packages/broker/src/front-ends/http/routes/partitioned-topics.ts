@@ -5,7 +5,6 @@ import { topicErrors } from '../../../common/contract/errors.js';
 import { requesterOf } from '../../compatibility/rest-calls.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { checkClassicTopic, lookUpPartitions } from '../../shared/lookups.js';
-import { refuseOnScalable } from '../../shared/scalable-for-client.js';
 import { type Answer, jsonAnswer, noContent, Unreadable } from '../answer.js';
 import { partitionedStats, partitionsInfo } from '../answer-schemas.js';
 import type { Call } from '../call.js';
@@ -104,11 +103,11 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
 }
 
 async function terminatePartitioned(call: Call, context: RouteContext): Promise<Answer> {
-  await refuseOnScalable(context.broker, call.topic(), 'Termination');
   const refusal = 'Termination of a non-partitioned topic is not allowed using partitioned-terminate, please use terminate commands';
   if ((await partitionsOf(context, call.topic())).length === 0) throw new Refused(405, refusal);
   const positions = await context.broker.admin.apply(call.topic(), { kind: 'terminate' }, requesterOf(context, call));
-  return jsonAnswer({ ...positions.map(lastMessageId) });
+  const partitions = await partitionsOf(context, call.topic());
+  return jsonAnswer(Object.fromEntries(positions.map((position, at) => [partitions[at]?.partition ?? at, lastMessageId(position)])));
 }
 
 function addPartitionedStats(routes: Routes, context: RouteContext): void {

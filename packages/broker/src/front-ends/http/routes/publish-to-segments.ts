@@ -1,6 +1,7 @@
 import { partitionOf, type TopicName } from '@daybook/proto';
 import { topicErrors } from '../../../common/contract/errors.js';
 import type { Layout } from '../../../common/contract/scalable-topics.js';
+import { isConverting } from '../../../common/contract/segment-layout.js';
 import { SegmentRouter } from '../../routing/segment-router.js';
 import type { GivenMessage, GivenMessages } from '../given-messages.js';
 import type { PublishAnswer, PublishResult } from '../message-publisher.js';
@@ -18,7 +19,12 @@ export async function publishToSegments(
   { name, layout: first, turn }: { name: TopicName; layout: Layout; turn: number },
   body: GivenMessages,
 ): Promise<PublishAnswer> {
-  const router = new SegmentRouter(broker.scalableTopics, name, { producerName: body.producerName || undefined, isRoundRobin: true }, turn);
+  const router = new SegmentRouter(
+    broker,
+    name,
+    { producerName: body.producerName || undefined, isRoundRobin: true, hashingScheme: 'JavaStringHash' },
+    turn,
+  );
   const results: PublishResult[] = [];
   let schemaVersion = -1;
   let sequenceId: bigint | undefined;
@@ -28,13 +34,19 @@ export async function publishToSegments(
     const message: GivenMessage = given.sequenceId == null && sequenceId !== undefined ? { ...given, sequenceId } : given;
     return { place, message, sequenceId, hash: router.hashOf(given.key?.toString(), sequenceId) };
   });
+  let errorMsg = 'a split or merge has not finished: send it again';
   const deadlineMs = clock.monoMs() + patienceMs;
   for (let layout = first; waiting.length > 0 && clock.monoMs() < deadlineMs; ) {
+    if (layout.isTerminated && waiting.length === body.messages.length) throw topicErrors.TERMINATED(name.full);
+    if (layout.isTerminated) {
+      errorMsg = topicErrors.TERMINATED(name.full).message;
+      break;
+    }
     await router.follow(layout);
     const parts = new Map<number, typeof waiting>();
-    for (const one of waiting) {
+    for (const one of isConverting(layout) ? [] : waiting) {
       const segmentId = router.segmentIdOf(one.hash);
-      if (one.sequenceId !== undefined && router.isInSealedSegment(one.hash, one.sequenceId))
+      if (one.sequenceId !== undefined && router.isInSealedSegment(one.hash, one.message.key?.toString(), one.sequenceId))
         results[one.place] = { messageId: `-1:-1:${segmentId}`, errorCode: 0, schemaVersion };
       else if (parts.get(segmentId)?.push(one) === undefined) parts.set(segmentId, [one]);
     }
@@ -50,11 +62,11 @@ export async function publishToSegments(
     });
     await Promise.all(publishing);
     waiting = waiting.filter(({ place }) => results[place] === undefined);
-    for (const { epoch } = layout; waiting.length > 0 && layout.epoch === epoch && clock.monoMs() < deadlineMs; ) {
+    for (const { epoch } = layout; waiting.length > 0 && layout.epoch === epoch && !layout.isTerminated && clock.monoMs() < deadlineMs; ) {
       await clock.sleep(retryMs);
       layout = await broker.scalableTopics.layoutOf(name);
     }
   }
-  for (const { place } of waiting) results[place] = { errorCode: 1, errorMsg: 'a split or merge has not finished: send it again', schemaVersion };
+  for (const { place } of waiting) results[place] = { errorCode: 1, errorMsg, schemaVersion };
   return { messagePublishResults: results, schemaVersion };
 }

@@ -6,7 +6,7 @@ import type { Action } from '../../../common/contract/admin-calls.js';
 import { topicErrors } from '../../../common/contract/errors.js';
 import type { Layout, LayoutChange } from '../../../common/contract/scalable-topics.js';
 import { managedKey } from '../../../common/contract/scalable-topics.js';
-import { activeSegments, bucketSplits, segmentOf } from '../../../common/contract/segment-layout.js';
+import { activeSegments, bucketSplits, isConverting, segmentOf } from '../../../common/contract/segment-layout.js';
 import type { TopicStats } from '../../../common/contract/topic-stats.js';
 import { requesterOf } from '../../compatibility/rest-calls.js';
 import { Refused } from '../../shared/error-mapping.js';
@@ -125,8 +125,7 @@ function addMigrationRoute(routes: Routes, context: RouteContext): void {
     if (topic === undefined && (await broker.topics.exists(name)))
       throw new Refused(412, `Only a partitioned topic can be migrated, and ${name.full} is not one`);
     // An interrupted migration can be repeated.
-    if (topic?.layout?.segments.some(({ isLegacy, state }) => isLegacy && state === 'ACTIVE') === false)
-      throw new Refused(409, `${scalableNameOf(name)} is already a scalable topic`);
+    if (topic?.layout !== undefined && !isConverting(topic.layout)) throw new Refused(409, `${scalableNameOf(name)} is already a scalable topic`);
     const partitions = call.flag('force') ? [] : await askEach(context, call, 'stats', new Refused(404, 'Topic not found'));
     if (partitions.some(({ answer }) => hasClassicClients(answer as unknown as TopicStats)))
       throw new Refused(409, `Classic Pulsar clients are connected to ${name.full}, and cannot follow a layout: close them, or use force`);

@@ -97,9 +97,10 @@ function addTopicActs(routes: Routes, context: RouteContext): void {
       const name = call.topic();
       if (name.domain === 'non-persistent') throw new Refused(406, 'Need to provide a persistent topic name');
       if (isSystemTopic(name)) throw new Refused(405, 'Termination of a system topic is not allowed');
-      await refuseOnScalable(broker, name, 'Termination');
-      if ((await partitionsOf(context, name)).length > 0) throw new Refused(405, 'Termination of a partitioned topic is not allowed');
-      const [last] = await broker.admin.apply(name, { kind: 'terminate' }, requesterOf(context, call));
+      if (name.partition !== undefined) await refuseOnScalable(broker, name, 'Terminating one segment');
+      const divided = name.partition === undefined ? await broker.partitionedTopics.find(name) : undefined;
+      if (divided?.isDeleting === false && divided.layout === undefined) throw new Refused(405, 'Termination of a partitioned topic is not allowed');
+      const last = (await broker.admin.apply(name, { kind: 'terminate' }, requesterOf(context, call))).at(-1);
       return jsonAnswer(lastMessageId(last));
     })
     .add('PUT', `${one}/compaction`, 'topic admin', does('Starts compaction, which lets readers fetch only the latest message of each key'), (call) =>

@@ -1,0 +1,28 @@
+import { partitionedTopicOf, type TopicName } from '@daybook/proto';
+import type { Admin } from '../../common/contract/admin.js';
+import { attemptEach } from '../../common/contract/attempt-each.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import { hasExpired } from '../../topics/subscriptions.js';
+import type { AdminParts } from './admin-parts.js';
+
+/** Deletes the inactive subscriptions of the loaded topics. One on several partitions or segments expires on all of them or none. */
+export async function expireSubscriptions({ broker, logger }: AdminParts, admin: Pick<Admin, 'apply'>): Promise<void> {
+  const isTopicWide = broker.features.supports('topicWideDecisions');
+  const candidates = new Map<string, { readonly name: TopicName; readonly subscription: string }>();
+  await attemptEach(broker.topics.loaded(), async (topic) => {
+    const { subscriptions, deletionRules } = topic;
+    const name = partitionedTopicOf(topic.name);
+    // A segment has no consumer while its ancestors are being read, so it never decides alone.
+    if (topic.name.partition === undefined || (!isTopicWide && !topic.isSegment)) return subscriptions.removeUnused(deletionRules);
+    for (const one of isTopicWide ? subscriptions.list() : [])
+      if (hasExpired(one, deletionRules)) candidates.set(JSON.stringify([name.full, one.name]), { name, subscription: one.name });
+  });
+  await attemptEach(candidates.values(), async ({ name, subscription }) => {
+    try {
+      await admin.apply(name, { kind: 'unsubscribe', subscription, isForced: false, isExpiry: true });
+      logger.info({ topic: name.full, subscription }, 'deleted an inactive subscription');
+    } catch (error) {
+      if (![topicErrors.SUBSCRIPTION_IN_USE, topicErrors.SUBSCRIPTION_NOT_FOUND].some((expected) => expected.is(error))) throw error;
+    }
+  });
+}

@@ -1,0 +1,52 @@
+import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
+import type { BrokerApi, PartitionedTopic } from '../../common/contract/broker.js';
+import type { DeletedKeys } from '../../common/contract/scalable-topics.js';
+import { ancestorsOf } from '../../common/contract/segment-layout.js';
+
+/** Each question reads the whole log of the other partition. Beyond this many, tombstones simply stay. */
+const questionsMax = 64;
+const keyBytesPerQuestion = 1024 * 1024;
+
+/** Those of a partition's or segment's deleted keys that may have an older value elsewhere. If that cannot be found out, all of them. */
+export async function olderValuesAmong(
+  { partitionedTopics, scalableTopics, features }: Pick<BrokerApi, 'partitionedTopics' | 'scalableTopics' | 'features'>,
+  partition: TopicName,
+  keys: DeletedKeys,
+): Promise<ReadonlySet<string>> {
+  const name = partitionedTopicOf(partition);
+  const topic = await partitionedTopics.find(name);
+  const others = topic === undefined ? [] : olderLogs(topic, partition.partition as number);
+  if (others.length === 0) return new Set();
+  const all = new Set(keys.map(([key]) => key));
+  const pages = pagesOf(keys);
+  if (!features.supports('topicWideDecisions') || others.length * pages.length > questionsMax) return all;
+  const found = new Set<string>();
+  try {
+    for (const { index, isAncestor } of others)
+      for (const page of pages) {
+        // An ancestor's values are older, whatever the producers' clocks say.
+        const body = { keys: isAncestor ? page.map(([key]) => [key, Number.MAX_SAFE_INTEGER] as const) : page };
+        for (const key of await scalableTopics.call(partitionOf(name, index), 'keysWithValues', body, topic?.incarnation)) found.add(key);
+      }
+    return found;
+  } catch {
+    return all;
+  }
+}
+
+function olderLogs({ layout, partitions, hasGrown }: PartitionedTopic, own: number): { index: number; isAncestor: boolean }[] {
+  const former = layout?.segments.flatMap(({ segmentId, isLegacy }) => (isLegacy ? segmentId : [])) ?? [...new Array(partitions).keys()];
+  if (layout !== undefined && !former.includes(own)) return Array.from(ancestorsOf(layout, [own]), (index) => ({ index, isAncestor: true }));
+  return hasGrown ? former.flatMap((index) => (index === own ? [] : { index, isAncestor: false })) : [];
+}
+
+function pagesOf(keys: DeletedKeys): DeletedKeys[] {
+  const pages: DeletedKeys[number][][] = [];
+  let bytes = keyBytesPerQuestion;
+  for (const one of keys) {
+    if (bytes >= keyBytesPerQuestion) [pages[pages.length], bytes] = [[], 0];
+    pages.at(-1)?.push(one);
+    bytes += 2 * one[0].length + 32;
+  }
+  return pages;
+}

@@ -1,0 +1,91 @@
+import { comparePositions, type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import type { Delivery } from '../../common/contract/topic.js';
+
+/** Consecutive first deliveries from one partition. */
+interface Run {
+  readonly partition: string;
+  readonly first: Position;
+  last: Position;
+}
+
+interface History {
+  runs: Run[];
+  /** By partition: the last position in the runs that were dropped for room. */
+  readonly older: Map<string, Position>;
+  /** By partition. A redelivery says nothing about what the client had seen before its first copy. */
+  readonly highest: Map<string, Position>;
+}
+
+const runsMax = 4096;
+
+/** The order in which the partitions or segments of each topic have delivered on one connection. */
+export class DeliveryOrder {
+  readonly #byTopic = new Map<string, History>();
+  readonly #byPartition = new WeakMap<TopicName, History>();
+
+  delivered(topic: TopicName, deliveries: readonly Delivery[]): void {
+    if (topic.partition === undefined) return;
+    const { runs, older, highest } = this.#historyOf(topic);
+    const partition = topic.full;
+    const before = highest.get(partition);
+    const first = deliveries.find(({ entry }) => before === undefined || comparePositions(entry.position, before) > 0)?.entry.position;
+    const last = deliveries.at(-1)?.entry.position;
+    if (first === undefined || last === undefined) return;
+    highest.set(partition, last);
+    const previous = runs.at(-1);
+    if (previous?.partition === partition) previous.last = last;
+    else runs.push({ partition, first, last });
+    if (runs.length > runsMax) for (const run of runs.splice(0, runsMax / 2)) older.set(run.partition, run.last);
+  }
+
+  /** The last position that each other partition had delivered before this message. */
+  before(topic: TopicName, position: Position): Map<string, Position> {
+    const { runs, older } = this.#historyOf(topic);
+    const at = indexIn(runs, topic, position);
+    if (at < 0) return new Map();
+    const before = new Map([...older, ...runs.slice(0, at).map(({ partition, last }) => [partition, last] as const)]);
+    before.delete(topic.full);
+    return before;
+  }
+
+  /** As {@link before}, for a message that is acknowledged: the earlier runs are needed no more. */
+  takeBefore(topic: TopicName, position: Position): Map<string, Position> {
+    const before = this.before(topic, position);
+    const { runs, older } = this.#historyOf(topic);
+    if (before.size > 0) older.clear();
+    runs.splice(0, indexIn(runs, topic, position));
+    return before;
+  }
+
+  /** Some deliveries of this partition have not reached the client. */
+  forgetPartition(topic: TopicName): void {
+    const history = this.#historyOf(topic);
+    history.runs = history.runs.filter(({ partition }) => partition !== topic.full);
+    history.older.delete(topic.full);
+  }
+
+  /** A seek has moved this partition, and may be about to move the others. */
+  forgetTopic(topic: TopicName): void {
+    const history = this.#historyOf(topic);
+    history.runs = [];
+    history.older.clear();
+    history.highest.delete(topic.full);
+  }
+
+  #historyOf(topic: TopicName): History {
+    if (topic.partition === undefined) return { runs: [], older: new Map(), highest: new Map() };
+    const known = this.#byPartition.get(topic);
+    if (known !== undefined) return known;
+    const { full } = partitionedTopicOf(topic);
+    const history = this.#byTopic.get(full) ?? { runs: [], older: new Map(), highest: new Map() };
+    this.#byTopic.set(full, history);
+    this.#byPartition.set(topic, history);
+    return history;
+  }
+}
+
+function indexIn(runs: readonly Run[], { full }: TopicName, position: Position): number {
+  return runs.findIndex(
+    ({ partition, first, last }) => partition === full && comparePositions(first, position) <= 0 && comparePositions(position, last) <= 0,
+  );
+}
