@@ -55,6 +55,8 @@ export interface UnderTest {
   base: string;
   /** What was logged as an error: nothing that a client does leads here. */
   errors: { fields: object; text: string }[];
+  /** Ends the broker as a crash would: it cannot store or send anything first. */
+  kill(): Promise<void>;
 }
 
 export interface UnderTestOptions extends Partial<Omit<FrontEndOptions, 'broker'>> {
@@ -68,7 +70,7 @@ export interface UnderTestOptions extends Partial<Omit<FrontEndOptions, 'broker'
 /** A broker with its front end on a free port of 127.0.0.1, until the test is over. `clock` is the front end's alone. */
 export async function frontEndUnderTest(t: { teardown(end: () => unknown): void }, options: UnderTestOptions = {}): Promise<UnderTest> {
   const { cluster = new TestCluster(), config, certificates, brokerClock = realClock, ...given } = options;
-  const port = await freePort();
+  const port = given.port ?? (await freePort());
   const errors: UnderTest['errors'] = [];
   const logger: Logger = { ...silentLogger, error: (fields, text) => errors.push({ fields, text }), child: () => logger };
   const random = new RealRandom();
@@ -83,15 +85,28 @@ export async function frontEndUnderTest(t: { teardown(end: () => unknown): void 
     brokerTls: certificates && { port: given.tls?.port ?? 0, certificates },
   });
   const frontEnd = await startFrontEnd({ broker, clock: realClock, random, logger, host: '127.0.0.1', port, ...given });
-  t.teardown(async () => {
-    cluster.resume();
+  const sockets = new Set<Socket>();
+  frontEnd.server.on('connection', (socket: Socket) => sockets.add(socket.once('close', () => sockets.delete(socket))));
+  const close = async (): Promise<void> => {
     await frontEnd.close();
     await broker.close();
     await ledgers.close();
     topology.close();
     await store.close();
+  };
+  let isKilled = false;
+  t.teardown(async () => {
+    cluster.resume();
+    if (!isKilled) await close();
   });
-  return { frontEnd, broker, cluster, store, base: frontEnd.address, errors };
+  const kill = async (): Promise<void> => {
+    isKilled = true;
+    frontEnd.server.close();
+    for (const socket of sockets) socket.destroy();
+    await Promise.allSettled([store.close(), ledgers.close()]);
+    close().catch(() => undefined);
+  };
+  return { frontEnd, broker, cluster, store, base: frontEnd.address, errors, kill };
 }
 
 /** Connections to other brokers in this broker's name, until the test is over. */
