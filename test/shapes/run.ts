@@ -61,7 +61,7 @@ class Interpreter {
   /** They can count as backlog. */
   #abortedCount = 0;
   #hasDeadLetters = false;
-  /** False from an unload or kill until the producer has published again. */
+  /** False from an unload, kill or conversion until the producer has published again. */
   #isProducerAttached = true;
 
   constructor(cluster: TwoBrokers, subject: Subject, program: Program) {
@@ -174,7 +174,7 @@ class Interpreter {
     if (model.isTerminated && ['split', 'merge', 'convert'].includes(change.op)) return;
     if (subject.grows(change)) model.growthsCount++;
     const redelivers = subject.redelivers(change);
-    this.#isProducerAttached &&= !redelivers;
+    this.#isProducerAttached &&= !redelivers && change.op !== 'convert';
     if (redelivers) for (const backlog of model.subscriptions.values()) backlog.allowCopies();
     await subject.change(change);
     await letFramesArrive();

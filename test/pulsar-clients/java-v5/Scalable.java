@@ -196,6 +196,22 @@ public class Scalable {
     finish(traffic, tallies);
   }
 
+  /** Consumers that start after the conversion look up the former partitions by their classic names. */
+  static void lateConsumersAfterMigration() throws Exception {
+    String topic = "persistent://public/default/converted";
+    admin.topics().createPartitionedTopic(topic, 2);
+    admin.topics().createSubscription(topic, "keep", org.apache.pulsar.client.api.MessageId.earliest);
+    var tallies = new ArrayList<>(List.of(new Tally("queue", false).queue(topic)));
+    var traffic = new Traffic(topic);
+    traffic.flow();
+    topics.migrateToScalable(topic, false);
+    traffic.flow();
+    tallies.add(new Tally("alone", true).checkpoint(topic, false));
+    tallies.add(new Tally("group", false).checkpoint("topic://public/default/converted", true));
+    tallies.add(new Tally("stream", true).stream(topic, "a"));
+    finish(traffic, tallies);
+  }
+
   static void splitsAndMerges() throws Exception {
     String topic = create("orders", 1);
     var tallies = everyKind(topic);
@@ -379,6 +395,7 @@ public class Scalable {
     Map<String, Step> checks = new HashMap<>();
     checks.put("every kind of consumer on a plain topic", Scalable::plainTopic);
     checks.put("a partitioned topic migrates under traffic", Scalable::migration);
+    checks.put("consumers start at the beginning of a converted topic", Scalable::lateConsumersAfterMigration);
     checks.put("splits and merges under traffic", Scalable::splitsAndMerges);
     checks.put("a stream consumer recovers from a lost acknowledgement", Scalable::lostAcknowledgement);
     checks.put("a stream consumer that acknowledges late gets no duplicates", Scalable::lateAcknowledgement);

@@ -57,19 +57,12 @@ export class DeliveryOrder {
     return before;
   }
 
-  /** Some deliveries of this partition have not reached the client. */
-  forgetPartition(topic: TopicName): void {
+  /** Some deliveries of this partition have not reached the client, or a seek has moved it. */
+  forget(topic: TopicName, { isSeek }: { isSeek: boolean }): void {
     const history = this.#historyOf(topic);
     history.runs = history.runs.filter(({ partition }) => partition !== topic.full);
     history.older.delete(topic.full);
-  }
-
-  /** A seek has moved this partition, and may be about to move the others. */
-  forgetTopic(topic: TopicName): void {
-    const history = this.#historyOf(topic);
-    history.runs = [];
-    history.older.clear();
-    history.highest.delete(topic.full);
+    if (isSeek) history.highest.delete(topic.full);
   }
 
   #historyOf(topic: TopicName): History {

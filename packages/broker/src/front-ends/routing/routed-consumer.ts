@@ -374,12 +374,11 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   discard(route: ConsumerRoute, isReset: boolean): void {
     const isAttaching = isReset && route.consumer === undefined;
     const waiting = (!isAttaching && this.#topics?.segmentsOf(route.topic)?.rewound(route.topic, { isSeek: isReset })) || [];
-    for (const { full } of waiting) this.#routes.suspend(this.#routeTo(full) as ConsumerRoute);
+    for (const one of waiting.flatMap(({ full }) => this.#routeTo(full) ?? [])) this.#routes.suspend(one);
     let unsentCount = 0;
     for (const topic of [route.topic, ...waiting.filter(({ full }) => full !== route.topic.full)]) {
       const count = this.#client.discard(topic, isReset);
-      if (isReset) this.#order?.forgetTopic(topic);
-      else if (count > 0) this.#order?.forgetPartition(topic);
+      if (isReset || count > 0) this.#order?.forget(topic, { isSeek: isReset });
       unsentCount += count;
     }
     this.permit(unsentCount);

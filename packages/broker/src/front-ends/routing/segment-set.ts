@@ -56,6 +56,8 @@ export class SegmentSet {
   #drained: ReadonlySet<number> = new Set();
   #current: readonly TopicName[] = [];
   #earlyAcks: (EarlyAck & { readonly segmentId: number })[] = [];
+  /** Detached by a move. The client may still have their messages, which a seek makes void. */
+  readonly #suspended = new Set<number>();
   #rewindsCount = 0;
   #isSpread = false;
   #isDue = true;
@@ -86,7 +88,7 @@ export class SegmentSet {
     this.#isSpread = true;
   }
 
-  /** The segment delivers again, after a seek or a move. Returns the segments that have to be detached, and wait for their ancestors. */
+  /** The segment delivers again, after a seek or a move. Returns those that wait for their ancestors from now on, and whose deliveries are void. */
   rewound({ partition = -1 }: TopicName, { isSeek }: { isSeek: boolean }): TopicName[] {
     const layout = this.#layout;
     if (isSeek) this.#earlyAcks = [];
@@ -99,7 +101,12 @@ export class SegmentSet {
     this.#rewindsCount++;
     this.#current = this.#current.filter((segment) => !later.has(segment.partition ?? -1));
     if (later.size > 0) this.#isDue = true;
-    return this.#attached().filter((segment) => later.has(segment.partition ?? -1));
+    const waiting = this.#attached().filter((segment) => later.has(segment.partition ?? -1));
+    for (const segment of this.#attached()) this.#suspended.delete(segment.partition ?? -1);
+    if (isSeek) waiting.push(...Array.from(this.#suspended, (id) => partitionOf(this.name, id)));
+    if (isSeek) this.#suspended.clear();
+    else for (const segment of waiting) this.#suspended.add(segment.partition ?? -1);
+    return waiting;
   }
 
   /** The client may have messages of a waiting segment from before a move or a reconnection. */

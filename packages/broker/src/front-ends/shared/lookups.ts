@@ -43,9 +43,11 @@ export function needsLayout(name: TopicName): Error {
   );
 }
 
-/** Throws for a scalable topic and its segments. */
+/** Throws for a scalable topic and its segments. Pulsar 5's client looks up the former partitions of a converted topic by their classic names. */
 export async function checkClassicTopic(broker: BrokerApi, name: TopicName): Promise<void> {
-  if (name.isScalable || (await broker.partitionedTopics.recent(partitionedTopicOf(name)))?.layout !== undefined) throw needsLayout(name);
+  const { layout } = (await broker.partitionedTopics.recent(partitionedTopicOf(name))) ?? {};
+  const isFormerPartition = layout?.segments.some(({ segmentId, isLegacy }) => isLegacy && segmentId === name.partition);
+  if (name.isScalable || (layout !== undefined && !isFormerPartition)) throw needsLayout(name);
 }
 
 /** 0 for a plain topic. See {@link partitionsForClient}. */
