@@ -23,10 +23,9 @@ async function partitioningOf(calls: BrokerCalls, { full }: TopicName): Promise<
 }
 
 /** Of the target of an import: 0 for a topic that is not partitioned or does not exist. */
-export async function partitionsCountOf(calls: BrokerCalls, name: TopicName): Promise<number> {
+export async function partitionsCountOf(calls: BrokerCalls, name: TopicName): Promise<number | 'scalable'> {
   const { partitions, segmentIds } = await partitioningOf(calls, name);
-  if (segmentIds !== undefined || name.isScalable) throw cliErrors.USAGE(`${name.full} is a scalable topic: import into a plain topic instead`);
-  return partitions;
+  return segmentIds !== undefined || name.isScalable ? 'scalable' : partitions;
 }
 
 /** The topics that hold the messages. */

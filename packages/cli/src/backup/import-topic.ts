@@ -10,6 +10,7 @@ import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.js';
 import { type ExportedSchema, type ExportFile, entryOf, readExport } from './export-file.js';
 import { logsOf, partitionsCountOf, persistentTopic, schemasOf, schemasPath } from './export-topic.js';
 import { PayloadSchemas } from './import-payloads.js';
+import { segmentNames, type TargetSegments, targetSegments } from './import-segments.js';
 import { ImportSurvey } from './import-survey.js';
 import type { Progress } from './progress.js';
 import { requestBytes, TopicWriter } from './topic-writer.js';
@@ -29,6 +30,8 @@ interface Plan {
   readonly payloads: PayloadSchemas;
   /** Keys go where producers will send them, whatever partition the file names. */
   readonly routesByKey: boolean;
+  /** For a scalable topic. */
+  readonly segments: TargetSegments | undefined;
   /** From the file's schema versions to those of the topic. */
   readonly versions: ReadonlyMap<number, Buffer>;
 }
@@ -44,14 +47,16 @@ export async function importTopic(parts: ImportParts): Promise<number | undefine
   for (const schema of (await schemasOf(calls, name).catch(ignoring(404))) ?? []) await payloads.add(schema, true);
   const survey = await surveyFile(parts, payloads);
   const id = importPrefix + survey.hash;
-  const { partitions, routesByKey } = await prepareTopic(parts, name, existingPartitions, survey);
-  const topics = logsOf(name, partitions);
+  const segments = existingPartitions === 'scalable' ? await targetSegments(calls, name, id) : undefined;
+  const { partitions = 0, routesByKey = true } = existingPartitions === 'scalable' ? {} : await prepareTopic(parts, name, existingPartitions, survey);
+  const topics = segments?.topics ?? logsOf(name, partitions);
   if (await isImported(parts, topics, id)) return undefined;
+  await isImported(parts, segments?.sealed ?? [], id);
   const versions = await registerSchemas(calls, name, survey.schemas);
   const loads: [string, LoadStatus][] = [];
   try {
     for (const topic of topics) loads.push([topic, await calls.onTopic('PUT', topic, `load/${id}`)]);
-    await writeMessages(parts, { survey, payloads, routesByKey, versions }, loads);
+    await writeMessages(parts, { survey, payloads, routesByKey, versions, segments }, loads);
     await forEachOf(topics, topicsAtOnceMax, (topic) => calls.onTopic('PUT', topic, `load/${id}/end`));
   } catch (error) {
     if (loads.length > 0) progress.warn('the import is incomplete: run it again to continue, or with --cancel to reopen the topic as it is');
@@ -64,7 +69,8 @@ export async function importTopic(parts: ImportParts): Promise<number | undefine
 export async function cancelImport(calls: BrokerCalls, topic: string): Promise<boolean> {
   const name = persistentTopic(topic);
   let wasLoading = false;
-  for (const log of logsOf(name, await partitionsCountOf(calls, name))) {
+  const partitions = await partitionsCountOf(calls, name);
+  for (const log of partitions === 'scalable' ? await segmentNames(calls, name) : logsOf(name, partitions)) {
     const { isLoading, id } = await calls.onTopic<LoadStatus>('GET', log, 'load');
     if (!isLoading || !id?.startsWith(importPrefix)) continue;
     await calls.onTopic('DELETE', log, 'load');
@@ -135,7 +141,7 @@ async function registerSchemas(calls: BrokerCalls, name: TopicName, schemas: rea
 /** Produces the same entries for the same partitions on every attempt. */
 async function writeMessages(
   { calls, file, progress }: ImportParts,
-  { survey, payloads, routesByKey, versions }: Plan,
+  { survey, payloads, routesByKey, versions, segments }: Plan,
   loads: readonly [string, LoadStatus][],
 ): Promise<void> {
   const targets = loads.map(([topic, status]) => ({ writer: new TopicWriter(calls, topic, status), nowMs: status.startedMs }));
@@ -157,10 +163,12 @@ async function writeMessages(
     // The chunks of a message share its uuid.
     const key = metadata.partitionKey ?? metadata.uuid;
     const isHashed = metadata.partitionKey !== undefined && (routesByKey || message.kafkaTopic !== undefined);
-    const route = (isHashed ? undefined : message.partition) ?? (key === undefined ? index : javaStringHash(key));
+    const route = segments?.indexOf(key ?? index) ?? (isHashed ? undefined : message.partition) ?? (key === undefined ? index : javaStringHash(key));
+    // Its segment has had all its messages, and was pruned since.
+    if (route < 0) return void index++;
     const { writer, nowMs } = targets[route % targets.length] as (typeof targets)[number];
     // The partitions of one producer repeat uuids.
-    if (metadata.uuid !== undefined && message.partition !== undefined && message.partition !== route % targets.length)
+    if (metadata.uuid !== undefined && message.partition !== undefined && (segments !== undefined || message.partition !== route % targets.length))
       metadata.uuid += `@${message.partition}`;
     const entry = entryOf(message, { index: index++, nowMs });
     writer.add(entry);
