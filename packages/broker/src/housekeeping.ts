@@ -72,8 +72,9 @@ export class Housekeeping {
       run: () => admin.operations.completeAll(),
     };
     const expiry: Chore = { name: 'unused subscriptions', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => admin.expireSubscriptions() };
+    const space: Chore = { name: 'expiry of idle topics', isLeaders: false, everyRounds: 1, dueRound: 1, run: (stop) => idle.expire(stop) };
     const objects: Chore = { name: 'unlisted objects', isLeaders: true, everyRounds: 5, dueRound: 0, run: () => ledgers.removeUnlistedObjects() };
-    this.#running = Promise.all([this.#run(chores), this.#run([unfinished]), this.#run([expiry]), this.#run([objects])]).then(() => undefined);
+    this.#running = Promise.all([chores, [unfinished], [expiry], [space], [objects]].map((loop) => this.#run(loop))).then(() => undefined);
   }
 
   /** Waits for what it is at. */

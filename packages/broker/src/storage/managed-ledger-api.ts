@@ -360,6 +360,15 @@ export interface StoredLog {
   readonly properties: ReadonlyMap<string, string>;
   readonly subscriptions: CursorBacklog[];
   readonly deadLetters: CursorBacklog | undefined;
+  /** Undefined without entries. */
+  readonly space: StoredSpace | undefined;
+}
+
+export interface StoredSpace {
+  readonly bytes: number;
+  readonly oldestLedgerId: number;
+  /** When the last entry of that ledger was stored; undefined while a subscription or a dead letter needs the ledger. */
+  readonly acknowledgedStoredMs: number | undefined;
 }
 
 /** The stored state of a cursor whose log is not open here. */
@@ -367,6 +376,7 @@ export interface CursorBacklog {
   readonly name: string;
   /** In entries. */
   readonly backlog: number;
+  readonly markDelete: Position;
   /** The bytes after its mark. */
   readonly bytes: number;
   readonly properties: ReadonlyMap<string, bigint>;

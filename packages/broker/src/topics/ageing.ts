@@ -73,6 +73,7 @@ export class Ageing {
       if (limits === undefined || this.#isClosed) break;
       try {
         nextMs = Math.min(await this.#expire(limits), this.#retain(limits));
+        await this.#trimCurrentLedger(limits);
       } catch (error) {
         if (!this.#isClosed) logger.warn({ topic: topicName, error }, 'cannot check the age of messages: expiry is postponed');
         nextMs = pauseMinMs;
@@ -99,6 +100,14 @@ export class Ageing {
     const mark = await lastStoredBefore(log, clock.wallMs() - ttlMs + 1);
     if (!this.#isClosed && limits === this.#limits) expire(mark);
     return 0;
+  }
+
+  /** A quiet topic does not wait for its next rollover. Closing a ledger has a cost, so a short TTL counts as a minute. */
+  async #trimCurrentLedger({ retention, ttlMs }: AgeLimits): Promise<void> {
+    const { clock, log } = this.#parts;
+    const ageMs = Math.max(retention.ageMs || (ttlMs ?? Number.POSITIVE_INFINITY), pauseMaxMs);
+    if (log.entriesCount === 0 || ageMs === Number.POSITIVE_INFINITY || this.#isClosed) return;
+    if (log.countBetween(lastLedgerStoredBefore(log, clock.wallMs() - ageMs), log.lastConfirmed) === 0) await log.trimIfConsumed();
   }
 
   /** Returns when to check again. */

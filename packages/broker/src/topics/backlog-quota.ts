@@ -48,6 +48,8 @@ export function ageExcess({ ageMs, ageAction: action }: BacklogLimits, oldestAge
  */
 export class BacklogQuota {
   readonly limits: BacklogLimits;
+  /** Resolves when what was above the size limit at first has been evicted. Never rejects. */
+  readonly firstCheck: Promise<void> | undefined;
   readonly #parts: BacklogQuotaParts;
   readonly #timer: DueTimer;
   #roomBytes = 0;
@@ -62,7 +64,7 @@ export class BacklogQuota {
     this.limits = limits;
     this.#timer = new DueTimer(parts.clock, () => void this.#look());
     this.#measure();
-    if (Number.isFinite(limits.bytes)) void this.#verifySize();
+    this.firstCheck = Number.isFinite(limits.bytes) ? this.#verifySize() : undefined;
     this.#timer.arm(parts.clock.monoMs());
   }
 

@@ -4,7 +4,7 @@ import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import type { Ownership } from '../cluster/ownership/ownership.js';
 import type { RevisedPolicies } from '../cluster/policies/topic-policies.js';
 import { publishTimeOf } from '../features/subscriptions/entry-times.js';
-import type { CursorBacklog, ManagedLedgers } from '../storage/managed-ledger-api.js';
+import type { CursorBacklog, ManagedLedgers, StoredSpace } from '../storage/managed-ledger-api.js';
 import { policiesKey } from './log-properties.js';
 import { storedIn } from './own-policies.js';
 
@@ -30,11 +30,12 @@ export interface IdleTopic {
   readonly deadLetters?: IdleBacklog | undefined;
   /** The topic-level policies, if any are set. */
   readonly policies?: RevisedPolicies | undefined;
+  readonly space?: StoredSpace | undefined;
   /** The last read failed, so this is an earlier state or none. */
   readonly isStale?: true;
 }
 
-/** By full name. Undefined stands for a topic without subscriptions and dead letters. */
+/** By full name. Undefined stands for a topic without subscriptions and messages. */
 type IdleTopics = Map<string, IdleTopic | undefined>;
 
 export function totalBacklog(subscriptions: readonly SubscriptionBacklog[]): number {
@@ -89,6 +90,11 @@ export class IdleBacklogs {
 
   /** The topics that have subscriptions or dead letters, or that could not be read. */
   topics(): IdleTopic[] {
+    return this.all().filter(({ subscriptions, deadLetters, isStale }) => subscriptions.length > 0 || deadLetters !== undefined || isStale);
+  }
+
+  /** Also those that only have messages. */
+  all(): IdleTopic[] {
     return [...(this.#counts?.values() ?? [])].filter((topic) => topic !== undefined);
   }
 
@@ -157,7 +163,7 @@ export class IdleBacklogs {
 
   /** Retries the topics that could not be read, and drops those that another broker owns by now. */
   async readUnknown(stop: AbortSignal): Promise<void> {
-    for (const known of byNamespace(this.topics().map(({ name }) => name))) {
+    for (const known of byNamespace(this.all().map(({ name }) => name))) {
       const own = new Set((await this.#parts.ownership.own(known)).map(({ full }) => full));
       for (const { full } of known) if (!own.has(full)) this.forget(full);
     }
@@ -226,7 +232,10 @@ export class IdleBacklogs {
       for (const cursor of log.subscriptions) subscriptions.push(await measure(cursor, known.get(cursor.name)));
       const deadLetters = log.deadLetters?.backlog ? await measure(log.deadLetters, before?.deadLetters) : undefined;
       const policies = log.properties.has(policiesKey) ? storedIn(log.properties) : undefined;
-      counts.set(name.full, subscriptions.length > 0 || deadLetters !== undefined ? { name, subscriptions, deadLetters, policies } : undefined);
+      counts.set(
+        name.full,
+        subscriptions.length > 0 || log.space !== undefined ? { name, subscriptions, deadLetters, policies, space: log.space } : undefined,
+      );
     } catch (error) {
       this.#unknown.set(name.full, name);
       counts.set(name.full, { name, subscriptions: [], ...before, isStale: true });

@@ -230,6 +230,15 @@ export class PersistentTopic implements Topic {
     await this.#log.trimIfConsumed();
   }
 
+  /** For a topic that stays loaded only for this: does now what eviction, expiry and trimming would do within a while. */
+  async applyLimitsNow(): Promise<void> {
+    await this.checkAges();
+    await this.publishing.control?.quota?.firstCheck;
+    await this.publishing.takeSnapshots();
+    await Promise.all(this.subscriptions.durableCursors().map((cursor) => cursor.flush()));
+    await this.#log.trim();
+  }
+
   /** Connected producers and consumers. */
   get connectionsCount(): number {
     return this.publishing.producers.connectedCount + this.subscriptions.consumersCount;

@@ -1,12 +1,12 @@
 import { ledgerErrors } from '@daybook/ledger';
-import type { Position } from '@daybook/proto';
+import { comparePositions, type Position } from '@daybook/proto';
 import { forEachOf, silentLogger } from '@daybook/runtime';
 import { type ChainLedger, LedgerChain } from '../chain/ledger-chain.js';
 import { chainLedger, LedgerList, propertiesOf } from '../chain/ledger-list.js';
 import { newestReadable, noPassword, stampAt } from '../chain/next-ledger.js';
 import { isReplicatorCursor } from '../cursor-kinds.js';
 import { unstamped } from '../entry-stamp.js';
-import { type CursorBacklog, deadLetterCursor, isBrokersCursor, type StoredEntry, type StoredLog } from '../managed-ledger-api.js';
+import { type CursorBacklog, deadLetterCursor, isBrokersCursor, type StoredEntry, type StoredLog, type StoredSpace } from '../managed-ledger-api.js';
 import { MessageCounts } from '../read/message-counts.js';
 import type { LogContext } from '../settings.js';
 import { CursorRecord, cursorsOf } from './cursor-record.js';
@@ -27,18 +27,35 @@ export async function backlogsOf(context: LogContext, name: string): Promise<Cur
 
 export async function inspectLog(context: LogContext, name: string): Promise<StoredLog> {
   const list = await LedgerList.read(context, name);
-  const cursors = await readCursors(context, name, list, (cursor) => cursor === deadLetterCursor || !isBrokersCursor(cursor));
+  const chain = list.exists ? await chainOf(context, list) : undefined;
+  const cursors = await readCursors(context, name, list, (cursor) => cursor === deadLetterCursor || !isBrokersCursor(cursor), chain);
   return {
     properties: list.exists ? propertiesOf(list.info) : new Map(),
     subscriptions: cursors.filter((cursor) => cursor.name !== deadLetterCursor),
     deadLetters: cursors.find((cursor) => cursor.name === deadLetterCursor),
+    space: chain && spaceOf(chain, cursors),
   };
 }
 
-async function readCursors(context: LogContext, name: string, list: LedgerList, isWanted: (cursor: string) => boolean): Promise<CursorBacklog[]> {
+function spaceOf(chain: LedgerChain, cursors: readonly CursorBacklog[]): StoredSpace | undefined {
+  const oldest = chain.ledgers().find(({ entries }) => entries > 0);
+  if (oldest === undefined) return undefined;
+  const last = { ledgerId: oldest.ledgerId, entryId: oldest.entries - 1 } as Position;
+  const isAcknowledged = cursors.every(({ markDelete }) => comparePositions(markDelete, last) >= 0);
+  const storedMs = oldest.lastStamp?.storedAtMs ?? oldest.closedAtMs ?? 0;
+  return { bytes: chain.totalBytes, oldestLedgerId: oldest.ledgerId, acknowledgedStoredMs: isAcknowledged ? storedMs : undefined };
+}
+
+async function readCursors(
+  context: LogContext,
+  name: string,
+  list: LedgerList,
+  isWanted: (cursor: string) => boolean,
+  known?: LedgerChain,
+): Promise<CursorBacklog[]> {
   const cursors = list.exists ? (await cursorsOf(context, name)).filter((cursor) => isWanted(cursor.name)) : [];
   if (cursors.length === 0) return [];
-  const chain = await chainOf(context, list);
+  const chain = known ?? (await chainOf(context, list));
   const counts = new MessageCounts(chain, (position) => peekEntry(context, chain, position));
   const backlogs: CursorBacklog[] = [];
   await forEachOf(cursors, cursorsAtOnceMax, async (cursor) => {
@@ -53,6 +70,7 @@ async function readCursors(context: LogContext, name: string, list: LedgerList, 
     backlogs.push({
       name: cursor.name,
       backlog,
+      markDelete: acks.mark,
       bytes: chain.bytesAfter(acks.mark),
       properties,
       async countMessages() {
