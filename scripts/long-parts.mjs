@@ -66,6 +66,12 @@ export async function longParts(seed) {
     'clients/rest-fuzzer': 'test/conformance/schemathesis.sh 40',
     'clients/pulsar-broker': program('bookkeeper/pulsar-main.js'),
     'storage/apache-bookies': `${program('bookkeeper/bookies-main.js')} --long`,
+    ...Object.fromEntries(
+      ['plain', 'partitioned', 'scalable'].map((shape) => [
+        `shapes/${shape}`,
+        `${program('shapes/main.js')} --shape ${shape} --from ${seed} --seeds 400`,
+      ]),
+    ),
     'differential/metrics': program('differential/metrics.js'),
     'differential/live': `${program('differential/main.js')} --seeds 2001-2150`,
     ...(await kubernetesParts()),

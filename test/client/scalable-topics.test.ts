@@ -96,8 +96,6 @@ t.test('readers and table views cross the history in order, and what cannot appl
   );
   const refusal = /not possible on the scalable topic/;
   await t.rejects(client.producer('orders-partition-9').send('x'), refusal);
-  await t.rejects(client.producer(topic, { accessMode: 'Exclusive' }).send('x'), refusal);
-  await t.rejects(client.consumer(['orders', 'other'], 's').receive(), refusal);
   const consumer = client.consumer(topic, 'keep');
   await consumer.receive();
   await admin.delete(`${path}?force=true`);
@@ -107,10 +105,10 @@ t.test('readers and table views cross the history in order, and what cannot appl
 t.test('a child that waits for its parent is not reported as a subscription without consumers', async (t) => {
   const { client, admin } = await twoBrokers(t);
   await admin.put(path);
-  const consumer = client.consumer(topic, 's', { type: 'Key_Shared', start: 'earliest' });
+  const consumer = client.consumer(topic, 's', { type: 'Key_Shared', start: 'earliest', prefetchCount: 0 });
   await admin.put(`${path}/subscriptions/s`);
   const producer = client.producer(topic);
-  await producer.send('before', { key: 'k' });
+  for (let count = 0; count < 3; count++) await producer.send('before', { key: 'k' });
   await consumer.receive();
   await admin.post(`${path}/split/0`);
   await producer.send('after', { key: 'k' });

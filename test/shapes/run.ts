@@ -33,7 +33,7 @@ export async function run(cluster: TwoBrokers, shape: Shape, program: Program): 
     await subject.delete();
     return undefined;
   } catch (error) {
-    if (process.env.DAYBOOK_TRACE) console.log(error, JSON.stringify(await subject.stats().catch(String)));
+    if (process.env.SHAPES_TRACE) console.log(error, JSON.stringify(await subject.stats().catch(String)));
     await subject.delete().catch(() => undefined);
     return { reason: (error as Error).message, program: { ...program, steps: program.steps.slice(0, count) } };
   }
@@ -87,7 +87,7 @@ class Interpreter {
   }
 
   async apply(step: Step): Promise<void> {
-    if (process.env.DAYBOOK_TRACE) console.log(JSON.stringify(step));
+    if (process.env.SHAPES_TRACE) console.log(JSON.stringify(step));
     await this.#act(step);
     this.#model.age();
     if (['receive', 'seek', 'skip', 'unsubscribe', 'create', 'connect'].includes(step.op)) await eventually(() => this.#statsFault());

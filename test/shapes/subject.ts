@@ -5,7 +5,7 @@ import type { Change, Settings, Shape } from './program.js';
 
 export const dayMs = 24 * 60 * 60 * 1000;
 /** How long a correct broker may take for anything, on a busy machine. */
-export const patienceMs = Number(process.env.DAYBOOK_PATIENCE_MS ?? 20_000);
+export const patienceMs = Number(process.env.SHAPES_PATIENCE_MS ?? 20_000);
 const partitionsMax = 5;
 
 interface Stats {

@@ -51,7 +51,8 @@ export class IdleTopics {
   /** Applies retention, TTL and eviction to the topics that nobody has loaded. */
   async expire(stop: AbortSignal): Promise<void> {
     const { broker, clock } = this.#parts;
-    const topics = await overdueTopics(broker, broker.topics.idleBacklogs.all(), clock.wallMs());
+    const unloaded = broker.topics.idleBacklogs.all().filter(({ name }) => !broker.topics.isLoaded(name));
+    const topics = await overdueTopics(broker, unloaded, clock.wallMs());
     const before = this.#overdue;
     this.#overdue = new Map();
     for (const { name, space } of topics) {

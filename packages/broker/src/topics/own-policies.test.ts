@@ -115,7 +115,7 @@ for (const [step, method, path, body] of [
     await call('POST', 't/retention', forever);
     await call('POST', 't-partition-1/messageTTL', 5);
     await call('POST', 't/partitions', 3);
-    t.strictSame(await record(), { partitions: 3, deleted: false });
+    t.strictSame(await record(), { partitions: 3, deleted: false, hasGrown: true });
     await upgrade();
     await call(method, path, body);
     t.match(await record(), { policies: { retention_policies: forever } });

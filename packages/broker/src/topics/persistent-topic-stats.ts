@@ -109,11 +109,14 @@ export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, {
 /** Adds the connected replicators of remote clusters. Their counters begin with each connection, as in Pulsar. */
 function withInbound(outbound: TopicStats['replication'], replicators: ReadonlyMap<string, Producer>, monoMs: number): TopicStats['replication'] {
   const both = new Map(Object.entries(outbound));
-  for (const [cluster, { inflow, caller, connectedSinceMs }] of replicators) {
+  for (const { inflow, caller, connectedSinceMs, claims } of replicators.values()) {
+    const cluster = claims.replicatesFrom as string;
     const { msgRateIn, msgThroughputIn } = inflowStats(inflow, monoMs);
+    const known = both.get(cluster) ?? noReplicationStats;
     both.set(cluster, {
-      ...(both.get(cluster) ?? noReplicationStats),
-      ...{ msgRateIn, msgThroughputIn, msgInCount: inflow.messagesCount, bytesInCount: inflow.bytesCount },
+      ...known,
+      ...{ msgRateIn: known.msgRateIn + msgRateIn, msgThroughputIn: known.msgThroughputIn + msgThroughputIn },
+      ...{ msgInCount: known.msgInCount + inflow.messagesCount, bytesInCount: known.bytesInCount + inflow.bytesCount },
       ...{ inboundConnection: caller.address, inboundConnectedSince: isoTime(connectedSinceMs) },
     });
   }

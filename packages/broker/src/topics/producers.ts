@@ -264,7 +264,7 @@ export class Producers implements ProducedTopic {
     return this.#byName.size;
   }
 
-  /** The connected replicators of remote clusters, by cluster. {@link count} and {@link list} leave them out. */
+  /** The connected replicators of remote clusters, by cluster, or in a segment by name: each remote segment has its own. {@link count} and {@link list} leave them out. */
   get replicators(): ReadonlyMap<string, Producer> {
     return this.#replicators ?? noReplicators;
   }
@@ -278,7 +278,7 @@ export class Producers implements ProducedTopic {
   removed(producer: Producer): void {
     const { replicatesFrom } = producer.claims;
     if (replicatesFrom === undefined) this.#byName.delete(producer.producerName);
-    else this.#replicators?.delete(replicatesFrom);
+    else for (const [key, one] of this.replicators) if (one === producer) this.#replicators?.delete(key);
   }
 
   list(): Producer[] {
@@ -286,7 +286,7 @@ export class Producers implements ProducedTopic {
   }
 
   /** Throws what {@link admitProducer} throws, and `TOPIC_PRODUCER_BUSY`. */
-  add(owner: ProducerOwner, options: ProducerOptions, session: ProducerSession, topicEpoch?: number): Producer {
+  add(owner: ProducerOwner, options: ProducerOptions, session: ProducerSession, topicEpoch?: number, isSegment = false): Producer {
     admitProducer(this, options);
     const { replicatesFrom } = options;
     const producerName = replicatesFrom === undefined ? this.#freeName(options.producerName) : (options.producerName ?? replicatesFrom);
@@ -307,8 +307,9 @@ export class Producers implements ProducedTopic {
     } else {
       // After a lost connection, the predecessor has not timed out yet.
       this.#replicators ??= new Map();
-      this.#replicators.get(replicatesFrom)?.end('unloaded');
-      this.#replicators.set(replicatesFrom, producer);
+      const key = isSegment ? producerName : replicatesFrom;
+      this.#replicators.get(key)?.end('unloaded');
+      this.#replicators.set(key, producer);
     }
     return producer;
   }

@@ -49,6 +49,7 @@ const drainMaxMs = 1000;
 export type TopicState = 'open' | 'closing' | 'closed';
 
 export interface PublishedTopic {
+  readonly isSegment: boolean;
   readonly name: TopicName;
   readonly state: TopicState;
   readonly inflow: Inflow;
@@ -109,7 +110,14 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   #openSources(): SourcePositions {
     const { clock, logger } = this.#host;
-    this.#sources ??= new SourcePositions({ clock, logger, topicName: this.#topic.name.full, log: this.#log, underWayCount: () => this.#runs.count });
+    this.#sources ??= new SourcePositions({
+      clock,
+      logger,
+      topicName: this.#topic.name.full,
+      log: this.#log,
+      isSegment: this.#topic.isSegment,
+      underWayCount: () => this.#runs.count,
+    });
     return this.#sources;
   }
 
@@ -176,7 +184,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     const mayBeDeadLetters = isChecked && (role === undefined || (await this.#host.mayBeDeadLetters?.(name, role)) !== false);
     const join = (topicEpoch: number | undefined): Producer => {
       this.#topic.assertOpen();
-      const producer = this.producers.add(this, options, session, topicEpoch);
+      const producer = this.producers.add(this, options, session, topicEpoch, this.#topic.isSegment);
       if (isChecked) producer.mayBeDeadLetters = mayBeDeadLetters;
       return producer;
     };

@@ -1,6 +1,7 @@
 import { MemoryObjectStore } from '@daybook/broker/testing';
 import t from 'tap';
 import { TopicExport } from './export-topic.js';
+import { importTopic } from './import-topic.js';
 import { Repository } from './repository.js';
 import { restoreBackup } from './restore-backup.js';
 import { takeBackup } from './take-backup.js';
@@ -31,4 +32,29 @@ t.test('a scalable topic that splits during its backup is restored without a gap
   let lines = '';
   for await (const chunk of new TopicExport(to.calls, 'topic://public/default/orders', silent).chunks()) lines += chunk;
   t.match(lines, /"partitions":0.*"0".*"1".*"2".*"3"/s);
+});
+
+t.test('an import into a scalable topic puts each key where producers will, and is not repeated after a split', async (t) => {
+  const { admin, client, calls } = await site(t);
+  const keys = Array.from({ length: 30 }, (_, index) => `k${index}`);
+  const folder = t.testdir({ 'keys.jsonl': keys.map((key, at) => JSON.stringify({ key, text: 'imported', partition: at % 3 })).join('\n') });
+  const run = (name = 'orders') => importTopic({ calls, topic: name, file: { path: `${folder}/keys.jsonl`, name: 'keys' }, progress: silent });
+  await admin.put(`${path}?numInitialSegments=4`);
+  await admin.put(`${path}/subscriptions/s`);
+  t.equal(await run(), 30);
+  const backlogs = async () =>
+    Object.values((await admin.get('persistent/public/default/orders/partitioned-stats')).partitions).map(
+      (one) => one.subscriptions.s.backlogMessages,
+    );
+  const imported = await backlogs();
+  const producer = client.producer('orders');
+  await Promise.all(keys.map((key) => producer.send('sent', { key })));
+  t.same(
+    await backlogs(),
+    imported.map((count) => 2 * count),
+  );
+  await admin.post(`${path}/split/0`);
+  t.equal(await run(), undefined);
+  t.equal(await run('topic://public/default/new'), 30);
+  t.equal((await admin.get('scalable/public/default/new')).epoch, 0);
 });

@@ -17,6 +17,8 @@ import { hasExpired } from '../../topics/subscriptions.js';
 /** Rejects if the action would be refused. Otherwise it returns the partition's mark. */
 export async function checkAction(topic: PersistentTopic, action: Action): Promise<Mark> {
   let mark = topic.lastPosition;
+  if ('isReplicated' in action && action.isReplicated && topic.isSegment && topic.replication?.isActive)
+    throw scalableErrors.NOT_APPLICABLE('Replicating a subscription', partitionedTopicOf(topic.name).full);
   if (action.kind === 'subscribe') {
     await topic.policiesApplied();
     if (topic.subscriptionNames.includes(action.subscription)) throw topicErrors.SUBSCRIPTION_EXISTS();

@@ -1,8 +1,8 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
 import type { Features } from '@daybook/metadata/internal';
-import { managedLedgerName, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { managedLedgerName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import { type Clock, forEachOf, type Logger, type Random } from '@daybook/runtime';
-import { WakeUp } from '@daybook/runtime/internal';
+import { backoffMs, WakeUp } from '@daybook/runtime/internal';
 import type { Ownership } from '../../cluster/ownership/ownership.js';
 import type { StoredDirectory } from '../../cluster/policies/directory.js';
 import { effectivePolicies } from '../../cluster/policies/policy-table.js';
@@ -12,7 +12,9 @@ import type { SharedSettings } from '../../common/contract/broker.js';
 import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
 import { FairBudget } from '../../common/contract/fair-budget.js';
 import type { Replication } from '../../common/contract/replication.js';
+import type { ScalableTopics } from '../../common/contract/scalable-topics.js';
 import type { Schemas } from '../../common/contract/schemas.js';
+import { ancestorsOf } from '../../common/contract/segment-layout.js';
 import { GlobalPolicies } from '../../features/replication/policies/global-policies.js';
 import { BinaryLink } from '../../features/replication/remote/binary-link.js';
 import { createRemoteSubscription } from '../../features/replication/remote/remote-subscription.js';
@@ -42,6 +44,7 @@ export interface ReplicatingBroker {
   readonly directory: StoredDirectory;
   readonly schemas: Schemas;
   readonly partitionedTopics: StoredPartitions;
+  readonly scalableTopics: Pick<ScalableTopics, 'layoutOf' | 'call'>;
   readonly topics: ServedTopics;
   readonly settings: SharedSettings;
   readonly clusterName: string;
@@ -107,11 +110,26 @@ export class ReplicationService implements Replication, ReplicationHost {
   }
 
   async reachOf(topic: TopicName): Promise<readonly string[] | undefined> {
-    const { directory, partitionedTopics } = this.#broker;
+    const { directory } = this.#broker;
     const remotes = await directory.remoteClustersOf(topic);
-    if (remotes.length === 0) return (await directory.namespace(topic.namespaceName)) && remotes;
-    // Scalable topics are not replicated.
-    return (await partitionedTopics.find(partitionedTopicOf(topic)))?.layout === undefined ? remotes : [];
+    return remotes.length === 0 ? (await directory.namespace(topic.namespaceName)) && remotes : remotes;
+  }
+
+  async untilAncestorsReplicated(segment: TopicName, cluster: string, stop: AbortSignal): Promise<void> {
+    const { scalableTopics } = this.#broker;
+    const name = partitionedTopicOf(segment);
+    const sent = new Set<number>();
+    for (let attempt = 0; !stop.aborted; await this.clock.sleep(backoffMs(attempt++, 20, 2000), stop)) {
+      const layout = await scalableTopics.layoutOf(name);
+      if (!layout.segments.some(({ segmentId }) => segmentId === segment.partition)) continue;
+      const waiting = [...ancestorsOf(layout, [segment.partition as number])].filter((id) => !sent.has(id));
+      for (const id of waiting) {
+        const { isTerminated, unreplicatedTo = [] } = await scalableTopics.call(partitionOf(name, id), 'inspect', {});
+        if (!isTerminated || unreplicatedTo.includes(cluster)) break;
+        sent.add(id);
+      }
+      if (waiting.every((id) => sent.has(id))) return;
+    }
   }
 
   async createSubscriptionAt(target: MigrationTarget, topic: TopicName, subscription: string, stop: AbortSignal): Promise<void> {

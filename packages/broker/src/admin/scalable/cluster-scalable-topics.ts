@@ -66,16 +66,17 @@ export class ClusterScalableTopics implements ScalableTopics {
 
   async create(name: TopicName, segmentsCount: number, properties: ReadonlyMap<string, string>, caller?: Caller): Promise<void> {
     const { broker, clock } = this.#parts;
-    await this.#checkMayScale(name);
+    await this.#checkMayScale(name, 'creation');
     await broker.partitionedTopics.create(name, segmentsCount, properties, caller, newLayout(segmentsCount, clock.wallMs()));
   }
 
-  async #checkMayScale(name: TopicName): Promise<void> {
+  async #checkMayScale(name: TopicName, change: 'creation' | 'conversion'): Promise<void> {
     const { features, directory } = this.#parts.broker;
-    const refusal = features.refusal('scalableTopics');
+    const isReplicated = (await directory.remoteClustersOf(name)).length > 0;
+    const refusal = features.refusal(isReplicated ? 'topicWideDecisions' : 'scalableTopics');
     if (refusal !== undefined) throw refusal;
-    if ((await directory.remoteClustersOf(name)).length > 0)
-      throw scalableErrors.NOT_APPLICABLE('Geo-replication, which it or its namespace has,', name.full);
+    if (isReplicated && change === 'conversion')
+      throw scalableErrors.INVALID(`${name.full} is geo-replicated, and cannot be converted: its remote clusters would keep their partitions`);
   }
 
   async layoutOf(name: TopicName): Promise<Layout> {
@@ -135,7 +136,7 @@ export class ClusterScalableTopics implements ScalableTopics {
     if (isSystemTopic(name) || isCoordinatorTopic(name)) throw topicErrors.SYSTEM_TOPIC(name.full);
     const topic = await broker.partitionedTopics.find(name);
     if (topic === undefined || topic.isDeleting) throw topicErrors.NOT_FOUND(name.full);
-    await this.#checkMayScale(name);
+    await this.#checkMayScale(name, 'conversion');
     await broker.partitionedTopics.migratePolicies(name);
     const { incarnation } = topic;
     const layoutFor = (partitions: number): Layout => migratingLayout(partitions, clock.wallMs());

@@ -59,6 +59,7 @@ export class GroupController implements GroupCalls {
   #isDeleted = false;
   #offersCount = 0;
   #inspectionDelayMs = inspectionMs.min;
+  #fullInspectionAtMs = 0;
   /** Each write expects this version of the record, which fences an earlier controller. */
   #stored: { version: number | undefined; text: string } = { version: undefined, text: '[]' };
   #storing: Promise<void> = Promise.resolve();
@@ -159,6 +160,8 @@ export class GroupController implements GroupCalls {
       // The first record may be a cached one.
       if (layout.epoch < this.#layout.epoch) return;
       this.#layout = layout;
+      // A seek changes the record when it begins and ends.
+      this.#fullInspectionAtMs = 0;
       this.#deal();
       this.#inspectSoon();
     };
@@ -188,11 +191,11 @@ export class GroupController implements GroupCalls {
 
   async #watchBacklogs(): Promise<void> {
     const { clock, logger } = this.#parts;
-    for (let fullAtMs = clock.monoMs() + fullInspectionMs; !this.ended.aborted; await this.#inspector.sleep(this.#inspectionDelayMs)) {
+    for (; !this.ended.aborted; await this.#inspector.sleep(this.#inspectionDelayMs)) {
       this.#inspectionDelayMs = Math.min(inspectionMs.max, Math.ceil(1.5 * this.#inspectionDelayMs));
       const streams = [...this.#groups.values()].filter(({ kind }) => kind === 'STREAM');
-      const isFull = streams.length > 0 && clock.monoMs() >= fullAtMs;
-      if (isFull) fullAtMs = clock.monoMs() + fullInspectionMs;
+      const isFull = streams.length > 0 && clock.monoMs() >= this.#fullInspectionAtMs;
+      if (isFull) this.#fullInspectionAtMs = clock.monoMs() + fullInspectionMs;
       const segments = isFull ? this.#layout.segments : [...new Set(streams.flatMap((group) => group.assignable(this.#layout)))];
       await this.#inspect(segments).catch((error: unknown) => logger.info({ topic: this.#name.full, error }, 'cannot inspect a sealed segment'));
     }

@@ -1,6 +1,7 @@
 import { comparePositions } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { SegmentCalls, SegmentReport } from '../../common/contract/scalable-topics.js';
+import { clusterOfCursor } from '../../features/replication/replicator-cursor.js';
 import { publishTimeOf } from '../../features/subscriptions/entry-times.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
 import { awaitsView } from '../../features/subscriptions/view-position.js';
@@ -11,6 +12,7 @@ import type { PersistentTopic } from '../../topics/persistent-topic.js';
 export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remove' | 'evaluate'> {
   const inspect = async (): Promise<SegmentReport> => {
     await topic.policiesApplied();
+    await topic.replication?.ready();
     const { inflow } = topic;
     const isSealed = topic.log.terminatedAt !== undefined;
     const { holder } = topic.publishing.access;
@@ -26,6 +28,7 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
       totals: { MsgRateIn: inflow.messagesCount, BytesRateIn: inflow.bytesCount, MsgRateOut: out.messages, BytesRateOut: out.bytes },
       // A resent message is recognised by the producers that its sealed segment remembers.
       isPrunable: isSealed && isEmptyAndUnused(topic) && (await topic.storage.lastSequenceIds()).size === 0,
+      unreplicatedTo: topic.replication?.cursors.flatMap(({ name, backlog }) => (backlog > 0 ? clusterOfCursor(name) : [])) ?? [],
       subscriptions: topic.subscriptions.list().flatMap((one) => (one.cursor.isDurable ? [reportOf(topic, one)] : [])),
     };
   };

@@ -83,6 +83,8 @@ export interface SegmentReport extends Inheritance {
   readonly totals: Readonly<Record<'MsgRateIn' | 'MsgRateOut' | 'BytesRateIn' | 'BytesRateOut', number>>;
   /** It is sealed, retention has deleted its messages, and nothing else needs it. */
   readonly isPrunable: boolean;
+  /** The remote clusters that still lack some of its messages. */
+  readonly unreplicatedTo?: readonly string[];
   /** The durable ones. */
   readonly subscriptions: readonly (SubscriptionTemplate & SubscriptionProgress)[];
 }

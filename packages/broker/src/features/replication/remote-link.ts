@@ -21,6 +21,8 @@ export interface OutboundEntry {
   readonly parts: readonly Uint8Array[];
   /** Its position in the source topic; undefined for a marker. */
   readonly position: Position | undefined;
+  /** Of its first message. */
+  readonly key?: string | undefined;
   readonly messagesCount: number;
   readonly isChunk: boolean;
 }

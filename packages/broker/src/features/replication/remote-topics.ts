@@ -1,14 +1,20 @@
-import { partitionedTopicOf, type TopicName, topicUrlPath } from '@daybook/proto';
+import { partitionedTopicOf, partitionOf, type TopicName, topicUrlPath } from '@daybook/proto';
+import { segmentText } from '@daybook/proto/internal';
 import type { Clock, Logger } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
+import { z } from 'zod';
 import { KeyedSlots } from '../../cluster/quotas/keyed-slots.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
+import type { HashRange, Segment } from '../../common/contract/scalable-topics.js';
+import { activeSegments } from '../../common/contract/segment-layout.js';
+import { replicationErrors } from './errors.js';
 import { remoteErrors } from './remote/errors.js';
 import { callRemoteAdmin, type RemoteResponse, refusalIn } from './remote/remote-admin.js';
 
 /** How long an admin call waits for remote clusters. */
 const spreadWaitMaxMs = 2000;
 const attemptsPerClusterMax = 8;
+const layoutLengthMax = 1024 * 1024;
 
 export interface RemoteTopicsParts {
   readonly broker: Pick<BrokerApi, 'directory' | 'partitionedTopics' | 'settings'>;
@@ -17,7 +23,7 @@ export interface RemoteTopicsParts {
   readonly stop?: AbortSignal | undefined;
 }
 
-/** Creates partitioned topics in remote clusters, and adds partitions to them. */
+/** Creates partitioned and scalable topics in remote clusters, and adds partitions to them. */
 export class RemoteTopics {
   readonly #parts: RemoteTopicsParts;
   /** All partitions of a topic share one attempt. */
@@ -37,6 +43,7 @@ export class RemoteTopics {
     const { directory, partitionedTopics, settings } = this.#parts.broker;
     const whole = partitionedTopicOf(name);
     const topic = await partitionedTopics.find(whole);
+    if (topic?.layout !== undefined) return void (await this.segmentsFor(cluster, partitionOf(whole, topic.layout.nextSegmentId)));
     if (topic === undefined || topic.isDeleting || !(await settings.isEnabled('createTopicToRemoteClusterForReplication'))) return;
     const record = await directory.cluster(cluster);
     if (record === undefined) throw remoteErrors.CLUSTER_INVALID(cluster, 'it does not exist');
@@ -54,6 +61,34 @@ export class RemoteTopics {
     if (refusal !== undefined && count <= (name.partition ?? topic.partitions - 1)) throw refusal;
   }
 
+  /**
+   * The active segments of the remote topic that share hashes with this segment; undefined unless it is one. A missing topic
+   * is created with as many segments as this one has now.
+   */
+  async segmentsFor(cluster: string, segment: TopicName): Promise<RemoteSegment[] | undefined> {
+    const { broker, clock, stop } = this.#parts;
+    const whole = partitionedTopicOf(segment);
+    const layout = segment.partition === undefined ? undefined : (await broker.partitionedTopics.find(whole))?.layout;
+    if (layout === undefined) return undefined;
+    const record = await broker.directory.cluster(cluster);
+    if (record === undefined) throw remoteErrors.CLUSTER_INVALID(cluster, 'it does not exist');
+    const path = topicUrlPath(whole).replace('persistent', 'scalable');
+    const call = (method: string, query = ''): Promise<RemoteResponse> =>
+      this.#slots.run(cluster, () => callRemoteAdmin(clock, cluster, record, { method, path: path + query, stop, textLengthMax: layoutLengthMax }));
+    let response = await call('GET');
+    if (response.status === 404 && (await broker.settings.isEnabled('createTopicToRemoteClusterForReplication'))) {
+      const creation = await call('PUT', `?numInitialSegments=${activeSegments(layout).length}`);
+      if (creation.status >= 300 && creation.status !== 409) throw refusalIn(creation, 'create the scalable topic');
+      response = await call('GET');
+    }
+    if (response.status === 404) throw replicationErrors.PARTITIONS_DIFFER(whole.full, 'is missing or not scalable');
+    if (response.status !== 200) throw refusalIn(response, 'describe the scalable topic');
+    const { start = 0, end = Number.POSITIVE_INFINITY } = layout.segments.find(({ segmentId }) => segmentId === segment.partition)?.hashRange ?? {};
+    const sharing = activeSegmentsIn(response).filter(({ hashRange }) => hashRange.start <= end && start <= hashRange.end);
+    if (sharing.length === 0) throw replicationErrors.PARTITIONS_DIFFER(whole.full, 'has no usable layout yet');
+    return sharing.map((one) => ({ hashRange: one.hashRange, name: segmentText(whole, one) }));
+  }
+
   /** Prepares a topic in all of its remote clusters, but waits only briefly. Never rejects: replicators try again before they connect. */
   async spread(name: TopicName): Promise<void> {
     const { broker, clock, logger } = this.#parts;
@@ -63,6 +98,30 @@ export class RemoteTopics {
     const failed = (cluster?: string) => (error: unknown) =>
       logger.info({ topic: name.full, cluster, error }, 'could not create the partitions in a remote cluster: its replicators will try again');
     await within(clock, spreadWaitMaxMs, spreading().catch(failed()));
+  }
+}
+
+export interface RemoteSegment {
+  readonly name: string;
+  readonly hashRange: HashRange;
+}
+
+const remoteLayoutSchema = z.object({
+  segments: z.record(
+    z.string(),
+    z.object({ segmentId: z.int(), state: z.string(), legacyTopicName: z.string().nullish(), hashRange: z.object({ start: z.int(), end: z.int() }) }),
+  ),
+});
+
+/** None while the topic is being converted, or if the response is no layout. */
+function activeSegmentsIn({ text }: RemoteResponse): Pick<Segment, 'segmentId' | 'hashRange'>[] {
+  try {
+    const segments = Object.values(remoteLayoutSchema.parse(JSON.parse(text)).segments);
+    return segments
+      .filter(({ state, legacyTopicName }) => state === 'ACTIVE' && !legacyTopicName)
+      .sort((a, b) => a.hashRange.start - b.hashRange.start);
+  } catch {
+    return [];
   }
 }
 

@@ -23,6 +23,8 @@ export interface ReplicationHost extends Pick<Replication, 'register'>, ClusterR
   readonly schemas: Pick<Schemas, 'find' | 'versionOf' | 'watch'>;
   /** Creates it at the earliest message, unless it exists or `clusterMigrationAutoResourceCreation` is off. */
   createSubscriptionAt(target: MigrationTarget, topic: TopicName, subscription: string, stop: AbortSignal): Promise<void>;
+  /** Resolves once the segment's ancestors have sent everything to the cluster, which keeps each key in order there. */
+  untilAncestorsReplicated?(segment: TopicName, cluster: string, stop: AbortSignal): Promise<void>;
   /** Whether the superuser has allowed this cluster for the tenant. */
   isAllowed(tenant: string, cluster: string): Promise<boolean>;
   /** {@link remoteClustersOf} the policies in the metadata store, read past every cache. */

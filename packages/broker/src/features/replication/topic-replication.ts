@@ -24,6 +24,7 @@ export interface ReplicatedTopic {
   readonly publishing: { markerListener: MarkerListener | undefined };
   /** Cursors are created for an import, but nothing is sent before it has finished. */
   readonly isLoading: boolean;
+  readonly isSegment?: boolean;
 }
 
 export interface ReplicationPolicies {
@@ -56,7 +57,9 @@ export class TopicReplication implements TopicFeature {
     this.#log = log;
     const { clock, random, logger, clusterName, snapshotIntervalMs } = host;
     const parts = { clock, random, logger, clusterName, snapshotIntervalMs, log, tenant: topic.name.tenant };
-    this.subscriptions = new ReplicatedSubscriptions({ ...parts, replicators: this.#replicators, subscriptions: topic.subscriptions });
+    // A position in one segment has no counterpart in a remote layout.
+    const replicators = topic.isSegment ? new Map() : this.#replicators;
+    this.subscriptions = new ReplicatedSubscriptions({ ...parts, replicators, subscriptions: topic.subscriptions });
     topic.publishing.markerListener = this.subscriptions;
   }
 
@@ -184,7 +187,15 @@ export class TopicReplication implements TopicFeature {
   #add(cursor: Cursor): void {
     if (this.#isClosed || this.#replicators.has(clusterOfCursor(cursor.name))) return;
     const hasReplicatedSubscriptions = (): boolean => this.subscriptions.isInUse;
-    const replicator = new TopicReplicator({ host: this.#host, topic: this.#topic.name, log: this.#log, cursor, hasReplicatedSubscriptions });
+    const isSegment = (): boolean => this.#topic.isSegment === true;
+    const replicator = new TopicReplicator({
+      host: this.#host,
+      topic: this.#topic.name,
+      log: this.#log,
+      cursor,
+      hasReplicatedSubscriptions,
+      isSegment,
+    });
     this.#replicators.set(replicator.remoteCluster, replicator);
     this.#configure(replicator);
     if (this.#topic.isLoading) return;

@@ -22,6 +22,7 @@ export interface ReplicatorParts {
   readonly log: ManagedLedger;
   readonly cursor: Cursor;
   hasReplicatedSubscriptions(): boolean;
+  isSegment(): boolean;
 }
 
 /** A failure that lasts. `sinceMs` is wall time, and stays through retries. */
@@ -193,11 +194,13 @@ export class TopicReplicator implements Replicator, SessionOwner {
   async #keepConnected(): Promise<void> {
     const { host, topic, log } = this.#parts;
     const { signal } = this.#stop;
-    while (!signal.aborted) {
+    for (let isInTurn = false; !signal.aborted; ) {
       const session = new OutboundSession(host, topic, this.remoteCluster, this);
       this.#session = session;
       try {
         await this.cursor.flush();
+        if (!isInTurn && this.#parts.isSegment()) await host.untilAncestorsReplicated?.(topic, this.remoteCluster, signal);
+        isInTurn = true;
         if (!signal.aborted) await session.open(this.#producerName);
         // With a backlog, only a receipt shows that the trouble is over.
         if (this.#blockedAt === undefined) this.#recovered();
@@ -381,7 +384,7 @@ export class TopicReplicator implements Replicator, SessionOwner {
     if (localVersion >= 0 && remoteVersion === undefined) return session.registerSchema(localVersion);
     const parts = replicatedEntry(payload, message, { cluster: host.clusterName, position, schemaVersion: remoteVersion });
     const sent = { position, upTo: position, storedAtMs: storedMs, messagesCount, bytes: payload.length, isNew: this.#incarnation.sending(position) };
-    session.send({ parts, position, messagesCount, isChunk: chunksCount > 1 }, sent);
+    session.send({ parts, position, key: message.metadata.partitionKey, messagesCount, isChunk: chunksCount > 1 }, sent);
     this.#readUpTo = position;
     this.rate?.take(1, payload.length);
     return true;

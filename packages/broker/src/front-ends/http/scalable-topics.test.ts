@@ -40,12 +40,7 @@ t.test('a scalable topic over REST, through two brokers', async (t) => {
   const segment = 'persistent/public/default/orders-partition-7';
   await call('PUT', 'clusters/other', {});
   await call('POST', 'tenants/public', { allowedClusters: ['standalone', 'other'] });
-  const harmful = [
-    call('POST', `${segment}/terminate`),
-    call('DELETE', segment),
-    call('POST', 'persistent/public/default/orders/terminate/partitions'),
-    call('POST', 'namespaces/public/default/replication', ['standalone', 'other']),
-  ];
+  const harmful = [call('POST', `${segment}/terminate`), call('DELETE', segment), call('POST', `${segment}/replication`, ['standalone', 'other'])];
   for (const refusal of await Promise.all(harmful)) t.match(refusal, { status: 405, text: /not possible on the scalable topic/ });
 
   t.equal((await call('POST', 'namespaces/public/default/scalableTopicAutoScalePolicy', { maxSegments: 8 })).status, 204);

@@ -31,6 +31,12 @@ const rangesMax = 2 * exactCount + ledgersMax;
 export class SourceHistory {
   /** In ascending order. */
   #ranges: Range[] = [];
+  readonly #isInterleaved: boolean;
+
+  /** `isInterleaved`: several segments of the source send at once, each from its own ledgers. */
+  constructor({ isInterleaved = false } = {}) {
+    this.#isInterleaved = isInterleaved;
+  }
 
   /** False when in doubt. */
   has(entry: SourceEntry): boolean {
@@ -43,10 +49,18 @@ export class SourceHistory {
   /** Forgets all positions from this one on: they belong to a history that the source no longer has. */
   add({ ledgerId, entryId, checksum, publishTimeMs }: SourceEntry): void {
     const ranges = this.#ranges;
-    ranges.length = this.#countUpTo({ ledgerId, entryId: entryId - 1 });
-    const last = ranges.at(-1);
+    const at = this.#countUpTo({ ledgerId, entryId: entryId - 1 });
+    const end = this.#isInterleaved ? this.#countUpTo({ ledgerId, entryId: Number.POSITIVE_INFINITY }) : ranges.length;
+    const last = ranges[at - 1];
     if (last?.ledgerId === ledgerId) last.lastEntryId = Math.min(last.lastEntryId, entryId - 1);
-    ranges.push({ ledgerId, entryId, checksum, lastEntryId: entryId, publishTimeMinMs: publishTimeMs, publishTimeMaxMs: publishTimeMs });
+    ranges.splice(at, end - at, {
+      ledgerId,
+      entryId,
+      checksum,
+      lastEntryId: entryId,
+      publishTimeMinMs: publishTimeMs,
+      publishTimeMaxMs: publishTimeMs,
+    });
     if (ranges.length > rangesMax) this.#merge();
   }
 

@@ -19,6 +19,7 @@ export interface SourcePositionsParts {
   readonly logger: Pick<Logger, 'info'>;
   readonly topicName: string;
   readonly log: ManagedLedger;
+  readonly isSegment?: boolean;
   /** Appends that the log has not confirmed yet. */
   underWayCount(): number;
 }
@@ -141,7 +142,7 @@ export class SourcePositions {
   }
 
   #historyOf(cluster: string): SourceHistory {
-    const history = this.#histories.get(cluster) ?? new SourceHistory();
+    const history = this.#histories.get(cluster) ?? new SourceHistory({ isInterleaved: this.#parts.isSegment === true });
     this.#histories.set(cluster, history);
     return history;
   }

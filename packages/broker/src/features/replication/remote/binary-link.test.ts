@@ -68,7 +68,13 @@ async function linkTo(t, brokerServiceUrl: string) {
   const store = new MemoryTree().openSession({ clock: new RealClock() });
   const credentials = { authenticationPlugin: 'org.apache.pulsar.client.impl.auth.AuthenticationToken', authenticationParameters: 'token:s3cret' };
   await createRecord(store, paths.cluster('b'), { brokerServiceUrl, ...credentials });
-  const link = new BinaryLink({ clock, random: new RealRandom(), store, version: '0', remoteTopics: { prepare: async () => {} } });
+  const link = new BinaryLink({
+    clock,
+    random: new RealRandom(),
+    store,
+    version: '0',
+    remoteTopics: { prepare: async () => {}, segmentsFor: async () => undefined },
+  });
   t.teardown(() => link.close());
   const open = async (topic = parseTopicName('t')) => {
     const events = [];

@@ -13,13 +13,14 @@ import { clusterAccess } from './cluster-access.js';
 import { remoteErrors, serverErrorOf } from './errors.js';
 import { PulsarClient } from './pulsar-client.js';
 import type { ConnectionListener, PulsarConnection } from './pulsar-connection.js';
+import { SegmentProducers } from './segment-producers.js';
 
 export interface BinaryLinkParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly store: MetadataStore;
   readonly version: string;
-  readonly remoteTopics: Pick<RemoteTopics, 'prepare'>;
+  readonly remoteTopics: Pick<RemoteTopics, 'prepare' | 'segmentsFor'>;
 }
 
 /** A topic whose receipts have stopped. The remote may have stopped reading the whole connection because of it. */
@@ -32,6 +33,8 @@ interface Remote {
   readonly client: PulsarClient;
   readonly watch: Watch;
   readonly stalls: WeakMap<TopicName, Stall>;
+  /** See {@link SegmentProducers}. */
+  readonly storedAhead: WeakMap<TopicName, Set<string>>;
   /** A remote throttles a topic by pausing its connection, which must not delay other tenants. */
   readonly tenantLanes: Map<string, number>;
 }
@@ -55,20 +58,43 @@ export class BinaryLink implements RemoteLink {
 
   async openProducer(request: RemoteProducerRequest, listener: RemoteListener): Promise<RemoteProducer> {
     const { cluster, topic } = request;
+    const { client, storedAhead } = this.#remote(cluster);
+    const segments = await this.#parts.remoteTopics.segmentsFor(cluster, topic);
+    if (segments === undefined) {
+      await checkPartitions(await client.serviceConnection(), topic).catch(async (error: unknown) => {
+        if (topic.partition === undefined || !replicationErrors.PARTITIONS_DIFFER.is(error)) throw error;
+        await this.#parts.remoteTopics.prepare(cluster, topic);
+        await checkPartitions(await client.serviceConnection(), topic);
+      });
+      return this.#open(request, topic.full, listener);
+    }
+    if (!storedAhead.has(topic)) storedAhead.set(topic, new Set());
+    const producers = new SegmentProducers(storedAhead.get(topic) as Set<string>);
+    try {
+      for (const { name, hashRange } of segments) await producers.add(hashRange, (own) => this.#open(request, name, own));
+      producers.start(listener);
+      return producers;
+    } catch (error) {
+      producers.close();
+      throw error;
+    }
+  }
+
+  async #open(request: RemoteProducerRequest, remoteName: string, listener: RemoteListener): Promise<RemoteProducer> {
+    const { cluster, topic } = request;
     const { clock, random } = this.#parts;
     const { client, stalls, tenantLanes } = this.#remote(cluster);
     if (!tenantLanes.has(topic.tenant)) tenantLanes.set(topic.tenant, tenantLanes.size % tenantLanesCount);
     const { lane = tenantLanes.get(topic.tenant), count = 0 } = stalls.get(topic) ?? {};
-    await checkPartitions(await client.serviceConnection(), topic).catch(async (error: unknown) => {
-      if (topic.partition === undefined || !replicationErrors.PARTITIONS_DIFFER.is(error)) throw error;
-      await this.#parts.remoteTopics.prepare(cluster, topic);
-      await checkPartitions(await client.serviceConnection(), topic);
-    });
-    const producer = new BinaryProducer(await client.connectionFor(topic.full, lane), topic, {
-      clock,
-      receiptMs: backoffMs(count, receiptMsMin, receiptMsMax),
-      stalled: () => stalls.set(topic, { lane: tenantLanesCount + below(random, stallLanesCount), count: count + 1 }),
-    });
+    const producer = new BinaryProducer(
+      await client.connectionFor(remoteName, lane),
+      { ...topic, full: remoteName },
+      {
+        clock,
+        receiptMs: backoffMs(count, receiptMsMin, receiptMsMax),
+        stalled: () => stalls.set(topic, { lane: tenantLanesCount + below(random, stallLanesCount), count: count + 1 }),
+      },
+    );
     await producer.open(request, listener);
     return producer;
   }
@@ -97,6 +123,7 @@ export class BinaryLink implements RemoteLink {
       // After a failed read, the store calls again.
       watch: store.watch(path, () => void reconnectIfChanged().catch(() => {})),
       stalls: new WeakMap(),
+      storedAhead: new WeakMap(),
       tenantLanes: new Map(),
     };
     this.#remotes.set(cluster, remote);

@@ -16,6 +16,8 @@ export interface RemoteRequest {
   /** Sent as JSON. */
   readonly body?: unknown;
   readonly stop?: AbortSignal | undefined;
+  /** For a response that is longer than usual. */
+  readonly textLengthMax?: number;
 }
 
 export interface RemoteResponse {
@@ -70,7 +72,7 @@ function exchange(
   clock: Clock,
   { tls, token }: ClusterAccess,
   url: string,
-  { method, path, body, stop }: RemoteRequest,
+  { method, path, body, stop, textLengthMax = responseBytesMax }: RemoteRequest,
 ): Promise<{ response: IncomingMessage; text: string }> {
   const json = body === undefined ? '' : JSON.stringify(body);
   const headers = {
@@ -89,7 +91,7 @@ function exchange(
       response.once('end', () => resolve({ response, text }));
       response.on('data', (part: string) => {
         text += part;
-        if (text.length <= responseBytesMax) return;
+        if (text.length <= textLengthMax) return;
         resolve({ response, text });
         request.destroy();
       });

@@ -27,10 +27,14 @@ export function addClusterListRoutes(routes: Routes, context: RouteContext): voi
     const clusters = await givenClusters(context, call);
     checkReplicationClusters(clusters, clusterName);
     requireReplicationSupport(broker, clusters);
-    if (clusters.length > 1) {
-      const topics = call.parameter('topic') === '' ? (await broker.scalableTopics.list(call.namespaceName())).slice(0, 1) : [call.topic()];
-      for (const name of topics) await refuseOnScalable(broker, name, 'Geo-replication');
-    }
+    const refusal = clusters.length > 1 ? broker.features.refusal('topicWideDecisions') : undefined;
+    const hasScalableTopic = async (): Promise<boolean> =>
+      call.parameter('topic') === ''
+        ? (await broker.scalableTopics.list(call.namespaceName())).length > 0
+        : (await broker.partitionedTopics.find(call.topic()))?.layout !== undefined;
+    if (refusal !== undefined && (await hasScalableTopic())) throw refusal;
+    if (clusters.length > 1 && call.parameter('topic') !== '' && call.topic().partition !== undefined)
+      await refuseOnScalable(broker, call.topic(), 'Replicating one segment');
     return clusters;
   };
   const setsClusters = (level: string): string => `Sets a ${level}'s replication clusters, which must include this one`;
