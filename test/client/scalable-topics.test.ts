@@ -117,7 +117,7 @@ t.test('a child that waits for its parent is not reported as a subscription with
     return problems.map(({ kind }) => kind);
   };
   t.notOk((await kinds()).includes('no-consumers'));
-  t.match(JSON.stringify(await admin.get('persistent/public/default/orders/subscription/s/explain')), /when its parents are drained/);
+  t.match(JSON.stringify(await admin.get('persistent/public/default/orders/subscription/s/explain')), /when they have received its parents/);
   await consumer.close();
   await until(async () => (await kinds()).includes('no-consumers'), 'it is reported once the consumer has left');
 });

@@ -276,7 +276,7 @@ export interface Message<T = unknown> {
 export interface ConsumerMessage<T = unknown> extends Message<T> {
   /** Acknowledges the message. While disconnected, the acknowledgement is queued for the next connection. */
   ack(): void;
-  /** Cumulatively acknowledges this message and all earlier ones. For `Exclusive` and `Failover` subscriptions. */
+  /** Cumulatively acknowledges this message and all that came before it from its topic, in any partition. For `Exclusive` and `Failover` subscriptions. */
   ackUpToHere(): void;
   /** Negatively acknowledges the message. It is redelivered after `delayMs`, or the consumer's `retryDelayMs`. */
   nack(options?: { delayMs?: number }): void;

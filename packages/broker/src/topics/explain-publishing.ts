@@ -16,7 +16,7 @@ export const sealedSegment: Reason = { code: 'sealed', text: 'the segment is sea
 
 export const segmentWithoutConsumers: Reason = {
   code: 'no-consumers',
-  text: 'no consumer is connected to this segment: ordered consumers connect only when its parents are drained',
+  text: 'no consumer is connected to this segment: ordered consumers connect only when they have received its parents',
   wayOut: 'connect a consumer, or acknowledge the messages in the parent segments',
 };
 

@@ -5,7 +5,7 @@ import { clusterOfCursor } from '../../features/replication/replicator-cursor.js
 import { publishTimeOf } from '../../features/subscriptions/entry-times.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
 import { awaitsView } from '../../features/subscriptions/view-position.js';
-import { epochKey, loadedKey } from '../../topics/log-properties.js';
+import { epochKey, loadedKey, loadingKey } from '../../topics/log-properties.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
 
 /** The calls on a segment that this broker serves. */
@@ -53,6 +53,8 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
     subscribe: ({ subscription, initial }) => topic.createSubscription(subscription, initial).catch(unlessItExists),
     lastSequenceId: async ({ producerName }) => (await topic.storage.lastSequenceIds()).get(producerName)?.toString() ?? null,
     async seal() {
+      // An import that has just begun could never end.
+      if (topic.log.properties.has(loadingKey)) throw topicErrors.BEING_LOADED(topic.name.full);
       await topic.terminate();
       // The new layout may take a faster connection, and makes a client resend whatever has no receipt yet.
       await Promise.all(topic.publishing.producers.list().map(({ session }) => session.receiptsHandled?.()));

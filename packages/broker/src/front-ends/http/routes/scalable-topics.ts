@@ -46,6 +46,7 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
           { partitions: segmentsCount, properties: propertiesOf(call) },
           requesterOf(context, call),
         );
+        await broker.replication.remoteTopics.spread(name);
         return noContent;
       });
     })
