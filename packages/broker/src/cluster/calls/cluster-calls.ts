@@ -36,10 +36,7 @@ export class ClusterCalls implements Cluster {
   }
 
   at(topic: TopicRef, requester: Requester = {}): ReturnType<Cluster['at']> {
-    // Two brokers that disagree about the owner must not pass a REST request back and forth.
-    const notAgain = (brokerId: string): Promise<never> => Promise.reject(topicErrors.OWNED_ELSEWHERE(topic.name.full, brokerId));
-    const own = requester.isForwarded ? { ...requester, callOlder: notAgain } : requester;
-    return { call: (service, name, body) => this.#atOwner(topic, { service, name: name as string, body }, own) as never };
+    return { call: (service, name, body) => this.#atOwner(topic, { service, name: name as string, body }, requester, { isWhole: true }) as never };
   }
 
   atEach(partitions: readonly TopicRef[], requester: Requester = {}): ReturnType<Cluster['atEach']> {
@@ -50,7 +47,9 @@ export class ClusterCalls implements Cluster {
         let isPatient = true;
         await forEachOf(partitions.entries(), partitionsAtOnceMax, async ([index, partition]) => {
           await takeTurn(this.#parts.clock, partition.name.tenant, partitionCpuMs);
-          const outcome = await outcomeOf(this.#atOwner(partition, { service: 'topic', name, body: bodyFor(partition.name) }, requester, isPatient));
+          const outcome = await outcomeOf(
+            this.#atOwner(partition, { service: 'topic', name, body: bodyFor(partition.name) }, requester, { isPatient }),
+          );
           if ('error' in outcome && isChangingHands(outcome.error)) isPatient = false;
           outcomes[index] = outcome;
         });
@@ -84,7 +83,12 @@ export class ClusterCalls implements Cluster {
     return this.#parts.serve(request, requester);
   }
 
-  async #atOwner(topic: TopicRef, call: Pick<CallRequest, 'service' | 'name' | 'body'>, requester: Requester, isPatient = true): Promise<unknown> {
+  async #atOwner(
+    topic: TopicRef,
+    call: Pick<CallRequest, 'service' | 'name' | 'body'>,
+    requester: Requester,
+    { isPatient = true, isWhole = false },
+  ): Promise<unknown> {
     const { clock, stop } = this.#parts;
     const { service, name, body } = call;
     const request = { service, name, body, topic: topic.name.full, incarnation: topic.incarnation, caller: requester.caller };
@@ -93,7 +97,14 @@ export class ClusterCalls implements Cluster {
     for (let attempt = 0; ; attempt++) {
       const delayMs = backoffMs(attempt, 20, 1000);
       try {
-        return await this.#deliver(await this.#ownerOf(topic.name), request, requester);
+        const owner = await this.#ownerOf(topic.name);
+        // Two brokers that disagree about the owner must not pass a REST request back and forth.
+        const notAgain = (): Promise<never> => Promise.reject(topicErrors.OWNED_ELSEWHERE(topic.name.full, owner.brokerId));
+        return await this.#deliver(
+          owner,
+          request,
+          isWhole && requester.isForwarded && !owner.isSelf ? { ...requester, callOlder: notAgain } : requester,
+        );
       } catch (error) {
         if (!mayRetry(error) || stop.aborted || clock.monoMs() + delayMs > deadlineMs) throw error;
       }
