@@ -82,6 +82,68 @@ t.test('a cumulative acknowledgement in a text frame covers what all partitions 
   t.pass();
 });
 
+t.test('a cumulative acknowledgement in binary frames covers no other partition by default, as earlier clients expect', async (t) => {
+  const { cluster, client, admin, backlog } = await start(t);
+  await admin.put(`${plain}/partitions`, 2);
+  await admin.put(`${plain}/subscription/s`);
+  await client.producer('orders-partition-1').send('seen');
+  const consumer = client.consumer('orders', 's');
+  const seen = await consumer.receive();
+  await client.producer('orders-partition-0').send('unseen');
+  await consumer.close();
+  await admin.post(`${plain}-partition-1/subscription/s/skip_all`);
+  const socket = await TestClient.open(cluster.brokers[0].base, `consumer/${plain}/s?binary=true`);
+  t.teardown(() => socket.socket.terminate());
+  await socket.takeBinary();
+  await admin.post(`${plain}-partition-1/subscription/s/resetcursor/0`);
+  await socket.takeBinary();
+  socket.send({ type: 'acknowledgeCumulative', messageId: seen.id });
+  await until(async () => (await backlog()) < 2);
+  t.equal(await backlog(), 1);
+});
+
+t.test('a seek brings back a segment that the consumer has left → cumulative acknowledgements do not skip its replay', async (t) => {
+  const { cluster, client, admin, backlog, minutesUntil } = await start(t);
+  await admin.put(`${scalable}?numInitialSegments=2`);
+  await admin.post(`${plain}/retention`, { retentionTimeInMinutes: -1, retentionSizeInMB: -1 });
+  const socket = await TestClient.open(cluster.brokers[0].base, `consumer/${plain}/s?receiverQueueSize=1`);
+  t.teardown(() => socket.socket.terminate());
+  const consume = async (count) => {
+    for (let left = count; left > 0; left--) socket.send({ type: 'acknowledgeCumulative', messageId: (await socket.take(1))[0].messageId });
+    await until(async () => (await backlog()) === 0);
+  };
+  const producer = client.producer('orders');
+  for (const key of numbers(20)) await producer.send(key, { key });
+  await admin.post(`${scalable}/split/0`);
+  await consume(20);
+  t.ok(await minutesUntil(async () => (await admin.get(`${plain}-partition-0/stats`)).subscriptions.s.consumers.length === 0, 2));
+  await admin.post(`${plain}/subscription/s/resetcursor/0`);
+  await consume(20);
+});
+
+t.test('a producer that waits for exclusive access gets it on many segments', async (t) => {
+  const { client, admin } = await start(t);
+  await admin.put(`${scalable}?numInitialSegments=8`);
+  await t.resolves(client.producer('orders', { accessMode: 'WaitForExclusive' }).send('m', { timeoutMs: 10_000 }));
+});
+
+t.test("an open transaction's tombstone in a parent does not make the child's tombstone unnecessary", async (t) => {
+  const { client, admin, compact, compacted } = await start(t);
+  await admin.put(scalable);
+  await admin.put(`${scalable}/subscriptions/s`);
+  const producer = client.producer('orders');
+  await producer.send('1', { key: 'k' });
+  const work = client.transaction(async (transaction) => {
+    await transaction.send(producer, '', { key: 'k' });
+    await admin.post(`${scalable}/split/0`);
+    await producer.send('', { key: 'k' });
+    await compact(1, 2);
+    throw new Error('aborted');
+  });
+  await t.rejects(work, /aborted/);
+  t.same(await compacted(2), ['k=', 'k=1']);
+});
+
 t.test('a seek on a NonDurable subscription of a scalable topic is refused, and the consumer goes on', async (t) => {
   const { client, admin } = await start(t);
   await admin.put(scalable);
@@ -94,12 +156,12 @@ t.test('a seek on a NonDurable subscription of a scalable topic is refused, and 
 
 t.test('exclusive producers on a scalable topic: access survives splits and merges, passes to one that waits, and can be taken', async (t) => {
   const { client, admin } = await start(t);
-  await admin.put(scalable);
+  await admin.put(`${scalable}?numInitialSegments=2`);
   await admin.put(`${scalable}/subscriptions/s`);
   const first = await client.producer('orders', { accessMode: 'Exclusive' });
   const second = client.producer('orders', { accessMode: 'WaitForExclusive' });
   const waiting = second.send('second', { key: 'k' });
-  for (const change of ['split/0', 'split/2', 'merge/1/3']) {
+  for (const change of ['split/0', 'split/1', 'merge/2/3']) {
     await admin.post(`${scalable}/${change}`);
     await t.rejects(client.producer('orders').send('shared'), /exclusive/);
     await first.send(change, { key: 'k' });
@@ -109,7 +171,7 @@ t.test('exclusive producers on a scalable topic: access survives splits and merg
   await admin.post(`${scalable}/split/5`);
   await client.producer('orders', { accessMode: 'ExclusiveWithFencing' }).send('third', { key: 'k' });
   await t.rejects(second.send('fenced', { key: 'k' }), /exclusive|epoch/i);
-  t.same(textsOf(await take(5, client.consumer('orders', 's'))), ['split/0', 'split/2', 'merge/1/3', 'second', 'third']);
+  t.same(textsOf(await take(5, client.consumer('orders', 's'))), ['split/0', 'split/1', 'merge/2/3', 'second', 'third']);
 });
 
 t.test('a terminated scalable topic refuses messages and changes, and its consumers reach its end', async (t) => {
@@ -132,6 +194,13 @@ t.test('a terminated scalable topic refuses messages and changes, and its consum
     socket.send({ type: 'isEndOfTopic' });
     return (await socket.take(1))[0].endOfTopic;
   });
+});
+
+t.test('a terminated partitioned topic cannot be converted', async (t) => {
+  const { admin } = await start(t);
+  await admin.put(`${plain}/partitions`, 2);
+  await admin.post(`${plain}/terminate/partitions`);
+  await t.rejects(admin.post(`${scalable}/migrate`), /is terminated/);
 });
 
 t.test('a tombstone stays only while an ancestor has its key', async (t) => {

@@ -308,10 +308,10 @@ class Interpreter {
     await eventually(() => this.#statsFault());
     const consumers = this.#consumers.get(step.name)?.sources ?? [];
     const own = step.via === 'rest' ? undefined : consumers[0];
+    // After an unload, only one of two consumers may be back yet.
+    if (consumers.length > 1 && own !== undefined && !this.#isProducerAttached) return;
     const request = own?.unsubscribe() ?? this.#subject.rest('DELETE', this.#pathOf(step));
     if (consumers.length > (own === undefined ? 0 : 1)) {
-      // After an unload, only one of two consumers may be back yet.
-      if (consumers.length > 1 && own !== undefined && !this.#isProducerAttached) return void request.catch(() => {});
       return expectRefusal('deleting a subscription that is in use', request);
     }
     await request;

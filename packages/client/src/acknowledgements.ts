@@ -21,7 +21,7 @@ export class Acknowledgements {
   readonly #socket: () => Socket | undefined;
   #ids: string[] = [];
   /** The last cumulative acknowledgement of each partition. */
-  readonly #upTo = new Map<string, { messageId: string; isPartitionOnly: true | undefined }>();
+  readonly #upTo = new Map<string, { messageId: string; isPartitionOnly: boolean }>();
   #isDue = false;
   #sent: { readonly command: string; readonly atMs: number }[] = [];
   #again: string[] = [];
@@ -37,7 +37,7 @@ export class Acknowledgements {
 
   /** `isCurrent`: the message came on this connection, so the broker knows which messages of other partitions came before it. */
   addUpTo({ topic, id }: { topic: string; id: string }, isCurrent: boolean): void {
-    this.#upTo.set(`${partitionIn(id)} ${topic}`, { messageId: id, isPartitionOnly: isCurrent ? undefined : true });
+    this.#upTo.set(`${partitionIn(id)} ${topic}`, { messageId: id, isPartitionOnly: !isCurrent });
     this.#schedule();
   }
 
@@ -48,10 +48,11 @@ export class Acknowledgements {
     this.#again = [];
   }
 
-  /** The connection broke. */
+  /** The connection broke. The next one delivers in another order, so cumulative acknowledgements cover only their partitions there. */
   lost(): void {
     const fromMs = performance.now() - uncertainMs;
-    this.#again.push(...this.#sent.filter(({ atMs }) => atMs >= fromMs).map(({ command }) => command));
+    this.#again.push(...this.#sent.filter(({ atMs }) => atMs >= fromMs).map(({ command }) => command.replace('Only":false', 'Only":true')));
+    for (const upTo of this.#upTo.values()) upTo.isPartitionOnly = true;
     this.#sent = [];
   }
 

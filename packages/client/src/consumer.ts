@@ -256,8 +256,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   }
 
   #opened(socket: Socket): void {
-    this.#connectionsCount++;
-    this.#owner = this.#newOwner();
+    this.#nextConnection();
     this.#permits.reset();
     if (this.#seek === undefined) {
       this.#acknowledgements.flush();
@@ -266,6 +265,11 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     }
     this.#resetAll();
     socket.send(this.#seek.text);
+  }
+
+  #nextConnection(): void {
+    this.#connectionsCount++;
+    this.#owner = this.#newOwner();
   }
 
   #forgetIds(): void {
@@ -331,6 +335,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   #lost(error: ClientError): boolean {
     // They come again, to this consumer or to another one.
     this.#inbox.clear();
+    this.#nextConnection();
     this.#acknowledgements.lost();
     this.#commands.lost(error);
     const asked = this.#unsubscribe ?? this.#seek;

@@ -507,7 +507,8 @@ export class PersistentTopic implements Topic {
   explainSubscription(name: string): SubscriptionExplanation {
     const subscription = this.subscriptions.get(name);
     const reasons = this.isLoading ? [beingLoaded(this.log)] : reasonsOf(subscription.explain());
-    const ofSegment = (reason: Reason): Reason => (this.isSegment && reason.code === 'no-consumers' ? segmentWithoutConsumers : reason);
+    const hasParents = this.#shared?.layout?.segments.some(({ segmentId, parentIds }) => segmentId === this.name.partition && parentIds.length > 0);
+    const ofSegment = (reason: Reason): Reason => (hasParents && reason.code === 'no-consumers' ? segmentWithoutConsumers : reason);
     return { backlog: subscription.cursor.backlogMessages, reasons: reasons.map(ofSegment) };
   }
 

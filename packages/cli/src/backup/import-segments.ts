@@ -2,6 +2,7 @@ import type { LoadStatus } from '@daybook/broker/backup';
 import { topicPath } from '@daybook/client';
 import { mixed, partitionOf, type TopicName } from '@daybook/proto';
 import { wholeMurmur3 } from '@daybook/proto/internal';
+import { cliErrors } from '../errors.js';
 import { type BrokerCalls, ignoring } from './broker-calls.js';
 
 interface Segment {
@@ -37,8 +38,9 @@ export async function segmentNames(calls: BrokerCalls, name: TopicName): Promise
  * has all its messages. The import then continues with the segments that it began with.
  */
 export async function targetSegments(calls: BrokerCalls, name: TopicName, importId: string): Promise<TargetSegments> {
-  if ((await segmentsOf(calls, name)) === undefined) await calls.json('PUT', pathOf(name));
-  const all = (await segmentsOf(calls, name)) ?? [];
+  if ((await segmentsOf(calls, name)) === undefined) await calls.json('PUT', pathOf(name)).catch(ignoring(409));
+  const all = await segmentsOf(calls, name);
+  if (all === undefined) throw cliErrors.NOT_DONE(`${name.full} is not a scalable topic: name it without topic://`);
   const nameOf = ({ segmentId }: Segment): string => partitionOf(name, segmentId).full;
   const begun: Segment[] = [];
   for (const segment of all) if ((await calls.onTopic<LoadStatus>('GET', nameOf(segment), 'load')).id === importId) begun.push(segment);

@@ -142,7 +142,7 @@ export class Operations {
   async #resume(name: TopicName, id: string): Promise<void> {
     const { broker, clock, logger } = this.#parts;
     const plan = await this.#planOf(id);
-    if (plan === undefined || !broker.features.supports('adminCalls') || clock.wallMs() - plan.createdMs > planAgeMaxMs) {
+    if (plan === undefined || !broker.features.supports('adminCalls') || clock.wallMs() - plan.createdMs > ageMaxMsOf(plan)) {
       if (plan !== undefined) logger.warn({ topic: name.full, action: plan.action }, 'abandoned an unfinished operation: repeat the request');
       return broker.partitionedTopics.endOperation(name, id);
     }
@@ -191,6 +191,11 @@ export class Operations {
 /** What a broker may have to complete: the id of an operation, or the epoch of a layout that is changing. */
 function unfinishedIn({ operationId, layout, isDeleting }: PartitionedTopic): string | number | undefined {
   return isDeleting || isGrowth(operationId) ? undefined : (operationId ?? (layout?.pending && layout.epoch));
+}
+
+/** An inactive subscription may be in use again soon. */
+function ageMaxMsOf({ action }: Plan): number {
+  return action.kind === 'unsubscribe' && action.isExpiry ? beginMaxMs : planAgeMaxMs;
 }
 
 function mayPass(error: unknown): boolean {

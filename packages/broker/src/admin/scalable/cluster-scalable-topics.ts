@@ -13,6 +13,7 @@ import type { Layout, LayoutChange, ScalableTopics, SegmentCalls, SegmentReport,
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
 import { begun, completed, migratingLayout, newLayout } from '../../common/contract/segment-layout.js';
 import type { Caller } from '../../common/contract/topic.js';
+import { partitionRefs } from '../../common/contract/topic-groups.js';
 import { isCoordinatorTopic } from '../../common/contract/transactions.js';
 import type { StoredPartitions } from '../../topics/partitioned-topics.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
@@ -122,10 +123,12 @@ export class ClusterScalableTopics implements ScalableTopics {
     const topic = await this.find({ name, incarnation: wanted });
     const { incarnation } = topic;
     const before = await this.complete(name, topic);
-    const newCount = begin(before).pending?.children.length ?? 0;
+    const { parentIds = [], children = [] } = begin(before).pending ?? {};
+    // A stored change is never undone, so an import or restore has to refuse it first.
+    for (const id of parentIds) await this.call(partitionOf(name, id), 'inspect', {}, incarnation);
     // A repeated write must not take its own first attempt for another change.
     const beginOnce = (layout: Layout): Layout => (isSameChange(layout, begin(before)) ? layout : begin(layout));
-    const layout = await broker.topics.admit(name, newCount, () => broker.partitionedTopics.changeLayout({ name, incarnation }, beginOnce));
+    const layout = await broker.topics.admit(name, children.length, () => broker.partitionedTopics.changeLayout({ name, incarnation }, beginOnce));
     const after = await this.complete(name, { layout, incarnation });
     logger.info({ topic: name.full, ...change, epoch: after.epoch, caller: caller?.address }, 'layout changed');
     return after;
@@ -139,6 +142,9 @@ export class ClusterScalableTopics implements ScalableTopics {
     await this.#checkMayScale(name, 'conversion');
     await broker.partitionedTopics.migratePolicies(name);
     const { incarnation } = topic;
+    await forEachOf(topic.layout === undefined ? partitionRefs(name, topic) : [], callsAtOnceMax, async ({ name: partition }) => {
+      if ((await this.call(partition, 'inspect', {}, incarnation)).isTerminated) throw scalableErrors.INVALID(`${partition.full} is terminated`);
+    });
     const layoutFor = (partitions: number): Layout => migratingLayout(partitions, clock.wallMs());
     const begin = (): Promise<Layout> => broker.partitionedTopics.changeLayout({ name, incarnation }, (layout) => layout, layoutFor);
     await this.complete(name, { incarnation, layout: topic.layout ?? (await broker.topics.admit(name, topic.partitions, begin)) });

@@ -142,9 +142,9 @@ export class Compaction implements TopicFeature {
     const search = (view: CompactedView | undefined): Promise<string[]> =>
       keysWithValues({ clock, owner: topicName.tenant }, this.#entries(view, log.lastConfirmed), keys);
     const view = this.#view;
-    const found = await search(view);
-    // After a compaction, entries may have been trimmed before the search reached them.
-    return view === this.#view ? found : keys.map(([key]) => key);
+    // An open transaction's tombstone may be aborted. After a compaction, entries may have been trimmed before the search reached them.
+    const found = log.countBetween(lastStable(log), log.lastConfirmed) > 0 ? undefined : await search(view);
+    return (view === this.#view && found) || keys.map(([key]) => key);
   }
 
   async close(): Promise<void> {

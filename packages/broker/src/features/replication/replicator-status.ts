@@ -121,7 +121,7 @@ function connectionCause(error: Error, cluster: string): Pick<Reason, 'code' | '
   const status = remoteStatusOf(error);
   if (remoteErrors.CLUSTER_INVALID.is(error)) return { code: 'cluster-invalid', wayOut: `correct ${record}` };
   if (replicationErrors.PARTITIONS_DIFFER.is(error))
-    return { code: 'partitions-differ', wayOut: `give the topic the same partitions in cluster ${cluster}` };
+    return { code: 'partitions-differ', wayOut: `give the topic the same partitions in cluster ${cluster}, or make it scalable in both` };
   if (refusal === 'NotAllowedError' && error.message.includes(wrongClusterText))
     return { code: 'cluster-invalid', wayOut: `correct the addresses in ${record}, and register each cluster under its own, distinct clusterName` };
   const setToken = `set a token that cluster ${cluster} accepts: daybook admin clusters update ${cluster} --remote-token file:PATH`;

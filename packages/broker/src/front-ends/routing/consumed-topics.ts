@@ -22,6 +22,7 @@ export class ConsumedTopics implements TopicSet {
   #names: Promise<readonly TopicName[]> | undefined;
   #changed: (() => void) | undefined;
   #isFirst = true;
+  #isFrozen = false;
 
   constructor(parts: RoutingParts, topics: TopicSet, consumer: SegmentConsumer) {
     this.#parts = parts;
@@ -35,7 +36,21 @@ export class ConsumedTopics implements TopicSet {
     return this.#segments.size === 0 ? none : [...this.#segments.values()];
   }
 
-  /** Undefined unless the topic is consumed as a segment. One that is named in a list is not. */
+  isNamed({ full }: TopicName): boolean {
+    return this.#topics.names?.some((name) => name.full === full) === true;
+  }
+
+  /** While the subscription is being deleted: attaching to a further topic would create it again there. */
+  freeze(): void {
+    this.#isFrozen = true;
+  }
+
+  thaw(): void {
+    this.#isFrozen = false;
+    this.#changed?.();
+  }
+
+  /** Undefined unless the topic belongs to a scalable topic that is consumed as a whole. */
   segmentsOf(topic: TopicName): SegmentSet | undefined {
     return this.#segments.size === 0 ? undefined : this.#segments.get(partitionedTopicOf(topic).full);
   }
@@ -58,6 +73,7 @@ export class ConsumedTopics implements TopicSet {
         this.#names = undefined;
       }),
     );
+    if (this.#isFrozen) return this.#consumer.attached();
     return names.filter((name) => !isScalable(name)).concat(this.scalable.flatMap(({ current }) => current));
   }
 

@@ -1,10 +1,11 @@
 import { comparePositions, type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Delivery } from '../../common/contract/topic.js';
 
-/** Consecutive first deliveries from one partition. */
+/** Consecutive deliveries from one partition. */
 interface Run {
   readonly partition: string;
-  readonly first: Position;
+  /** The first one that is new on this connection. A redelivery says nothing about what preceded its first copy. */
+  first: Position | undefined;
   last: Position;
 }
 
@@ -12,7 +13,7 @@ interface History {
   runs: Run[];
   /** By partition: the last position in the runs that were dropped for room. */
   readonly older: Map<string, Position>;
-  /** By partition. A redelivery says nothing about what the client had seen before its first copy. */
+  /** By partition. */
   readonly highest: Map<string, Position>;
 }
 
@@ -30,12 +31,12 @@ export class DeliveryOrder {
     const before = highest.get(partition);
     const first = deliveries.find(({ entry }) => before === undefined || comparePositions(entry.position, before) > 0)?.entry.position;
     const last = deliveries.at(-1)?.entry.position;
-    if (first === undefined || last === undefined) return;
-    highest.set(partition, last);
+    if (last === undefined) return;
+    if (first !== undefined) highest.set(partition, last);
     const previous = runs.at(-1);
-    if (previous?.partition === partition) previous.last = last;
-    else runs.push({ partition, first, last });
-    if (runs.length > runsMax) for (const run of runs.splice(0, runsMax / 2)) older.set(run.partition, run.last);
+    if (previous?.partition !== partition) runs.push({ partition, first, last });
+    else [previous.first, previous.last] = [previous.first ?? first, later(previous.last, last)];
+    if (runs.length > runsMax) for (const run of runs.splice(0, runsMax / 2)) older.set(run.partition, later(older.get(run.partition), run.last));
   }
 
   /** The last position that each other partition had delivered before this message. */
@@ -43,7 +44,8 @@ export class DeliveryOrder {
     const { runs, older } = this.#historyOf(topic);
     const at = indexIn(runs, topic, position);
     if (at < 0) return new Map();
-    const before = new Map([...older, ...runs.slice(0, at).map(({ partition, last }) => [partition, last] as const)]);
+    const before = new Map(older);
+    for (const { partition, last } of runs.slice(0, at)) before.set(partition, later(before.get(partition), last));
     before.delete(topic.full);
     return before;
   }
@@ -57,12 +59,12 @@ export class DeliveryOrder {
     return before;
   }
 
-  /** Some deliveries of this partition have not reached the client, or a seek has moved it. */
-  forget(topic: TopicName, { isSeek }: { isSeek: boolean }): void {
+  /** The partition delivers again, or has been left. `isAfresh`: the client acknowledges none of its earlier copies any more. */
+  forget(topic: TopicName, { isAfresh }: { isAfresh: boolean }): void {
     const history = this.#historyOf(topic);
     history.runs = history.runs.filter(({ partition }) => partition !== topic.full);
     history.older.delete(topic.full);
-    if (isSeek) history.highest.delete(topic.full);
+    if (isAfresh) history.highest.delete(topic.full);
   }
 
   #historyOf(topic: TopicName): History {
@@ -79,6 +81,11 @@ export class DeliveryOrder {
 
 function indexIn(runs: readonly Run[], { full }: TopicName, position: Position): number {
   return runs.findIndex(
-    ({ partition, first, last }) => partition === full && comparePositions(first, position) <= 0 && comparePositions(position, last) <= 0,
+    ({ partition, first, last }) =>
+      partition === full && first !== undefined && comparePositions(first, position) <= 0 && comparePositions(position, last) <= 0,
   );
+}
+
+function later(one: Position | undefined, other: Position): Position {
+  return one !== undefined && comparePositions(one, other) > 0 ? one : other;
 }

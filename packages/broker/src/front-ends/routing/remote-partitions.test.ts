@@ -29,6 +29,10 @@ async function twoBrokers(t: Test, transport: string, config: Partial<BrokerConf
   await admin('PUT', `${topic}/partitions`, 2);
   await Promise.all([stats(0), stats(1)]);
   const near = await frontEndUnderTest(t, { config, cluster: far.cluster });
+  const { features } = near.broker;
+  const supports = features.supports.bind(features);
+  // A cluster with such an owner is below this level.
+  if (transport === 'legacy') features.supports = (feature) => feature !== 'topicWideDecisions' && supports(feature);
   const sockets: Socket[] = [];
   far.frontEnd.server.prependListener('upgrade', (request, socket: Socket) => {
     if (transport === 'legacy' && request.url === peerPath) request.url = '/ws/unknown';

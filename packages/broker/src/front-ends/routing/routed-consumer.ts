@@ -1,16 +1,12 @@
-import { type Position, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import type { Position, TopicName } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
-import type { Action } from '../../common/contract/admin-calls.js';
-import { callerIn } from '../../common/contract/call-forms.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { MemoryAccount } from '../../common/contract/fair-budget.js';
 import { evictionReasons } from '../../common/contract/message-memory.js';
-import { scalableErrors } from '../../common/contract/scalable-topics.js';
 import type { Delivery, InitialPosition, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../common/contract/topic.js';
 import type { TransactionId } from '../../common/contract/transactions.js';
 import { transactionErrors } from '../../common/contract/transactions.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
-import { Refused } from '../shared/error-mapping.js';
 import type { ClientMessageId } from '../shared/message-id-text.js';
 import type { ClientOrigins } from './client-origins.js';
 import { ConsumedTopics } from './consumed-topics.js';
@@ -19,8 +15,8 @@ import { DeliveryOrder } from './delivery-order.js';
 import { MessageSources } from './message-sources.js';
 import { PermitPool } from './permit-pool.js';
 import { type Opening, Routes, type RoutesOptions } from './routes.js';
-import { seekAction } from './seek-segments.js';
-import type { SegmentConsumer, SegmentSet } from './segment-set.js';
+import type { SegmentConsumer } from './segment-set.js';
+import { SubscriptionCommands } from './subscription-commands.js';
 import { type Ending, type PartitionConsumer, type Question, subscriptionDeleted } from './topic-owner.js';
 import { WindowShares } from './window-shares.js';
 
@@ -111,7 +107,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     this.#routes = new Routes(spread && topics ? { ...options, spread: { ...spread, topics } } : options, {
       needsEveryTopic: false,
       routeTo,
-      removed: () => this.#sources?.retain(this.#routes.all),
+      removed: ({ topic }) => {
+        this.#sources?.retain(this.#routes.all);
+        this.#order?.forget(topic, { isAfresh: topics?.segmentsOf(topic)?.isWaiting(topic.partition ?? -1) !== true });
+      },
       isSegment: (topic) => topics?.segmentsOf(topic) !== undefined,
       ended: (ending) => client.ended(ending),
     });
@@ -184,7 +183,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     const isCumulative = options?.isCumulative === true;
     if (isCumulative && (type === 'Shared' || type === 'Key_Shared')) throw topicErrors.CUMULATIVE_REFUSED();
     for (const segments of this.#topics?.scalable ?? [])
-      for (const id of ids) if (this.#sources?.sourceOf(id) === undefined) segments.keepIfWaiting(id.partition ?? -1, { id, isCumulative });
+      for (const id of segments.isPartial ? ids : [])
+        if (this.#sources?.sourceOf(id) === undefined) segments.keepIfWaiting(id.partition ?? -1, { id, isCumulative });
     if (!isCumulative) return void this.#settle(ids, acknowledgeOn);
     this.#settle(ids, (route, own) => {
       route.acknowledgeUpTo(own);
@@ -194,7 +194,11 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   }
 
   /** Resolves when the transaction has reserved all of the messages. */
-  async acknowledgeIn(id: TransactionId, ids: readonly ClientMessageId[], { isCumulative }: { readonly isCumulative: boolean }): Promise<void> {
+  async acknowledgeIn(
+    id: TransactionId,
+    ids: readonly ClientMessageId[],
+    { isCumulative, isPartitionOnly }: { readonly isCumulative: boolean; readonly isPartitionOnly?: boolean | undefined },
+  ): Promise<void> {
     const {
       broker,
       subscribe: { subscription, caller },
@@ -205,7 +209,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
       if (route === undefined || other !== undefined)
         throw transactionErrors.CONFLICT(id, positionText(message), 'it was not delivered on this connection');
       if (byRoute.get(route)?.push(message) === undefined) byRoute.set(route, [message]);
-      for (const [full, position] of (isCumulative && this.#order?.before(route.topic, message)) || []) {
+      for (const [full, position] of (isCumulative && !isPartitionOnly && this.#order?.before(route.topic, message)) || []) {
         const earlier = this.#routeTo(full);
         if (earlier !== undefined) byRoute.set(earlier, [position]);
       }
@@ -244,31 +248,9 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     clock.endOfTurn(() => this.permit(permitsCount));
   }
 
-  /** A seek to a message moves only that message's topic or partition. `topicName` identifies it if this consumer did not deliver the message. */
-  async seek(to: SeekTarget, topicName?: string): Promise<Position | undefined> {
-    let routes = this.#routes.all;
-    let scalable = this.#topics?.scalable ?? [];
-    if (typeof to === 'object' && 'position' in to) {
-      const source = this.#sources?.sourceOf(to.position);
-      // Also for a single candidate: the message's topic may have been deleted.
-      const named = topicName !== undefined && this.#topics?.isMultiTopic ? parseTopicName(topicName).full : undefined;
-      const fits = (topic: TopicName): boolean => named === undefined || topic.full === named || partitionedTopicOf(topic).full === named;
-      routes = (this.#sources?.candidates(to.position, routes) ?? routes).filter(({ topic }) => fits(topic));
-      scalable = scalable.filter((segments) => fits(segments.name) && (source === undefined || this.#topics?.segmentsOf(source.topic) === segments));
-      if (this.#outsideSegments(routes).length + scalable.length !== 1)
-        throw new Refused(400, 'the message id does not identify its topic: seek to a time, or on one topic');
-    }
-    const { broker, subscribe } = this.#options;
-    for (const { name } of scalable) if (!subscribe.isDurable) throw scalableErrors.NOT_APPLICABLE('Seeking a NonDurable subscription', name.full);
-    const seekSegments = async (segments: SegmentSet): Promise<undefined> => {
-      // Earlier acknowledgements must not follow the seek, and its reset notices must precede its response.
-      await this.#roundTrip();
-      await this.#onAllSegments(segments, () => seekAction(broker, segments.name, subscribe.subscription, to));
-      await this.#roundTrip();
-    };
-    const seeks = [...this.#outsideSegments(routes).map((route) => route.seek(to)), ...scalable.map(seekSegments)];
-    const positions = await this.#pending(seeks.length, Promise.all(seeks));
-    return positions.length === 1 ? positions[0] : undefined;
+  /** See {@link SubscriptionCommands.seek}. */
+  seek(to: SeekTarget, topicName?: string): Promise<Position | undefined> {
+    return this.#pending(this.#routes.all.length, this.#commands.seek(to, topicName));
   }
 
   /** For a single topic only. */
@@ -292,25 +274,19 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   }
 
   async #unsubscribe(): Promise<void> {
-    const { subscription, isDurable, consumerName } = this.#options.subscribe;
-    const scalable = this.#topics?.scalable ?? [];
-    for (const segments of scalable) segments.isFrozen = true;
+    this.#topics?.freeze();
     try {
       // A refusal by one topic must not drop the backlog of the others.
-      if (this.#routes.all.length + scalable.length > 1 && (await this.hasOtherConsumers())) throw topicErrors.SUBSCRIPTION_IN_USE();
+      if (this.#routes.all.length > 1 && (await this.hasOtherConsumers())) throw topicErrors.SUBSCRIPTION_IN_USE();
       this.#isUnsubscribing = true;
-      const action = { kind: 'unsubscribe', subscription, isForced: false, consumerName } as const;
-      for (const segments of isDurable ? scalable : []) await this.#onAllSegments(segments, async () => action);
-      const routes = isDurable ? this.#outsideSegments(this.#routes.all) : this.#routes.all;
-      await this.#pending(routes.length, Promise.all(routes.map((route) => route.call((consumer) => consumer.unsubscribe()))));
+      await this.#pending(this.#routes.all.length, this.#commands.unsubscribe());
     } catch (error) {
-      for (const segments of scalable) segments.isFrozen = false;
-      for (const segments of scalable) segments.recheck();
+      this.#topics?.thaw();
       throw error;
     } finally {
       this.#isUnsubscribing = false;
     }
-    for (const route of this.#routes.all) this.lost(route, subscriptionDeleted(subscription));
+    for (const route of this.#routes.all) this.lost(route, subscriptionDeleted(this.#options.subscribe.subscription));
   }
 
   async hasOtherConsumers(): Promise<boolean> {
@@ -377,9 +353,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     for (const one of waiting.flatMap(({ full }) => this.#routeTo(full) ?? [])) this.#routes.suspend(one);
     let unsentCount = 0;
     for (const topic of [route.topic, ...waiting.filter(({ full }) => full !== route.topic.full)]) {
-      const count = this.#client.discard(topic, isReset);
-      if (isReset || count > 0) this.#order?.forget(topic, { isSeek: isReset });
-      unsentCount += count;
+      unsentCount += this.#client.discard(topic, isReset);
+      this.#order?.forget(topic, { isAfresh: isReset });
     }
     this.permit(unsentCount);
   }
@@ -410,27 +385,12 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   lost(route: ConsumerRoute, ending: Ending): void {
     const segments = this.#topics?.segmentsOf(route.topic);
-    if (segments !== undefined && ending.kind === 'subscriptionDeleted') segments.isFrozen = true;
+    if (segments !== undefined && ending.kind === 'subscriptionDeleted' && !this.#isUnsubscribing) segments.isFrozen = true;
     if (!(this.#isUnsubscribing && ending.kind === 'subscriptionDeleted')) this.#routes.lost(route, ending);
   }
 
-  #outsideSegments(routes: readonly ConsumerRoute[]): ConsumerRoute[] {
-    return routes.filter(({ topic }) => this.#topics?.segmentsOf(topic) === undefined);
-  }
-
-  /** The consumer is attached to only some of them, so this takes an operation. */
-  async #onAllSegments({ name }: SegmentSet, actionOf: () => Promise<Action>): Promise<void> {
-    const { broker, subscribe } = this.#options;
-    const refusal = broker.features.refusal('topicWideDecisions');
-    if (refusal !== undefined) throw refusal;
-    const [action, caller] = [await actionOf(), callerIn(subscribe)];
-    const target = { topic: name.full, subscription: subscribe.subscription };
-    await broker.gate.audit.change({ caller, action: action.kind, target }, broker.admin.apply(name, action, { caller }));
-  }
-
-  /** Resolves when every owner has handled the commands so far. */
-  async #roundTrip(): Promise<void> {
-    await Promise.allSettled(this.#routes.all.map((route) => route.call((consumer) => consumer.query('isEndOfTopic'))));
+  get #commands(): SubscriptionCommands {
+    return new SubscriptionCommands(this.#options, { routes: () => this.#routes.all, topics: this.#topics, sources: this.#sources });
   }
 
   #settle(ids: readonly ClientMessageId[], act: typeof acknowledgeOn): void {

@@ -41,9 +41,7 @@ const operationWaitMaxMs = 10_000;
  */
 export class SegmentSet {
   readonly name: TopicName;
-  /** Some segments wait for their ancestors. */
-  isPartial = false;
-  /** The subscription is being deleted. Attaching to a further segment would create it again there. */
+  /** Somebody else is deleting the subscription. Attaching to a further segment would create it again there. */
   isFrozen = false;
   readonly #parts: RoutingParts;
   readonly #consumer: SegmentConsumer;
@@ -58,6 +56,8 @@ export class SegmentSet {
   #earlyAcks: (EarlyAck & { readonly segmentId: number })[] = [];
   /** Detached by a move. The client may still have their messages, which a seek makes void. */
   readonly #suspended = new Set<number>();
+  /** These wait for their ancestors. */
+  #waiting = new Set<number>();
   #rewindsCount = 0;
   #isSpread = false;
   #isDue = true;
@@ -73,6 +73,11 @@ export class SegmentSet {
     this.#isLate = isLate;
     this.#changed = changed;
     this.#watch = parts.broker.partitionedTopics.watch(name, () => this.recheck());
+  }
+
+  /** Some segments wait for their ancestors. */
+  get isPartial(): boolean {
+    return this.#waiting.size > 0;
   }
 
   /** As of the last {@link update}. */
@@ -98,8 +103,10 @@ export class SegmentSet {
     if (isSeek && ancestorsOf(layout, [partition]).size > 0) later.add(partition);
     if (isSeek) this.#passed.clear();
     for (const id of [partition, ...later]) this.#passed.delete(id);
+    for (const id of later) this.#waiting.add(id);
     this.#rewindsCount++;
     this.#current = this.#current.filter((segment) => !later.has(segment.partition ?? -1));
+    if (later.size > 0) this.#parts.clock.endOfTurn(this.#changed);
     if (later.size > 0) this.#isDue = true;
     const waiting = this.#attached().filter((segment) => later.has(segment.partition ?? -1));
     for (const segment of this.#attached()) this.#suspended.delete(segment.partition ?? -1);
@@ -111,10 +118,11 @@ export class SegmentSet {
 
   /** The client may have messages of a waiting segment from before a move or a reconnection. */
   keepIfWaiting(segmentId: number, ack: EarlyAck): void {
-    if (this.#drained.has(segmentId) || this.#earlyAcks.length >= earlyAcksMax || !this.#consumer.isDurable) return;
-    const isWaiting =
-      this.#layout?.segments.some((one) => one.segmentId === segmentId) && !this.#attached().some(({ partition }) => partition === segmentId);
-    if (isWaiting) this.#earlyAcks.push({ ...ack, segmentId });
+    if (this.isWaiting(segmentId) && this.#earlyAcks.length < earlyAcksMax && this.#consumer.isDurable) this.#earlyAcks.push({ ...ack, segmentId });
+  }
+
+  isWaiting(segmentId: number): boolean {
+    return this.#waiting.has(segmentId);
   }
 
   takeEarlyAcks({ partition }: TopicName): EarlyAck[] {
@@ -144,7 +152,8 @@ export class SegmentSet {
     this.#waitMs = isSame && layout.epoch === this.#layout?.epoch ? Math.min(waitingMs.max, 2 * this.#waitMs) : waitingMs.min;
     this.#layout = layout;
     this.#current = ids.map((id) => partitionOf(this.name, id));
-    this.isPartial = ids.length < undrained.length;
+    this.#waiting = new Set(undrained);
+    for (const id of ids) this.#waiting.delete(id);
     const mayChange = layout.segments.some(({ segmentId, state }) => state === 'SEALED' && (this.#consumer.isDurable || ids.includes(segmentId)));
     if (mayChange && !this.#isStopped) this.#timer = this.#parts.clock.after(this.isPartial ? this.#waitMs : drainedCheckMs, () => this.recheck());
   }

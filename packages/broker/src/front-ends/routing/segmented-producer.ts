@@ -50,7 +50,8 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
   #refused: Publish<Tag>[] = [];
   #watch: Watch | undefined;
   #deadline: Timer | undefined;
-  #wake: (() => void) | undefined;
+  readonly #waiters: (() => void)[] = [];
+  #changesCount = 0;
   #nextSerial = 0;
   /** Undefined until the first message. */
   #lastSequenceId: bigint | undefined;
@@ -79,6 +80,8 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
 
   async open(how: Opening): Promise<undefined> {
     const { broker, topic, clock } = this.#options;
+    const refusal = (this.#request.accessMode ?? 'Shared') === 'Shared' ? undefined : broker.features.refusal('topicWideDecisions');
+    if (refusal !== undefined) throw refusal;
     this.#watch = broker.partitionedTopics.watch(topic, () => this.#changed());
     try {
       // Such a client waits with an open socket.
@@ -139,7 +142,7 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
     this.#watch?.stop();
     this.#deadline?.cancel();
     for (const { producer } of this.#members.values()) producer.close();
-    this.#wake?.();
+    this.#wake();
   }
 
   #route(entry: Uint8Array, facts: MessageFacts, publish: Publish<Tag>): void {
@@ -161,7 +164,8 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
 
   #changed(): void {
     this.#isChanged = true;
-    this.#wake?.();
+    this.#changesCount++;
+    this.#wake();
     if (!this.#isRefreshing) void this.#refresh();
   }
 
@@ -228,10 +232,11 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
   }
 
   async #until(isDone: () => boolean): Promise<void> {
-    while (!this.#isClosed && !isDone())
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
+    while (!this.#isClosed && !isDone()) await new Promise<void>((resolve) => this.#waiters.push(resolve));
+  }
+
+  #wake(): void {
+    if (this.#waiters.length > 0) for (const resolve of this.#waiters.splice(0)) resolve();
   }
 
   /** The first active segment names a producer that has no name, and is the lock of exclusive producers. */
@@ -283,13 +288,12 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
   /** A producer may wait for exclusive access for longer than its segment lives. It then rejects with `TOPIC_TERMINATED`. */
   async #untilGranted(segmentId: number, member: Member<Tag>): Promise<void> {
     const { broker, topic } = this.#options;
-    if (member.producer.isAttached) return;
     try {
-      while (!this.#isClosed && !member.producer.isAttached) {
-        await this.#until(() => member.producer.isAttached || member.ending !== undefined || this.#isChanged);
-        this.#isChanged = false;
+      for (let seenCount = -1; ; ) {
+        await this.#until(() => member.producer.isAttached || member.ending !== undefined || this.#changesCount !== seenCount);
+        if (this.#isClosed || member.producer.isAttached) return;
+        seenCount = this.#changesCount;
         const layout = await broker.scalableTopics.layoutOf(topic);
-        this.#isChanged ||= member.producer.isAttached;
         const isActive = activeSegments(layout).some((one) => one.segmentId === segmentId) && !layout.pending?.parentIds.includes(segmentId);
         if (!isActive || layout.isTerminated) throw topicErrors.TERMINATED(topic.full);
         if (member.ending !== undefined) this.#end(member.ending);
@@ -302,7 +306,7 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
 
   #clientFor(memberOf: () => Member<Tag>): ProducerClient<Publish<Tag>> {
     const client = this.#client;
-    const answered = (): void => void (--memberOf().inFlightCount === 0 && this.#wake?.());
+    const answered = (): void => void (--memberOf().inFlightCount === 0 && this.#wake());
     return {
       get needsOrder() {
         return client.needsOrder;
@@ -319,7 +323,7 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
         answered();
       },
       resume: () => {
-        this.#wake?.();
+        this.#wake();
         client.resume();
       },
       ended: (ending) => {

@@ -18,6 +18,8 @@ export interface TopicSet {
   readonly isOpen: boolean;
   /** From a list or pattern, as opposed to the partitions or segments of one topic. */
   readonly isMultiTopic?: boolean;
+  /** What a list has named, which may be single partitions. */
+  readonly names?: readonly TopicName[];
   /** For one partitioned topic, as of the last `list`. */
   growths?: readonly Growth[];
   /** A scalable topic is listed by its own name, with `isScalable`. */
@@ -42,6 +44,7 @@ export async function topicSetOf(broker: Source, { topic, several, deadLetterTop
   const namespaces = [...new Set(several.map(({ namespaceName }) => namespaceName))];
   return {
     ...set,
+    names: several,
     isMultiTopic: true,
     watch: (changed) => allOf([set.watch(changed), ...namespaces.map((name) => broker.topics.watch(name, changed))]),
   };

@@ -6,10 +6,17 @@ import { type ClientMessageId, type ParsedMessageId, parseMessageId, scanClientM
 
 /** What a consumer's or reader's client asks for. */
 export type Command =
-  | { kind: 'acknowledge' | 'acknowledge-up-to'; ids: readonly ClientMessageId[]; isPartitionOnly?: true }
+  | { kind: 'acknowledge' | 'acknowledge-up-to'; ids: readonly ClientMessageId[]; isPartitionOnly?: boolean }
   /** Without a delay: that of the consumer. */
   | { kind: 'negative-acknowledge'; ids: readonly ClientMessageId[]; delayMs?: number }
-  | { kind: 'acknowledge-in-transaction'; id: string; ids: readonly ClientMessageId[]; isCumulative: boolean; context: string | undefined }
+  | {
+      kind: 'acknowledge-in-transaction';
+      id: string;
+      ids: readonly ClientMessageId[];
+      isCumulative: boolean;
+      isPartitionOnly?: boolean;
+      context: string | undefined;
+    }
   | { kind: 'seek'; to: SeekTarget; topic?: string }
   /** An id that no message of this cluster can have: nothing to do. */
   | { kind: 'nothing' }
@@ -114,11 +121,20 @@ function withPositions(kind: 'acknowledge' | 'acknowledge-up-to' | 'negative-ack
 function acknowledgement(kind: 'acknowledge' | 'acknowledge-up-to', members: Map<string, LiteralJson>): Command {
   const command = withPositions(kind, members);
   const id = members.get('txnId') ?? null;
-  if (id === null && command.kind === 'acknowledge-up-to' && members.get('isPartitionOnly') === true) return { ...command, isPartitionOnly: true };
-  if (id === null || command.kind === 'malformed') return command;
+  const isPartitionOnly = members.get('isPartitionOnly');
+  const scope = kind === 'acknowledge-up-to' && typeof isPartitionOnly === 'boolean' && { isPartitionOnly };
+  if (command.kind === 'malformed') return command;
+  if (id === null) return { ...command, ...scope };
   const context = members.get('context') ?? undefined;
   if (typeof id !== 'string' || (context !== undefined && typeof context !== 'string')) return malformed('txnId and context must be strings');
-  return { kind: 'acknowledge-in-transaction', id, ids: 'ids' in command ? command.ids : [], isCumulative: kind === 'acknowledge-up-to', context };
+  return {
+    kind: 'acknowledge-in-transaction',
+    id,
+    ids: 'ids' in command ? command.ids : [],
+    isCumulative: kind === 'acknowledge-up-to',
+    context,
+    ...scope,
+  };
 }
 
 /** With a delay of its own, as an addition. */

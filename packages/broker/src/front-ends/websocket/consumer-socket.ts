@@ -144,11 +144,15 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         consumer.acknowledge(command.ids);
         break;
       case 'acknowledge-up-to':
-        this.#acknowledgeUpTo(command.ids, command.isPartitionOnly === true);
+        this.#acknowledgeUpTo(command.ids, this.#isPartitionOnly(command));
         break;
       case 'acknowledge-in-transaction':
         this.#responder ??= new Responder(this.#options);
-        void this.#responder.run(command.context, () => consumer.acknowledgeIn(command.id, command.ids, command).then(() => ({ txnId: command.id })));
+        void this.#responder.run(command.context, () =>
+          consumer
+            .acknowledgeIn(command.id, command.ids, { ...command, isPartitionOnly: this.#isPartitionOnly(command) })
+            .then(() => ({ txnId: command.id })),
+        );
         break;
       case 'negative-acknowledge':
         consumer.negativeAcknowledge(command.ids, command.delayMs);
@@ -192,6 +196,11 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     if (this.#options.subscribe.flow.kind !== 'credit' || count === 0) return;
     this.#unsent.permit(count);
     this.#consumer.permit(count);
+  }
+
+  /** Earlier releases of `@daybook/client`, which use binary frames, also acknowledge messages from a previous connection. */
+  #isPartitionOnly({ isPartitionOnly = this.#options.isBinary }: { isPartitionOnly?: boolean }): boolean {
+    return isPartitionOnly;
   }
 
   #acknowledgeUpTo(ids: readonly MessageIds[], isPartitionOnly: boolean): void {

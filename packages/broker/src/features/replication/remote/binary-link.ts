@@ -143,7 +143,10 @@ async function checkPartitions(connection: PulsarConnection, topic: TopicName): 
   const { full } = partitionedTopicOf(topic);
   const { partitions = 0 } = await connection
     .request('PARTITIONED_METADATA', { topic: full, metadataAutoCreationEnabled: false })
-    .catch((error: unknown) => (serverErrorOf(error) === 'TopicNotFound' ? { partitions: 0 } : Promise.reject(error)));
+    .catch((error: Error) => {
+      if (serverErrorOf(error) === 'TopicNotFound') return { partitions: 0 };
+      throw error.message.includes('on the scalable topic') ? replicationErrors.PARTITIONS_DIFFER(full, 'is scalable') : error;
+    });
   if (topic.partition === undefined ? partitions === 0 : partitions > topic.partition) return;
   throw replicationErrors.PARTITIONS_DIFFER(full, partitions === 0 ? 'is missing or not partitioned' : `has ${partitions} partitions`);
 }
