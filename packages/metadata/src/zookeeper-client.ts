@@ -5,12 +5,14 @@ import type { Clock, Timer } from '@daybook/runtime';
 import type { CertificateFiles } from '@daybook/runtime/real';
 // @ts-expect-error: the library has no type declarations; what we use of it is described below.
 import library from 'node-zookeeper-client';
+import { checked, ZooKeeperBatches, ZooKeeperFailure } from './zookeeper-batches.js';
+import { decodeResponse, encodeRequest, errorNameOf, type NodeData, type Operation, opCodes, type Result } from './zookeeper-format.js';
 
 /**
  * One ZooKeeper session through node-zookeeper-client, the only file that knows the library. It adds what the library lacks (version 1.1.3):
  * - a dead connection is noticed: the library sends pings but never looks for the answers, nor for an answer to its first message;
  * - pings are sent on a timer: the library postpones them whenever it receives something, such as a watch event;
- * - reads follow a `sync`, so that a lagging follower catches up with its leader before it answers;
+ * - concurrent reads and writes share requests, and reads follow a `sync`, so that a lagging follower catches up with its leader before it answers;
  * - what was queued when the connection broke is answered with a loss, instead of being sent later, when its caller has long been told otherwise;
  * - replies are cut into frames here: the library recurses once per reply in a chunk, copies the rest each time, keeps half a frame over a
  *   reconnect, and throws out of the socket handler at an error code it does not know;
@@ -34,8 +36,9 @@ export class ZooKeeperClient {
   /** Limits TCP, TLS and ZooKeeper handshakes together to one server's share of the session timeout. */
   #handshakeTimer: Timer | undefined;
   #hasRetriedHandshake = false;
-  /** A `sync` that has not left this process yet, and so also covers reads that begin now. */
-  #unsentSync: Promise<void> | undefined;
+  readonly #batches: ZooKeeperBatches;
+  /** The response that the library is handling. */
+  #frame: Buffer | undefined;
   /** Whether what is made is for who has the credentials of this session alone, as the root of the tree is. Undefined: to be asked, as that may have changed. */
   #isProtecting: boolean | undefined;
 
@@ -43,6 +46,7 @@ export class ZooKeeperClient {
     this.#options = options;
     this.#clock = options.clock;
     this.#onState = options.onState;
+    this.#batches = new ZooKeeperBatches(options.clock, (operations, how) => this.#request(operations, how));
     this.#lastHeardMs = this.#lastTickMs = this.#clock.monoMs();
     this.#client = library.createClient(options.servers, { sessionTimeout: options.sessionTimeoutMs, spinDelay: reconnectDelayMsMax, retries: 0 });
     this.#repair(this.#client.connectionManager);
@@ -84,10 +88,8 @@ export class ZooKeeperClient {
   async create(path: string, value: Buffer, kind: NodeKind, lease?: string): Promise<string> {
     this.#isProtecting ??= await this.#isRootProtected();
     // Ancestors of the root stay open: other clusters create their roots there.
-    const readers = this.#isProtecting && !this.#options.root.startsWith(`${path}/`) ? ownersOnly : anybody;
-    if (lease !== undefined)
-      return (await this.#underLease(lease, { type: opCodes.create, path, data: value, acls: readers, mode: modes[kind] })).path;
-    return await this.#call((done) => this.#client.create(path, value, readers, modes[kind], done));
+    const isProtected = this.#isProtecting && !this.#options.root.startsWith(`${path}/`);
+    return (await this.#write({ kind: 'create', path, value, flags: modes[kind], isProtected }, lease)).path as string;
   }
 
   /** In a tree that is open what is new is open, too: processes without credentials may still use it. */
@@ -124,40 +126,27 @@ export class ZooKeeperClient {
   }
 
   async setData(path: string, value: Buffer, version: number, lease?: string): Promise<number> {
-    if (lease !== undefined) return (await this.#underLease(lease, { type: opCodes.setData, path, data: value, version })).stat.version;
-    const stat = await this.#call<LibraryStat>((done) => this.#client.setData(path, value, version, done));
-    return stat.version;
+    return ((await this.#write({ kind: 'setData', path, value, version }, lease)).node as NodeData).version;
   }
 
   async remove(path: string, version: number, lease?: string, endsLease = false): Promise<void> {
-    const ending = endsLease ? [{ type: opCodes.delete, path: lease, version: -1 }] : [];
-    if (lease !== undefined) await this.#underLease(lease, { type: opCodes.delete, path, version }, ...ending);
-    else await this.#call((done) => this.#client.remove(path, version, done));
+    const ending: Operation[] = endsLease && lease !== undefined ? [{ kind: 'delete', path: lease, version: -1 }] : [];
+    await this.#write({ kind: 'delete', path, version }, lease, ending);
   }
 
-  /** Applies writes in one transaction with a check that `lease` exists, or fails with `FENCED`. */
-  #underLease(lease: string, ...operations: object[]): Promise<LibraryResult> {
-    const transaction = this.#client.transaction().check(lease, -1);
-    // The library's own methods would turn version 0 into "any version".
-    transaction.ops.push(...operations);
-    return this.#call((done) =>
-      transaction.commit((error, results) => done(results?.[0]?.err === noNodeCode ? { name: 'FENCED' } : error, results?.[1] as LibraryResult)),
-    );
+  /** With a `lease`, it is a transaction that checks that key first, and fails with `FENCED` without it. */
+  async #write(operation: Operation, lease: string | undefined, after: readonly Operation[] = []): Promise<Result> {
+    this.#assertConnected();
+    if (lease === undefined) return checked(await this.#batches.write([operation]))[0] as Result;
+    const results = await this.#batches.write([{ kind: 'check', path: lease, version: -1 }, operation, ...after]);
+    if (errorNameOf(results[0]?.errorCode ?? 0) === 'NO_NODE') throw new ZooKeeperFailure('FENCED');
+    return checked(results)[1] as Result;
   }
 
   async getData(path: string): Promise<NodeData> {
-    const [data, stat] = await this.#read<[Buffer | undefined | null, LibraryStat]>((done) =>
-      this.#client.getData(path, (error, ...result) => done(error, result)),
-    );
-    return {
-      value: data === undefined || data === null ? Buffer.alloc(0) : Buffer.from(data),
-      version: stat.version,
-      writeId: stat.mzxid.toString('hex'),
-      createdZxid: stat.czxid.readBigInt64BE(),
-      owner: stat.ephemeralOwner,
-      // ZooKeeper tells changes of the list of children, twice those it made less those that are there. Sequential names carry the number made.
-      childrenMade: (stat.cversion + stat.numChildren) / 2,
-    };
+    this.#assertConnected();
+    const node = checked(await this.#batches.read({ kind: 'getData', path }))[0]?.node as NodeData;
+    return { ...node, value: Buffer.from(node.value) };
   }
 
   async exists(path: string): Promise<boolean> {
@@ -185,8 +174,9 @@ export class ZooKeeperClient {
     await this.#call((done) => this.#client.getChildren(path, onEvent, done));
   }
 
-  getChildren(path: string): Promise<string[]> {
-    return this.#read((done) => this.#client.getChildren(path, done));
+  async getChildren(path: string): Promise<string[]> {
+    this.#assertConnected();
+    return (checked(await this.#batches.read({ kind: 'getChildren', path }))[0]?.children ?? []).slice();
   }
 
   /** Ends the session (its ephemeral values go) when connected, or at least this side of it. */
@@ -207,22 +197,31 @@ export class ZooKeeperClient {
     timer.cancel();
   }
 
-  /** A server handles a session's requests in order, so the read is sent behind the `sync` without waiting for it. */
+  /** For the rare reads that go through the library. */
   async #read<T>(start: (done: Done<T>) => void): Promise<T> {
-    const [, result] = await Promise.all([this.#unsentSync ?? this.#sync(), this.#call(start)]);
-    return result;
+    await this.getData('/').catch((error: ZooKeeperFailure) => (error.isLoss ? Promise.reject(error) : undefined));
+    return this.#call(start);
   }
 
-  #sync(): Promise<void> {
+  /** The library is told that this is a `delete`, whose response it does not parse. It numbers the request and checks the response's header. */
+  #request(operations: readonly Operation[], how: { asMulti: boolean }): Promise<Result[]> {
+    const header = { type: opCodes.delete, xid: 0 };
+    const toBuffer = (): Buffer => {
+      const frame = encodeRequest(operations, how);
+      frame.writeInt32BE(header.xid, 4);
+      return frame;
+    };
     const manager = this.#client.connectionManager;
     const { socket } = manager;
     socket?.cork();
-    process.nextTick(() => {
-      this.#unsentSync = undefined;
-      socket?.uncork();
-    });
-    this.#unsentSync = this.#call((done) => manager.queue(syncRequest(), done));
-    return this.#unsentSync;
+    process.nextTick(() => socket?.uncork());
+    // A malformed response throws, which ends the connection.
+    const resultsIn = (): Result[] => decodeResponse((this.#frame as Buffer).subarray(responseHeaderBytes), operations, how);
+    return this.#call((done) => manager.queue({ header, toBuffer }, (error) => done(error, error ? [] : resultsIn())));
+  }
+
+  #assertConnected(): void {
+    if (this.#state !== 'connected') throw new ZooKeeperFailure('CONNECTION_LOSS');
   }
 
   #call<T>(start: (done: (error: unknown, result: T) => void) => void): Promise<T> {
@@ -251,6 +250,7 @@ export class ZooKeeperClient {
 
   #failOutstanding(): void {
     this.#client.connectionManager.packetQueue.queue.length = 0;
+    this.#batches.lose();
     const outstanding = [...this.#outstanding];
     this.#outstanding.clear();
     for (const reject of outstanding) reject(new ZooKeeperFailure('CONNECTION_LOSS'));
@@ -307,6 +307,7 @@ export class ZooKeeperClient {
         frames.push(chunk);
         for (let frame = frames.next(); frame !== undefined; frame = frames.next()) {
           if (manager.socket?.destroyed === true) return;
+          this.#frame = frame;
           onSocketData.call(manager, frame);
         }
       } catch {
@@ -400,35 +401,9 @@ interface ZooKeeperClientOptions {
 export type ClientState = 'connected' | 'disconnected' | 'expired';
 export type NodeKind = 'persistent' | 'ephemeral' | 'persistentSequential' | 'ephemeralSequential';
 
-export interface NodeData {
-  value: Buffer;
-  version: number;
-  /** The session that holds it, all zero when it stays. */
-  owner: Buffer;
-  /** How many children it ever had. */
-  childrenMade: number;
-  /** The zxid of the last write. */
-  writeId: string;
-  createdZxid: bigint;
-}
-
-/** An answer of ZooKeeper other than success, by its name in the protocol (`NO_NODE`), or the loss of the connection before the answer. */
-export class ZooKeeperFailure extends Error {
-  readonly reason: string;
-  constructor(reason: string, cause?: unknown) {
-    super(`ZooKeeper returned ${reason}`, { cause });
-    this.reason = reason;
-  }
-
-  /** The connection or the session ended first: whether it happened is not known. */
-  get isLoss(): boolean {
-    return this.reason === 'CONNECTION_LOSS' || this.reason === 'SESSION_EXPIRED' || this.reason === 'OPERATION_TIMEOUT';
-  }
-}
-
 const modes: Record<NodeKind, number> = { persistent: 0, ephemeral: 1, persistentSequential: 2, ephemeralSequential: 3 };
-const opCodes = { create: 1, delete: 2, setData: 5 };
-const noNodeCode = -101;
+/** Length, request number, zxid and error code. */
+const responseHeaderBytes = 20;
 const anybody: LibraryAcl[] = library.ACL.OPEN_ACL_UNSAFE;
 const ownersOnly: LibraryAcl[] = library.ACL.CREATOR_ALL_ACL;
 /** The library waits a random part of this before it tries the servers again. */
@@ -448,43 +423,12 @@ const closingState = -1;
 /** Length 8, request number -2, operation 11. */
 const pingFrame = Buffer.from('00000008fffffffe0000000b', 'hex');
 
-/**
- * The library has no `sync` and drops the connection at a response to an operation it does not know. It is told that
- * this is a `delete` (2), whose response body it ignores.
- */
-function syncRequest(): LibraryRequest {
-  const header = { type: 2, xid: 0 };
-  const toBuffer = (): Buffer => {
-    // Length 13, request number, operation 9, the path "/" (servers only echo it).
-    const frame = Buffer.from('0000000d0000000000000009000000012f', 'hex');
-    frame.writeInt32BE(header.xid, 4);
-    return frame;
-  };
-  return { header, toBuffer };
-}
-
 function failureOf(error: unknown): ZooKeeperFailure {
   const name = (error as { name?: unknown } | undefined)?.name;
   return new ZooKeeperFailure(typeof name === 'string' ? name : String(error), error);
 }
 
 type Done<T> = (error: unknown, result: T) => void;
-
-interface LibraryStat {
-  version: number;
-  cversion: number;
-  czxid: Buffer;
-  mzxid: Buffer;
-  numChildren: number;
-  ephemeralOwner: Buffer;
-}
-
-/** Of one operation in a transaction. It has only the members that apply to the operation. */
-interface LibraryResult {
-  path: string;
-  stat: LibraryStat;
-  err?: number;
-}
 
 interface LibraryAcl {
   id: { scheme: string };
@@ -521,17 +465,12 @@ interface LibraryClient {
   on(event: 'state', listener: (state: unknown) => void): void;
   connect(): void;
   close(): void;
-  transaction(): { check(path: string, version: number): { ops: object[]; commit(done: Done<LibraryResult[] | undefined>): void } };
+  transaction(): { check(path: string, version: number): { commit(done: Done<unknown>): void } };
   getSessionId(): Buffer;
   getSessionTimeout(): number;
   addAuthInfo(scheme: string, auth: Buffer): void;
-  create(path: string, value: Buffer, acl: LibraryAcl[], mode: number, done: Done<string>): void;
   getACL(path: string, done: Done<LibraryAcl[]>): void;
   setACL(path: string, acl: LibraryAcl[], version: number, done: Done<unknown>): void;
-  setData(path: string, value: Buffer, version: number, done: Done<LibraryStat>): void;
-  remove(path: string, version: number, done: Done<void>): void;
-  getData(path: string, done: (error: unknown, data: Buffer | undefined | null, stat: LibraryStat) => void): void;
   exists(path: string, watcher: (() => void) | undefined, done: Done<unknown>): void;
   getChildren(path: string, watcher: () => void, done: Done<string[]>): void;
-  getChildren(path: string, done: Done<string[]>): void;
 }

@@ -7,7 +7,8 @@ import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Vers
 import { paths } from './paths.js';
 import { checkPut } from './put-checks.js';
 import { SessionListeners } from './session-listeners.js';
-import { type ClientState, ZooKeeperClient, ZooKeeperFailure } from './zookeeper-client.js';
+import { ZooKeeperFailure } from './zookeeper-batches.js';
+import { type ClientState, ZooKeeperClient } from './zookeeper-client.js';
 import { parseZooKeeperUrl } from './zookeeper-url.js';
 import { ZooKeeperWatches } from './zookeeper-watches.js';
 import { createNode, createPath, deleteNode, replaceAny, replaceVersion, unknownOutcome } from './zookeeper-writes.js';

@@ -1,5 +1,7 @@
 import { parentOf } from './metadata-path.js';
-import { type NodeData, type NodeKind, type ZooKeeperClient, ZooKeeperFailure } from './zookeeper-client.js';
+import { ZooKeeperFailure } from './zookeeper-batches.js';
+import type { NodeKind, ZooKeeperClient } from './zookeeper-client.js';
+import type { NodeData } from './zookeeper-format.js';
 
 /**
  * Writes that know what to do when the answer to an earlier attempt was lost (`isAfterLoss`). They read first:
