@@ -88,12 +88,13 @@ export class Model {
   readonly readers = new Set<Backlog>();
   day = 0;
   growthsCount = 0;
-  isCompacted = false;
+  isCompacted: boolean;
   isTerminated = false;
   readonly #settings: Settings;
 
   constructor(settings: Settings) {
     this.#settings = settings;
+    this.isCompacted = settings.isCompacted === true;
   }
 
   publish(publish: Publish): Message {

@@ -14,6 +14,8 @@ export interface Settings {
   readonly retention?: 'limited' | 'unlimited' | undefined;
   readonly expiry?: 'ttl' | 'backlogQuota' | undefined;
   readonly hasSubscriptionExpiry?: boolean | undefined;
+  /** Messages are kept for compaction from the first one on. */
+  readonly isCompacted?: boolean | undefined;
   readonly hasExclusiveProducer?: boolean | undefined;
 }
 
@@ -24,7 +26,7 @@ export interface Publish {
 
 /** What a user must not notice. `pick` chooses among the possible segments, brokers or messages, here and below. */
 export interface Change {
-  readonly op: 'split' | 'merge' | 'convert' | 'unload' | 'kill' | 'offload';
+  readonly op: 'split' | 'merge' | 'convert' | 'unload' | 'kill' | 'offload' | 'trim';
   readonly pick: number;
 }
 
@@ -72,7 +74,7 @@ export function generate(seed: number): Program {
   const name = (): string => oneOf('s', 's', 't');
   const start = (): Start => oneOf('earliest', 'earliest', 'latest');
   const change = (): Change => ({
-    op: rarely(12, 'kill') ?? oneOf('split', 'split', 'split', 'merge', 'merge', 'convert', 'unload', 'offload'),
+    op: rarely(12, 'kill') ?? oneOf('split', 'split', 'split', 'merge', 'merge', 'convert', 'unload', 'offload', 'trim'),
     pick: pick(),
   });
   const message = (): Publish => ({ key: oneOf(...keys), kind: rarely(5, 'tombstone', 'tombstone', 'delayed') });
@@ -104,9 +106,10 @@ export function generate(seed: number): Program {
   ];
   const makers = [...always, ...features.filter(() => below(random, 5) < 3)].flatMap(([weight, make]) => Array.from({ length: weight }, () => make));
   return {
-    retention: oneOf('unlimited', 'unlimited', 'limited', undefined),
+    retention: oneOf('unlimited', 'unlimited', 'limited', undefined, undefined),
     expiry: rarely(3, 'ttl', 'backlogQuota'),
     hasSubscriptionExpiry: rarely(3, true),
+    isCompacted: rarely(3, true),
     hasExclusiveProducer: rarely(5, true),
     steps: Array.from({ length: stepsCount }, () => oneOf(...makers)()),
   };

@@ -84,6 +84,7 @@ class Interpreter {
     }
     await this.apply({ op: 'read' });
     await this.apply({ op: 'loadTable' });
+    await this.apply({ op: 'loadCompacted' });
   }
 
   async apply(step: Step): Promise<void> {

@@ -54,7 +54,7 @@ export class Subject {
     this.client = new Client({ url: cluster.urls, timeoutMs: patienceMs });
   }
 
-  async create({ retention, expiry, hasSubscriptionExpiry }: Settings): Promise<void> {
+  async create({ retention, expiry, hasSubscriptionExpiry, isCompacted }: Settings): Promise<void> {
     const namespace = `namespaces/${this.tenant}/ns`;
     const limitSeconds = (1.5 * dayMs) / 1000;
     await this.rest('PUT', `tenants/${this.tenant}`, { allowedClusters: await this.rest('GET', 'clusters') });
@@ -65,6 +65,7 @@ export class Subject {
     const quota = { limitTime: limitSeconds - 60, policy: 'consumer_backlog_eviction' };
     if (expiry === 'backlogQuota') await this.rest('POST', `${namespace}/backlogQuota?backlogQuotaType=message_age`, quota);
     if (hasSubscriptionExpiry) await this.rest('POST', `${namespace}/subscriptionExpirationTime`, 12 * 60);
+    if (isCompacted) await this.rest('PUT', `${namespace}/compactionThreshold`, 1_000_000);
     if (this.shape === 'plain') await this.rest('PUT', this.path);
     else if (this.shape === 'partitioned') await this.rest('PUT', `${this.path}/partitions`, this.#partitionsCount);
     else await this.rest('PUT', this.#scalablePath);
@@ -117,6 +118,7 @@ export class Subject {
   async change(change: Change): Promise<void> {
     const { op, pick } = change;
     if (op === 'unload') await this.rest('PUT', `${this.path}/unload`);
+    else if (op === 'trim') await this.rest('POST', `${this.path}/trim`);
     else if (op === 'kill') await this.#cluster.kill(pick % 2);
     else if (op === 'offload') await this.rest('PUT', `${this.path}/offload?keepBytes=0`, { ledgerId: Number.MAX_SAFE_INTEGER }).catch(unlessRunning);
     else if (this.grows(change)) await this.rest('POST', `${this.path}/partitions`, ++this.#partitionsCount);

@@ -272,7 +272,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   }
 
   async trimIfConsumed(): Promise<void> {
-    if (this.#isConsumed() && this.terminatedAt === undefined) await this.#giveSpaceBack();
+    if (this.#isConsumed()) await (this.terminatedAt === undefined ? this.#giveSpaceBack() : this.trim());
   }
 
   internalStats(): ManagedLedgerStats {
