@@ -4,6 +4,7 @@ import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { TwoBrokers } from '../shapes/cluster.js';
+import { run } from '../shapes/run.js';
 import { numbers, take, textsOf } from './two-brokers.js';
 
 /* What the random programs in test/shapes do not reach. */
@@ -300,3 +301,41 @@ for (const [what, policies, { hasSubscription = false, minutesMin = 0, isKept = 
     t.equal((await admin.get(`${plain}/partitioned-stats`)).storageSize > 0, isKept);
   });
 }
+
+t.test('TTL does not cost a compacted subscription the keys of a segment that it has not reached yet', async (t) => {
+  const { cluster, client, admin, compact, minutesUntil } = await start(t);
+  await admin.put(`${scalable}?numInitialSegments=1`);
+  await admin.post(`${plain}/retention`, { retentionTimeInMinutes: -1, retentionSizeInMB: -1 });
+  await admin.post(`${plain}/messageTTL?messageTTL=1`);
+  const producer = client.producer('orders');
+  for (const key of ['a', 'b']) await producer.send('old', { key });
+  await admin.post(`${scalable}/split/0`);
+  await producer.send('new', { key: 'a' });
+  await compact(0, 1, 2);
+  const path = `consumer/${plain}/s?readCompacted=true&subscriptionInitialPosition=Earliest&receiverQueueSize=1`;
+  const socket = await TestClient.open(cluster.brokers[0].base, path);
+  t.teardown(() => socket.socket.terminate());
+  await minutesUntil(() => false, 2);
+  const received = [];
+  while (received.length < 3) {
+    const [{ key, payload, messageId }] = await socket.take(1);
+    received.push(`${key}=${atob(payload)}`);
+    socket.send({ messageId });
+  }
+  t.same(received, ['a=old', 'b=old', 'a=new']);
+});
+
+t.test('a seek also drops the prefetched messages of a segment that has expired and was left', async (t) => {
+  const { cluster } = await start(t);
+  const steps = [
+    { op: 'split', pick: 41 },
+    { op: 'publish', messages: [{ key: 'e' }] },
+    { op: 'advance' },
+    { op: 'publish', messages: [{ key: 'b' }] },
+    { op: 'advance' },
+    { op: 'connect', name: 't', start: 'earliest', type: 'Exclusive' },
+    { op: 'split', pick: 20 },
+    { op: 'seek', name: 't', to: 'time', pick: 67, via: 'rest' },
+  ];
+  t.equal((await run(cluster, 'scalable', { expiry: 'ttl', isCompacted: true, steps }))?.reason, undefined);
+});

@@ -296,6 +296,8 @@ class Interpreter {
     const consumer = via === 'rest' ? undefined : receiver?.sources[0];
     // On a partitioned topic, a seek to a message moves only its partition.
     const id = to === 'message' && subject.shape !== 'partitioned' && !model.messages[place.index]?.mayBeTrimmed ? place.messageId : undefined;
+    // A client that reconnects repeats its last acknowledgements, which must not arrive after the seek.
+    if (consumer === undefined && receiver !== undefined) await eventually(() => this.#statsFault()).then(letFramesArrive);
     if (consumer === undefined) await subject.rest('POST', `${this.#pathOf(step)}/resetcursor/${place.timeMs}`);
     else await consumer.seek(to === 'earliest' || to === 'latest' ? to : id === undefined ? new Date(place.timeMs) : { id });
     backlog.reset(model.messages.slice(place.index));

@@ -9,7 +9,15 @@ import type { BrokerApi, PartitionedTopic } from '../../common/contract/broker.j
 import type { Cluster, TopicRef } from '../../common/contract/calls.js';
 import type { GroupRequest } from '../../common/contract/consumer-groups.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type { Layout, LayoutChange, ScalableTopics, SegmentCalls, SegmentReport, SegmentRequest } from '../../common/contract/scalable-topics.js';
+import type {
+  Layout,
+  LayoutChange,
+  ScalableTopics,
+  SegmentCalls,
+  SegmentReport,
+  SegmentRequest,
+  SpreadOptions,
+} from '../../common/contract/scalable-topics.js';
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
 import { begun, completed, migratingLayout, newLayout } from '../../common/contract/segment-layout.js';
 import type { Caller } from '../../common/contract/topic.js';
@@ -101,7 +109,12 @@ export class ClusterScalableTopics implements ScalableTopics {
   }
 
   /** A parent that is sealed meanwhile does not pass the subscription on, so this goes on until no new segment appears. */
-  async createSubscription(name: TopicName, subscription: string, start: 'earliest' | 'active' | 'latest', asOf?: Layout): Promise<void> {
+  async createSubscription(
+    name: TopicName,
+    subscription: string,
+    start: 'earliest' | 'active' | 'latest',
+    { asOf, isCompacted }: SpreadOptions = {},
+  ): Promise<void> {
     const done = new Set<number>();
     const { layout, incarnation } = await this.find({ name });
     const { epoch } = asOf ?? layout;
@@ -112,7 +125,12 @@ export class ClusterScalableTopics implements ScalableTopics {
       await forEachOf(missing, callsAtOnceMax, (segment) => {
         const isPassed =
           segment.createdAtEpoch <= epoch && (start === 'latest' || (start === 'active' && (segment.sealedAtEpoch ?? epoch + 1) <= epoch));
-        return this.call(partitionOf(name, segment.segmentId), 'subscribe', { subscription, initial: isPassed ? 'latest' : 'earliest' }, incarnation);
+        return this.call(
+          partitionOf(name, segment.segmentId),
+          'subscribe',
+          { subscription, initial: isPassed ? 'latest' : 'earliest', isCompacted },
+          incarnation,
+        );
       });
     }
   }

@@ -4,7 +4,7 @@ import type { SegmentCalls, SegmentReport } from '../../common/contract/scalable
 import { clusterOfCursor } from '../../features/replication/replicator-cursor.js';
 import { publishTimeOf } from '../../features/subscriptions/entry-times.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
-import { awaitsView } from '../../features/subscriptions/view-position.js';
+import { awaitsView, baselineOf, withBaseline } from '../../features/subscriptions/view-position.js';
 import { epochKey, loadedKey, loadingKey } from '../../topics/log-properties.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
 
@@ -50,7 +50,13 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
       const entry = await topic.log.readOne(position);
       return entry === undefined ? (comparePositions(position, topic.log.beforeFirst) <= 0 ? 0 : null) : (publishTimeOf(entry) ?? 0);
     },
-    subscribe: ({ subscription, initial }) => topic.createSubscription(subscription, initial).catch(unlessItExists),
+    async subscribe({ subscription, initial, isCompacted }) {
+      await topic.createSubscription(subscription, initial).catch(unlessItExists);
+      const { view } = topic.compaction;
+      if (!isCompacted || view === undefined) return;
+      const { cursor } = topic.subscriptions.get(subscription);
+      if (baselineOf(cursor) === undefined) cursor.setProperties(withBaseline(cursor.properties, view.upTo));
+    },
     lastSequenceId: async ({ producerName }) => (await topic.storage.lastSequenceIds()).get(producerName)?.toString() ?? null,
     async seal() {
       // An import that has just begun could never end.

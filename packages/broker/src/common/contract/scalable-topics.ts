@@ -109,7 +109,11 @@ export interface SegmentCalls {
   /** 0 for a trimmed entry, and null for one that this segment has never had. */
   publishTimeOf(body: Position): Promise<number | null>;
   /** Creates a subscription unless it exists, within the topic's limits. */
-  subscribe(body: { readonly subscription: string; readonly initial: 'earliest' | 'latest' }): Promise<void>;
+  subscribe(body: {
+    readonly subscription: string;
+    readonly initial: 'earliest' | 'latest';
+    readonly isCompacted?: boolean | undefined;
+  }): Promise<void>;
   /** Deletes the log of a segment that the layout lists as pruned. */
   remove(body: object): Promise<void>;
   /** Called on the topic itself, so it reaches the controller: splits, merges and prunes if that is due. */
@@ -139,7 +143,7 @@ export interface ScalableTopics {
    * Creates a subscription in every segment that lacks it, also while the layout changes. `active`: at the start of the active
    * segments. Segments that are newer than `asOf` start at their earliest message. The caller checks the tenant's quota.
    */
-  createSubscription(name: TopicName, subscription: string, start: 'earliest' | 'active' | 'latest', asOf?: Layout): Promise<void>;
+  createSubscription(name: TopicName, subscription: string, start: 'earliest' | 'active' | 'latest', how?: SpreadOptions): Promise<void>;
   /** Resolves with the layout after the change. If it rejects after the change was stored, the change is completed later. */
   change(name: TopicName, change: LayoutChange, caller?: Caller): Promise<Layout>;
   call<N extends keyof SegmentCalls>(
@@ -169,3 +173,10 @@ export const scalableErrors = defineErrors('SCALABLE', {
   CHANGING: { retry: 'later', text: () => 'another split, merge or operation on the topic is in progress' },
   NOT_APPLICABLE: { retry: 'never', text: (what: string, topic: string) => `${what} is not possible on the scalable topic ${topic}` },
 });
+
+export interface SpreadOptions {
+  /** The layout to which `start` refers. */
+  readonly asOf?: Layout | undefined;
+  /** The consumer reads compacted, so expiry must not move the subscription in segments that it has not reached yet. */
+  readonly isCompacted?: boolean | undefined;
+}

@@ -9,7 +9,7 @@ import type { RoutingParts } from './local-owner.js';
 import type { Question } from './topic-owner.js';
 
 /** Who reads the segments. */
-export interface SegmentConsumer extends Pick<SubscribeOptions, 'subscription' | 'type' | 'isDurable' | 'initial'> {
+export interface SegmentConsumer extends Pick<SubscribeOptions, 'subscription' | 'type' | 'isDurable' | 'initial' | 'isCompacted'> {
   readonly isReader: boolean;
   /** The segments in which a reader that reconnects has a position. */
   readonly startedIds: readonly number[];
@@ -54,7 +54,7 @@ export class SegmentSet {
   #drained: ReadonlySet<number> = new Set();
   #current: readonly TopicName[] = [];
   #earlyAcks: (EarlyAck & { readonly segmentId: number })[] = [];
-  /** Detached by a move. The client may still have their messages, which a seek makes void. */
+  /** Detached by a move, or drained by expiry. The client may still have their messages, which a seek makes void. */
   readonly #suspended = new Set<number>();
   /** These wait for their ancestors. */
   #waiting = new Set<number>();
@@ -87,9 +87,10 @@ export class SegmentSet {
 
   /** Call it once the consumer has been admitted to the first segments: the others must keep their messages for it too. */
   async spreadSubscription(): Promise<void> {
-    const { subscription, isDurable, initial } = this.#consumer;
+    const { subscription, isDurable, initial, isCompacted } = this.#consumer;
     const start = initial === 'latest' && !this.#isLate ? 'latest' : 'earliest';
-    if (isDurable && !this.#isSpread) await this.#parts.broker.scalableTopics.createSubscription(this.name, subscription, start, this.#first?.layout);
+    if (isDurable && !this.#isSpread)
+      await this.#parts.broker.scalableTopics.createSubscription(this.name, subscription, start, { asOf: this.#first?.layout, isCompacted });
     this.#isSpread = true;
   }
 
@@ -97,7 +98,11 @@ export class SegmentSet {
   rewound({ partition = -1 }: TopicName, { isSeek }: { isSeek: boolean }): TopicName[] {
     const layout = this.#layout;
     if (isSeek) this.#earlyAcks = [];
-    if (layout === undefined || !this.#consumer.isDurable || !this.#isOrdered) return [];
+    if (layout === undefined || !this.#consumer.isDurable) return [];
+    for (const segment of this.#attached()) this.#suspended.delete(segment.partition ?? -1);
+    const left = isSeek ? Array.from(this.#suspended, (id) => partitionOf(this.name, id)) : [];
+    if (isSeek) this.#suspended.clear();
+    if (!this.#isOrdered) return left;
     const later = descendantsOf(layout, [partition]);
     // A seek may reach its ancestors after it.
     if (isSeek && ancestorsOf(layout, [partition]).size > 0) later.add(partition);
@@ -109,11 +114,8 @@ export class SegmentSet {
     if (later.size > 0) this.#parts.clock.endOfTurn(this.#changed);
     if (later.size > 0) this.#isDue = true;
     const waiting = this.#attached().filter((segment) => later.has(segment.partition ?? -1));
-    for (const segment of this.#attached()) this.#suspended.delete(segment.partition ?? -1);
-    if (isSeek) waiting.push(...Array.from(this.#suspended, (id) => partitionOf(this.name, id)));
-    if (isSeek) this.#suspended.clear();
-    else for (const segment of waiting) this.#suspended.add(segment.partition ?? -1);
-    return waiting;
+    if (!isSeek) for (const segment of waiting) this.#suspended.add(segment.partition ?? -1);
+    return [...waiting, ...left];
   }
 
   /** The client may have messages of a waiting segment from before a move or a reconnection. */
@@ -151,6 +153,7 @@ export class SegmentSet {
     const isSame = ids.length === this.#current.length && ids.every((id, at) => id === this.#current[at]?.partition);
     this.#waitMs = isSame && layout.epoch === this.#layout?.epoch ? Math.min(waitingMs.max, 2 * this.#waitMs) : waitingMs.min;
     this.#layout = layout;
+    for (const { partition = -1 } of this.#current) if (this.#drained.has(partition)) this.#suspended.add(partition);
     this.#current = ids.map((id) => partitionOf(this.name, id));
     this.#waiting = new Set(undrained);
     for (const id of ids) this.#waiting.delete(id);
