@@ -46,11 +46,10 @@ export class MessageSources<R extends Route> {
     return routes.filter((route) => route === holder || route.topic.domain === 'persistent');
   }
 
-  /** Forgets the routes that are not among these. */
-  retain(all: readonly R[]): void {
-    const kept = new Set(all);
-    for (const [ledgerId, route] of this.#byLedger) if (!kept.has(route)) this.#byLedger.delete(ledgerId);
-    for (const byRoute of [this.#ledgers, this.#unsettledCounts]) for (const route of byRoute.keys()) if (!kept.has(route)) byRoute.delete(route);
+  forget(route: R): void {
+    for (const ledgerId of this.#ledgers.get(route) ?? []) if (this.#byLedger.get(ledgerId) === route) this.#byLedger.delete(ledgerId);
+    this.#ledgers.delete(route);
+    this.#unsettledCounts.delete(route);
   }
 
   #remember(route: R, ledgerId: LedgerId): void {

@@ -35,14 +35,16 @@ export class PermitPool implements CreditPool {
     this.available -= count;
   }
 
-  reserveForNext(users: readonly PermitUser[]): void {
-    if (this.available <= 0 || this.#reservation !== undefined || this.#clock.monoMs() < this.#pausedUntilMs) return;
+  /** Returns the user that has got a new reservation. */
+  reserveForNext<U extends PermitUser>(users: readonly U[]): U | undefined {
+    if (this.available <= 0 || this.#reservation !== undefined || this.#clock.monoMs() < this.#pausedUntilMs) return undefined;
     for (let i = 0; i < users.length; i++) {
       const user = users[this.#nextIndex++ % users.length];
       if (!user?.consumer?.hasBacklog) continue;
       this.#reservation = { user, timer: this.#clock.after(reservationMs, () => this.#expire()) };
-      return;
+      return user;
     }
+    return undefined;
   }
 
   cancelReservation(): void {

@@ -18,6 +18,7 @@ import { type Opening, Routes, type RoutesOptions } from './routes.js';
 import type { SegmentConsumer } from './segment-set.js';
 import { SubscriptionCommands } from './subscription-commands.js';
 import { type Ending, type PartitionConsumer, type Question, subscriptionDeleted } from './topic-owner.js';
+import { WakeRotation } from './wake-rotation.js';
 import { WindowShares } from './window-shares.js';
 
 /** The client is paused while so many of its commands wait for an owner. */
@@ -75,14 +76,13 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   readonly #shares: WindowShares | undefined;
   /** For credit flow. */
   readonly #pool: PermitPool;
+  readonly #rotation: WakeRotation;
   #isStarted = false;
   #isClosed = false;
   /** The unsubscribe in flight. Unlike `#isUnsubscribing`, this also covers the check for other consumers. */
   #pendingUnsubscribe: Promise<void> | undefined;
   #isUnsubscribing = false;
   #pendingCount = 0;
-  /** The topic that is woken first. It rotates, because that one can take all the room. */
-  #firstIndex = 0;
 
   constructor(options: RoutedConsumerOptions, client: ConsumerClient) {
     this.#options = options;
@@ -90,6 +90,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     this.#sources = options.spread && new MessageSources();
     this.#pool = new PermitPool(options.clock, () => this.writable());
     const { flow, type } = options.subscribe;
+    const hasRoom = (): boolean => this.isWritable && (flow.kind !== 'credit' || this.#pool.available > 0);
+    this.#rotation = new WakeRotation(options.clock, () => this.#routes.all, hasRoom);
     if (options.spread !== undefined && !options.isReader && (type === 'Exclusive' || type === 'Failover')) this.#order = new DeliveryOrder();
     if (options.spread !== undefined && flow.kind === 'window') this.#shares = new WindowShares(flow.size, options.clock, () => this.#routes.all);
     const routeTo = (topic: TopicName, isLate: boolean): ConsumerRoute => {
@@ -107,8 +109,9 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     this.#routes = new Routes(spread && topics ? { ...options, spread: { ...spread, topics } } : options, {
       needsEveryTopic: false,
       routeTo,
-      removed: ({ topic }) => {
-        this.#sources?.retain(this.#routes.all);
+      removed: (route) => {
+        const { topic } = route;
+        this.#sources?.forget(route);
         this.#order?.forget(topic, { isAfresh: topics?.segmentsOf(topic)?.isWaiting(topic.partition ?? -1) !== true });
       },
       isSegment: (topic) => topics?.segmentsOf(topic) !== undefined,
@@ -167,14 +170,13 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     if (this.#sources === undefined) return void this.#routes.all[0]?.consumer?.permit(count);
     const { all } = this.#routes;
     // A non-persistent topic drops a message that finds no permit.
-    if (all.every(({ topic }) => topic.domain === 'persistent')) this.#pool.reserveForNext(all);
+    const reserved = all.every(({ topic }) => topic.domain === 'persistent') ? this.#pool.reserveForNext(all) : undefined;
     this.writable();
+    reserved?.consumer?.writable();
   }
 
   writable(): void {
-    const { all } = this.#routes;
-    const first = this.#firstIndex++;
-    for (let i = 0; i < all.length; i++) all[(first + i) % all.length]?.consumer?.writable();
+    this.#rotation.wake();
   }
 
   /** `isPartitionOnly`: the client has the message from another connection, which may have delivered in another order. */
@@ -327,7 +329,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   started(): void {
     const { all } = this.#routes;
-    if (this.#isStarted || all.some(({ start }) => start === undefined)) return;
+    if (this.#isStarted || all.findLast(({ start }) => start === undefined)) return;
     this.#isStarted = true;
     this.#client.started(all as readonly TopicStart[]);
   }
