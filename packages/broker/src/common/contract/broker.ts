@@ -188,6 +188,7 @@ export interface Topics {
   /** Full names of the namespace's non-persistent topics that this broker serves, sorted: nobody else knows them. */
   live(namespaceName: string): string[];
   exists(name: TopicName): Promise<boolean>;
+  isLoaded(name: TopicName): boolean;
   /** The loaded persistent topics. */
   loaded(): readonly Topic[];
 }

@@ -8,6 +8,7 @@ import { allOf } from '../../common/contract/watches.js';
 import type { Work } from '../../common/contract/work.js';
 import { hasDeadLetterName } from '../../common/payloads/letter-format.js';
 import { Refused } from '../shared/error-mapping.js';
+import { findPartitioned } from '../shared/scalable-for-client.js';
 import { matchingTopics } from '../shared/topic-pattern.js';
 
 type Source = Pick<BrokerApi, 'partitionedTopics' | 'topics'>;
@@ -52,7 +53,7 @@ export async function topicSetOf(broker: Source, { topic, several, deadLetterTop
 
 /** The partitions of a topic, also those that it gets later; undefined when it is not partitioned. */
 async function partitionsOf(broker: Source, name: TopicName): Promise<TopicSet | undefined> {
-  if (name.partition !== undefined || (await broker.partitionedTopics.find(name)) === undefined) return undefined;
+  if (name.partition !== undefined || (await findPartitioned(broker, name)) === undefined) return undefined;
   const set = named(broker, [name]);
   const partitions: TopicSet = {
     ...set,

@@ -7,6 +7,7 @@ import type { BrokerApi } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { isPolicyEventsTopic } from '../../features/replication/policies/policy-events.js';
+import { findPartitioned } from './scalable-for-client.js';
 
 /**
  * The partition count for a client that connects to each partition by itself; 0 for a plain topic. Where topics are
@@ -18,7 +19,7 @@ export async function partitionsForClient(
   { mayCreate, caller }: { mayCreate: boolean; caller: Caller },
 ): Promise<number> {
   const { partitionedTopics, topics, directory } = broker;
-  const found = name.partition === undefined ? await partitionedTopics.find(name) : undefined;
+  const found = name.partition === undefined ? await findPartitioned(broker, name) : undefined;
   if (found !== undefined) return found.isDeleting ? 0 : found.partitions;
   // A replicator of Pulsar asks before it sends policy events.
   if (isPolicyEventsTopic(name) || (await topics.exists(name))) return 0;

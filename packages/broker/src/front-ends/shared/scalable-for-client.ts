@@ -1,14 +1,22 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
-import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BrokerApi, PartitionedTopic } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { type Layout, scalableErrors } from '../../common/contract/scalable-topics.js';
 import type { Caller } from '../../common/contract/topic.js';
 
+/** The record of a partitioned or scalable topic. A topic whose own log is open here has none, so that needs no read. */
+export async function findPartitioned(
+  { topics, partitionedTopics }: Pick<BrokerApi, 'topics' | 'partitionedTopics'>,
+  name: TopicName,
+): Promise<PartitionedTopic | undefined> {
+  return name.domain === 'persistent' && topics.isLoaded(name) ? undefined : partitionedTopics.find(name);
+}
+
 /** The layout of a scalable topic, and undefined for any other. A missing `topic://` is created if the policies allow that. */
 export async function layoutForClient(broker: BrokerApi, name: TopicName, caller: Caller): Promise<Layout | undefined> {
-  const { partitionedTopics, scalableTopics, topics } = broker;
+  const { scalableTopics, topics } = broker;
   if (name.partition !== undefined) return undefined;
-  const found = await partitionedTopics.find(name);
+  const found = await findPartitioned(broker, name);
   if (found?.layout !== undefined && !found.isDeleting) return found.layout;
   if (!name.isScalable) return undefined;
   if (found?.isDeleting) throw topicErrors.RECENTLY_DELETED(name.full);

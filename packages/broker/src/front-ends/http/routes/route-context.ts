@@ -11,6 +11,7 @@ import type { ClientConnections } from '../../shared/client-connections.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { type ForwardedCall, type Forwarder, onceMoreWithoutOwner } from '../../shared/forward.js';
 import { atOwner } from '../../shared/locate-topic.js';
+import { findPartitioned } from '../../shared/scalable-for-client.js';
 import { type Answer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
 import type { MessagePublisher } from '../message-publisher.js';
@@ -77,7 +78,7 @@ export async function onOneTopic(
 
 /** The partitions or segments of a topic; none for a plain topic. */
 export async function partitionsOf({ broker }: RouteContext, name: TopicName): Promise<TopicName[]> {
-  const topic = name.partition === undefined ? await broker.partitionedTopics.find(name) : undefined;
+  const topic = name.partition === undefined ? await findPartitioned(broker, name) : undefined;
   return topic === undefined || topic.isDeleting ? [] : partitionIndexes(topic).map((index) => partitionOf(name, index));
 }
 
