@@ -32,7 +32,7 @@ import { watchClockSkew } from './cluster/ownership/clock-skew.js';
 import { ClusterFeatures } from './cluster/ownership/cluster-features.js';
 import { Isolation } from './cluster/ownership/isolation.js';
 import { LiveBrokers } from './cluster/ownership/live-brokers.js';
-import { LoadBalance } from './cluster/ownership/load-balance.js';
+import { LoadBalance, partsOfBundle } from './cluster/ownership/load-balance.js';
 import { heartbeatBroker } from './cluster/ownership/lookup.js';
 import { Membership } from './cluster/ownership/membership.js';
 import { checkMinimumLevel } from './cluster/ownership/minimum-level.js';
@@ -501,6 +501,7 @@ class RunningBroker implements Broker {
     const { store, clock, logger, config } = this.#parts;
     return new LoadBalance({
       brokerId: this.brokerId,
+      clock,
       logger,
       loads: config.loadBalancerEnabled ? new StoredRecords(store, paths.brokerLoads) : undefined,
       places: this.directory.bundlePlaces,
@@ -509,10 +510,8 @@ class RunningBroker implements Broker {
       allowed: (namespaceName, brokerIds) => this.#isolation.allowed(namespaceName, brokerIds),
       liveBrokers: () => this.#liveBrokers.list(),
       ownLoads: () => bundleLoads(this.topics, clock.monoMs()),
-      unload: (bundle) => {
-        const end = bundle.lastIndexOf('/');
-        return this.topics.unloadAll(bundle.slice(0, end), bundle.slice(end + 1));
-      },
+      split: (bundle, hashes) => this.directory.splitAutomatically(...partsOfBundle(bundle), hashes),
+      unload: (bundle) => this.topics.unloadAll(...partsOfBundle(bundle)),
     });
   }
 

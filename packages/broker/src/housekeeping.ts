@@ -1,7 +1,7 @@
 import type { MetadataStore } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
 import type { ClusterAdmin } from './admin/operations/cluster-admin.js';
-import type { LoadBalance } from './cluster/ownership/load-balance.js';
+import { balanceTickMs, type LoadBalance } from './cluster/ownership/load-balance.js';
 import type { StoredDirectory } from './cluster/policies/directory.js';
 import type { ManagedLedgers } from './storage/managed-ledger-api.js';
 import { HealthCheckCleanup } from './topics/health-check-cleanup.js';
@@ -56,9 +56,6 @@ export class Housekeeping {
       { name: 'redrives', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => idle.resumeRedrives() },
       { name: 'offloaded topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: (stop) => idle.loadOffloaded(stop) },
       { name: 'backlogs of idle topics', isLeaders: false, everyRounds: 1, dueRound: 0, run: (stop) => this.#readBacklogs(stop) },
-      { name: 'bundles of others', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => balance.look() },
-      // Rates are those of the last minute: the next look waits until they show what the last move did.
-      { name: 'places of bundles', isLeaders: true, everyRounds: 3, dueRound: 2, run: () => balance.decide() },
       { name: 'health-check topics', isLeaders: true, everyRounds: 5, dueRound: 1, run: (stop) => healthChecks.run(stop) },
       // What this broker's last life left is old enough by then to be told from what is being made.
       { name: 'unnamed ledgers', isLeaders: true, everyRounds: 60, dueRound: 2, run: (stop) => ledgers.removeUnnamedLedgers(stop) },
@@ -74,7 +71,9 @@ export class Housekeeping {
     const expiry: Chore = { name: 'unused subscriptions', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => admin.expireSubscriptions() };
     const space: Chore = { name: 'expiry of idle topics', isLeaders: false, everyRounds: 1, dueRound: 1, run: (stop) => idle.expire(stop) };
     const objects: Chore = { name: 'unlisted objects', isLeaders: true, everyRounds: 5, dueRound: 0, run: () => ledgers.removeUnlistedObjects() };
-    this.#running = Promise.all([chores, [unfinished], [expiry], [space], [objects]].map((loop) => this.#run(loop))).then(() => undefined);
+    const placement: Chore = { name: 'load balancing', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => balance.tick(parts.isLeader()) };
+    const loops = [chores, [unfinished], [expiry], [space], [objects]].map((loop) => this.#run(loop, roundMs));
+    this.#running = Promise.all([...loops, this.#run([placement], balanceTickMs)]).then(() => undefined);
   }
 
   /** Waits for what it is at. */
@@ -83,7 +82,7 @@ export class Housekeeping {
     return this.#running;
   }
 
-  async #run(chores: readonly Chore[]): Promise<void> {
+  async #run(chores: readonly Chore[], pauseMs: number): Promise<void> {
     const { clock, logger, isLeader } = this.#parts;
     const { signal } = this.#stop;
     for (let round = 0; !signal.aborted; round++) {
@@ -96,7 +95,7 @@ export class Housekeeping {
           logger.info({ chore: chore.name, error }, 'a housekeeping task failed; retrying in a minute');
         }
       }
-      await clock.sleep(roundMs, signal);
+      await clock.sleep(pauseMs, signal);
     }
   }
 
@@ -106,7 +105,7 @@ export class Housekeeping {
     const { idleBacklogs } = topics;
     const brokers = (await liveBrokers()).join();
     if (brokers === this.#brokersBefore && idleBacklogs.ageMs < backlogsAgeMaxMs) await idleBacklogs.readUnknown(stop);
-    else await idleBacklogs.readAll(stop);
+    else await idleBacklogs.readAll(stop, (name) => topics.isLoaded(name));
     this.#brokersBefore = brokers;
   }
 }

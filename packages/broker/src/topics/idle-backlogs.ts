@@ -108,15 +108,15 @@ export class IdleBacklogs {
     return this.#parts.clock.monoMs() - this.#readAtMs;
   }
 
-  /** Reads all of this broker's topics. Concurrent callers share one pass. */
-  readAll(stop: AbortSignal): Promise<void> {
-    this.#readingAll ??= this.#readAll(stop).finally(() => (this.#readingAll = undefined));
+  /** Reads all of this broker's topics that are not loaded. Concurrent callers share one pass. */
+  readAll(stop: AbortSignal, isLoaded: (name: TopicName) => boolean = () => false): Promise<void> {
+    this.#readingAll ??= this.#readAll(stop, isLoaded).finally(() => (this.#readingAll = undefined));
     return this.#readingAll;
   }
 
   /** Reads the topics that have passed to this broker or could not be read, and drops those that have left it. */
   async readChanges(stop: AbortSignal, isLoaded: (name: TopicName) => boolean): Promise<void> {
-    if (this.#counts === undefined) await this.readAll(stop);
+    if (this.#counts === undefined) await this.readAll(stop, isLoaded);
     const counts = this.#counts;
     if (counts === undefined) return;
     const gone = new Set(counts.keys());
@@ -149,10 +149,10 @@ export class IdleBacklogs {
     return own;
   }
 
-  async #readAll(stop: AbortSignal): Promise<void> {
+  async #readAll(stop: AbortSignal, isLoaded: (name: TopicName) => boolean): Promise<void> {
     const counts: IdleTopics = new Map();
     this.#next = counts;
-    const own = await this.#ownNames(stop);
+    const own = (await this.#ownNames(stop)).filter((name) => !isLoaded(name));
     this.#unknown.clear();
     await this.#readOwn(own, counts, stop);
     if (stop.aborted || this.#next !== counts) return;
@@ -174,10 +174,13 @@ export class IdleBacklogs {
 
   /** The topic is not loaded here any more. Never rejects. */
   async read(name: TopicName): Promise<void> {
-    const counts = this.#counts;
+    // A pass in progress may have skipped it.
+    const [counts, next] = [this.#counts ?? this.#next, this.#next];
     if (counts === undefined) return;
     try {
-      if ((await this.#parts.ownership.own([name])).length > 0) await this.#read(name, counts);
+      if ((await this.#parts.ownership.own([name])).length === 0) return;
+      await this.#read(name, counts);
+      next?.set(name.full, counts.get(name.full));
     } catch (error) {
       this.#parts.logger.debug({ topic: name.full, error }, 'the backlog of an unloaded topic is not known');
     }

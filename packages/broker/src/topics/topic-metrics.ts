@@ -1,4 +1,6 @@
+import { topicHash } from '@daybook/proto';
 import type { Clock, Metrics } from '@daybook/runtime';
+import type { TopicLoad } from '../cluster/ownership/bundle-splits.js';
 import { heartbeatBroker } from '../cluster/ownership/lookup.js';
 import type { ServedTopics } from './topics.js';
 
@@ -51,18 +53,22 @@ export function addTopicMetrics(metrics: Metrics, topics: ServedTopics, clock: C
   });
 }
 
-/** What the topics of each bundle have moved per second in the last minute: messages in and out, and KiB in. */
-export function bundleLoads(topics: ServedTopics, nowMs: number): Record<string, number> {
-  const loads: Record<string, number> = {};
+/**
+ * The load of each topic, by bundle: messages in and out and KiB in, per second of the last minute, plus one if it has a client.
+ * A topic without clients is not loaded again after a move, so it counts for nothing.
+ */
+export function bundleLoads(topics: ServedTopics, nowMs: number): Map<string, TopicLoad[]> {
+  const loads = new Map<string, TopicLoad[]>();
   for (const topic of topics.served()) {
     const { name, inflow } = topic;
     // The topics of a broker's own health check stay with it.
     if (heartbeatBroker(name) !== undefined) continue;
     const { countPerSecond, bytesPerSecond } = inflow.rate(nowMs);
-    let load = countPerSecond + bytesPerSecond / 1024;
+    let load = countPerSecond + bytesPerSecond / 1024 + Math.min(1, topic.connectionsCount);
     for (const { traffic } of topic.listSubscriptions()) load += traffic.outRate.read(nowMs).countPerSecond;
     const bundle = `${name.namespaceName}/${topics.bundleOf(name)}`;
-    loads[bundle] = (loads[bundle] ?? 0) + Math.round(load);
+    const own = { hash: topicHash(name), load };
+    if (loads.get(bundle)?.push(own) === undefined) loads.set(bundle, [own]);
   }
   return loads;
 }

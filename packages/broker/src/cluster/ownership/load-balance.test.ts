@@ -3,8 +3,9 @@ import { silentLogger } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
 import { StoredRecords } from '../policies/named-records.js';
+import { splitPoints } from './bundle-splits.js';
 import { Isolation } from './isolation.js';
-import { type BundleLoads, chooseMove, LoadBalance } from './load-balance.js';
+import { type BundleLoads, balanceTickMs, chooseMove, LoadBalance } from './load-balance.js';
 
 const of = (loads: Record<string, BundleLoads>) => new Map(Object.entries(loads));
 
@@ -15,6 +16,7 @@ t.test(
     t.equal(chooseMove(of({ a: { x: 9_000 }, b: {} })), undefined, 'all of it is one bundle');
     t.equal(chooseMove(of({ a: { x: 500, y: 400 }, b: {} })), undefined, 'little to do');
     t.equal(chooseMove(of({ a: { x: 5_000, y: 5_000 }, b: { w: 8_000 } })), undefined, 'alike enough');
+    t.equal(chooseMove(of({ a: { x: 9_000, y: 50, z: 50 }, b: {} })), undefined, 'the small ones make no difference');
     t.equal(chooseMove(new Map()), undefined);
     // Whatever the loads are, moves come to an end.
     const queue = new EventQueue({ seed: 1 });
@@ -51,16 +53,21 @@ class World {
   readonly rules = new StoredRecords(this.store, '/rules');
   readonly groups = new Map<string, ReadonlyMap<string, readonly string[]>>();
   readonly unloaded: string[] = [];
+  readonly splits: [string, readonly number[]][] = [];
   live = ['a:1', 'b:1', 'c:1'];
+  nowMs = 1e12;
 
-  broker(brokerId: string, own: BundleLoads): LoadBalance {
+  /** A list gives the loads of a bundle's topics, whose hashes are 0, 10, 20 and so on. */
+  broker(brokerId: string, own: Record<string, number | number[]>): LoadBalance {
     const isolation = new Isolation(this.rules, { monoMs: () => 0 });
     return new LoadBalance({
       ...{ brokerId, logger: silentLogger, loads: this.loads, places: this.places, failureDomains: this.domains },
       liveBrokers: async () => this.live,
       allowed: (name, brokerIds) => isolation.allowed(name, brokerIds),
       antiAffinityGroups: async () => this.groups,
-      ownLoads: () => own,
+      clock: { wallMs: () => this.nowMs },
+      ownLoads: () => new Map(Object.entries(own).map(([bundle, loads]) => [bundle, [loads].flat().map((load, at) => ({ hash: 10 * at, load }))])),
+      split: async (bundle, hashes) => this.splits.push([bundle, hashes]) > 0,
       unload: async (bundle) => void this.unloaded.push(`${bundle} of ${brokerId}`),
     });
   }
@@ -77,7 +84,7 @@ t.test('load balance: reports, a decision, and the broker that obeys; one that i
   live.pop();
   await loads.set('c:1', { bundles: { 'p/n/z': 90_000 } });
   await b.decide();
-  t.same(await places.all(), { 'p/n/x': { brokerId: 'b:1' } });
+  t.same(await places.all(), { 'p/n/x': { brokerId: 'b:1', movedAtMs: world.nowMs } });
   t.same(Object.keys(await loads.all()), ['a:1', 'b:1'], 'what a dead broker had to do is forgotten');
   await b.look();
   await a.look();
@@ -120,4 +127,61 @@ t.test('load balance: namespaces of an anti-affinity group → their bundles get
   t.same(new Set([...domainsOf('p/one'), ...domainsOf('p/two')]).size, 2);
   await leader.decide();
   t.same(await world.places.all(), places);
+});
+
+t.test('a broker joins -> it gets its share within 30 s, and those bundles then stay for five minutes', async (t) => {
+  const world = new World();
+  world.live = ['a:1'];
+  const bundles = Object.fromEntries(Array.from({ length: 8 }, (_, at) => [`p/n/${at}`, 1000]));
+  const brokers = [world.broker('a:1', bundles)];
+  const run = async (seconds) => {
+    for (const end = world.nowMs + seconds * 1000; world.nowMs < end; world.nowMs += balanceTickMs)
+      for (const [at, broker] of brokers.entries()) await broker.tick(at === 0);
+  };
+  await run(100);
+  world.live = ['a:1', 'b:1'];
+  brokers.push(world.broker('b:1', {}));
+  await run(30);
+  const places = await world.places.all();
+  t.equal(Object.keys(places).length, 4);
+  t.equal(world.unloaded.length, 4);
+  const moved = Object.fromEntries(Object.keys(places).map((bundle) => [bundle, 9000]));
+  brokers.splice(0, 2, world.broker('a:1', {}), world.broker('b:1', moved));
+  await run(280);
+  t.same(await world.places.all(), places);
+  await run(180);
+  t.match(
+    Object.values(await world.places.all())
+      .map(({ brokerId }) => brokerId)
+      .sort(),
+    ['a:1', 'a:1', 'b:1', 'b:1'],
+  );
+});
+
+t.test('a bundle exceeds its part of a fair share -> its owner splits and unloads it, once all brokers have reported', async (t) => {
+  const world = new World();
+  world.live = ['a:1', 'b:1'];
+  await world.places.set('p/n/many', { brokerId: 'a:1' });
+  const a = world.broker('a:1', { 'p/n/many': Array(3000).fill(1), 'p/n/small': Array(500).fill(1) });
+  await a.look();
+  t.same(world.splits, []);
+  await world.broker('b:1', {}).look();
+  await a.look();
+  t.same(world.splits, [['p/n/many', [9995, 19_995]]]);
+  t.same(world.unloaded, ['p/n/many of a:1']);
+  t.same(await world.places.all(), {});
+});
+
+t.test('split points: no part is split again, and one hot topic is no reason to split', async (t) => {
+  const topicsOf = (loads) => loads.map((load, at) => ({ hash: 10 * at, load }));
+  t.same(splitPoints(topicsOf([50_000, 100, 100]), 10_000), []);
+  t.same(splitPoints(topicsOf([5000, 5000]), 5000), [5]);
+  t.same(splitPoints(topicsOf([5000, 5000]), 20_000), []);
+  const { random } = new EventQueue({ seed: 2 });
+  for (let round = 0; round < 100; round++) {
+    const topics = topicsOf(Array.from({ length: 50 }, () => random.between(0, 20) ** 3));
+    const points = [0, ...splitPoints(topics, 10_000), 1000];
+    const parts = points.slice(1).map((end, at) => topics.filter(({ hash }) => hash >= points[at] && hash < end));
+    if (parts.length < 2 || parts.some((part) => splitPoints(part, 10_000).length > 0)) t.fail(`round ${round}`);
+  }
 });

@@ -3,6 +3,8 @@ import { directoryErrors } from './errors.js';
 
 const hashesMax = 0xffff_ffff;
 export const bundlesMax = 4096;
+/** Load balancing splits a namespace into at most so many. */
+export const automaticBundlesMax = 512;
 
 /** What a namespace's policies say of its bundles: the parts of the hash space by which brokers share its topics. */
 export interface Bundles {

@@ -4,7 +4,7 @@ import { parseTopicName, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { attemptEach } from '../../common/contract/attempt-each.js';
 import type { Directory, TenantInfo } from '../../common/contract/broker.js';
-import { bundleRanges, bundlesOf } from './bundles.js';
+import { automaticBundlesMax, bundleRanges, bundlesOf, splitBundle } from './bundles.js';
 import { directoryErrors } from './errors.js';
 import { Grants } from './grants.js';
 import { incarnationOf, incarnationStore, unlessFenced } from './incarnation.js';
@@ -268,6 +268,15 @@ export class StoredDirectory implements Directory {
     };
     if (!(await changeRecord(this.#store, paths.namespace(namespaceName), changing))) throw directoryErrors.NAMESPACE_NOT_FOUND();
     if (groupIn(changed) !== undefined) await this.#grouped.set(namespaceName, {});
+  }
+
+  /** False if the bundle no longer exists, or the namespace would get too many. */
+  splitAutomatically(namespaceName: string, range: string, hashes: readonly number[]): Promise<boolean> {
+    return changeRecord(this.#store, paths.namespace(namespaceName), (policies) => {
+      const bundles = bundlesOf(policies, this.#options.bundlesCount);
+      const isPossible = !policies.deleted && bundles.numBundles + hashes.length <= automaticBundlesMax && bundleRanges(bundles).includes(range);
+      return isPossible ? { ...policies, bundles: splitBundle(bundles, range, hashes) } : undefined;
+    });
   }
 
   async revokeTopicGrants({ namespaceName, full }: TopicName, store = this.#store): Promise<void> {

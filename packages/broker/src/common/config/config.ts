@@ -104,7 +104,10 @@ const policySettings = {
 
 /** The settings of a broker. Names and meaning are Pulsar's; the command line adds where to listen and where the metadata is. */
 export const brokerConfigSchema = z.strictObject({
-  loadBalancerEnabled: z.boolean().default(true).describe('Enable load balancing: move bundles from a broker with much more load than another.'),
+  loadBalancerEnabled: z
+    .boolean()
+    .default(true)
+    .describe('Enable load balancing: split large bundles, and move bundles from a broker with much more load than another.'),
   clusterName: z
     .string()
     .regex(/^[-=:.\w]+$/)
