@@ -137,15 +137,15 @@ export const paths = {
   namespace: (namespaceName: string) => `/admin/policies/${namespacePart(namespaceName)}`,
   localPolicies: (namespaceName: string) => `/admin/local-policies/${namespacePart(namespaceName)}`,
   /** Keys that are there for what lies below them alone, the lowest first: they go with the namespace. */
-  parentsOfNamespace: (namespaceName: string) => {
+  parentsOfNamespace: (namespaceName: string): string[] => {
     const part = namespacePart(namespaceName);
-    const compacted = `/managed-ledgers/${part}/compacted`;
+    const sideLogs = ['compacted', 'transactions', 'snapshots'].map((kind) => `/managed-ledgers/${part}/${kind}`);
     const domains = ['/admin/partitioned-topics', '/managed-ledgers'].flatMap((root) => [
       `${root}/${part}/persistent`,
       `${root}/${part}/non-persistent`,
       `${root}/${part}`,
     ]);
-    return [`/admin/local-policies/${part}`, compacted, ...domains, `/namespace/${part}`, `/schemas/${part}`];
+    return [`/admin/local-policies/${part}`, ...sideLogs, ...domains, `/namespace/${part}`, `/schemas/${part}`, paths.leases(namespaceName)];
   },
   parentsOfTenant: (tenant: string) =>
     ['/admin/local-policies', '/admin/partitioned-topics', '/managed-ledgers', '/namespace', '/schemas'].map((root) => `${root}/${namePart(tenant)}`),

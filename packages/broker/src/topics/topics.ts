@@ -76,6 +76,8 @@ export class ServedTopics implements Topics {
   readonly letterbox: DeadLetterPublisher;
   /** Called when a topic has been unloaded, deleted or lost, and its counters are final. */
   onEnded: ((topic: ServedTopic) => void) | undefined;
+  /** For a topic that was loaded, this follows `onEnded`. */
+  onDeleted: ((name: TopicName) => void) | undefined;
   /** Counts the sessions lost: a topic that was being opened in an earlier one is not served. */
   #epoch = 0;
   #isClosed = false;
@@ -239,6 +241,7 @@ export class ServedTopics implements Topics {
           await checkIncarnation(this.#parts, { name, incarnation });
           if (!(await ledgers.exists(log))) throw topicErrors.NOT_FOUND(name.full);
           await ledgers.delete(log, lease?.store);
+          this.onDeleted?.(name);
         } finally {
           await this.#releaseUnused(bundle, name.full);
         }
@@ -544,6 +547,7 @@ export class ServedTopics implements Topics {
       if (topic instanceof NonPersistentTopic) await this.#parts.forget(topic.name);
       await this.#releaseUnused(bundle, full);
     });
+    this.onDeleted?.(topic.name);
     this.#parts.logger.info({ topic: full, caller: caller?.address }, 'topic deleted');
   }
 

@@ -56,6 +56,7 @@ export class BrokerDiagnosis implements Diagnosis {
   async run(): Promise<void> {
     const { clock, stop, logger, topics } = this.#parts;
     topics.onEnded = (topic) => this.#count(topic);
+    topics.onDeleted = ({ full }) => this.#ofTopics.forget(full);
     const bookies = this.#followBookies();
     for (await clock.sleep(1000, stop); !stop.aborted; await clock.sleep(sampleMs - (clock.monoMs() % sampleMs), stop)) {
       await inSlices(clock, sliceOwner, this.#sample()).catch((error: unknown) => logger.error({ error }, 'cannot sample the topics'));

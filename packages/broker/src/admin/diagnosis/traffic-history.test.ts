@@ -59,3 +59,13 @@ t.test('history: messages of missed steps → are spread over them', async (t) =
   history.count('a', 900, 0);
   t.same(atOnce(history.read(samplesOf({ a: 0 }))), { stepMs, rateIn: [0, 2, 2, 1], rateOut: [0, 1, 1, 0], backlog: [0, 0, 0, 0] });
 });
+
+t.test('history: a forgotten key → has no past, and its ring is free', async (t) => {
+  const history = new TrafficHistory({ stepMs, ringsMax: 1 });
+  atOnce(history.record(0, samplesOf({})));
+  atOnce(history.record(stepMs, samplesOf({ deleted: 4 })));
+  history.count('deleted', 1, 1);
+  history.forget('deleted');
+  atOnce(history.record(2 * stepMs, samplesOf({ next: 2 })));
+  t.same(atOnce(history.read(samplesOf({ deleted: 0, next: 2 }))).backlog, [0, 0, 2, 2]);
+});

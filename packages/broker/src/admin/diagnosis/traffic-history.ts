@@ -35,6 +35,10 @@ export class TrafficHistory {
     this.#counts.set(key, [inBefore + inCount, outBefore + outCount]);
   }
 
+  forget(key: string): void {
+    for (const byKey of [this.#rings, this.#steady, this.#counts]) byKey.delete(key);
+  }
+
   /** A job for `inSlices` that ends the current step. A missing backlog is zero. Only the first call in each step has an effect. */
   *record(monoMs: number, backlogs: ReadonlyMap<string, number>): Generator<void, void> {
     const slot = Math.floor(monoMs / this.#stepMs);

@@ -325,6 +325,8 @@ export class StoredDirectory implements Directory {
       throw error;
     }
     await this.#options.topics.finishDeletionsIn(namespaceName, store);
+    const places = (await store.children(paths.bundlePlaces)).map((name) => `${paths.bundlePlaces}/${name}`);
+    for (const place of places) if (place.startsWith(paths.record(paths.bundlePlaces, `${namespaceName}/`))) await deleteKey(store, place);
     for (const parent of paths.parentsOfNamespace(namespaceName)) await deleteEmptyKey(store, parent);
     const found = await readRecord(store, path);
     if (found?.record.deleted === true) await deleteEmptyKey(store, path, found.version);
