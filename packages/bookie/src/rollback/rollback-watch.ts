@@ -43,7 +43,8 @@ const recordWaitMs = 15_000;
 /** After a long absence, only the newest ids are looked up. */
 const catchUpIdsMax = 10_000;
 const lookUpsPerRoundMax = 1_000;
-const concurrentReads = 16;
+const concurrentReads = 64;
+const fastIdsPerRound = 4;
 
 /**
  * Detects older metadata, and prepares for it.
@@ -145,6 +146,17 @@ export class RollbackWatch {
     );
   }
 
+  /** A watch costs two requests for each change, so a counter that moves fast is read in every round instead. */
+  #followCounter(nextLedgerId: number): void {
+    const path = counterPathOf(nextLedgerId);
+    const watch = this.#watches.get(path);
+    const isFast = nextLedgerId - (this.#progress?.nextLedgerId ?? nextLedgerId) >= fastIdsPerRound;
+    if (isFast) this.#watches.delete(path);
+    if (isFast) watch?.stop();
+    else this.#watch(path);
+    if (isFast || watch === undefined) this.#wakeUp.call();
+  }
+
   async #run(stop: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
     while (!stop.aborted) {
@@ -174,7 +186,7 @@ export class RollbackWatch {
     if (found === undefined) return onOneConnection(store, (connected) => this.#report(connected));
     if (this.#hasReported) await withdrawReport(store, bookieId);
     this.#hasReported = false;
-    this.#watch(counterPathOf(found.nextLedgerId));
+    this.#followCounter(found.nextLedgerId);
     await this.#advance(found);
     if (file.needsCompaction) await this.#compact();
   }

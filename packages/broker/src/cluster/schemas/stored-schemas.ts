@@ -135,7 +135,8 @@ export class StoredSchemas implements Schemas {
   async forget(topic: TopicName, store = this.#store): Promise<void> {
     for (const version of await this.#numbers(topic)) await deleteKey(store, pathOf(topic, version));
     this.#histories.delete(pathOf(topic));
-    await deleteEmptyKey(store, pathOf(topic));
+    // Most topics have no schema, and a refused write would break up the batch of writes that it is in.
+    if ((await store.get(pathOf(topic))) !== undefined) await deleteEmptyKey(store, pathOf(topic));
   }
 
   /** Also those of topics that never were. */
