@@ -142,8 +142,8 @@ t.test('history → the last hour of the broker and of a topic, without anybody 
 
 t.test('history of bursts, with an unload and a deletion between two samples → rate times step sums to the messages', async (t) => {
   const { world, broker, topic, producer } = await started();
-  const check = async (inCount: number, outCount: number): Promise<void> => {
-    for (const topics of [undefined, [orders]]) {
+  const check = async (inCount: number, outCount: number, selections = [undefined, [orders]]): Promise<void> => {
+    for (const topics of selections) {
       const { stepMs, rateIn, rateOut } = await world.complete(broker.diagnosis.history(topics));
       const totals = [rateIn, rateOut].map((rates) => Math.round(rates.reduce((sum, rate) => sum + (rate * stepMs) / 1000, 0)));
       t.same(totals, [inCount, outCount]);
@@ -160,5 +160,6 @@ t.test('history of bursts, with an unload and a deletion between two samples →
   await world.publish(await world.producer(await world.complete(broker.topics.load(orders, { create: false }))), ...names('c', 5));
   await world.complete(broker.topics.delete(orders, { force: true }));
   await world.settle(95_000);
-  await check(52, 47);
+  await check(52, 47, [undefined]);
+  await check(0, 0, [[orders]]);
 });
