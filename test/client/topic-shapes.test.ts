@@ -339,3 +339,15 @@ t.test('a seek also drops the prefetched messages of a segment that has expired 
   ];
   t.equal((await run(cluster, 'scalable', { expiry: 'ttl', isCompacted: true, steps }))?.reason, undefined);
 });
+
+t.test('one partition moves → its prefetched messages reach the application once, and the others are kept', async (t) => {
+  const { client, admin } = await start(t);
+  await admin.put(`${plain}/partitions`, 2);
+  const consumer = await client.consumer('orders', 's');
+  for (const number of numbers(6)) await client.producer(`orders-partition-${number % 2}`).send(number);
+  await admin.put(`${plain}-partition-1/unload`);
+  await until(async () => (await admin.get(`${plain}-partition-1/stats`)).msgOutCounter === 3);
+  await setTimeout(200);
+  t.same(textsOf(await take(6, consumer)).sort(), numbers(6).map(String));
+  t.equal(await consumer.receive({ timeoutMs: 200 }), undefined);
+});

@@ -92,6 +92,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       subscriptionInitialPosition: options.start === 'earliest' ? 'Earliest' : 'Latest',
       subscriptionMode: isDurable ? 'Durable' : 'NonDurable',
       resetNotices: true,
+      redeliveryNotices: true,
       negativeAckRedeliveryDelay: retryDelayMs,
       negativeAckRedeliveryDelayMax: Math.max(retryDelayMs, options.retryDelayMaxMs ?? 60_000),
       maxRedeliverCount: deadLetters?.maxRetries,
@@ -296,6 +297,12 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#ask();
   }
 
+  /** The partition has moved, and delivers its unacknowledged messages again. */
+  #dropPrefetched(notice: ResetNotice): void {
+    this.#inbox.discard((message) => this.#resets.isFrom(message, notice));
+    this.#ask();
+  }
+
   /** Drops the messages and acknowledgements that a reset after `count` has made stale. */
   #dropBefore(count: number): void {
     this.#owner = this.#newOwner();
@@ -317,9 +324,10 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#ask();
   }
 
-  /** A text frame is a response, a reset notice, or a message from a broker without binary frames. */
+  /** A text frame is a response, a notice, or a message from a broker without binary frames. */
   #answered(text: string): void {
     if (text.startsWith('{"reset"')) return void this.#reset((JSON.parse(text) as { reset: ResetNotice }).reset);
+    if (text.startsWith('{"redelivering"')) return void this.#dropPrefetched((JSON.parse(text) as { redelivering: ResetNotice }).redelivering);
     if (this.#commands.received(text)) return;
     const message = messageInText(text, this.#owner);
     if (message !== undefined) {

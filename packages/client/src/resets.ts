@@ -33,6 +33,10 @@ export class Resets {
     return sinceCount < (this.#byPartition.get(this.#keyOf(message.topic, partitionIn(message.id))) ?? this.#ofAll);
   }
 
+  isFrom(message: { readonly id: string; readonly topic?: string }, { topic, partition }: ResetNotice): boolean {
+    return this.#keyOf(message.topic, partitionIn(message.id)) === this.#keyOf(topic, partition);
+  }
+
   #keyOf(topic: string | undefined, partition: number): string {
     return `${partition} ${this.#hasSeveralTopics ? topic : ''}`;
   }

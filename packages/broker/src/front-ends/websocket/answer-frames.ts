@@ -113,6 +113,6 @@ export function attachedNotice(isReset: boolean): string {
   return `{"attached":true,"isReset":${isReset}}`;
 }
 
-export function resetNotice(topic: TopicName): string {
-  return `{"reset":{"topic":${jsonText(partitionedTopicOf(topic).full)},"partition":${topic.partition ?? -1}}}`;
+export function resetNotice(topic: TopicName, kind: 'reset' | 'redelivering' = 'reset'): string {
+  return `{"${kind}":{"topic":${jsonText(partitionedTopicOf(topic).full)},"partition":${topic.partition ?? -1}}}`;
 }

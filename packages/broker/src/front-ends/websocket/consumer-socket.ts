@@ -26,6 +26,7 @@ export interface ConsumerSocketOptions extends SessionParts, RoutedConsumerOptio
   /** A frame says where the reader starts, so that it can reconnect there before it has received anything. */
   isStartTold?: boolean | undefined;
   hasResetNotices?: boolean | undefined;
+  hasRedeliveryNotices?: boolean | undefined;
   /** Reads what is not a plain acknowledgement. */
   readCommand(frame: Buffer): Command;
 }
@@ -127,6 +128,7 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
 
   discard(from: TopicName, isReset: boolean): number {
     if (isReset && this.#options.hasResetNotices) sendNotice(this.#options, resetNotice(from));
+    if (!isReset && this.#options.hasRedeliveryNotices && this.#options.spread) sendNotice(this.#options, resetNotice(from, 'redelivering'));
     return this.#unsent.discard(from);
   }
 

@@ -62,6 +62,7 @@ export interface ConsumerParameters {
   deadLetters?: SubscribeOptions['deadLetters'];
   /** The client is told when the subscription is reset. */
   hasResetNotices?: boolean;
+  hasRedeliveryNotices?: boolean;
   /** Readers alone. */
   isStartTold?: boolean;
   isCompacted?: boolean;
@@ -236,6 +237,7 @@ function consumerParameters(query: Query, source: Source): ConsumerParameters {
     isBinary: bool(query, 'binary'),
     isTopicNamed: bool(query, 'topicNames'),
     ...(bool(query, 'resetNotices') && { hasResetNotices: true }),
+    ...(bool(query, 'redeliveryNotices') && { hasRedeliveryNotices: true }),
     isCompacted,
     type,
     isDurable,

@@ -298,7 +298,7 @@ export class WebSocketFrontEnd implements SessionHost {
   #handlerOf(parts: SessionParts, admitted: Admitted): ProducerSocket | ConsumerSocket {
     const { asked } = admitted;
     if (asked.kind === 'producer') return new ProducerSocket({ ...parts, parameters: asked.parameters });
-    const { isBinary, isTopicNamed, isStartTold, hasResetNotices, partitionStarts, ...given } = asked.parameters;
+    const { isBinary, isTopicNamed, isStartTold, hasResetNotices, hasRedeliveryNotices, partitionStarts, ...given } = asked.parameters;
     const isReader = asked.kind === 'reader';
     const presented = hasOrigins(admitted) ? originsIn(asked.query) : undefined;
     if (isReader && parts.spread !== undefined && typeof given.initial === 'object' && !presented?.length) {
@@ -313,7 +313,14 @@ export class WebSocketFrontEnd implements SessionHost {
       consumerName: given.consumerName ?? (parts.spread && this.#randomName()),
       caller: parts.session.caller,
     };
-    const frames = { isBinary, isTopicNamed, isStartTold, hasResetNotices, readCommand: isReader ? readReaderCommand : readCommand };
+    const frames = {
+      isBinary,
+      isTopicNamed,
+      isStartTold,
+      hasResetNotices,
+      hasRedeliveryNotices,
+      readCommand: isReader ? readReaderCommand : readCommand,
+    };
     const origins = presented && new ClientOrigins(presented);
     return new ConsumerSocket({ ...parts, ...frames, subscribe, origins, partitionStarts, isReader });
   }
