@@ -89,6 +89,8 @@ export class Model {
   day = 0;
   growthsCount = 0;
   isCompacted: boolean;
+  /** How many messages existed at the last compaction. */
+  compactedCount = 0;
   isTerminated = false;
   readonly #settings: Settings;
 
@@ -144,10 +146,12 @@ export class Model {
     return !this.isCompacted && this.messages.every(({ mayBeTrimmed }) => mayBeTrimmed) && [...this.subscriptions.values()].every(isUnused);
   }
 
-  /** How a table of message ids by key differs from the right one. */
-  tableFault(idOf: (key: string) => number | undefined): string | undefined {
-    for (const { key, id, kind, mayBeLost } of new Map(this.messages.map((message) => [message.key, message])).values()) {
-      if (mayBeLost || idOf(key) === (kind === 'tombstone' ? undefined : id)) continue;
+  /** How a table of message ids by key differs from the right one. A subscription can lose old messages that are not in the view yet. */
+  tableFault(idOf: (key: string) => number | undefined, { isSubscription = false } = {}): string | undefined {
+    for (const message of new Map(this.messages.map((one) => [one.key, one])).values()) {
+      const { key, id, kind, mayBeLost } = message;
+      const mayExpire = isSubscription && this.#settings.expiry !== undefined && this.#isOld(message) && id >= this.compactedCount;
+      if (mayBeLost || mayExpire || idOf(key) === (kind === 'tombstone' ? undefined : id)) continue;
       return `${kind === 'tombstone' ? 'a deleted key is back' : 'a key lacks its last value'}: ${key} has ${idOf(key)}, and its last message is ${id}`;
     }
     return undefined;

@@ -132,6 +132,7 @@ class Interpreter {
         return this.#loadCompacted();
       case 'compact':
         model.isCompacted = true;
+        model.compactedCount = model.messages.length;
         return subject.compact();
       case 'advance':
         return this.#advance();
@@ -380,7 +381,7 @@ class Interpreter {
         if (message.id > (last.get(message.key)?.id ?? -1)) last.set(message.key, message);
         socket.send({ messageId: frame.messageId });
       }
-      const fault = this.#model.tableFault((key) => (last.get(key)?.kind === 'tombstone' ? undefined : last.get(key)?.id));
+      const fault = this.#model.tableFault((key) => (last.get(key)?.kind === 'tombstone' ? undefined : last.get(key)?.id), { isSubscription: true });
       return fault && `a compacted subscription is incomplete: ${fault}`;
     });
     socket.send({ type: 'unsubscribe' });
