@@ -33,6 +33,10 @@ t.test('a tenant that has used many features is deleted -> no metadata key has i
   }
   await admin.put('persistent/visitor/n/plain/compaction');
   await until(async () => (await admin.get('persistent/visitor/n/plain/compaction')).status === 'SUCCESS');
+  for (let number = 0; number < 100; number++) {
+    await admin.put(`persistent/visitor/n/many-${number}`);
+    await admin.post(`persistent/visitor/n/many-${number}/permissions/role`, ['produce']);
+  }
   await admin.delete('tenants/visitor?force=true');
   const keys = await keysBelow(cluster.brokers[0].store, '');
   t.ok(keys.includes('/admin/policies/public'));

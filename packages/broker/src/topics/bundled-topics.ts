@@ -33,6 +33,12 @@ export class BundledTopics<Entry extends InBundle> extends Map<string, Entry> {
     this.#count(this.get(full), 1);
   }
 
+  /** For a topic that has finished closing. Of several that finish in one turn, the last then finds the bundle unused. */
+  leaveBundle(full: string): void {
+    const entry = this.get(full);
+    if (entry !== undefined) this.assign(full, entry, '');
+  }
+
   /** Whether another topic is in the bundle, or may turn out to be. */
   isNeeded(bundle: string, except: string): boolean {
     const own = this.get(except);

@@ -579,8 +579,9 @@ export class ServedTopics implements Topics {
 
   /** With its last topic a whole bundle is free to go elsewhere. */
   async #releaseUnused(bundle: string | undefined, except: string): Promise<void> {
-    if (bundle === undefined || bundle === '' || this.#entries.isNeeded(bundle, except)) return;
-    await this.#parts.ownership.release(bundle);
+    if (bundle === undefined || bundle === '') return;
+    if (this.#entries.isNeeded(bundle, except)) this.#entries.leaveBundle(except);
+    else await this.#parts.ownership.release(bundle);
   }
 }
 

@@ -1,6 +1,6 @@
 import { metadataErrors } from '@daybook/metadata';
 import { parseTopicName, type TopicName } from '@daybook/proto';
-import { errorCode } from '@daybook/runtime';
+import { errorCode, forEachOf } from '@daybook/runtime';
 import { directoryErrors } from '../../cluster/policies/errors.js';
 import type { DeletePartition, SessionScope } from '../../common/contract/broker.js';
 import { type Requester, resultsOf, type TopicRef } from '../../common/contract/calls.js';
@@ -12,6 +12,7 @@ import type { AdminParts } from './admin-parts.js';
 
 /** Connected clients can create topics while a namespace is being emptied. */
 const roundsMax = 3;
+const deletedAtOnceMax = 16;
 
 export async function deleteTopic({ broker }: AdminParts, name: TopicName, force: boolean, requester: Requester): Promise<void> {
   await broker.cluster.at(await broker.topics.refTo(name), requester).call('topic', 'delete', { force });
@@ -82,8 +83,8 @@ async function emptyAndDelete(
     for (const domain of ['persistent', 'non-persistent'] as const)
       for (const { name, topic } of await partitionedTopics.recordsIn(namespaceName, domain))
         await remove({ name, incarnation: topic.incarnation }, 'deletePartitioned');
-    for (const full of [...(await topics.list(namespaceName)), ...(await liveTopics(parts, namespaceName, requester))])
-      await topics.refTo(parseTopicName(full)).then((topic) => remove(topic, 'delete'), unlessMissing);
+    const names = [...(await topics.list(namespaceName)), ...(await liveTopics(parts, namespaceName, requester))];
+    await forEachOf(names, deletedAtOnceMax, (full) => topics.refTo(parseTopicName(full)).then((topic) => remove(topic, 'delete'), unlessMissing));
     checkSession(scope);
     try {
       return await directory.deleteNamespace(namespaceName, incarnation ?? '');

@@ -61,6 +61,8 @@ export class StoredDirectory implements Directory {
   readonly redrives: StoredRecords;
   /** By name the namespaces that are in an anti-affinity group, or were: nobody has to look through all of them. */
   readonly #grouped: StoredRecords;
+  /** Concurrent deletions of topics take turns, so that they do not starve each other on the namespace's record. */
+  #revoking: Promise<unknown> = Promise.resolve();
 
   constructor(store: MetadataStore, options: DirectoryOptions) {
     this.#store = store;
@@ -281,7 +283,9 @@ export class StoredDirectory implements Directory {
 
   async revokeTopicGrants({ namespaceName, full }: TopicName, store = this.#store): Promise<void> {
     if (new Grants((await this.storedPolicies(namespaceName)) ?? {}).withoutTopic(full) === undefined) return;
-    await changeRecord(store, paths.namespace(namespaceName), (policies) => new Grants(policies).withoutTopic(full) ?? policies);
+    const revoke = () => changeRecord(store, paths.namespace(namespaceName), (policies) => new Grants(policies).withoutTopic(full) ?? policies);
+    this.#revoking = this.#revoking.then(revoke, revoke);
+    await this.#revoking;
   }
 
   deleteNamespace(namespaceName: string, wanted?: string): Promise<void> {
