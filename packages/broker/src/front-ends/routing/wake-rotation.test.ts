@@ -45,3 +45,27 @@ t.test('one wake reaches every topic while room remains', async (t) => {
   await give(1000);
   t.equal(world.delivered.length, 1000);
 });
+
+t.test('every topic always has a backlog, and the first takes all the room: each is first at some time', async (t) => {
+  for (const count of [3, 128, 130, 256]) {
+    const firsts = new Set();
+    let hasRoom = false;
+    const topics = Array.from({ length: count }, (_, index) => {
+      const writable = () => {
+        if (hasRoom) firsts.add(index);
+        hasRoom = false;
+      };
+      return { consumer: { hasBacklog: true, writable } };
+    });
+    const rotation = new WakeRotation(
+      new SimClock(new EventQueue({ seed: 1 })),
+      () => topics,
+      () => hasRoom,
+    );
+    for (let round = 0; round < 20 * count; round++) {
+      hasRoom = true;
+      rotation.wake();
+    }
+    t.equal(firsts.size, count);
+  }
+});

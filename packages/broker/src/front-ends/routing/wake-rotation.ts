@@ -1,3 +1,4 @@
+import { mixed } from '@daybook/proto';
 import type { Clock, Timer } from '@daybook/runtime';
 import type { TopicConsumer } from '../../common/contract/topic.js';
 
@@ -5,7 +6,7 @@ export interface Wakeable {
   readonly consumer: Pick<TopicConsumer, 'hasBacklog' | 'writable'> | undefined;
 }
 
-const backlogsPerStep = 64;
+const backlogsPerStepMin = 64;
 const stepMs = 2;
 
 /**
@@ -17,6 +18,7 @@ export class WakeRotation {
   readonly #topics: () => readonly Wakeable[];
   readonly #hasRoom: () => boolean;
   #nextIndex = 0;
+  #stepsCount = 0;
   #timer: Timer | undefined;
 
   /** After `hasRoom` was false, the caller calls {@link wake} again when there is room. */
@@ -27,24 +29,24 @@ export class WakeRotation {
   }
 
   wake(): void {
-    // The first topic can take all the room, so it differs each time.
-    this.#nextIndex++;
     this.#step(this.#topics(), 0);
   }
 
   #step(all: readonly Wakeable[], wokenCount: number): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    const first = this.#nextIndex;
+    const [first, step] = [this.#nextIndex, ++this.#stepsCount];
+    // The first topic of a step can take all the room. With steps of one size, some topics would never be first.
+    const backlogsMax = backlogsPerStepMin + ((mixed(step) >>> 0) % backlogsPerStepMin);
     let count = 0;
-    for (let backlogsCount = 0; wokenCount + count < all.length && backlogsCount < backlogsPerStep; count++) {
+    for (let backlogsCount = 0; wokenCount + count < all.length && backlogsCount < backlogsMax; count++) {
       const consumer = all[(first + count) % all.length]?.consumer;
       if (consumer?.hasBacklog) backlogsCount++;
       consumer?.writable();
     }
     // A topic that delivers at once can cause a nested call, which has then started a whole round.
-    if (this.#nextIndex !== first) return;
-    this.#nextIndex += count;
+    if (this.#stepsCount !== step) return;
+    this.#nextIndex += count === all.length ? 1 : count;
     if (wokenCount + count < all.length)
       this.#timer = this.#clock.after(stepMs, () => {
         if (this.#hasRoom()) this.#step(all, wokenCount + count);

@@ -1,0 +1,29 @@
+import { Client } from '@daybook/client';
+import { forEachOf } from '@daybook/runtime';
+import { until } from '@daybook/runtime/testing';
+import t from 'tap';
+import { TwoBrokers } from '../shapes/cluster.js';
+import { numbers, take, textsOf } from './two-brokers.js';
+
+t.test('one bundle with 2,200 topics in use → it splits, both brokers serve it, and its consumer misses nothing', { timeout: 120_000 }, async (t) => {
+  const cluster = await TwoBrokers.start();
+  const client = new Client(cluster.urls[0]);
+  t.teardown(() => client.close({ timeoutMs: 100 }).then(() => cluster.close()));
+  const { admin } = client;
+  await admin.put('namespaces/public/many', { bundles: { numBundles: 1 } });
+  const all = numbers(2200).map(String);
+  const publish = (text) => admin.call('POST', `/topics/persistent/public/many/t${text}`, { messages: [{ payload: text }] });
+  await forEachOf(all, 32, (text) => admin.put(`persistent/public/many/t${text}/subscription/s`));
+  const sample = all.filter((_, at) => at % 20 === 0);
+  await forEachOf(sample, 32, publish);
+  const consumer = await client.consumer({ pattern: 'persistent://public/many/.*' }, 's');
+  const bundlesCount = async () => (await admin.get('namespaces/public/many/bundles')).numBundles;
+  await until(async () => {
+    cluster.clock.jump(1000);
+    return (await bundlesCount()) > 1;
+  });
+  const consumersCounts = () => cluster.brokers.map(({ broker }) => broker.topics.loaded().filter((topic) => topic.connectionsCount > 0).length);
+  await until(() => consumersCounts().every((count) => count > 0) || void cluster.clock.jump(1000));
+  t.same(textsOf(await take(sample.length, consumer)).sort(), sample.toSorted());
+  t.equal(await bundlesCount(), 3);
+});
