@@ -99,5 +99,5 @@ t.test('what cannot be replicated is refused, or reported with its cause', async
   await until(async () => /is missing or not scalable/.test(await explain()), 'the cause');
   await t.rejects(east.admin.put('persistent/geo/shop/orders/subscription/s?replicated=true'), /Replicating a subscription is not possible/);
   await east.admin.put('persistent/geo/shop/divided/partitions', 2);
-  await t.rejects(east.admin.post('scalable/geo/shop/divided/migrate'), /geo-replicated, and cannot be converted/);
+  await t.rejects(east.admin.post('scalable/geo/shop/divided/migrate'), /conversion during geo-replication/);
 });

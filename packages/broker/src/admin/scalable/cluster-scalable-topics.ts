@@ -85,7 +85,7 @@ export class ClusterScalableTopics implements ScalableTopics {
     const refusal = features.refusal(isReplicated ? 'topicWideDecisions' : 'scalableTopics');
     if (refusal !== undefined) throw refusal;
     if (isReplicated && change === 'conversion')
-      throw scalableErrors.INVALID(`${name.full} is geo-replicated, and cannot be converted: its remote clusters would keep their partitions`);
+      throw scalableErrors.NOT_APPLICABLE('A conversion during geo-replication, which would leave the remote clusters with partitions,', name.full);
   }
 
   async layoutOf(name: TopicName): Promise<Layout> {
