@@ -183,6 +183,7 @@ export class SegmentSet {
       const layout = topic?.isDeleting === false ? topic.layout : undefined;
       if (topic === undefined || layout === undefined || topic.incarnation !== (this.#first ?? topic).incarnation)
         throw topicErrors.NOT_FOUND(this.name.full);
+      if (this.#first === undefined && !this.#isLate) await this.#checkExclusive(layout);
       if (this.#first === undefined) this.#begin(layout, topic.incarnation);
       if (this.#isLate) await this.spreadSubscription();
       const mustWait = this.#consumer.isDurable && layout.segments.some(({ state }) => state === 'SEALED') && clock.monoMs() < deadlineMs;
@@ -193,6 +194,21 @@ export class SegmentSet {
       if (rewindsCount !== this.#rewindsCount) continue;
       [this.#passed, this.#drained] = [passed, drained];
       return layout;
+    }
+  }
+
+  /**
+   * A newcomer must not take a child before the Exclusive consumer of its parent gets there. That consumer joins children before
+   * it leaves their parents, so a scan in the order of ids cannot miss it.
+   */
+  async #checkExclusive({ segments }: Layout): Promise<void> {
+    const { subscription, type, isDurable } = this.#consumer;
+    if (type !== 'Exclusive' || !isDurable || segments.every(({ state }) => state !== 'SEALED')) return;
+    for (const id of segments.map(({ segmentId }) => segmentId).sort((a, b) => a - b)) {
+      // A segment that is unavailable refuses a second consumer itself.
+      const report = await this.#parts.broker.scalableTopics.call(partitionOf(this.name, id), 'inspect', {}).catch(() => undefined);
+      if (report?.subscriptions.some(({ name, hasConsumers }) => name === subscription && hasConsumers))
+        throw topicErrors.CONSUMER_BUSY('Exclusive consumer is already connected');
     }
   }
 
