@@ -1,6 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { TestClient } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
+import { encodeMessage, parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { TwoBrokers } from '../shapes/cluster.js';
@@ -12,6 +13,7 @@ import { numbers, take, textsOf } from './two-brokers.js';
 const scalable = 'scalable/public/default/orders';
 const plain = 'persistent/public/default/orders';
 const minuteMs = 60_000;
+const noLists = { properties: [], encryptionKeys: [], replicateTo: [] };
 
 async function start(t) {
   const cluster = await TwoBrokers.start();
@@ -104,7 +106,7 @@ t.test('a cumulative acknowledgement in binary frames covers no other partition 
 });
 
 t.test('a seek brings back a segment that the consumer has left → cumulative acknowledgements do not skip its replay', async (t) => {
-  const { cluster, client, admin, backlog, minutesUntil } = await start(t);
+  const { cluster, client, admin, backlog } = await start(t);
   await admin.put(`${scalable}?numInitialSegments=2`);
   await admin.post(`${plain}/retention`, { retentionTimeInMinutes: -1, retentionSizeInMB: -1 });
   const socket = await TestClient.open(cluster.brokers[0].base, `consumer/${plain}/s?receiverQueueSize=1`);
@@ -117,9 +119,13 @@ t.test('a seek brings back a segment that the consumer has left → cumulative a
   for (const key of numbers(20)) await producer.send(key, { key });
   await admin.post(`${scalable}/split/0`);
   await consume(20);
-  t.ok(await minutesUntil(async () => (await admin.get(`${plain}-partition-0/stats`)).subscriptions.s.consumers.length === 0, 2));
+  // A longer jump would time out the calls in flight between the brokers, which closes this socket.
+  await until(async () => {
+    cluster.clock.jump(250);
+    return (await admin.get(`${plain}-partition-0/stats`)).subscriptions.s.consumers.length === 0;
+  });
   await admin.post(`${plain}/subscription/s/resetcursor/0`);
-  await consume(20);
+  await t.resolves(consume(20));
 });
 
 t.test('a producer that waits for exclusive access gets it on many segments', async (t) => {
@@ -239,6 +245,38 @@ t.test('keys that are deleted after partitions were added stay deleted, and only
   const table = client.tableView('orders');
   await table.ready();
   t.equal(table.size, 0);
+});
+
+t.test("a key stays deleted after partitions were added, although its producer's clock was ahead", async (t) => {
+  const { cluster, client, admin, compact, compacted } = await start(t);
+  await admin.put(`${plain}/partitions`, 2);
+  await admin.put(`${plain}/subscription/s`);
+  const name = parseTopicName('orders-partition-0');
+  const [owner] = cluster.brokers.flatMap(({ broker }) => broker.topics.loadedAs(name) ?? []);
+  const metadata = { ...{ producerName: 'p', sequenceId: 0n, publishTimeMs: Date.now() + minuteMs, partitionKey: 'b' }, ...noLists };
+  const producer = await owner.addProducer({}, { published() {}, publishFailed() {}, ended() {} });
+  producer.publish(encodeMessage({ metadata, payload: Buffer.from('1') }), metadata);
+  await until(() => owner.lastPosition.entryId === 0);
+  await admin.post(`${plain}/partitions`, 3);
+  await setTimeout(5);
+  await client.producer('orders').send('', { key: 'b' });
+  await compact(0, 1, 2);
+  t.same(await compacted(2), ['b=', 'b=1']);
+});
+
+t.test('a consumer connects between the check and the step of an expiry → its subscription stays', async (t) => {
+  const { cluster, client, admin, backlog } = await start(t);
+  await admin.put(`${plain}/partitions`, 1);
+  await admin.put(`${plain}/subscription/s`);
+  await client.producer('orders').send('1');
+  const partition = cluster.brokers[0].broker.cluster.at({ name: parseTopicName('orders-partition-0') }, {});
+  const action = { kind: 'unsubscribe', subscription: 's', isForced: false };
+  const mark = await partition.call('topic', 'check', { action });
+  await client.consumer('orders', 's').ready();
+  const { partitionedTopics } = cluster.brokers[0].broker;
+  t.ok(await partitionedTopics.beginOperation(parseTopicName('orders'), await partitionedTopics.find(parseTopicName('orders')), 'expiry', false));
+  await partition.call('topic', 'apply', { action: { ...action, isExpiry: true }, step: { operationId: 'expiry', mark } });
+  t.equal(await backlog(), 1);
 });
 
 t.test('after a conversion, only the partition of a resent message can call it a duplicate', async (t) => {

@@ -54,6 +54,8 @@ export async function applyStep(
   const cursor = cursorOf(topic, action);
   if (cursor !== undefined && subscriptionIdOf(cursor) !== mark[2]) return;
   const subscription = 'subscription' in action ? topic.subscriptions.find(action.subscription ?? '') : undefined;
+  // A consumer has connected since the check.
+  if (action.kind === 'unsubscribe' && action.isExpiry && subscription?.consumers.length) return;
   const start = action.kind === 'seek' ? action.starts?.[topic.name.partition ?? -1] : undefined;
   // A forced deletion would refuse the name for a while, because its consumers reconnect.
   const isByOwnConsumer = action.kind === 'unsubscribe' && subscription !== undefined && !hasOtherConsumers(subscription, action.consumerName);

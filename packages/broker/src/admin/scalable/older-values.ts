@@ -24,7 +24,7 @@ export async function olderValuesAmong(
   try {
     for (const { index, isAncestor } of others)
       for (const page of pages) {
-        // An ancestor's values are older, whatever the producers' clocks say.
+        // An ancestor's values are older, whatever the clocks say.
         const body = { keys: isAncestor ? page.map(([key]) => [key, Number.MAX_SAFE_INTEGER] as const) : page };
         for (const key of await scalableTopics.call(partitionOf(name, index), 'keysWithValues', body, topic?.incarnation)) found.add(key);
       }

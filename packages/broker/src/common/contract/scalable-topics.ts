@@ -73,7 +73,7 @@ export interface Inheritance {
 }
 
 /** Keys, each with the publish time of its tombstone. */
-export type DeletedKeys = readonly (readonly [key: string, publishTimeMs: number])[];
+export type DeletedKeys = readonly (readonly [key: string, storedAtMs: number])[];
 
 export interface SegmentReport extends Inheritance {
   readonly isTerminated: boolean;

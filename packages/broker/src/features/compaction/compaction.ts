@@ -281,9 +281,10 @@ export class Compaction implements TopicFeature {
     const { log } = this.#parts;
     const compacted = await view?.log();
     if (compacted !== undefined) {
-      for await (const { payload } of entriesOf(compacted, compacted.beforeFirst, compacted.lastConfirmed)) {
+      for await (const { payload, stamp } of entriesOf(compacted, compacted.beforeFirst, compacted.lastConfirmed)) {
         this.#assertOpen();
-        yield decodeCompactedEntry(payload);
+        const kept = decodeCompactedEntry(payload);
+        yield stamp === undefined ? kept : { ...kept, entry: { ...kept.entry, stamp } };
       }
     }
     for await (const entry of entriesOf(log, view?.upTo ?? log.beforeFirst, upTo)) {

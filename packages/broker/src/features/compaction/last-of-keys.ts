@@ -17,7 +17,6 @@ interface KeyedMessage {
   readonly index: number;
   readonly key: string | undefined;
   readonly isTombstone: boolean;
-  readonly publishTimeMs: number;
   /** Numbers the messages of one pass. The chunks of a message share theirs. */
   readonly number: number;
   readonly isLeadingChunk: boolean;
@@ -33,7 +32,7 @@ export interface KeptEntry extends CompactedEntry {
 /** Finds the last message of each key in entries that are shown twice, in the same order: first to {@link note}, then to {@link keep}. */
 export class LastOfKeys {
   removedCount = 0;
-  /** After the first pass: the keys whose last message is a tombstone that readers still get, with its publish time. */
+  /** After the first pass: the keys whose last message is a tombstone that readers still get, with the time when it was stored. */
   readonly deleted = new Map<string, number>();
   /** Their tombstones stay for every reader. */
   keysWithOlderValues: ReadonlySet<string> | undefined;
@@ -62,13 +61,13 @@ export class LastOfKeys {
 
   async note(entry: CompactedEntry): Promise<void> {
     const isOld = maskOf(entry.tombstoneIndexes);
-    await this.#noting.visit(this.#work, entry, ({ index, key, number, isLeadingChunk, isTombstone, publishTimeMs }) => {
+    await this.#noting.visit(this.#work, entry, ({ index, key, number, isLeadingChunk, isTombstone }) => {
       // The previous view has no other message with the key of a tombstone, so that key needs no memory.
       if (key === undefined || isLeadingChunk || isOld[index]) return;
       if (!this.#last.has(key)) this.#keyBytes += 2 * key.length + 64;
       if (this.#keyBytes > this.#keyBytesMax) throw new Error(`its keys take more than ${this.#keyBytesMax} bytes of memory`);
       this.#last.set(key, number);
-      if (isTombstone) this.deleted.set(key, publishTimeMs);
+      if (isTombstone) this.deleted.set(key, entry.entry.stamp?.storedAtMs ?? Number.MAX_SAFE_INTEGER);
       else this.deleted.delete(key);
     });
   }
@@ -99,7 +98,7 @@ export class LastOfKeys {
     const droppedIndexes = indexesExcept(message.metadata.messagesInBatch ?? 0, kept.concat(tombstoneIndexes));
     const rewritten =
       keptCount < visitedCount ? await inWorker(this.#work, 'withoutMessages', payload, droppedIndexes, rewrittenBytesMax) : undefined;
-    return { entry: { position, payload: rewritten ?? payload }, droppedIndexes, tombstoneIndexes, isLive, publishTimeMs };
+    return { entry: { ...compacted.entry, payload: rewritten ?? payload }, droppedIndexes, tombstoneIndexes, isLive, publishTimeMs };
   }
 
   #isLast({ key, number, isLeadingChunk }: KeyedMessage): boolean {
@@ -110,13 +109,13 @@ export class LastOfKeys {
   }
 }
 
-/** Those of the keys whose last message among the entries is a value from their time or earlier. An unreadable batch may have any key. */
+/** Those of the keys whose last message among the entries is a value stored at their time or earlier. An unreadable batch may have any key. */
 export async function keysWithValues(work: Work, entries: AsyncIterable<CompactedEntry>, keys: DeletedKeys): Promise<string[]> {
   const [deletedMs, found, numbering] = [new Map(keys), new Set<string>(), new Numbering()];
   for await (const entry of entries) {
-    const { message, isReadable } = await numbering.visit(work, entry, ({ key, isTombstone, publishTimeMs }) => {
+    const { message, isReadable } = await numbering.visit(work, entry, ({ key, isTombstone }) => {
       if (key === undefined || !deletedMs.has(key)) return;
-      if (isTombstone || publishTimeMs > (deletedMs.get(key) as number)) found.delete(key);
+      if (isTombstone || (entry.entry.stamp?.storedAtMs ?? 0) > (deletedMs.get(key) as number)) found.delete(key);
       else found.add(key);
     });
     if (message !== undefined && !isReadable) return [...deletedMs.keys()];
@@ -153,7 +152,7 @@ class Numbering {
     const visitBatched = ({ metadata: { partitionKey: key, isCompactedOut, isNullValue }, payload }: BatchedMessage, index: number): void => {
       if (isDropped[index] || isCompactedOut) return;
       const isTombstone = isNullValue === true || payload.length === 0;
-      visit({ index, key, isTombstone, publishTimeMs: message.metadata.publishTimeMs, number: this.#count++, isLeadingChunk: false });
+      visit({ index, key, isTombstone, number: this.#count++, isLeadingChunk: false });
     };
     return readUnpacked(work, message, function* (unpacked) {
       if (unpacked?.batch !== undefined) yield* eachMessage(unpacked.batch, visitBatched);
@@ -167,7 +166,7 @@ class Numbering {
     const isLeading = isLeadingChunk(metadata);
     const isTombstone = !isLeading && (isNullValue === true || payload.length === 0 || (isEncoded && uncompressedBytes === 0));
     const number = chunkId === undefined ? this.#count++ : this.#chunkNumber(chunkedMessageKey(metadata), chunkId, isLeading);
-    return { index: 0, key: number < 0 ? undefined : key, isTombstone, publishTimeMs: metadata.publishTimeMs, number, isLeadingChunk: isLeading };
+    return { index: 0, key: number < 0 ? undefined : key, isTombstone, number, isLeadingChunk: isLeading };
   }
 
   /** -1 for a chunk that continues no message, as when a producer resends the last chunks of a stored one. */

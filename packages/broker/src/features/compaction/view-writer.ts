@@ -24,7 +24,7 @@ export class ViewWriter implements ManagedAppendListener {
   async add(compacted: CompactedEntry, publishTimeMs: number): Promise<void> {
     if (this.#log.isFull) await this.#wait((resolve) => this.#log.onDrain(resolve));
     if (this.#failure !== undefined) throw this.#failure;
-    this.#log.append(encodeCompactedEntry(compacted), { messagesCount: 1, publishTimeMs });
+    this.#log.append(encodeCompactedEntry(compacted), { messagesCount: 1, publishTimeMs, storedAtMs: compacted.entry.stamp?.storedAtMs });
     this.count++;
     this.last = compacted.entry.position;
   }
