@@ -34,8 +34,10 @@ export async function finishDeletion(context: LogContext, name: string): Promise
   else await removeRest(context, list);
 }
 
-async function noteDeletion({ store }: LogContext, name: string): Promise<void> {
-  await store.put(paths.deletedLog(name), new Uint8Array(0), 'any');
+async function noteDeletion({ store }: LogContext, name: string, { isRepeated = false } = {}): Promise<void> {
+  const put = (expected: 'absent' | 'any'): Promise<unknown> => store.put(paths.deletedLog(name), new Uint8Array(0), expected);
+  // A write that fails has its whole batch repeated one by one, so the likelier case comes first.
+  await (isRepeated ? put('any') : put('absent').catch((error: unknown) => (metadataErrors.EXISTS.is(error) ? put('any') : Promise.reject(error))));
 }
 
 async function removeRest(context: LogContext, list: LedgerList): Promise<void> {
@@ -55,7 +57,7 @@ async function removeRest(context: LogContext, list: LedgerList): Promise<void> 
     if (ledgerId !== undefined) cursorLedgers.push(ledgerId);
   });
   // Only a write checks the lease. It proves that these cursors do not belong to a log that the next owner has created.
-  if (cursorLedgers.length > 0) await noteDeletion(context, list.name);
+  if (cursorLedgers.length > 0) await noteDeletion(context, list.name, { isRepeated: true });
   await deleteLedgers(context, cursorLedgers);
   await forEachOf(parts, cursorsAtOnceMax, (part) => deleteKey(context.store, `${parent}/${part}`));
   await list.remove();
