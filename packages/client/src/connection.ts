@@ -165,11 +165,13 @@ export class Connection {
       };
       const { receiver } = this.#user;
       const resumption = receiver && this.#origins.resumption(receiver.position?.());
+      const path = this.#user.path();
       socket = await openSocket({
-        url: `${url}${this.#user.path()}&session=${this.#key}.${this.#number++}${resumption?.query ? `&${resumption.query}` : ''}`,
+        url: `${url}${path}&session=${this.#key}.${this.#number++}${resumption?.query ? `&${resumption.query}` : ''}`,
         resumeCommands: resumption?.commands,
         token,
-        timeoutMs: handshakeMs,
+        // The broker first loads every topic that matches.
+        timeoutMs: /[?&]topicsPattern=/.test(path) ? Math.max(handshakeMs, this.#brokers.timeoutMs) : handshakeMs,
         silentMaxMs: this.#silentMaxMs,
         WebSocket,
         opened,
