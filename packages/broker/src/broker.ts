@@ -16,6 +16,7 @@ import { inOneSession } from '@daybook/metadata/internal';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import { topicNameOfManagedLedger } from '@daybook/proto';
 import type { Clock, DaybookError, Logger, Metrics, Random } from '@daybook/runtime';
+import { within } from '@daybook/runtime/internal';
 import type { CertificateFiles } from '@daybook/runtime/real';
 import { ClusterBackups } from './admin/backup/cluster-backups.js';
 import { ClusterBookies } from './admin/bookies/bookie-operations.js';
@@ -32,7 +33,6 @@ import { watchClockSkew } from './cluster/ownership/clock-skew.js';
 import { ClusterFeatures } from './cluster/ownership/cluster-features.js';
 import { Isolation } from './cluster/ownership/isolation.js';
 import { LiveBrokers } from './cluster/ownership/live-brokers.js';
-import { LoadBalance, partsOfBundle } from './cluster/ownership/load-balance.js';
 import { heartbeatBroker } from './cluster/ownership/lookup.js';
 import { Membership } from './cluster/ownership/membership.js';
 import { checkMinimumLevel } from './cluster/ownership/minimum-level.js';
@@ -42,7 +42,6 @@ import { bootstrap } from './cluster/policies/bootstrap.js';
 import { StoredDirectory } from './cluster/policies/directory.js';
 import { newIncarnation } from './cluster/policies/incarnation.js';
 import { ledgerOptionsBy } from './cluster/policies/ledger-place.js';
-import { StoredRecords } from './cluster/policies/named-records.js';
 import type { Policies } from './cluster/policies/namespace-policies.js';
 import { encodeRecord, readRecord } from './cluster/policies/records.js';
 import { StoredSettings } from './cluster/policies/shared-settings.js';
@@ -71,6 +70,7 @@ import { probeFeatureLevel } from './front-ends/compatibility/probe-feature-leve
 import { encryptedToBrokers } from './front-ends/shared/broker-connections.js';
 import { Housekeeping } from './housekeeping.js';
 import { brokerLimits } from './limits.js';
+import { newLoadBalance } from './new-load-balance.js';
 import { openTier } from './open-tier.js';
 import { isOutOfSpace } from './storage/chain/next-ledger.js';
 import type { ManagedLedgers } from './storage/managed-ledger-api.js';
@@ -85,7 +85,6 @@ import { readOwnPolicies } from './topics/own-policies.js';
 import { StoredPartitions } from './topics/partitioned-topics.js';
 import { producerNames } from './topics/producer-names.js';
 import { Tombstones } from './topics/tombstones.js';
-import { bundleLoads } from './topics/topic-metrics.js';
 import { type ServedTopic, ServedTopics } from './topics/topics.js';
 
 export interface BrokerParts extends Pick<ReplicationParts, 'remoteLink'> {
@@ -125,6 +124,8 @@ export interface Broker extends BrokerApi {
    * on its front end may be closed, and they still leave it its topics.
    */
   announceEnd(): Promise<void>;
+  /** Announces the shutdown, and hands the bundles to other brokers while the front end still serves. Never rejects. */
+  drain(): Promise<void>;
   /** Topics are unloaded (their sessions are told), claims given up. Idempotent. */
   close(): Promise<void>;
 }
@@ -140,6 +141,9 @@ export async function openBroker(parts: BrokerParts): Promise<Broker> {
   }
   return broker;
 }
+
+/** The remaining topics are then closed all at once. */
+const drainMaxMs = 10_000;
 
 type RunningParts = BrokerParts & { readonly tier: Tier | undefined };
 
@@ -344,6 +348,8 @@ class RunningBroker implements Broker {
       bundlesCountDefault: this.#parts.config.defaultNumberOfNamespaceBundles,
       policies: (namespaceName) => this.directory.storedPolicies(namespaceName),
       liveBrokers: () => this.#liveBrokers.list(),
+      // An older broker would keep sending clients to the one that is shutting down.
+      isEnding: async (brokerId) => this.features.supports('adminCalls') && this.#liveBrokers.isEnding(brokerId),
       allowed: (namespaceName, brokerIds) => this.#isolation.allowed(namespaceName, brokerIds),
       placeOf: async (bundle) => (await this.directory.bundlePlaces.get(bundle))?.brokerId as string | undefined,
       refusal: () => this.cutOff,
@@ -437,6 +443,15 @@ class RunningBroker implements Broker {
     }
   }
 
+  async drain(): Promise<void> {
+    const { store, clock, logger } = this.#parts;
+    await this.announceEnd();
+    if (store.session !== 'connected' || !this.features.supports('adminCalls')) return;
+    const handOver = async (): Promise<void> =>
+      (await this.#liveBrokers.hasSuccessor()) ? this.topics.handover.drain(this.#stop.signal) : undefined;
+    await within(clock, drainMaxMs, handOver()).catch((error: unknown) => logger.info({ error }, 'could not hand over every bundle'));
+  }
+
   async start(): Promise<void> {
     const { store, config, logger } = this.#parts;
     await checkMinimumLevel(store);
@@ -468,7 +483,7 @@ class RunningBroker implements Broker {
       directory,
       ledgers: this.#managedLedgers,
       admin: this.admin,
-      balance: this.#loadBalance(),
+      balance: newLoadBalance(this.#parts, this, this.#isolation),
       idle: new IdleTopics({
         ...this.#parts,
         broker: this,
@@ -495,24 +510,6 @@ class RunningBroker implements Broker {
     void this.diagnosis.run();
     void this.replication.run(this.#stop.signal);
     logger.info({ broker: this.brokerId }, 'broker open');
-  }
-
-  #loadBalance(): LoadBalance {
-    const { store, clock, logger, config } = this.#parts;
-    return new LoadBalance({
-      brokerId: this.brokerId,
-      clock,
-      logger,
-      loads: config.loadBalancerEnabled ? new StoredRecords(store, paths.brokerLoads) : undefined,
-      places: this.directory.bundlePlaces,
-      failureDomains: this.directory.failureDomains(this.clusterName),
-      antiAffinityGroups: () => this.directory.antiAffinityGroups(),
-      allowed: (namespaceName, brokerIds) => this.#isolation.allowed(namespaceName, brokerIds),
-      liveBrokers: () => this.#liveBrokers.list(),
-      ownLoads: () => bundleLoads(this.topics, clock.monoMs()),
-      split: (bundle, hashes) => this.directory.splitAutomatically(...partsOfBundle(bundle), hashes),
-      unload: (bundle) => this.topics.unloadAll(...partsOfBundle(bundle)),
-    });
   }
 
   liveBrokers(): Promise<readonly string[]> {

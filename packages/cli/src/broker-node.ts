@@ -83,7 +83,7 @@ export async function startBrokerNode(options: BrokerNodeOptions): Promise<Broke
       shutDown: options.shutDown,
     });
     await lifecycle.start({ name: 'front end', close: () => frontEnd.close() });
-    await lifecycle.start({ name: 'announcement', close: () => broker.announceEnd() });
+    await lifecycle.start({ name: 'handover', close: () => broker.drain() });
     const serviceUrls = Object.values(frontEnd.binary.urls).filter((url) => url !== undefined);
     return { address: frontEnd.address, serviceUrls, announceEnd: () => broker.announceEnd(), close: () => lifecycle.close() };
   } catch (error) {

@@ -27,6 +27,7 @@ import type { ManagedLedger } from '../storage/managed-ledger-api.js';
 import { BundledTopics } from './bundled-topics.js';
 import { type Creation, CreationRules, checkNotCuttingOver } from './creation-rules.js';
 import { GroupRates } from './group-rates.js';
+import { Handover, type HandoverParts } from './handover.js';
 import { IdleBacklogs } from './idle-backlogs.js';
 import { InterruptedDeletions } from './interrupted-deletions.js';
 import { userProperties } from './log-properties.js';
@@ -73,6 +74,7 @@ export class ServedTopics implements Topics {
   readonly #groupRates: GroupRates;
   /** Of topics that are not loaded. */
   readonly idleBacklogs: IdleBacklogs;
+  readonly handover: Handover;
   readonly letterbox: DeadLetterPublisher;
   /** Called when a topic has been unloaded, deleted or lost, and its counters are final. */
   onEnded: ((topic: ServedTopic) => void) | undefined;
@@ -132,6 +134,12 @@ export class ServedTopics implements Topics {
       end: (name, bundle, work) => this.#end(name.full, bundle, () => work().then(() => this.#releaseUnused(bundle, name.full))),
     });
     this.idleBacklogs = new IdleBacklogs(parts);
+    this.handover = new Handover({
+      ...{ ownership: parts.ownership, idleBacklogs: this.idleBacklogs, unloadIf: this.#unloadIf.bind(this) },
+      unused: () => this.served().flatMap(({ name, connectionsCount }) => (connectionsCount === 0 ? name : [])),
+      // A topic that is being opened may not know its bundle yet.
+      namesIn: (path) => [...this.#entries].flatMap(([full, { bundle = path }]) => (bundle === path ? full : [])),
+    });
   }
 
   load(name: TopicName, options: { create: boolean }, caller?: Caller): Promise<ServedTopic> {
@@ -258,19 +266,18 @@ export class ServedTopics implements Topics {
   }
 
   async unload(name: TopicName, caller?: Caller): Promise<void> {
+    const wasLoaded = await this.#unloadIf(name, () => true, caller);
+    if (!wasLoaded && !(await this.exists(name))) throw topicErrors.NOT_FOUND(name.full);
+    if (wasLoaded && name.domain === 'persistent') void this.idleBacklogs.read(name);
+  }
+
+  async #unloadIf(...[name, isMeant, caller]: Parameters<HandoverParts['unloadIf']>): Promise<boolean> {
     while (this.#underWay(name) !== undefined) await this.#underWay(name);
     const entry = this.#entries.get(name.full);
-    if (entry?.at !== 'served') {
-      if (!(await this.exists(name))) throw topicErrors.NOT_FOUND(name.full);
-      return;
-    }
-    const { topic, bundle } = entry;
-    await this.#end(name.full, bundle, async () => {
-      await topic.unload();
-      await this.#releaseUnused(bundle, name.full);
-    });
-    if (name.domain === 'persistent') void this.idleBacklogs.read(name);
+    if (entry?.at !== 'served' || !isMeant({ bundle: entry.bundle, isUsed: entry.topic.connectionsCount > 0 })) return false;
+    await this.#end(name.full, entry.bundle, () => entry.topic.unload().then(() => this.#releaseUnused(entry.bundle, name.full)));
     this.#parts.logger.info({ topic: name.full, caller: caller?.address }, 'topic unloaded');
+    return true;
   }
 
   async createSubscription(name: TopicName, subscription: string, initial: InitialPosition, caller?: Caller): Promise<void> {
@@ -332,17 +339,7 @@ export class ServedTopics implements Topics {
   }
 
   unloadAll(namespaceName: string, bundle: string | undefined, caller?: Caller): Promise<void> {
-    const close = async (full: string, path: string): Promise<void> => {
-      const name = parseTopicName(full);
-      if (name.namespaceName !== namespaceName) return;
-      while (this.#underWay(name) !== undefined) await this.#underWay(name);
-      if (this.#entries.get(full)?.bundle === path) await this.unload(name, caller);
-    };
-    return this.#parts.ownership.handOver(namespaceName, bundle, async (path) => {
-      // A topic that is being opened may not know its bundle yet.
-      const candidates = [...this.#entries].filter(([, entry]) => (entry.bundle ?? path) === path);
-      await Promise.all(candidates.map(([full]) => close(full, path)));
-    });
+    return this.handover.unload(namespaceName, bundle, caller);
   }
 
   /** Completes splits whose unload did not arrive. Other brokers can already claim the new bundles. */
@@ -398,22 +395,8 @@ export class ServedTopics implements Topics {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#groupRates.close();
-    const work = [...this.#entries].map(async ([full, entry]) => {
-      if (entry.at === 'opening') await entry.opened.catch(() => {});
-      const now = this.#entries.get(full);
-      if (now?.at === 'served') {
-        const { topic, bundle } = now;
-        const unload = async () => {
-          await topic.unload();
-          await this.#releaseUnused(bundle, full);
-        };
-        await this.#end(full, bundle, unload).catch((error: unknown) =>
-          this.#parts.logger.warn({ topic: full, error }, 'a topic did not close cleanly'),
-        );
-      } else if (now?.at === 'ending') {
-        await now.ended;
-      }
-    });
+    const warn = (full: string, error: unknown): void => this.#parts.logger.warn({ topic: full, error }, 'a topic did not close cleanly');
+    const work = [...this.#entries].map(([full]) => this.#unloadIf(parseTopicName(full), () => true).catch((error) => warn(full, error)));
     await Promise.all(work);
   }
 

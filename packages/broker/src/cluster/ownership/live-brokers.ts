@@ -56,6 +56,17 @@ export class LiveBrokers {
     await changeRecord(this.#store, paths.broker(this.#brokerId), (record) => ({ ...record, isEnding: true }));
   }
 
+  async isEnding(brokerId: string): Promise<boolean> {
+    const record = brokerId === this.#brokerId ? this.#announced : (await readRecord(this.#store, paths.broker(brokerId)))?.record;
+    return record?.isEnding === true;
+  }
+
+  /** Whether another broker is up that is not shutting down. */
+  async hasSuccessor(): Promise<boolean> {
+    for (const brokerId of await this.list()) if (brokerId !== this.#brokerId && !(await this.isEnding(brokerId))) return true;
+    return false;
+  }
+
   /**
    * Takes another broker's registration away, and with it its bundles: its address refuses connections, so its process is dead, and nobody waits until its session
    * has timed out. False when it says that it is ending, or lives all the same.

@@ -20,6 +20,8 @@ export interface OwnershipParts {
   bundlesCountDefault: number;
   policies: (namespaceName: string) => Promise<Policies | undefined>;
   liveBrokers: () => Promise<readonly string[]>;
+  /** Whether a broker has announced its shutdown. It then gets no bundle that another one can take. */
+  isEnding?: (brokerId: string) => Promise<boolean>;
   /** Which of these brokers may serve a namespace. */
   allowed: (namespaceName: string, brokerIds: readonly string[]) => Promise<readonly string[]>;
   /** Where a bundle is to be served; undefined: where its hash says. */
@@ -93,7 +95,14 @@ export class Ownership {
     if (live.length === 0) return brokerId;
     const candidates = await allowed(name.namespaceName, live);
     const place = await placeOf(`${name.namespaceName}/${this.bundleOf(name)}`);
-    return place !== undefined && candidates.includes(place) ? place : chooseBroker(candidates, path);
+    const choose = (among: readonly string[]): string | undefined =>
+      place !== undefined && among.includes(place) ? place : chooseBroker(among, path);
+    for (let left = candidates; left.length > 0 && candidates.length > 1; ) {
+      const chosen = choose(left) as string;
+      if (!(await this.#parts.isEnding?.(chosen))) return chosen;
+      left = left.filter((other) => other !== chosen);
+    }
+    return choose(candidates);
   }
 
   /** Of these topics of one namespace those that this broker serves, or would. Asks once for each bundle. */
@@ -173,10 +182,14 @@ export class Ownership {
     await Promise.all(meant.map((path) => this.#handovers.get(path)));
   }
 
+  heldBundles(): BundleName[] {
+    return Array.from(this.#bundles.keys(), bundleNameOf);
+  }
+
   /** The bundles held here that their namespace no longer has. Skips namespaces whose policies are unknown. */
   obsoleteBundles(policiesOf: (namespaceName: string) => Policies | undefined): BundleName[] {
     const current = new Map<Policies, Set<string>>();
-    return Array.from(this.#bundles.keys(), bundleNameOf).filter(({ namespaceName, range }) => {
+    return this.heldBundles().filter(({ namespaceName, range }) => {
       const policies = policiesOf(namespaceName);
       if (policies === undefined) return false;
       const ranges = current.get(policies) ?? new Set(bundleRanges(bundlesOf(policies, this.#parts.bundlesCountDefault)));
@@ -189,7 +202,10 @@ export class Ownership {
   async #checkPlacement(name: TopicName): Promise<void> {
     const { brokerId, placeOf } = this.#parts;
     const place = await placeOf(`${name.namespaceName}/${this.bundleOf(name)}`);
-    if (place !== undefined && place !== brokerId && (await this.#find(name)) === place) throw topicErrors.OWNED_ELSEWHERE(name.full, place);
+    const isEnding = await this.#parts.isEnding?.(brokerId);
+    if (!isEnding && (place === undefined || place === brokerId)) return;
+    const owner = (await this.#find(name)) ?? brokerId;
+    if (owner !== brokerId && (isEnding || owner === place)) throw topicErrors.OWNED_ELSEWHERE(name.full, owner);
   }
 
   /** Gives a bundle up: somebody else may claim it. The caller has closed its topics. */

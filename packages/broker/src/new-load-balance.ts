@@ -1,0 +1,31 @@
+import { type MetadataStore, paths } from '@daybook/metadata';
+import type { Clock, Logger } from '@daybook/runtime';
+import type { Isolation } from './cluster/ownership/isolation.js';
+import { LoadBalance, partsOfBundle } from './cluster/ownership/load-balance.js';
+import type { StoredDirectory } from './cluster/policies/directory.js';
+import { StoredRecords } from './cluster/policies/named-records.js';
+import type { BrokerConfig } from './common/config/config.js';
+import type { BrokerApi } from './common/contract/broker.js';
+import { bundleLoads } from './topics/topic-metrics.js';
+import type { ServedTopics } from './topics/topics.js';
+
+/** Connects the load balancer to a broker's records and topics. */
+export function newLoadBalance(
+  { store, clock, logger, config }: { store: MetadataStore; clock: Clock; logger: Logger; config: BrokerConfig },
+  broker: Pick<BrokerApi, 'brokerId' | 'liveBrokers'> & { topics: ServedTopics; directory: StoredDirectory },
+  isolation: Isolation,
+): LoadBalance {
+  const { brokerId, directory, topics } = broker;
+  return new LoadBalance({
+    ...{ brokerId, clock, logger },
+    loads: config.loadBalancerEnabled ? new StoredRecords(store, paths.brokerLoads) : undefined,
+    places: directory.bundlePlaces,
+    failureDomains: directory.failureDomains(config.clusterName),
+    antiAffinityGroups: () => directory.antiAffinityGroups(),
+    allowed: (namespaceName, brokerIds) => isolation.allowed(namespaceName, brokerIds),
+    liveBrokers: () => broker.liveBrokers(),
+    ownLoads: () => bundleLoads(topics, clock.monoMs()),
+    split: (bundle, hashes) => directory.splitAutomatically(...partsOfBundle(bundle), hashes),
+    unload: (bundle) => topics.unloadAll(...partsOfBundle(bundle)),
+  });
+}
