@@ -12,7 +12,7 @@ const bench = (words: string): string =>
 
 t.test('each section replaces its own table and nothing else', async (t) => {
   const listed = /Sections: (.*)/.exec(bench('--help'))?.[1] ?? '';
-  const sections = listed.replace(/^java/, 'java-standalone, java-cluster').split(', ');
+  const sections = listed.replace(/^java/, 'java-standalone, java-cluster, java-production').split(', ');
   const updated = sections.reduce((text, name) => withSection(withSection(text, name, 'table:old'), name, `table:${name}`), page);
   t.same(updated.match(/(?<=table:)[\w-]+/g)?.sort(), sections.sort());
   t.same(updated.match(/^#.*/gm), page.match(/^#.*/gm));

@@ -15,6 +15,7 @@ import { replication } from './sections/replication.js';
 import { scalable } from './sections/scalable.js';
 import { shapes } from './sections/shapes.js';
 import { startup } from './sections/startup.js';
+import { failover, topics } from './sections/topics.js';
 import { transactions } from './sections/transactions.js';
 import {
   type Server,
@@ -50,6 +51,8 @@ const sections: Record<string, Section> = {
   drain: { measure: drain, systems: [...pair, 'nats'], flags: ['turns', 'rate', 'backlog-mb'] },
   startup: { measure: startup, systems: [...pair, 'baseline', 'nats'], flags: ['turns', 'scale'] },
   growth: { measure: growth, systems: ['daybook'], flags: ['rows', 'scale'] },
+  topics: { measure: topics, systems: pair, flags: ['scale'] },
+  failover: { measure: failover, systems: ['daybook'], flags: ['rows', 'scale'] },
   neighbours: { measure: neighbours, systems: pair, flags: ['rows', 'turns', 'seconds', 'java-warm-up'] },
   replication: { measure: replication, systems: pair, flags: ['turns', 'scale'] },
   scalable: { measure: scalable, systems: ['daybook', 'cluster'], flags: ['turns', 'seconds', 'scale'] },
@@ -87,13 +90,13 @@ Sections: ${Object.keys(sections).join(', ')}
   --systems LIST       some of ${systemsOf(Object.keys(sections))}
                        (java has ${javaSystems})
   --topology LIST      some of ${topologies}, in java
-  --rows PATTERN       only matching workloads of java, shapes, clients, growth and neighbours
+  --rows PATTERN       only matching workloads of java, shapes, clients, growth, failover and neighbours
   --print              leave the pages unchanged; without it, a partial run replaces a whole table
   --turns 3            per system
   --seconds 8          length of a throughput turn; in java, the default is ${javaSeconds}
   --warm-up 10         seconds of each workload of java before its turns; may be 0
   --java-warm-up 15    seconds of publishing and consuming on Pulsar before shapes, tail and neighbours
-  --scale 1            multiplies the sizes in transactions, startup, growth, replication and scalable
+  --scale 1            multiplies the sizes in transactions, startup, growth, topics, failover, replication and scalable
   --burst-seconds 20   length of the burst before each turn of tail
   --tail-seconds 120   length of a turn of tail
   --rate 2000          messages per second in tail and drain

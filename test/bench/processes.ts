@@ -10,6 +10,8 @@ export interface Service {
   readonly httpUrl: string;
   readonly serviceUrl: string;
   readonly folder: string;
+  /** Of a cluster. */
+  readonly zooKeeperPort?: number;
   cpuMs(): number;
   peakMiB(): number;
   stop(): Promise<void>;
@@ -48,16 +50,18 @@ export async function stopAll(): Promise<void> {
 }
 
 type Spawn = typeof spawnServer;
-type Addresses = Pick<Service, 'httpUrl' | 'serviceUrl'> & { /** Of processes that the spawned ones started. */ otherPids?: number[] };
+type Addresses = Pick<Service, 'httpUrl' | 'serviceUrl' | 'zooKeeperPort'> & {
+  /** Of processes that the spawned ones started. */ otherPids?: number[];
+};
 
 /** A service of all the processes that `setUp` spawns and that keep running. */
 export async function startGroup(name: string, setUp: (folder: string, spawn: Spawn) => Promise<Addresses>): Promise<Service> {
   const programs: ChildProgram[] = [];
   const { path, stop } = dataFolder(() => Promise.all(programs.map((program) => program.kill9())));
   const spawn: Spawn = (command, words) => programs[programs.push(spawnServer(command, words)) - 1] as ChildProgram;
-  const { httpUrl, serviceUrl, otherPids = [] } = await setUp(path, spawn).catch((error: unknown) => stop().then(() => Promise.reject(error)));
+  const { otherPids = [], ...addresses } = await setUp(path, spawn).catch((error: unknown) => stop().then(() => Promise.reject(error)));
   const pids = [...programs.filter(({ isRunning }) => isRunning).map(({ pid }) => pid), ...otherPids];
-  return { name, httpUrl, serviceUrl, folder: path, stop, ...usageOf(() => pids) };
+  return { name, ...addresses, folder: path, stop, ...usageOf(() => pids) };
 }
 
 /** Fails with the program's output if it exits first, or after three minutes. */
@@ -89,16 +93,19 @@ export function isListening(port: number): Promise<boolean> {
 
 export function usageOf(pids: () => number[]): Pick<Service, 'cpuMs' | 'peakMiB'> {
   const sum = (measure: (pid: number) => number): number => pids().reduce((total, pid) => total + measure(pid), 0);
+  const lastCpuMs = new Map<number, number>();
   const read = (pid: number, file: string): string => readFileSync(`/proc/${pid}/${file}`, 'utf8');
   const mebibytes = (text: string, field: string): number => Number(new RegExp(`${field}:\\s*(\\d+)`).exec(text)?.[1]) / 1024;
   return {
     cpuMs: () =>
       sum((pid) => {
+        if (!existsSync(`/proc/${pid}`)) return lastCpuMs.get(pid) ?? 0;
         const [userTicks, systemTicks] = read(pid, 'stat')
           .replace(/^.*\) /, '')
           .split(' ')
           .slice(11);
-        return (Number(userTicks) + Number(systemTicks)) * 10;
+        lastCpuMs.set(pid, (Number(userTicks) + Number(systemTicks)) * 10);
+        return lastCpuMs.get(pid) as number;
       }),
     peakMiB: () =>
       sum((pid) => {

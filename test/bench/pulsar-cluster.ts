@@ -46,6 +46,6 @@ export function startPulsarCluster(settings: readonly string[]): Promise<Service
       ...['managedLedgerDefaultEnsembleSize=3', 'managedLedgerDefaultWriteQuorum=3', 'managedLedgerDefaultAckQuorum=2', ...settings],
     ]);
     await ready(pulsar([pulsarMemory, `PULSAR_BROKER_CONF=${brokerFile}`], 'broker'), () => respondsOk(httpUrl + brokerHealth));
-    return { httpUrl, serviceUrl };
+    return { httpUrl, serviceUrl, zooKeeperPort };
   });
 }

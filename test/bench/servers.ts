@@ -10,6 +10,7 @@ import { dataFolder, ready, respondsOk, type Service, spawnServer, startGroup, u
 const pulsarVersion = '4.0.8';
 const natsVersion = '2.10.29';
 export const pulsarMemory = 'PULSAR_MEM=-Xms512m -Xmx2g -XX:MaxDirectMemorySize=2g';
+export const daybookCommand = join(root, 'packages/cli/bin/daybook');
 export const brokerHealth = '/admin/v2/brokers/health';
 
 /** A service with one main process. */
@@ -55,7 +56,7 @@ function setFlags(settings: readonly string[]): string[] {
 export function startDaybook(settings: readonly string[] = []): Promise<Server> {
   return start('Daybook', ({ folder, httpPort, binaryPort }) => {
     const flags = setFlags([`brokerServicePort=${binaryPort}`, ...settings]);
-    return spawnServer(join(root, 'packages/cli/bin/daybook'), ['standalone', '--port', String(httpPort), '--data', folder, ...flags]);
+    return spawnServer(daybookCommand, ['standalone', '--port', String(httpPort), '--data', folder, ...flags]);
   });
 }
 
@@ -84,11 +85,11 @@ export function startBaseline(checkout: string): Promise<Server> {
 }
 
 /** Three bookies, the brokers and ZooKeeper. */
-export async function startCluster(brokersCount: number, settings: readonly string[]): Promise<Server> {
+export async function startCluster(brokersCount: number, settings: readonly string[], nodeFolder?: string): Promise<Server> {
   const binaryPort = await freePort('127.0.0.1', brokersCount);
   const { path, stop } = dataFolder(() => program.stop());
   const flags = ['--port', '0', '--brokers', String(brokersCount), '--data', path, ...setFlags([`brokerServicePort=${binaryPort}`, ...settings])];
-  const program = spawnServer(join(root, 'packages/cli/bin/daybook'), ['cluster', ...flags]);
+  const program = spawnServer('env', [`PATH=${[nodeFolder ?? [], process.env.PATH].flat().join(':')}`, daybookCommand, 'cluster', ...flags]);
   const brokers = (): string[] =>
     (existsSync(join(path, 'cluster.json')) ? clusterMembers(path) : [])
       .filter(({ role }) => role === 'broker')
@@ -101,6 +102,7 @@ export async function startCluster(brokersCount: number, settings: readonly stri
     httpUrl: brokers()[0] as string,
     serviceUrl: `pulsar://127.0.0.1:${binaryPort}`,
     folder: path,
+    zooKeeperPort: Number(/:(\d+)/.exec(clusterMembers(path).find(({ role }) => role === 'zookeeper')?.address ?? '')?.[1]),
     process: program,
     launch,
     stop,

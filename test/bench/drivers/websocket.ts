@@ -22,10 +22,10 @@ function fail(reason: string): never {
   throw new Error(reason);
 }
 
-function call(method: string, url: string, body?: string): Promise<string> {
+export function call(method: string, url: string, body?: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const headers = body === undefined ? {} : { 'content-type': 'application/json' };
-    const sent = request(url, { method, headers, timeout: 120_000 }, (response) => {
+    const sent = request(url, { method, headers, timeout: 900_000 }, (response) => {
       const {
         statusCode = 0,
         headers: { location },

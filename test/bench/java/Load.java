@@ -17,7 +17,7 @@ import java.util.stream.IntStream;
  * The client of sections/java.ts. Reads one command per line and answers each with a line of JSON. A failure ends the process.
  *
  * <pre>
- * NAME pulsar SERVICE_URL [HTTP_URL]
+ * NAME pulsar SERVICE_URL [HTTP_URL [CERTIFICATE_FILE TOKEN]]
  * NAME kafka SERVERS IS_FLUSHED
  * NAME open TOPICS IS_BATCHED
  * NAME subscribe
@@ -121,7 +121,7 @@ public final class Load {
   private static String execute(Map<String, Load> loads, String[] words) throws Exception {
     Load load = loads.get(words[0]);
     switch (words[1]) {
-      case "pulsar" -> loads.put(words[0], new Load(new PulsarTarget(words[2], words.length > 3 ? words[3] : null)));
+      case "pulsar" -> loads.put(words[0], new Load(new PulsarTarget(java.util.Arrays.copyOfRange(words, 2, 6))));
       case "kafka" -> loads.put(words[0], new Load(new KafkaTarget(words[2], Boolean.parseBoolean(words[3]))));
       case "open" -> load.open(Integer.parseInt(words[2]), Boolean.parseBoolean(words[3]));
       case "subscribe" -> load.target.subscribe(load.topics.get(0));

@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import org.apache.pulsar.client.api.AuthenticationFactory;
 import org.apache.pulsar.client.api.Consumer;
 import org.apache.pulsar.client.api.Message;
 import org.apache.pulsar.client.api.Producer;
@@ -21,10 +22,13 @@ final class PulsarTarget implements Target {
   private final HttpClient http = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
   private final List<Producer<byte[]>> producers = new ArrayList<>();
 
-  PulsarTarget(String serviceUrl, String httpUrl) throws Exception {
+  /** The service URL; then, or null, the HTTP URL, the trusted certificate's file and the token. */
+  PulsarTarget(String[] words) throws Exception {
     // The workloads limit the messages in flight themselves.
-    this.client = PulsarClient.builder().serviceUrl(serviceUrl).memoryLimit(0, SizeUnit.BYTES).build();
-    this.httpUrl = httpUrl;
+    var builder = PulsarClient.builder().serviceUrl(words[0]).memoryLimit(0, SizeUnit.BYTES);
+    if (words[2] != null) builder.tlsTrustCertsFilePath(words[2]).authentication(AuthenticationFactory.token(words[3]));
+    this.client = builder.build();
+    this.httpUrl = words[1];
   }
 
   @Override

@@ -1,7 +1,9 @@
 // One warm Java client (java/Load.java) drives all systems of a topology in alternating turns.
+
 import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { freePort } from '@daybook/runtime/testing';
 import { compile } from '../../bookkeeper/clients/programs.js';
 import { pause, until } from '../../chaos/processes.js';
 import { javaSources, kafkaClassPath, startKafka } from '../kafka.js';
@@ -9,12 +11,13 @@ import { untilQuiet } from '../machine.js';
 import { ratioTitle } from '../page.js';
 import { writeOutDirtyPages } from '../page-cache.js';
 import { dataFolder, respondsOk, type Service, tethered } from '../processes.js';
+import { type Production, productionIn } from '../production.js';
 import { startPulsarCluster } from '../pulsar-cluster.js';
 import { figure, figureRows, median, progress, type Report, type Run, type Sample, type System, turnsText } from '../section.js';
 import { pulsarHome, startBarePulsar, startCluster, startDaybook, startPulsar } from '../servers.js';
 import { TurnWorker } from '../turn-worker.js';
 
-export const topologies = ['standalone', 'cluster'] as const;
+export const topologies = ['standalone', 'cluster', 'production'] as const;
 export type Topology = (typeof topologies)[number];
 
 /** The columns. */
@@ -120,18 +123,25 @@ async function compare(run: Run, contenders: readonly Contender[], workload: Wor
   return samples;
 }
 
-async function start(run: Run, system: JavaSystem, topology: Topology): Promise<Service> {
-  const isCluster = topology === 'cluster';
-  if (system === 'bare-synced') return startBarePulsar(topology);
+async function start(run: Run, system: JavaSystem, topology: Topology, nodeFolder?: string): Promise<Service> {
+  const isCluster = topology !== 'standalone';
+  if (system === 'bare-synced') return startBarePulsar(isCluster ? 'cluster' : topology);
   if (system === 'daybook') {
     const settings = [...reclaim, ...run.settings.daybook];
-    return isCluster ? startCluster(1, settings) : startDaybook(settings);
+    return isCluster ? startCluster(1, settings, nodeFolder) : startDaybook(settings);
   }
   if (system !== 'pulsar') return startKafka(isCluster ? 3 : 1);
   // By default, each bookie keeps 10 GiB of journals that it no longer needs.
   const pulsar = await (isCluster ? startPulsarCluster : startPulsar)([...reclaim, 'journalMaxBackups=0', ...run.settings.pulsar]);
   await until("Pulsar's default namespace", 60_000, () => pause(100).then(() => respondsOk(`${pulsar.httpUrl}/admin/v2/namespaces/public/default`)));
   return pulsar;
+}
+
+async function startForProduction(run: Run, system: 'daybook' | 'pulsar', { settings, nodeFolder }: Production): Promise<Service> {
+  const port = await freePort();
+  const own = [...settings[system], `brokerServicePortTls=${port}`, ...run.settings[system]];
+  const service = await start({ ...run, settings: { ...run.settings, [system]: own } }, system, 'production', nodeFolder);
+  return { ...service, serviceUrl: `pulsar+ssl://127.0.0.1:${port}` };
 }
 
 /** Inserts Daybook's ratio to Pulsar after their columns. */
@@ -169,17 +179,24 @@ export async function java(run: Run, topology: Topology): Promise<Report> {
     const classPath = compile(classes.path, [join(pulsarHome(), 'lib/*'), ...kafkaClient].join(':'), sources);
     const worker = new TurnWorker(...tethered('java', ['-Xmx2g', '-XX:+UseParallelGC', '-cp', classPath, 'Load']));
     client = worker;
+    const production = topology === 'production' ? productionIn(classes.path) : undefined;
     for (const system of javaSystems.filter((name) => run.systems.includes(name))) {
+      const isPaired = system === 'daybook' || system === 'pulsar';
+      if (production !== undefined && !isPaired) continue;
       const isKafka = system.startsWith('kafka');
       // The flush is a setting of the topic.
       const shared = isKafka ? contenders.find((other) => other.system === 'kafka') : undefined;
-      const service = shared?.service ?? (await start(run, system, topology));
+      const service =
+        shared?.service ?? (await (production && isPaired ? startForProduction(run, system, production) : start(run, system, topology)));
       const ask: Contender['ask'] = (...words) =>
         worker.ask([system, ...words].join(' ')).catch((cause: unknown) => {
           throw new Error(`${titles[system]} failed at "${words.join(' ')}"`, { cause });
         }) as ReturnType<Contender['ask']>;
       contenders.push({ system, service, ask });
-      await (isKafka ? ask('kafka', service.serviceUrl, String(system === 'kafka')) : ask('pulsar', service.serviceUrl, service.httpUrl));
+      const credentials = production === undefined ? [] : [production.certificate, production.token];
+      await (isKafka
+        ? ask('kafka', service.serviceUrl, String(system === 'kafka'))
+        : ask('pulsar', service.serviceUrl, service.httpUrl, ...credentials));
     }
     return { caption: `${turnsText(run)} of ${run.seconds} s after a warm-up of ${run.warmUpSeconds} s`, table: await tableOf(run, contenders) };
   } finally {
