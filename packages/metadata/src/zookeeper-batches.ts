@@ -31,6 +31,8 @@ const writesPerRequestMax = 256;
 /** A value can have 1 MiB. */
 const readsPerRequestMax = 64;
 const operationBytes = 64;
+const busyCallsMin = 4;
+const gatherMs = 3;
 
 /**
  * Puts concurrent calls into few requests. It works in rounds: the writes that have queued, in their order, and then the reads behind
@@ -86,10 +88,13 @@ export class ZooKeeperBatches {
   async #round(): Promise<void> {
     const [writes, reads, lossesCount] = [this.#writes, [...this.#reads.values()], this.#lossesCount];
     [this.#writes, this.#reads] = [[], new Map()];
+    const isBusy = writes.length + reads.length >= busyCallsMin;
     const send: SendRequest = (...request) =>
       lossesCount === this.#lossesCount ? this.#send(...request) : Promise.reject(new ZooKeeperFailure('CONNECTION_LOSS'));
     for (const batch of batchesOf(writes)) await sendWrites(send, batch);
     if (reads.length > 0) await this.#sendReads(send, reads);
+    // The callers of a busy round usually make their next calls at once.
+    if (isBusy) await this.#clock.sleep(gatherMs);
     this.#isRunning = false;
     this.#start();
   }

@@ -58,7 +58,7 @@ type ServedEntry = { at: 'served'; topic: ServedTopic; bundle: string | undefine
 type Entry = OpeningEntry | ServedEntry | { at: 'ending'; ended: Promise<void>; bundle: string | undefined };
 
 /** For each tenant, so that one that opens many topics at once delays neither the event loop nor the others' loads. */
-const openingSlots = { slotsMax: 16, holdMaxMs: 1000 };
+const openingSlots = { slotsMax: 64, holdMaxMs: 1000 };
 const openingCpuMs = 1;
 
 /** The topics this broker serves. */
