@@ -55,7 +55,7 @@ t.test('packages: each imports only what is below it', async (t) => {
 /** The broker's folders, lowest first. A folder imports only from those before it. The files beside them assemble the parts. */
 const brokerFolders = Object.entries({
   storage: [''],
-  common: ['contract', 'config', 'codecs', 'schemas', 'workers', 'payloads', 'sockets'],
+  common: ['contract', 'filters', 'config', 'codecs', 'schemas', 'workers', 'payloads', 'sockets'],
   cluster: ['policies', 'auth', 'audit', 'schemas', 'ownership', 'quotas', 'calls'],
   features: ['subscriptions', 'compaction', 'transactions', 'dead-letters', 'replication'],
   topics: [''],

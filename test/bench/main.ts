@@ -7,6 +7,7 @@ import { markdownOf, plotFile, summaryOf, withSection } from './page.js';
 import { stopAll } from './processes.js';
 import type { Report, Run, ServerSystem, System } from './section.js';
 import { clients } from './sections/clients.js';
+import { fanOut, users } from './sections/fan-out.js';
 import { growth } from './sections/growth.js';
 import { java, javaSystems, javaWorkloads, type Topology, topologies } from './sections/java.js';
 import { drain, tail } from './sections/latency.js';
@@ -53,6 +54,8 @@ const sections: Record<string, Section> = {
   growth: { measure: growth, systems: ['daybook'], flags: ['rows', 'scale'] },
   topics: { measure: topics, systems: pair, flags: ['scale'] },
   failover: { measure: failover, systems: ['daybook'], flags: ['rows', 'scale'] },
+  'fan-out': { measure: fanOut, systems: ['daybook'], flags: ['rows', 'turns', 'scale'] },
+  users: { measure: users, systems: ['daybook'], flags: ['rows', 'scale'] },
   neighbours: { measure: neighbours, systems: pair, flags: ['rows', 'turns', 'seconds', 'java-warm-up'] },
   replication: { measure: replication, systems: pair, flags: ['turns', 'scale'] },
   scalable: { measure: scalable, systems: ['daybook', 'cluster'], flags: ['turns', 'seconds', 'scale'] },
@@ -82,7 +85,7 @@ const javaSeconds = 3;
 const usage = `npm run bench -- [SECTION...] [FLAGS]
 
 Runs the sections (default: all) and replaces their tables in docs/benchmarks.md. java also updates README.md.
-Needs Linux, a JDK, Maven and, for clusters, ZooKeeper (apt-get install zookeeper). NATS needs Go unless NATS_SERVER is set.
+Needs Linux, a JDK, Maven and, for clusters, ZooKeeper (apt-get install zookeeper). NATS and Centrifugo need Go, or NATS_SERVER and CENTRIFUGO.
 PULSAR_HOME avoids downloading Pulsar.
 
 Sections: ${Object.keys(sections).join(', ')}
@@ -90,13 +93,13 @@ Sections: ${Object.keys(sections).join(', ')}
   --systems LIST       some of ${systemsOf(Object.keys(sections))}
                        (java has ${javaSystems})
   --topology LIST      some of ${topologies}, in java
-  --rows PATTERN       only matching workloads of java, shapes, clients, growth, failover and neighbours
+  --rows PATTERN       only matching workloads of java, shapes, clients, growth, failover, fan-out, users and neighbours
   --print              leave the pages unchanged; without it, a partial run replaces a whole table
   --turns 3            per system
   --seconds 8          length of a throughput turn; in java, the default is ${javaSeconds}
   --warm-up 10         seconds of each workload of java before its turns; may be 0
   --java-warm-up 15    seconds of publishing and consuming on Pulsar before shapes, tail and neighbours
-  --scale 1            multiplies the sizes in transactions, startup, growth, topics, failover, replication and scalable
+  --scale 1            multiplies the sizes in transactions, startup, growth, topics, failover, fan-out, users, replication and scalable
   --burst-seconds 20   length of the burst before each turn of tail
   --tail-seconds 120   length of a turn of tail
   --rate 2000          messages per second in tail and drain

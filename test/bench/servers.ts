@@ -12,6 +12,9 @@ const natsVersion = '2.10.29';
 export const pulsarMemory = 'PULSAR_MEM=-Xms512m -Xmx2g -XX:MaxDirectMemorySize=2g';
 export const daybookCommand = join(root, 'packages/cli/bin/daybook');
 export const brokerHealth = '/admin/v2/brokers/health';
+/** The health check needs a token where authentication is enabled. */
+const healthPathWith = (settings: readonly string[]): string =>
+  settings.some((one) => one.startsWith('tokenSecretKey=')) ? '/readyz' : brokerHealth;
 
 /** A service with one main process. */
 export interface Server extends Service {
@@ -54,10 +57,14 @@ function setFlags(settings: readonly string[]): string[] {
 }
 
 export function startDaybook(settings: readonly string[] = []): Promise<Server> {
-  return start('Daybook', ({ folder, httpPort, binaryPort }) => {
-    const flags = setFlags([`brokerServicePort=${binaryPort}`, ...settings]);
-    return spawnServer(daybookCommand, ['standalone', '--port', String(httpPort), '--data', folder, ...flags]);
-  });
+  return start(
+    'Daybook',
+    ({ folder, httpPort, binaryPort }) => {
+      const flags = setFlags([`brokerServicePort=${binaryPort}`, ...settings]);
+      return spawnServer(daybookCommand, ['standalone', '--port', String(httpPort), '--data', folder, ...flags]);
+    },
+    { healthPath: healthPathWith(settings) },
+  );
 }
 
 /** Pulsar's standalone does not sync its journal by default. Here it does, like Daybook, unless `settings` say otherwise. */
@@ -94,7 +101,9 @@ export async function startCluster(brokersCount: number, settings: readonly stri
     (existsSync(join(path, 'cluster.json')) ? clusterMembers(path) : [])
       .filter(({ role }) => role === 'broker')
       .map(({ address }) => address.replace(/^(\w+:\/\/)?/, 'http://'));
-  await ready(program, () => respondsOk(`${brokers().at(-1)}${brokerHealth}`)).catch((error: unknown) => stop().then(() => Promise.reject(error)));
+  await ready(program, () => respondsOk(`${brokers().at(-1)}${healthPathWith(settings)}`)).catch((error: unknown) =>
+    stop().then(() => Promise.reject(error)),
+  );
   const pids = clusterMembers(path).map(({ pid }) => pid);
   const launch = (): Promise<number> => Promise.reject(new Error('the cluster cannot be launched again'));
   return {
@@ -111,13 +120,20 @@ export async function startCluster(brokersCount: number, settings: readonly stri
 }
 
 /** JetStream from `NATS_SERVER`, or built with Go. By default it acknowledges messages before it syncs them. */
+/** Builds the program unless it is in the cache. */
+export function goProgram(name: string, module: string, version: string): string {
+  const cache = join(root, `node_modules/.cache/${name}-${version}`);
+  const options = { env: { ...process.env, GOBIN: cache }, stdio: 'inherit', timeout: 600_000 } as const;
+  if (!existsSync(join(cache, name))) execFileSync('go', ['install', `${module}@v${version}`], options);
+  return join(cache, name);
+}
+
+export function natsProgram(): string {
+  return process.env.NATS_SERVER ?? goProgram('nats-server', 'github.com/nats-io/nats-server/v2', natsVersion);
+}
+
 export function startNats({ isSynced }: { isSynced: boolean }): Promise<Server> {
-  const cache = join(root, `node_modules/.cache/nats-${natsVersion}`);
-  const program = process.env.NATS_SERVER ?? join(cache, 'nats-server');
-  if (!existsSync(program)) {
-    const options = { env: { ...process.env, GOBIN: cache }, stdio: 'inherit', timeout: 600_000 } as const;
-    execFileSync('go', ['install', `github.com/nats-io/nats-server/v2@v${natsVersion}`], options);
-  }
+  const program = natsProgram();
   const spawn = ({ folder, httpPort, binaryPort }: Place): ChildProgram => {
     const jetStream = `jetstream { store_dir: "${folder}"${isSynced ? ', sync_interval: always' : ''} }`;
     writeFileSync(join(folder, 'nats.conf'), `listen: "127.0.0.1:${binaryPort}"\nhttp: "127.0.0.1:${httpPort}"\n${jetStream}\n`);

@@ -26,6 +26,8 @@ export const tasks = {
     ['Compacted topics', 'docs/compaction.md'],
     ['Tutorial: build a service', 'docs/service.md'],
     ['Browser clients', 'docs/browser.md'],
+    ['User tokens', 'docs/user-tokens.md'],
+    ['Filters', 'docs/filters.md'],
     ['Test with an embedded broker', 'docs/testing.md'],
   ],
   'Deploy and operate': [

@@ -209,7 +209,7 @@ class RunningBroker implements Broker {
     this.racks = { read: () => readBookieRacks(store), update: (change) => updateBookieRacks(store, change) };
     this.schemas = new StoredSchemas(store, clock, (tenant, write) => this.quotas.admitSchemaVersion(tenant, write));
     this.directory = this.#newDirectory();
-    this.gate = new BrokerGate({ ...this.#parts, audit: this.#audit, directory: this.directory });
+    this.gate = new BrokerGate({ ...this.#parts, audit: this.#audit, directory: this.directory, features: () => this.features });
     const policies = (namespaceName: string) => this.directory.storedPolicies(namespaceName);
     this.#liveBrokers = new LiveBrokers(store, brokerId, clock);
     const tlsPortOf = (otherId: string) => this.#liveBrokers.tlsPortOf(otherId);
@@ -227,7 +227,7 @@ class RunningBroker implements Broker {
     const ledgerOptions = parts.hasOneBookie ? () => limits.ledgers : ledgerOptionsBy(limits.ledgers);
     this.partitionedTopics = new StoredPartitions({
       ...{ store, clock, random, features: this.features, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
-      admit: (name, newCount, create) => this.topics.admit(name, newCount, create),
+      admit: (...creation) => this.topics.admit(...creation),
       accountOf: (tenant) => this.quotas.account(tenant),
       olderValuesAmong: (partition, keys) => olderValuesAmong(this, partition, keys),
       saw: (name, topic) => this.admin.notice(name, topic),
@@ -296,6 +296,7 @@ class RunningBroker implements Broker {
       bundlesCount,
       topics,
       newIncarnation: () => newIncarnation({ features: this.features, random: this.#parts.random }),
+      newShardsId: () => (this.features.supports('grantShards') ? Buffer.from(this.#parts.random.bytes(8)).toString('hex') : undefined),
       admit: (tenant, create) => this.quotas.admitToDirectory(tenant, create),
     });
   }
@@ -500,7 +501,8 @@ class RunningBroker implements Broker {
       frequencyMs: config.brokerDeleteInactiveTopicsFrequencySeconds * 1000,
       // A partition stays as long as its topic, and what brokers have for themselves is theirs.
       topics: () => topics.served().filter(({ name }) => name.partition === undefined && heartbeatBroker(name) === undefined),
-      hasSchema: async ({ name }) => name.domain === 'persistent' && (await this.schemas.find(name)) !== undefined,
+      hasStoredState: async ({ name }) =>
+        (name.domain === 'persistent' && (await this.schemas.find(name)) !== undefined) || (await this.directory.hasTopicGrants(name)),
       delete: async (topic) => {
         if (!(await topics.deleteUnused(topic))) return;
         const caller = { role: undefined, address: this.brokerId };

@@ -5,6 +5,7 @@ export { loadable } from './admin/backup/topic-load.js';
 export { waitingReport } from './admin/diagnosis/cluster-findings.js';
 export { type ReconcileParts, reconcile } from './admin/reconcile/reconcile.js';
 export { describeReconciliation, type Reconciliation } from './admin/reconcile/reconciliation.js';
+export { type UserClaim, userOf } from './cluster/auth/user-claim.js';
 export { isSystemTopic } from './cluster/policies/names.js';
 export { plainBytesMax } from './common/codecs/decompress.js';
 export { parseOffsetTime } from './common/codecs/iso-time.js';

@@ -1,7 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, join, relative, resolve } from 'node:path';
+import type { UserClaim } from '@daybook/broker/internal';
 import { factsOfToken, makeToken } from '@daybook/broker/tokens';
+import { issueUserToken, type UserTokenOptions } from '@daybook/client/tokens';
 import { tryDecodeText } from '@daybook/runtime/text';
 import { Command, InvalidArgumentError } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from './connection.js';
@@ -9,6 +11,8 @@ import { cliErrors } from './errors.js';
 import { readKeyFile, readToken } from './key-files.js';
 import { factsText, type OutputOptions, printLine, printResult, printWarning, tableText } from './shell/output.js';
 import { withJson } from './shell/shell-options.js';
+import { issuerCommand, issuerKeyIn } from './token-issuers.js';
+import { claimOf, type PermissionOptions, withPermissionOptions } from './token-permissions.js';
 
 const folderDefault = 'daybook-keys';
 
@@ -25,21 +29,23 @@ export function command(): Command {
     .description('Create the credentials that protect bookies and ZooKeeper. Existing files are kept.')
     .option('-f, --folder <folder>', 'output directory', folderDefault)
     .action(initCluster);
-  tokens
+  const creation = tokens
     .command('create')
     .argument('<role>', 'role that the token authenticates')
     .description('Create a token and print it. Needs no running broker.')
-    .option('-k, --key <file>', 'file with the tokenSecretKey of the brokers', join(folderDefault, 'secret.key'))
-    .option('-e, --expires <time>', 'lifetime: 90s, 15m, 12h, 30d (default: no expiry)', seconds)
-    .action(async (role: string, { key, expires }: { key: string; expires?: number }) => printLine(await newToken(role, keyIn(key), expires)));
+    .option('-k, --key <file>', "file with the tokenSecretKey of the brokers, or with an issuer's key", join(folderDefault, 'secret.key'))
+    .option('-e, --expires <time>', "lifetime: 90s, 15m, 12h, 30d (default: no expiry; 15m with an issuer's key)", seconds);
+  withPermissionOptions(creation).action(create);
+  tokens.addCommand(issuerCommand());
   withJson(tokens.command('show'))
     .argument('<token>', 'authentication token, or file:PATH')
     .description('Show the role, ID and expiry of a token. Does not verify its signature.')
     .action(async (token: string, options: OutputOptions) => {
       const facts = await factsOfToken(tokenArgument(token));
       if (facts === undefined) throw cliErrors.USAGE('the argument is not a JWT or a file that contains one');
-      const { role, id, expiresAtS } = facts;
-      printResult(options, { role, id, expires: expiresAtS === undefined ? 'never' : timeText(expiresAtS) }, factsText);
+      const { role, id, expiresAtS, claim } = facts;
+      const permissions = claim && { permissions: options.json ? claim : JSON.stringify(claim) };
+      printResult(options, { role, id, expires: expiresAtS === undefined ? 'never' : timeText(expiresAtS), ...permissions }, factsText);
     });
   withConnection(tokens.command('revoke'))
     .argument('<token-or-id>', 'a token, file:PATH of one, or the id that `tokens show` prints')
@@ -59,8 +65,18 @@ export function command(): Command {
 Examples:
   daybook tokens init
   daybook standalone --host 0.0.0.0 --config ${folderDefault}/settings.json
-  daybook tokens create alice --expires 30d`,
+  daybook tokens create alice --expires 30d
+  daybook tokens create alice --consume 'acme/chat/room-*' --expires 1h`,
   );
+}
+
+async function create(role: string, options: PermissionOptions & { key: string; expires?: number }): Promise<void> {
+  const { key, expires } = options;
+  const issuer = existsSync(key) ? issuerKeyIn(readKeyFile(key)) : undefined;
+  if (role.trim() === '') throw cliErrors.USAGE('the role must not be empty');
+  const claim = claimOf(role, options, issuer?.kid.slice('daybook:'.length).split('/')[0]);
+  if (issuer === undefined) printLine(await newToken(role, keyIn(key), expires, claim));
+  else printLine(await issueUserToken(issuer.text, { user: role, ...claim, expiresInSeconds: expires } as UserTokenOptions));
 }
 
 /** Also accepts a path without the `file:` prefix. */
@@ -136,10 +152,10 @@ function keep(file: string, content: () => string): boolean {
   return true;
 }
 
-function newToken(role: string, key: Buffer, lifeS: number | undefined): Promise<string> {
+function newToken(role: string, key: Buffer, lifeS: number | undefined, claim?: UserClaim): Promise<string> {
   if (role.trim() === '') throw cliErrors.USAGE('the role must not be empty');
   const expiresAtS = lifeS === undefined ? undefined : Math.floor(Date.now() / 1000) + lifeS;
-  return makeToken({ role, id: randomBytes(8).toString('hex'), expiresAtS }, key);
+  return makeToken({ role, id: randomBytes(8).toString('hex'), expiresAtS, claim }, key);
 }
 
 const unitSeconds: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };

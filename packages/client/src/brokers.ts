@@ -1,5 +1,7 @@
 import { badArgument } from './errors.js';
+import { hasFilter, Multiplexer } from './multiplexer.js';
 import { checkOptions } from './options.js';
+import { openSocket, type Socket, type SocketOptions } from './socket.js';
 import { Tracing } from './tracing.js';
 import type { ClientOptions } from './types.js';
 
@@ -20,6 +22,9 @@ export class Brokers {
   /** What is to be closed with the client: first those that receive, as their handlers may still want to send. */
   readonly receiving = new Set<Closable>();
   readonly sending = new Set<Closable>();
+  readonly multiplexer: Multiplexer;
+  /** The broker for sockets, until it fails. */
+  #chosenUrl: string | undefined;
   readonly #failedAtMs = new Map<string, number>();
 
   constructor(options: ClientOptions) {
@@ -31,6 +36,7 @@ export class Brokers {
     this.options = options;
     this.tracing = options.openTelemetry === undefined ? undefined : new Tracing(options.openTelemetry);
     this.urls = given.map((url) => url.replace(/\/+$/, ''));
+    this.multiplexer = new Multiplexer(this.hasNewTokens ? () => this.token() : undefined);
     this.timeoutMs = options.timeoutMs ?? 30_000;
     this.connectTimeoutMs = options.connectTimeoutMs ?? 5_000;
   }
@@ -54,7 +60,20 @@ export class Brokers {
     return this.urls.reduce((oldest, url) => (failedAtMs(url) < failedAtMs(oldest) ? url : oldest));
   }
 
+  /** Sockets go to one broker, so that they can share a connection. */
+  nextForSocket(): string {
+    if (this.options.isMultiplexed === false) return this.next();
+    this.#chosenUrl = this.multiplexer.brokerUrl ?? this.#chosenUrl ?? this.next();
+    return this.#chosenUrl;
+  }
+
+  /** Only multiplexing shows that a broker knows filters. */
+  openSocket(brokerUrl: string, options: SocketOptions): Promise<Socket> {
+    return this.options.isMultiplexed === false && !hasFilter(options) ? openSocket(options) : this.multiplexer.open(brokerUrl, options);
+  }
+
   failed(url: string): void {
+    if (url === this.#chosenUrl) this.#chosenUrl = undefined;
     this.#failedAtMs.set(url, performance.now());
   }
 

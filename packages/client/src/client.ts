@@ -20,7 +20,7 @@ import type { CallOptions, ClientOptions, Payload, Schema, TableViewOptions, Top
 import { fullTopicName, topicPath } from './url.js';
 
 /**
- * Creates producers, consumers and readers, each with its own connection, and calls the REST API. Runs in Node, Deno,
+ * Creates producers, consumers and readers, which share one connection, and calls the REST API. Runs in Node, Deno,
  * Bun and browsers.
  */
 export class Client {
@@ -101,5 +101,6 @@ export class Client {
     for (const open of [this.#brokers.receiving, this.#brokers.sending]) await Promise.all([...open].map((one) => one.close(options)));
     await this.#transactions?.close();
     this.#transactions = undefined;
+    await within(this.#brokers.multiplexer.closing(), { timeoutMs: 1000 }, () => '').catch(() => {});
   }
 }

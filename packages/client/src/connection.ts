@@ -1,7 +1,7 @@
 import type { Brokers } from './brokers.js';
 import { ClientError } from './errors.js';
 import { type Attachment, Origins, originNoticeIn } from './origins.js';
-import { openSocket, type Socket } from './socket.js';
+import type { Socket } from './socket.js';
 import { within } from './time-limit.js';
 import { isRenewalAnswer, TokenRenewal } from './token-renewal.js';
 import type { CallOptions, ConnectionEvent } from './types.js';
@@ -129,7 +129,7 @@ export class Connection {
 
   async #keepOpen(): Promise<void> {
     while (this.#end === undefined) {
-      const url = this.#brokers.next();
+      const url = this.#brokers.nextForSocket();
       const { error, wasOpen } = await this.#useOne(url);
       if (this.#end !== undefined) return;
       if (this.#isRestarting) {
@@ -156,7 +156,7 @@ export class Connection {
       const { WebSocket } = this.#brokers.options;
       const opened = (open: Socket, attachment: Attachment | undefined) => {
         openedMs = performance.now();
-        if (token !== undefined && this.#brokers.hasNewTokens) renewal = new TokenRenewal(open, token, () => this.#brokers.token());
+        if (token !== undefined && this.#brokers.hasNewTokens && !open.isShared) renewal = new TokenRenewal(open, token, () => this.#brokers.token());
         if (this.#end === undefined) this.#opened(open, url, attachment);
         else open.close();
       };
@@ -166,7 +166,7 @@ export class Connection {
       const { receiver } = this.#user;
       const resumption = receiver && this.#origins.resumption(receiver.position?.());
       const path = this.#user.path();
-      socket = await openSocket({
+      socket = await this.#brokers.openSocket(url, {
         url: `${url}${path}&session=${this.#key}.${this.#number++}${resumption?.query ? `&${resumption.query}` : ''}`,
         resumeCommands: resumption?.commands,
         token,

@@ -97,6 +97,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       negativeAckRedeliveryDelayMax: Math.max(retryDelayMs, options.retryDelayMaxMs ?? 60_000),
       maxRedeliverCount: deadLetters?.maxRetries,
       deadLetterTopic: deadLetters?.topic,
+      filter: options.filter,
       ...given.parameters,
     };
     this.#connection = new Connection(brokers, {

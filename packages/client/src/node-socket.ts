@@ -13,7 +13,7 @@ export interface PlainWebSocket {
   close(code?: number, reason?: string): void;
   onopen: (() => void) | null;
   onmessage: ((event: { data: unknown }) => void) | null;
-  onclose: ((event: { code: number; reason: string }) => void) | null;
+  onclose: ((event: { code: number; reason: string; isSilent?: boolean }) => void) | null;
   onerror: ((event: { message?: string; error?: unknown }) => void) | null;
 }
 

@@ -2,7 +2,7 @@ import { badArgument } from './errors.js';
 import type { ClientOptions, ConsumerOptions, ProducerOptions, ReaderOptions, RunOptions, TableViewOptions } from './types.js';
 
 /** One of these words, a whole number from this one on, or what `typeof` says; texts are not empty. */
-type Kind = readonly string[] | number | 'string' | 'boolean' | 'function' | 'object' | 'schema' | 'any';
+type Kind = readonly string[] | number | 'string' | 'boolean' | 'function' | 'object' | 'schema' | 'text' | 'any';
 export type Kinds<Options> = Readonly<Record<keyof Options, Kind>>;
 
 const client: Kinds<ClientOptions> = {
@@ -10,6 +10,7 @@ const client: Kinds<ClientOptions> = {
   token: 'any',
   timeoutMs: 'any',
   connectTimeoutMs: 'any',
+  isMultiplexed: 'boolean',
   onConnection: 'function',
   openTelemetry: 'object',
   fetch: 'function',
@@ -34,9 +35,10 @@ const consumer: Kinds<ConsumerOptions> = {
   retryDelayMaxMs: 0,
   deadLetters: 'object',
   ackTimeoutMs: 1_000,
+  filter: 'text',
 };
 const deadLetters: Kinds<NonNullable<ConsumerOptions['deadLetters']>> = { maxRetries: 1, topic: 'string' };
-const reader: Kinds<ReaderOptions> = { schema: 'schema', startAfter: 'string', isCompacted: 'boolean', prefetchCount: 0 };
+const reader: Kinds<ReaderOptions> = { schema: 'schema', startAfter: 'string', isCompacted: 'boolean', prefetchCount: 0, filter: 'text' };
 const tableView: Kinds<TableViewOptions> = { schema: 'schema' };
 const run: Kinds<RunOptions> = { concurrency: 1, onError: 'function' };
 
@@ -63,6 +65,7 @@ function isOf(kind: Kind, value: unknown): boolean {
   if (typeof kind === 'number') return Number.isSafeInteger(value) && (value as number) >= kind;
   if (typeof kind !== 'string') return kind.includes(value as string);
   if (kind === 'schema') return typeof (value as { parse?: unknown } | null)?.parse === 'function';
+  if (kind === 'text') return typeof value === 'string';
   return kind === 'any' || (typeof value === kind && value !== null && value !== '');
 }
 
@@ -70,5 +73,6 @@ function textOf(kind: Kind): string {
   if (typeof kind === 'number') return `a whole number of at least ${kind}`;
   if (typeof kind !== 'string') return `one of ${kind.join(', ')}`;
   if (kind === 'schema') return 'a zod schema or the result of recordSchema';
+  if (kind === 'text') return 'a string';
   return kind === 'string' ? 'a non-empty string' : `of type ${kind}`;
 }

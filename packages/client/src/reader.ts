@@ -3,10 +3,13 @@ import { Connection } from './connection.js';
 import { Inbox } from './inbox.js';
 import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from './message.js';
 import { checkOptions } from './options.js';
-import { ReadingPlace } from './reading-place.js';
+import { partitionIn, ReadingPlace } from './reading-place.js';
 import { messageInText } from './text-frames.js';
 import type { CallOptions, Message, ReaderOptions } from './types.js';
 import { fullTopicName, queryText, topicPath } from './url.js';
+
+/** How long the broker may count a message that the application has taken. */
+const ackDelayMs = 10_000;
 
 /**
  * Reads a topic from any position, without a subscription. After reconnecting, it resumes after the last message that
@@ -17,19 +20,24 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
   readonly #brokers: Brokers;
   readonly #connection: Connection;
   readonly #inbox = new Inbox();
+  readonly #acksMax: number;
+  #acks: string[] = [];
+  #ackTimer: ReturnType<typeof setTimeout> | undefined;
   #place: ReadingPlace;
 
   /** @internal Made by `client.reader()`. */
   constructor(brokers: Brokers, topic: string, options: ReaderOptions) {
     const path = topicPath(topic);
     checkOptions('reader', options);
-    const { startAfter = 'latest', prefetchCount = 100, isCompacted, schema } = options;
+    const { startAfter = 'latest', prefetchCount = 100, isCompacted, filter, schema } = options;
     this.topic = topic;
     this.#brokers = brokers;
+    // The broker's window is at most 1,000.
+    this.#acksMax = Math.min(prefetchCount, 1000) / 2;
     this.#place = new ReadingPlace(startAfter);
     const owner: MessageOwner = { topic: fullTopicName(topic), schema, ...withoutSubscription };
     brokers.receiving.add(this);
-    const parameters = { binary: true, receiverQueueSize: prefetchCount, readCompacted: isCompacted };
+    const parameters = { binary: true, receiverQueueSize: prefetchCount, readCompacted: isCompacted, filter };
     this.#connection = new Connection(brokers, {
       name: `reader of ${topic}`,
       path: () => `/ws/v2/reader/${path}${queryText({ ...parameters, tellStart: !this.#place.isKnown })}`,
@@ -40,7 +48,9 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
           this.#place = new ReadingPlace('earliest');
         },
       },
-      opened: () => undefined,
+      opened: () => {
+        this.#acks = [];
+      },
       isReady: () => this.#place.isKnown,
       message: (data) => {
         const single = typeof data === 'string' ? messageInText(data, owner) : undefined;
@@ -56,7 +66,10 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
         return false;
       },
       unreachable: (error) => this.#inbox.failTakers(error),
-      ended: (error) => this.#inbox.end(error),
+      ended: (error) => {
+        clearTimeout(this.#ackTimer);
+        this.#inbox.end(error);
+      },
     });
   }
 
@@ -80,6 +93,7 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
 
   async close(): Promise<void> {
     this.#inbox.end('closed');
+    clearTimeout(this.#ackTimer);
     await this.#connection.close();
     this.#brokers.receiving.delete(this);
   }
@@ -91,8 +105,21 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
       return true;
     });
     if (message === undefined) return undefined;
-    // Makes room for another one.
-    this.#connection.socket?.send(JSON.stringify({ messageId: message.id }));
+    this.#makeRoom(message.id);
     return message;
+  }
+
+  /** One frame for many messages costs the broker much less. A partition has only a share of the window, so it cannot wait. */
+  #makeRoom(messageId: string): void {
+    const { socket } = this.#connection;
+    if (!socket?.isShared || partitionIn(messageId) >= 0) socket?.send(JSON.stringify({ messageId }));
+    else if (this.#acks.push(messageId) >= this.#acksMax) this.#sendAcks();
+    else this.#ackTimer ??= setTimeout(() => this.#sendAcks(), ackDelayMs);
+  }
+
+  #sendAcks(): void {
+    clearTimeout(this.#ackTimer);
+    this.#ackTimer = undefined;
+    if (this.#acks.length > 0) this.#connection.socket?.send(JSON.stringify({ messageIds: this.#acks.splice(0) }));
   }
 }

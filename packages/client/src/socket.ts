@@ -8,6 +8,8 @@ import type { WebSocketClass } from './types.js';
 
 export interface Socket {
   send(data: string | Uint8Array): void;
+  /** A channel of the client's shared socket, which renews the token for all. */
+  readonly isShared?: boolean;
   /** Sends what was handed over, then says goodbye. */
   close(): void;
   /** Settles when it is over, however that came. */
@@ -30,6 +32,8 @@ export interface SocketOptions {
   /** After so long without a word from the broker it is over. */
   silentMaxMs: number;
   WebSocket: WebSocketClass | undefined;
+  /** A channel to use instead of a new WebSocket. */
+  begin?: Attempt | undefined;
   /** Set by those that track origins: the commands to send first if the broker does too. */
   resumeCommands: readonly string[] | undefined;
   /** Before any message. Not called if the broker closes the socket before it has told all origins. */
@@ -49,13 +53,14 @@ const refusalCodes = 4000;
 /** Opens one WebSocket. Rejects with `REFUSED` and the HTTP status, or with `UNREACHABLE`. */
 export async function openSocket(options: SocketOptions): Promise<Socket> {
   const { url, timeoutMs, silentMaxMs, message } = options;
-  const attempt = await begin(options);
+  const attempt = options.begin ?? (await begin(options));
   const { plain } = attempt;
   return await new Promise((resolve, reject) => {
     let closed: (end: SocketEnd) => void = () => undefined;
     let heartbeat: Heartbeat | undefined;
     let attaching: Attaching | undefined;
     const socket: Socket = {
+      isShared: options.begin !== undefined,
       send: (data) => plain.send(data),
       close: () => plain.close(1000),
       closed: new Promise((done) => {
@@ -99,9 +104,9 @@ export async function openSocket(options: SocketOptions): Promise<Socket> {
       if (attachment !== undefined) opened(attachment);
     };
     plain.onerror = ({ message: why, error }) => fail(why || 'no connection', error);
-    plain.onclose = ({ code, reason }) => {
+    plain.onclose = ({ code, reason, isSilent = false }) => {
       if (plain.protocol === refusalProtocol) reject(refusalOf(url, code - refusalCodes, reason));
-      end({ code, reason });
+      end({ code, reason, isSilent });
       fail('closed during the handshake');
     };
   });

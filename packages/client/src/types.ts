@@ -40,6 +40,8 @@ export interface ClientOptions {
    * first connection, the client retries indefinitely.
    */
   connectTimeoutMs?: number;
+  /** Whether all producers, consumers and readers share one WebSocket. Default true. */
+  isMultiplexed?: boolean;
   /** Called for every connection event. */
   onConnection?: (event: ConnectionEvent) => void;
   /**
@@ -216,6 +218,8 @@ export interface ConsumerOptions<T = unknown> {
    * message is redelivered when the consumer disconnects.
    */
   ackTimeoutMs?: number;
+  /** Sets the subscription's filter, such as `properties.region = 'eu'`; empty removes it. Other messages are acknowledged unseen. */
+  filter?: string;
 }
 
 export interface ReaderOptions<T = unknown> {
@@ -226,6 +230,8 @@ export interface ReaderOptions<T = unknown> {
    * `latest`, optionally followed by one message id per partition: `earliest,ID,ID`.
    */
   startAfter?: string;
+  /** Receives only the messages that match, such as `key = 'alice'`. */
+  filter?: string;
   /** Reads the compacted view of the topic: only the latest message of each key. */
   isCompacted?: boolean;
   /** Maximum number of prefetched messages. Default 100. */

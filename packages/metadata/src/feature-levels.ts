@@ -36,6 +36,11 @@ export const featureLevels = {
   adminCalls: 5,
   incarnations: 5,
   topicWideDecisions: 5,
+  userTokens: 5,
+  grantShards: 5,
+  senderStamps: 5,
+  filters: 5,
+  multiplexing: 5,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

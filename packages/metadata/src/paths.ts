@@ -117,6 +117,9 @@ export const paths = {
   brokerLoads: '/daybook/broker-loads',
   bundlePlaces: '/daybook/bundle-places',
   redrives: '/daybook/redrives',
+  /** Children: the shards of the grants on a namespace's topics. */
+  grantShards: (namespaceName: string) => `/daybook/topic-grants/${freePart(namespaceName)}`,
+  grantShard: (namespaceName: string, id: string, shard: number) => `/daybook/topic-grants/${freePart(namespaceName)}/${id}-${shard}`,
   /** Children: namespaces; their children: the topics that have replicators. */
   replicatedTopics: '/daybook/replicated-topics',
   /** Children: changes of global topic policies that a cluster has yet to get. */

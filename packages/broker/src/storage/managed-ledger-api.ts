@@ -301,6 +301,8 @@ export interface Cursor {
   unacknowledgedPart(position: Position, size: number, range: { from?: number; countMax: number }): number[];
   /** Everything up to and including `position`. */
   acknowledgeUpTo(position: Position): void;
+  /** The confirmed entries in (after, upTo], which no consumer has had. It takes time by the word of the bitmap, not by the entry. */
+  acknowledgeUnread(after: Position, upTo: Position): void;
   isAcknowledged(position: Position): boolean;
   /** Moves the mark (back or forth) and forgets single acknowledgements: seek, skip all. Durable when it resolves. */
   reset(markDelete: Position): Promise<void>;

@@ -13,6 +13,7 @@ import { topicErrors } from '../common/contract/errors.js';
 import type { Caller } from '../common/contract/topic.js';
 import type { StoredPartitions } from './partitioned-topics.js';
 import type { Tombstones } from './tombstones.js';
+import { topicCountLimit } from './user-limits.js';
 
 /** Whether a missing topic may be created, and for whom. */
 export type Creation = 'never' | 'automatic' | 'explicit' | 'for-dead-letters';
@@ -90,22 +91,25 @@ export class CreationRules {
     return heartbeatBroker(name) === undefined && (await this.#parts.partitioned.find(name)) !== undefined;
   }
 
-  /** Runs `create`, which adds so many topics or partitions, within `maxTopicsPerNamespace` and the tenant's `maxTopics`. */
-  async admit<T>(name: TopicName, newCount: number, create: () => Promise<T>): Promise<T> {
+  /** Runs `create`, which adds so many topics or partitions, within `maxTopicsPerNamespace`, the tenant's `maxTopics` and a user's limit. */
+  async admit<T>(name: TopicName, newCount: number, create: () => Promise<T>, caller?: Caller): Promise<T> {
     const { brokerPolicies, policies, countLimits, counts, quotas } = this.#parts;
     const { tenant, namespaceName } = name;
     const [namespace = {}, account] = await Promise.all([policies(namespaceName), quotas.currentAccount(tenant)]);
     const { topicsMax } = topicLimits(effectivePolicies({ broker: brokerPolicies(), namespace, topic: {} }));
     const isLiveHere = (one: TopicName): boolean =>
       one.domain === 'non-persistent' && one.partition === undefined && one.namespaceName === namespaceName;
+    const count = async (isCounted: (one: TopicName) => boolean): Promise<number> =>
+      (await counts.topicsIn(namespaceName, isCounted)) +
+      this.#servedOf(tenant).filter((topic) => isLiveHere(topic.name) && isCounted(topic.name)).length;
     const limit: CountLimit = {
       key: `maxTopicsPerNamespace of ${namespaceName}`,
       max: topicsMax === Number.POSITIVE_INFINITY || isSystemTopic(name) ? 0 : topicsMax,
-      count: async () =>
-        (await counts.topicsIn(namespaceName, (one) => !isSystemTopic(one))) +
-        this.#servedOf(tenant).filter((topic) => isLiveHere(topic.name)).length,
+      count: () => count((one) => !isSystemTopic(one)),
       refusal: () => topicErrors.TOO_MANY_TOPICS(topicsMax),
     };
-    return countLimits.admit(limit, newCount, () => account?.addTopics(newCount, create) ?? create());
+    const admit = (): Promise<T> => countLimits.admit(limit, newCount, () => account?.addTopics(newCount, create) ?? create());
+    const ofUser = caller && topicCountLimit(name, caller, count);
+    return ofUser === undefined ? admit() : countLimits.admit(ofUser, newCount, admit);
   }
 }

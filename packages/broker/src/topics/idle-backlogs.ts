@@ -4,6 +4,7 @@ import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import type { Ownership } from '../cluster/ownership/ownership.js';
 import type { RevisedPolicies } from '../cluster/policies/topic-policies.js';
 import { publishTimeOf } from '../features/subscriptions/entry-times.js';
+import { userMark } from '../features/subscriptions/subscription-id.js';
 import type { CursorBacklog, ManagedLedgers, StoredSpace } from '../storage/managed-ledger-api.js';
 import { policiesKey } from './log-properties.js';
 import { storedIn } from './own-policies.js';
@@ -22,6 +23,8 @@ export interface SubscriptionBacklog {
 
 export interface IdleBacklog extends SubscriptionBacklog {
   readonly bytes: number;
+  /** A user token has created it. */
+  readonly isOfUser?: true;
 }
 
 export interface IdleTopic {
@@ -226,7 +229,15 @@ export class IdleBacklogs {
           return known?.oldestMs;
         },
       );
-      return { name: cursor.name, backlog: await cursor.countMessages(), entriesCount: cursor.backlog, bytes: cursor.bytes, oldestMs };
+      const { backlog: entriesCount, bytes, properties } = cursor;
+      return {
+        name: cursor.name,
+        backlog: await cursor.countMessages(),
+        entriesCount,
+        bytes,
+        oldestMs,
+        ...(properties.has(userMark) && { isOfUser: true }),
+      };
     };
     try {
       const log = await this.#parts.ledgers.inspect(managedLedgerName(name));

@@ -31,7 +31,8 @@ export interface InactiveTopicsParts<T extends ObservedTopic> {
   readonly logger: Pick<Logger, 'info'>;
   readonly frequencyMs: number;
   topics(): Iterable<T>;
-  hasSchema(topic: T): Promise<boolean>;
+  /** A schema or grants, which the topic itself does not know of. */
+  hasStoredState(topic: T): Promise<boolean>;
   /** Rejects when clients are connected. */
   delete(topic: T): Promise<void>;
 }
@@ -82,7 +83,7 @@ export class InactiveTopics<T extends ObservedTopic> {
     const { logger } = this.#parts;
     try {
       const { publishedCount } = topic.usage;
-      if (await this.#parts.hasSchema(topic)) return;
+      if (await this.#parts.hasStoredState(topic)) return;
       if (this.#lifeMs(topic) === undefined || topic.usage.publishedCount !== publishedCount) return;
       await this.#parts.delete(topic);
       logger.info({ topic: topic.name.full }, 'deleted an inactive topic');

@@ -8,6 +8,7 @@ import type { Policies } from '../cluster/policies/namespace-policies.js';
 import { effectivePolicies } from '../cluster/policies/policy-table.js';
 import { type TopicLimits, topicLimits } from '../cluster/policies/topic-limits.js';
 import type { TenantAccount } from '../cluster/quotas/tenant-account.js';
+import { callerIn } from '../common/contract/call-forms.js';
 import { topicErrors } from '../common/contract/errors.js';
 import type { Reason, SubscriptionExplanation, TopicExplanation } from '../common/contract/explanation.js';
 import type {
@@ -30,6 +31,7 @@ import { Inflow } from '../common/contract/traffic.js';
 import { remoteClustersOf } from '../features/replication/replication-host.js';
 import { EntryDelivery } from '../features/subscriptions/consumer.js';
 import { NonPersistentSubscription, nowhere } from '../features/subscriptions/non-persistent-subscription.js';
+import { wantedFilter } from '../features/subscriptions/subscription-filter.js';
 import { admitConsumer, SubscribeRate } from './admission.js';
 import { rateReason } from './explain-publishing.js';
 import type { Usage } from './inactive-topics.js';
@@ -38,6 +40,7 @@ import { type Producer, type ProducerOwner, Producers } from './producers.js';
 import { PublishControl, publishRates } from './publish-control.js';
 import type { TopicHost } from './topic-host.js';
 import { followMigration } from './topic-migration.js';
+import { admitUserSubscription } from './user-limits.js';
 
 const notReplicated: Reason = {
   code: 'not-replicated',
@@ -171,6 +174,7 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
   }
 
   async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<TopicConsumer> {
+    if (typeof wantedFilter(this.name, options) === 'object') throw topicErrors.FILTER_INVALID('filters need a persistent topic');
     await this.#policiesKnown();
     this.#subscribeRate.count(this.#host.clock, this.limits, options);
     const account = this.#account;
@@ -186,6 +190,7 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
     const known = this.#subscriptions.get(options.subscription);
     admitConsumer(this.name, this, options, known);
     if (known !== undefined) return known.add(options, session);
+    admitUserSubscription(this.name, callerIn(options), options.subscription, () => this.#subscriptions.keys());
     const { clock, random } = this.#host;
     const made = new NonPersistentSubscription({
       name: options.subscription,

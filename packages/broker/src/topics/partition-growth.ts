@@ -43,7 +43,7 @@ export interface GrowthParts {
   readonly logger: Pick<Logger, 'info'>;
   policies(namespaceName: string): Promise<Policies | undefined>;
   /** Runs `create` within the limits on topics. Each partition counts. */
-  admit<T>(name: TopicName, newCount: number, create: () => Promise<T>): Promise<T>;
+  admit<T>(name: TopicName, newCount: number, create: () => Promise<T>, caller?: Caller): Promise<T>;
   accountOf(tenant: string): TenantAccount | undefined;
 }
 

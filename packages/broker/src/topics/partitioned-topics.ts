@@ -93,7 +93,7 @@ export class StoredPartitions implements PartitionedTopics {
       };
       // A client that creates the topic automatically must learn that it exists, also at a limit.
       const isCreated = await this.#parts
-        .admit(name, partitions, () => createRecord(store, path, record))
+        .admit(name, partitions, () => createRecord(store, path, record), caller)
         .catch(async (error: unknown) => (isAtLimit(error) && (await this.find(name)) !== undefined ? false : Promise.reject(error)));
       if (!isCreated) throw topicErrors.EXISTS();
       try {

@@ -474,6 +474,7 @@ export class PersistentTopic implements Topic {
 
   stats(): TopicStats {
     const { clock } = this.#host;
+    this.subscriptions.applyFilters();
     return persistentTopicStats(this, this.#log, { monoMs: clock.monoMs(), wallMs: clock.wallMs() });
   }
 

@@ -1,21 +1,26 @@
 import { messagePayloadBytesMax, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { LazyMap, RecentValues } from '@daybook/runtime/internal';
+import type { MessageRate } from '../cluster/policies/message-rate.js';
 import { type TopicLimits, topicLimits } from '../cluster/policies/topic-limits.js';
 import type { StorageQuota } from '../cluster/quotas/storage-quota.js';
 import { callerIn, factsIn } from '../common/contract/call-forms.js';
 import type { MigrationTarget } from '../common/contract/cluster-migration.js';
 import { topicErrors } from '../common/contract/errors.js';
 import type { Reason } from '../common/contract/explanation.js';
+import type { EncodedMessage } from '../common/contract/publish-all.js';
 import type { AccessMode, Caller, EndReason, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../common/contract/topic.js';
 import { Inflow } from '../common/contract/traffic.js';
 import type { TransactionUse } from '../common/contract/transactions.js';
 import { transactionOf } from '../common/contract/transactions.js';
+import { ownProducerName, userRefusal } from '../common/contract/users.js';
 import { chunkedMessageKey } from '../common/payloads/chunks.js';
 import { AdmissionQueue } from '../features/transactions/admission-queue.js';
 import { admitProducer, checkMessage, lacksEncryption, type ProducedTopic, type ProducerClaims } from './admission.js';
 import type { DeduplicationLog } from './deduplication-log.js';
+import { prepareStamping, stamped, stampedBatchBytesMax } from './sender-stamp.js';
 import type { TopicHost } from './topic-host.js';
+import { publishRateOf } from './user-limits.js';
 
 /** A producer remembers this many of its latest refused chunked messages. */
 const refusedMessagesMax = 32;
@@ -56,6 +61,8 @@ export class Producer implements TopicProducer {
   readonly session: ProducerSession;
   readonly #owner: ProducerOwner;
   readonly #producers: Producers;
+  /** Shared by all producers of a user on this broker. */
+  readonly #userRate: MessageRate | undefined;
   inFlightCount = 0;
   /** Whether its messages can be dead letters. Known only on a topic that is named like a dead-letter topic. */
   mayBeDeadLetters: boolean | undefined;
@@ -82,6 +89,7 @@ export class Producer implements TopicProducer {
     this.producerName = parts.producerName;
     this.producerId = parts.producerId;
     this.caller = callerIn(parts.options);
+    this.#userRate = publishRateOf(parts.producers.clock, this.caller);
     this.connectedSinceMs = parts.connectedSinceMs;
     this.accessMode = parts.options.accessMode ?? 'Shared';
     this.failsOverQuota = parts.options.failsOverQuota === true;
@@ -113,6 +121,7 @@ export class Producer implements TopicProducer {
   refusalOf(entry: Uint8Array, facts: MessageFacts): Error | undefined {
     const producers = this.#producers;
     const refusal = producers.migration?.refusal(this.claims) ?? checkMessage(producers, this.claims, entry, facts);
+    if (this.caller.user !== undefined && transactionOf(facts) !== undefined) return userRefusal(this.caller, 'transactions');
     // A marker is not stored.
     return refusal ?? (this.isReplicator && facts.markerType !== undefined ? undefined : producers.storageRefusal(this.claims));
   }
@@ -121,11 +130,23 @@ export class Producer implements TopicProducer {
     if (this.#isClosed) return;
     const refusal = facts.chunkId === undefined ? this.refusalOf(entry, facts) : this.#chunkRefusal(entry, facts);
     if (refusal !== undefined) throw refusal;
+    this.#userRate?.take(facts.messagesInBatch ?? 1, entry.length);
+    if (this.#userRate !== undefined || this.#producers.limits.stampsSender) ({ entry, facts } = this.#stamped(entry, facts));
     const id = facts.markerType === undefined ? transactionOf(facts) : undefined;
     const admission = id === undefined ? undefined : this.#owner.admit({ id, role: this.caller.role });
     if (admission === undefined && this.#admissions?.isEmpty !== false) return void this.append(entry, facts);
     this.#admissions ??= new AdmissionQueue(this);
     this.#admissions.add(entry, admission);
+  }
+
+  /** Replicated, imported and restored messages keep what their origin has stored. */
+  #stamped(entry: Uint8Array, facts: MessageFacts): EncodedMessage {
+    const { caller, claims } = this;
+    const isCopied = this.isReplicator || claims.forwards === 'import' || claims.forwards === 'restore';
+    const sender = this.#producers.limits.stampsSender && !isCopied ? { caller, forwards: claims.forwards } : undefined;
+    const needsName = caller.user !== undefined && (facts.producerName !== this.producerName || facts.uuid !== undefined);
+    if ((sender === undefined && !needsName) || facts.markerType !== undefined) return { entry, facts };
+    return stamped(entry, { producerName: needsName ? this.producerName : undefined, sender });
   }
 
   append(entry: Uint8Array, facts: MessageFacts = factsIn(entry)): void {
@@ -149,11 +170,13 @@ export class Producer implements TopicProducer {
   }
 
   get isFull(): boolean {
-    return this.#owner.isFullFor(this) || this.#admissions?.isFull === true;
+    return this.#owner.isFullFor(this) || this.#admissions?.isFull === true || this.#userRate?.roomCount(1) === 0;
   }
 
   onDrain(task: () => void): void {
-    if (this.#admissions?.isFull) this.#admissions.onDrain(task);
+    const waitMs = this.#userRate?.waitMs ?? 0;
+    if (waitMs > 0) this.#producers.clock.after(waitMs, task);
+    else if (this.#admissions?.isFull) this.#admissions.onDrain(task);
     else this.#owner.onDrain(task, this);
   }
 
@@ -165,6 +188,10 @@ export class Producer implements TopicProducer {
 
   get payloadBytesMax(): number {
     return this.#producers.payloadBytesMax;
+  }
+
+  get batchBytesMax(): number | undefined {
+    return this.#producers.limits.stampsSender ? Math.min(this.payloadBytesMax, stampedBatchBytesMax) : undefined;
   }
 
   get delayMaxMs(): number {
@@ -247,7 +274,8 @@ export class Producers implements ProducedTopic {
 
   /** Runs `join` within the tenant's `maxConnections`. The broker's own producers and replicators are never refused for it. */
   connect(options: ProducerOptions, session: ProducerSession, join: () => Promise<TopicProducer>): Promise<TopicProducer> {
-    const refusal = this.migration?.refusal(options);
+    const isExclusive = (options.accessMode ?? 'Shared') !== 'Shared';
+    const refusal = (isExclusive ? userRefusal(callerIn(options), 'exclusive access') : undefined) ?? this.migration?.refusal(options);
     if (this.migration !== undefined && topicErrors.MIGRATED.is(refusal)) session.migrated?.(this.migration.target);
     if (refusal !== undefined) return Promise.reject(refusal);
     const { forwards, replicatesFrom } = options;
@@ -255,8 +283,9 @@ export class Producers implements ProducedTopic {
     return account === undefined ? join() : account.connect(session, options, join);
   }
 
-  /** Updates {@link isSchemaRequired}. Call it before admitting a producer. */
+  /** Updates {@link isSchemaRequired}, and loads what stamping needs. Call it before admitting a producer. */
   async lookUpSchema(): Promise<void> {
+    if (this.limits.stampsSender) await prepareStamping();
     if (this.limits.isSchemaEnforced) this.#topicHasSchema = await this.#host.hasSchema(this.name);
   }
 
@@ -289,7 +318,8 @@ export class Producers implements ProducedTopic {
   add(owner: ProducerOwner, options: ProducerOptions, session: ProducerSession, topicEpoch?: number, isSegment = false): Producer {
     admitProducer(this, options);
     const { replicatesFrom } = options;
-    const producerName = replicatesFrom === undefined ? this.#freeName(options.producerName) : (options.producerName ?? replicatesFrom);
+    const producerName =
+      replicatesFrom === undefined ? this.#freeName(callerIn(options), options.producerName) : (options.producerName ?? replicatesFrom);
     const connectedSinceMs = this.clock.wallMs();
     const producer = new Producer({
       owner,
@@ -314,10 +344,10 @@ export class Producers implements ProducedTopic {
     return producer;
   }
 
-  #freeName(asked: string | undefined): string {
-    if (asked !== undefined && this.#byName.has(asked)) throw topicErrors.PRODUCER_BUSY(asked, this.name.full);
-    let name = asked;
-    while (name === undefined || this.#byName.has(name)) name = this.#host.makeProducerName();
+  #freeName(caller: Caller, asked: string | undefined): string {
+    let name = ownProducerName(caller, asked);
+    if (name !== undefined && this.#byName.has(name)) throw topicErrors.PRODUCER_BUSY(name, this.name.full);
+    while (name === undefined || this.#byName.has(name)) name = ownProducerName(caller, this.#host.makeProducerName());
     return name;
   }
 }

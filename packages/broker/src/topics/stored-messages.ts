@@ -20,6 +20,7 @@ import { beforeFirstPublished, lastStoredBefore } from '../features/subscription
 import { isReplicated, replicatedMark } from '../features/subscriptions/replication-role.js';
 import { indexesExcept } from '../features/subscriptions/split-batches.js';
 import type { Subscription } from '../features/subscriptions/subscription.js';
+import { filterIn, storedFilter } from '../features/subscriptions/subscription-filter.js';
 import type { ManagedLedger } from '../storage/managed-ledger-api.js';
 import { positionText } from '../storage/managed-ledger-api.js';
 import type { Offload, OffloadRequest } from '../storage/offload/offload-api.js';
@@ -33,7 +34,7 @@ import type { TopicTransactions } from './topic-transactions.js';
 interface StoredTopic {
   readonly isLoading: boolean;
   readonly name: TopicName;
-  readonly subscriptions: Pick<Subscriptions, 'get' | 'list'>;
+  readonly subscriptions: Pick<Subscriptions, 'get' | 'list' | 'checkFiltersSupported'>;
   readonly compaction: Compaction;
   readonly transactions: TopicTransactions;
   readonly publishing: { readonly deduplication: DeduplicationLog; takeSnapshots(): Promise<void> };
@@ -228,14 +229,18 @@ export class StoredMessages implements TopicStorage {
   }
 
   async setNotes(subscription: string, notes: Partial<SubscriptionNotes>): Promise<void> {
-    const { cursor, replicationRole } = this.#topic.subscriptions.get(subscription);
+    const found = this.#topic.subscriptions.get(subscription);
+    const { cursor, replicationRole } = found;
+    if (notes.properties !== undefined && filterIn(notes.properties) !== undefined) this.#topic.subscriptions.checkFiltersSupported();
     if (!cursor.isDurable) throw topicErrors.UNSUPPORTED('Storing properties on a non-durable subscription');
     if (notes.isReplicated === false) cursor.setProperties(new Map(cursor.properties).set(replicatedMark, 0n));
     // The time exceeds generations that this cluster has never seen.
     else if (notes.isReplicated && !isReplicated(cursor))
       replicationRole.begin(Math.max(Math.floor(this.#host.clock.wallMs()), deletedGeneration(this.#log, subscription) + 1));
     this.#topic.replication?.subscriptions.wake();
-    await (notes.properties === undefined ? cursor.flush() : cursor.setNotes(notes.properties));
+    const stored = notes.properties === undefined ? cursor.flush() : cursor.setNotes(notes.properties);
+    found.setFilter(storedFilter(cursor));
+    await stored;
   }
 }
 

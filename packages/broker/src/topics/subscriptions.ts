@@ -1,5 +1,6 @@
 import { comparePositions, type Position, type TopicName } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
+import { OneAtATime } from '@daybook/runtime/internal';
 import type { DeletionRules } from '../cluster/policies/deletion-rules.js';
 import { MessageRate, noRates, type RateLevel, type RateLimit } from '../cluster/policies/message-rate.js';
 import type { Policies } from '../cluster/policies/namespace-policies.js';
@@ -8,19 +9,23 @@ import { type TopicLimits, topicLimits } from '../cluster/policies/topic-limits.
 import type { TenantAccount } from '../cluster/quotas/tenant-account.js';
 import { attemptEach } from '../common/contract/attempt-each.js';
 import type { Audit } from '../common/contract/audit.js';
+import { callerIn } from '../common/contract/call-forms.js';
 import type { DeadLetterPublisher } from '../common/contract/dead-letters.js';
 import { topicErrors } from '../common/contract/errors.js';
 import type { FairBudget } from '../common/contract/fair-budget.js';
 import type { Caller, ConsumerSession, EndReason, InitialPosition, SeekTarget, SubscribeOptions } from '../common/contract/topic.js';
 import type { Inflow } from '../common/contract/traffic.js';
+import type { MessageFilter } from '../common/filters/message-filter.js';
 import type { Compaction } from '../features/compaction/compaction.js';
 import { deletedGeneration, recordDeletion } from '../features/replication/deleted-subscriptions.js';
 import type { CompactedView } from '../features/subscriptions/compacted-view.js';
 import { type Consumer, readsView } from '../features/subscriptions/consumer.js';
 import { copyProperties, generationOf, isReplicated, replicatedMark } from '../features/subscriptions/replication-role.js';
 import { Subscription } from '../features/subscriptions/subscription.js';
-import { withNewSubscriptionId } from '../features/subscriptions/subscription-id.js';
+import { notesWithFilter, storedFilter, sweptUpTo, wantedFilter } from '../features/subscriptions/subscription-filter.js';
+import { userMark, withNewSubscriptionId } from '../features/subscriptions/subscription-id.js';
 import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../features/subscriptions/subscription-parts.js';
+import { TailFeed } from '../features/subscriptions/tail-feed.js';
 import { baselineOf, migrateViewPosition, startingAt, withBaseline } from '../features/subscriptions/view-position.js';
 import { ParticipantState } from '../features/transactions/participant-state.js';
 import { isSubscriptionCursor } from '../storage/cursor-kinds.js';
@@ -30,6 +35,7 @@ import { admitConsumer, admitSubscription, SubscribeRate } from './admission.js'
 import type { GroupRate } from './group-rates.js';
 import { begun, resolvedStart, startInView, startOf } from './start-position.js';
 import { Tombstones } from './tombstones.js';
+import { admitUserSubscription } from './user-limits.js';
 
 /** What the subscriptions of all topics share. */
 export interface SubscriptionsHost {
@@ -45,6 +51,9 @@ export interface SubscriptionsHost {
   groupRate(name: unknown): GroupRate | undefined;
   accountOf(tenant: string): TenantAccount | undefined;
 }
+
+/** With fewer subscriptions, sharing their reads gains nothing. */
+const fanOutMin = 4;
 
 interface CursorStart {
   readonly mark: Position;
@@ -74,6 +83,8 @@ export class Subscriptions implements SubscriptionHost {
   #openingCount = 0;
   readonly #tombstones: Tombstones;
   readonly #subscribeRate = new SubscribeRate();
+  #feed: TailFeed | undefined;
+  #sweeps: OneAtATime | undefined;
   #isClosed = false;
   /** Of subscriptions that are gone. */
   #goneMessagesOut = 0;
@@ -93,6 +104,25 @@ export class Subscriptions implements SubscriptionHost {
   get transactions(): OpenTransactions | undefined {
     const { visibility } = this.#log;
     return visibility instanceof ParticipantState ? visibility : undefined;
+  }
+
+  get feed(): TailFeed {
+    this.#feed ??= new TailFeed({ clock: this.#host.clock, owner: this.#topic.tenant }, this.#log);
+    return this.#feed;
+  }
+
+  get hasFanOut(): boolean {
+    return this.#byName.size >= fanOutMin;
+  }
+
+  get sweeps(): OneAtATime {
+    this.#sweeps ??= new OneAtATime();
+    return this.#sweeps;
+  }
+
+  /** Takes out of the backlogs what filters have rejected lately. */
+  applyFilters(): void {
+    this.#feed?.skipAll();
   }
 
   get #account(): TenantAccount | undefined {
@@ -213,27 +243,40 @@ export class Subscriptions implements SubscriptionHost {
 
   async #subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<Consumer> {
     const name = options.subscription;
+    const wanted = wantedFilter(this.#topic, options);
     for (;;) {
       this.#assertOpen();
       const existing = this.#byName.get(name);
-      if (existing !== undefined) return this.#attach(existing, options, session);
       const busy = this.#busy?.get(name);
-      if (busy !== undefined) {
-        await busy;
+      if (busy !== undefined) await busy;
+      else if (existing === undefined) {
+        if (typeof wanted === 'object') this.checkFiltersSupported();
+        // A reader's subscription is created and joined in one step, as nothing else would end it.
+        const creating = this.#createFor(options);
+        if (creating !== undefined) await creating;
       } else {
-        if (this.#tombstones.has(name)) throw topicErrors.RECENTLY_DELETED(`subscription ${name} of ${this.#topic.full}`);
-        admitConsumer(this.#topic, this, options, undefined);
-        const { initial } = options;
-        const { mark, properties } = this.#startOf(initial, readsView(options));
-        if (options.isDurable) {
-          await this.#whileBusy(name, () => this.#open(name, initial, { mark, properties }));
-          this.auditCreation(name, options.caller);
-        } else {
-          const own = readsView(options) && typeof initial === 'object' && !options.hasSought ? withBaseline(properties, mark) : properties;
-          this.#add(begun(this.#log.openTransientCursor(name, mark, own), initial), initial);
-        }
+        const filter = wanted === 'none' ? undefined : (wanted ?? existing.filter);
+        return filter?.text === existing.filter?.text
+          ? this.#attach(existing, options, session)
+          : this.#attachWith(filter, existing, options, session);
       }
     }
+  }
+
+  /** Creates a consumer's subscription, at once unless it is durable. */
+  #createFor(options: SubscribeOptions): Promise<void> | undefined {
+    const { subscription: name, initial, caller } = options;
+    if (this.#tombstones.has(name)) throw topicErrors.RECENTLY_DELETED(`subscription ${name} of ${this.#topic.full}`);
+    admitConsumer(this.#topic, this, options, undefined);
+    admitUserSubscription(this.#topic, callerIn(options), name, () => new Set([...this.#byName.keys(), ...(this.#busy?.keys() ?? [])]));
+    const { mark, properties } = this.#startOf(initial, readsView(options));
+    if (options.isDurable) {
+      const own = caller?.user === undefined ? properties : new Map(properties).set(userMark, 1n);
+      return this.#whileBusy(name, () => this.#open(name, initial, { mark, properties: own })).then(() => this.auditCreation(name, caller));
+    }
+    const own = readsView(options) && typeof initial === 'object' && !options.hasSought ? withBaseline(properties, mark) : properties;
+    this.#add(begun(this.#log.openTransientCursor(name, mark, own), initial), initial);
+    return undefined;
   }
 
   /** Records a subscription that a client has created by connecting. */
@@ -328,6 +371,8 @@ export class Subscriptions implements SubscriptionHost {
 
   close(reason: EndReason): void {
     this.#isClosed = true;
+    if (reason === 'unloaded') this.applyFilters();
+    this.#feed?.close();
     for (const subscription of this.list()) subscription.close(reason);
   }
 
@@ -342,13 +387,45 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   #attach(subscription: Subscription, options: SubscribeOptions, session: ConsumerSession): Consumer {
+    this.#admit(subscription, options);
+    this.#account?.joined(session);
+    return subscription.addConsumer(options, session);
+  }
+
+  /** Changes the subscription's filter first. */
+  async #attachWith(
+    filter: MessageFilter | undefined,
+    subscription: Subscription,
+    options: SubscribeOptions,
+    session: ConsumerSession,
+  ): Promise<Consumer> {
+    const { name, cursor } = subscription;
+    const conflict = (): Error => topicErrors.CONSUMER_BUSY(`The connected consumers of ${name} have another filter`);
+    this.#admit(subscription, options);
+    if (subscription.consumers.length > 0) throw conflict();
+    if (!cursor.isDurable) {
+      subscription.setFilter(filter);
+      return this.#attach(subscription, options, session);
+    }
+    this.checkFiltersSupported();
+    return this.#whileBusy(name, async () => {
+      await cursor.setNotes(notesWithFilter(cursor, filter)).finally(() => subscription.setFilter(storedFilter(cursor)));
+      this.#assertOpen();
+      if (subscription.isClosed || subscription.filter?.text !== filter?.text) throw conflict();
+      return this.#attach(subscription, options, session);
+    });
+  }
+
+  checkFiltersSupported(): void {
+    if (!this.#log.mayWrite('filters')) throw topicErrors.FILTER_INVALID('filters need feature level 5: finish the rolling upgrade first');
+  }
+
+  #admit(subscription: Subscription, options: SubscribeOptions): void {
     admitConsumer(this.#topic, this, options, subscription);
     if (subscription.cursor.isDurable !== options.isDurable) {
       const kind = subscription.cursor.isDurable ? 'Durable' : 'NonDurable';
       throw topicErrors.CONSUMER_BUSY(`${kind} subscription with the same name already exists.`);
     }
-    this.#account?.joined(session);
-    return subscription.addConsumer(options, session);
   }
 
   /** `mayReadView`: false if its first consumer is known not to read compacted. */
@@ -390,6 +467,8 @@ export class Subscriptions implements SubscriptionHost {
     skipAborted(this.#log, cursor);
     const subscription = new Subscription(parts);
     subscription.throttle.rates = this.#ratesOf(cursor.name);
+    const filter = cursor.isDurable ? storedFilter(cursor) : undefined;
+    if (filter !== undefined) subscription.setFilter(filter, sweptUpTo(cursor));
     if (initial !== undefined) subscription.createdMs = clock.wallMs();
     if (initial === 'latest') subscription.earlierCount = this.#log.countBetween(this.#log.beforeFirst, cursor.markDelete);
     this.#byName.set(cursor.name, subscription);
@@ -401,7 +480,7 @@ export class Subscriptions implements SubscriptionHost {
     this.#goneBytesOut += subscription.traffic.bytesOutCount;
   }
 
-  async #whileBusy(name: string, work: () => Promise<void>): Promise<void> {
+  async #whileBusy<T>(name: string, work: () => Promise<T>): Promise<T> {
     const done = work();
     const settled = done.then(
       () => {},
@@ -410,7 +489,7 @@ export class Subscriptions implements SubscriptionHost {
     this.#busy ??= new Map();
     this.#busy.set(name, settled);
     try {
-      await done;
+      return await done;
     } finally {
       this.#busy?.delete(name);
       if (this.#busy?.size === 0) this.#busy = undefined;

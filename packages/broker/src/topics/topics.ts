@@ -432,7 +432,7 @@ export class ServedTopics implements Topics {
     const create = (): Promise<ServedTopic> => this.#inSlot(name, () => this.#creation.checkNamespace(name).then(() => serve(true)));
     try {
       const existing = await this.#inSlot(name, async () => ((await this.#checkOpening(request)) ? undefined : serve(false)));
-      return existing ?? (await (heartbeatBroker(name) === undefined ? this.#creation.admit(name, 1, create) : serve(true)));
+      return existing ?? (await (heartbeatBroker(name) === undefined ? this.#creation.admit(name, 1, create, request.caller) : serve(true)));
     } catch (error) {
       this.#entries.delete(name.full);
       throw asUnavailable(name, error);
@@ -513,8 +513,8 @@ export class ServedTopics implements Topics {
     return this.#creation.checkAutomatic(name);
   }
 
-  admit<T>(name: TopicName, newCount: number, create: () => Promise<T>): Promise<T> {
-    return this.#creation.admit(name, newCount, create);
+  admit<T>(name: TopicName, newCount: number, create: () => Promise<T>, caller?: Caller): Promise<T> {
+    return this.#creation.admit(name, newCount, create, caller);
   }
 
   async #deleteServed({ topic, bundle }: ServedEntry, force: boolean, caller: Caller | undefined): Promise<void> {

@@ -1,7 +1,6 @@
 import { topicPath } from '@daybook/client';
 import type { BookieMember } from '@daybook/metadata';
 import { cliErrors } from '../errors.js';
-import type { Admin } from '../partitions.js';
 import { bytesText, durationText, tableText } from '../shell/output.js';
 import { explanationText } from './explanation-text.js';
 import { jsonArgument } from './json-argument.js';
@@ -21,8 +20,6 @@ export interface AdminCall {
   partitioned?: string;
   /** Folds the partitions in a response into their topics. */
   merged?(response: unknown): unknown;
-  /** Throws if the call would succeed without doing anything. */
-  check?(admin: Admin, ...values: string[]): Promise<void>;
   /** For people, in place of JSON. */
   text?(answer: unknown): string;
   /** What the group does when no command of it is named. */
@@ -144,34 +141,6 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         description: 'delete an empty namespace',
         method: 'DELETE',
         path: (n) => `namespaces/${namespace(n ?? '')}`,
-      },
-    ],
-  },
-  permissions: {
-    description: 'Manage namespace permissions.',
-    calls: [
-      {
-        name: 'list',
-        arguments: ['<namespace>'],
-        description: 'list permissions by role',
-        method: 'GET',
-        path: (n) => `namespaces/${namespace(n ?? '')}/permissions`,
-      },
-      {
-        name: 'grant',
-        arguments: ['<namespace>', '<role>', '<actions>'],
-        description: 'replace the permissions of a role, comma-separated: produce,consume',
-        method: 'POST',
-        path: (n, role) => `namespaces/${namespace(n ?? '')}/permissions/${encode(role ?? '')}`,
-        body: (_n, _role, actions) => list(actions),
-      },
-      {
-        name: 'revoke',
-        arguments: ['<namespace>', '<role>'],
-        description: 'revoke all namespace permissions of a role',
-        check: checkGranted,
-        method: 'DELETE',
-        path: (n, role) => `namespaces/${namespace(n ?? '')}/permissions/${encode(role ?? '')}`,
       },
     ],
   },
@@ -360,11 +329,6 @@ export function list(text = ''): string[] {
 function partitionCount(text = ''): number {
   if (!/^\d+$/.test(text.trim())) throw cliErrors.USAGE(`the number of partitions must be a whole number, not "${text}"`);
   return Number(text);
-}
-
-async function checkGranted(admin: Admin, name = '', role = ''): Promise<void> {
-  const granted = (await admin.get(`namespaces/${namespace(name)}/permissions`)) as object;
-  if (!Object.hasOwn(granted, role)) throw cliErrors.NOT_DONE(`nothing was revoked: role ${JSON.stringify(role)} has no permissions on ${name}`);
 }
 
 function membersText(members: readonly BookieMember[]): string {

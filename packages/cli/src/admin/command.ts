@@ -16,6 +16,7 @@ import { deadLettersCommand } from './dead-letters.js';
 import { argumentInput } from './json-argument.js';
 import { addOffloadCommands } from './offload.js';
 import { mergesPartitions, type PartitionOptions, withPartitionOptions } from './partition-options.js';
+import { permissionsCommand } from './permissions.js';
 import { policiesCommand } from './policies.js';
 import { rebalanceCommand } from './rebalance.js';
 import { schemasCommand } from './schemas.js';
@@ -36,6 +37,7 @@ export function command(): Command {
   }
   return admin
     .addCommand(topCommand())
+    .addCommand(permissionsCommand())
     .addCommand(policiesCommand())
     .addCommand(schemasCommand())
     .addCommand(deadLettersCommand())
@@ -108,7 +110,6 @@ function addCall(parent: Command, call: AdminCall): void {
     const plain = () => send(call.path(...values));
     const [name = ''] = values;
     const { partitioned } = call;
-    await call.check?.(admin, ...values);
     const sent = partitioned === undefined ? plain() : onEitherKind(admin, name, plain, () => send(`${topic(name)}/${partitioned}`));
     const answer = await sent.catch((error: unknown) => {
       // As the group's default, it gets a mistyped command as its topic. It only reads, so that can be tried first.

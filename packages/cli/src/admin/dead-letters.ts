@@ -10,6 +10,7 @@ import { topic } from './calls.js';
 
 interface Options extends ConnectionOptions, OutputOptions {
   subscription?: string;
+  allowOtherTenants?: true;
   wait?: boolean;
 }
 
@@ -27,6 +28,7 @@ export function deadLettersCommand(): Command {
   );
   add('redrive', 'move pending dead letters back to their original topics')
     .option('-s, --subscription <name>', 'move the backlog of this subscription of the dead-letter topic instead')
+    .option('--allow-other-tenants', 'superusers only: also move letters that name a topic of another tenant, which their producer may have forged')
     .option('--no-wait', 'start the redrive and exit')
     .addHelpText('after', '\nThe broker continues if this command is interrupted. Every subscription of the original topic receives the messages.')
     .action(redrive);
@@ -42,7 +44,7 @@ async function request(method: string, name: string, options: Options, body?: ob
 
 async function redrive(name: string, options: Options): Promise<void> {
   const progress = new ProgressLine(() => performance.now());
-  let state = await request('POST', name, options, { subscription: options.subscription });
+  let state = await request('POST', name, options, { subscription: options.subscription, allowOtherTenants: options.allowOtherTenants });
   for (let heardMs = performance.now(); options.wait !== false && state.status === 'RUNNING'; ) {
     await sleep(250);
     try {

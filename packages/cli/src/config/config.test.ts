@@ -36,7 +36,7 @@ t.test('an unsupported protection is refused', async (t) => {
     'tlsProtocols=TLSv1.3',
     'zkEnableSecurity=true',
     'encryptionRequireOnProducer=true',
-    'authorizationProvider=com.example.Own',
+    'brokerInterceptors=own',
     'webServicePort=\nwebServicePortTls=8443',
   ];
   for (const line of lines) t.throws(() => translate(`\n${line}`), { code: 'CONFIG_INVALID', message: `${line.split('=')[0]} (file f, line 2)` });

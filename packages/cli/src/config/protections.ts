@@ -11,12 +11,11 @@ const harmless: readonly RegExp[] = [
   /^saslJaas(ClientAllowedIds|\w+SectionName)$/,
   /^openID(Cache|Http|KeyIdCache)/,
   /^brokerClientAuthentication(Plugin|Parameters)$/,
-  /^(authorizationAllowWildcardsMatching|tlsAllowInsecureConnection|bookkeeperTLSProviderFactoryClass)$/,
+  /^(tlsAllowInsecureConnection|bookkeeperTLSProviderFactoryClass)$/,
 ];
 
 /** Built-in Pulsar classes whose behaviour Daybook has. */
-const builtIn =
-  /^org\.apache\.pulsar\.[a-z.]+\.(AuthenticationProvider(Token|Tls|OpenID|Basic)|PulsarAuthorizationProvider|DefaultPulsarSslFactory)$/;
+const builtIn = /^org\.apache\.pulsar\.[a-z.]+\.(AuthenticationProvider(Token|Tls|OpenID|Basic)|DefaultPulsarSslFactory)$/;
 
 /** Protections whose names do not mention security. */
 const others =

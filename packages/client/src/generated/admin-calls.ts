@@ -366,6 +366,8 @@ export interface AdminCalls {
     "connections": { query: "filter" | "protocol"; body: undefined; answer: { total?: number; connections?: ({ id?: string; broker?: string; protocol?: string; address?: string; role?: string; clientVersion?: string; through?: string; sinceMs?: number; usesCount?: number; uses?: ({ kind?: "producer" | "consumer" | "reader"; topic?: string; subscription?: string; name?: string })[] })[]; silent?: string[] } };
     /** Lists revoked token ids with their expiry, in Unix seconds */
     "tokens/revoked": { query: never; body: undefined; answer: Record<string, unknown> };
+    /** Returns the public keys of a tenant's token issuers, by name */
+    "tenants/{tenant}/issuers": { query: never; body: undefined; answer: Record<string, string> };
     /** Returns this API as an OpenAPI 3.1 document */
     "openapi.json": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Returns the API reference as an HTML page */
@@ -428,6 +430,8 @@ export interface AdminCalls {
     "resourcegroups/{group}": { query: never; body: { publishRateInMsgs?: number; publishRateInBytes?: number; dispatchRateInMsgs?: number; dispatchRateInBytes?: number }; answer: undefined };
     /** Revokes a token */
     "tokens/revoked/{id}": { query: "expires"; body: undefined; answer: undefined };
+    /** Adds an issuer of user tokens to a tenant */
+    "tenants/{tenant}/issuers/{issuer}": { query: never; body: { publicKey: string }; answer: undefined };
   };
   POST: {
     /** Replaces a cluster's record; omitted credentials and roles stay */
@@ -511,7 +515,7 @@ export interface AdminCalls {
     /** Returns the stored messages that match a filter, from a scan of about 20,000 at most; its cursor continues the scan */
     "persistent/{tenant}/{namespace}/{topic}/scan": { query: never; body: { direction?: "forward" | "backward"; count?: number; format?: "view" | "export"; filter?: { key?: string; properties?: Record<string, string | null>; sinceMs?: number; untilMs?: number; text?: string; field?: { path: string; value?: string } }; cursor?: string }; answer: { messages?: (Record<string, unknown>)[]; stoppedBy?: "count" | "scan-limit" | "end"; cursor?: string; end?: string; scannedCount?: number; unreadableCount?: number; heldBy?: (Record<string, unknown>)[] } };
     /** Starts moving dead letters back to their original topics */
-    "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: { subscription?: string; messageIds?: string[] } | null; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
+    "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: { allowOtherTenants?: boolean; subscription?: string; messageIds?: string[] } | null; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
     /** Trims ledgers that are no longer needed, immediately */
     "persistent/{tenant}/{namespace}/{topic}/trim": { query: never; body: undefined; answer: unknown };
     /** Adds partitions; the body is the new total */
@@ -642,5 +646,7 @@ export interface AdminCalls {
     "connections/{broker}/{id}": { query: never; body: undefined; answer: undefined };
     /** Closes the connections of a subscription's consumers, on all brokers; the clients may reconnect */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/connections": { query: never; body: undefined; answer: undefined };
+    /** Removes an issuer, and disconnects the users of its tokens */
+    "tenants/{tenant}/issuers/{issuer}": { query: never; body: undefined; answer: undefined };
   };
 }

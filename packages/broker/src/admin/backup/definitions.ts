@@ -34,6 +34,12 @@ export const recordsAtOnceMax = 32;
 
 export const isBelow = (root: string, path: string): boolean => `${path}/`.startsWith(`${root}/`);
 
+/** `tenant/namespace` if this is the path of a namespace's record. */
+export function namespaceAt(path: string): string | undefined {
+  const name = path.slice(paths.tenants.length + 1);
+  return isBelow(paths.tenants, path) && name.includes('/') ? name : undefined;
+}
+
 export function isBackedUp(path: string, clusterName: string): boolean {
   return (
     roots.some((root) => isBelow(root, path)) && !isBelow(paths.cluster(clusterName), path) && path !== paths.partitionedTopic(coordinatorsTopic)
@@ -49,14 +55,15 @@ export async function listTopics({ broker: { directory, topics } }: DefinitionPa
   return lists.flat().filter((full) => !isCoordinatorTopic(parseTopicName(full)) && heartbeatBroker(parseTopicName(full)) === undefined);
 }
 
-export async function readDefinitions({ store, broker: { clusterName } }: DefinitionParts): Promise<Definitions> {
+export async function readDefinitions({ store, broker: { clusterName, directory } }: DefinitionParts): Promise<Definitions> {
   const records: [string, string][] = [];
   for (let level = roots; level.length > 0; ) {
     const below: string[] = [];
     await forEachOf(level, recordsAtOnceMax, async (path) => {
       const [found, children] = await Promise.all([readRecord(store, path), store.children(path)]);
-      if (found !== undefined && found.record.deleted !== true)
-        records.push([path, stringifyJson(portableRecord(path, withoutIdentity(found.record)))]);
+      const namespace = namespaceAt(path);
+      const record = found && namespace !== undefined ? await directory.withTopicGrants(namespace, found.record) : found?.record;
+      if (record !== undefined && record.deleted !== true) records.push([path, stringifyJson(portableRecord(path, withoutIdentity(record)))]);
       for (const child of children) below.push(`${path}/${child}`);
     });
     level = below.filter((path) => isBackedUp(path, clusterName));

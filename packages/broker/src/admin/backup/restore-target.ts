@@ -6,12 +6,12 @@ import { withKeptFields } from '../../cluster/policies/cluster-secrets.js';
 import { Grants } from '../../cluster/policies/grants.js';
 import { splitNamespaceName } from '../../cluster/policies/names.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { changeRecord, createRecord, encodeRecord, readRecord } from '../../cluster/policies/records.js';
+import { createRecord, encodeRecord, readRecord } from '../../cluster/policies/records.js';
 import { backupErrors, type RestorePlan, type RestoreRequest } from '../../common/contract/backups.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import { compactedLogNames, type ManagedLedgers } from '../../storage/managed-ledger-api.js';
 import { loadedKey, loadingKey } from '../../topics/log-properties.js';
-import { type DefinitionParts, isBackedUp, isBelow, listTopics, recordsAtOnceMax, withoutIdentity } from './definitions.js';
+import { type DefinitionParts, isBackedUp, isBelow, listTopics, namespaceAt, recordsAtOnceMax, withoutIdentity } from './definitions.js';
 import { withClusterRenamed, withOnlyClusters } from './portable-policies.js';
 import { type LoadMark, unfinishedRestoreText } from './topic-load.js';
 
@@ -134,7 +134,8 @@ async function restoreNamespace({ store, broker }: TargetParts, records: Records
   if (existing?.deleted === true) throw backupErrors.LOAD_CONFLICT(namespace, 'it is being deleted');
   if (existing !== undefined) {
     const topics = new Set(wanted.flatMap((name) => [name.full, partitionedTopicOf(name).full]));
-    await changeRecord(store, path, (policies) => new Grants(policies).withTopicsOf(new Grants(saved), topics));
+    const granted = [...topics].filter((topic) => new Grants(saved).hasAnyOnTopic(topic)).map((topic) => ({ topic }));
+    await broker.directory.updateTopicGrants(namespace, granted, (policies, { topic }) => new Grants(policies).withTopicOf(new Grants(saved), topic));
     return true;
   }
   const group = typeof saved.resource_group_name === 'string' ? [paths.record(paths.resourceGroups, saved.resource_group_name)] : [];
@@ -147,7 +148,7 @@ async function restoreNamespace({ store, broker }: TargetParts, records: Records
     if (record !== undefined) await createRecord(store, one, withOnlyClusters(record, known));
   }
   const allowed = (await broker.directory.tenant(tenant))?.allowedClusters ?? [];
-  await createRecord(store, path, withOnlyClusters(saved, [broker.clusterName, ...allowed]));
+  await createRecord(store, path, await broker.directory.storablePolicies(namespace, withOnlyClusters(saved, [broker.clusterName, ...allowed])));
   return false;
 }
 
@@ -166,7 +167,7 @@ function withLatestExpiries(...lists: Record<string, unknown>[]): Record<string,
   return Object.fromEntries(lists.flatMap((list) => Object.entries(list)).sort(([, a], [, b]) => Number(a) - Number(b)));
 }
 
-async function writeRecords({ store }: TargetParts, records: Records): Promise<void> {
+async function writeRecords({ store, broker }: TargetParts, records: Records): Promise<void> {
   await forEachOf(records, recordsAtOnceMax, async ([path, record]) => {
     const existing = (await readRecord(store, path))?.record;
     let restored = record;
@@ -174,6 +175,8 @@ async function writeRecords({ store }: TargetParts, records: Records): Promise<v
     if (isBelow(paths.clusters, path)) restored = withKeptFields(record, existing ?? {});
     // Brokers may already own the bundles of a namespace that exists.
     if (isBelow(paths.tenants, path) && existing?.bundles !== undefined) restored = { ...record, bundles: existing.bundles };
+    const namespace = namespaceAt(path);
+    if (namespace !== undefined) restored = await broker.directory.storablePolicies(namespace, restored);
     await store.put(path, encodeRecord({ ...restored, incarnation: existing?.incarnation }), 'any');
   });
   // Versions that reconnecting clients have registered would follow the restored ones unchecked.

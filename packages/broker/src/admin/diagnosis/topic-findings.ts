@@ -16,6 +16,9 @@ import type { Viewer } from './viewer.js';
 
 type OwnCondition = Exclude<TopicCondition, ReplicationCondition>;
 
+/** More subscriptions of one topic without consumers are one problem. */
+const separateFindingsMax = 10;
+
 export interface Judging {
   readonly viewer: Viewer;
   readonly hasLasted: HasLasted;
@@ -26,7 +29,13 @@ export function* surveyFindings(surveys: readonly Survey[], judging: Judging): G
   const findings: Finding[] = [];
   const add = (finding: Finding | undefined): unknown => finding !== undefined && findings.push(finding);
   const subscriptions = yield* wholeSubscriptions(surveys.map((survey) => survey.subscriptions));
-  yield* eachInSteps(subscriptions, 500, (whole) => add(subscriptionFinding(whole, judging)));
+  const unattended = new Map<string, Finding[]>();
+  yield* eachInSteps(subscriptions, 500, (whole) => {
+    const finding = subscriptionFinding(whole, judging);
+    if (finding?.kind !== 'no-consumers') add(finding);
+    else if (unattended.get(whole.topic)?.push(finding) === undefined) unattended.set(whole.topic, [finding]);
+  });
+  yield* eachInSteps(unattended, 500, ([topic, all]) => findings.push(...(all.length > separateFindingsMax ? [manyUnattended(topic, all)] : all)));
   const merged = new Map<string, OwnCondition>();
   const replication = new ReplicationFindings(judging.viewer, judging.hasLasted);
   const merge = (condition: TopicCondition): void => (isOfReplication(condition) ? replication.add(condition) : mergeCondition(merged, condition));
@@ -65,6 +74,21 @@ function subscriptionFinding(whole: WholeSubscription, { viewer, hasLasted }: Ju
     return { subject, summary, ...explained(isExplained ? reasons : [own, ...reasons], all, command) };
   };
   return { kind, severity: kind === 'stalled-subscription' ? 'critical' : 'warning', forMs, describe };
+}
+
+function manyUnattended(topic: string, all: readonly Finding[]): Finding {
+  const describe: Finding['describe'] = () => ({
+    subject: { topic },
+    summary: `${counted(all.length, 'subscription')} of ${short(topic)} have a backlog and no consumers`,
+    cause: 'nobody is connected to them, which is normal if each belongs to one user',
+    remedy: {
+      text: 'for users, issue user tokens or set the subscriptionAuthMode Private; otherwise start the consumers, or delete the subscriptions',
+      command: commandLine('admin topics show', short(topic)),
+      actions: [],
+    },
+  });
+  const forMs = all.reduce<number | null>((longest, one) => ((one.forMs ?? -1) > (longest ?? -1) ? one.forMs : longest), null);
+  return { kind: 'no-consumers', severity: 'warning', forMs, describe };
 }
 
 /** `explain` also addresses the authors of clients. A remedy names only what its viewer can do. */

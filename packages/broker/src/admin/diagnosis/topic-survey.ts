@@ -15,7 +15,7 @@ import type { StoredPartitions } from '../../topics/partitioned-topics.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
 import type { ServedTopics } from '../../topics/topics.js';
 import { Refreshed } from './refreshed.js';
-import { slowestOf, type TopicWatch } from './topic-watch.js';
+import { hasPrivateSubscriptions, slowestOf, type TopicWatch } from './topic-watch.js';
 
 export interface TopicSurveyParts {
   readonly clock: Clock;
@@ -76,9 +76,11 @@ export class TopicSurvey {
     };
     await inSlices(clock, sliceOwner, eachInSteps([...topics.loaded(), ...topics.idleBacklogs.topics()], 100, add));
     if (staleCount > 0) survey.gaps.push(`${staleCount} of its unloaded topics cannot be read`);
-    const excesses = await within(clock, metadataMaxMs, this.#idleExcesses(backlogged)).catch(() => undefined);
+    const privateTopics = new Set<string>();
+    const excesses = await within(clock, metadataMaxMs, this.#idleExcesses(backlogged, privateTopics)).catch(() => undefined);
     if (excesses === undefined) survey.gaps.push('the backlog quotas of its unloaded topics cannot be read');
-    return { ...survey, conditions: survey.conditions.concat(excesses ?? []) };
+    const subscriptions = survey.subscriptions.map((one) => (privateTopics.has(one.topic) ? { ...one, unattendedMs: undefined } : one));
+    return { ...survey, subscriptions, conditions: survey.conditions.concat(excesses ?? []) };
   }
 
   /** Whether the unloaded topics are known. They change hands whenever a broker comes or goes. */
@@ -136,10 +138,10 @@ export class TopicSurvey {
   }
 
   #addIdle({ name, subscriptions, deadLetters }: IdleTopic, survey: Survey, request: SurveyRequest): void {
-    for (const { name: subscription, backlog, oldestMs } of subscriptions) {
+    for (const { name: subscription, backlog, oldestMs, isOfUser } of subscriptions) {
       if ((request.purpose === 'problems' && backlog === 0) || !request.maySee(name, subscription)) continue;
       const ageMs = this.#ageOf(oldestMs);
-      const unattendedMs = backlog > 0 && deadLetters === undefined ? (ageMs ?? null) : undefined;
+      const unattendedMs = backlog > 0 && deadLetters === undefined && !isOfUser ? (ageMs ?? null) : undefined;
       survey.subscriptions.push({
         topic: name.full,
         subscription,
@@ -157,8 +159,8 @@ export class TopicSurvey {
     survey.conditions.push({ kind: 'dead-letters', topic: name.full, forMs, count: deadLetters.backlog, isBeingHandled: false });
   }
 
-  /** The backlog quotas that would stop the next producer of an unloaded topic. */
-  async #idleExcesses(backlogged: readonly IdleTopic[]): Promise<TopicCondition[]> {
+  /** The backlog quotas that would stop the next producer of an unloaded topic. Also collects the topics with private subscriptions. */
+  async #idleExcesses(backlogged: readonly IdleTopic[], privateTopics: Set<string>): Promise<TopicCondition[]> {
     const { clock, partitioned, policies, brokerPolicies } = this.#parts;
     const ofNamespaces = new Map<string, Readonly<Policies>>();
     const ofPartitioned = new Map<string, RevisedPolicies>();
@@ -180,6 +182,7 @@ export class TopicSurvey {
     });
     const found: TopicCondition[] = [];
     const check = ({ name, subscriptions, policies: own = noPolicies }: IdleTopic): void => {
+      if (hasPrivateSubscriptions(ofNamespaces.get(name.namespaceName))) privateTopics.add(name.full);
       const topic = partitionPolicies(own, ofPartitioned.get(partitionedTopicOf(name).full) ?? noPolicies);
       const limits = backlogLimits(effectivePolicies({ broker: brokerPolicies(), namespace: ofNamespaces.get(name.namespaceName) ?? {}, topic }));
       const { name: slowest, bytes = 0, oldestMs } = slowestOf(subscriptions) ?? {};

@@ -4,6 +4,7 @@ import { causeForTenants } from '../../features/replication/replicator-status.js
 import type { Obstacle } from '../../features/subscriptions/explain.js';
 import { reasonsOf } from '../../features/subscriptions/reasons.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
+import { userMark } from '../../features/subscriptions/subscription-id.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 import { deadLetterCursor } from '../../storage/managed-ledger-api.js';
 import { explainPublishing } from '../../topics/explain-publishing.js';
@@ -64,8 +65,9 @@ export class TopicWatch {
     const ageMs = this.#ageMs(topic, cursor);
     const isDue = entriesCount > delayed.count;
     const waitingMs = this.#heldForMs(onsets, 'waiting', true) ?? 0;
+    const isOfUser = cursor.properties.has(userMark) || hasPrivateSubscriptions(topic.effectivePolicies);
     // A consumer that keeps crashing and reconnecting is stalled, not absent.
-    const isAttended = subscription.type !== undefined && unusedMs < thresholds.noConsumersMs;
+    const isAttended = subscription.type !== undefined && (isOfUser ? unusedMs === 0 : unusedMs < thresholds.noConsumersMs);
     const obstacles = isAttended ? subscription.explain() : [];
     const transaction = obstacles.find((obstacle) => 'transaction' in obstacle)?.transaction;
     if (transaction !== known.transaction) onsets.blocked = undefined;
@@ -74,7 +76,7 @@ export class TopicWatch {
     const stalledMs = this.#heldForMs(onsets, 'stalled', isAttended && isDue && !isExpected);
     const isStuck = obstacles.some(({ kind }) => lastingObstacles.includes(kind));
     const isOutpaced = backlog - delayed.count >= thresholds.growingBacklogMin && rateIn > ackRate * thresholds.growingRatio;
-    const isUnattended = subscription.consumers.length === 0 && isDue && topic.deadLetters.pendingCount === 0;
+    const isUnattended = !isOfUser && subscription.consumers.length === 0 && isDue && topic.deadLetters.pendingCount === 0;
     return {
       ageMs,
       // Without a consumer since the topic was loaded, only the messages tell for how long it has had none.
@@ -160,6 +162,11 @@ export class TopicWatch {
     onsets[key] = holds ? (onsets[key] ?? nowMs) : undefined;
     return holds ? nowMs - (onsets[key] ?? nowMs) : undefined;
   }
+}
+
+/** Each belongs to one user, for whom being offline is normal. */
+export function hasPrivateSubscriptions(policies: Readonly<Record<string, unknown>> | undefined): boolean {
+  return policies?.subscription_auth_mode === 'Private';
 }
 
 /** The subscription that a backlog quota measures. */

@@ -19,7 +19,8 @@ const readAtOnceMax = 16;
 
 export async function viewerOf({ gate, directory }: Pick<BrokerApi, 'gate' | 'directory'>, clock: Clock, identity: Identity): Promise<Viewer> {
   if (await passes(gate, 'superuser', identity, {})) return { isSuperuser: true, administers: () => true, may: () => true };
-  const role = identity.role as string;
+  const roles = identity.roles ?? [identity.role as string];
+  const includesOwn = (listed: readonly string[] = []): boolean => roles.some((role) => listed.includes(role));
   const admins = new Map<string, readonly string[]>();
   const namespaceNames: string[] = [];
   const policies = new Map<string, Record<string, unknown> | undefined>();
@@ -29,16 +30,19 @@ export async function viewerOf({ gate, directory }: Pick<BrokerApi, 'gate' | 'di
     await takeTurn(clock, sliceOwner, 0.05);
     const { adminRoles = [] } = (await directory.tenant(tenant)) ?? {};
     admins.set(tenant, adminRoles);
-    if (!adminRoles.includes(role)) namespaceNames.push(...(await directory.namespaces(tenant).catch(noneIfDeleted)));
+    if (!includesOwn(adminRoles)) namespaceNames.push(...(await directory.namespaces(tenant).catch(noneIfDeleted)));
   });
   await forEachOf(namespaceNames, readAtOnceMax, async (name) => {
     await takeTurn(clock, sliceOwner, 0.05);
-    policies.set(name, await directory.namespace(name));
+    const stored = await directory.namespace(name);
+    policies.set(name, stored && (await directory.withTopicGrants(name, stored)));
   });
   return {
     isSuperuser: false,
-    administers: (tenant) => admins.get(tenant)?.includes(role) === true,
-    may: (rule, topic, subscription) =>
-      isAllowed(rule, role, { tenantAdmins: admins.get(topic.tenant) ?? [], policies: policies.get(topic.namespaceName), topic, subscription }),
+    administers: (tenant) => includesOwn(admins.get(tenant)),
+    may: (rule, topic, subscription) => {
+      const facts = { tenantAdmins: admins.get(topic.tenant) ?? [], policies: policies.get(topic.namespaceName), topic, subscription };
+      return roles.some((role) => isAllowed(rule, role, { ...facts, allowsWildcards: gate.allowsWildcards }));
+    },
   };
 }

@@ -1,13 +1,15 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { MetadataStore, Watch } from '@daybook/metadata';
+import type { Features } from '@daybook/metadata/internal';
 import type { Clock, Counter, Logger, Metrics, Random } from '@daybook/runtime';
-import { checkMetricsSettings } from '../../common/config/auth-settings.js';
+import { checkMetricsSettings, multiRolesProvider } from '../../common/config/auth-settings.js';
 import type { BrokerConfig } from '../../common/config/config.js';
 import { type Audit, refusalOfRole } from '../../common/contract/audit.js';
 import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.js';
 import type { Directory } from '../../common/contract/broker.js';
 import type { Credentials, Gate, Identity, Rule, Target } from '../../common/contract/gate.js';
 import { rules } from '../../common/contract/gate.js';
+import { patternText, permissionOf, type User } from '../../common/contract/users.js';
 import { allOf } from '../../common/contract/watches.js';
 import { Grants } from '../policies/grants.js';
 import { BrokerTokens } from './broker-tokens.js';
@@ -17,13 +19,16 @@ import { passes } from './passes.js';
 import { Passwords } from './passwords.js';
 import { PermissionWatches } from './permission-watches.js';
 import { RevokedTokens } from './revoked-tokens.js';
-import { isAllowed } from './rules.js';
+import { type Facts, isAllowed, isAllowedToUser } from './rules.js';
+import { issuerKeyIn, TenantIssuers } from './tenant-issuers.js';
 import { needsTokenKey, tokenKeys } from './token-keys.js';
 import { readToken, type TokenOptions } from './tokens.js';
+import { type SlotKind, UserSlots } from './user-slots.js';
 
 export interface GateParts {
   readonly config: BrokerConfig;
-  readonly directory: Pick<Directory, 'tenant' | 'namespace'>;
+  readonly directory: Pick<Directory, 'tenant' | 'namespace' | 'withTopicGrants'>;
+  features?(): Features;
   readonly store: MetadataStore;
   readonly clock: Clock;
   readonly random: Random;
@@ -45,7 +50,10 @@ export class BrokerGate implements Gate {
   readonly revokedTokens: RevokedTokens;
   readonly audit: Audit;
   readonly protectsMetrics: boolean;
+  readonly allowsWildcards: boolean;
   readonly #parts: GateParts;
+  readonly #tenantIssuers: TenantIssuers;
+  readonly #slots = new UserSlots();
   readonly #tokens: TokenOptions | undefined;
   readonly #brokerTokens: BrokerTokens;
   readonly #issuers: OpenIdIssuers;
@@ -61,7 +69,9 @@ export class BrokerGate implements Gate {
     checkMetricsSettings(config);
     this.protectsMetrics = config.authenticateMetricsEndpoint;
     this.audit = parts.audit;
+    this.allowsWildcards = config.authorizationAllowWildcardsMatching;
     this.#parts = parts;
+    this.#tenantIssuers = new TenantIssuers((tenant) => parts.directory.tenant(tenant));
     this.#brokerTokens = new BrokerTokens(parts);
     this.#permissions = new PermissionWatches(parts);
     this.#issuers = new OpenIdIssuers(config.openIDAllowedTokenIssuers, parts);
@@ -80,6 +90,7 @@ export class BrokerGate implements Gate {
       audienceClaim: config.tokenAudienceClaim,
       audiences: config.tokenAudience === undefined ? undefined : [config.tokenAudience],
       clockSkewMs: config.tokenAllowedClockSkewSeconds * 1000,
+      hasMultiRoles: config.authorizationProvider === multiRolesProvider,
     };
   }
 
@@ -119,38 +130,71 @@ export class BrokerGate implements Gate {
     if (BrokerTokens.isOne(token)) return this.#brokerTokens.read(token);
     const identity = await readToken(token, await this.#optionsFor(token, options));
     if (this.#isRevoked(identity)) throw refusalOfRole(authErrors.REFUSED(revoked), identity.role);
+    const upgradePending = identity.user && this.#parts.features?.().refusal('userTokens');
+    if (upgradePending !== undefined) throw upgradePending;
     return identity;
   }
 
-  async check(rule: Rule, { role, isBroker, readsOnlyMetrics }: Identity, target: () => Target): Promise<void> {
+  async check(rule: Rule, identity: Identity, target: () => Target): Promise<void> {
     const { config, directory } = this.#parts;
-    if (rule === 'metrics reader' && (readsOnlyMetrics || (role !== undefined && role === config.metricsRole))) return;
+    const { role, user, readsOnlyMetrics } = identity;
+    if (user !== undefined) {
+      if (rule === 'anybody' || isAllowedToUser(rule, user, target())) return;
+      throw authErrors.FORBIDDEN(user.name, usesOf(user, target()));
+    }
+    if (rule === 'metrics reader' && (readsOnlyMetrics || rolesOf(identity).includes(config.metricsRole as string))) return;
     if (readsOnlyMetrics) throw authErrors.FORBIDDEN(String(role), rules[rule]);
-    if (!config.authenticationEnabled || !config.authorizationEnabled || isBroker) return;
+    if (this.#isUnrestricted(identity)) return;
     if (role === undefined) throw authErrors.MISSING();
-    if (rule === 'anybody' || rule === 'known' || config.superUserRoles.includes(role)) return;
-    const { tenant, namespaceName, topic, subscription } = target();
-    const facts = {
-      tenantAdmins: tenant === undefined ? [] : ((await directory.tenant(tenant))?.adminRoles ?? []),
-      policies: namespaceName === undefined ? undefined : await directory.namespace(namespaceName),
-      topic,
-      subscription,
-    };
-    if (!isAllowed(rule, role, facts)) throw authErrors.FORBIDDEN(role, rules[rule]);
+    if (rule === 'anybody' || rule === 'known') return;
+    const wanted = target();
+    const { tenant, namespaceName, topic } = wanted;
+    const tenantAdmins = tenant === undefined ? [] : ((await directory.tenant(tenant))?.adminRoles ?? []);
+    let policies = namespaceName === undefined ? undefined : await directory.namespace(namespaceName);
+    if (policies !== undefined && topic !== undefined) policies = await this.#withTopicGrants(topic.namespaceName, policies, topic.full);
+    if (this.#isAllowed(rule, identity, { ...wanted, tenantAdmins, policies })) return;
+    const isPrivate = policies?.subscription_auth_mode === 'Private';
+    throw authErrors.FORBIDDEN(role, isPrivate ? `${rules[rule]}, as far as the subscriptionAuthMode Private allows` : rules[rule]);
+  }
+
+  #isUnrestricted(identity: Identity): boolean {
+    const { authenticationEnabled, authorizationEnabled, superUserRoles } = this.#parts.config;
+    return !authenticationEnabled || !authorizationEnabled || identity.isBroker || rolesOf(identity).some((role) => superUserRoles.includes(role));
+  }
+
+  #isAllowed(rule: Rule, identity: Identity, facts: Facts): boolean {
+    return rolesOf(identity).some((role) => isAllowed(rule, role, { ...facts, allowsWildcards: this.allowsWildcards }));
+  }
+
+  async #withTopicGrants(namespaceName: string, policies: Record<string, unknown>, topic?: string): Promise<Record<string, unknown>> {
+    return (await this.#parts.directory.withTopicGrants?.(namespaceName, policies, topic)) ?? policies;
   }
 
   /** Whether a role may consume any topic of a namespace. */
   async consumesIn(namespaceName: string, role: string): Promise<boolean> {
-    if (await passes(this, 'namespace consumer', { role }, { tenant: namespaceName.split('/')[0], namespaceName })) return true;
-    return new Grants((await this.#parts.directory.namespace(namespaceName)) ?? {}).hasOnSomeTopic(role, 'consume');
+    if (await passes(this, 'namespace consumer', { role }, { tenant: namespaceName.split('/')[0], namespaceName, isClientUse: true })) return true;
+    const policies = await this.#withTopicGrants(namespaceName, (await this.#parts.directory.namespace(namespaceName)) ?? {});
+    return new Grants(policies, this.allowsWildcards).hasOnSomeTopic(role, 'consume');
+  }
+
+  occupy(identity: Identity, kind: SlotKind): Watch {
+    return this.#slots.take(identity, kind);
   }
 
   watch(identity: Identity, ended: (why: string) => void): Watch {
     const { clock } = this.#parts;
     const timer =
       identity.expiresAtMs === undefined ? undefined : clock.after(identity.expiresAtMs - clock.wallMs(), () => guest.leave('the token has expired'));
+    const { issuer } = identity;
+    const issuerWatch =
+      issuer &&
+      this.#permissions.watchIssuer(
+        issuer,
+        () => void this.#isRemoved(issuer).then((isRemoved) => isRemoved && this.#guests.has(guest) && leave(removed)),
+      );
     const stop = () => {
       timer?.cancel();
+      issuerWatch?.stop();
       this.#guests.delete(guest);
     };
     const leave = (why: string) => {
@@ -164,12 +208,19 @@ export class BrokerGate implements Gate {
     return { stop };
   }
 
+  /** False also if that cannot be read. The tenant's watch then reports again. */
+  #isRemoved({ tenant, name, publicKey }: NonNullable<Identity['issuer']>): Promise<boolean> {
+    return this.#parts.directory.tenant(tenant).then(
+      (record) => issuerKeyIn(record, name) !== publicKey,
+      () => false,
+    );
+  }
+
   watchPermission(rule: Rule, identity: Identity, target: Target, lost: (why: string) => void): Watch {
-    const { authenticationEnabled, authorizationEnabled, superUserRoles } = this.#parts.config;
-    const { role, isBroker } = identity;
-    if (!authenticationEnabled || !authorizationEnabled || isBroker || role === undefined || superUserRoles.includes(role)) return allOf([]);
-    return this.#permissions.watch(rule, role, target, () => {
-      this.check(rule, identity, () => target).catch((error: Error) => lost(error.message));
+    if (identity.user !== undefined || identity.role === undefined || this.#isUnrestricted(identity)) return allOf([]);
+    return this.#permissions.watch(target, (facts) => {
+      if (!this.#isAllowed(rule, identity, { ...target, ...facts }))
+        this.check(rule, identity, () => target).catch((error: Error) => lost(error.message));
     });
   }
 
@@ -188,6 +239,8 @@ export class BrokerGate implements Gate {
 
   /** Tokens of outside providers are checked with their keys, and have audiences of their own. */
   async #optionsFor(token: string, own: TokenOptions): Promise<TokenOptions> {
+    const ofTenant = await this.#tenantIssuers.find(token);
+    if (ofTenant !== undefined) return { ...own, keys: [ofTenant.key], issuer: ofTenant.issuer, roleClaim: 'sub', audiences: undefined };
     const issuer = await this.#issuers.issuerOf(token);
     if (issuer === undefined) return own;
     const { openIDRoleClaim: roleClaim, openIDAllowedAudiences: audiences } = this.#parts.config;
@@ -210,3 +263,17 @@ function isSameToken(token: string, expected: string | undefined): boolean {
 }
 
 const revoked = 'the token has been revoked';
+const removed = "the token's issuer has been removed";
+
+function rolesOf({ role, roles }: Identity): readonly string[] {
+  return roles ?? (role === undefined ? [] : [role]);
+}
+
+/** Completes the refusal of a user. */
+function usesOf(user: User, { topic, isClientUse }: Target): string {
+  if (!isClientUse || topic === undefined) return 'producing, consuming and reading on the topics that its token names';
+  const permission = permissionOf(user, topic);
+  if (permission === undefined) return `the topics that its token names, and ${topic.full} is not among them`;
+  const subscriptions = permissionOf(user, topic, 'consume')?.subscriptions.map(patternText).join(', ') || 'none';
+  return `the actions and subscriptions that its token names for ${topic.full} (subscriptions: ${subscriptions})`;
+}

@@ -1,10 +1,14 @@
 import { type MetadataStore, paths, type Watch } from '@daybook/metadata';
 import type { Clock, Logger } from '@daybook/runtime';
 import type { Directory } from '../../common/contract/broker.js';
-import type { Rule, Target } from '../../common/contract/gate.js';
+import type { Target } from '../../common/contract/gate.js';
 import { allOf } from '../../common/contract/watches.js';
+import { Grants } from '../policies/grants.js';
 import { LiveRecords } from '../policies/live-records.js';
-import { isAllowed } from './rules.js';
+import { readRecord } from '../policies/records.js';
+import { grantShardPath } from '../policies/topic-grants.js';
+import type { Facts } from './rules.js';
+import { issuerKeyIn, type TenantIssuer } from './tenant-issuers.js';
 
 export interface PermissionWatchesParts {
   readonly store: MetadataStore;
@@ -17,21 +21,42 @@ export interface PermissionWatchesParts {
 export class PermissionWatches {
   readonly #tenants: LiveRecords;
   readonly #namespaces: LiveRecords;
+  /** By path. */
+  readonly #shards: LiveRecords;
 
   constructor({ directory, ...parts }: PermissionWatchesParts) {
     this.#tenants = new LiveRecords({ ...parts, pathOf: paths.tenant, read: async (name) => ({ ...(await directory.tenant(name)) }) });
     this.#namespaces = new LiveRecords({ ...parts, pathOf: paths.namespace, read: (name) => directory.namespace(name) });
+    this.#shards = new LiveRecords({ ...parts, pathOf: (path) => path, read: async (path) => (await readRecord(parts.store, path))?.record });
   }
 
-  /** Calls `inDoubt` whenever the cached records do not allow the role to pass the rule. They may lag behind the store. */
-  watch(rule: Rule, role: string, { tenant, namespaceName, topic, subscription }: Target, inDoubt: () => void): Watch {
+  /** Calls `changed` with the cached records, and after each change. They may lag behind the store. */
+  watch({ tenant, namespaceName, topic }: Target, changed: (facts: Pick<Facts, 'tenantAdmins' | 'policies'>) => void): Watch {
     if (tenant === undefined || namespaceName === undefined) return allOf([]);
+    let shardPath: string | undefined;
+    let shardWatch: Watch | undefined;
     const evaluate = (): void => {
       const info = this.#tenants.known(tenant);
-      const policies = this.#namespaces.known(namespaceName);
+      let policies = this.#namespaces.known(namespaceName);
       if (info === undefined || policies === undefined) return;
-      if (!isAllowed(rule, role, { tenantAdmins: (info.adminRoles ?? []) as string[], policies, topic, subscription })) inDoubt();
+      const path = topic && grantShardPath(namespaceName, policies, topic.full);
+      if (path !== shardPath) {
+        shardWatch?.stop();
+        shardPath = path;
+        shardWatch = path === undefined ? undefined : this.#shards.follow(path, evaluate);
+      }
+      if (path !== undefined) {
+        const shard = this.#shards.known(path);
+        if (shard === undefined) return;
+        policies = new Grants(policies).withTopicGrants(shard);
+      }
+      changed({ tenantAdmins: (info.adminRoles ?? []) as string[], policies });
     };
-    return allOf([this.#tenants.follow(tenant, evaluate), this.#namespaces.follow(namespaceName, evaluate)]);
+    return allOf([this.#tenants.follow(tenant, evaluate), this.#namespaces.follow(namespaceName, evaluate), { stop: () => shardWatch?.stop() }]);
+  }
+
+  /** Calls `inDoubt` whenever the tenant's cached record lacks this issuer. */
+  watchIssuer({ tenant, name, publicKey }: TenantIssuer, inDoubt: () => void): Watch {
+    return this.#tenants.follow(tenant, (record) => issuerKeyIn(record, name) === publicKey || inDoubt());
   }
 }

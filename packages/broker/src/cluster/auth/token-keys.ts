@@ -43,7 +43,8 @@ export function checkSecret(name: string, { length }: Uint8Array): void {
   if (length < secretBytesMin) throw authConfigErrors.BAD_KEY(name, `it has ${length} bytes, and must have ${secretBytesMin} or more`);
 }
 
-function publicKey(setting: string, asked: string | undefined): TokenKey {
+/** `AUTH_CONFIG_BAD_KEY`. */
+export function publicKey(setting: string, asked: string | undefined): TokenKey {
   const bytes = keyBytes('tokenPublicKey', setting);
   let key: KeyObject;
   try {

@@ -3,7 +3,9 @@ import { type Clock, DaybookError } from '@daybook/runtime';
 import type { JWTPayload, JWTVerifyGetKey, JWTVerifyOptions } from 'jose';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import type { Identity } from '../../common/contract/gate.js';
+import type { TenantIssuer } from './tenant-issuers.js';
 import { checkSecret, type TokenKey } from './token-keys.js';
+import { type UserClaim, userClaim, userOf } from './user-claim.js';
 
 export interface TokenOptions {
   readonly clock: Clock;
@@ -15,6 +17,10 @@ export interface TokenOptions {
   /** Undefined: tokens for any audience. */
   readonly audiences: readonly string[] | undefined;
   readonly clockSkewMs: number;
+  /** Every role of a list counts. */
+  readonly hasMultiRoles?: boolean;
+  /** Whose key it is. It signs only user tokens. */
+  readonly issuer?: TenantIssuer;
 }
 
 /** What a token says that somebody signed with one of the keys. `AUTH_REFUSED`. */
@@ -24,13 +30,18 @@ export async function readToken(token: string, options: TokenOptions): Promise<I
   if (audiences !== undefined && ![payload[audienceClaim]].flat().some((named) => audiences.includes(String(named)))) {
     throw authErrors.REFUSED(`the token is for another audience: its claim "${audienceClaim}" must include this broker's audience`);
   }
-  const role = [payload[roleClaim]].flat()[0];
-  if (typeof role !== 'string' || role.trim() === '') throw authErrors.REFUSED(`the token names no role in its claim "${roleClaim}"`);
-  return {
-    role,
-    expiresAtMs: payload.exp === undefined ? undefined : payload.exp * 1000 + clockSkewMs,
-    tokenId: idIn(payload, token),
-  };
+  const [role, ...others] = [payload[roleClaim]].flat();
+  if (!isRole(role)) throw authErrors.REFUSED(`the token names no role in its claim "${roleClaim}"`);
+  const identity = { role, expiresAtMs: payload.exp === undefined ? undefined : payload.exp * 1000 + clockSkewMs, tokenId: idIn(payload, token) };
+  const { issuer, hasMultiRoles } = options;
+  // The users of two tenants may have the same name.
+  if (issuer !== undefined) return { ...identity, role: `${role}@${issuer.tenant}`, issuer, user: userOf(payload[userClaim], role, issuer.tenant) };
+  if (payload[userClaim] !== undefined) return { ...identity, user: userOf(payload[userClaim], role) };
+  return hasMultiRoles && others.length > 0 ? { ...identity, roles: [role, ...others.filter(isRole)] } : identity;
+}
+
+function isRole(value: unknown): value is string {
+  return typeof value === 'string' && value.trim() !== '';
 }
 
 function idIn({ jti }: JWTPayload, token: string): string {
@@ -102,13 +113,17 @@ export interface TokenFacts {
   readonly id: string;
   /** Undefined: never. */
   readonly expiresAtS: number | undefined;
+  /** Of a user token. */
+  readonly claim?: UserClaim | undefined;
 }
 
 /** Signed with HS256; `AUTH_CONFIG_BAD_KEY` for a key that no broker would take. */
-export async function makeToken({ role, id, expiresAtS }: TokenFacts, secret: Uint8Array): Promise<string> {
+export async function makeToken({ role, id, expiresAtS, claim }: TokenFacts, secret: Uint8Array): Promise<string> {
   checkSecret('the key', secret);
   const { SignJWT } = await import('jose');
-  return new SignJWT({ sub: role, jti: id, ...(expiresAtS !== undefined && { exp: expiresAtS }) }).setProtectedHeader({ alg: 'HS256' }).sign(secret);
+  return new SignJWT({ sub: role, jti: id, [userClaim]: claim, ...(expiresAtS !== undefined && { exp: expiresAtS }) })
+    .setProtectedHeader({ alg: 'HS256' })
+    .sign(secret);
 }
 
 /** What a token says, whoever signed it; undefined when it is none. */
@@ -116,7 +131,12 @@ export async function factsOfToken(token: string): Promise<TokenFacts | undefine
   const { decodeJwt } = await import('jose');
   try {
     const payload = decodeJwt(token);
-    return { role: payload.sub ?? '', id: idIn(payload, token), expiresAtS: payload.exp };
+    return {
+      role: payload.sub ?? '',
+      id: idIn(payload, token),
+      expiresAtS: payload.exp,
+      ...(payload[userClaim] !== undefined && { claim: payload[userClaim] as UserClaim }),
+    };
   } catch {
     return undefined;
   }

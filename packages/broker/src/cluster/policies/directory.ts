@@ -2,8 +2,9 @@ import { deleteKey, type MetadataStore, metadataErrors, paths, type Watch } from
 import { deleteEmptyKey, inOneSession } from '@daybook/metadata/internal';
 import { parseTopicName, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
+import { OneAtATime } from '@daybook/runtime/internal';
 import { attemptEach } from '../../common/contract/attempt-each.js';
-import type { Directory, TenantInfo } from '../../common/contract/broker.js';
+import type { Directory, Issuers, TenantInfo } from '../../common/contract/broker.js';
 import { automaticBundlesMax, bundleRanges, bundlesOf, splitBundle } from './bundles.js';
 import { directoryErrors } from './errors.js';
 import { Grants } from './grants.js';
@@ -12,6 +13,7 @@ import { StoredRecords } from './named-records.js';
 import { checkEntityName, checkNewEntityName, splitNamespaceName } from './names.js';
 import { newPolicies, type Policies, shownPolicies } from './namespace-policies.js';
 import { changeRecord, createRecord, readRecord } from './records.js';
+import { TopicGrants } from './topic-grants.js';
 import { policyScopes, resolvedPolicies } from './topic-policies.js';
 
 export interface DirectoryOptions {
@@ -20,6 +22,7 @@ export interface DirectoryOptions {
   topics: NamespaceTopics;
   /** The field that identifies a new tenant or namespace. */
   newIncarnation?(): { incarnation?: string };
+  newShardsId?(): string | undefined;
   /** Runs the creation of a tenant, or of a namespace of `tenant`, if the limits leave room for it. */
   admit?<T>(tenant: string | undefined, create: () => Promise<T>): Promise<T>;
 }
@@ -61,8 +64,9 @@ export class StoredDirectory implements Directory {
   readonly redrives: StoredRecords;
   /** By name the namespaces that are in an anti-affinity group, or were: nobody has to look through all of them. */
   readonly #grouped: StoredRecords;
-  /** Concurrent deletions of topics take turns, so that they do not starve each other on the namespace's record. */
-  #revoking: Promise<unknown> = Promise.resolve();
+  readonly #topicGrants: TopicGrants;
+  /** By namespace. Concurrent changes of grants take turns, so that they do not starve each other on its record. */
+  readonly #granting = new OneAtATime();
 
   constructor(store: MetadataStore, options: DirectoryOptions) {
     this.#store = store;
@@ -71,6 +75,7 @@ export class StoredDirectory implements Directory {
     this.bundlePlaces = new StoredRecords(store, paths.bundlePlaces);
     this.redrives = new StoredRecords(store, paths.redrives);
     this.#grouped = new StoredRecords(store, paths.antiAffinity);
+    this.#topicGrants = new TopicGrants({ store, newShardsId: () => options.newShardsId?.() });
     this.#options = options;
   }
 
@@ -136,7 +141,15 @@ export class StoredDirectory implements Directory {
   async tenant(name: string): Promise<TenantInfo | undefined> {
     checkEntityName('Tenant', name);
     const found = await readRecord(this.#store, paths.tenant(name));
-    return found === undefined ? undefined : { adminRoles: texts(found.record.adminRoles), allowedClusters: texts(found.record.allowedClusters) };
+    if (found === undefined) return undefined;
+    const { adminRoles, allowedClusters, issuers } = found.record;
+    return { adminRoles: texts(adminRoles), allowedClusters: texts(allowedClusters), ...(issuers !== undefined && { issuers: issuers as Issuers }) };
+  }
+
+  async updateIssuers(name: string, change: (issuers: Issuers) => Issuers): Promise<void> {
+    checkEntityName('Tenant', name);
+    const changed = (record: Record<string, unknown>) => ({ ...record, issuers: change((record.issuers ?? {}) as Issuers) });
+    if (!(await changeRecord(this.#store, paths.tenant(name), changed))) throw directoryErrors.TENANT_NOT_FOUND(name);
   }
 
   async createTenant(name: string, info: TenantInfo): Promise<void> {
@@ -151,12 +164,7 @@ export class StoredDirectory implements Directory {
     await this.#checkTenantInfo(info);
     const removed = before.allowedClusters.filter((cluster) => !info.allowedClusters.includes(cluster));
     if (removed.length > 0) await this.#checkUnused(name, removed);
-    if (
-      !(await changeRecord(this.#store, paths.tenant(name), ({ lastResourceGroup }) => ({
-        ...tenantRecord(info),
-        ...(lastResourceGroup !== undefined && { lastResourceGroup }),
-      })))
-    )
+    if (!(await changeRecord(this.#store, paths.tenant(name), (record) => ({ ...record, ...tenantRecord(info) }))))
       throw directoryErrors.TENANT_NOT_FOUND(name);
   }
 
@@ -229,7 +237,9 @@ export class StoredDirectory implements Directory {
     await this.#finishIfMarked(namespaceName);
     const group = inheritsGroup ? await this.#inheritedGroup(tenant) : undefined;
     if (group !== undefined) policies.resource_group_name = group;
-    if (!(await this.#create(tenant, paths.namespace(namespaceName), policies))) throw directoryErrors.NAMESPACE_EXISTS();
+    if ((await this.namespace(namespaceName)) !== undefined) throw directoryErrors.NAMESPACE_EXISTS();
+    if (!(await this.#create(tenant, paths.namespace(namespaceName), await this.#topicGrants.storable(namespaceName, policies))))
+      throw directoryErrors.NAMESPACE_EXISTS();
     if (groupIn(policies) !== undefined) await this.#grouped.set(namespaceName, {});
   }
 
@@ -258,11 +268,16 @@ export class StoredDirectory implements Directory {
     await changeRecord(this.#store, path, (record) => ({ ...record, lastResourceGroup }));
   }
 
+  /** Also makes room in its record. */
+  async #prepareUpdate(namespaceName: string): Promise<void> {
+    const policies = await this.namespace(namespaceName);
+    if (policies !== undefined) return this.#topicGrants.moveIfLarge(namespaceName, policies);
+    const isTenant = (await this.tenant(splitNamespaceName(namespaceName).tenant)) !== undefined;
+    throw directoryErrors.NAMESPACE_NOT_FOUND(isTenant ? 'Namespace' : 'Tenant');
+  }
+
   async updateNamespace(namespaceName: string, change: (policies: Policies) => Policies): Promise<void> {
-    if ((await this.namespace(namespaceName)) === undefined) {
-      const isTenant = (await this.tenant(splitNamespaceName(namespaceName).tenant)) !== undefined;
-      throw directoryErrors.NAMESPACE_NOT_FOUND(isTenant ? 'Namespace' : 'Tenant');
-    }
+    await this.#prepareUpdate(namespaceName);
     let changed: Policies = {};
     const changing = (policies: Policies) => {
       changed = change(policies);
@@ -281,11 +296,36 @@ export class StoredDirectory implements Directory {
     });
   }
 
-  async revokeTopicGrants({ namespaceName, full }: TopicName, store = this.#store): Promise<void> {
-    if (new Grants((await this.storedPolicies(namespaceName)) ?? {}).withoutTopic(full) === undefined) return;
-    const revoke = () => changeRecord(store, paths.namespace(namespaceName), (policies) => new Grants(policies).withoutTopic(full) ?? policies);
-    this.#revoking = this.#revoking.then(revoke, revoke);
-    await this.#revoking;
+  withTopicGrants(namespaceName: string, policies: Policies, topic?: string): Promise<Policies> {
+    return this.#topicGrants.merged(namespaceName, policies, topic);
+  }
+
+  storablePolicies(namespaceName: string, policies: Policies): Promise<Policies> {
+    return this.#topicGrants.storable(namespaceName, policies);
+  }
+
+  updateTopicGrants<T extends { readonly topic: string }>(
+    namespaceName: string,
+    items: readonly T[],
+    change: (policies: Readonly<Policies>, item: T) => Readonly<Policies> | undefined,
+  ): Promise<void> {
+    return this.#granting.run(namespaceName, async () => {
+      await this.#prepareUpdate(namespaceName);
+      await this.#topicGrants.update(namespaceName, items, change);
+    });
+  }
+
+  async hasTopicGrants({ namespaceName, full }: TopicName): Promise<boolean> {
+    const policies = await this.withTopicGrants(namespaceName, (await this.storedPolicies(namespaceName)) ?? {}, full);
+    return new Grants(policies).withoutTopic(full) !== undefined;
+  }
+
+  async revokeTopicGrants(name: TopicName, store = this.#store): Promise<void> {
+    if (!(await this.hasTopicGrants(name))) return;
+    const revoke = (policies: Readonly<Policies>) => new Grants(policies).withoutTopic(name.full);
+    await this.#granting
+      .run(name.namespaceName, () => this.#topicGrants.update(name.namespaceName, [{ topic: name.full }], revoke, store))
+      .catch((error: unknown) => (directoryErrors.NAMESPACE_NOT_FOUND.is(error) ? undefined : Promise.reject(error)));
   }
 
   deleteNamespace(namespaceName: string, wanted?: string): Promise<void> {
@@ -329,6 +369,7 @@ export class StoredDirectory implements Directory {
       throw error;
     }
     await this.#options.topics.finishDeletionsIn(namespaceName, store);
+    await this.#topicGrants.deleteAll(store, namespaceName);
     const places = (await store.children(paths.bundlePlaces)).map((name) => `${paths.bundlePlaces}/${name}`);
     for (const place of places) if (place.startsWith(paths.record(paths.bundlePlaces, `${namespaceName}/`))) await deleteKey(store, place);
     for (const parent of paths.parentsOfNamespace(namespaceName)) await deleteEmptyKey(store, parent);

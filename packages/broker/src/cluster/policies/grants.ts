@@ -15,16 +15,22 @@ interface AuthPolicies {
   readonly destination_auth: Readonly<Record<string, Lists>>;
   /** Roles by subscription. */
   readonly subscription_auth_roles: Lists;
+  /** Ours: set once `destination_auth` has moved to the shards with this id. */
+  readonly shardsId?: string | undefined;
 }
 
 type Policies = Readonly<Record<string, unknown>>;
+
+const recordGrantsBytesMax = 512 * 1024;
 
 /** Who was granted what in a namespace. Every change gives new policies. */
 export class Grants {
   readonly #policies: Policies;
   readonly #auth: AuthPolicies;
+  readonly #allowsWildcards: boolean;
 
-  constructor(policies: Policies) {
+  constructor(policies: Policies, allowsWildcards = false) {
+    this.#allowsWildcards = allowsWildcards;
     this.#policies = policies;
     const none = { namespace_auth: {}, destination_auth: {}, subscription_auth_roles: {} };
     this.#auth = { ...none, ...(policies.auth_policies as Partial<AuthPolicies> | undefined) };
@@ -32,6 +38,19 @@ export class Grants {
 
   get inNamespace(): Lists {
     return this.#auth.namespace_auth;
+  }
+
+  get ofTopics(): AuthPolicies['destination_auth'] {
+    return this.#auth.destination_auth;
+  }
+
+  get shardsId(): string | undefined {
+    return this.#auth.shardsId;
+  }
+
+  withTopicGrants(byTopic: Readonly<Record<string, unknown>>, shardsId?: string): Policies {
+    const { shardsId: _before, ...auth } = { ...this.#auth, destination_auth: byTopic };
+    return { ...this.#policies, auth_policies: shardsId === undefined ? auth : { ...auth, shardsId } };
   }
 
   get ofSubscriptions(): Lists {
@@ -46,11 +65,11 @@ export class Grants {
   }
 
   hasInNamespace(role: string, action: Action): boolean {
-    return valueIn(this.inNamespace, role)?.includes(action) === true;
+    return this.#has(this.inNamespace, role, action);
   }
 
   hasOnTopic(full: string, role: string, action: Action): boolean {
-    return valueIn(this.#onTopic(full), role)?.includes(action) === true;
+    return this.#has(this.#onTopic(full), role, action);
   }
 
   hasRoleOnTopic(full: string, role: string): boolean {
@@ -72,10 +91,10 @@ export class Grants {
     return kept.length === all.length ? undefined : this.#with({ destination_auth: Object.fromEntries(kept) });
   }
 
-  /** Takes over the grants on those of `topics` that have none here. */
-  withTopicsOf(other: Grants, topics: ReadonlySet<string>): Policies {
-    const added = Object.entries(other.#auth.destination_auth).filter(([full]) => topics.has(full) && !this.hasAnyOnTopic(full));
-    return added.length === 0 ? this.#policies : this.#with({ destination_auth: { ...this.#auth.destination_auth, ...Object.fromEntries(added) } });
+  /** Takes over another's grants on a topic, unless it has some here. */
+  withTopicOf(other: Grants, full: string): Policies | undefined {
+    if (this.hasAnyOnTopic(full) || !other.hasAnyOnTopic(full)) return undefined;
+    return this.#with({ destination_auth: { ...this.#auth.destination_auth, [full]: other.#onTopic(full) } });
   }
 
   rolesOfSubscription(subscription: string): readonly string[] {
@@ -84,7 +103,7 @@ export class Grants {
 
   /** `granted` undefined takes back what the role had. */
   withInNamespace(role: string, granted: readonly Action[] | undefined): Policies {
-    return this.#with({ namespace_auth: withValue(this.inNamespace, role, granted) });
+    return this.#withinLimit({ namespace_auth: withValue(this.inNamespace, role, granted) });
   }
 
   withoutNamespaceRoles(): Policies {
@@ -103,13 +122,31 @@ export class Grants {
   }
 
   withSubscription(subscription: string, roles: readonly string[]): Policies {
-    return this.#with({
+    return this.#withinLimit({
       subscription_auth_roles: withValue(this.ofSubscriptions, subscription, roles.length === 0 ? undefined : [...new Set(roles)]),
     });
   }
 
+  /** As in Pulsar, a wildcard stands at the start or at the end of a granted role. */
+  #has(byRole: Lists, role: string, action: Action): boolean {
+    if (valueIn(byRole, role)?.includes(action)) return true;
+    const matches = (granted: string): boolean =>
+      (granted.endsWith('*') && role.startsWith(granted.slice(0, -1))) || (granted.startsWith('*') && role.endsWith(granted.slice(1)));
+    return this.#allowsWildcards && Object.keys(byRole).some((granted) => matches(granted) && byRole[granted]?.includes(action));
+  }
+
   #onTopic(full: string): Lists {
     return valueIn(this.#auth.destination_auth, full) ?? {};
+  }
+
+  /** These grants stay in the namespace's record, and must leave room for its policies. */
+  #withinLimit(change: Partial<AuthPolicies>): Policies {
+    const bytesOf = (auth: AuthPolicies): number => Buffer.byteLength(JSON.stringify([auth.namespace_auth, auth.subscription_auth_roles]));
+    if (bytesOf({ ...this.#auth, ...change }) > Math.max(recordGrantsBytesMax, bytesOf(this.#auth)))
+      throw directoryErrors.INVALID(
+        `The namespace and subscription grants of a namespace are limited to ${recordGrantsBytesMax} bytes: use wildcard roles, topic grants or user tokens`,
+      );
+    return this.#with(change);
   }
 
   #with(change: Partial<AuthPolicies>): Policies {

@@ -466,7 +466,8 @@ export const policyTable: readonly Policy[] = [
     ...{ namespace: 'persistence/bookieAffinity', field: 'bookieAffinityGroup', unsetIs204: 'namespace', isObeyed: true, isPlacement: true },
     kind: fields({ bookkeeperAffinityGroupPrimary: [text], bookkeeperAffinityGroupSecondary: [text] }),
   },
-  { namespace: 'subscriptionAuthMode', field: 'subscription_auth_mode', kind: oneOf('None', 'Prefix'), default: 'None', isObeyed: true },
+  { namespace: 'subscriptionAuthMode', field: 'subscription_auth_mode', kind: oneOf('None', 'Prefix', 'Private'), default: 'None', isObeyed: true },
+  { ...both('stampSender'), field: 'stamp_sender', kind: flag, isObeyed: true },
   { namespace: 'encryptionRequired', field: 'encryption_required', kind: flag, default: false, isObeyed: true },
   {
     // Set one type at a time, at `backlogQuota`.

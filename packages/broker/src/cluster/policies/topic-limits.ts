@@ -25,6 +25,8 @@ export interface TopicLimits {
   readonly isEncryptionRequired: boolean;
   /** Where the topic has a schema, producers need one, too. */
   readonly isSchemaEnforced: boolean;
+  /** Each message gets a property with its producer's authenticated role. */
+  readonly stampsSender: boolean;
 }
 
 /** What the books of one subscription may hold, whatever the policies say. */
@@ -64,6 +66,7 @@ function limitsOf(policies: Readonly<Policies>): TopicLimits {
     },
     isEncryptionRequired: policies.encryption_required === true,
     isSchemaEnforced: policies.schema_validation_enforced === true,
+    stampsSender: policies.stamp_sender === true,
     subscriptionTypes: policies.subscription_types_enabled as readonly SubscriptionType[],
   };
 }

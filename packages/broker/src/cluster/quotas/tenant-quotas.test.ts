@@ -298,9 +298,9 @@ t.test('maxOpenTransactions applies through any broker and after a restart', asy
 t.test("a tenant's burst of new topics does not delay another tenant's load", async (t) => {
   const { run, load } = await setUp({});
   let doneCount = 0;
-  const burst = Promise.all(numbers(400).map((index) => load(nameOf(`t${index}`)).then(() => doneCount++)));
+  const burst = Promise.all(numbers(1000).map((index) => load(nameOf(`t${index}`)).then(() => doneCount++)));
   await run(load(topicName('public/default/neighbour')));
-  t.ok(doneCount < 200, `${doneCount} came first`);
+  t.ok(doneCount < 500, `${doneCount} came first`);
   await run(burst);
 });
 

@@ -2,7 +2,7 @@ import { deflateSync } from 'node:zlib';
 import { decodeMessage, encodeMessage, joinBatch } from '@daybook/proto';
 import { readableBatch } from './decompress.js';
 
-const emptied = joinBatch([{ metadata: { properties: [], isCompactedOut: true }, payload: new Uint8Array(0) }]);
+export const emptiedMessage = joinBatch([{ metadata: { properties: [], isCompactedOut: true }, payload: new Uint8Array(0) }]);
 
 /**
  * An entry whose batch has these messages emptied and marked, as Pulsar's compaction does it. Every message keeps its index,
@@ -14,7 +14,7 @@ export async function withoutMessages(entry: Buffer, indexes: readonly number[],
   if (batch === undefined) return undefined;
   const isDropped = new Uint8Array(batch.length);
   for (const index of indexes) isDropped[index] = 1;
-  const partAt = (index: number): Buffer => (isDropped[index] ? emptied : batch.bytesAt(index));
+  const partAt = (index: number): Buffer => (isDropped[index] ? emptiedMessage : batch.bytesAt(index));
   const bytes = isDropped.reduce((sum, _, index) => sum + partAt(index).length, 0);
   if (bytes > bytesMax) return undefined;
   const plain = Buffer.allocUnsafe(bytes);

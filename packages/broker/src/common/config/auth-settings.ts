@@ -9,6 +9,9 @@ const staticToken = () =>
     .meta({ secret: true })
     .optional();
 
+export const multiRolesProvider = 'org.apache.pulsar.broker.authorization.MultiRolesTokenAuthorizationProvider';
+const singleRoleProvider = 'org.apache.pulsar.broker.authorization.PulsarAuthorizationProvider';
+
 /** Who may use a broker, and how they show who they are: docs/security.md. Names and meaning are Pulsar's. */
 export const authSettings = {
   authenticationEnabled: z.boolean().default(false).describe('Require clients to authenticate with a token.'),
@@ -16,6 +19,14 @@ export const authSettings = {
     .boolean()
     .default(true)
     .describe("With `authenticationEnabled`, enforce each role's permissions. If `false`, every authenticated client has full access."),
+  authorizationAllowWildcardsMatching: z
+    .boolean()
+    .default(false)
+    .describe('Let a grant to `prefix*` or `*suffix` apply to every role that matches. Otherwise `*` is an ordinary character.'),
+  authorizationProvider: z
+    .enum([singleRoleProvider, multiRolesProvider])
+    .default(singleRoleProvider)
+    .describe('If a token lists several roles, the first one counts. With the multi-roles provider, every one does.'),
   allowAnonymous: z
     .boolean()
     .default(false)

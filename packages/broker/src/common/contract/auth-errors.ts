@@ -16,6 +16,15 @@ export const authErrors = defineErrors('AUTH', {
     retry: 'never',
     text: (role: string, whose: string) => `Not authorized: role "${role}" lacks permission; access is limited to ${whose}`,
   },
+  USER_BUSY: {
+    retry: 'later',
+    text: (user: string, max: number, limit: string) => `User "${user}" already has ${max} ${limit} on this broker (token limit ${limit})`,
+  },
+  USER_LIMIT: {
+    retry: 'never',
+    text: (user: string, max: number, limit: string, pattern: string) =>
+      `User "${user}" may not create this: the token allows ${max} ${limit} that match ${pattern} (token limit ${limit})`,
+  },
   TOO_MANY_REVOKED: {
     retry: 'never',
     text: (max: number) =>

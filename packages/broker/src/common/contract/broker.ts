@@ -323,12 +323,24 @@ export interface Directory {
   tenant(name: string): Promise<TenantInfo | undefined>;
   createTenant(name: string, info: TenantInfo): Promise<void>;
   updateTenant(name: string, info: TenantInfo): Promise<void>;
+  /** By compare-and-set. */
+  updateIssuers(tenant: string, change: (issuers: Issuers) => Issuers): Promise<void>;
   /** `DIRECTORY_TENANT_NOT_EMPTY`. */
   deleteTenant(name: string): Promise<void>;
   /** `tenant/namespace`, sorted; `DIRECTORY_TENANT_NOT_FOUND`. */
   namespaces(tenant: string): Promise<string[]>;
   /** Pulsar's Policies object (2.5.3) as stored, or undefined. */
   namespace(namespaceName: string): Promise<Record<string, unknown> | undefined>;
+  /** Adds the grants that are stored apart from these policies: at least those on `topic`, or all. */
+  withTopicGrants(namespaceName: string, policies: Record<string, unknown>, topic?: string): Promise<Record<string, unknown>>;
+  /** The reverse of {@link withTopicGrants}: stores many grants apart, and returns the record for the namespace. */
+  storablePolicies(namespaceName: string, policies: Record<string, unknown>): Promise<Record<string, unknown>>;
+  /** Changes the grants on each item's topic, by compare-and-set. `change` returns nothing to leave them. */
+  updateTopicGrants<T extends { readonly topic: string }>(
+    namespaceName: string,
+    items: readonly T[],
+    change: (policies: Readonly<Record<string, unknown>>, item: T) => Readonly<Record<string, unknown>> | undefined,
+  ): Promise<void>;
   /** With `inheritsGroup`, it joins a resource group if all namespaces of its tenant are in one, or the last one was. */
   createNamespace(namespaceName: string, policies: Record<string, unknown>, options?: { inheritsGroup: boolean }): Promise<void>;
   /** By compare-and-set: `change` may run more than once. What is undefined goes. `DIRECTORY_NAMESPACE_NOT_FOUND`. */
@@ -340,7 +352,12 @@ export interface Directory {
 export interface TenantInfo {
   adminRoles: readonly string[];
   allowedClusters: readonly string[];
+  /** Changed only by {@link Directory.updateIssuers}. */
+  issuers?: Issuers;
 }
+
+/** The public keys (PEM) that sign a tenant's user tokens, by name. Persisted. */
+export type Issuers = Readonly<Record<string, string>>;
 
 /** What every HTTP request and WebSocket to another broker adds to its options; nothing where connections are plain. */
 export interface ToBrokers {

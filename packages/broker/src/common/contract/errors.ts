@@ -20,6 +20,7 @@ export const topicErrors = defineErrors('TOPIC', {
     retry: 'never',
     text: (topic: string) => `Encryption is required in ${topic}: connect with encryptionKeys and encrypt every message (policy encryptionRequired)`,
   },
+  FILTER_INVALID: { retry: 'never', text: (cause: string) => `Invalid filter: ${cause}` },
   CONSUMER_BUSY: { retry: 'later', text: (detail: string) => detail },
   QUOTA_EXCEEDED: {
     retry: 'later',

@@ -1,6 +1,7 @@
 import type { Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import type { Audit } from './audit.js';
+import type { User } from './users.js';
 
 /** What a client shows to say who it is. */
 export interface Credentials {
@@ -18,6 +19,12 @@ export interface Credentials {
 export interface Identity {
   /** Undefined: nobody has to say it, or a broker asks for itself. */
   readonly role: string | undefined;
+  /** All roles of a token that lists several, if each of them counts. */
+  readonly roles?: readonly string[];
+  /** Set if the token carries its own permissions. Nothing that is granted to the role counts then. */
+  readonly user?: User;
+  /** Set if an issuer of a tenant has signed the token. */
+  readonly issuer?: { readonly tenant: string; readonly name: string; readonly publicKey: string };
   /** One of the cluster's own brokers. */
   readonly isBroker?: boolean;
   /** Shown by a certificate, which says nothing on the next connection. */
@@ -35,6 +42,10 @@ export interface Target {
   readonly namespaceName?: string | undefined;
   readonly topic?: TopicName | undefined;
   readonly subscription?: string | undefined;
+  /** The request finds, publishes or receives messages as a client does, and shows nothing of other clients. */
+  readonly isClientUse?: boolean | undefined;
+  /** It reads alone, through a non-durable subscription that has a reader's name. */
+  readonly isReader?: boolean | undefined;
 }
 
 /** Everybody who comes in passes here, whatever the protocol: first {@link identify}, then {@link check}. */
@@ -47,6 +58,10 @@ export interface Gate {
   watch(identity: Identity, ended: (why: string) => void): Watch;
   /** Calls `lost` when an identity no longer passes a rule that it has passed, for example after a grant is revoked. */
   watchPermission(rule: Rule, identity: Identity, target: Target, lost: (why: string) => void): Watch;
+  /** Counts a connection or session of a user until it is stopped. `AUTH_USER_BUSY`. */
+  occupy(identity: Identity, kind: 'connections' | 'sessions'): Watch;
+  /** The setting `authorizationAllowWildcardsMatching`. */
+  readonly allowsWildcards?: boolean;
   /** A token for a call to another broker, for this broker itself or a client that it knows; undefined where nobody asks for one. */
   brokerToken(client?: Identity): Promise<string | undefined>;
   /** Whether another broker made this token. Where nobody asks for one, whoever says to be a broker is believed. */

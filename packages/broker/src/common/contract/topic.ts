@@ -5,11 +5,14 @@ import type { MigrationTarget } from './cluster-migration.js';
 import type { TopicDeadLetters } from './dead-letters.js';
 import type { SubscriptionExplanation, TopicExplanation } from './explanation.js';
 import type { TopicStats } from './topic-stats.js';
+import type { User } from './users.js';
 
 /** Who asks: part of every call that a client causes. */
 export interface Caller {
   /** Undefined where nobody has to say who they are. */
   readonly role: string | undefined;
+  /** Set if the caller's token carries its own permissions. */
+  readonly user?: User | undefined;
   /** `/10.0.0.1:5000`, as statistics show it. */
   readonly address: string;
   /** Undefined for the broker's own work. */
@@ -286,6 +289,8 @@ export interface TopicProducer {
   withdraw(unansweredCount: number): boolean;
   /** The largest payload that the topic accepts now. */
   readonly payloadBytesMax: number;
+  /** Set if a batch has to be smaller than that. */
+  readonly batchBytesMax?: number | undefined;
   /** For how long a message may be delayed. */
   readonly delayMaxMs: number;
   /** Frees the name at once. Publishes under way are still stored but no longer answered. */
@@ -326,6 +331,8 @@ export interface SubscribeOptions extends SessionOrigin {
   entryBuckets?: readonly KeyRange[] | undefined;
   /** Key_Shared: a key moves to another consumer without waiting for acknowledgements. All consumers must agree. */
   allowsOutOfOrder?: boolean | undefined;
+  /** Replaces the subscription's filter; empty: removes it. `TOPIC_CONSUMER_BUSY` if connected consumers have another. */
+  filter?: string | undefined;
   negativeAckDelayMs: number;
   /** Each time a message is given back its delay doubles, up to this. */
   negativeAckDelayMaxMs?: number | undefined;
@@ -392,6 +399,8 @@ export interface ReadEntry {
 
 export interface Delivery extends ReadEntry {
   readonly redeliveryCount: number;
+  /** Set if many consumers get this entry: a front end keeps here what it has encoded for the first of them. */
+  readonly encodings?: string[] | undefined;
   /** How many messages the entry brings. */
   readonly messagesCount: number;
   /** The indexes of a batch that are not part of this delivery: acknowledged, or delivered separately. */

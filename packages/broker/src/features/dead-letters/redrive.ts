@@ -207,7 +207,10 @@ export class Redrive {
     const target = originTopicOf(letter.message);
     if (target !== undefined && (job.request.mayLeaveTenant || target.tenant === this.#parts.name.tenant))
       return positions.map((position) => ({ position, target }));
-    const cause = target === undefined ? 'has no valid REAL_TOPIC property' : 'comes from another tenant, so only a superuser can redrive it';
+    const cause =
+      target === undefined
+        ? 'has no valid REAL_TOPIC property'
+        : `names the topic ${target.full} of another tenant: a superuser can redrive it with allowOtherTenants`;
     skip(job, refText(letter.position), cause);
     return [];
   }

@@ -1,4 +1,4 @@
-import { decodeMessage, type Position, protoErrors, type StoredMessage } from '@daybook/proto';
+import type { Position, StoredMessage } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
 import { backoffMs } from '@daybook/runtime/internal';
 import { callerIn, idList } from '../../common/contract/call-forms.js';
@@ -18,6 +18,7 @@ import type {
 } from '../../common/contract/topic.js';
 import { Traffic } from '../../common/contract/traffic.js';
 import type { Cursor, StoredEntry } from '../../storage/managed-ledger-api.js';
+import { DecodedEntry, messageIn } from './decoded-entry.js';
 import type { Handout } from './pending-acks.js';
 import { Permits } from './permits.js';
 
@@ -67,19 +68,14 @@ export class EntryDelivery implements Delivery {
     this.entry = entry;
   }
 
+  get encodings(): string[] | undefined {
+    return this.entry instanceof DecodedEntry ? this.entry.encodings : undefined;
+  }
+
   get message(): StoredMessage | undefined {
-    if (!this.#isDecoded) this.#message = decoded(this.entry.payload);
+    if (!this.#isDecoded) this.#message = messageIn(this.entry);
     this.#isDecoded = true;
     return this.#message;
-  }
-}
-
-function decoded(payload: Buffer): StoredMessage | undefined {
-  try {
-    return decodeMessage(payload);
-  } catch (error) {
-    if (protoErrors.MESSAGE_MALFORMED.is(error)) return undefined;
-    throw error;
   }
 }
 

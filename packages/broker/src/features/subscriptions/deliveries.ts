@@ -11,7 +11,7 @@ import { type Consumer, EntryDelivery } from './consumer.js';
 import { DeadLetters } from './dead-letters.js';
 import type { Settlement } from './settlement.js';
 import { indexesExcept, splitMessagesMax } from './split-batches.js';
-import { subscriptionIdKey } from './subscription-id.js';
+import { subscriptionIdKey, userMark } from './subscription-id.js';
 import type { SubscriptionParts } from './subscription-parts.js';
 
 const orderedTrackedMax = 200_000;
@@ -36,7 +36,8 @@ export class Deliveries {
     this.#settlement = settlement;
     // The previous owner may have had dead letters in flight. Consumers must not get those.
     const { properties } = parts.cursor;
-    if (properties.size > Number(properties.has(subscriptionIdKey))) for (const position of this.#deadLetters().positions) books.leave(position);
+    if (properties.size > Number(properties.has(subscriptionIdKey)) + Number(properties.has(userMark)))
+      for (const position of this.#deadLetters().positions) books.leave(position);
   }
 
   /**

@@ -1,12 +1,15 @@
 import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
+import type { UndeliverableReport } from '../../common/contract/topic.js';
 import { countDelivered, type Traffic } from '../../common/contract/traffic.js';
+import type { MessageFilter, Term } from '../../common/filters/message-filter.js';
 import type { StoredEntry } from '../../storage/managed-ledger-api.js';
 import { justBefore, positionText } from '../../storage/managed-ledger-api.js';
 import { isHeld, isPassed, lastStable } from '../../storage/visibility.js';
 import type { Books } from './books.js';
 import { CompactedReads } from './compacted-reads.js';
 import { type Consumer, EntryDelivery } from './consumer.js';
+import { DecodedEntry } from './decoded-entry.js';
 import { DelayedDelivery } from './delayed-delivery.js';
 import type { Deliveries } from './deliveries.js';
 import type { Dispatcher } from './dispatcher.js';
@@ -15,15 +18,25 @@ import { EntryReader } from './entry-reader.js';
 import { isInKeyRanges } from './key-shared.js';
 import type { RedeliveryRun } from './ready-messages.js';
 import { missingOf } from './redelivery.js';
+import { ScreenedEntry, screen, verdictOn } from './screening.js';
 import type { Settlement } from './settlement.js';
 import { splitMessagesMax } from './split-batches.js';
-import type { SubscriptionParts } from './subscription-parts.js';
+import { type SubscriptionParts, workOf } from './subscription-parts.js';
+import type { Follower, TailReader } from './tail-feed.js';
 import { Throttle } from './throttle.js';
 import { leaveView } from './view-position.js';
 
 const attemptsBeforeWarning = 4;
 /** How long the next active consumer waits for what the former one holds; then it gets that, too. */
 const handoverMaxMs = 1000;
+/** Entries that a filter rejects need no room. */
+const filteredReadMin = 100;
+const unreadable = 'a filter cannot be applied to an encrypted or corrupt batch';
+
+export interface LoopOwner {
+  readonly traffic: Traffic;
+  reportUndeliverable(report: UndeliverableReport): void;
+}
 
 /**
  * Reads a subscription's entries and assigns them to its consumers: redeliveries first, then new entries.
@@ -31,13 +44,13 @@ const handoverMaxMs = 1000;
  * It reads only what consumers have room for, one read at a time. An entry that finds no room is dropped and read again
  * later, so there is no hidden queue. Nothing runs while nothing is due.
  */
-export class DispatchLoop {
+export class DispatchLoop implements TailReader {
   readonly throttle: Throttle;
   readonly #parts: SubscriptionParts;
   readonly #books: Books;
   readonly #deliveries: Deliveries;
   readonly #settlement: Settlement;
-  readonly #traffic: Traffic;
+  readonly #owner: LoopOwner;
   readonly delayed: DelayedDelivery;
   /** Up to here what is read may be in the books already. */
   #readUpTo: Position;
@@ -48,16 +61,18 @@ export class DispatchLoop {
   #handover: { readonly from: Consumer; readonly dueMs: number } | undefined;
   /** The consumer that the read position was set for. */
   #served: Consumer | undefined;
+  #filter: MessageFilter | undefined;
+  #follower: Follower | undefined;
   #missedCount = 0;
   #isWakeScheduled = false;
   #isClosed = false;
 
-  constructor(parts: SubscriptionParts, books: Books, deliveries: Deliveries, settlement: Settlement, traffic: Traffic) {
+  constructor(parts: SubscriptionParts, books: Books, deliveries: Deliveries, settlement: Settlement, owner: LoopOwner) {
     this.#parts = parts;
     this.#books = books;
     this.#deliveries = deliveries;
     this.#settlement = settlement;
-    this.#traffic = traffic;
+    this.#owner = owner;
     this.#readUpTo = [parts.cursor.markDelete, ...(this.#deliveries.deadLetters?.positions ?? [])].sort(comparePositions).at(-1) as Position;
     this.throttle = new Throttle(parts.clock);
     this.delayed = new DelayedDelivery({
@@ -76,6 +91,7 @@ export class DispatchLoop {
       isAcknowledged: (position) => isPassed(parts.log, parts.cursor, position),
       memory: parts.memory,
       received: (entries, run) => this.#received(entries, run),
+      follow: (after) => this.#follow(after),
       wake: () => this.wake(),
       missed: (count) => this.#missed(count),
       failed: () => this.#readFailed(),
@@ -91,7 +107,59 @@ export class DispatchLoop {
   get hasWork(): boolean {
     const { log } = this.#parts;
     if (this.throttle.untilMs !== undefined || this.reader.retryAtMs !== undefined) return false;
-    return this.#books.redelivery.readyCount > 0 || this.delayed.isDue || comparePositions(this.reader.position, lastStable(log)) < 0;
+    return (
+      this.#books.redelivery.readyCount > 0 ||
+      this.delayed.isDue ||
+      (!this.reader.isFollowing && comparePositions(this.reader.position, lastStable(log)) < 0)
+    );
+  }
+
+  get filter(): MessageFilter | undefined {
+    return this.#filter;
+  }
+
+  /** Everything unacknowledged is judged again. */
+  set filter(filter: MessageFilter | undefined) {
+    this.#filter = filter;
+    this.reader.prepare = filter && ((entries) => screen(workOf(this.#parts), filter, entries, true));
+    this.delayed.clear();
+    this.rewind();
+  }
+
+  /** @internal For the feed, as are the four below. */
+  get terms(): readonly Term[] | undefined {
+    return this.#filter?.terms;
+  }
+
+  get isDurable(): boolean {
+    return this.#parts.cursor.isDurable;
+  }
+
+  skip(after: Position, upTo: Position, ordinal: number): void {
+    this.#settlement.passRange(after, upTo);
+    this.reader.skipTo(upTo, ordinal);
+  }
+
+  take(entries: readonly DecodedEntry[]): boolean {
+    const { reader } = this;
+    const filter = this.#filter;
+    if (!reader.canRead || this.#books.redelivery.readyCount > 0) return false;
+    if (filter !== undefined && entries.some(({ message }) => message?.metadata.messagesInBatch !== undefined)) return false;
+    const count = Math.min(this.#roomCount(), this.#deliveries.newEntriesMax);
+    if (count > 0) reader.receiveNew(count < entries.length ? entries.slice(0, count) : entries);
+    return reader.position === entries.at(-1)?.position;
+  }
+
+  dropped(): void {
+    this.reader.stopWaiting();
+    this.wake();
+  }
+
+  #follow(after: Position): { stop(): void } | undefined {
+    const { host } = this.#parts;
+    const follower = host.hasFanOut || this.#filter !== undefined ? host.feed.follow(this, after) : undefined;
+    this.#follower = follower;
+    return follower && { stop: () => host.feed.leave(follower) };
   }
 
   wake(): void {
@@ -215,11 +283,11 @@ export class DispatchLoop {
   /** Starts the next read if there is room for what it brings: given-back messages first, then new ones. */
   #step(): void {
     if (this.#isClosed || !this.reader.canRead) return;
+    if (this.#follower !== undefined && this.reader.isFollowing && !this.#parts.host.feed.isUsable) this.#parts.host.feed.drop(this.#follower);
     this.followActiveConsumer();
     if (this.#parts.log.terminatedAt !== undefined && this.#parts.cursor.backlog === 0 && !this.isInView)
       for (const { session } of this.#consumers) session.reachedEnd?.();
-    const { messagesPerEntry } = this.#deliveries;
-    const roomCount = Math.ceil(this.#allow(this.#dispatcher?.countRoom(this.reader.entriesMax * messagesPerEntry) ?? 0) / messagesPerEntry);
+    const roomCount = this.#roomCount();
     if (roomCount === 0) return;
     if (this.delayed.nextDueMs !== undefined) {
       this.delayed.release(this.#books.redelivery.readyCount);
@@ -230,8 +298,19 @@ export class DispatchLoop {
       this.reader.readRun(run);
       return;
     }
-    const newCount = Math.min(roomCount, this.#deliveries.newEntriesMax);
+    const newCount = Math.min(this.#isSparse ? Math.max(roomCount, filteredReadMin) : roomCount, this.#deliveries.newEntriesMax);
     if (newCount > 0) this.reader.readNew(newCount);
+  }
+
+  /** A rate limit counts on reads that bring no more than was asked for. */
+  get #isSparse(): boolean {
+    return this.#filter !== undefined && this.throttle.rates.length === 0;
+  }
+
+  /** In entries. */
+  #roomCount(): number {
+    const { messagesPerEntry } = this.#deliveries;
+    return Math.ceil(this.#allow(this.#dispatcher?.countRoom(this.reader.entriesMax * messagesPerEntry) ?? 0) / messagesPerEntry);
   }
 
   /** Of so many messages that consumers have room for, how many the rates let go out now. */
@@ -265,7 +344,7 @@ export class DispatchLoop {
     for (const entry of entries) {
       if (isHeld(this.#parts.log, entry.position) || this.#deliveries.splitCount >= splitMessagesMax) break;
       const isKnown = isSecondTime && this.#books.has(entry.position);
-      if (!isKnown && !isPassed(this.#parts.log, this.#parts.cursor, entry.position)) {
+      if (!isKnown && !isPassed(this.#parts.log, this.#parts.cursor, entry.position) && this.#passesFilter(entry)) {
         const delivery = new EntryDelivery(entry);
         if (!this.#isDelayed(delivery, this.reader.position)) {
           const consumer = this.#consumerFor(delivery);
@@ -291,7 +370,7 @@ export class DispatchLoop {
     for (const entry of entries) {
       if (this.#deliveries.splitCount >= splitMessagesMax) return;
       if (!this.#books.redelivery.isReady(entry.position)) continue;
-      if (this.#parts.cursor.isAcknowledged(entry.position)) {
+      if (this.#parts.cursor.isAcknowledged(entry.position) || !this.#passesFilter(entry)) {
         this.#books.forget(entry.position);
         continue;
       }
@@ -307,6 +386,17 @@ export class DispatchLoop {
       this.#books.redelivery.take(entry.position);
       this.#give(consumer, delivery, touched);
     }
+  }
+
+  /** Acknowledges what does not match. An entry that cannot be judged stays in a durable backlog. */
+  #passesFilter(entry: StoredEntry): boolean {
+    if (this.#filter === undefined) return true;
+    const { cursor } = this.#parts;
+    const decoded = entry instanceof DecodedEntry ? entry : new DecodedEntry(entry);
+    const verdict = entry instanceof ScreenedEntry ? entry.verdict : (verdictOn(this.#filter, decoded) ?? 'unreadable');
+    if (verdict === 'unreadable') this.#owner.reportUndeliverable({ positions: [entry.position], cause: unreadable, isSkipped: !cursor.isDurable });
+    this.#settlement.pass(decoded, verdict === 'unreadable' && !cursor.isDurable ? 'none' : verdict);
+    return verdict !== 'unreadable' && verdict !== 'none' && !cursor.isAcknowledged(entry.position);
   }
 
   #consumerFor(delivery: EntryDelivery): Consumer | 'later' | undefined {
@@ -339,14 +429,14 @@ export class DispatchLoop {
   #flush(touched: readonly Consumer[]): void {
     for (const consumer of touched) {
       if (consumer.turn !== undefined) {
-        countDelivered(consumer.turn.deliveries, this.#parts.clock, [consumer.traffic, this.#traffic]);
+        countDelivered(consumer.turn.deliveries, this.#parts.clock, [consumer.traffic, this.#owner.traffic]);
         this.throttle.took(consumer.turn.deliveries);
       }
       consumer.flush();
     }
     this.arm();
     // Through the event loop, so that a long backlog does not keep everybody else waiting.
-    this.wake();
+    if (!this.reader.isFollowing || this.#books.redelivery.readyCount > 0) this.wake();
   }
 
   #nextDueMs(): number | undefined {

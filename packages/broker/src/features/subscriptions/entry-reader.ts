@@ -28,6 +28,15 @@ interface Read {
   readonly isEstimated: boolean;
 }
 
+interface ReadResult {
+  readonly entries: readonly StoredEntry[];
+  readonly isFromView: boolean;
+}
+
+function resultOf(result: StoredEntry[] | ReadResult): ReadResult {
+  return Array.isArray(result) ? { entries: result, isFromView: false } : result;
+}
+
 /** Why nothing can be read. */
 export interface ReadFailure {
   readonly error: Error;
@@ -48,6 +57,8 @@ export interface EntryReaderParts {
   memory: MemoryAccount;
   /** New entries, or those of a run that was asked for. */
   received(entries: readonly StoredEntry[], run: RedeliveryRun | undefined): void;
+  /** Joins the topic's feed, unless the reader has to wait for appends by itself. */
+  follow?(after: Position): { stop(): void } | undefined;
   /** There may be something to read now. */
   wake(): void;
   /** So many entries were removed from the log before they were read. */
@@ -62,6 +73,8 @@ export class EntryReader {
   position: Position;
   /** Set while the active consumer reads compacted. */
   compacted: CompactedReads | undefined;
+  /** Turns what was read into what is received: at least its first entry. {@link moveTo} has to follow a change. */
+  prepare: ((entries: readonly StoredEntry[]) => Promise<readonly StoredEntry[]>) | undefined;
   readonly #parts: EntryReaderParts;
   /** That of {@link position}, from when its entry was there for certain. */
   #ordinal: number;
@@ -71,6 +84,7 @@ export class EntryReader {
   /** How often the position was set from outside: what was asked for before that is no longer wanted. */
   #movesCount = 0;
   #appendWatch: { stop(): void } | undefined;
+  #following: { stop(): void } | undefined;
   #memoryWaiter: BudgetWaiter | undefined;
   #isWaitingForMemory = false;
   /** The size of the next entry, after a read that was discarded for lack of memory. */
@@ -99,7 +113,12 @@ export class EntryReader {
   }
 
   get isWaitingForAppend(): boolean {
-    return this.#appendWatch !== undefined;
+    return this.#appendWatch !== undefined || this.isFollowing;
+  }
+
+  /** New entries come from the feed. {@link position} lags behind those that do not concern the subscription. */
+  get isFollowing(): boolean {
+    return this.#following !== undefined;
   }
 
   /** Of the last read; undefined once one succeeded. */
@@ -134,6 +153,7 @@ export class EntryReader {
 
   /** Reads up to `roomCount` new entries, or waits for the next append and then wakes. Only when {@link canRead}. */
   readNew(roomCount: number): void {
+    if (this.isFollowing) return;
     if (this.compacted?.covers(this.position)) this.#read(this.position, Math.min(roomCount, this.#entriesMax), undefined);
     else if (!this.#passAcknowledged()) this.#parts.wake();
     else if (comparePositions(this.position, this.#parts.log.lastConfirmed) >= 0) this.#watchAppends(this.position);
@@ -151,8 +171,19 @@ export class EntryReader {
     this.#nextEntryBytes = undefined;
     this.position = position;
     this.#ordinal = this.#parts.log.ordinal(position);
+    this.stopWaiting();
+  }
+
+  /** For the feed, as is {@link receiveNew}. */
+  skipTo(position: Position, ordinal: number): void {
+    this.position = position;
+    this.#ordinal = ordinal;
+  }
+
+  stopWaiting(): void {
     this.#appendWatch?.stop();
-    this.#appendWatch = undefined;
+    this.#following?.stop();
+    this.#appendWatch = this.#following = undefined;
   }
 
   /** The time of a retry has come. */
@@ -164,8 +195,7 @@ export class EntryReader {
   close(): void {
     this.#isClosed = true;
     this.#memoryWaiter?.cancel();
-    this.#appendWatch?.stop();
-    this.#appendWatch = undefined;
+    this.stopWaiting();
   }
 
   /** False when there may be more of them. */
@@ -213,18 +243,25 @@ export class EntryReader {
     const { log, memory } = this.#parts;
     const confirmed = log.lastConfirmed;
     const reading = this.compacted?.read(after, limits, run !== undefined) ?? log.read(after, limits);
-    reading
+    const { prepare } = this;
+    const prepared = async (result: Awaited<typeof reading>): Promise<ReadResult> => {
+      const { entries, isFromView } = resultOf(result);
+      return { entries: (await prepare?.(entries)) ?? entries, isFromView };
+    };
+    (prepare === undefined ? reading : reading.then(prepared))
       .then(
         (result) => {
-          const { entries, isFromView } = Array.isArray(result) ? { entries: result, isFromView: false } : result;
+          const { entries, isFromView } = resultOf(result);
           this.#reading = 'nothing';
           if (this.#isClosed) return;
           this.#failure = undefined;
           if (movesCount !== this.#movesCount) this.#parts.wake();
           else if (isEstimated && !this.#hasMemoryFor(entries, bytesTaken)) this.#discard(entries);
           else if (run === undefined && entries.length === 0 && !isFromView) this.#watchAppends(confirmed);
-          else if (run === undefined) this.#receivedNew(entries, isFromView);
+          else if (run === undefined) this.receiveNew(entries, isFromView);
           else this.#parts.received(entries, run);
+          // What became ready during the read of a run has not been looked at.
+          if (this.isFollowing) this.#parts.wake();
           this.#grow(entries.length);
         },
         (error: unknown) => this.#failed(error instanceof Error ? error : new Error(String(error)), log.next(after)),
@@ -245,7 +282,7 @@ export class EntryReader {
     this.#parts.wake();
   }
 
-  #receivedNew(entries: readonly StoredEntry[], isFromView: boolean): void {
+  receiveNew(entries: readonly StoredEntry[], isFromView = false): void {
     const { log, received, missed } = this.#parts;
     const missedCount = isFromView ? 0 : log.ordinal((entries[0] as StoredEntry).position) - 1 - this.#ordinal;
     if (missedCount > 0) missed(missedCount);
@@ -271,6 +308,8 @@ export class EntryReader {
   #watchAppends(after: Position): void {
     this.#entriesMax = this.#parts.entriesMax;
     if (this.#appendWatch !== undefined) return;
+    if (this.compacted === undefined) this.#following = this.#parts.follow?.(after);
+    if (this.isFollowing) return;
     let isDone = false;
     const watch = this.#parts.log.onAppended(after, () => {
       isDone = true;

@@ -7,6 +7,8 @@ import type { Cursor } from '../../storage/managed-ledger-api.js';
 import { deadLetterCursor, justBefore } from '../../storage/managed-ledger-api.js';
 import type { Books } from './books.js';
 import { EntryDelivery } from './consumer.js';
+import type { DecodedEntry } from './decoded-entry.js';
+import type { Verdict } from './screening.js';
 import type { SubscriptionParts } from './subscription-parts.js';
 
 export interface SettlementOwner {
@@ -56,6 +58,22 @@ export class Settlement {
     return id.batchIndexes === undefined
       ? count
       : count + this.#settlePart(id, { firstCount: id.batchIndexes.reduce((last, index) => Math.max(last, index), -1) + 1 });
+  }
+
+  /** Acknowledges what a filter rejects of an entry. Nobody has handled that, so it releases no dead letter. */
+  pass({ position, message }: DecodedEntry, verdict: Verdict): void {
+    const { cursor } = this.#parts;
+    if (verdict === 'all' || verdict === 'unreadable') return;
+    if (verdict === 'none') cursor.acknowledge(position);
+    else cursor.acknowledgePart(position, verdict, message?.metadata.messagesInBatch ?? 0);
+    if (!cursor.isAcknowledged(position)) return;
+    this.#books.forget(position);
+    this.#owner.settled();
+  }
+
+  /** The same for the entries in (after, upTo], which the subscription has not read. */
+  passRange(after: Position, upTo: Position): void {
+    this.#parts.cursor.acknowledgeUnread(after, upTo);
   }
 
   /** Acknowledges the first `count` unacknowledged entries or messages. Skipping entries needs no reads, so it passes damaged ones. */

@@ -15,3 +15,6 @@ export function subscriptionIdOf({ properties }: Pick<Cursor, 'properties'>): nu
 export function withNewSubscriptionId(properties: Cursor['properties'], random: Random): Cursor['properties'] {
   return new Map(properties).set(subscriptionIdKey, BigInt(random.u32() + 1));
 }
+
+/** The cursor property of a subscription that a user token has created. Its user is often offline. Persisted. */
+export const userMark = 'daybook.user';

@@ -1,12 +1,15 @@
 import type { Position } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
+import type { OneAtATime } from '@daybook/runtime/internal';
 import type { TopicLimits } from '../../cluster/policies/topic-limits.js';
 import type { DeadLetterPublisher } from '../../common/contract/dead-letters.js';
 import type { MemoryAccount } from '../../common/contract/fair-budget.js';
 import type { InitialPosition, SeekTarget } from '../../common/contract/topic.js';
 import type { TransactionId } from '../../common/contract/transactions.js';
+import type { Work } from '../../common/contract/work.js';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
 import type { CompactedView } from './compacted-view.js';
+import type { TailFeed } from './tail-feed.js';
 
 export interface DispatchLimits {
   /** Entries of a first read; a backlog raises it tenfold. */
@@ -32,6 +35,11 @@ export interface SubscriptionHost {
   readonly compactedView?: CompactedView | undefined;
   /** Undefined until a transaction uses the topic. */
   readonly transactions?: OpenTransactions | undefined;
+  readonly feed: TailFeed;
+  /** The subscriptions are so many that they should wait in the feed. */
+  readonly hasFanOut: boolean;
+  /** Lets one filtered subscription at a time read in the background. */
+  readonly sweeps: OneAtATime;
   /** A transient subscription lost its last consumer. */
   abandoned(name: string): void;
 }
@@ -51,6 +59,10 @@ export interface SubscriptionParts {
   memory: MemoryAccount;
   host: SubscriptionHost;
   letterbox: DeadLetterPublisher;
+}
+
+export function workOf({ clock, memory }: SubscriptionParts): Work {
+  return { clock, owner: memory.tenant };
 }
 
 export interface OpenTransactions {

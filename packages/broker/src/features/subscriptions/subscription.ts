@@ -12,6 +12,7 @@ import type {
   UndeliverableReport,
 } from '../../common/contract/topic.js';
 import { countAcknowledged, RateWindow, Traffic } from '../../common/contract/traffic.js';
+import type { MessageFilter } from '../../common/filters/message-filter.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 import { justBefore, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } from '../../storage/managed-ledger-api.js';
 import { isHeld } from '../../storage/visibility.js';
@@ -24,6 +25,7 @@ import type { Dispatcher } from './dispatcher.js';
 import { newDispatcher } from './dispatchers.js';
 import type { EntryReader } from './entry-reader.js';
 import { explain, type Obstacle } from './explain.js';
+import { FilterSweep } from './filter-sweep.js';
 import { ReplicationRole } from './replication-role.js';
 import { SeekTargets } from './seek-targets.js';
 import { Settlement } from './settlement.js';
@@ -63,6 +65,7 @@ export class Subscription implements ConsumerOwner {
   #isClosed = false;
   #replicationRole: ReplicationRole | undefined;
   #seekTargets: SeekTargets | undefined;
+  #sweep: FilterSweep | undefined;
 
   constructor(parts: SubscriptionParts) {
     this.name = parts.name;
@@ -73,7 +76,7 @@ export class Subscription implements ConsumerOwner {
     this.#deliveries = new Deliveries(parts, this.#books, this.settlement);
 
     this.#unusedSinceMs = parts.clock.monoMs();
-    this.#loop = new DispatchLoop(parts, this.#books, this.#deliveries, this.settlement, this.traffic);
+    this.#loop = new DispatchLoop(parts, this.#books, this.#deliveries, this.settlement, this);
     this.throttle = this.#loop.throttle;
   }
 
@@ -142,6 +145,23 @@ export class Subscription implements ConsumerOwner {
 
   get reader(): Pick<EntryReader, 'position' | 'isReading' | 'isReadingAgain' | 'isWaitingForAppend'> {
     return this.#loop.reader;
+  }
+
+  get filter(): MessageFilter | undefined {
+    return this.#loop.filter;
+  }
+
+  /** Connected consumers attach again, so that the filters of their tokens still apply. `sweptUpTo`: the filter has been applied that far. */
+  setFilter(filter: MessageFilter | undefined, sweptUpTo = this.cursor.markDelete): void {
+    if (this.#isClosed || filter?.text === this.filter?.text) return;
+    this.#loop.filter = filter;
+    this.#sweepFrom(sweptUpTo);
+    for (const consumer of [...this.consumers]) consumer.end('unloaded');
+  }
+
+  #sweepFrom(start: Position): void {
+    this.#sweep?.close();
+    this.#sweep = this.filter && this.cursor.isDurable ? new FilterSweep(this.#parts, this.filter, this.settlement, start) : undefined;
   }
 
   /** Takes a place; what blocks it from others is free again the moment its consumer closes. `TOPIC_CONSUMER_BUSY`. */
@@ -296,6 +316,7 @@ export class Subscription implements ConsumerOwner {
     const isDurable = move(this.cursor);
     this.replicationRole.rewound(from);
     this.#loop.rewind();
+    this.#sweepFrom(this.cursor.markDelete);
     this.#loop.reader.retry(Number.POSITIVE_INFINITY);
     for (const { session, heldCount } of sessions) session.repositioned?.(start, heldCount);
     await isDurable;
@@ -491,6 +512,7 @@ export class Subscription implements ConsumerOwner {
   #shutDown(): void {
     this.#isClosed = true;
     this.#loop.close();
+    this.#sweep?.close();
     this.#trimmedAcks?.clear();
     this.#deliveries.deadLetters?.close();
   }

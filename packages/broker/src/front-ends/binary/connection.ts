@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { isDeepStrictEqual } from 'node:util';
 import type { Watch } from '@daybook/metadata';
 import type { Command, CommandType, PulsarFrame } from '@daybook/proto';
 import { decodePulsarFrame, encodePulsarFrame, messageMetadataBytesMax, protoErrors } from '@daybook/proto';
@@ -80,6 +81,7 @@ export class Connection implements Peer, FrameHandler {
   #relay: Relay | undefined;
   #challenge: Command<'AUTH_CHALLENGE'> | undefined;
   #credentialsWatch: Watch | undefined;
+  #slot: Watch | undefined;
   #silentTicks = 0;
   #probe: AbortController | undefined;
   /** One for each PING without a PONG yet, oldest first. Clients answer in order. */
@@ -208,7 +210,12 @@ export class Connection implements Peer, FrameHandler {
     if (protocolVersion < protocolVersionMin)
       throw new Rejection('UnsupportedVersionError', `Protocol version ${protocolVersionMin} or later is required`);
     const identity = await this.#identify(command);
-    this.caller = { ...client, role: identity.role, clientVersion: command.clientVersion.slice(0, 200).replace(/[^ -~]/g, '?') };
+    this.caller = {
+      ...client,
+      role: identity.role,
+      ...(identity.user && { user: identity.user }),
+      clientVersion: command.clientVersion.slice(0, 200).replace(/[^ -~]/g, '?'),
+    };
     // Ignoring these fields would give the client all permissions of the proxy.
     if ((command.originalPrincipal || command.originalAuthData) && identity.role !== undefined)
       throw new Rejection('AuthorizationError', 'Proxy roles are not supported: connect to a broker');
@@ -219,6 +226,7 @@ export class Connection implements Peer, FrameHandler {
       this.#relay = relay(socket, this.socket.detach(), onward, this.parts.clock);
       return;
     }
+    this.#slot = broker.gate.occupy(identity, 'connections');
     this.#state = 'connected';
     this.protocolVersion = protocolVersion;
     this.expectsSourcePositions = command.featureFlags?.supportsReplDedupByLidAndEid === true;
@@ -246,7 +254,10 @@ export class Connection implements Peer, FrameHandler {
   async #refresh({ response = {} }: Command<'AUTH_RESPONSE'>): Promise<void> {
     const identity = await this.#identify(response);
     if (identity.role !== this.identity.role) throw authErrors.REFUSED('the new credentials belong to another role');
-    if (this.#state === 'connected') this.#adopt(identity);
+    if (this.#state !== 'connected') return;
+    // The client reconnects, and each of its producers and consumers is checked again.
+    if (!isDeepStrictEqual([identity.user, identity.roles], [this.identity.user, this.identity.roles])) this.disconnect();
+    this.#adopt(identity);
   }
 
   #adopt(identity: Identity): void {
@@ -282,6 +293,7 @@ export class Connection implements Peer, FrameHandler {
     this.#probe?.abort();
     for (const answered of this.#pings.splice(0)) answered?.abort();
     this.#credentialsWatch?.stop();
+    this.#slot?.stop();
     this.#requests.close();
   }
 }

@@ -17,7 +17,9 @@ import type {
 } from '../../common/contract/topic.js';
 import type { TransactionId } from '../../common/contract/transactions.js';
 import { transactionErrors } from '../../common/contract/transactions.js';
+import { refuseUser } from '../../common/contract/users.js';
 import { allOf } from '../../common/contract/watches.js';
+import { filterProperty } from '../../common/filters/message-filter.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
 import type { ConnectionUse } from '../shared/client-connections.js';
 import { AccumulatedAcks } from './accumulated-acks.js';
@@ -81,7 +83,10 @@ export class BinaryConsumer implements ConsumerSession {
     const command = this.#command;
     const { subscription, subType } = command;
     checkSubscriptionName(subscription);
-    const target = await authorized(peer, 'consumer', command.topic, subscription);
+    const isReader = command.durable === false && subType === 'Exclusive' && /^(?:reader|multiTopicsReader)-/.test(subscription);
+    const target = await authorized(peer, 'consumer', command.topic, subscription, isReader);
+    this.#checkNotClosed();
+    this.#watches.push(peer.parts.broker.gate.occupy(peer.identity, 'sessions'));
     if (!target.topic.isScalable) this.#partition = target.topic.partition ?? -1;
     const create = command.forceTopicCreation !== false;
     const { topic, segment } = await attachedTopic(peer, { text: command.topic, name: target.topic, create, as: 'consumer' });
@@ -202,6 +207,7 @@ export class BinaryConsumer implements ConsumerSession {
     const { parts, identity, caller } = this.#peer;
     const accumulates = !isCumulative && /^Pulsar[ -]Go/.test(caller.clientVersion ?? '');
     try {
+      refuseUser(caller, 'transactions');
       const named = await this.#withAllIndexes(ids);
       // A stream consumer acknowledges its position in every segment, also in those where it has not moved.
       if (isRepeat && named.every((one) => this.#isAcknowledged(one))) return undefined;
@@ -285,8 +291,10 @@ export class BinaryConsumer implements ConsumerSession {
   async #storeNotes(topic: Topic): Promise<void> {
     const { subscription, subscriptionProperties, replicateSubscriptionState } = this.#command;
     const { properties, isReplicated } = topic.storage.notesOf(subscription);
-    if (subscriptionProperties?.length && properties.size === 0) {
-      const notes = { properties: new Map(Object.entries(recordOf(subscriptionProperties))) };
+    // The filter has been stored by subscribing, together with that of the token.
+    const given = Object.entries(recordOf(subscriptionProperties)).filter(([key]) => key !== filterProperty);
+    if (given.length > 0 && properties.size === Number(properties.has(filterProperty))) {
+      const notes = { properties: new Map([...given, ...properties]) };
       await this.#audited('set-properties', topic, topic.storage.setNotes(subscription, notes));
     }
     if (replicateSubscriptionState === true && !isReplicated)
@@ -308,6 +316,7 @@ export class BinaryConsumer implements ConsumerSession {
   }
 
   stats(requestId: bigint): void {
+    refuseUser(this.#peer.caller, 'statistics');
     const { topic, consumer } = this.#ready();
     const { consumers = [], type, msgBacklog, msgRateExpired } = topic.stats().subscriptions[this.#command.subscription] ?? {};
     const own = consumers.find(({ consumerName, address }) => consumerName === consumer.consumerName && address === this.#peer.caller.address);
@@ -400,6 +409,7 @@ async function subscribeOptions(peer: Peer, topic: Topic, command: Command<'SUBS
     ...(entryBuckets === undefined ? { keyRanges } : { entryBuckets }),
     consumerName: command.consumerName || undefined,
     priorityLevel: command.priorityLevel ?? 0,
+    filter: recordOf(command.subscriptionProperties)[filterProperty],
     negativeAckDelayMs: 0,
     ackTimeoutMs: 0,
     flow: { kind: 'credit' },

@@ -4,6 +4,7 @@ import { segmentText } from '@daybook/proto/internal';
 import { checkSubscriptionName } from '../../cluster/policies/names.js';
 import type { Assignment, MemberState, Registration } from '../../common/contract/consumer-groups.js';
 import { bucketRanges, clientLayout } from '../../common/contract/segment-layout.js';
+import { refuseUser } from '../../common/contract/users.js';
 import { topicWithLayout } from './layout-session.js';
 import type { Peer } from './peer.js';
 import { authorized, evictDeadHolders, holdPlace } from './peer.js';
@@ -39,6 +40,7 @@ export class GroupMember extends PushedSession {
     checkSubscriptionName(subscription);
     if (!isValidFreeName(consumerName)) throw new Rejection('NotAllowedError', 'A consumer name must not be blank, or longer than 1024 bytes');
     const target = await authorized(peer, 'consumer', text, subscription);
+    refuseUser(peer.caller, 'a consumer group');
     const name = target.topic;
     const upgradePending = peer.parts.broker.features.refusal('scalableTopics');
     if (upgradePending !== undefined) throw upgradePending;

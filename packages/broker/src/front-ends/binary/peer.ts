@@ -80,9 +80,15 @@ export function watchPermission(peer: Peer, rule: Rule, target: Target, lost: ()
 }
 
 /** Parses a topic name and checks the client's permission on it. */
-export async function authorized(peer: Peer, rule: Rule, topic: string, subscription?: string): Promise<Target & { topic: TopicName }> {
+export async function authorized(
+  peer: Peer,
+  rule: Rule,
+  topic: string,
+  subscription?: string,
+  isReader = false,
+): Promise<Target & { topic: TopicName }> {
   const name = parseTopicName(topic);
-  const target = { tenant: name.tenant, namespaceName: name.namespaceName, topic: name, subscription };
+  const target = { tenant: name.tenant, namespaceName: name.namespaceName, topic: name, subscription, isReader, isClientUse: true };
   await peer.parts.broker.gate.check(rule, peer.identity, () => target);
   peer.socket.chargeTo(name.tenant);
   return target;

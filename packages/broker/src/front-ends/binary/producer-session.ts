@@ -14,6 +14,7 @@ import { quotaErrors } from '../../common/contract/quotas.js';
 import { markersOnlyKey } from '../../common/contract/replication.js';
 import type { ProducerOptions, ProducerSession, Topic, TopicProducer } from '../../common/contract/topic.js';
 import { isTransactionRefusal, transactionOf } from '../../common/contract/transactions.js';
+import { refuseUser } from '../../common/contract/users.js';
 import { allOf } from '../../common/contract/watches.js';
 import { watchReplicationRight, whyNotReplicator, wrongCluster } from '../../features/replication/inbound/authorisation.js';
 import { claimedSource } from '../../features/replication/inbound/source-position.js';
@@ -91,6 +92,8 @@ export class BinaryProducer implements ProducerSession {
     const peer = this.#peer;
     if ((command.producerAccessMode ?? 'Shared') !== 'Shared') this.#waiting = new AbortController();
     const target = await authorized(peer, 'producer', command.topic);
+    this.#checkNotClosed();
+    this.#watches.push(peer.parts.broker.gate.occupy(peer.identity, 'sessions'));
     this.use = { kind: 'producer', topic: target.topic.full, name: command.producerName };
     this.#followsLayout = followsLayout(target.topic, command.metadata);
     const upgradePending = peer.parts.broker.features.refusal('binaryProtocol');
@@ -353,8 +356,9 @@ export class BinaryProducer implements ProducerSession {
 
   /** Both options make the topic keep messages, which takes the permission to consume. */
   async #cursorOptions(topic: Topic, { producerName, initialSubscriptionName }: Command<'PRODUCER'>, target: Target): Promise<GrantedOptions> {
-    if (topic.name.domain !== 'persistent') return {};
     const peer = this.#peer;
+    if (initialSubscriptionName) refuseUser(peer.caller, 'an initial subscription');
+    if (topic.name.domain !== 'persistent' || peer.caller.user !== undefined) return {};
     const initialSubscription =
       initialSubscriptionName && !topic.subscriptionNames.includes(initialSubscriptionName) ? initialSubscriptionName : undefined;
     if (initialSubscription !== undefined) {

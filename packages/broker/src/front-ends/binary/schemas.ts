@@ -1,5 +1,6 @@
 import type { Command, WireSchema } from '@daybook/proto';
 import { schemaStrategy } from '../../cluster/policies/schema-strategy.js';
+import { authErrors } from '../../common/contract/auth-errors.js';
 import { quotaErrors } from '../../common/contract/quotas.js';
 import type { Schema } from '../../common/contract/schemas.js';
 import { schemaVersionBytes } from '../../common/contract/schemas.js';
@@ -27,7 +28,7 @@ export async function registerSchema(peer: Peer, topic: Topic, wire: WireSchema 
   const latest = await peer.parts.broker.schemas.find(topic.name);
   if (latest !== undefined) return latest.type === 'NONE' || latest.type === 'BYTES' ? schemaVersionBytes(BigInt(latest.version)) : noVersion;
   return register(peer, topic, plainBytes).catch((error: unknown) =>
-    [schemaErrors.UPDATES_DISABLED, schemaErrors.INCOMPATIBLE, quotaErrors.QUOTA_REACHED].some((refusal) => refusal.is(error))
+    [authErrors.FORBIDDEN, schemaErrors.UPDATES_DISABLED, schemaErrors.INCOMPATIBLE, quotaErrors.QUOTA_REACHED].some((refusal) => refusal.is(error))
       ? noVersion
       : Promise.reject(error),
   );
@@ -46,6 +47,7 @@ export async function checkConsumerSchema(peer: Peer, topic: Topic, wire: WireSc
   // Before the schemas are read: a typed producer registers its schema before it publishes.
   const isEmpty = topic.bytesFrom('earliest') === 0;
   if (((await broker.schemas.find(topic.name)) ?? plainBytes).type === 'NONE') {
+    if (isEmpty && peer.caller.user !== undefined) return;
     if (isEmpty) await register(peer, topic, schema).catch((error: unknown) => quotaErrors.QUOTA_REACHED.is(error) || Promise.reject(error));
     // Earlier releases stored dead letters without their schema.
     else if (strategy !== 'ALWAYS_COMPATIBLE' && !hasDeadLetterName(topic.name))

@@ -37,7 +37,7 @@ const rows: readonly (readonly [ServerError, ...{ readonly code: string }[]])[] 
   ['TransactionNotFound', transactionErrors.NOT_FOUND, transactionErrors.ID_INVALID, transactionErrors.NOT_OWNER, transactionErrors.NOT_OPEN],
   ['TransactionConflict', transactionErrors.CONFLICT],
   ['NotAllowedError', transactionErrors.TOO_MANY, transactionErrors.TOO_MANY_OF_ROLE, transactionErrors.QUOTA_REACHED],
-  ['NotAllowedError', quotaErrors.QUOTA_REACHED],
+  ['NotAllowedError', quotaErrors.QUOTA_REACHED, authErrors.USER_BUSY],
   ['ProducerBlockedQuotaExceededException', quotaErrors.STORAGE_QUOTA_REACHED],
   ['TopicTerminatedError', topicErrors.TERMINATED],
   ['MetadataError', topicErrors.SUBSCRIPTION_IN_USE],

@@ -2,6 +2,7 @@ import type { Command, PulsarFrame } from '@daybook/proto';
 import { checkSubscriptionName } from '../../cluster/policies/names.js';
 import type { Participant, TransactionId } from '../../common/contract/transactions.js';
 import { checkParticipant, coordinatorOf, transactionErrors, transactionIdParts } from '../../common/contract/transactions.js';
+import { userRefusal } from '../../common/contract/users.js';
 import type { Peer } from './peer.js';
 import { auditRefusal, authorized } from './peer.js';
 import { failureOf, Rejection } from './server-errors.js';
@@ -22,7 +23,12 @@ export function transactionIdIn({ txnidMostBits = 0n, txnidLeastBits = 0n }: Wir
 }
 
 /** The work for a command to a coordinator; undefined for other commands. A coordinator that has moved is called for the client. */
-export function coordinatorWork(peer: Peer, { type, command }: PulsarFrame): (() => Promise<void>) | undefined {
+export function coordinatorWork(peer: Peer, frame: PulsarFrame): (() => Promise<void>) | undefined {
+  const work = workFor(peer, frame);
+  return work && peer.caller.user !== undefined ? () => Promise.reject(userRefusal(peer.caller, 'transactions')) : work;
+}
+
+function workFor(peer: Peer, { type, command }: PulsarFrame): (() => Promise<void>) | undefined {
   if (type === 'TC_CLIENT_CONNECT_REQUEST') return () => connect(peer, command);
   if (type === 'NEW_TXN') return () => respond(peer, type, { ...command, txnidMostBits: BigInt(command.tcId ?? 0) }, begin(peer, command));
   if (type === 'ADD_PARTITION_TO_TXN')

@@ -19,7 +19,7 @@ declare module 'fastify' {
 }
 
 export function callerOfRequest({ client, identity, socket }: FastifyRequest): Caller {
-  return { ...(client ?? callerOf(socket, undefined)), role: identity?.role, protocol: 'rest' };
+  return { ...(client ?? callerOf(socket, undefined)), role: identity?.role, ...(identity?.user && { user: identity.user }), protocol: 'rest' };
 }
 
 /** Clients put the domain of `topic://` names into the paths of persistent topics. */

@@ -14,6 +14,7 @@ const gatedRoutes: Readonly<Record<string, Feature>> = {
   schema: 'schemas',
   terminate: 'termination',
   redrive: 'redrive',
+  stampSender: 'senderStamps',
 };
 
 /** Makes the gated routes fail until every member of the cluster supports their feature. */
@@ -23,7 +24,8 @@ export function withFeatureGates(routes: Routes, broker: Pick<BrokerApi, 'featur
       const last = method === 'PUT' || method === 'POST' ? path.slice(path.lastIndexOf('/') + 1) : '';
       routes.add(method, path, rule, schema, (call) => {
         const name = last === ':policy' ? call.parameter('policy') : last;
-        const feature = Object.hasOwn(gatedRoutes, name) ? gatedRoutes[name] : undefined;
+        const isPrivate = name === 'subscriptionAuthMode' && call.body.includes('Private');
+        const feature = isPrivate ? 'userTokens' : Object.hasOwn(gatedRoutes, name) ? gatedRoutes[name] : undefined;
         const refusal = feature && broker.features.refusal(feature);
         if (refusal !== undefined) throw refusal;
         return handler(call);

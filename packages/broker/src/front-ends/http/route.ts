@@ -8,6 +8,7 @@ declare module 'fastify' {
   interface FastifyContextConfig {
     rule?: Rule;
     isLookup?: boolean | undefined;
+    isClientUse?: boolean | undefined;
     isRead?: boolean | undefined;
     bodyBytesMax?: number | undefined;
   }
@@ -45,6 +46,8 @@ export interface RouteSchema {
   readonly hide?: boolean;
   /** Pulsar's clients use it to find a topic, so access is that of a lookup over the binary protocol. */
   readonly isLookup?: boolean;
+  /** See `Target.isClientUse`, which lookups have anyway. */
+  readonly isClientUse?: boolean;
   /** A POST that changes nothing, so only its refusals are audited. */
   readonly isRead?: boolean;
   readonly params?: JsonSchema;
@@ -74,7 +77,13 @@ export function routesOf(app: FastifyInstance, send: (reply: FastifyReply, answe
         method: method === '*' ? everyMethod : method === 'GET' ? ['GET', 'HEAD'] : method,
         url: path,
         schema,
-        config: { rule, isLookup: schema.isLookup, isRead: schema.isRead, bodyBytesMax: schema.bodyBytesMax },
+        config: {
+          rule,
+          isLookup: schema.isLookup,
+          isClientUse: schema.isClientUse ?? schema.isLookup,
+          isRead: schema.isRead,
+          bodyBytesMax: schema.bodyBytesMax,
+        },
         handler: async (request, reply) => send(reply, await handler(new Call(request))),
       });
       return this;

@@ -45,7 +45,7 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
   }
 
   get batchBytesMax(): number {
-    return this.#producer.payloadBytesMax;
+    return this.#producer.batchBytesMax ?? this.#producer.payloadBytesMax;
   }
 
   get isFull(): boolean {

@@ -17,9 +17,18 @@ async function routed() {
   const { broker, clock } = await world.broker('near:1');
   const owners = names.map(() => ({ acknowledge() {}, writable() {}, query: () => false }));
   const subscribe = async ({ topic }, _options, listener) => listener.attached(Object.assign(owners[topic.partition], { listener }));
-  const spread = { topics: { isOpen: false, list: async () => names, watch: () => ({ stop() {} }) }, ownerAt: async () => ({ subscribe }) };
+  const spread = { topics: { isOpen: false, list: async () => names, watch: () => ({ stop() {} }) } };
+  const ownerAt = async () => ({ subscribe });
   const consumer = new RoutedConsumer(
-    { broker, clock, logger: silentLogger, topic: parseTopicName('t'), spread, subscribe: { ...testSubscription, flow: { kind: 'credit' } } },
+    {
+      broker,
+      clock,
+      logger: silentLogger,
+      topic: parseTopicName('t'),
+      spread,
+      ownerAt,
+      subscribe: { ...testSubscription, flow: { kind: 'credit' } },
+    },
     { isWritable: true, deliver() {}, discard: () => 0, resume() {} },
   );
   await world.complete(consumer.open({ create: true, patienceMs: 5000 }));

@@ -6,6 +6,7 @@ import { evictionReasons } from '../../common/contract/message-memory.js';
 import type { Delivery, InitialPosition, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../common/contract/topic.js';
 import type { TransactionId } from '../../common/contract/transactions.js';
 import { transactionErrors } from '../../common/contract/transactions.js';
+import { refuseUser } from '../../common/contract/users.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
 import type { ClientMessageId } from '../shared/message-id-text.js';
 import type { ClientOrigins } from './client-origins.js';
@@ -141,8 +142,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
   /** See {@link Routes.open}. */
   async open(how: Opening): Promise<string | undefined> {
     const { broker, subscribe } = this.#options;
-    // An owner of an older release would ignore the ranges.
-    const refusal = subscribe.type === 'Exclusive' && subscribe.keyRanges !== undefined ? broker.features.refusal('exclusiveKeyRanges') : undefined;
+    // An owner of an older release would ignore the ranges, or the filter.
+    const hasRanges = subscribe.type === 'Exclusive' && subscribe.keyRanges !== undefined;
+    const refusal =
+      (hasRanges ? broker.features.refusal('exclusiveKeyRanges') : undefined) ?? (subscribe.filter ? broker.features.refusal('filters') : undefined);
     try {
       if (refusal !== undefined) throw refusal;
       const elsewhere = await this.#routes.open(how);
@@ -205,6 +208,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
       broker,
       subscribe: { subscription, caller },
     } = this.#options;
+    if (caller !== undefined) refuseUser(caller, 'transactions');
     const byRoute = new Map<ConsumerRoute, ClientMessageId[]>();
     for (const message of ids) {
       const [route, other] = this.#sources?.candidates(message, this.#routes.all) ?? this.#routes.all;

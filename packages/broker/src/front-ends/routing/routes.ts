@@ -17,16 +17,17 @@ const movePatienceMs = 30_000;
 export interface RoutesOptions extends RoutingParts {
   /** The topic that the client named, or the first of them. */
   readonly topic: TopicName;
-  /** Undefined: only `topic`, and only while this broker serves it. */
+  /** Undefined: only `topic`. */
   readonly spread?: Spread | undefined;
+  /** Undefined: only while this broker serves the topic. */
+  readonly ownerAt?: ((brokerId: string) => Promise<TopicOwner>) | undefined;
 }
 
-/** Topics that may be on any broker. */
+/** The topics of a client that has several, or partitions. */
 export interface Spread {
   readonly topics: TopicSet;
   /** The client has named one scalable topic. */
   readonly isScalable?: boolean;
-  ownerAt(brokerId: string): Promise<TopicOwner>;
 }
 
 /** A producer's or consumer's part in one topic. It outlives moves of the topic. */
@@ -75,7 +76,7 @@ export class Routes<R extends Route> {
     this.#user = user;
   }
 
-  /** Attaches every route or none. Without a spread, resolves with the owner's id if that is another broker. */
+  /** Attaches every route or none. Without `ownerAt`, resolves with the owner's id if that is another broker. */
   async open(how: Opening): Promise<string | undefined> {
     const { spread } = this.#options;
     const { waitsForFirstTopic, firstTopicGranted } = this.#user;
@@ -246,14 +247,14 @@ export class Routes<R extends Route> {
 
   /** A new client is refused at once if its name or place is taken. One that moves waits for it. */
   async #attach(route: R, how: Opening, isAdmitted = false): Promise<string | undefined> {
-    const { broker, clock, spread } = this.#options;
+    const { broker, clock, ownerAt } = this.#options;
     const { create, patienceMs } = how;
     const { topic } = route;
     const passes = (error: unknown): boolean => (error instanceof Refused ? error.status === 503 : isPassing(error, { withPlaces: !create }));
     const isOver = (): boolean => this.#isClosed || how.isOver?.() === true;
     // A non-persistent topic does not exist on its next owner.
     const atPeer =
-      spread && (async (brokerId: string) => route.attach(await spread.ownerAt(brokerId), create || topic.domain !== 'persistent', isAdmitted));
+      ownerAt && (async (brokerId: string) => route.attach(await ownerAt(brokerId), create || topic.domain !== 'persistent', isAdmitted));
     const done = await atOwner(
       { broker, clock, topic, patienceMs, passes, isOver },
       () => route.attach(new LocalOwner(this.#options), create, isAdmitted),

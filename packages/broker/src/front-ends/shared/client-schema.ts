@@ -2,6 +2,7 @@ import { schemaStrategy } from '../../cluster/policies/schema-strategy.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import type { Schema } from '../../common/contract/schemas.js';
 import type { Caller, Topic } from '../../common/contract/topic.js';
+import { refuseUser } from '../../common/contract/users.js';
 import { schemaErrors } from '../../common/schemas/errors.js';
 
 /** The version of a schema that a client brings along. It is added if it is new and the policies allow that. */
@@ -13,9 +14,10 @@ export async function versionOfClientSchema(
 ): Promise<number> {
   const namespace = (await directory.namespace(name.namespaceName)) ?? {};
   const added = (version: number): void => gate.audit.created({ caller, action: 'register-schema', target: { topic: name.full, version } });
-  const version = await (namespace.is_allow_auto_update_schema === false
+  const version = await (namespace.is_allow_auto_update_schema === false || caller.user !== undefined
     ? schemas.versionOf(name, schema)
     : schemas.add(name, schema, schemaStrategy(policies, namespace), added));
+  if (version === undefined) refuseUser(caller, 'a new schema');
   if (version === undefined) throw schemaErrors.UPDATES_DISABLED();
   return version;
 }

@@ -44,6 +44,7 @@ const topicStatus: StatusTable<typeof topicErrors> = {
   TAKEN: 409,
   PRODUCER_FENCED: 409,
   ENCRYPTION_REQUIRED: 403,
+  FILTER_INVALID: 400,
   CONSUMER_BUSY: 409,
   QUOTA_EXCEEDED: 503,
   PRODUCER_OVER_QUOTA: 503,
@@ -132,6 +133,8 @@ const backupStatus: StatusTable<typeof backupErrors> = {
 };
 
 const authStatus: StatusTable<typeof authErrors> = {
+  USER_BUSY: 429,
+  USER_LIMIT: 403,
   MISSING: 401,
   REFUSED: 401,
   ISSUER_UNREACHABLE: 503,

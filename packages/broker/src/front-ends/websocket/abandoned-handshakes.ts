@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net';
+import type { Watch } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
 import { OneAtATime, within } from '@daybook/runtime/internal';
 import { Refused } from '../shared/error-mapping.js';
@@ -8,6 +8,12 @@ import type { SessionRequest } from './session-request.js';
 const delayMaxMs = 30_000;
 
 export const clientHasLeft = (): Refused => new Refused(400, 'the client closed the connection during the handshake');
+
+export interface Departure {
+  hasLeft(): boolean;
+  /** `left` may be called more than once. */
+  onLeft(left: () => void): Watch;
+}
 
 /**
  * The handshakes that are still attaching although their client has left, usually after a timeout. Each can hold a producer name or
@@ -22,22 +28,22 @@ export class AbandonedHandshakes {
   }
 
   /** `attach` must detach again if the client has left. */
-  async run(request: SessionRequest, socket: Socket, attach: () => Promise<void>): Promise<void> {
+  async run(request: SessionRequest, client: Departure, attach: () => Promise<void>): Promise<void> {
     // Each reader has a subscription of its own.
     if (request.kind === 'reader') return attach();
     const key = JSON.stringify([request.topic.full, request.kind === 'consumer' ? request.subscription : null]);
     await this.#attaching.run(key, async () => {});
-    if (!socket.readable) throw clientHasLeft();
+    if (client.hasLeft()) throw clientHasLeft();
     const attaching = attach();
     const abandoned = (): void => {
       const finished = within(this.#clock, delayMaxMs, Promise.allSettled([attaching]));
       void this.#attaching.run(key, () => finished);
     };
-    socket.once('end', abandoned).once('close', abandoned);
+    const watch = client.onLeft(abandoned);
     try {
       await attaching;
     } finally {
-      socket.off('end', abandoned).off('close', abandoned);
+      watch.stop();
     }
   }
 }

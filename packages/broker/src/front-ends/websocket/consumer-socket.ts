@@ -12,9 +12,10 @@ import { attachedNotice, caughtUpAnswer, endOfTopicAnswer, originNotice, resetNo
 import { type Command, scanAcknowledgement } from './command-frame.js';
 import { DeliveryQueue, type DeliveryQueueParts } from './delivery-queue.js';
 import { DeliveryWriter } from './delivery-writer.js';
+import { holds } from './holds.js';
 import { Responder } from './responder.js';
 import { closeWith, type SessionParts, sendNotice } from './session-parts.js';
-import { type ClientSession, holds, type SessionHandler } from './session-socket.js';
+import type { ClientSession, SessionHandler } from './session-socket.js';
 
 const foreignId = 'the message id is from another cluster, or from an earlier topic or subscription of this name';
 const unreadable = 'it is corrupt, or larger than 64 MiB when decompressed';

@@ -38,13 +38,15 @@ export class DeliveryWriter {
   }
 
   /** Writes a delivery that is one message, and returns the cost in values. {@link flush} has to follow. */
-  write(topic: TopicName, { entry, redeliveryCount }: Delivery, { metadata, payload }: StoredMessage): number {
+  write(topic: TopicName, delivery: Delivery, { metadata, payload }: StoredMessage): number {
     if (topic !== this.#topic) this.#switchTo(topic);
+    if (this.#addEncoded(delivery, 0)) return 1;
+    const { entry, redeliveryCount } = delivery;
     const { properties, publishTimeMs, partitionKey, eventTimeMs = 0 } = metadata;
     // A broker of an older release delivers a batch message by message.
     const { ledgerId, entryId, batchIndexes, batchSize = 0 }: MessageIds = entry.position;
     const messageId = messageIdText(ledgerId, entryId, this.#partition, batchIndexes?.[0] ?? -1, batchSize);
-    this.#add({ messageId, properties, publishTimeMs, redeliveryCount, eventTimeMs, partitionKey, metadata }, payload);
+    this.#add({ messageId, properties, publishTimeMs, redeliveryCount, eventTimeMs, partitionKey, metadata }, payload, delivery, 0);
     return properties.length + Math.max(0, payload.length - entry.payload.length) / bytesPerValue;
   }
 
@@ -63,9 +65,9 @@ export class DeliveryWriter {
       const { properties, partitionKey, eventTimeMs = 0 } = own;
       valuesCount += 1 + properties.reduce((sum, { key, value }) => sum + 1 + (key.length + value.length) / bytesPerValue, 0);
       valuesCount += (payload.length + (partitionKey?.length ?? 0)) / bytesPerValue;
-      if (own.isCompactedOut) continue;
+      if (own.isCompactedOut || this.#addEncoded(delivery, index)) continue;
       const messageId = messageIdText(ledgerId, entryId, this.#partition, index, batch.length);
-      this.#add({ messageId, properties, publishTimeMs, redeliveryCount, eventTimeMs, partitionKey, metadata }, payload);
+      this.#add({ messageId, properties, publishTimeMs, redeliveryCount, eventTimeMs, partitionKey, metadata }, payload, delivery, index);
     }
     return valuesCount;
   }
@@ -87,13 +89,38 @@ export class DeliveryWriter {
     if (this.#isTopicNamed) this.#topicMember = `,"topic":${jsonText(partitionedTopicOf(topic).full)}`;
   }
 
-  #add(message: DeliveredMessage, payload: Buffer): void {
-    if (!this.#isBinary) {
-      this.#session.send(deliveryText(message, `"payload":"${payload.toString('base64')}"${this.#topicMember}`));
-      return;
+  /** Where the text of a message is among its entry's encodings. The payload of a binary frame follows it. */
+  #slotOf(index: number): number {
+    return 8 * index + 4 * Number(this.#isBinary) + 2 * Number(this.#isTopicNamed);
+  }
+
+  /** False unless another consumer's socket has encoded the message in this form. */
+  #addEncoded({ encodings, redeliveryCount }: Delivery, index: number): boolean {
+    const slot = this.#slotOf(index);
+    const text = redeliveryCount === 0 ? encodings?.[slot] : undefined;
+    if (text !== undefined) this.#addText(text, encodings?.[slot + 1] as string);
+    return text !== undefined;
+  }
+
+  #add(message: DeliveredMessage, payload: Buffer, { encodings, redeliveryCount }: Delivery, index: number): void {
+    const text = deliveryText(
+      message,
+      `${this.#isBinary ? `"size":${payload.length}` : `"payload":"${payload.toString('base64')}"`}${this.#topicMember}`,
+    );
+    const octets = this.#isBinary ? payload.toString('latin1') : '';
+    if (encodings !== undefined && redeliveryCount === 0 && payload.length <= frameBytes && index < frameMessages) {
+      // Reading a character flattens the string, which every socket would otherwise do.
+      text.charCodeAt(0);
+      encodings[this.#slotOf(index)] = text;
+      encodings[this.#slotOf(index) + 1] = octets;
     }
-    this.#members.push(deliveryText(message, `"size":${payload.length}${this.#topicMember}`));
-    this.#payloads += payload.toString('latin1');
+    this.#addText(text, octets);
+  }
+
+  #addText(text: string, payload: string): void {
+    if (!this.#isBinary) return void this.#session.send(text);
+    this.#members.push(text);
+    this.#payloads += payload;
     if (this.#payloads.length >= frameBytes || this.#members.length >= frameMessages) this.flush();
   }
 }

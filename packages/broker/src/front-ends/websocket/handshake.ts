@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
+import type { Identity } from '../../common/contract/gate.js';
 import { hangUp, hangUpRefusing } from '../../common/sockets/hang-up.js';
 import { closeFrame } from '../shared/close-codes.js';
 import { chosenProtocol, protocolsOf } from '../shared/credentials.js';
@@ -12,6 +13,14 @@ const acceptSuffix = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
 const keyPattern = /^[+/0-9A-Za-z]{22}==$/;
 /** A list of protocols as section 4.1 has it: tokens with commas between them. */
 const protocolsPattern = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+(?:[ \t]*,[ \t]*[!#$%&'*+\-.^_`|~0-9A-Za-z]+)*$/;
+
+/** An estimate for opening or forwarding a session. */
+export const handshakeCpuMs = 0.5;
+
+/** Whose share of the event loop a handshake takes. The users of an application have one together. */
+export function handshakeOwner({ role, user }: Identity): string {
+  return user === undefined ? `role ${role}` : `users of ${user.tenant ?? 'the cluster'}`;
+}
 
 /** Why a client's request cannot become a WebSocket, or undefined when it can. */
 export function handshakeFault({ headers }: IncomingMessage): string | undefined {

@@ -11,6 +11,7 @@ import type { Ending } from '../routing/topic-owner.js';
 import { encryptedEntry, encryptionFault } from '../shared/encryption.js';
 import { PublishRequest } from '../shared/entry-codec.js';
 import { groupIntoEntries } from '../shared/shared-entries.js';
+import { holds } from './holds.js';
 import type { WebSocketLimits } from './limits.js';
 import { isMessageList, type ListedMessage, readBinaryList, readTextList } from './message-list.js';
 import { type PlainList, scanPlainList } from './plain-list.js';
@@ -18,7 +19,7 @@ import { type Echo, ListAnswer, ProducerAnswers } from './producer-answers.js';
 import { contextAtEnd, type PublishRefusal, readProducerFrame } from './producer-frame.js';
 import { closeWith, type SessionParts, sendNotice } from './session-parts.js';
 import type { ProducerParameters } from './session-request.js';
-import { type ClientSession, holds, type SessionHandler, type TooLargeMessage } from './session-socket.js';
+import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.js';
 import { topicEpochsText } from './topic-epochs.js';
 
 export interface ProducerSocketOptions extends SessionParts {

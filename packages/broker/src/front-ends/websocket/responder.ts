@@ -2,9 +2,9 @@ import type { Logger } from '@daybook/runtime';
 import type { Audit } from '../../common/contract/audit.js';
 import { Refused, statusOf } from '../shared/error-mapping.js';
 import { octets } from './answer-frames.js';
+import { holds } from './holds.js';
 import type { SessionParts } from './session-parts.js';
 import type { ClientSession } from './session-socket.js';
-import { holds } from './session-socket.js';
 
 const runningMax = 1000;
 

@@ -2,8 +2,8 @@ import { smallMessageBytes } from '../../common/contract/message-memory.js';
 import { closeCodes } from '../shared/close-codes.js';
 import { Refused } from '../shared/error-mapping.js';
 import { jsonText } from './answer-frames.js';
+import { holds } from './holds.js';
 import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.js';
-import { holds } from './session-socket.js';
 
 /** Enough for the positions and origins of about 50,000 partitions. */
 const queryBytesMax = 4 * 1024 * 1024;

@@ -12,6 +12,7 @@ import {
 } from '@daybook/proto';
 import { schemaVersionBytes } from '../../common/contract/schemas.js';
 import type { AccessMode, Flow, InitialPosition, KeyRange, SubscribeOptions, SubscriptionType } from '../../common/contract/topic.js';
+import { parseFilter } from '../../common/filters/parse-filter.js';
 import { defaultDeadLetterTopic } from '../../common/payloads/letter-format.js';
 import { isOrigin } from '../routing/topic-origin.js';
 import { readEncryptionKeys } from '../shared/encryption.js';
@@ -59,6 +60,7 @@ export interface ConsumerParameters {
   consumerName: string | undefined;
   priorityLevel: number;
   keyRanges?: readonly KeyRange[] | undefined;
+  filter?: string;
   deadLetters?: SubscribeOptions['deadLetters'];
   /** The client is told when the subscription is reset. */
   hasResetNotices?: boolean;
@@ -245,6 +247,7 @@ function consumerParameters(query: Query, source: Source): ConsumerParameters {
     consumerName,
     priorityLevel,
     keyRanges: keyRanges(query, type),
+    ...filterIn(query),
     deadLetters: deadLetters(query, source),
     negativeAckDelayMaxMs,
     negativeAckDelayMs,
@@ -266,6 +269,13 @@ function keyRanges(query: Query, type: SubscriptionType): KeyRange[] | undefined
     throw new InvalidParameter(`keyRanges must look like 0-32767,40000-65535, not ${text.slice(0, 60)}`);
   }
   return ranges;
+}
+
+/** A bad filter is refused before anything is created. */
+function filterIn(query: Query): { filter?: string } {
+  const filter = query.get('filter');
+  if (filter?.trim()) parseFilter(filter);
+  return filter === undefined ? {} : { filter };
 }
 
 function deadLetters(query: Query, { topic, subscription }: Source): ConsumerParameters['deadLetters'] {
@@ -306,6 +316,7 @@ function readerParameters(query: Query): ConsumerParameters {
     initial: startOf(start),
     partitionStarts: new Map(ofPartitions.map(partitionStart)),
     keyRanges: keyRanges(query, 'Exclusive'),
+    ...filterIn(query),
     isStartTold: bool(query, 'tellStart'),
     isCompacted: bool(query, 'readCompacted'),
     needsDeletions: bool(query, 'deletions'),

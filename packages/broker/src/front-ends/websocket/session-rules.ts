@@ -2,6 +2,7 @@ import { parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/pro
 import { passes } from '../../cluster/auth/passes.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import type { Identity, Rule, Target } from '../../common/contract/gate.js';
+import { refuseUser } from '../../common/contract/users.js';
 import { defaultDeadLetterTopic } from '../../common/payloads/letter-format.js';
 import type { SessionRequest } from './session-request.js';
 
@@ -21,13 +22,14 @@ export async function sessionRules(broker: BrokerApi, asked: SessionRequest, cli
     case 'producer':
       return [['producer', target]];
     case 'reader':
-      return [['consumer', target]];
+      return [['consumer', { ...target, isReader: true }]];
     case 'consumer': {
       const { subscription, parameters } = asked;
       const letters = parameters.deadLetters?.topic;
+      if (letters !== undefined) refuseUser(client.identity, 'a dead-letter topic');
       const topics = asked.several ?? [topic];
       // A pattern stands for any topic of the namespace.
-      const targets = topics === 'pattern' ? [{ tenant: topic.tenant, namespaceName: topic.namespaceName }] : topics.map(targetOf);
+      const targets = topics === 'pattern' ? [{ tenant: topic.tenant, namespaceName: topic.namespaceName, isClientUse: true }] : topics.map(targetOf);
       const consuming = targets.map((one): SessionRule => ['consumer', { ...one, subscription }]);
       const isFree = letters === undefined || (await isOwnDefault(broker, { topic, subscription, letters }, client));
       // The broker publishes dead letters for the consumer, which could otherwise write anywhere.
@@ -58,5 +60,5 @@ async function isOwnDefault(
 }
 
 function targetOf(topic: TopicName): Target {
-  return { tenant: topic.tenant, namespaceName: topic.namespaceName, topic };
+  return { tenant: topic.tenant, namespaceName: topic.namespaceName, topic, isClientUse: true };
 }

@@ -9,11 +9,12 @@ import { connectionMemory } from '../../common/sockets/connection-memory.js';
 import { hangUp } from '../../common/sockets/hang-up.js';
 import { type CloseCode, closeCodes, closeFrame } from '../shared/close-codes.js';
 import { type FrameListener, FrameReader, textPing } from './frame-reader.js';
-import { isRenewal } from './guest-pass.js';
+import { type Hold, holds } from './holds.js';
 import type { KeepAlive, Pinged } from './keep-alive.js';
 import type { WebSocketLimits } from './limits.js';
 import { Outbox } from './outbox.js';
 import type { HeldSocket } from './read-ahead.js';
+import { isRenewal } from './renewal-frame.js';
 
 /** With its last bytes. */
 export type TooLargeMessage = Parameters<FrameListener['tooLarge']>[0];
@@ -33,19 +34,6 @@ export interface SessionHandler {
   /** The session is over, whoever ended it. Called once. */
   closed(): void;
 }
-
-/** Why this side does not read from a socket; bits, because several may hold at once. */
-export const holds = {
-  /** The topic takes no more, or is being moved. */
-  topic: 1,
-  /** The client does not take our answers. */
-  client: 2,
-  /** A large message has begun, and others use up the memory. */
-  memory: 4,
-  /** Too many commands are in progress. */
-  commands: 8,
-} as const;
-type Hold = (typeof holds)[keyof typeof holds];
 
 /** What a producer or consumer asks of its client's socket. */
 export interface ClientSession {
@@ -262,7 +250,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   }
 
   get isNotReadByUs(): boolean {
-    return (this.#holds & (holds.topic | holds.memory | holds.commands)) !== 0;
+    return (this.#holds & (holds.topic | holds.memory | holds.commands | holds.token)) !== 0;
   }
 
   get signsOfLife(): number {

@@ -73,6 +73,12 @@ export class AckSet {
     return true;
   }
 
+  /** Acknowledges confirmed entries of one ledger, none of which has a partly acknowledged batch. */
+  addRun({ ledgerId, entryId }: Position, lastEntryId: EntryId): void {
+    this.restoreRange(ledgerId, entryId, lastEntryId);
+    this.settle();
+  }
+
   /** Back or forth, forgetting single acknowledgements. */
   reset(mark: Position): void {
     this.#mark = mark;

@@ -1,4 +1,5 @@
 import { paths } from '@daybook/metadata';
+import type { EntryId, LedgerId } from '@daybook/proto';
 import { type BatchDeletion, comparePositions, type MessageRange, noEntry, type Position } from '@daybook/proto';
 import type { LedgerChain } from '../chain/ledger-chain.js';
 import { checkProperties } from '../chain/ledger-list.js';
@@ -216,6 +217,17 @@ export class LogCursor implements Cursor {
 
   acknowledgeUpTo(position: Position): void {
     if (this.#current.addUpTo(this.#order.markAt(position))) this.store?.changed();
+  }
+
+  acknowledgeUnread(after: Position, upTo: Position): void {
+    if (comparePositions(this.markDelete, after) >= 0) return void this.acknowledgeUpTo(upTo);
+    for (let first = this.#chain.next(after); comparePositions(first, upTo) <= 0; ) {
+      const last =
+        first.ledgerId === upTo.ledgerId ? upTo : this.#chain.previous({ ledgerId: (first.ledgerId + 1) as LedgerId, entryId: 0 as EntryId });
+      this.#current.addRun(first, last.entryId);
+      first = this.#chain.next(last);
+    }
+    this.store?.changed();
   }
 
   isAcknowledged(position: Position): boolean {

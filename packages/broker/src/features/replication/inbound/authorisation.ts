@@ -17,7 +17,8 @@ export async function whyNotReplicator(broker: Authority, identity: Identity, cl
   if (!features.supports('geoReplication')) return 'this cluster has not reached feature level 4';
   const record = isAddressableName(cluster) ? await directory.cluster(cluster) : undefined;
   if (record === undefined) return 'its cluster is not registered here under that name';
-  if (Array.isArray(record.replicatorRoles) && record.replicatorRoles.includes(identity.role)) return undefined;
+  const roles = identity.user === undefined ? (identity.roles ?? [identity.role]) : [];
+  if (Array.isArray(record.replicatorRoles) && record.replicatorRoles.some((role) => roles.includes(role))) return undefined;
   return (await passes(gate, 'superuser', identity, {})) ? undefined : "its role is not in its cluster's replicatorRoles";
 }
 

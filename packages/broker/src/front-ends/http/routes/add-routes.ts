@@ -16,6 +16,7 @@ import { addConsoleRoutes } from './console.js';
 import { addDeadLetterRoutes } from './dead-letters.js';
 import { addDiagnosisRoutes } from './diagnosis.js';
 import { addExplainRoutes } from './explain.js';
+import { addIssuerRoutes } from './issuers.js';
 import { addLookupRoutes } from './lookup.js';
 import { addNamespaceRoutes } from './namespaces.js';
 import { addOlderBrokerRoutes } from './older-brokers.js';
@@ -78,6 +79,7 @@ export function addRoutes(server: Routes, context: RouteContext, metrics: Metric
   addLookupRoutes(routes, context);
   addPublishRoutes(routes, context);
   addTokenRoutes(routes, context);
+  addIssuerRoutes(routes, context);
   addTransactionRoutes(routes, context);
   addTransactionTopicRoutes(routes, context);
   addBackupRoutes(routes, context);

@@ -2,6 +2,7 @@ import type { TopicName } from '@daybook/proto';
 import type { RedriveRequest, RedriveStatus, TopicDeadLetters } from '../../../common/contract/dead-letters.js';
 import { topicErrors } from '../../../common/contract/errors.js';
 import { Refused } from '../../shared/error-mapping.js';
+import { requireSuperuser } from '../admit.js';
 import type { Answer } from '../answer.js';
 import { jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
@@ -23,9 +24,14 @@ const statusSchema: JsonSchema = {
 };
 
 const requestSchema: JsonSchema = {
-  description: 'the body is optional, and may have "subscription" (a name) and "messageIds" (a list of "ledger:entry" or "ledger:entry:batchIndex")',
+  description:
+    'the body is optional, and may have "subscription" (a name), "messageIds" (a list of "ledger:entry" or "ledger:entry:batchIndex") and "allowOtherTenants" (true or false)',
   type: ['object', 'null'],
-  properties: { subscription: text, messageIds: { type: 'array', items: { type: 'string', pattern: '^\\d{1,16}:\\d{1,16}(:\\d{1,7})?$' } } },
+  properties: {
+    allowOtherTenants: { type: 'boolean' },
+    subscription: text,
+    messageIds: { type: 'array', items: { type: 'string', pattern: '^\\d{1,16}:\\d{1,16}(:\\d{1,7})?$' } },
+  },
   additionalProperties: false,
 };
 
@@ -38,22 +44,18 @@ export function addDeadLetterRoutes(routes: Routes, context: RouteContext): void
       onDeadLetters(context, call, async () => {}),
     )
     .add('POST', path, 'topic admin', starts, async (call) => {
-      const { subscription, messageIds } = call.json<Omit<RedriveRequest, 'mayLeaveTenant'>>() ?? {};
+      const {
+        subscription,
+        messageIds,
+        allowOtherTenants: mayLeaveTenant = false,
+      } = call.json<Omit<RedriveRequest, 'mayLeaveTenant'> & { allowOtherTenants?: boolean }>() ?? {};
       if ((messageIds?.length ?? 0) > messageIdsMax) throw new Refused(400, `messageIds may name at most ${messageIdsMax} messages`);
-      const mayLeaveTenant = await isSuperuser(context, call);
+      // Any producer can write the property that names a letter's topic.
+      if (mayLeaveTenant) await requireSuperuser(context.broker.gate, call.identity ?? { role: undefined });
       return onDeadLetters(context, call, (letters) => letters.redrive({ subscription, messageIds, mayLeaveTenant }));
     })
     .add('DELETE', path, 'topic admin', tells('Cancels a running redrive', statusSchema), (call) =>
       onDeadLetters(context, call, (letters) => letters.cancelRedrive()),
-    );
-}
-
-function isSuperuser({ broker }: RouteContext, { identity }: Call): Promise<boolean> {
-  return broker.gate
-    .check('superuser', identity ?? { role: undefined }, () => ({}))
-    .then(
-      () => true,
-      () => false,
     );
 }
 

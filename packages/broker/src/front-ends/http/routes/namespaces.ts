@@ -42,7 +42,7 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
       return jsonAnswer(await directory.namespaces(tenant));
     })
     .add('GET', one, 'tenant admin', tells('Returns all policies of a namespace', policiesSchema), async (call) => {
-      const policies = await policiesOf(call);
+      const policies = await directory.withTopicGrants(call.namespaceName(), await policiesOf(call));
       // Its older name, for older tools.
       return jsonAnswer({ ...policies, clusterDispatchRate: policies.topicDispatchRate ?? {} });
     })

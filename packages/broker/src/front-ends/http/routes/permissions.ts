@@ -15,7 +15,7 @@ const topics = ['persistent', 'scalable'].map((domain) => `/admin/v2/${domain}/:
 const actionsSchema: JsonSchema = { type: 'array', items: { enum: actions }, description: `permissions must be an array of ${actions.join(', ')}` };
 const rolesSchema: JsonSchema = { ...names, description: 'roles must be an array of strings' };
 
-/** Who was allowed what. They are kept with the namespace, those for a topic as well. */
+/** Grants on namespaces, subscriptions and topics. */
 export function addPermissionRoutes(routes: Routes, { broker }: RouteContext): void {
   const grantsOf = async (call: Call) => new Grants(await requireNamespace(broker, call.namespaceName()));
   const change = async (call: Call, how: (grants: Grants) => Readonly<Record<string, unknown>>, granted?: readonly Action[]) => {
@@ -63,25 +63,34 @@ export function addPermissionRoutes(routes: Routes, { broker }: RouteContext): v
         ),
       );
     });
+  addTopicRoutes(routes, broker);
+  addBulkRoutes(routes, broker);
+}
+
+function addTopicRoutes(routes: Routes, broker: RouteContext['broker']): void {
+  const changeTopic = async (call: Call, how: (grants: Grants, topic: string) => Readonly<Record<string, unknown>>, granted?: readonly Action[]) => {
+    await broker.directory.updateTopicGrants(call.namespaceName(), [{ topic: call.topic().full }], (policies, { topic }) =>
+      how(new Grants(policies), topic),
+    );
+    return { ...noContent, audited: { permissions: granted?.join() } };
+  };
   for (const topic of topics)
     routes
-      .add('GET', topic, 'tenant admin', tells('Returns the permissions on a topic, by role', byRole), async (call) =>
-        jsonAnswer((await grantsOf(call)).forTopic(call.topic().full)),
-      )
+      .add('GET', topic, 'tenant admin', tells('Returns the permissions on a topic, by role', byRole), async (call) => {
+        const { full, namespaceName } = call.topic();
+        const policies = await broker.directory.withTopicGrants(namespaceName, await requireNamespace(broker, namespaceName), full);
+        return jsonAnswer(new Grants(policies).forTopic(full));
+      })
       .add('POST', `${topic}/:role`, 'tenant admin', does('Grants a role permissions on a topic', { body: actionsSchema }), (call) => {
-        const { full } = call.topic();
         const granted = given<Action>(call, actionsSchema);
-        return change(call, (grants) => grants.withOnTopic(full, call.parameter('role'), granted), granted);
+        return changeTopic(call, (grants, full) => grants.withOnTopic(full, call.parameter('role'), granted), granted);
       })
-      .add('DELETE', topic, 'tenant admin', does('Revokes the topic-level permissions of all roles'), (call) => {
-        const { full } = call.topic();
-        return change(call, (grants) => grants.withoutTopicRoles(full));
-      })
-      .add('DELETE', `${topic}/:role`, 'tenant admin', does('Revokes the permissions of a role on a topic'), (call) => {
-        const { full } = call.topic();
-        return change(call, (grants) => grants.withOnTopic(full, call.parameter('role'), undefined));
-      });
-  addBulkRoutes(routes, broker);
+      .add('DELETE', topic, 'tenant admin', does('Revokes the topic-level permissions of all roles'), (call) =>
+        changeTopic(call, (grants, full) => grants.withoutTopicRoles(full)),
+      )
+      .add('DELETE', `${topic}/:role`, 'tenant admin', does('Revokes the permissions of a role on a topic'), (call) =>
+        changeTopic(call, (grants, full) => grants.withOnTopic(full, call.parameter('role'), undefined)),
+      );
 }
 
 /** Each change copies the namespace's grants. */
@@ -94,7 +103,7 @@ interface TopicPermission {
   readonly actions?: readonly Action[];
 }
 
-/** Changes the permissions on several topics of one namespace in one write. The body names it, so the handler checks access. */
+/** Changes the permissions on several topics of one namespace. The body names it, so the handler checks access. */
 function addBulkRoutes(routes: Routes, broker: RouteContext['broker']): void {
   for (const isGrant of [true, false]) {
     const properties = { topic: text, role: text, ...(isGrant && { actions: actionsSchema }) };
@@ -112,14 +121,11 @@ function addBulkRoutes(routes: Routes, broker: RouteContext['broker']): void {
       await broker.gate.check('tenant admin', call.identity as Identity, () => ({ tenant, namespaceName }));
       // A grant on a missing topic can still be revoked.
       if (isGrant) await forEachOf(changes, lookupsAtOnceMax, ({ name }) => requireTopic(broker, name));
-      await broker.directory.updateNamespace(namespaceName, (before) =>
-        changes.reduce((policies, { name, role, actions: granted }) => {
-          const grants = new Grants(policies);
-          return isGrant || grants.hasRoleOnTopic(name.full, role)
-            ? { ...grants.withOnTopic(name.full, role, isGrant ? granted : undefined) }
-            : policies;
-        }, before),
-      );
+      const items = changes.map((one) => ({ ...one, topic: one.name.full }));
+      await broker.directory.updateTopicGrants(namespaceName, items, (policies, { topic, role, actions: granted }) => {
+        const grants = new Grants(policies);
+        return isGrant || grants.hasRoleOnTopic(topic, role) ? grants.withOnTopic(topic, role, isGrant ? granted : undefined) : undefined;
+      });
       // The request's own entry has only its path, which names no topic.
       for (const { name, role, actions } of changes) {
         broker.gate.audit.changed({

@@ -1,5 +1,6 @@
 import { partitionOf, stringifyJson, type TopicName } from '@daybook/proto';
 import { isChangingHands, topicErrors } from '../../../common/contract/errors.js';
+import { ownProducerName } from '../../../common/contract/users.js';
 import { publishAtLegacyOwner } from '../../compatibility/legacy-rest.js';
 import { PartitionRouter } from '../../routing/partition-router.js';
 import { Refused } from '../../shared/error-mapping.js';
@@ -40,19 +41,30 @@ const results: JsonSchema = {
 export function addPublishRoutes(routes: Routes, context: RouteContext): void {
   const publisher = new Publisher(context);
   const body = givenMessages;
+  const asSession = async ({ identity }: Call, publish: () => Promise<Answer>): Promise<Answer> => {
+    const slot = identity && context.broker.gate.occupy(identity, 'sessions');
+    try {
+      return await publish();
+    } finally {
+      slot?.stop();
+    }
+  };
   routes
-    .add('POST', one, 'producer', tells('Publishes messages', results, { body }), (call) => publisher.publish(call, nameOf(call)))
+    .add('POST', one, 'producer', tells('Publishes messages', results, { body, isClientUse: true }), (call) =>
+      asSession(call, () => publisher.publish(call, nameOf(call))),
+    )
     .add(
       'POST',
       `${one}/partitions/:partition`,
       'producer',
       tells('Publishes messages to one partition', results, {
         body,
+        isClientUse: true,
         params: { type: 'object', properties: { partition: { type: 'string', pattern: '^\\d{1,9}$', title: 'whole number' } } },
       }),
       async (call) => {
         await refuseOnScalable(context.broker, nameOf(call), 'Publishing to one segment');
-        return publisher.publishAt(call, partitionOf(nameOf(call), Number(call.parameter('partition'))), given(call));
+        return asSession(call, () => publisher.publishAt(call, partitionOf(nameOf(call), Number(call.parameter('partition'))), given(call)));
       },
     );
 }
@@ -106,7 +118,11 @@ class Publisher {
   async #spread(call: Call, { name, partitions }: { name: TopicName; partitions: number }, body: GivenMessages): Promise<Answer> {
     const places = new Map<number, number[]>();
     const { broker } = this.#context;
-    const parameters = { producerName: body.producerName ?? undefined, hashingScheme: 'JavaStringHash', isRoundRobin: true } as const;
+    const parameters = {
+      producerName: ownProducerName(call.caller, body.producerName ?? undefined),
+      hashingScheme: 'JavaStringHash',
+      isRoundRobin: true,
+    } as const;
     const router = new PartitionRouter(parameters, { u32: () => 0 }, (await broker.partitionedTopics.find(name)) ?? {});
     for (const [place, { key, sequenceId }] of body.messages.entries()) {
       const routed = { partitionKey: key?.toString(), ownSequenceId: /^\d+$/.test(String(sequenceId)) ? BigInt(String(sequenceId)) : undefined };

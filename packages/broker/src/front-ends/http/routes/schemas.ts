@@ -36,7 +36,7 @@ const decodedAtOnceMax = 1000;
 export function addSchemaRoutes(routes: Routes, context: RouteContext): void {
   const { schemas } = context.broker;
   routes
-    .add('GET', `${one}/schema`, 'topic user', tells("Returns a topic's latest schema", storedSchema), async (call) =>
+    .add('GET', `${one}/schema`, 'topic user', tells("Returns a topic's latest schema", storedSchema, { isClientUse: true }), async (call) =>
       jsonAnswer(shown(await schemas.find(call.topic()))),
     )
     .add(
@@ -45,6 +45,7 @@ export function addSchemaRoutes(routes: Routes, context: RouteContext): void {
       'topic user',
       tells('Returns one schema version', storedSchema, {
         params: versionParameter,
+        isClientUse: true,
       }),
       async (call) => jsonAnswer(shown(await schemas.find(call.topic(), Number(call.parameter('version'))))),
     )
@@ -75,7 +76,7 @@ export function addSchemaRoutes(routes: Routes, context: RouteContext): void {
       'POST',
       `${one}/version`,
       'topic user',
-      tells('Returns the version of a given schema, or -1 if it is not registered', versionSchema, { body: givenSchema }),
+      tells('Returns the version of a given schema, or -1 if it is not registered', versionSchema, { body: givenSchema, isClientUse: true }),
       async (call) => jsonAnswer({ version: (await schemas.versionOf(call.topic(), given(call))) ?? -1 }),
     );
   addDecoding(routes, context);

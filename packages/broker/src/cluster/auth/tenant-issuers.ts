@@ -1,0 +1,46 @@
+import { isAddressableName } from '@daybook/proto';
+import { RecentValues } from '@daybook/runtime/internal';
+import { authErrors } from '../../common/contract/auth-errors.js';
+import type { Issuers } from '../../common/contract/broker.js';
+import type { Identity } from '../../common/contract/gate.js';
+import { publicKey, type TokenKey } from './token-keys.js';
+
+const keyIdPattern = /^daybook:([^/]+)\/(.+)$/;
+const keysMax = 1000;
+
+export type TenantIssuer = NonNullable<Identity['issuer']>;
+
+export function issuerKeyIn(record: { readonly issuers?: unknown } | undefined, name: string): string | undefined {
+  const issuers = (record?.issuers ?? {}) as Issuers;
+  return Object.hasOwn(issuers, name) ? issuers[name] : undefined;
+}
+
+/** Finds the key of a token whose header has `"kid": "daybook:TENANT/ISSUER"`. */
+export class TenantIssuers {
+  readonly #tenantRecord: (tenant: string) => Promise<{ readonly issuers?: unknown } | undefined>;
+  readonly #keys = new RecentValues<TokenKey>(keysMax);
+
+  constructor(tenantRecord: (tenant: string) => Promise<{ readonly issuers?: unknown } | undefined>) {
+    this.#tenantRecord = tenantRecord;
+  }
+
+  /** Undefined for a token of another kind. `AUTH_REFUSED`. */
+  async find(token: string): Promise<{ issuer: TenantIssuer; key: TokenKey } | undefined> {
+    const [, tenant, name] = keyIdPattern.exec(keyIdOf(token)) ?? [];
+    if (tenant === undefined || name === undefined) return undefined;
+    const pem = isAddressableName(tenant) ? issuerKeyIn(await this.#tenantRecord(tenant), name) : undefined;
+    if (pem === undefined) throw authErrors.REFUSED("the token's issuer is not registered: see daybook tokens issuer list");
+    const key = this.#keys.get(pem) ?? publicKey(pem, undefined);
+    this.#keys.set(pem, key);
+    return { issuer: { tenant, name, publicKey: pem }, key };
+  }
+}
+
+function keyIdOf(token: string): string {
+  try {
+    const { kid } = JSON.parse(Buffer.from(token.slice(0, token.indexOf('.')), 'base64url').toString());
+    return typeof kid === 'string' ? kid : '';
+  } catch {
+    return '';
+  }
+}

@@ -1,0 +1,99 @@
+import { parseTopicName, protoErrors } from '@daybook/proto';
+import { z } from 'zod';
+import { authErrors } from '../../common/contract/auth-errors.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { NamePattern, Permission, User, UserLimits } from '../../common/contract/users.js';
+import { parseFilter } from '../../common/filters/parse-filter.js';
+
+export const userClaim = 'daybook';
+
+export const defaultUserLimits: UserLimits = {
+  connections: 20,
+  sessions: 200,
+  messagesPerSecond: 100,
+  bytesPerSecond: 1024 * 1024,
+  topics: 0,
+  subscriptions: 10,
+};
+
+const nameLengthMax = 256;
+const filtersLengthMax = 16_384;
+const name = z.string().min(1).max(1024);
+const limit = (min: number) => z.int().min(min).optional();
+
+const claimSchema = z.strictObject({
+  permissions: z
+    .array(
+      z.strictObject({
+        topic: name,
+        actions: z.array(z.enum(['produce', 'consume'])).min(1),
+        subscriptions: z.array(name).max(20).optional(),
+        filter: z.string().optional(),
+      }),
+    )
+    .max(100),
+  limits: z
+    .strictObject({
+      connections: limit(1),
+      sessions: limit(1),
+      messagesPerSecond: limit(1),
+      bytesPerSecond: limit(1),
+      topics: limit(0),
+      subscriptions: limit(0),
+    })
+    .optional(),
+});
+
+export type UserClaim = z.input<typeof claimSchema>;
+
+const refused = (path: string, cause: string): Error => authErrors.REFUSED(`the token's claim ${userClaim}${path} is invalid: ${cause}`);
+
+/** The user that a token describes. `tenant` confines its permissions. Throws `AUTH_REFUSED`. */
+export function userOf(claim: unknown, userName: string, tenant?: string): User {
+  const { data, error } = claimSchema.safeParse(claim);
+  if (data === undefined) {
+    const [{ path = [], message = '' } = {}] = error.issues;
+    throw refused(path.map((part) => (typeof part === 'number' ? `[${part}]` : `.${String(part)}`)).join(''), message.slice(0, 200));
+  }
+  if (userName.length > nameLengthMax) throw authErrors.REFUSED(`a user's name may have at most ${nameLengthMax} characters`);
+  let filtersLength = 0;
+  const permissions = data.permissions.map((given, index) => {
+    try {
+      const permission = permissionOf(given, userName, tenant);
+      filtersLength += permission.filter?.length ?? 0;
+      if (filtersLength > filtersLengthMax) throw new RangeError(`the filters of a token may have ${filtersLengthMax} characters together`);
+      return permission;
+    } catch (cause) {
+      const isExpected = cause instanceof RangeError || topicErrors.FILTER_INVALID.is(cause) || protoErrors.TOPIC_NAME_INVALID.is(cause);
+      throw isExpected ? refused(`.permissions[${index}]`, (cause as Error).message) : cause;
+    }
+  });
+  const limits = data.limits === undefined ? defaultUserLimits : ({ ...defaultUserLimits, ...data.limits } as UserLimits);
+  return { name: userName, ...(tenant !== undefined && { tenant }), permissions, limits };
+}
+
+function permissionOf({ topic, actions, subscriptions = [], filter }: UserClaim['permissions'][number], role: string, tenant?: string): Permission {
+  if (!actions.includes('consume') && (filter !== undefined || subscriptions.length > 0))
+    throw new RangeError('subscriptions and filter need the action "consume"');
+  const cut = topic.lastIndexOf('/') + 1;
+  if (/\*|\{role\}/.test(topic.slice(0, cut))) throw new RangeError("* and {role} can stand only in the last part of a topic's name");
+  const local = patternOf(topic.slice(cut), role);
+  // The user's name takes no part in parsing, so it cannot change the namespace.
+  const parsed = parseTopicName(`${topic.slice(0, cut)}x`);
+  if (tenant !== undefined && parsed.tenant !== tenant) throw new RangeError(`its issuer is confined to the tenant ${tenant}`);
+  return {
+    topic: { ...local, text: parsed.full.slice(0, -1) + local.text },
+    actions,
+    subscriptions: subscriptions.map((text) => patternOf(text, role)),
+    ...(filter !== undefined && { filter: parseFilter(filter, { role }).text }),
+  };
+}
+
+function patternOf(text: string, role: string): NamePattern {
+  if (text === '') throw new RangeError("the topic's name is empty");
+  const isPrefix = text.endsWith('*');
+  const fixed = isPrefix ? text.slice(0, -1) : text;
+  if (fixed.includes('*')) throw new RangeError('* can stand only at the end of a name');
+  if (isPrefix && fixed.endsWith('{role}')) throw new RangeError('{role}* would match the names of other users: put a separator before the *');
+  return { text: fixed.split('{role}').join(role), isPrefix };
+}

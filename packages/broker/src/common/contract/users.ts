@@ -1,0 +1,75 @@
+import { partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { authErrors } from './auth-errors.js';
+
+/** A name, or every name that starts with `text`. */
+export interface NamePattern {
+  readonly text: string;
+  readonly isPrefix: boolean;
+}
+
+export interface Permission {
+  /** Of full topic names. */
+  readonly topic: NamePattern;
+  readonly actions: readonly ('produce' | 'consume')[];
+  readonly subscriptions: readonly NamePattern[];
+  readonly filter?: string;
+}
+
+export interface UserLimits {
+  /** These four apply on each broker. */
+  readonly connections: number;
+  /** Producers, consumers and readers. */
+  readonly sessions: number;
+  readonly messagesPerSecond: number;
+  readonly bytesPerSecond: number;
+  /** The user creates a topic or subscription by a pattern only while fewer than this match it. */
+  readonly topics: number;
+  readonly subscriptions: number;
+}
+
+/** An application's user, whose token carries all its rights: docs/user-tokens.md. Plain data, because brokers pass it on. */
+export interface User {
+  /** As its issuer calls it. */
+  readonly name: string;
+  /** Set if an issuer of this tenant has signed the token. */
+  readonly tenant?: string;
+  readonly permissions: readonly Permission[];
+  readonly limits: UserLimits;
+}
+
+/** An identity or a caller. */
+interface Client {
+  readonly role: string | undefined;
+  readonly user?: User | undefined;
+}
+
+export function matchesName({ text, isPrefix }: NamePattern, name: string): boolean {
+  return isPrefix ? name.startsWith(text) : name === text;
+}
+
+export function patternText({ text, isPrefix }: NamePattern): string {
+  return isPrefix ? `${text}*` : text;
+}
+
+/** The first permission for this topic and action, or for any action. It alone applies. */
+export function permissionOf({ permissions }: User, topic: TopicName, action?: 'produce' | 'consume'): Permission | undefined {
+  const { full } = partitionedTopicOf(topic);
+  return permissions.find((one) => matchesName(one.topic, full) && (action === undefined || one.actions.includes(action)));
+}
+
+/** The error for a user who asks for a feature that would reach beyond its token. */
+export function userRefusal({ role, user }: Client, feature: string): Error | undefined {
+  return user && authErrors.FORBIDDEN(String(role), `tokens without the claim "daybook", because it needs ${feature}`);
+}
+
+export function refuseUser(caller: Client, feature: string): void {
+  const refusal = userRefusal(caller, feature);
+  if (refusal !== undefined) throw refusal;
+}
+
+/** Each user has producer names of its own, so that it cannot take another producer's name or sequence ids. */
+export function ownProducerName<T extends string | undefined>({ role, user }: Client, name: T): T | string {
+  if (user === undefined || name === undefined) return name;
+  const prefix = `user/${String(role).replaceAll('%', '%25').replaceAll('/', '%2F')}/`;
+  return name.startsWith(prefix) ? name : prefix + name;
+}

@@ -1,0 +1,111 @@
+import type { KeyValue } from '@daybook/proto';
+
+/** The subscription property that holds a filter. Persisted. */
+export const filterProperty = 'daybook.filter';
+
+/** A message's key, or a dot and the name of one of its properties. */
+export type Field = 'key' | `.${string}`;
+
+export type Condition =
+  | { readonly kind: 'in'; readonly field: Field; readonly values: ReadonlySet<string> }
+  | { readonly kind: 'prefix'; readonly field: Field; readonly prefix: string }
+  | { readonly kind: 'exists'; readonly field: Field }
+  | { readonly kind: 'not'; readonly operand: Condition }
+  | { readonly kind: 'and' | 'or'; readonly operands: readonly Condition[] };
+
+export type Term = readonly [field: Field, value: string];
+
+/** With more properties, a map is cheaper than a search for each comparison. */
+const searchedPropertiesMax = 8;
+
+/** What filters see of one message. */
+export class Subject {
+  readonly #key: string | undefined;
+  readonly #properties: readonly KeyValue[];
+  #byName: Map<string, string> | undefined;
+
+  constructor({ partitionKey, properties }: { readonly partitionKey?: string | undefined; readonly properties: readonly KeyValue[] }) {
+    this.#key = partitionKey;
+    this.#properties = properties;
+  }
+
+  /** Of repeated properties the last one counts, as it does for clients. */
+  get(field: Field): string | undefined {
+    if (field === 'key') return this.#key;
+    const name = field.slice(1);
+    if (this.#properties.length <= searchedPropertiesMax) return this.#properties.findLast(({ key }) => key === name)?.value;
+    this.#byName ??= new Map(this.#properties.map(({ key, value }) => [key, value]));
+    return this.#byName.get(name);
+  }
+
+  /** Includes the earlier values of a repeated property. */
+  *terms(): Generator<Term> {
+    if (this.#key !== undefined) yield ['key', this.#key];
+    for (const { key, value } of this.#properties) yield [`.${key}`, value];
+  }
+}
+
+/** Selects messages by key and properties, in time linear in the sizes of the filter and the message: docs/filters.md. */
+export class MessageFilter {
+  /** The same for filters that differ only in spelling. */
+  readonly text: string;
+  /** Every matching message has one of these values. Undefined if there is no such list. */
+  readonly terms: readonly Term[] | undefined;
+  readonly #condition: Condition;
+
+  constructor(condition: Condition) {
+    this.#condition = condition;
+    this.text = textOf(condition);
+    this.terms = termsOf(condition);
+  }
+
+  matches(subject: Subject): boolean {
+    return holds(this.#condition, subject);
+  }
+
+  and(other: MessageFilter): MessageFilter {
+    return new MessageFilter({ kind: 'and', operands: [this.#condition, other.#condition] });
+  }
+}
+
+function holds(condition: Condition, subject: Subject): boolean {
+  switch (condition.kind) {
+    case 'in':
+      return condition.values.has(subject.get(condition.field) as string);
+    case 'prefix':
+      return subject.get(condition.field)?.startsWith(condition.prefix) === true;
+    case 'exists':
+      return subject.get(condition.field) !== undefined;
+    case 'not':
+      return !holds(condition.operand, subject);
+    case 'and':
+      return condition.operands.every((operand) => holds(operand, subject));
+    case 'or':
+      return condition.operands.some((operand) => holds(operand, subject));
+  }
+}
+
+function termsOf(condition: Condition): readonly Term[] | undefined {
+  if (condition.kind === 'in') return Array.from(condition.values, (value) => [condition.field, value]);
+  if (condition.kind !== 'and' && condition.kind !== 'or') return undefined;
+  const lists = condition.operands.map(termsOf).filter((terms) => terms !== undefined);
+  if (condition.kind === 'and') return lists.sort((one, other) => one.length - other.length)[0];
+  return lists.length === condition.operands.length ? lists.flat() : undefined;
+}
+
+function textOf(condition: Condition): string {
+  const nested = (operand: Condition): string =>
+    'operands' in operand && operand.kind !== condition.kind && condition.kind !== 'or' ? `(${textOf(operand)})` : textOf(operand);
+  if ('operands' in condition) return condition.operands.map(nested).join(` ${condition.kind.toUpperCase()} `);
+  if (condition.kind === 'not') return `NOT ${nested(condition.operand)}`;
+  const name = condition.field.slice(1);
+  const field = condition.field === 'key' ? 'key' : `properties.${/^[\w.-]+$/.test(name) ? name : quoted(name)}`;
+  if (condition.kind === 'exists') return `${field} EXISTS`;
+  if (condition.kind === 'prefix') return `${field} STARTS WITH ${quoted(condition.prefix)}`;
+  const values = Array.from(condition.values, quoted);
+  return values.length === 1 ? `${field} = ${values[0]}` : `${field} IN (${values.join(', ')})`;
+}
+
+function quoted(text: string): string {
+  return `'${text.replaceAll("'", "''")}'`;
+}

@@ -1,0 +1,45 @@
+import type { Position, TopicName } from '@daybook/proto';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { SubscribeOptions } from '../../common/contract/topic.js';
+import { permissionOf } from '../../common/contract/users.js';
+import { filterProperty, type MessageFilter } from '../../common/filters/message-filter.js';
+import { parseFilter, storedFilterLimits } from '../../common/filters/parse-filter.js';
+import type { Cursor } from '../../storage/managed-ledger-api.js';
+
+/** The filter of a consumer together with that of its token. `none` removes a filter, and undefined leaves it as it is. */
+export function wantedFilter(topic: TopicName, { filter: asked, caller }: SubscribeOptions): MessageFilter | 'none' | undefined {
+  const imposedText = caller?.user && permissionOf(caller.user, topic, 'consume')?.filter;
+  const imposed = imposedText === undefined ? undefined : parseFilter(imposedText, { limits: storedFilterLimits });
+  const own = asked?.trim() ? parseFilter(asked) : undefined;
+  if (imposed !== undefined && own !== undefined) return imposed.and(own);
+  // A user's subscription loses its filter when the token no longer has one.
+  return imposed ?? own ?? (asked === undefined && caller?.user === undefined ? undefined : 'none');
+}
+
+/** Throws `TOPIC_FILTER_INVALID`. */
+export function filterIn(notes: ReadonlyMap<string, string>): MessageFilter | undefined {
+  const text = notes.get(filterProperty);
+  return text?.trim() ? parseFilter(text, { limits: storedFilterLimits }) : undefined;
+}
+
+/** An earlier release may have stored any text under the name. */
+export function storedFilter({ notes }: Cursor): MessageFilter | undefined {
+  try {
+    return filterIn(notes);
+  } catch (error) {
+    if (topicErrors.FILTER_INVALID.is(error)) return undefined;
+    throw error;
+  }
+}
+
+export function notesWithFilter({ notes }: Cursor, filter: MessageFilter | undefined): Map<string, string> {
+  const changed = new Map(notes);
+  if (filter === undefined) changed.delete(filterProperty);
+  else changed.set(filterProperty, filter.text);
+  return changed;
+}
+
+/** About where the previous owner had got to in applying the filter. */
+export function sweptUpTo(cursor: Cursor): Position {
+  return cursor.stats().individuallyDeletedRanges.at(-1)?.upTo ?? cursor.markDelete;
+}

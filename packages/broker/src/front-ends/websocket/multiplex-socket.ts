@@ -1,0 +1,208 @@
+import type { Watch } from '@daybook/metadata';
+import type { Clock } from '@daybook/runtime';
+import { takeTurn } from '@daybook/runtime/internal';
+import type { Gate, Identity } from '../../common/contract/gate.js';
+import type { Caller } from '../../common/contract/topic.js';
+import type { ConnectionUse } from '../shared/client-connections.js';
+import { withoutQuery } from '../shared/credentials.js';
+import type { EarlierSessions } from '../shared/earlier-sessions.js';
+import { Refused } from '../shared/error-mapping.js';
+import { clientHasLeft } from './abandoned-handshakes.js';
+import { jsonText } from './answer-frames.js';
+import { Channel, type ChannelHost, type ChannelInput } from './channel.js';
+import { handshakeCpuMs, handshakeOwner } from './handshake.js';
+import { holds } from './holds.js';
+import type { Applicant, OpenedSession, SessionOpener } from './session-opener.js';
+import { SessionRights } from './session-rights.js';
+import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.js';
+
+export const multiplexPath = '/ws/v2/multiplex';
+
+const channelsMax = 10_000;
+const channelIdMax = 0x7fff_ffff;
+const controlBytesMax = 32 * 1024;
+/** Beyond either, the whole connection waits. A client that keeps to its credit reaches the first only with many stalled producers. */
+const queuedBytesMax = 32 * 1024 * 1024;
+const openingMax = 100;
+const trailerBytes = 4;
+const hash = 0x23;
+
+export interface MultiplexParts {
+  readonly gate: Gate;
+  readonly clock: Clock;
+  readonly opener: SessionOpener;
+  readonly earlier: EarlierSessions;
+}
+
+/** Carries many producers, consumers and readers of one client, each on a channel: docs/internals/multiplexing.md. */
+export class MultiplexSocket implements SessionHandler, ChannelHost {
+  readonly isReady = true;
+  readonly session: ClientSession;
+  readonly #parts: MultiplexParts;
+  readonly #channels = new Map<number, Channel>();
+  /** In the order in which they get their turn. */
+  #blocked: Set<Channel> | undefined;
+  #identity: Identity;
+  #caller: Caller;
+  #queuedBytes = 0;
+  #openingCount = 0;
+
+  constructor(parts: MultiplexParts, session: ClientSession, identity: Identity) {
+    this.#parts = parts;
+    this.session = session;
+    this.#identity = identity;
+    this.#caller = session.caller;
+  }
+
+  *uses(): Generator<ConnectionUse> {
+    for (const { uses } of this.#channels.values()) yield* uses;
+  }
+
+  renewed(identity: Identity): void {
+    this.#identity = identity;
+    this.#caller = { ...this.#caller, user: identity.user };
+    for (const channel of [...this.#channels.values()]) channel.rights?.renewed(identity);
+  }
+
+  message(frame: Buffer): void {
+    const trailer = textTrailerOf(frame);
+    if (trailer === undefined) this.#control(frame);
+    else this.#toChannel(trailer.id, { kind: 'text', data: frame.subarray(0, trailer.at), bytes: trailer.at });
+  }
+
+  binaryMessage(frame: Buffer): void {
+    const bytes = frame.length - trailerBytes;
+    if (bytes < 0) this.#error('a binary frame must end with the id of its channel, in 4 bytes, big-endian');
+    else this.#toChannel(frame.readUInt32BE(bytes), { kind: 'binary', data: frame.subarray(0, bytes), bytes });
+  }
+
+  tooLargeMessage({ bytes: frameBytes, end, isText }: TooLargeMessage): void {
+    const trailer = isText ? textTrailerOf(end) : { at: end.length - trailerBytes, id: end.readUInt32BE(end.length - trailerBytes) };
+    if (trailer === undefined) return void this.#error(`a control frame is limited to ${controlBytesMax} bytes`);
+    const bytes = frameBytes - (end.length - trailer.at);
+    this.#toChannel(trailer.id, { kind: 'too-large', message: { bytes, end: end.subarray(0, trailer.at), isText }, bytes });
+  }
+
+  writable(): void {
+    const [first, ...others] = this.#blocked ?? [];
+    this.#blocked = undefined;
+    // Whichever is woken first can fill the socket again.
+    for (const channel of first === undefined ? [] : [...others, first]) channel.writable();
+  }
+
+  closed(): void {
+    for (const channel of [...this.#channels.values()]) {
+      channel.wasCut = this.session.wasCut;
+      channel.end();
+    }
+  }
+
+  /** @internal For the channels, as are the two below. */
+  queued(bytes: number): void {
+    this.#queuedBytes += bytes;
+    if (bytes > 0) this.session.memory.take(bytes);
+    else if (bytes < 0) this.session.memory.release(-bytes);
+    if (this.#queuedBytes >= queuedBytesMax) this.session.hold(holds.topic);
+    else this.session.release(holds.topic);
+  }
+
+  blocked(channel: Channel): void {
+    this.#blocked ??= new Set();
+    this.#blocked.add(channel);
+  }
+
+  ended(channel: Channel): void {
+    this.#channels.delete(channel.id);
+    this.#blocked?.delete(channel);
+  }
+
+  /** A frame for an unknown channel has crossed its close. */
+  #toChannel(id: number, input: ChannelInput): void {
+    this.#channels.get(id)?.received(input);
+  }
+
+  #control(frame: Buffer): void {
+    if (frame.length > controlBytesMax) return void this.#error(`a control frame is limited to ${controlBytesMax} bytes`);
+    const { open, path, origins, close, abort } = membersOf(frame);
+    const id = open ?? close ?? abort;
+    if (typeof id !== 'number' || !Number.isInteger(id) || id < 1 || id > channelIdMax)
+      this.#error(
+        `a text frame must end with # and a channel id, or be an object whose "open", "close" or "abort" is an id from 1 to ${channelIdMax}`,
+      );
+    else if (close !== undefined) this.#toChannel(id, { kind: 'close', bytes: 0 });
+    else if (abort !== undefined) this.#channels.get(id)?.destroy();
+    else if (this.#channels.has(id)) this.#error(`channel ${id} is in use`);
+    else void this.#open(id, typeof path === 'string' ? path : '', origins === true);
+  }
+
+  #error(text: string): void {
+    this.session.send(`{"error":${jsonText(text)}}`);
+  }
+
+  async #open(id: number, url: string, tracksOrigins: boolean): Promise<void> {
+    const { gate, clock, opener } = this.#parts;
+    const identity = this.#identity;
+    const channel = new Channel(this, id, this.#caller);
+    this.#channels.set(id, channel);
+    if (++this.#openingCount === openingMax) this.session.hold(holds.commands);
+    let slot: Watch | undefined;
+    try {
+      if (this.#channels.size > channelsMax) throw new Refused(429, `a connection may have at most ${channelsMax} channels`);
+      slot = gate.occupy(identity, 'sessions');
+      await takeTurn(clock, handshakeOwner(identity), handshakeCpuMs);
+      const applicant: Applicant<Channel> = {
+        ...{ url, identity, tracksOrigins, isFromBroker: false },
+        sessionFor: () => channel,
+        hasLeft: () => channel.isEnded,
+        onLeft: (left) => {
+          channel.onEnded = left;
+          return { stop: () => {} };
+        },
+        opened: (_, opened) => this.#opened(channel, opened, identity, slot as Watch),
+      };
+      await opener.open(applicant);
+    } catch (error) {
+      slot?.stop();
+      gate.audit.refused({ caller: channel.caller, action: 'connect', target: { path: withoutQuery(url) } }, error);
+      const { status, code, message } = opener.refusalOf(error, url);
+      if (!channel.isEnded) this.session.send(`{"refused":${id},"status":${status},"code":"${code}","reason":${jsonText(message)}}`);
+      channel.end();
+    }
+    this.#openingCount--;
+    this.session.release(holds.commands);
+  }
+
+  #opened(channel: Channel, { handler, rules, turn, uses, hasOrigins }: OpenedSession, identity: Identity, slot: Watch): void {
+    const { gate, earlier } = this.#parts;
+    if (channel.isEnded) {
+      handler.closed();
+      throw clientHasLeft();
+    }
+    if (turn !== undefined) earlier.add(turn, channel);
+    channel.onEnded = () => {
+      slot.stop();
+      if (turn !== undefined) earlier.remove(turn, channel);
+    };
+    channel.uses = uses;
+    const rights = new SessionRights(gate, channel, identity, rules);
+    channel.rights = rights;
+    // The token may have been renewed meanwhile.
+    rights.renewed(this.#identity);
+    channel.open(handler, hasOrigins);
+  }
+}
+
+/** The `#ID` at the end of a text frame. */
+function textTrailerOf(frame: Buffer): { at: number; id: number } | undefined {
+  const at = Math.max(0, frame.length - 11) + frame.subarray(-11).lastIndexOf(hash);
+  const digits = frame[at] === hash ? frame.toString('latin1', at + 1) : '';
+  return /^\d+$/.test(digits) ? { at, id: Number(digits) } : undefined;
+}
+
+function membersOf(frame: Buffer): Record<string, unknown> {
+  try {
+    return Object(JSON.parse(frame.toString()));
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,246 @@
+import { protoErrors } from '@daybook/proto';
+import type { Clock, DaybookError, Logger, Random } from '@daybook/runtime';
+import { directoryErrors } from '../../cluster/policies/errors.js';
+import { authErrors } from '../../common/contract/auth-errors.js';
+import type { BrokerApi } from '../../common/contract/broker.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { Identity } from '../../common/contract/gate.js';
+import { quotaErrors } from '../../common/contract/quotas.js';
+import type { Caller } from '../../common/contract/topic.js';
+import { ownProducerName } from '../../common/contract/users.js';
+import type { LegacySocket } from '../compatibility/legacy-socket.js';
+import { ClientOrigins } from '../routing/client-origins.js';
+import { PeerOwner } from '../routing/peers/peer-owner.js';
+import type { Peers } from '../routing/peers/peers.js';
+import type { Opening } from '../routing/routes.js';
+import type { TopicOwner } from '../routing/topic-owner.js';
+import { topicSetOf } from '../routing/topic-sets.js';
+import type { ConnectionUse } from '../shared/client-connections.js';
+import { withoutQuery } from '../shared/credentials.js';
+import { type EarlierSessions, type Turn, turnOf } from '../shared/earlier-sessions.js';
+import { Refused, statusOf } from '../shared/error-mapping.js';
+import { type Forwarder, onceMoreWithoutOwner } from '../shared/forward.js';
+import { layoutForClient, refuseOnScalable } from '../shared/scalable-for-client.js';
+import { AbandonedHandshakes, type Departure } from './abandoned-handshakes.js';
+import { readCommand, readReaderCommand } from './command-frame.js';
+import { ConsumerSocket } from './consumer-socket.js';
+import type { WebSocketLimits } from './limits.js';
+import { ProducerSocket } from './producer-socket.js';
+import { ResumingSocket } from './resuming-socket.js';
+import type { SessionParts } from './session-parts.js';
+import { InvalidParameter, originsIn, parseSessionRequest, type SessionRequest } from './session-request.js';
+import { type SessionRule, sessionRules } from './session-rules.js';
+import type { ClientSession, SessionHandler } from './session-socket.js';
+import { TransactionSocket, transactionsPath } from './transaction-socket.js';
+
+export interface SessionOpenerParts {
+  readonly broker: BrokerApi;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly limits: WebSocketLimits;
+  readonly forwarder: Forwarder;
+  readonly peers: Peers;
+  readonly earlier: EarlierSessions;
+}
+
+/** How brokers of an older release are reached for one client. */
+export interface LegacyAccess {
+  /** By which they know the client. */
+  token(): Promise<string | undefined>;
+  sockets?: Set<LegacySocket>;
+}
+
+/** An authenticated client that asks for a producer, consumer or reader: with a WebSocket of its own, or on a channel. */
+export interface Applicant<S extends ClientSession> extends Departure {
+  readonly url: string;
+  readonly identity: Identity;
+  /** Another broker has checked the request and forwards it. */
+  readonly isFromBroker: boolean;
+  readonly tracksOrigins: boolean;
+  readonly legacy?: LegacyAccess;
+  sessionFor(tenant: string | undefined): S;
+  /** Hands the whole connection to the owner of a plain topic. Without it, this broker attaches the client there. */
+  forward?(brokerId: string, topic: string): Promise<void>;
+  /** Has to close the handler if it throws. */
+  opened(session: S, opened: OpenedSession): void;
+}
+
+export interface OpenedSession {
+  readonly handler: SessionHandler;
+  readonly rules: readonly SessionRule[];
+  readonly turn: Turn | undefined;
+  readonly uses: readonly ConnectionUse[];
+  /** The broker tells the origins of message ids. */
+  readonly hasOrigins: boolean;
+}
+
+/** What a session needs of its request while it lasts. */
+interface Attachment {
+  readonly asked: SessionRequest;
+  readonly turn: Turn | undefined;
+  readonly hasOrigins: boolean;
+}
+
+/** Parses and authorizes the request for a session, and attaches it to its topics. */
+export class SessionOpener {
+  readonly #parts: SessionOpenerParts;
+  readonly #abandoned: AbandonedHandshakes;
+
+  constructor(parts: SessionOpenerParts) {
+    this.#parts = parts;
+    this.#abandoned = new AbandonedHandshakes(parts.clock);
+  }
+
+  /** Rejects with what {@link refusalOf} explains. */
+  async open<S extends ClientSession>(applicant: Applicant<S>): Promise<void> {
+    const { broker, earlier } = this.#parts;
+    const { url, identity } = applicant;
+    if (withoutQuery(url) === transactionsPath) {
+      await broker.gate.check('known', identity, () => ({}));
+      const coordinatorsCount = await broker.transactions.coordinatorsCount();
+      const session = applicant.sessionFor(undefined);
+      const handler = new TransactionSocket({ ...this.#parts, session }, coordinatorsCount);
+      return applicant.opened(session, { handler, rules: [], turn: undefined, uses: [], hasOrigins: false });
+    }
+    const asked = parseSessionRequest(url);
+    const rules = await sessionRules(broker, asked, applicant);
+    for (const [rule, target] of rules) await broker.gate.check(rule, identity, () => target);
+    const { topic } = asked;
+    if (topic.partition !== undefined && !(await broker.topics.exists(topic)))
+      throw new Refused(404, `${failedTo(asked.kind)}Topic ${topic.full} not found: there is no such partition`);
+    if (topic.partition !== undefined && asked.kind === 'producer') await refuseOnScalable(broker, topic, 'Publishing to one segment');
+    const turn = turnOf(asked.query.get('session'), identity.role);
+    const hasOrigins = asked.kind !== 'producer' && applicant.tracksOrigins;
+    const attach = async (): Promise<void> => {
+      const session = applicant.sessionFor(topic.tenant);
+      if (turn !== undefined && !earlier.end(turn)) throw new Refused(409, 'a newer connection of this client has replaced this one');
+      const handler = await this.#attach(session, applicant, { asked, turn, hasOrigins });
+      if (handler !== undefined) applicant.opened(session, { handler, rules, turn, uses: usesOf(asked), hasOrigins });
+    };
+    await this.#abandoned.run(asked, applicant, () => onceMoreWithoutOwner(attach));
+  }
+
+  refusalOf(error: unknown, url: string | undefined): Refused {
+    if (error instanceof Refused) return error;
+    // A name that is too long for a new topic or subscription.
+    if (protoErrors.TOPIC_NAME_INVALID.is(error) || directoryErrors.INVALID.is(error))
+      return new Refused(400, `Invalid query params: ${error.message}`);
+    // Clients reconnect after 503.
+    if (topicErrors.BEING_LOADED.is(error)) return new Refused(503, error.message, error.code);
+    const status = topicErrors.TOO_MANY_TOPICS.is(error) || quotaErrors.QUOTA_REACHED.is(error) ? 409 : statusOf(error);
+    if (status !== undefined) {
+      const hasPrefix =
+        !url?.startsWith(transactionsPath) && ![...Object.values(authErrors), topicErrors.FILTER_INVALID].some((row) => row.is(error));
+      const prefix = hasPrefix ? failedTo(url?.startsWith('/ws/v2/reader/') ? 'reader' : 'producer') : '';
+      return new Refused(status, prefix + (error as Error).message, (error as DaybookError).code);
+    }
+    this.#parts.logger.error({ error, url: withoutQuery(url) }, 'a WebSocket handshake failed unexpectedly');
+    return new Refused(500, 'an unexpected error, see the log of the broker');
+  }
+
+  /** Undefined: another broker has the whole connection now. */
+  async #attach<S extends ClientSession>(session: S, applicant: Applicant<S>, attachment: Attachment): Promise<SessionHandler | undefined> {
+    const { broker, clock, random, logger, limits } = this.#parts;
+    const { asked, turn, hasOrigins } = attachment;
+    const { caller } = session;
+    const deadLetterTopic = asked.kind === 'consumer' ? asked.parameters.deadLetters?.topic : undefined;
+    const isScalable = asked.several === undefined && (await layoutForClient(broker, asked.topic, caller)) !== undefined;
+    for (const name of Array.isArray(asked.several) ? asked.several : []) if (name.isScalable) await layoutForClient(broker, name, caller);
+    const topics = await topicSetOf(broker, { ...asked, deadLetterTopic });
+    const isRouted = topics !== undefined || applicant.forward === undefined;
+    const ownerAt = isRouted ? this.#owners(turn, applicant.legacy && { asked, caller, access: applicant.legacy }) : undefined;
+    const parts = { broker, clock, random, logger, limits, session, topic: asked.topic, ownerAt, spread: topics && { topics, isScalable } };
+    const opening = { create: true, patienceMs: limits.handshakeMs, isOver: () => applicant.hasLeft() };
+    // A plain topic may need forwarding before the upgrade. It has no use for the positions of many partitions anyway.
+    if (topics !== undefined && hasOrigins && asked.query.get('resume') === 'true') return this.#resuming(parts, applicant.url, opening);
+    const handler = this.#handlerOf(parts, attachment);
+    try {
+      const brokerId = await handler.open(opening);
+      if (brokerId === undefined) return handler;
+      await applicant.forward?.(brokerId, asked.topic.full);
+      return undefined;
+    } catch (error) {
+      // It was made in this very moment, by somebody else or because its namespace wants new topics to be so.
+      if (topicErrors.IS_PARTITIONED.is(error) && topics === undefined) return this.#attach(session, applicant, attachment);
+      throw error;
+    }
+  }
+
+  #resuming(parts: SessionParts, url: string, opening: Opening): SessionHandler {
+    const attach = async (query: string): Promise<SessionHandler> => {
+      // Only positions are taken from the frames: the other parameters have passed the permission checks.
+      const given = [...new URLSearchParams(query)].filter(([name]) => name === 'messageId' || name === 'origins');
+      const asked = parseSessionRequest(url.replace('?', () => `?${new URLSearchParams(given)}&`));
+      const handler = this.#handlerOf(parts, { asked, hasOrigins: true });
+      await handler.open(opening);
+      return handler;
+    };
+    return new ResumingSocket({ session: parts.session, attach, refusalOf: (error) => this.refusalOf(error, url) });
+  }
+
+  #owners(
+    turn: Turn | undefined,
+    legacy?: { asked: SessionRequest; caller: Caller; access: LegacyAccess },
+  ): (brokerId: string) => Promise<TopicOwner> {
+    return async (brokerId) => {
+      const connection = await this.#parts.peers.connectionTo(brokerId);
+      if (connection !== undefined) return new PeerOwner(connection, turn);
+      if (legacy === undefined) throw new Refused(503, `broker ${brokerId}, which serves the topic, is of an older release`);
+      const { LegacyOwner } = await import('../compatibility/legacy-owner.js');
+      const { asked, caller, access } = legacy;
+      access.sockets ??= new Set();
+      return new LegacyOwner({ ...this.#parts, caller, sockets: access.sockets, token: () => access.token() }, asked, brokerId);
+    };
+  }
+
+  #handlerOf(parts: SessionParts, { asked, hasOrigins }: Omit<Attachment, 'turn'>): ProducerSocket | ConsumerSocket {
+    const { caller } = parts.session;
+    if (asked.kind === 'producer')
+      return new ProducerSocket({
+        ...parts,
+        parameters: { ...asked.parameters, producerName: ownProducerName(caller, asked.parameters.producerName) },
+      });
+    const { isBinary, isTopicNamed, isStartTold, hasResetNotices, hasRedeliveryNotices, partitionStarts, ...given } = asked.parameters;
+    const isReader = asked.kind === 'reader';
+    const presented = hasOrigins ? originsIn(asked.query) : undefined;
+    if (isReader && parts.spread !== undefined && typeof given.initial === 'object' && !presented?.length) {
+      throw new InvalidParameter(
+        'The partitioned topic startMessageId is illegal: use earliest or latest, optionally followed by a message id per partition, or read one partition',
+      );
+    }
+    const subscribe = {
+      ...given,
+      subscription: isReader ? `reader-${this.#randomName()}` : asked.subscription,
+      // One name in all partitions: Failover spreads them by it.
+      consumerName: given.consumerName ?? (parts.spread && this.#randomName()),
+      caller,
+    };
+    const frames = { isBinary, isTopicNamed, isStartTold, hasResetNotices, hasRedeliveryNotices };
+    const origins = presented && new ClientOrigins(presented);
+    return new ConsumerSocket({
+      ...parts,
+      ...frames,
+      readCommand: isReader ? readReaderCommand : readCommand,
+      subscribe,
+      origins,
+      partitionStarts,
+      isReader,
+    });
+  }
+
+  #randomName(): string {
+    return Buffer.from(this.#parts.random.bytes(5)).toString('hex');
+  }
+}
+
+function usesOf(asked: SessionRequest): ConnectionUse[] {
+  const name = asked.kind === 'producer' ? asked.parameters.producerName : asked.parameters.consumerName;
+  const subscription = asked.kind === 'consumer' ? asked.subscription : undefined;
+  const topics = typeof asked.several === 'object' ? asked.several : [asked.topic];
+  return topics.map(({ full }) => ({ kind: asked.kind, topic: full, subscription, name }));
+}
+
+function failedTo(kind: SessionRequest['kind']): string {
+  return kind === 'reader' ? 'Failed to create reader: ' : 'Failed to create producer/consumer: ';
+}

@@ -1,0 +1,48 @@
+// The peers of the fan-out benchmark. They keep no message, and sync nothing.
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { freePort } from '@daybook/runtime/testing';
+import { isListening, ready, type Service, startGroup } from './processes.js';
+import { goProgram, natsProgram } from './servers.js';
+
+const centrifugoVersion = '6.9.1';
+
+function start(name: string, commandOf: (folder: string, port: number) => Promise<[string, string[]]>): Promise<Service> {
+  return startGroup(name, async (folder, spawn) => {
+    const port = await freePort();
+    await ready(spawn(...(await commandOf(folder, port))), () => isListening(port));
+    return { httpUrl: `http://127.0.0.1:${port}`, serviceUrl: '' };
+  });
+}
+
+export function startNatsWebSocket(): Promise<Service> {
+  return start('NATS', async (folder, port) => {
+    const file = join(folder, 'nats.conf');
+    writeFileSync(file, `listen: "127.0.0.1:${await freePort()}"\nwebsocket { listen: "127.0.0.1:${port}", no_tls: true }\n`);
+    return [natsProgram(), ['-c', file]];
+  });
+}
+
+export function startCentrifugo(): Promise<Service> {
+  return start('Centrifugo', async (folder, port) => {
+    const file = join(folder, 'config.json');
+    const config = {
+      http_server: { address: '127.0.0.1', port },
+      client: { insecure: true },
+      usage_stats: { disabled: true },
+      log: { level: 'error' },
+    };
+    writeFileSync(file, JSON.stringify(config));
+    return [process.env.CENTRIFUGO ?? goProgram('centrifugo', 'github.com/centrifugal/centrifugo/v6', centrifugoVersion), ['-c', file]];
+  });
+}
+
+export function startBareBroadcast(): Promise<Service> {
+  const program = `const server = new (require(process.argv[1]).Server)({ host: '127.0.0.1', port: Number(process.argv[2]) });
+    server.on('connection', (from) => from.on('message', (data) => {
+      for (const to of server.clients) if (to !== from) to.send(data, { binary: false });
+    }));`;
+  const library = fileURLToPath(new URL('.', import.meta.resolve('ws')));
+  return start('Bare ws', async (_, port) => [process.execPath, ['-e', program, library, String(port)]]);
+}

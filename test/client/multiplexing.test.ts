@@ -1,0 +1,78 @@
+import { TestClient } from '@daybook/broker/front-end/testing';
+import { until } from '@daybook/runtime/testing';
+import t from 'tap';
+import { namespace, numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
+
+t.test('20 topics on two brokers → one socket, which survives their moves and closes with the client', async (t) => {
+  const { first, second, client, moveTo } = await twoBrokers(t);
+  const names = numbers(20).map((name) => `t${name}`);
+  const readers = await Promise.all(names.map((name) => client.reader(name)));
+  const consumers = await Promise.all(names.map((name) => client.consumer(name, 's')));
+  const producers = await Promise.all(names.map((name) => client.producer(name)));
+  for (const broker of [second, first]) {
+    await moveTo(broker);
+    await Promise.all(producers.map((producer, index) => producer.send(`${names[index]} é`)));
+    for (const all of [readers, consumers]) {
+      const received = (await Promise.all(all.map((one) => take(1, one)))).flat();
+      t.same(
+        textsOf(received),
+        names.map((name) => `${name} é`),
+      );
+      if (all === consumers) for (const message of received) message.ack();
+    }
+    await until(async () => (await client.admin.get(`${topics}/t19/stats`)).subscriptions.s.msgBacklog === 0);
+    t.same([first.frontEnd.sessionsCount, second.frontEnd.sessionsCount], [1, 0]);
+  }
+  await client.close();
+  await until(() => first.frontEnd.sessionsCount === 0);
+});
+
+t.test('a producer that is held and a reader that takes nothing → the other channels go on', async (t) => {
+  const { client, admin } = await twoBrokers(t);
+  await admin.put(`${topics}/slow`);
+  await admin.post(`${topics}/slow/publishRate`, { publishThrottlingRateInMsg: 1, publishThrottlingRateInByte: -1 });
+  const slow = await client.producer('slow');
+  for (const _ of numbers(40)) slow.send(new Uint8Array(200_000)).catch(() => {});
+  const [, reader, producer] = await Promise.all([client.reader('fast'), client.reader('fast'), client.producer('fast')]);
+  const texts = numbers(3000).map((text) => text.padEnd(2000));
+  await producer.sendAll(texts);
+  t.same(textsOf(await take(3000, reader)), texts);
+  t.ok((await admin.get(`${topics}/slow/stats`)).msgInCounter < 40);
+});
+
+t.test('bad frames → an error each, and the other channels stay', async (t) => {
+  const { first, admin } = await twoBrokers(t);
+  const socket = await TestClient.open(first.base, 'multiplex');
+  const ask = async (frame: string | object) => {
+    socket.send(frame);
+    return (await socket.take(1))[0];
+  };
+  const path = `/ws/v2/consumer/${topics}/t/s`;
+  t.same(await ask({ open: 1, path }), { opened: 1, origins: false });
+  for (const frame of ['', '#', 'null', '{', { open: 0, path }, { open: '2', path }, { open: 2 ** 31, path }, { open: 1, path }, ' '.repeat(40_000)])
+    t.type((await ask(frame)).error, 'string');
+  socket.socket.send(Buffer.from([1]));
+  t.match(await socket.take(1), [{ error: /4 bytes/ }]);
+  t.match(await ask({ open: 2, path }), { refused: 2, status: 409 });
+  t.match(await ask({ open: 2, path: '/ws/v2/multiplex' }), { refused: 2, status: 404 });
+  t.match(await ask({ open: 2 }), { refused: 2 });
+  t.match(await ask({ open: 2, path: `${path}2` }), { opened: 2 });
+  socket.send('{}#9');
+  t.match(await ask('not JSON#2'), { close: 2, code: 4003 });
+  t.equal((await admin.get(`${topics}/t/stats`)).subscriptions.s.consumers.length, 1);
+  t.match(await ask({ close: 1 }), { close: 1, code: 1000 });
+  t.same(first.errors, []);
+});
+
+t.test('a cluster below feature level 5 → a socket each, and no filters', async (t) => {
+  const { first, client, admin, moveTo } = await twoBrokers(t);
+  await moveTo(first);
+  await admin.get(namespace);
+  const { features } = first.broker;
+  const supports = features.supports.bind(features);
+  features.supports = (feature) => feature !== 'multiplexing' && supports(feature);
+  const reader = await client.reader('t');
+  await client.producer('t').send('x');
+  t.same([textsOf(await take(1, reader)), first.frontEnd.sessionsCount], [['x'], 2]);
+  await t.rejects(client.reader('t', { filter: 'key EXISTS' }).ready(), { status: 412, message: /filters need/ });
+});
