@@ -22,7 +22,10 @@ for (const isMultiplexed of [true, false])
     const inbox = await user.consumer('inbox-7', 'own');
     await user.producer('inbox-7').send('hello');
     t.same(textsOf(await take(1, inbox)), ['hello']);
-    t.same(await Promise.all([user.consumer('news', '7'), user.reader('news')].map(statusOf)), [200, 200]);
+    const [news] = await Promise.all([user.consumer('news', '7'), user.reader('news')]);
+    await news.seek('earliest');
+    await news.unsubscribe();
+    await until(async () => ((await admin.get(`${topics}/news/subscriptions`)) as string[]).every((name) => name !== '7'));
     const refused = [
       user.consumer('news', '71'),
       user.producer('news'),
@@ -71,6 +74,8 @@ t.test('a malformed claim → 401 that names the place', async (t) => {
     'permissions\\[0\\] .*Unrecognized key': { topic: 't', actions: both, filters: "key = 'a'" },
     'Invalid filter: expected': { topic: 't', actions: both, filter: 'key = a' },
     'only in the last part': { topic: 'public/*/t', actions: both },
+    'without quotes': { topic: 't', actions: both, filter: "key = '{role}'" },
+    'subscriptions of its own': { topic: 't', actions: both, subscriptions: ['inbox'], filter: 'key = $role' },
     'put a separator': { topic: 't', actions: both, subscriptions: ['{role}*'] },
     'need the action "consume"': { topic: 't', actions: ['produce'], filter: "key = 'a'" },
   };

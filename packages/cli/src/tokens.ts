@@ -106,6 +106,8 @@ function keyIn(file: string): Buffer {
   const key = readKeyFile(file);
   const text = tryDecodeText(key);
   if (text?.includes('-----BEGIN')) throw cliErrors.USAGE(`${file} is a PEM file, but this command signs only with a secret key (HS256)`);
+  if (/^\s*(eyJ[\w-]+\.eyJ[\w-]+\.|\{\s*"authenticationEnabled")/.test(text ?? ''))
+    throw cliErrors.USAGE(`${file} contains a token or settings, not a key`);
   if (text !== undefined && !key.equals(Buffer.from(text.trim()))) {
     printWarning(`${file} has surrounding whitespace, a byte order mark or UTF-16 encoding. The token works only on brokers with the identical file`);
   }

@@ -60,9 +60,9 @@ export class Brokers {
     return this.urls.reduce((oldest, url) => (failedAtMs(url) < failedAtMs(oldest) ? url : oldest));
   }
 
-  /** Sockets go to one broker, so that they can share a connection. */
-  nextForSocket(): string {
-    if (this.options.isMultiplexed === false) return this.next();
+  /** Sockets go to one broker, so that they can share a connection. One that keeps failing there tries the others. */
+  nextForSocket(failuresCount: number): string {
+    if (this.options.isMultiplexed === false || failuresCount > 1) return this.next();
     this.#chosenUrl = this.multiplexer.brokerUrl ?? this.#chosenUrl ?? this.next();
     return this.#chosenUrl;
   }

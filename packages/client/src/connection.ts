@@ -129,7 +129,7 @@ export class Connection {
 
   async #keepOpen(): Promise<void> {
     while (this.#end === undefined) {
-      const url = this.#brokers.nextForSocket();
+      const url = this.#brokers.nextForSocket(this.#failuresCount);
       const { error, wasOpen } = await this.#useOne(url);
       if (this.#end !== undefined) return;
       if (this.#isRestarting) {

@@ -1,7 +1,7 @@
 import { Attaching } from './attaching.js';
 import { unreachable } from './errors.js';
 import { Heartbeat } from './heartbeat.js';
-import { type Attempt, openInNode, type PlainWebSocket } from './node-socket.js';
+import type { Attempt, PlainWebSocket } from './node-socket.js';
 import type { Attachment } from './origins.js';
 import { refusalOf } from './refusal.js';
 import type { WebSocketClass } from './types.js';
@@ -125,7 +125,7 @@ async function begin(options: SocketOptions): Promise<Attempt> {
   const given = options.WebSocket ?? (isNode ? undefined : (globalThis as { WebSocket?: WebSocketClass }).WebSocket);
   const Given = given as (new (url: string, protocols: string[]) => PlainWebSocket) | undefined;
   const origins = options.resumeCommands === undefined ? [] : [originsProtocol];
-  if (Given === undefined) return await openInNode(options, origins.length === 0 ? [] : ['daybook', ...origins]);
+  if (Given === undefined) return await (await import('./node-socket.js')).openInNode(options, origins.length === 0 ? [] : ['daybook', ...origins]);
   const { token } = options;
   // Pages cannot set headers.
   const secret = token === undefined ? [] : [`daybook.token.${token}`];

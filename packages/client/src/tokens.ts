@@ -33,6 +33,10 @@ export interface UserTokenOptions {
 }
 
 const kinds = { user: 'string', permissions: 'object', limits: 'object', expiresInSeconds: 1 } as const;
+const permissionKinds = { topic: 'string', actions: 'object', subscriptions: 'object', filter: 'string' } as const;
+const limitKinds = { connections: 1, sessions: 1, messagesPerSecond: 1, bytesPerSecond: 1, topics: 0, subscriptions: 0 };
+/** Leaves room for a browser's other headers. */
+const signedLengthMax = 14_000;
 const ecdsa = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const encoder = /* @__PURE__ */ new TextEncoder();
 
@@ -45,9 +49,13 @@ export async function issueUserToken(issuerKey: string, options: UserTokenOption
   checkAgainst(kinds, 'issueUserToken', options);
   const { user, permissions, limits, expiresInSeconds = 900 } = options;
   if (user === undefined || !Array.isArray(permissions)) throw badArgument('issueUserToken needs a user and a list of permissions');
+  for (const permission of permissions) checkAgainst(permissionKinds, 'a permission', permission);
+  checkAgainst(limitKinds, 'limits', limits ?? {});
   const { kid, key } = await importKey(issuerKey);
   const claims = { sub: user, jti: crypto.randomUUID(), exp: Math.floor(Date.now() / 1000) + expiresInSeconds, daybook: { permissions, limits } };
   const signed = [{ alg: 'ES256', kid }, claims].map((part) => base64Url(encoder.encode(JSON.stringify(part)))).join('.');
+  if (signed.length > signedLengthMax)
+    throw badArgument('the token would not fit into the headers of a request: use patterns instead of many permissions');
   return `${signed}.${base64Url(new Uint8Array(await crypto.subtle.sign(ecdsa, key, encoder.encode(signed))))}`;
 }
 

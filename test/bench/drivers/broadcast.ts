@@ -73,9 +73,10 @@ export function natsBroadcast(url: string): Broadcast {
 
 export function centrifugoBroadcast(url: string): Broadcast {
   const connect = async (received = (_: number): void => {}): Promise<WebSocket> => {
-    const socket = await open(`${url}/connection/websocket`, undefined, (data, own) =>
-      data.length === 2 ? own.send('{}') : eachNumber(data, received),
-    );
+    const socket = await open(`${url}/connection/websocket`, undefined, (data, own) => {
+      if (data.includes('{}') && /^\{\}$/m.test(String(data))) own.send('{}');
+      eachNumber(data, received);
+    });
     return ask(socket, '{"id":1,"connect":{}}', '"connect"');
   };
   return {

@@ -44,7 +44,7 @@ async function deliveryCost(run: Run, service: Service, broadcast: Broadcast, co
     for (let number = 0; number < messagesPerTurn; number++) {
       missingCount = count;
       await new Promise<void>((resolve, reject) => {
-        const timer = setTimeout(() => reject(new Error(`${service.name}: ${missingCount} readers lack a message`)), 60_000);
+        const timer = setTimeout(() => reject(new Error(`${service.name}: ${missingCount} readers lack a message`)), 20_000);
         complete = () => resolve(clearTimeout(timer));
         writer.send(number);
       });

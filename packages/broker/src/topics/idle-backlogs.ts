@@ -23,7 +23,7 @@ export interface SubscriptionBacklog {
 
 export interface IdleBacklog extends SubscriptionBacklog {
   readonly bytes: number;
-  /** A user token has created it. */
+  /** A user token has used it. */
   readonly isOfUser?: true;
 }
 

@@ -18,7 +18,7 @@ import { chunkedMessageKey } from '../common/payloads/chunks.js';
 import { AdmissionQueue } from '../features/transactions/admission-queue.js';
 import { admitProducer, checkMessage, lacksEncryption, type ProducedTopic, type ProducerClaims } from './admission.js';
 import type { DeduplicationLog } from './deduplication-log.js';
-import { prepareStamping, stamped, stampedBatchBytesMax } from './sender-stamp.js';
+import { prepareStamping, stamped, stampedBatchBytesMax, unstampable } from './sender-stamp.js';
 import type { TopicHost } from './topic-host.js';
 import { publishRateOf } from './user-limits.js';
 
@@ -122,6 +122,7 @@ export class Producer implements TopicProducer {
     const producers = this.#producers;
     const refusal = producers.migration?.refusal(this.claims) ?? checkMessage(producers, this.claims, entry, facts);
     if (this.caller.user !== undefined && transactionOf(facts) !== undefined) return userRefusal(this.caller, 'transactions');
+    if (facts.encryptionKeys?.length && facts.messagesInBatch !== undefined && this.#stampsSender) return unstampable('that is encrypted');
     // A marker is not stored.
     return refusal ?? (this.isReplicator && facts.markerType !== undefined ? undefined : producers.storageRefusal(this.claims));
   }
@@ -140,10 +141,14 @@ export class Producer implements TopicProducer {
   }
 
   /** Replicated, imported and restored messages keep what their origin has stored. */
+  get #stampsSender(): boolean {
+    const { forwards } = this.claims;
+    return this.#producers.limits.stampsSender && !this.isReplicator && forwards !== 'import' && forwards !== 'restore';
+  }
+
   #stamped(entry: Uint8Array, facts: MessageFacts): EncodedMessage {
     const { caller, claims } = this;
-    const isCopied = this.isReplicator || claims.forwards === 'import' || claims.forwards === 'restore';
-    const sender = this.#producers.limits.stampsSender && !isCopied ? { caller, forwards: claims.forwards } : undefined;
+    const sender = this.#stampsSender ? { caller, forwards: claims.forwards } : undefined;
     const needsName = caller.user !== undefined && (facts.producerName !== this.producerName || facts.uuid !== undefined);
     if ((sender === undefined && !needsName) || facts.markerType !== undefined) return { entry, facts };
     return stamped(entry, { producerName: needsName ? this.producerName : undefined, sender });

@@ -63,9 +63,9 @@ function restamping({ caller: { role, user }, forwards }: NonNullable<Stamp['sen
 }
 
 function messagesOf({ metadata, payload }: StoredMessage): NonNullable<ReturnType<typeof batchIn>> {
-  const { messagesInBatch = 0, uncompressedBytes = 0, encryptionKeys } = metadata;
+  const { messagesInBatch = 0, uncompressedBytes = 0 } = metadata;
   const codec = codecOf(metadata);
-  if (encryptionKeys.length > 0 || metadata.chunkId !== undefined) throw unstampable('that is encrypted or chunked');
+  if (metadata.chunkId !== undefined) throw unstampable('that is chunked');
   if (messagesInBatch > stampedMessagesMax) throw unstampable(`of more than ${stampedMessagesMax} messages`);
   if ((messagesInBatch > 1 || codec !== undefined) && (codec === undefined ? payload.length : uncompressedBytes) > stampedBatchBytesMax)
     throw unstampable(`of more than ${stampedBatchBytesMax} bytes`);
@@ -76,6 +76,6 @@ function messagesOf({ metadata, payload }: StoredMessage): NonNullable<ReturnTyp
   return messages;
 }
 
-function unstampable(which: string): Error {
+export function unstampable(which: string): Error {
   return topicErrors.MESSAGE_INVALID(`the policy stampSender cannot stamp a batch ${which}: make batches smaller, or disable batching`);
 }

@@ -389,6 +389,10 @@ export class Subscriptions implements SubscriptionHost {
   #attach(subscription: Subscription, options: SubscribeOptions, session: ConsumerSession): Consumer {
     this.#admit(subscription, options);
     this.#account?.joined(session);
+    const { cursor } = subscription;
+    // A new partition or segment has inherited the subscription, or an administrator has created it.
+    if (options.caller?.user !== undefined && cursor.isDurable && !cursor.properties.has(userMark))
+      cursor.setProperties(new Map(cursor.properties).set(userMark, 1n));
     return subscription.addConsumer(options, session);
   }
 

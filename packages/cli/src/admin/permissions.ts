@@ -60,14 +60,12 @@ async function listPermissions(target: string, options: Options): Promise<void> 
 
 async function grant(target: string, role: string, actions: string, options: Options): Promise<void> {
   const { admin } = clientOf(options);
+  if (list(actions).length === 0) throw cliErrors.USAGE('<actions> must not be empty: use "revoke" to remove permissions');
   await admin.call('POST', pathOf(target, role), list(actions));
+  if (target.includes('*')) printWarning("granted on the one topic with this name: * is not a wildcard in a topic's name");
   if (role.includes(',')) printWarning(`granted to the one role ${JSON.stringify(role)}: for several roles, run the command for each`);
-  if (!role.includes('*')) return;
-  // Only superusers may read the settings.
-  const settings = (await admin.call('GET', '/admin/v2/brokers/configuration/runtime').catch(() => ({}))) as Record<string, string>;
-  if (!/^\*[^*]*$|^[^*]*\*$/.test(role)) printWarning('a wildcard is one * at the start or at the end of a role');
-  else if (settings.authorizationAllowWildcardsMatching !== 'true')
-    printWarning('* is a wildcard only on brokers with the setting authorizationAllowWildcardsMatching');
+  if (role.includes('*'))
+    printWarning('* is a wildcard only at the start or end of a role, and only if the brokers have authorizationAllowWildcardsMatching');
 }
 
 async function revoke(target: string, role: string, options: Options): Promise<void> {
@@ -82,12 +80,20 @@ async function revoke(target: string, role: string, options: Options): Promise<v
   }
   const { inNamespace, byTopic } = await grantsIn(admin, target);
   const topics = Object.keys(byTopic).filter((name) => Object.hasOwn(byTopic[name] ?? {}, role));
+  const patterns = new Set(
+    [inNamespace, ...Object.values(byTopic)].flatMap(Object.keys).filter((granted) => granted !== role && covers(granted, role)),
+  );
+  if (patterns.size > 0) printWarning(`role ${JSON.stringify(role)} also matches the wildcard grants to ${namesText([...patterns])}`);
   const kept = options.topics || topics.length === 0 ? '' : `keeps its grants on the topics ${namesText(topics)}: revoke them with --topics`;
   if (Object.hasOwn(inNamespace, role)) await admin.call('DELETE', path);
   else if (kept !== '' || topics.length === 0)
     throw cliErrors.NOT_DONE(`nothing was revoked: role ${JSON.stringify(role)} has no permissions on ${target}${kept && `, and ${kept}`}`);
   if (kept !== '') printWarning(`role ${JSON.stringify(role)} ${kept}`);
   else for (const name of topics) await admin.call('DELETE', pathOf(name, role));
+}
+
+function covers(pattern: string, role: string): boolean {
+  return (pattern.endsWith('*') && role.startsWith(pattern.slice(0, -1))) || (pattern.startsWith('*') && role.endsWith(pattern.slice(1)));
 }
 
 function namesText(names: readonly string[]): string {

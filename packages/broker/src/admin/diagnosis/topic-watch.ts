@@ -32,7 +32,7 @@ export class TopicWatch {
   subscription(topic: PersistentTopic, subscription: Subscription): SurveyedSubscription {
     const { name, cursor, traffic, consumers } = subscription;
     const nowMs = this.#clock.monoMs();
-    const entriesCount = cursor.backlog;
+    const entriesCount = cursor.backlog - subscription.rejectedCount;
     const surveyed = {
       topic: topic.name.full,
       subscription: name,

@@ -140,7 +140,7 @@ export class BrokerGate implements Gate {
     const { role, user, readsOnlyMetrics } = identity;
     if (user !== undefined) {
       if (rule === 'anybody' || isAllowedToUser(rule, user, target())) return;
-      throw authErrors.FORBIDDEN(user.name, usesOf(user, target()));
+      throw authErrors.FORBIDDEN(user.name, usesOf(user, rule, target()));
     }
     if (rule === 'metrics reader' && (readsOnlyMetrics || rolesOf(identity).includes(config.metricsRole as string))) return;
     if (readsOnlyMetrics) throw authErrors.FORBIDDEN(String(role), rules[rule]);
@@ -270,10 +270,10 @@ function rolesOf({ role, roles }: Identity): readonly string[] {
 }
 
 /** Completes the refusal of a user. */
-function usesOf(user: User, { topic, isClientUse }: Target): string {
+function usesOf(user: User, rule: Rule, { topic, isClientUse }: Target): string {
   if (!isClientUse || topic === undefined) return 'producing, consuming and reading on the topics that its token names';
-  const permission = permissionOf(user, topic);
-  if (permission === undefined) return `the topics that its token names, and ${topic.full} is not among them`;
-  const subscriptions = permissionOf(user, topic, 'consume')?.subscriptions.map(patternText).join(', ') || 'none';
-  return `the actions and subscriptions that its token names for ${topic.full} (subscriptions: ${subscriptions})`;
+  const action = rule === 'producer' ? 'produce' : rule === 'consumer' ? 'consume' : undefined;
+  const permission = permissionOf(user, topic, action);
+  if (permission === undefined) return `what its token names, which has no permission to ${action ?? 'produce or consume'} on ${topic.full}`;
+  return `the subscriptions that its token names for ${topic.full}: ${permission.subscriptions.map(patternText).join(', ') || 'none, so use a reader'}`;
 }

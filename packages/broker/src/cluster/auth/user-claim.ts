@@ -75,6 +75,11 @@ export function userOf(claim: unknown, userName: string, tenant?: string): User 
 function permissionOf({ topic, actions, subscriptions = [], filter }: UserClaim['permissions'][number], role: string, tenant?: string): Permission {
   if (!actions.includes('consume') && (filter !== undefined || subscriptions.length > 0))
     throw new RangeError('subscriptions and filter need the action "consume"');
+  if (filter !== undefined && /\{role\}|'\$role'/.test(filter)) throw new RangeError('in a filter, write $role without quotes');
+  // Each user's filter would acknowledge the messages of the others.
+  if (filter?.includes('$role') && !topic.includes('{role}') && subscriptions.some((text) => !text.includes('{role}')))
+    throw new RangeError('with $role in the filter, each user needs subscriptions of its own: put {role} into their names');
+  if (topic.split('/').length === 2) throw new RangeError('a topic is TOPIC or TENANT/NAMESPACE/TOPIC');
   const cut = topic.lastIndexOf('/') + 1;
   if (/\*|\{role\}/.test(topic.slice(0, cut))) throw new RangeError("* and {role} can stand only in the last part of a topic's name");
   const local = patternOf(topic.slice(cut), role);
@@ -91,6 +96,7 @@ function permissionOf({ topic, actions, subscriptions = [], filter }: UserClaim[
 
 function patternOf(text: string, role: string): NamePattern {
   if (text === '') throw new RangeError("the topic's name is empty");
+  if (text.includes('$role')) throw new RangeError('in a name, write {role}');
   const isPrefix = text.endsWith('*');
   const fixed = isPrefix ? text.slice(0, -1) : text;
   if (fixed.includes('*')) throw new RangeError('* can stand only at the end of a name');

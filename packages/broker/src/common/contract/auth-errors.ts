@@ -16,6 +16,7 @@ export const authErrors = defineErrors('AUTH', {
     retry: 'never',
     text: (role: string, whose: string) => `Not authorized: role "${role}" lacks permission; access is limited to ${whose}`,
   },
+  NOT_FOR_USERS: { retry: 'never', text: (feature: string) => `Not authorized: a user token does not allow ${feature}` },
   USER_BUSY: {
     retry: 'later',
     text: (user: string, max: number, limit: string) => `User "${user}" already has ${max} ${limit} on this broker (token limit ${limit})`,

@@ -203,7 +203,7 @@ class Account implements MemoryAccount {
   readonly #budget: FairBudget;
   #tenant: string;
   #movedBytes = 0;
-  readonly #waiters = new Set<BudgetWaiter>();
+  #waiters: Set<BudgetWaiter> | undefined;
   #isClosed = false;
 
   constructor(budget: FairBudget, tenant: string, holder: MemoryHolder | undefined) {
@@ -218,7 +218,7 @@ class Account implements MemoryAccount {
 
   /** A request that waits stays in its tenant's queue, so the account stays with it. */
   set tenant(tenant: string) {
-    if (tenant === this.#tenant || this.#waiters.size > 0) return;
+    if (tenant === this.#tenant || this.#waiters?.size) return;
     const { taken, idleChecks } = this;
     this.release(taken);
     this.#tenant = tenant;
@@ -241,6 +241,7 @@ class Account implements MemoryAccount {
   }
 
   acquireThen(bytes: number, granted: () => void): BudgetWaiter {
+    this.#waiters ??= new Set();
     const waiters = this.#waiters;
     let queued: BudgetWaiter | undefined;
     const waiter = { cancel: () => waiters.delete(waiter) && queued?.cancel() };
@@ -266,7 +267,7 @@ class Account implements MemoryAccount {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    for (const waiter of this.#waiters) waiter.cancel();
+    for (const waiter of this.#waiters ?? []) waiter.cancel();
     if (this.taken > 0) this.#budget.charge(this, -this.taken);
   }
 

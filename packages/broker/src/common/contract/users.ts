@@ -58,8 +58,8 @@ export function permissionOf({ permissions }: User, topic: TopicName, action?: '
 }
 
 /** The error for a user who asks for a feature that would reach beyond its token. */
-export function userRefusal({ role, user }: Client, feature: string): Error | undefined {
-  return user && authErrors.FORBIDDEN(String(role), `tokens without the claim "daybook", because it needs ${feature}`);
+export function userRefusal({ user }: Client, feature: string): Error | undefined {
+  return user && authErrors.NOT_FOR_USERS(feature);
 }
 
 export function refuseUser(caller: Client, feature: string): void {

@@ -78,7 +78,7 @@ class Parser {
 
   #field(): Field {
     if (this.#accept('key')) return 'key';
-    if (!this.#token.startsWith(propertyPrefix)) throw this.#expected('key or properties.NAME');
+    if (!this.#token.toLowerCase().startsWith(propertyPrefix)) throw this.#expected('key or properties.NAME');
     return `.${this.#advance().slice(propertyPrefix.length) || this.#quoted()}`;
   }
 
@@ -90,7 +90,8 @@ class Parser {
   }
 
   #quoted(): string {
-    if (this.#token.length < 2 || !this.#token.startsWith("'")) throw this.#expected("a text in single quotes, such as 'red'");
+    if (this.#token === "'") throw this.#expected('a closing quote for the text');
+    if (!this.#token.startsWith("'")) throw this.#expected("a text in single quotes, such as 'red'");
     return this.#advance().slice(1, -1).replaceAll("''", "'");
   }
 

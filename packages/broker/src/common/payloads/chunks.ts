@@ -1,6 +1,7 @@
 import type { Position, StoredMessage } from '@daybook/proto';
 import { comparePositions, murmur3 } from '@daybook/proto';
 import { crc32c } from '@daybook/runtime';
+import { LazyMap } from '@daybook/runtime/internal';
 import { positionText } from '../../storage/managed-ledger-api.js';
 import { plainBytesMax } from '../codecs/decompress.js';
 import type { Delivery, MessageFacts, MessageIds } from '../contract/topic.js';
@@ -43,11 +44,11 @@ interface Incomplete {
 
 /** Reassembles chunked messages for a client that cannot do so itself. The whole message has the id of its last chunk. */
 export class ChunkJoiner {
-  readonly #incomplete = new Map<string, Incomplete>();
+  readonly #incomplete = new LazyMap<string, Incomplete>();
   #bytes = 0;
   #receivedBytes = 0;
   /** The leading chunks of each delivered message, by the position of its last chunk. */
-  readonly #leading = new Map<string, { readonly last: Position; readonly positions: readonly Position[] }>();
+  readonly #leading = new LazyMap<string, { readonly last: Position; readonly positions: readonly Position[] }>();
   readonly #lost: (ids: readonly Position[]) => void;
 
   /** `lost` gets the chunks of a message that is too large, or whose first chunks this consumer has not received. */

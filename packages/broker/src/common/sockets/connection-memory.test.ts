@@ -21,10 +21,10 @@ for (const [transport, event] of [
     const [socket] = await once(server, event);
     t.teardown(() => [client.destroy(), socket.destroy()]);
     const budget = { account: (_tenant, holder) => holder };
-    const { movedBytes } = connectionMemory({ receiving: budget, delivering: budget }, socket, '', {}).delivering;
+    const { delivering } = connectionMemory({ receiving: budget, delivering: budget }, socket, '', {});
     socket.write(Buffer.alloc(64 * mib));
-    const before = movedBytes();
+    const before = delivering.movedBytes();
     while (client.bytesRead < 24 * mib) await once(client, 'data', { signal: AbortSignal.timeout(30_000) });
-    t.ok(movedBytes() - before > mib, `from ${before} to ${movedBytes()}`);
+    t.ok(delivering.movedBytes() - before > mib, `from ${before} to ${delivering.movedBytes()}`);
   });
 }

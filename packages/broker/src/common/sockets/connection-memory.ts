@@ -14,16 +14,36 @@ export interface MemoryClient {
 }
 
 export function connectionMemory(memory: MessageMemory, socket: Socket, tenant: string, client: MemoryClient): ConnectionMemory {
-  const open = (direction: Direction): MemoryAccount => {
-    const account = memory[direction].account(tenant, {
-      movedBytes: () => (direction === 'receiving' ? socket.bytesRead : sentBytesOf(socket)),
-      isPaused: () => direction === 'receiving' && client.isPaused(),
-      evict: () => {
-        memory.noteEviction(direction, { tenant: account.tenant, address: `${socket.remoteAddress}:${socket.remotePort}` });
-        client.evict(direction);
-      },
-    });
-    return account;
-  };
+  const open = (direction: Direction): MemoryAccount => new ConnectionHolder(memory, socket, client, direction, tenant).account;
   return { receiving: open('receiving'), delivering: open('delivering') };
+}
+
+class ConnectionHolder {
+  readonly account: MemoryAccount;
+  readonly #memory: MessageMemory;
+  readonly #socket: Socket;
+  readonly #client: MemoryClient;
+  readonly #direction: Direction;
+
+  constructor(memory: MessageMemory, socket: Socket, client: MemoryClient, direction: Direction, tenant: string) {
+    this.#memory = memory;
+    this.#socket = socket;
+    this.#client = client;
+    this.#direction = direction;
+    this.account = memory[direction].account(tenant, this);
+  }
+
+  movedBytes(): number {
+    return this.#direction === 'receiving' ? this.#socket.bytesRead : sentBytesOf(this.#socket);
+  }
+
+  isPaused(): boolean {
+    return this.#direction === 'receiving' && this.#client.isPaused();
+  }
+
+  evict(): void {
+    const { remoteAddress, remotePort } = this.#socket;
+    this.#memory.noteEviction(this.#direction, { tenant: this.account.tenant, address: `${remoteAddress}:${remotePort}` });
+    this.#client.evict(this.#direction);
+  }
 }

@@ -111,6 +111,8 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   hasUntracked = false;
   /** Entries outside its key ranges that were passed over. */
   filteredCount = 0;
+  /** Without an acknowledgement timeout, all its messages are booked here. */
+  standingHandout: Handout<Consumer> | undefined;
   /** Messages taken in this turn, and where they are booked. */
   turn: { deliveries: Delivery[]; handout: Handout<Consumer> | undefined } | undefined;
   readonly #owner: ConsumerOwner;

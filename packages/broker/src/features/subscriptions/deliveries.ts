@@ -9,6 +9,7 @@ import type { Books } from './books.js';
 import { type ChunkGroup, ChunkGroups, chunksMax } from './chunk-groups.js';
 import { type Consumer, EntryDelivery } from './consumer.js';
 import { DeadLetters } from './dead-letters.js';
+import type { Handout } from './pending-acks.js';
 import type { Settlement } from './settlement.js';
 import { indexesExcept, splitMessagesMax } from './split-batches.js';
 import { subscriptionIdKey, userMark } from './subscription-id.js';
@@ -88,7 +89,7 @@ export class Deliveries {
     }
     // The ack timeout starts when the message is complete.
     if (isLeading) return void this.#books.give(delivery, this.#books.pending.open(consumer, undefined));
-    turn.handout ??= this.#books.pending.open(consumer, this.#deadlineMs(consumer));
+    turn.handout ??= this.#handoutFor(consumer);
     this.#books.give(delivery, turn.handout);
     if (group !== undefined) this.#books.alignChunks(group);
   }
@@ -162,6 +163,12 @@ export class Deliveries {
   #isReserved(position: Position, index?: number): boolean {
     const { host, name } = this.#parts;
     return host.transactions?.reserved.get(name)?.holderOf(position, index) !== undefined;
+  }
+
+  #handoutFor(consumer: Consumer): Handout<Consumer> {
+    const handout = consumer.standingHandout ?? this.#books.pending.open(consumer, this.#deadlineMs(consumer));
+    if (consumer.ackTimeoutMs === 0) consumer.standingHandout = handout;
+    return handout;
   }
 
   #deadlineMs({ ackTimeoutMs }: Consumer): number | undefined {

@@ -205,6 +205,7 @@ export class DispatchLoop implements TailReader {
   followActiveConsumer(): boolean {
     const active = this.#dispatcher?.activeConsumer ?? this.#consumers[0];
     if (active === undefined || this.#dispatcher?.handingOver !== undefined) return false;
+    if (active === this.#served && this.reader.isFollowing) return false;
     if (!active.readsView) leaveView(this.#parts.cursor);
     const before = this.#served;
     this.#served = active;
@@ -434,7 +435,7 @@ export class DispatchLoop implements TailReader {
       }
       consumer.flush();
     }
-    this.arm();
+    if (!this.reader.isFollowing || !this.#dispatcher?.isOrdered || touched.some(({ ackTimeoutMs }) => ackTimeoutMs > 0)) this.arm();
     // Through the event loop, so that a long backlog does not keep everybody else waiting.
     if (!this.reader.isFollowing || this.#books.redelivery.readyCount > 0) this.wake();
   }

@@ -36,6 +36,12 @@ export class FilterSweep implements TailReader {
     return this.#filter.terms;
   }
 
+  /** About how many rejected entries are still in the backlog. */
+  get rejectedCount(): number {
+    const { host, cursor } = this.#parts;
+    return this.#follower === undefined ? 0 : Math.min(host.feed.countAfter(this.#position), cursor.backlog);
+  }
+
   skip(after: Position, upTo: Position): void {
     this.#settlement.passRange(after, upTo);
     this.#position = upTo;

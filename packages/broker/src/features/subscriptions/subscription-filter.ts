@@ -1,5 +1,7 @@
 import type { Position, TopicName } from '@daybook/proto';
+import { authErrors } from '../../common/contract/auth-errors.js';
 import { topicErrors } from '../../common/contract/errors.js';
+import { rules } from '../../common/contract/gate.js';
 import type { SubscribeOptions } from '../../common/contract/topic.js';
 import { permissionOf } from '../../common/contract/users.js';
 import { filterProperty, type MessageFilter } from '../../common/filters/message-filter.js';
@@ -8,7 +10,10 @@ import type { Cursor } from '../../storage/managed-ledger-api.js';
 
 /** The filter of a consumer together with that of its token. `none` removes a filter, and undefined leaves it as it is. */
 export function wantedFilter(topic: TopicName, { filter: asked, caller }: SubscribeOptions): MessageFilter | 'none' | undefined {
-  const imposedText = caller?.user && permissionOf(caller.user, topic, 'consume')?.filter;
+  const permission = caller?.user && permissionOf(caller.user, topic, 'consume');
+  // The token was renewed after the request had been checked.
+  if (caller?.user !== undefined && permission === undefined) throw authErrors.FORBIDDEN(caller.user.name, rules.consumer);
+  const imposedText = permission?.filter;
   const imposed = imposedText === undefined ? undefined : parseFilter(imposedText, { limits: storedFilterLimits });
   const own = asked?.trim() ? parseFilter(asked) : undefined;
   if (imposed !== undefined && own !== undefined) return imposed.and(own);

@@ -16,5 +16,5 @@ export function withNewSubscriptionId(properties: Cursor['properties'], random: 
   return new Map(properties).set(subscriptionIdKey, BigInt(random.u32() + 1));
 }
 
-/** The cursor property of a subscription that a user token has created. Its user is often offline. Persisted. */
+/** The cursor property of a subscription that a user token has used. Its user is often offline. Persisted. */
 export const userMark = 'daybook.user';

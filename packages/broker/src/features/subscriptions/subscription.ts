@@ -147,6 +147,11 @@ export class Subscription implements ConsumerOwner {
     return this.#loop.reader;
   }
 
+  /** The entries in the backlog that its filter has rejected lately. Taking them out costs a write. */
+  get rejectedCount(): number {
+    return this.#sweep?.rejectedCount ?? 0;
+  }
+
   get filter(): MessageFilter | undefined {
     return this.#loop.filter;
   }

@@ -95,6 +95,11 @@ export class TailFeed {
     follower.reader.dropped();
   }
 
+  /** How many entries after this position a follower has been passed over for, or is about to be. */
+  countAfter(position: Position): number {
+    return this.#log.countBetween(position, this.#position);
+  }
+
   /** Makes the backlogs exact. */
   skipAll(): void {
     for (const follower of this.#indexed) this.#skip(follower, this.#position, this.#ordinal);

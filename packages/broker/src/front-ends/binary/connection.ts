@@ -257,6 +257,7 @@ export class Connection implements Peer, FrameHandler {
     if (this.#state !== 'connected') return;
     // The client reconnects, and each of its producers and consumers is checked again.
     if (!isDeepStrictEqual([identity.user, identity.roles], [this.identity.user, this.identity.roles])) this.disconnect();
+    this.caller = { ...this.caller, user: identity.user };
     this.#adopt(identity);
   }
 

@@ -409,7 +409,8 @@ async function subscribeOptions(peer: Peer, topic: Topic, command: Command<'SUBS
     ...(entryBuckets === undefined ? { keyRanges } : { entryBuckets }),
     consumerName: command.consumerName || undefined,
     priorityLevel: command.priorityLevel ?? 0,
-    filter: recordOf(command.subscriptionProperties)[filterProperty],
+    // Python's client has only the properties of a consumer.
+    filter: recordOf(command.subscriptionProperties)[filterProperty] ?? recordOf(command.metadata)[filterProperty],
     negativeAckDelayMs: 0,
     ackTimeoutMs: 0,
     flow: { kind: 'credit' },

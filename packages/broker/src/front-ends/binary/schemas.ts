@@ -28,7 +28,9 @@ export async function registerSchema(peer: Peer, topic: Topic, wire: WireSchema 
   const latest = await peer.parts.broker.schemas.find(topic.name);
   if (latest !== undefined) return latest.type === 'NONE' || latest.type === 'BYTES' ? schemaVersionBytes(BigInt(latest.version)) : noVersion;
   return register(peer, topic, plainBytes).catch((error: unknown) =>
-    [authErrors.FORBIDDEN, schemaErrors.UPDATES_DISABLED, schemaErrors.INCOMPATIBLE, quotaErrors.QUOTA_REACHED].some((refusal) => refusal.is(error))
+    [authErrors.NOT_FOR_USERS, schemaErrors.UPDATES_DISABLED, schemaErrors.INCOMPATIBLE, quotaErrors.QUOTA_REACHED].some((refusal) =>
+      refusal.is(error),
+    )
       ? noVersion
       : Promise.reject(error),
   );

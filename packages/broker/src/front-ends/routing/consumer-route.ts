@@ -47,6 +47,8 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   #consumerName: string | undefined;
   /** For a non-durable subscription this follows the deliveries, so that it continues there after a move. */
   #initial: InitialPosition;
+  /** Takes precedence. A new start for each delivery would outlive the young generation when a topic has many readers. */
+  #lastDelivered: Position | undefined;
 
   constructor(topic: TopicName, initial: InitialPosition, parent: RouteParent) {
     this.topic = topic;
@@ -56,7 +58,7 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   attach(owner: TopicOwner, create: boolean, isAdmitted: boolean): Promise<void> {
-    const options = { ...this.#parent.subscribeOptionsOf(this), initial: this.#initial, consumerName: this.#consumerName };
+    const options = { ...this.#parent.subscribeOptionsOf(this), initial: this.#start, consumerName: this.#consumerName };
     options.isAdmitted ||= isAdmitted;
     if (options.flow.kind === 'window') {
       this.windowSize ||= options.flow.size;
@@ -66,7 +68,7 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   starting(start: InitialPosition): void {
-    this.#initial = start;
+    this.#startAt(start);
     if (this.start !== undefined) return;
     this.start = start;
     this.#parent.started();
@@ -80,7 +82,7 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   repositioned(start: InitialPosition): void {
     this.discard(true);
     if (this.#isDurable) return;
-    this.#initial = start;
+    this.#startAt(start);
     this.#parent.repositioned(start);
   }
 
@@ -101,7 +103,7 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     this.#chargeChunks();
     const last = deliveries.at(-1);
     if (last === undefined) return;
-    if (!this.#isDurable) this.#initial = { position: last.entry.position, isInclusive: false };
+    if (!this.#isDurable) this.#lastDelivered = last.entry.position;
     this.#parent.deliver(this, deliveries);
   }
 
@@ -125,7 +127,7 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     this.consumer = undefined;
     // The subscription redelivers them.
     if (this.#isDurable) this.discard();
-    const hasLostItsPlace = ending.kind === 'moved' && !this.#isDurable && this.#initial === 'latest';
+    const hasLostItsPlace = ending.kind === 'moved' && !this.#isDurable && this.#start === 'latest';
     this.#parent.lost(this, hasLostItsPlace ? { ...ending, kind: 'serviceRestart' } : ending);
   }
 
@@ -149,10 +151,11 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
   }
 
   async seek(to: SeekTarget): Promise<Position | undefined> {
-    const before = this.#initial;
+    const [initial, lastDelivered] = [this.#initial, this.#lastDelivered];
     const position = await this.call((consumer) => consumer.seek(to));
     // Owners of release 0.3.0 do not report the new start.
-    if (position !== undefined && !this.#isDurable && this.#initial === before) this.#initial = { position, isInclusive: false };
+    const isUnchanged = this.#initial === initial && this.#lastDelivered === lastDelivered;
+    if (position !== undefined && !this.#isDurable && isUnchanged) this.#startAt({ position, isInclusive: false });
     return position;
   }
 
@@ -178,6 +181,15 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     this.#chunks.clear();
     this.#chunkMemory?.close();
     for (const task of this.#waiting.splice(0)) task(undefined);
+  }
+
+  get #start(): InitialPosition {
+    return this.#lastDelivered === undefined ? this.#initial : { position: this.#lastDelivered, isInclusive: false };
+  }
+
+  #startAt(start: InitialPosition): void {
+    this.#initial = start;
+    this.#lastDelivered = undefined;
   }
 
   #chargeChunks(): void {

@@ -17,7 +17,7 @@ export async function versionOfClientSchema(
   const version = await (namespace.is_allow_auto_update_schema === false || caller.user !== undefined
     ? schemas.versionOf(name, schema)
     : schemas.add(name, schema, schemaStrategy(policies, namespace), added));
-  if (version === undefined) refuseUser(caller, 'a new schema');
+  if (version === undefined) refuseUser(caller, `registering a schema: upload this ${schema.type} schema to the topic first`);
   if (version === undefined) throw schemaErrors.UPDATES_DISABLED();
   return version;
 }

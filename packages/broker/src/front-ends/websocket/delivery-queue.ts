@@ -67,6 +67,7 @@ export class DeliveryQueue {
 
   add(topic: TopicName, deliveries: readonly Delivery[]): void {
     if (deliveries.length === 0) return;
+    if (deliveries.length === 1 && this.#writeAtOnce(topic, deliveries[0] as Delivery)) return;
     const isFirst = this.#unsent.push({ topic, deliveries, index: 0, sentCount: 0, skippedCount: 0, current: undefined }) === 1;
     if (isFirst && !this.#isBusy) {
       this.#isUntried = true;
@@ -95,6 +96,18 @@ export class DeliveryQueue {
     this.#unsent = this.#unsent.filter((unsent) => !isDropped(unsent));
     this.#charge();
     return count;
+  }
+
+  /** The usual case when a topic has many readers. */
+  #writeAtOnce(topic: TopicName, delivery: Delivery): boolean {
+    const { message, messagesCount, encodings } = delivery;
+    if (encodings === undefined || messagesCount !== 1 || message === undefined || isPacked(message)) return false;
+    if (!this.isEmpty || this.#isBusy || this.#permits < 1) return false;
+    const { writer } = this.#parts;
+    this.#permits--;
+    writer.write(topic, delivery, message);
+    writer.flush();
+    return true;
   }
 
   get #canSend(): boolean {

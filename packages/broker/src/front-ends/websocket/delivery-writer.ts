@@ -28,7 +28,8 @@ export class DeliveryWriter {
   #partition = -1;
   #topicMember = '';
   /** The binary frame to come. */
-  #members: string[] = [];
+  #members = '';
+  #membersCount = 0;
   #payloads = '';
 
   constructor(session: ClientSession, { isBinary, isTopicNamed }: { isBinary: boolean; isTopicNamed: boolean }) {
@@ -73,13 +74,14 @@ export class DeliveryWriter {
   }
 
   flush(): void {
-    if (this.#members.length === 0) return;
-    const list = `[${this.#members.join(',')}]`;
+    if (this.#membersCount === 0) return;
+    const list = `[${this.#members}]`;
     const { length } = list;
     this.#session.sendBinary(
       String.fromCharCode(length >>> 24, (length >>> 16) & 0xff, (length >>> 8) & 0xff, length & 0xff) + list + this.#payloads,
     );
-    this.#members = [];
+    this.#members = '';
+    this.#membersCount = 0;
     this.#payloads = '';
   }
 
@@ -119,8 +121,8 @@ export class DeliveryWriter {
 
   #addText(text: string, payload: string): void {
     if (!this.#isBinary) return void this.#session.send(text);
-    this.#members.push(text);
+    this.#members = this.#membersCount++ === 0 ? text : `${this.#members},${text}`;
     this.#payloads += payload;
-    if (this.#payloads.length >= frameBytes || this.#members.length >= frameMessages) this.flush();
+    if (this.#payloads.length >= frameBytes || this.#membersCount >= frameMessages) this.flush();
   }
 }

@@ -5,7 +5,7 @@ import type { Gate, Identity } from '../../common/contract/gate.js';
 import type { Caller } from '../../common/contract/topic.js';
 import type { ConnectionUse } from '../shared/client-connections.js';
 import { withoutQuery } from '../shared/credentials.js';
-import type { EarlierSessions } from '../shared/earlier-sessions.js';
+import type { EarlierSessions, Turn } from '../shared/earlier-sessions.js';
 import { Refused } from '../shared/error-mapping.js';
 import { clientHasLeft } from './abandoned-handshakes.js';
 import { jsonText } from './answer-frames.js';
@@ -14,7 +14,7 @@ import { handshakeCpuMs, handshakeOwner } from './handshake.js';
 import { holds } from './holds.js';
 import type { Applicant, OpenedSession, SessionOpener } from './session-opener.js';
 import { SessionRights } from './session-rights.js';
-import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.js';
+import type { SessionHandler, SessionSocket, TooLargeMessage } from './session-socket.js';
 
 export const multiplexPath = '/ws/v2/multiplex';
 
@@ -37,7 +37,7 @@ export interface MultiplexParts {
 /** Carries many producers, consumers and readers of one client, each on a channel: docs/internals/multiplexing.md. */
 export class MultiplexSocket implements SessionHandler, ChannelHost {
   readonly isReady = true;
-  readonly session: ClientSession;
+  readonly session: SessionSocket;
   readonly #parts: MultiplexParts;
   readonly #channels = new Map<number, Channel>();
   /** In the order in which they get their turn. */
@@ -47,7 +47,7 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
   #queuedBytes = 0;
   #openingCount = 0;
 
-  constructor(parts: MultiplexParts, session: ClientSession, identity: Identity) {
+  constructor(parts: MultiplexParts, session: SessionSocket, identity: Identity) {
     this.#parts = parts;
     this.session = session;
     this.#identity = identity;
@@ -152,7 +152,10 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
       await takeTurn(clock, handshakeOwner(identity), handshakeCpuMs);
       const applicant: Applicant<Channel> = {
         ...{ url, identity, tracksOrigins, isFromBroker: false },
-        sessionFor: () => channel,
+        sessionFor: (tenant) => {
+          if (tenant !== undefined) this.session.chargeTo(tenant);
+          return channel;
+        },
         hasLeft: () => channel.isEnded,
         onLeft: (left) => {
           channel.onEnded = left;
@@ -179,10 +182,7 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
       throw clientHasLeft();
     }
     if (turn !== undefined) earlier.add(turn, channel);
-    channel.onEnded = () => {
-      slot.stop();
-      if (turn !== undefined) earlier.remove(turn, channel);
-    };
+    channel.onEnded = releaseOf(channel, slot, turn, earlier);
     channel.uses = uses;
     const rights = new SessionRights(gate, channel, identity, rules);
     channel.rights = rights;
@@ -190,6 +190,13 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
     rights.renewed(this.#identity);
     channel.open(handler, hasOrigins);
   }
+}
+
+function releaseOf(channel: Channel, slot: Watch, turn: Turn | undefined, earlier: EarlierSessions): () => void {
+  return () => {
+    slot.stop();
+    if (turn !== undefined) earlier.remove(turn, channel);
+  };
 }
 
 /** The `#ID` at the end of a text frame. */

@@ -20,6 +20,7 @@ import { withoutQuery } from '../shared/credentials.js';
 import { type EarlierSessions, type Turn, turnOf } from '../shared/earlier-sessions.js';
 import { Refused, statusOf } from '../shared/error-mapping.js';
 import { type Forwarder, onceMoreWithoutOwner } from '../shared/forward.js';
+import { merged } from '../shared/merged.js';
 import { layoutForClient, refuseOnScalable } from '../shared/scalable-for-client.js';
 import { AbandonedHandshakes, type Departure } from './abandoned-handshakes.js';
 import { readCommand, readReaderCommand } from './command-frame.js';
@@ -209,24 +210,22 @@ export class SessionOpener {
         'The partitioned topic startMessageId is illegal: use earliest or latest, optionally followed by a message id per partition, or read one partition',
       );
     }
-    const subscribe = {
-      ...given,
+    const subscribe = merged(given, {
       subscription: isReader ? `reader-${this.#randomName()}` : asked.subscription,
       // One name in all partitions: Failover spreads them by it.
       consumerName: given.consumerName ?? (parts.spread && this.#randomName()),
       caller,
-    };
-    const frames = { isBinary, isTopicNamed, isStartTold, hasResetNotices, hasRedeliveryNotices };
-    const origins = presented && new ClientOrigins(presented);
-    return new ConsumerSocket({
-      ...parts,
-      ...frames,
-      readCommand: isReader ? readReaderCommand : readCommand,
-      subscribe,
-      origins,
-      partitionStarts,
-      isReader,
     });
+    const frames = {
+      isBinary,
+      isTopicNamed,
+      isStartTold,
+      hasResetNotices,
+      hasRedeliveryNotices,
+      readCommand: isReader ? readReaderCommand : readCommand,
+    };
+    const origins = presented && new ClientOrigins(presented);
+    return new ConsumerSocket(merged(merged(parts, frames), { subscribe, origins, partitionStarts, isReader }));
   }
 
   #randomName(): string {

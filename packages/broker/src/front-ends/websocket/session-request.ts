@@ -92,6 +92,7 @@ type Query = ReadonlyMap<string, string>;
 
 const int32Max = 0x7fff_ffff;
 const queueSizeMax = 1000;
+const noStarts: ReadonlyMap<number, InitialPosition> = new Map();
 
 /**
  * `/ws/v2/producer/{domain}/{tenant}/{namespace}/{topic}`, the same with `reader`, and `/ws/v2/consumer/.../{topic}/{subscription}`. The path is split while
@@ -314,7 +315,7 @@ function readerParameters(query: Query): ConsumerParameters {
     ackTimeoutMs: 0,
     flow: { kind: 'window', size: queueSize(query) },
     initial: startOf(start),
-    partitionStarts: new Map(ofPartitions.map(partitionStart)),
+    partitionStarts: ofPartitions.length === 0 ? noStarts : new Map(ofPartitions.map(partitionStart)),
     keyRanges: keyRanges(query, 'Exclusive'),
     ...filterIn(query),
     isStartTold: bool(query, 'tellStart'),

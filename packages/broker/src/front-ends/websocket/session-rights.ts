@@ -18,7 +18,8 @@ export class SessionRights {
     this.#session = session;
     this.#identity = identity;
     this.#rules = rules;
-    this.#watches = rules.map(([rule, target]) =>
+    // A user's permissions change only with its token.
+    this.#watches = (identity.user === undefined && identity.role !== undefined ? rules : []).map(([rule, target]) =>
       gate.watchPermission(rule, identity, target, (why) => {
         const { topic, subscription } = target;
         gate.audit.refused({ caller: session.caller, action: 'stay-connected', target: { topic: topic?.full, subscription } }, authErrors.FORBIDDEN);

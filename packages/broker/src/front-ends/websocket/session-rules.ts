@@ -4,6 +4,7 @@ import type { BrokerApi } from '../../common/contract/broker.js';
 import type { Identity, Rule, Target } from '../../common/contract/gate.js';
 import { refuseUser } from '../../common/contract/users.js';
 import { defaultDeadLetterTopic } from '../../common/payloads/letter-format.js';
+import { merged } from '../shared/merged.js';
 import type { SessionRequest } from './session-request.js';
 
 export type SessionRule = readonly [Rule, Target];
@@ -22,7 +23,7 @@ export async function sessionRules(broker: BrokerApi, asked: SessionRequest, cli
     case 'producer':
       return [['producer', target]];
     case 'reader':
-      return [['consumer', { ...target, isReader: true }]];
+      return [['consumer', merged(target, { isReader: true })]];
     case 'consumer': {
       const { subscription, parameters } = asked;
       const letters = parameters.deadLetters?.topic;

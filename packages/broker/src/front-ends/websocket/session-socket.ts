@@ -108,6 +108,11 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
     return this.#isEnded;
   }
 
+  /** Whose share of the memory its messages take from now on. */
+  chargeTo(tenant: string): void {
+    this.#receiving.tenant = this.memory.tenant = tenant;
+  }
+
   /** The handshake is complete: frames flow, first those in `head`, which came with it. A new token of the client's goes to `renew`. */
   open(handler: SessionHandler, head: Buffer, renew?: (frame: Buffer) => void): void {
     const socket = this.#socket;

@@ -15,6 +15,7 @@ import { credentialsOf, withoutQuery } from '../shared/credentials.js';
 import type { Turn } from '../shared/earlier-sessions.js';
 import { Refused } from '../shared/error-mapping.js';
 import { clientOf, forwardedHeader } from '../shared/forward.js';
+import { merged } from '../shared/merged.js';
 import { clientHasLeft } from './abandoned-handshakes.js';
 import { GuestPass } from './guest-pass.js';
 import { acceptUpgrade, handshakeCpuMs, handshakeFault, handshakeOwner, originsProtocol, refuseUpgrade, tracksOrigins } from './handshake.js';
@@ -94,7 +95,7 @@ export class WebSocketFrontEnd implements SessionHost {
     let caller = await clientOf(request, gate, 'websocket');
     try {
       const identity = await this.#identify(request);
-      caller = { ...caller, role: identity.role, ...(identity.user && { user: identity.user }) };
+      caller = merged(caller, { role: identity.role, user: identity.user });
       await takeTurn(this.clock, handshakeOwner(identity), handshakeCpuMs);
       const upgrade = { request, socket, head, identity, caller };
       if (withoutQuery(request.url) === multiplexPath) this.#acceptChannels(upgrade);
@@ -139,7 +140,7 @@ export class WebSocketFrontEnd implements SessionHost {
     const { socket, identity, caller } = upgrade;
     // On this status, clients open a socket for each session.
     if (!this.#options.broker.features.supports('multiplexing')) throw new Refused(404, 'Not Found: multiplexing needs feature level 5');
-    const session = new SessionSocket(this, socket, caller, identity.user?.tenant);
+    const session = new SessionSocket(this, socket, caller);
     this.#open(upgrade, session, carriedChannels(new MultiplexSocket(this.#multiplexParts, session, identity)), undefined);
   }
 

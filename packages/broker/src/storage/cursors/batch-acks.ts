@@ -20,7 +20,7 @@ export type BatchPart = readonly number[] | { readonly firstCount: number } | { 
 export class BatchAcks {
   readonly #ledgers = new LazyMap<LedgerId, Map<EntryId, Uint32Array>>();
   /** The batches above `smallWordsMax`, each with the number of its messages that are left. */
-  readonly #large = new Map<Uint32Array, number>();
+  readonly #large = new LazyMap<Uint32Array, number>();
 
   get isEmpty(): boolean {
     return this.#ledgers.size === 0;

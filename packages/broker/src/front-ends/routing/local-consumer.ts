@@ -1,0 +1,189 @@
+import type { Position, TopicName } from '@daybook/proto';
+import type { BrokerApi } from '../../common/contract/broker.js';
+import { callerIn } from '../../common/contract/call-forms.js';
+import type { ResizableWindow } from '../../common/contract/resizable-window.js';
+import type {
+  Caller,
+  ConsumerSession,
+  Delivery,
+  EndReason,
+  InitialPosition,
+  MessageIds,
+  SeekTarget,
+  SubscribeOptions,
+  Topic,
+  TopicConsumer,
+  UndeliverableReport,
+} from '../../common/contract/topic.js';
+import type { TopicOrigin } from './topic-origin.js';
+import {
+  type ConsumerListener,
+  type Ending,
+  ownerLost,
+  type PartitionConsumer,
+  type Question,
+  subscriptionDeleted,
+  topicDeleted,
+} from './topic-owner.js';
+
+/** What a client that tracks origins has presented. */
+export interface PresentedOrigin {
+  readonly origins: TopicOrigin;
+  /** Undefined once the broker has said whether it still holds. */
+  text: string | undefined;
+  readonly isForeign: boolean;
+}
+
+/** A routed consumer's place in a topic of this broker. */
+export class LocalConsumer implements PartitionConsumer, ConsumerSession {
+  readonly #topic: Topic;
+  readonly #listener: ConsumerListener;
+  readonly #broker: BrokerApi;
+  readonly #subscription: string;
+  readonly #isDurable: boolean;
+  readonly #caller: Caller;
+  readonly #origin: PresentedOrigin | undefined;
+  readonly #initialEnd: Position;
+  #consumer!: TopicConsumer & Partial<ResizableWindow>;
+  #isEnded = false;
+
+  constructor(broker: BrokerApi, topic: Topic, options: SubscribeOptions, listener: ConsumerListener, origin: PresentedOrigin | undefined) {
+    this.#topic = topic;
+    this.#listener = listener;
+    this.#broker = broker;
+    this.#subscription = options.subscription;
+    this.#isDurable = options.isDurable;
+    this.#caller = callerIn(options);
+    this.#origin = origin;
+    this.#initialEnd = this.#readableEnd;
+  }
+
+  async join(options: SubscribeOptions): Promise<void> {
+    // Nothing says which of this topic's messages a client from another origin has seen.
+    const wanted = this.#origin?.isForeign ? 'earliest' : options.initial;
+    // "Latest" is fixed now. Resolving it again after a move would skip what was published in between.
+    const initial = !options.isDurable && wanted === 'latest' ? this.#current : wanted;
+    this.#listener.starting(initial);
+    this.#consumer = await this.#topic.subscribe({ ...options, initial }, this);
+    if (this.#isEnded) return;
+    this.#tellOrigin(false);
+    this.#listener.attached(this, this.#consumer.consumerName);
+  }
+
+  get isWritable(): boolean {
+    return this.#listener.isWritable;
+  }
+
+  deliver(deliveries: readonly Delivery[]): void {
+    this.#tellOrigin(false);
+    this.#listener.deliver(deliveries);
+  }
+
+  prefetchExpired(position: Position): void {
+    this.#listener.prefetchExpired(position);
+  }
+
+  repositioned(): void {
+    this.#listener.repositioned(this.#current);
+    this.#tellOrigin(true);
+  }
+
+  ended(reason: EndReason | 'outrun'): void {
+    this.#isEnded = true;
+    this.#listener.ended(endingOf(reason, this.#topic.name, this.#subscription));
+  }
+
+  get hasBacklog(): boolean | undefined {
+    return this.#consumer.hasBacklog;
+  }
+
+  permit(count: number): void {
+    this.#consumer.permit(count);
+  }
+
+  writable(): void {
+    this.#consumer.writable();
+  }
+
+  acknowledge(ids: readonly MessageIds[], how?: { readonly isCumulative?: boolean }): void {
+    this.#consumer.acknowledge(ids, how);
+  }
+
+  negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number): void {
+    this.#consumer.negativeAcknowledge(ids, delayMs);
+  }
+
+  reportUndeliverable(report: UndeliverableReport): void {
+    this.#consumer.reportUndeliverable?.(report);
+  }
+
+  async seek(to: SeekTarget): Promise<Position> {
+    await this.#audited('seek', this.#consumer.seek(to));
+    return this.#consumer.markDelete;
+  }
+
+  query(question: Question): boolean {
+    const consumer = this.#consumer;
+    if (question === 'hasReceivedAll') return consumer.hasReceivedAll?.() === true;
+    return question === 'isEndOfTopic'
+      ? consumer.isEndOfTopic()
+      : consumer.hasPassed(question === 'isDrained' ? this.#readableEnd : this.#initialEnd);
+  }
+
+  hasOtherConsumers(): boolean {
+    return (this.#topic.stats().subscriptions[this.#subscription]?.consumers.length ?? 0) > 1;
+  }
+
+  resizeWindow(size: number): number | undefined {
+    return this.#consumer.resizeWindow?.(size);
+  }
+
+  unsubscribe(): Promise<void> {
+    return this.#audited('unsubscribe', this.#consumer.unsubscribe());
+  }
+
+  close(how?: { readonly isClean: boolean }): void {
+    this.#consumer.close(how);
+  }
+
+  get #readableEnd(): Position {
+    return this.#topic.lastReadablePosition ?? this.#topic.lastPosition;
+  }
+
+  /** Any consumer may be the one that recreates a non-durable subscription, so each starts where the subscription is. */
+  get #current(): InitialPosition {
+    return { position: this.#topic.markDeleteOf?.(this.#subscription) ?? this.#topic.lastPosition, isInclusive: false };
+  }
+
+  /** A reader changes nothing that is stored. */
+  #audited(action: string, work: Promise<void>): Promise<void> {
+    const target = { topic: this.#topic.name.full, subscription: this.#subscription };
+    return this.#isDurable ? this.#broker.gate.audit.change({ caller: this.#caller, action, target }, work) : work;
+  }
+
+  /** Reports the topic's origin if it has changed. The first call must follow the subscription's creation. */
+  #tellOrigin(hasMoved: boolean): void {
+    const presented = this.#origin;
+    const origin = presented?.origins.issue(this.#subscription, { hasMoved });
+    if (presented === undefined || origin === undefined) return;
+    const { origins, text, isForeign } = presented;
+    presented.text = undefined;
+    this.#listener.originTold(
+      origin,
+      text !== undefined && (isForeign || (this.#isDurable && origins.isSubscriptionReplaced(this.#subscription, text))),
+    );
+  }
+}
+
+function endingOf(reason: EndReason | 'outrun', topic: TopicName, subscription: string): Ending {
+  switch (reason) {
+    case 'outrun':
+      return { kind: 'outrun', reason: `Topic ${topic.full} no longer has all messages after this reader's position: restart from the beginning` };
+    case 'topic-deleted':
+      return topicDeleted(topic);
+    case 'subscription-deleted':
+      return subscriptionDeleted(subscription);
+    case 'unloaded':
+      return ownerLost;
+  }
+}
