@@ -17,6 +17,14 @@ const gatedRoutes: Readonly<Record<string, Feature>> = {
   stampSender: 'senderStamps',
 };
 
+/** Applies the same gates to the policies with which a namespace is created. */
+export function requirePolicySupport(broker: Pick<BrokerApi, 'features'>, policies: Readonly<Record<string, unknown>>): void {
+  const refusal =
+    (policies.subscription_auth_mode === 'Private' ? broker.features.refusal('userTokens') : undefined) ??
+    (policies.stamp_sender === true ? broker.features.refusal('senderStamps') : undefined);
+  if (refusal !== undefined) throw refusal;
+}
+
 /** Makes the gated routes fail until every member of the cluster supports their feature. */
 export function withFeatureGates(routes: Routes, broker: Pick<BrokerApi, 'features'>): Routes {
   return {

@@ -8,6 +8,7 @@ import { requireSuperuser } from '../admit.js';
 import type { Answer } from '../answer.js';
 import { jsonAnswer, noContent, textAnswer } from '../answer.js';
 import type { Call } from '../call.js';
+import { requirePolicySupport } from '../feature-gates.js';
 import { does, force, type JsonSchema, names, notYet, object, oneOf, plainText, type Routes, tells, text } from '../route.js';
 import { addClusterListRoutes, requireReplicationSupport } from './cluster-lists.js';
 import { checkForceAllowed, type RouteContext, requireNamespace } from './route-context.js';
@@ -136,6 +137,7 @@ async function createNamespace(call: Call, { broker }: RouteContext): Promise<An
   if (policyTable.some(({ isPlacement, field }) => isPlacement && (asked[field] ?? null) !== null))
     await requireSuperuser(broker.gate, call.identity);
   requireReplicationSupport(broker, asked.replication_clusters);
+  requirePolicySupport(broker, asked);
   const isSuperuser = call.identity === null || (await passes(broker.gate, 'superuser', call.identity, {}));
   await directory.createNamespace(name, asked, { inheritsGroup: !isSuperuser });
   return noContent;
