@@ -42,7 +42,7 @@ export function issuerCommand(): Command {
 /** The text of an issuer's key file, with its key id. Undefined for the bytes of any other file. */
 export function issuerKeyIn(bytes: Buffer): { text: string; kid: string } | undefined {
   const text = tryDecodeText(bytes)?.trim() ?? '';
-  const kid = text.startsWith('{') ? /"kid"\s*:\s*"(daybook:[^"]*)"/.exec(text)?.[1] : undefined;
+  const kid = /"kid"\s*:\s*"(daybook:[^"]*)"/.exec(text)?.[1];
   return kid === undefined ? undefined : { text, kid };
 }
 

@@ -1,4 +1,4 @@
-import { readFileSync, statSync } from 'node:fs';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { frontEndUnderTest, tokenOf, withTokens } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import t, { type Test } from 'tap';
@@ -31,6 +31,8 @@ t.test("tokens issuer add, and create with its key → a user's token; mistakes 
     mistakes.map(({ code }) => code),
     [2, 2, 2],
   );
+  writeFileSync(key, `// web\n${text}`);
+  t.match(await create('--consume', 't'), { output: /^$/, errors: /the key must be the text of a file/ }, 'a damaged key is not used as a secret');
 });
 
 t.test('admin permissions on a namespace and a topic → each command names what it leaves out', async (t) => {
