@@ -151,8 +151,8 @@ export class ScalableClients {
 
   #options(): RoutesOptions {
     const { broker, clock } = pick(this.#random, [...this.live]) as TestBroker;
-    const spread = { topics: named(broker, [scalableTopic]), ownerAt: async (brokerId: string) => this.#ownerAt(brokerId) };
-    return { broker, clock, logger: silentLogger, topic: scalableTopic, spread };
+    const spread = { topics: named(broker, [scalableTopic]) };
+    return { broker, clock, logger: silentLogger, topic: scalableTopic, spread, ownerAt: async (brokerId) => this.#ownerAt(brokerId) };
   }
 
   /** Entries and their outcomes travel with a delay, so some are in flight when a segment is sealed. */
