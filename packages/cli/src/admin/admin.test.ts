@@ -31,7 +31,7 @@ const calls: readonly (readonly [words: string, request: string, body?: unknown]
   ['namespaces list acme', 'GET /admin/v2/namespaces/acme'],
   ['namespaces create acme/shop', 'PUT /admin/v2/namespaces/acme/shop'],
   ['namespaces delete acme/shop', 'DELETE /admin/v2/namespaces/acme/shop'],
-  ['permissions list acme/shop', 'GET /admin/v2/namespaces/acme/shop/permissions'],
+  ['permissions list acme/shop/orders', 'GET /admin/v2/persistent/acme/shop/orders/permissions'],
   ['permissions grant acme/shop a@b produce,consume', 'POST /admin/v2/namespaces/acme/shop/permissions/a%40b', ['produce', 'consume']],
   ['topics list acme/shop', 'GET /admin/v2/persistent/acme/shop'],
   ['topics create orders', 'PUT /admin/v2/persistent/public/default/orders'],
