@@ -6,6 +6,7 @@ import { isAllowed } from '../../cluster/auth/rules.js';
 import { directoryErrors } from '../../cluster/policies/errors.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import type { Identity, Rule } from '../../common/contract/gate.js';
+import { rolesOf } from '../../common/contract/gate.js';
 import { sliceOwner } from './topic-survey.js';
 
 /** A caller's rights, read once, so that thousands of topics can be checked without I/O. */
@@ -19,7 +20,7 @@ const readAtOnceMax = 16;
 
 export async function viewerOf({ gate, directory }: Pick<BrokerApi, 'gate' | 'directory'>, clock: Clock, identity: Identity): Promise<Viewer> {
   if (await passes(gate, 'superuser', identity, {})) return { isSuperuser: true, administers: () => true, may: () => true };
-  const roles = identity.roles ?? [identity.role as string];
+  const roles = rolesOf(identity);
   const includesOwn = (listed: readonly string[] = []): boolean => roles.some((role) => listed.includes(role));
   const admins = new Map<string, readonly string[]>();
   const namespaceNames: string[] = [];

@@ -8,7 +8,7 @@ import { type Audit, refusalOfRole } from '../../common/contract/audit.js';
 import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.js';
 import type { Directory } from '../../common/contract/broker.js';
 import type { Credentials, Gate, Identity, Rule, Target } from '../../common/contract/gate.js';
-import { rules } from '../../common/contract/gate.js';
+import { rolesOf, rules } from '../../common/contract/gate.js';
 import { patternText, permissionOf, type User } from '../../common/contract/users.js';
 import { allOf } from '../../common/contract/watches.js';
 import { Grants } from '../policies/grants.js';
@@ -264,10 +264,6 @@ function isSameToken(token: string, expected: string | undefined): boolean {
 
 const revoked = 'the token has been revoked';
 const removed = "the token's issuer has been removed";
-
-function rolesOf({ role, roles }: Identity): readonly string[] {
-  return roles ?? (role === undefined ? [] : [role]);
-}
 
 /** Completes the refusal of a user. */
 function usesOf(user: User, rule: Rule, { topic, isClientUse }: Target): string {

@@ -98,3 +98,7 @@ export const rules = {
 } as const;
 
 export type Rule = keyof typeof rules;
+
+export function rolesOf({ role, roles }: Identity): readonly string[] {
+  return roles ?? (role === undefined ? [] : [role]);
+}

@@ -72,7 +72,7 @@ export interface Inheritance {
   readonly exclusiveProducer?: string | undefined;
 }
 
-/** Keys, each with the publish time of its tombstone. */
+/** Keys, each with the time when a broker stored its tombstone. */
 export type DeletedKeys = readonly (readonly [key: string, storedAtMs: number])[];
 
 export interface SegmentReport extends Inheritance {

@@ -118,7 +118,7 @@ export class DispatchLoop implements TailReader {
     return this.#filter;
   }
 
-  /** Everything unacknowledged is judged again. */
+  /** The new filter is applied to all unacknowledged entries. */
   set filter(filter: MessageFilter | undefined) {
     this.#filter = filter;
     this.reader.prepare = filter && ((entries) => screen(workOf(this.#parts), filter, entries, true));

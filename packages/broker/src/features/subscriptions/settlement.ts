@@ -60,7 +60,7 @@ export class Settlement {
       : count + this.#settlePart(id, { firstCount: id.batchIndexes.reduce((last, index) => Math.max(last, index), -1) + 1 });
   }
 
-  /** Acknowledges what a filter rejects of an entry. Nobody has handled that, so it releases no dead letter. */
+  /** Acknowledges what a filter rejects of an entry. No consumer has processed those messages, so no dead letter is released. */
   pass({ position, message }: DecodedEntry, verdict: Verdict): void {
     const { cursor } = this.#parts;
     if (verdict === 'all' || verdict === 'unreadable') return;

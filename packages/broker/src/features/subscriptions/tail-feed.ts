@@ -81,7 +81,7 @@ export class TailFeed {
     return follower;
   }
 
-  /** Without skipping. */
+  /** Removes a follower without advancing its position. */
   leave(follower: Follower): void {
     if (!this.#indexed.delete(follower)) return void this.#unindexed.delete(follower);
     this.#index.delete(follower, follower.terms ?? []);

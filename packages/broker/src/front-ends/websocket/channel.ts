@@ -122,7 +122,7 @@ export class Channel implements ClientSession {
     if (input.kind === 'close') this.#drain();
   }
 
-  /** Without a frame to the client. */
+  /** Ends the channel without sending the client a frame. */
   end(): void {
     if (this.isEnded) return;
     this.isEnded = true;

@@ -12,6 +12,7 @@ import { jsonText } from './answer-frames.js';
 import { Channel, type ChannelHost, type ChannelInput } from './channel.js';
 import { handshakeCpuMs, handshakeOwner } from './handshake.js';
 import { holds } from './holds.js';
+import { membersOf } from './renewal-frame.js';
 import type { Applicant, OpenedSession, SessionOpener } from './session-opener.js';
 import { SessionRights } from './session-rights.js';
 import type { SessionHandler, SessionSocket, TooLargeMessage } from './session-socket.js';
@@ -204,12 +205,4 @@ function textTrailerOf(frame: Buffer): { at: number; id: number } | undefined {
   const at = Math.max(0, frame.length - 11) + frame.subarray(-11).lastIndexOf(hash);
   const digits = frame[at] === hash ? frame.toString('latin1', at + 1) : '';
   return /^\d+$/.test(digits) ? { at, id: Number(digits) } : undefined;
-}
-
-function membersOf(frame: Buffer): Record<string, unknown> {
-  try {
-    return Object(JSON.parse(frame.toString()));
-  } catch {
-    return {};
-  }
 }

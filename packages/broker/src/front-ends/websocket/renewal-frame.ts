@@ -9,20 +9,20 @@ const openingBrace = 0x7b;
 /** Whether a client shows a new token: `{"type":"authenticate","token":"..."}`, an addition to Pulsar's frames. */
 export function isRenewal(frame: Buffer): boolean {
   if (frame[0] !== openingBrace || usualThirdBytes.has(frame[2] ?? 0)) return false;
-  return frame.includes(quotedKind) && membersOf(frame)?.type === kind;
+  return frame.includes(quotedKind) && membersOf(frame).type === kind;
 }
 
-function membersOf(frame: Buffer): { readonly type?: unknown; readonly token?: unknown } | undefined {
+/** Returns no members for a frame that is not a JSON object. The caller reports that. */
+export function membersOf(frame: Buffer): Record<string, unknown> {
   try {
-    return JSON.parse(frame.toString('utf8'));
+    return Object(JSON.parse(frame.toString('utf8')));
   } catch {
-    // Whoever takes all other frames says what is wrong with it.
-    return undefined;
+    return {};
   }
 }
 
 export function tokenIn(frame: Buffer): string {
-  const token = membersOf(frame)?.token;
+  const token = membersOf(frame).token;
   if (typeof token !== 'string') throw authErrors.REFUSED(`a frame of type "${kind}" requires a "token" string`);
   return token;
 }

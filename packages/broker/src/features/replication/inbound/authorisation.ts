@@ -3,6 +3,7 @@ import { isAddressableName } from '@daybook/proto';
 import { passes } from '../../../cluster/auth/passes.js';
 import type { BrokerApi } from '../../../common/contract/broker.js';
 import type { Identity } from '../../../common/contract/gate.js';
+import { rolesOf } from '../../../common/contract/gate.js';
 import { claimedSource } from './source-position.js';
 
 type Authority = Pick<BrokerApi, 'clusterName' | 'directory' | 'features' | 'gate'>;
@@ -17,7 +18,7 @@ export async function whyNotReplicator(broker: Authority, identity: Identity, cl
   if (!features.supports('geoReplication')) return 'this cluster has not reached feature level 4';
   const record = isAddressableName(cluster) ? await directory.cluster(cluster) : undefined;
   if (record === undefined) return 'its cluster is not registered here under that name';
-  const roles = identity.user === undefined ? (identity.roles ?? [identity.role]) : [];
+  const roles = identity.user === undefined ? rolesOf(identity) : [];
   if (Array.isArray(record.replicatorRoles) && record.replicatorRoles.some((role) => roles.includes(role))) return undefined;
   return (await passes(gate, 'superuser', identity, {})) ? undefined : "its role is not in its cluster's replicatorRoles";
 }
