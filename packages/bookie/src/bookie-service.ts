@@ -60,6 +60,7 @@ export class StoredBookie implements BookieService {
   readonly bookieId: BookieId;
   readonly copiesBatches = true;
   readonly #parts: StoredBookieParts;
+  #writtenBytes = 0;
 
   constructor(parts: StoredBookieParts) {
     this.bookieId = parts.bookieId;
@@ -73,6 +74,7 @@ export class StoredBookie implements BookieService {
       answerSoon(refusal, done);
       return;
     }
+    if (!batch.isRecovery) this.#writtenBytes += batch.bytes.length;
     if (metrics === undefined) {
       appends.append(batch, done);
       return;
@@ -184,7 +186,7 @@ export class StoredBookie implements BookieService {
     const refusal = this.#refusal();
     if (refusal !== undefined) return { code: refusal, totalBytes: 0, freeBytes: 0 };
     await this.#parts.disks.check();
-    const reply: BookieInfoReply = { code: 'OK', totalBytes: 0, freeBytes: 0 };
+    const reply: BookieInfoReply = { code: 'OK', totalBytes: 0, freeBytes: 0, writtenBytes: this.#writtenBytes };
     for (const { isLedgers, level, totalBytes, freeBytes } of this.#parts.disks.directories) {
       if (!isLedgers || level === 'failed') continue;
       reply.totalBytes += totalBytes;

@@ -1,52 +1,18 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
-import type { Clock } from '@daybook/runtime';
 import t, { type Test } from 'tap';
 import { kubernetesPlace } from './bookie-place.js';
+import { mockApiServer, quickClock } from './testing/api-server.js';
 
-const certificate = readFileSync(new URL('../src/fixtures/api-server.crt', import.meta.url));
-const key = readFileSync(new URL('../src/fixtures/api-server.key', import.meta.url));
-
-/** Time that only passes while somebody sleeps. */
-function quickClock(): Clock {
-  let nowMs = 0;
-  const sleep = async (ms: number): Promise<void> => {
-    nowMs += ms;
-  };
-  return { monoMs: () => nowMs, sleep } as unknown as Clock;
-}
-
-/** An API server that knows one set, and answers what the test wants. */
+/** An API server that knows one StatefulSet. */
 async function apiServer(t: Test, answers: (call: number) => { status: number; set?: object; retryAfter?: string } | undefined) {
-  const folder = t.testdir({ account: {} });
-  const account = join(folder, 'account');
-  mkdirSync(account, { recursive: true });
-  writeFileSync(join(account, 'token'), 'the-token\n');
-  writeFileSync(join(account, 'namespace'), 'messages');
-  writeFileSync(join(account, 'ca.crt'), certificate);
   let calls = 0;
-  const server = createServer({ cert: certificate, key }, (request, response) => {
-    const isAllowed = request.headers.authorization === 'Bearer the-token';
-    const isKnown = request.url === '/apis/apps/v1/namespaces/messages/statefulsets/daybook-bookie';
+  const options = await mockApiServer(t, ({ url }) => {
     const answer = answers(++calls);
-    if (answer === undefined) return void request.socket.destroy();
-    if (answer.retryAfter !== undefined) response.setHeader('retry-after', answer.retryAfter);
-    response.writeHead(isAllowed ? (isKnown ? answer.status : 404) : 401).end(JSON.stringify(answer.set ?? {}));
+    return (
+      answer && { ...answer, object: answer.set, ...(url !== '/apis/apps/v1/namespaces/messages/statefulsets/daybook-bookie' && { status: 404 }) }
+    );
   });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  t.teardown(() => {
-    server.closeAllConnections();
-    server.close();
-  });
-  const { port } = server.address() as AddressInfo;
   const place = (podName: string, clock = quickClock()) =>
-    kubernetesPlace({
-      environment: { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: String(port), POD_NAME: podName },
-      clock,
-      folder: account,
-    });
+    kubernetesPlace({ ...options, environment: { ...options.environment, POD_NAME: podName }, clock });
   return { place, calls: () => calls };
 }
 

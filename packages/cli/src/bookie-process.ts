@@ -4,7 +4,8 @@ import { type Bookie, type BookieHttp, bookieConfigSchema, bookieMetadata, openB
 import { type BookieServer, startBookieServer } from '@daybook/bookie/grpc';
 import type { ConnectBookie } from '@daybook/ledger';
 import { RepairRequests } from '@daybook/ledger/repair';
-import { Departures, type MetadataStore } from '@daybook/metadata';
+import { Departures, type MetadataStore, paths } from '@daybook/metadata';
+import { recordZone } from '@daybook/metadata/internal';
 import { ledgerId } from '@daybook/proto';
 import type { DeepReadonly, Lifecycle } from '@daybook/runtime';
 import type { z } from 'zod';
@@ -16,6 +17,7 @@ import { advertised, chosenPort, withPort } from './free-port.js';
 import { announceReady, beginServing, closeWhenSilent } from './life.js';
 import { exitAtOnce, type NodeParts, nodeParts, withNewMetrics } from './node-parts.js';
 import { podIpBehind } from './pod-network.js';
+import { type PodZone, podZone } from './pod-zone.js';
 import { loadSettings, type SettingOptions, settingsOf, withoutSecrets } from './settings.js';
 import { bookieAdmin } from './shell/bookie-admin.js';
 import { WaitingRoom } from './waiting-room.js';
@@ -54,6 +56,7 @@ async function start(config: Config, parts: NodeParts, lifecycle: Lifecycle): Pr
   const address = advertised(config, port);
   const room = new WaitingRoom({ ...parts, host, port: httpPort });
   lifecycle.onClose('waiting room', () => room.close());
+  const zone = podZone({ environment: process.env, clock, logger });
   const store = await room.awaitMetadata(config);
   lifecycle.onClose('metadata', () => store.close());
   // Closed after the bookie: it leaves the cluster first, and what is under way is still answered.
@@ -99,6 +102,7 @@ async function start(config: Config, parts: NodeParts, lifecycle: Lifecycle): Pr
     protectsLedgers: (parts.clusterSecret ?? parts.certificates ?? config.metadataCredentials) !== undefined,
   });
   const httpAddress = withPort(address, httpPort);
+  await joinPlacement(bookie, { store, lifecycle, found: await zone });
   await bookie.register({ address, ip: podIpBehind(address, process.env), httpAddress, isEncrypted: parts.certificates !== undefined });
   isRegistered = true;
   if (config.autoRecoveryDaemonEnabled) startRepair(config, { parts, room, bookie }, lifecycle);
@@ -106,6 +110,18 @@ async function start(config: Config, parts: NodeParts, lifecycle: Lifecycle): Pr
   announceReady(`Daybook bookie ${bookie.identity.bookieId} is ready: gRPC on ${address}, ${scheme}://${httpAddress}/metrics`, { address });
   lifecycle.onClose('patience with the metadata', () => closeWhenSilent(store, parts));
   return { onEnd: leaving(parts, store, bookie) };
+}
+
+/** An unknown zone leaves the recorded one as it is. */
+async function joinPlacement(
+  bookie: Bookie,
+  { store, lifecycle, found }: { store: MetadataStore; lifecycle: Lifecycle; found: PodZone | undefined },
+): Promise<void> {
+  for (const path of [paths.rebalancing, paths.placementFacts]) {
+    const watch = store.watch(path, () => bookie.garbageCollector.expectMoves());
+    lifecycle.onClose(`watch on ${path}`, () => watch.stop());
+  }
+  if (found !== undefined) await recordZone(store, bookie.identity.bookieId, found.zone);
 }
 
 /** Asks once at the start as well: rights that are missing are better known then than when copies are at stake. */

@@ -1,6 +1,7 @@
 import { type BrokerConfig, type FrontEndOptions, openBroker, startFrontEnd } from '@daybook/broker';
 import type { ConnectBookie, LedgerClientOptions } from '@daybook/ledger';
 import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
+import { locationOfZone } from '@daybook/metadata/internal';
 import { Lifecycle } from '@daybook/runtime';
 import { usableMemoryBytes } from '@daybook/runtime/real';
 import { brokerCertificates, checkBrokerTls, tlsOptions } from './broker-tls.js';
@@ -23,6 +24,8 @@ export interface BrokerNodeOptions {
   metadataStoreUrl?: string;
   /** As standalone: policies that want more copies have no effect. */
   hasOneBookie?: boolean;
+  /** Of its Kubernetes node. */
+  zone?: string | undefined;
   shutDown?: FrontEndOptions['shutDown'];
 }
 
@@ -44,7 +47,7 @@ export async function startBrokerNode(options: BrokerNodeOptions): Promise<Broke
     const tls = await tlsOptions(config, options.host, config.webServicePortTls);
     const brokerTls = config.brokerClientTlsEnabled ? brokerCertificates(config, { clock, logger, port: tls?.port }) : undefined;
     lifecycle.onClose('certificates', () => brokerTls?.certificates.close());
-    const { ledgers } = await connectLedgers(lifecycle, { parts, store, registry, connect: options.connect, client: placementOptions(config) });
+    const { ledgers } = await connectLedgers(lifecycle, { parts, store, registry, connect: options.connect, client: placementOptions(options) });
     const broker = await openBroker({
       config,
       brokerId: options.brokerId,
@@ -92,9 +95,12 @@ export async function startBrokerNode(options: BrokerNodeOptions): Promise<Broke
   }
 }
 
-function placementOptions(config: BrokerConfig): Partial<LedgerClientOptions> {
+function placementOptions({ config, zone }: BrokerNodeOptions): Partial<LedgerClientOptions> {
+  const isDefault = config.networkLocation === '/default-region/default-rack';
   return {
-    networkLocation: config.networkLocation,
+    networkLocation: isDefault && zone !== undefined ? locationOfZone(zone) : config.networkLocation,
+    // While two replicas share a zone, they must not acknowledge an entry by themselves.
+    preferFaultDomainsForWrite: zone !== undefined,
     minNumRacksPerWriteQuorum: config.bookkeeperClientMinNumRacksPerWriteQuorum,
     enforceMinNumRacksPerWriteQuorum: config.bookkeeperClientEnforceMinNumRacksPerWriteQuorum,
   };

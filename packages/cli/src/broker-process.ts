@@ -12,6 +12,7 @@ import { advertised, chosenPort, reachable } from './free-port.js';
 import { withKeysRead } from './key-files.js';
 import { announceReady, askToEnd, beginServing, closeWhenSilent, untilAskedToEnd } from './life.js';
 import { type NodeParts, nodeParts, withNewMetrics } from './node-parts.js';
+import { podZone } from './pod-zone.js';
 import { loadSettings, type SettingOptions, settingsOf } from './settings.js';
 import { refuseStrangers } from './strangers.js';
 import { WaitingRoom } from './waiting-room.js';
@@ -45,12 +46,14 @@ async function start(config: DeepReadonly<z.output<typeof brokerProcessConfigSch
   refuseStrangers(config);
   const room = new WaitingRoom({ ...parts, host: config.host, port });
   lifecycle.onClose('waiting room', () => room.close());
+  const found = podZone({ environment: process.env, clock, logger });
   const unguarded = await openBrokerMetadata(room, config, parts.random);
   await lifecycle.start({ name: 'metadata', close: () => unguarded.close() });
   await awaitCurrentMetadata(unguarded, { parts, room, needsCluster: true, reconciles: {} });
   const store = new RollbackGuard(unguarded, clock);
   const registry = await createBookieRegistry(store, { clock, logger });
   await lifecycle.start({ name: 'bookie registry', close: () => registry.close() });
+  const zone = (await found)?.zone;
   await room.close();
   const maxMessageSize = fittingMessageSize(config, registry, logger);
   const node = await startBrokerNode({
@@ -64,6 +67,7 @@ async function start(config: DeepReadonly<z.output<typeof brokerProcessConfigSch
     brokerId,
     metadataStoreUrl: config.metadata,
     shutDown: askToEnd,
+    zone,
   });
   await lifecycle.start({ name: 'broker', close: () => node.close() });
   const address = reachable(config.host, port);

@@ -1,4 +1,5 @@
 import type { Bookie } from '@daybook/bookie';
+import { isOnlyMisplaced } from '@daybook/ledger/internal';
 import type { RepairTools } from '@daybook/ledger/repair';
 import type { LedgerRecords } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
@@ -14,6 +15,7 @@ export interface RolloutOptions {
 const patienceMs = 600_000;
 /** Records read for one answer; with more marks than that much is being copied. */
 const marksMax = 100;
+const misplacedMax = 1_000;
 
 /**
  * For `/readyz?for=rollout`: may the next bookie be restarted? Resolves to what speaks against it: this one may have lost entries, or a ledger that has copies here
@@ -25,7 +27,11 @@ export function rolloutObstacle({ bookie, records, tools, clock }: RolloutOption
     if (clock.monoMs() - startMs > patienceMs) return undefined;
     if (bookie.status().isLimbo) return 'in limbo until possibly lost entries are re-replicated';
     let count = 0;
-    for await (const ledgerId of (await tools()).underReplication.list()) {
+    let misplacedCount = 0;
+    const { underReplication } = await tools();
+    for await (const ledgerId of underReplication.list()) {
+      const marked = await underReplication.read(ledgerId);
+      if (marked !== undefined && isOnlyMisplaced(marked) && ++misplacedCount <= misplacedMax) continue;
       if (++count > marksMax) return 'many ledgers are being re-replicated';
       const segments = (await records.read(ledgerId))?.metadata.segments ?? [];
       if (segments.some(({ ensemble }) => ensemble.includes(bookie.identity.bookieId)))

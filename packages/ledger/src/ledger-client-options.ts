@@ -28,6 +28,8 @@ export interface LedgerClientOptions {
   enforceMinNumRacksPerWriteQuorum: boolean;
   /** An entry is acknowledged only when those who have it stand in that many racks (or in as many as its write quorum spans). Default false. */
   enforceMinNumFaultDomainsForWrite: boolean;
+  /** The same, but only over members that have not failed, and never with more than Qa racks, so that it cannot stall appends. Default false. */
+  preferFaultDomainsForWrite?: boolean;
   /** Each write quorum, and each ack quorum, spans as many regions. 0, the default: no such rule. */
   minRegionsForDurability: number;
   /** Where this process stands, `/region/rack`: it reads there first. Default: not known. */

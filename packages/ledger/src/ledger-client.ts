@@ -45,6 +45,8 @@ export function createLedgerClient(dependencies: LedgerClientDependencies): Ledg
 }
 
 const noPassword = new Uint8Array(0);
+/** Smaller ledgers stay on crowded bookies, so that idle topics do not all roll over. */
+const fillingBytesMin = 1024 * 1024;
 
 type SharedDependencies = WriterDependencies & ReaderDependencies & RecoveryDependencies;
 
@@ -138,6 +140,12 @@ class EnsembleClient implements LedgerClient {
 
   writableCount(options: Placed): number {
     return this.#d.placement.writableCount(options);
+  }
+
+  canPlaceBetter({ metadata, length }: Pick<LedgerWriter, 'metadata' | 'length'>): boolean {
+    const { placement } = this.#d;
+    const { ensemble } = lastSegment(metadata);
+    return placement.canSpreadFurther(metadata, ensemble) || (length >= fillingBytesMin && placement.canAvoidCrowded(metadata, ensemble));
   }
 
   async diskSpace(bookieId: BookieId): Promise<DiskSpace | undefined> {

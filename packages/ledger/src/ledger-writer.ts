@@ -47,14 +47,14 @@ export interface WriterDependencies {
 }
 
 export function writerLimits(options: LedgerClientOptions, placement: Placement): WriterLimits {
-  const domainsMin = options.minNumRacksPerWriteQuorum;
+  const { minNumRacksPerWriteQuorum: domainsMin, enforceMinNumFaultDomainsForWrite: isEnforced } = options;
   const domainOf = (bookieId: BookieId) => placement.locationOf(bookieId).rack;
   return {
     appendTimeoutMs: options.addEntryTimeoutMs,
     quorumTimeoutMs: options.addEntryQuorumTimeoutMs,
     lagBytesMax: options.lagBytesMax,
     lagMsMax,
-    faultDomains: options.enforceMinNumFaultDomainsForWrite ? { domainsMin, domainOf } : undefined,
+    faultDomains: isEnforced || options.preferFaultDomainsForWrite ? { domainsMin, domainOf, isPreference: !isEnforced } : undefined,
   };
 }
 

@@ -154,3 +154,52 @@ t.test('ledger writer: fault domains enforced → acknowledged only with copies 
     t.equal(writer.lastAddConfirmed, 0);
   }
 });
+
+t.test('ledger writer: fault domains preferred → waits for the other zone while it works, and goes on without it once it has failed', async (t) => {
+  const world = new SimWorld({ bookiesCount: 3 });
+  const { client } = world.cluster.connect({ topology: topologyOf({ b1: '/a', b2: '/a', b3: '/b' }), options: { preferFaultDomainsForWrite: true } });
+  const writer = await world.run(client.create(e3));
+  const single = await world.run(client.create({ ...e3, ackQuorumSize: 1 }));
+  world.cluster.bookie('b3').delayMs = 500;
+  for (const one of [writer, single]) pushAll(one, ['x']);
+  await world.runFor(100);
+  t.same([writer.lastAddConfirmed, single.lastAddConfirmed], [-1, 0]);
+  await world.runFor(500);
+  pushAll(writer, ['y']);
+  await world.runFor(100);
+  t.equal(writer.lastAddConfirmed, 0);
+  world.cluster.kill('b3');
+  await world.runFor(1_000);
+  t.equal(writer.lastAddConfirmed, 1);
+});
+
+t.test(
+  'ledger client: a zone appears, or a bookie becomes crowded → open ledgers should move, and new ones are placed so that they need not',
+  async (t) => {
+    const world = new SimWorld({ bookiesCount: 3 });
+    const racks: Record<string, string> = { b1: '/a/r', b2: '/a/r', b3: '/b/r', b4: '/c/r' };
+    const crowded = new Set<string>();
+    const { client } = world.cluster.connect({ topology: { ...topologyOf(racks), isCrowded: (id) => crowded.has(id) } });
+    const create = async () => (await world.run(client.create(e3))).metadata;
+    const canMove = (metadata, length = 1e7) => client.canPlaceBetter({ metadata, length });
+    const narrow = await create();
+    t.notOk(canMove(narrow));
+    for (const name of ['b4', 'b5']) world.cluster.addBookie(name);
+    t.notOk(canMove(narrow), 'b5 has no location yet');
+    racks.b5 = '/c/r';
+    t.ok(canMove(narrow, 0));
+    const wide = await create();
+    t.notOk(canMove(wide));
+    for (const name of wide.segments[0].ensemble) crowded.add(name);
+    t.same([canMove(wide), canMove(wide, 1000)], [true, false], 'an idle ledger stays');
+    for (let round = 0; round < 20; round++) {
+      const next = await create();
+      t.same(
+        next.segments[0].ensemble.filter((name) => crowded.has(name)),
+        ['b3'],
+        'only the one without an alternative in its zone',
+      );
+      t.notOk(canMove(next));
+    }
+  },
+);

@@ -27,7 +27,7 @@ export interface PlacementDependencies {
   health: BookieHealth;
   random: Random;
   /** Without one all bookies stand in one rack. */
-  topology?: Pick<BookieTopology, 'locationOf' | 'groupOf' | 'bookieIds'> | undefined;
+  topology?: Pick<BookieTopology, 'locationOf' | 'groupOf' | 'bookieIds' | 'isCrowded'> | undefined;
   rule?: PlacementRule;
   /** Where this process stands, `/region/rack`: ensembles begin there. */
   local?: string | undefined;
@@ -51,6 +51,7 @@ export class Placement {
   readonly #topology: PlacementDependencies['topology'];
   readonly #rule: PlacementRule;
   readonly #local: Location | undefined;
+  readonly #parsed = new Map<string | undefined, Location>();
 
   constructor(dependencies: PlacementDependencies) {
     this.#registry = dependencies.registry;
@@ -69,7 +70,7 @@ export class Placement {
       chooseEnsemble(sizes, this.#rule, {
         candidates: this.#candidates(bookies),
         local: this.#local,
-        reshuffle: (items) => shuffled(this.#random, items),
+        reshuffle: (items) => this.#ordered(items),
       });
     return choose(healthy) ?? choose(this.#healthyAndSome(healthy, usable, sizes.ensembleSize));
   }
@@ -99,7 +100,32 @@ export class Placement {
   improve(sizes: Placed, ensemble: readonly BookieId[], excluded: readonly BookieId[]): Move[] {
     const taken = new Set([...ensemble, ...excluded]);
     const members = ensemble.map((bookieId) => this.locationOf(bookieId));
-    return improveEnsemble(sizes, this.#rule, { members, candidates: this.#spares(sizes, taken) });
+    return improveEnsemble(sizes, this.spreadGoal(sizes), { members, candidates: this.#spares(sizes, taken) });
+  }
+
+  /**
+   * The rule that repair restores. New ensembles span as many regions as they can, so old ones should too. While a bookie has no location, as during
+   * the upgrade that introduces zones, it would count as a region of its own, and replicas would move for nothing. The write quorums of a striped
+   * ledger overlap, so they cannot always span that many.
+   */
+  spreadGoal({ ensembleSize, writeQuorumSize }: QuorumSizes): PlacementRule {
+    return ensembleSize === writeQuorumSize && this.#areAllLocated() ? { ...this.#rule, minRegionsForDurability: writeQuorumSize } : this.#rule;
+  }
+
+  /** Whether a new ensemble would span more regions. */
+  canSpreadFurther(sizes: Placed, ensemble: readonly BookieId[]): boolean {
+    const regions = new Set(ensemble.map((bookieId) => this.locationOf(bookieId).region));
+    if (regions.size === ensemble.length || !this.#areAllLocated()) return false;
+    return this.#healthy(sizes, new Set(ensemble)).some(({ bookieId }) => !regions.has(this.locationOf(bookieId).region));
+  }
+
+  /** Whether a crowded member could be replaced by a bookie in the same rack that is not crowded. */
+  canAvoidCrowded(sizes: Placed, ensemble: readonly BookieId[]): boolean {
+    const racks = ensemble.filter((bookieId) => this.#isCrowded(bookieId)).map((bookieId) => this.locationOf(bookieId).rack);
+    if (racks.length === 0) return false;
+    return this.#healthy(sizes, new Set(ensemble)).some(
+      ({ bookieId }) => !this.#isCrowded(bookieId) && racks.includes(this.locationOf(bookieId).rack),
+    );
   }
 
   /** Up to `count` different writable bookies that are not excluded, the healthy ones first, wherever they stand; fewer when there are no more. */
@@ -111,7 +137,10 @@ export class Placement {
   }
 
   locationOf(bookieId: BookieId): Location {
-    return parseLocation(this.#topology?.locationOf(bookieId));
+    const path = this.#topology?.locationOf(bookieId);
+    const location = this.#parsed.get(path) ?? parseLocation(path);
+    this.#parsed.set(path, location);
+    return location;
   }
 
   /** 0 in the same rack as this process, 1 in the same region, 2 elsewhere. */
@@ -164,7 +193,24 @@ export class Placement {
   }
 
   #spares(sizes: Placed, taken: ReadonlySet<BookieId>): Candidate[] {
-    return this.#candidates(this.#usable(sizes, taken).filter((bookie) => !this.#health.isQuarantined(bookie.bookieId)));
+    return this.#candidates(this.#healthy(sizes, taken));
+  }
+
+  #healthy(sizes: Placed, excluded: ReadonlySet<BookieId>): RegisteredBookie[] {
+    return this.#usable(sizes, excluded).filter((bookie) => !this.#health.isQuarantined(bookie.bookieId));
+  }
+
+  #areAllLocated(): boolean {
+    return this.#registry.list().every(({ bookieId }) => this.#topology?.locationOf(bookieId) !== undefined);
+  }
+
+  #isCrowded(bookieId: BookieId): boolean {
+    return this.#topology?.isCrowded?.(bookieId) === true;
+  }
+
+  /** In random order, crowded bookies last. Among equally placed candidates, the first is chosen. */
+  #ordered<T extends { readonly bookieId: BookieId }>(items: readonly T[]): T[] {
+    return shuffled(this.#random, items).toSorted((a, b) => Number(this.#isCrowded(a.bookieId)) - Number(this.#isCrowded(b.bookieId)));
   }
 
   /** Those of the groups that the ledger belongs to. Rather none than others: people keep tenants apart this way. */
@@ -177,7 +223,7 @@ export class Placement {
   }
 
   #candidates(bookies: readonly RegisteredBookie[]): Candidate[] {
-    return shuffled(this.#random, bookies).map(({ bookieId }) => ({ bookieId, location: this.locationOf(bookieId) }));
+    return this.#ordered(bookies).map(({ bookieId }) => ({ bookieId, location: this.locationOf(bookieId) }));
   }
 
   /** All healthy ones and as many of the others as are needed; all of them when it is the rule that is not kept. */

@@ -9,6 +9,8 @@ export interface DomainRule {
   readonly domainsMin: number;
   /** By index of the ensemble. */
   readonly domains: readonly string[];
+  /** By index of the ensemble: members whose domains are not waited for. */
+  readonly isFailed?: readonly boolean[];
 }
 
 /**
@@ -55,10 +57,11 @@ function coveredUpTo(sizes: QuorumSizes, ackedUpTo: ArrayLike<number>, residue: 
 }
 
 /** Place of the first watermark from which on there are Qa members, in as many domains as are asked for, or as the write set spans. */
-function placeWithDomains(sizes: QuorumSizes, { domains, domainsMin }: DomainRule): number {
+function placeWithDomains(sizes: QuorumSizes, { domains, domainsMin, isFailed }: DomainRule): number {
   const { writeQuorumSize, ackQuorumSize } = sizes;
   const domainAt = (place: number) => domains[indexesOf[place] as number] as string;
-  const spanned = new Set(Array.from({ length: writeQuorumSize }, (_, place) => domainAt(place))).size;
+  const awaited = Array.from({ length: writeQuorumSize }, (_, place) => place).filter((place) => !isFailed?.[indexesOf[place] as number]);
+  const spanned = new Set(awaited.map(domainAt)).size;
   const seen = new Set<string>();
   let place = 0;
   for (; place < writeQuorumSize; place++) {

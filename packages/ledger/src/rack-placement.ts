@@ -83,7 +83,7 @@ function brokenCount(sizes: QuorumSizes, members: readonly Location[], atMost: {
 }
 
 /** By how many racks and regions the write quorums fall short of it, all together. */
-function shortfall(sizes: QuorumSizes, members: readonly Location[], wanted: { racks: number; regions: number }): number {
+export function shortfall(sizes: QuorumSizes, members: readonly Location[], wanted: { racks: number; regions: number }): number {
   const racks = Math.min(sizes.writeQuorumSize, wanted.racks);
   const regions = Math.min(sizes.writeQuorumSize, wanted.regions);
   return windows(sizes, members).reduce(

@@ -82,8 +82,8 @@ export interface WriterLimits {
   readonly lagBytesMax: number;
   /** ... the oldest of them for this long, is too slow and counts as failed. */
   readonly lagMsMax: number;
-  /** An entry is confirmed only with copies in that many fault domains. */
-  readonly faultDomains?: { readonly domainsMin: number; domainOf(bookieId: BookieId): string } | undefined;
+  /** An entry is confirmed only with copies in that many fault domains. A preference does not wait for failed members. */
+  readonly faultDomains?: { readonly domainsMin: number; readonly isPreference?: boolean; domainOf(bookieId: BookieId): string } | undefined;
 }
 
 export type WriterEvent<B extends PendingBatch> =
@@ -274,10 +274,14 @@ function confirm<B extends PendingBatch>(state: WriterState<B>, effects: EffectS
   if (state.lastConfirmed > before) effects.push({ kind: 'confirmed', upTo: state.lastConfirmed });
 }
 
-function domainRule<B extends PendingBatch>({ limits, members }: WriterState<B>): DomainRule | undefined {
+function domainRule<B extends PendingBatch>({ limits, members, sizes }: WriterState<B>): DomainRule | undefined {
   if (limits.faultDomains === undefined) return undefined;
-  const { domainsMin, domainOf } = limits.faultDomains;
-  return { domainsMin, domains: members.map((member) => domainOf(member.identity.bookieId)) };
+  const { domainsMin, domainOf, isPreference } = limits.faultDomains;
+  const domains = members.map((member) => domainOf(member.identity.bookieId));
+  if (!isPreference) return { domainsMin, domains };
+  // If no two members share a domain, every ack quorum spans enough.
+  if (domains.every((domain, index) => domains.indexOf(domain) === index)) return undefined;
+  return { domainsMin: Math.min(domainsMin, sizes.ackQuorumSize), domains, isFailed: members.map((member) => member.isFailed) };
 }
 
 /** Lets go of batches that are confirmed and that no live member still owes an answer for. */
@@ -303,7 +307,11 @@ function failMember<B extends PendingBatch>(
   member.admission++;
   effects.push({ kind: 'member-failed', index, code: why.code });
   if (state.isDeferredSync) fail(state, { reason: 'stranded', bookieId: member.identity.bookieId, code: why.code }, effects);
-  else release(state);
+  else {
+    // Entries may have been waiting only for this member's domain.
+    if (state.limits.faultDomains?.isPreference) confirm(state, effects);
+    release(state);
+  }
 }
 
 function memberLost<B extends PendingBatch>(state: WriterState<B>, index: number, nowMs: number, effects: EffectSink<B>): void {

@@ -1,7 +1,8 @@
 import type { BookieId } from '@daybook/proto';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import t from 'tap';
-import { bookieRackOf, createBookieTopology, readBookieRacks, updateBookieRacks, withBookieRack, withoutBookieRack } from './bookie-racks.js';
+import { bookieRackOf, readBookieRacks, updateBookieRacks, withBookieRack, withoutBookieRack } from './bookie-racks.js';
+import { createBookieTopology } from './bookie-topology.js';
 import { MemoryTree } from './memory-store.js';
 import { paths } from './paths.js';
 

@@ -1,5 +1,5 @@
 import { type BookieId, parseJson, stringifyJson } from '@daybook/proto';
-import { DaybookError, type Logger } from '@daybook/runtime';
+import { DaybookError } from '@daybook/runtime';
 import { metadataErrors } from './errors.js';
 import type { MetadataStore, Versioned } from './metadata-store.js';
 import { paths } from './paths.js';
@@ -76,81 +76,4 @@ function asRack(info: Record<string, unknown>, id: string): BookieRack {
 function asObject(value: unknown, what: string): Record<string, unknown> {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Record<string, unknown>;
   throw metadataErrors.CORRUPT(paths.bookieRacks, `${what} is not an object`);
-}
-
-/** Where bookies stand, kept current by a watch; answers from memory. */
-export interface BookieTopology {
-  /** As it was set (`/region/rack`, `/rack`); undefined when nobody said. */
-  locationOf(bookieId: BookieId): string | undefined;
-  /** The group in which it was placed. */
-  groupOf(bookieId: BookieId): string | undefined;
-  /** All bookies that somebody placed, up or not. */
-  bookieIds(): readonly BookieId[];
-  close(): void;
-}
-
-/** Resolves with the first reading. A record that cannot be read later leaves the last one in force. */
-export async function createBookieTopology(store: MetadataStore, options: { logger?: Pick<Logger, 'warn'> } = {}): Promise<BookieTopology> {
-  const topology = new StoredTopology(store, options.logger);
-  await topology.start();
-  return topology;
-}
-
-class StoredTopology implements BookieTopology {
-  readonly #store: MetadataStore;
-  readonly #logger: Pick<Logger, 'warn'> | undefined;
-  #placed = new Map<string, { readonly group: string; readonly rack: string }>();
-  #watch: { stop(): void } | undefined;
-  #readingsCount = 0;
-
-  constructor(store: MetadataStore, logger: Pick<Logger, 'warn'> | undefined) {
-    this.#store = store;
-    this.#logger = logger;
-  }
-
-  async start(): Promise<void> {
-    this.#watch = this.#store.watch(paths.bookieRacks, () => void this.#refresh());
-    try {
-      this.#take(await readBookieRacks(this.#store));
-    } catch (error) {
-      if (!metadataErrors.CORRUPT.is(error)) {
-        this.close();
-        throw error;
-      }
-      this.#logger?.warn({ err: error }, 'the racks of bookies cannot be read: all count as one rack');
-    }
-  }
-
-  locationOf(bookieId: BookieId): string | undefined {
-    return this.#placed.get(bookieId)?.rack;
-  }
-
-  groupOf(bookieId: BookieId): string | undefined {
-    return this.#placed.get(bookieId)?.group;
-  }
-
-  bookieIds(): readonly BookieId[] {
-    return [...this.#placed.keys()] as BookieId[];
-  }
-
-  close(): void {
-    this.#watch?.stop();
-  }
-
-  async #refresh(): Promise<void> {
-    const reading = ++this.#readingsCount;
-    try {
-      const racks = await readBookieRacks(this.#store);
-      if (reading === this.#readingsCount) this.#take(racks);
-    } catch (error) {
-      if (!(error instanceof DaybookError)) throw error;
-      // After an outage the watch calls again.
-      this.#logger?.warn({ err: error }, 'the racks of bookies cannot be read: using the last known racks');
-    }
-  }
-
-  #take(racks: BookieRacks): void {
-    const bookies = Object.entries(racks).flatMap(([group, all]) => Object.entries(all).map(([id, { rack }]) => [id, { group, rack }] as const));
-    this.#placed = new Map(bookies);
-  }
 }

@@ -2,9 +2,7 @@ export { isCurrentApacheBookie } from './apache-bookies.js';
 export {
   type BookieRack,
   type BookieRacks,
-  type BookieTopology,
   bookieRackOf,
-  createBookieTopology,
   readBookieRacks,
   updateBookieRacks,
   withBookieRack,
@@ -13,6 +11,7 @@ export {
 export { decodeBookieRecord, encodeBookieRecord, inProcessBookie, type RegisteredBookie } from './bookie-record.js';
 export { type BookieRegistration, type RegistrationOptions, registerBookie } from './bookie-registration.js';
 export { type BookieRegistry, type BookieRegistryOptions, createBookieRegistry } from './bookie-registry.js';
+export { type BookieTopology, createBookieTopology } from './bookie-topology.js';
 export { type CookieRecords, checkLedgerLayout, createCookieRecords, initialiseCluster, readInstanceId } from './cluster.js';
 export { deleteKey } from './delete-key.js';
 export {

@@ -1,9 +1,11 @@
 // Shared with Daybook's other packages. Not public API: any release may change it.
 
+export { type BookieScaling, isScalingStale, readBookieScaling, type ScalingDecision, writeBookieScaling } from './bookie-scaling.js';
 export { deleteEmptyKey } from './delete-key.js';
 export type { Features } from './feature-levels.js';
 export { advanceLedgerIds, blockStartOf, counterPathOf, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
 export { inOneSession, onOneConnection, sessionView, withWrites } from './one-connection.js';
+export { locationOfZone, type PlacementFacts, readPlacementFacts, recordZone, updatePlacementFacts } from './placement-facts.js';
 export { callForReports, callRoll } from './roll-call.js';
 export {
   acceptRollback,

@@ -4,7 +4,16 @@ import { clusterErrors } from './errors.js';
 import type { MetadataStore } from './metadata-store.js';
 import { paths } from './paths.js';
 
-const storageRoots = [paths.ledgers, paths.bookieRacks, paths.departures, paths.drainingBookies, paths.rebalancing, paths.rollback.root];
+const storageRoots = [
+  paths.ledgers,
+  paths.bookieRacks,
+  paths.departures,
+  paths.drainingBookies,
+  paths.rebalancing,
+  paths.placementFacts,
+  paths.bookieScaling,
+  paths.rollback.root,
+];
 
 /**
  * A broker's metadata, with ledgers and bookies taken from `ledgerStore` if there is one. Closing it closes both.

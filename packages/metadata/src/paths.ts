@@ -51,6 +51,9 @@ export const paths = {
   departures: '/daybook/departures',
   /** Old ledgers move to bookies that have less. */
   rebalancing: '/daybook/rebalancing',
+  /** Zones of bookies, crowded bookies and misplaced ledgers. */
+  placementFacts: '/daybook/placement',
+  bookieScaling: '/daybook/bookie-scaling',
   /** By which brokers know each other. */
   brokerKey: '/daybook/broker-key',
   /** The lowest feature level that a broker needs to start. */

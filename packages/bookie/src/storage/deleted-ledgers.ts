@@ -53,6 +53,11 @@ export class DeletedLedgers {
     this.#rate = new RateLimit({ clock: options.clock, entriesPerSecond: options.metadataOpsPerSecond });
   }
 
+  /** How long a ledger of other bookies is kept at least. */
+  get quietMs(): number {
+    return this.#options.recoveryQuietMs;
+  }
+
   /** Ledgers deleted so far. */
   get deletedCount(): number {
     return this.#deletedCount;

@@ -324,3 +324,18 @@ t.test('garbage collection: more unlisted ledgers than a call can have arguments
   await sim.collect();
   t.equal((await sim.read(1, [0])).code, 'NO_LEDGER');
 });
+
+t.test('garbage collection: a rebalance moves ledgers away → their space is back after the quiet hour, not after a day', async (t) => {
+  const { sim, ledgers } = await made(4, { gcWaitTime: 600_000 }, { gcRecoveryQuietMs: 3_600_000 });
+  const usedBytes = () => sim.bookie.garbageCollector.logs().reduce((sum, log) => sum + log.bytes, 0);
+  for (const ledger of [1, 2]) ledgers.create(ledger, { ...metadataOf(['bookie-2' as BookieId]), state: 'CLOSED' });
+  sim.bookie.garbageCollector.expectMoves();
+  await sim.queue.runFor(3_500_000);
+  const before = usedBytes();
+  await checkLedger(t, sim, 1, 'within the hour');
+  await sim.queue.runFor(1_400_000);
+  t.equal((await sim.read(1, [0])).code, 'NO_LEDGER');
+  t.ok(usedBytes() < 0.6 * before, `${usedBytes()} of ${before} bytes`);
+  for (const ledger of [3, 4]) await checkLedger(t, sim, ledger);
+  await sim.close();
+});

@@ -69,6 +69,10 @@ export class GarbageCollector {
   #lastForeignMs: number;
   /** Something from before this bookie left and came back may still be here. */
   #hasFormer = false;
+  /** Until then, every round looks for ledgers that a rebalance has moved away. */
+  #movesUntilMs = Number.NEGATIVE_INFINITY;
+  /** Such ledgers were deleted, so a major compaction is due. */
+  #hasDeletedMoved = false;
   #hurryNotBeforeMs = Number.NEGATIVE_INFINITY;
   #lastHurriedCompactionMs = Number.NEGATIVE_INFINITY;
   /** When the open logs were last seen to grow. */
@@ -131,6 +135,12 @@ export class GarbageCollector {
   collectFormer(): void {
     this.#hasFormer = true;
     this.#tasks.run('garbage collection of over-replicated ledgers', () => this.#begin('periodic'));
+  }
+
+  /** Ledgers are being moved away to make room, so their space must not wait for the daily scan and compaction. */
+  expectMoves(): void {
+    const { clock, settings, deletedLedgers } = this.#options;
+    this.#movesUntilMs = clock.monoMs() + (deletedLedgers?.quietMs ?? 0) + 2 * settings.waitMs;
   }
 
   /**
@@ -251,8 +261,11 @@ export class GarbageCollector {
     const { deletedCount, keptCount } = deletedLedgers;
     try {
       await deletedLedgers.collectUnlisted(stop);
-      if (settings.foreignWaitMs > 0 && (this.#hasFormer || clock.monoMs() - this.#lastForeignMs >= settings.foreignWaitMs)) {
+      const expectsMoves = clock.monoMs() < this.#movesUntilMs;
+      if (settings.foreignWaitMs > 0 && (this.#hasFormer || expectsMoves || clock.monoMs() - this.#lastForeignMs >= settings.foreignWaitMs)) {
+        const countBefore = deletedLedgers.deletedCount;
         await deletedLedgers.collectForeign(stop, { isFormer: this.#hasFormer });
+        this.#hasDeletedMoved ||= expectsMoves && deletedLedgers.deletedCount > countBefore;
         this.#lastForeignMs = clock.monoMs();
         this.#hasFormer = false;
       }
@@ -335,7 +348,7 @@ export class GarbageCollector {
     return kinds.find((kind) => {
       const { threshold, intervalMs } = this.#options.settings[kind];
       if (threshold <= 0 || intervalMs <= 0 || this.#isSuspended(kind)) return false;
-      return this.#tally.sinceCompactionMs(kind) >= intervalMs;
+      return this.#hasDeletedMoved || this.#tally.sinceCompactionMs(kind) >= intervalMs;
     });
   }
 
@@ -352,6 +365,7 @@ export class GarbageCollector {
     const { threshold, durationMsMax } = settings[kind];
     const callsBefore = this.#suspendCalls;
     this.#tally.beginCompaction(kind);
+    this.#hasDeletedMoved = false;
     let outcome: CompactionOutcome | undefined;
     // Asked for by name although suspended: only a suspension that comes later ends it.
     const isSuspended = (): boolean => this.#isSuspended(kind) && this.#suspendCalls !== callsBefore;

@@ -53,6 +53,10 @@ const heldBackMs = 60_000;
 const lookAgainMs = 60_000;
 /** Bookies that came back while nobody led were seen by nobody: a new term compares all replicas, unless that was done so shortly before. */
 const termCheckMs = 60_000;
+/** Between a change of the bookies and the placement check. Writers move their open ledgers meanwhile. */
+const placementSettleMs = 20_000;
+/** While misplaced ledgers are being moved, the check repeats after this many times its duration. */
+const placementPauseFactor = 20;
 /** Progress for people. */
 const tellMs = 2_000;
 /** Ledgers of a returned bookie that were still written to; beyond that the periodic check finds what they lack. */
@@ -84,6 +88,8 @@ export class AuditorTerm {
   #isFirstLook = true;
   #bookieCheckDueMs: number;
   #areReplicasChecked = false;
+  /** The placement check runs at this time, even if its interval has not passed. */
+  #placementDueMs: number;
   #pending: ReadonlySet<BookieId> = new Set();
   readonly #checkTimes: Readonly<Record<PeriodicCheck, Histogram>>;
 
@@ -101,6 +107,7 @@ export class AuditorTerm {
     this.#departing = new DepartureAudit(dependencies);
     this.#rebalanceWake = new WakeUp(clock, this.#tasks.stop);
     this.#bookieCheckDueMs = clock.monoMs();
+    this.#placementDueMs = clock.monoMs() + placementSettleMs;
     this.#checkTimes = { 'all-ledgers': metrics.checkAllLedgersTime, placement: metrics.placementCheckTime, replicas: metrics.replicasCheckTime };
   }
 
@@ -116,6 +123,7 @@ export class AuditorTerm {
     const wakeBookies = () => this.#bookiesWake.call();
     this.#watches.push(registry.onChange(wakeBookies), settings.watchDelay(wakeBookies));
     this.#watches.push(
+      registry.onChange(() => this.#checkPlacementIn(placementSettleMs)),
       settings.watchEnabled(wakeAll),
       settings.watchCheckTimes(() => this.#checksWake.call()),
       departures.watch(() => this.#departuresWake.call()),
@@ -292,8 +300,9 @@ export class AuditorTerm {
       const lastMs = await settings.readCheckTime(check);
       const elapsedMs = lastMs === undefined ? intervalMs : clock.wallMs() - lastMs;
       // A time in the future comes from a clock that was wrong.
-      if (elapsedMs >= 0 && elapsedMs < intervalMs) {
-        waitMs = Math.min(waitMs, intervalMs - elapsedMs);
+      const dueInMs = Math.min(intervalMs - elapsedMs, check === 'placement' ? this.#placementDueMs - clock.monoMs() : intervalMs);
+      if (elapsedMs >= 0 && dueInMs > 0) {
+        waitMs = Math.min(waitMs, dueInMs);
         continue;
       }
       const startMs = clock.monoMs();
@@ -331,10 +340,26 @@ export class AuditorTerm {
         this.#areReplicasChecked = true;
         break;
       case 'placement':
-        if (placementProblem === undefined) break;
-        await auditPlacement(this.#d, { problemOf: placementProblem, isImprovable: this.#improvable(), stop });
+        if (placementProblem !== undefined) await this.#checkPlacement(placementProblem);
         break;
     }
+  }
+
+  async #checkPlacement(problemOf: PlacementProblem): Promise<void> {
+    const { clock, settings } = this.#d;
+    const startMs = clock.monoMs();
+    const { markedCount, ...misplaced } = await auditPlacement(this.#d, { problemOf, isImprovable: this.#improvable(), stop: this.#tasks.stop });
+    await settings.writeMisplaced(misplaced);
+    // The bookies have changed meanwhile, and the next check is already planned.
+    if (this.#placementDueMs > startMs && this.#placementDueMs !== Number.POSITIVE_INFINITY) return;
+    this.#placementDueMs = Number.POSITIVE_INFINITY;
+    if (markedCount > 0) this.#checkPlacementIn(Math.max(placementSettleMs, placementPauseFactor * (clock.monoMs() - startMs)));
+  }
+
+  #checkPlacementIn(delayMs: number): void {
+    if (this.#intervalOf('placement') <= 0) return;
+    this.#placementDueMs = this.#d.clock.monoMs() + delayMs;
+    this.#checksWake.call();
   }
 
   #improvable(): PlacementAudit['isImprovable'] {

@@ -1,4 +1,5 @@
 import type { BookieRegistry, LedgerRecords } from '@daybook/metadata';
+import type { PlacementFacts } from '@daybook/metadata/internal';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
 import type { BookiePool } from '../bookie-pool.js';
@@ -7,6 +8,7 @@ import { repairErrors } from './errors.js';
 import { bookiesOf, forEachLedger } from './for-each-ledger.js';
 import { badMembers, checkLedger, fragmentsOf, type Presence } from './ledger-check.js';
 import type { RepairMetrics } from './repair-metrics.js';
+import { mayCloseForPlacement } from './repair-placement.js';
 import type { UnderReplication } from './under-replication.js';
 
 export interface AuditDependencies {
@@ -158,19 +160,28 @@ export interface PlacementAudit {
 }
 
 /** Counts and tells ledgers whose bookies break the placement policy. */
-export async function auditPlacement(dependencies: AuditDependencies, { problemOf, isImprovable, stop }: PlacementAudit): Promise<number> {
+export async function auditPlacement(
+  dependencies: AuditDependencies,
+  { problemOf, isImprovable, stop }: PlacementAudit,
+): Promise<PlacementFacts['misplaced'] & { markedCount: number }> {
   const { records, logger, metrics, underReplication } = dependencies;
   let count = 0;
+  let markedCount = 0;
+  let example: string | undefined;
   await forEachLedger({ records, logger, stop }, async (ledgerId, { metadata }) => {
     metrics.ledgersChecked.add();
     const problem = metadata.segments.map(({ ensemble }) => problemOf(metadata, ensemble)).find((text) => text !== undefined);
     if (problem === undefined) return;
     count++;
+    example ??= `ledger ${ledgerId} is on ${problem}`;
     logger.debug({ ledgerId, problem }, 'a ledger violates the placement policy');
-    const isMovable = fragmentsOf(metadata).some(({ isClosed, ensemble }) => isClosed && isImprovable?.(metadata, ensemble) === true);
-    if (isMovable) await underReplication.mark(ledgerId, [], { isMisplaced: true });
+    const mayMove = fragmentsOf(metadata).filter(({ isClosed }) => isClosed || mayCloseForPlacement(metadata));
+    const isMovable = mayMove.some(({ ensemble }) => isImprovable?.(metadata, ensemble) === true);
+    if (!isMovable) return;
+    markedCount++;
+    await underReplication.mark(ledgerId, [], { isMisplaced: true });
   });
   if (count > 0) logger.warn({ count }, 'some ledgers violate the placement policy');
   metrics.ledgersMisplaced.set(count);
-  return count;
+  return { count, example, markedCount };
 }

@@ -38,6 +38,10 @@ export const repairErrors = defineErrors('REPAIR', {
     retry: 'later',
     text: (ledger: number, what: string) => `ledger ${ledger} is still under-replicated after repair: ${what}`,
   },
+  LEDGER_MISPLACED: {
+    retry: 'later',
+    text: (ledger: number) => `ledger ${ledger} is still open and could span more zones: it must be closed before its replicas move`,
+  },
   LEDGER_OPEN: {
     retry: 'later',
     text: (ledger: number, bookies: string) => `ledger ${ledger} is still open and references ${bookies}: it must be closed before it is repaired`,

@@ -8,7 +8,7 @@ import { type EntryRun, OwnEntries } from './entry-runs.js';
 import { repairErrors } from './errors.js';
 import { copyEntries } from './fragment-copy.js';
 import { badMembers, checkLedger, type FragmentHealth, type LedgerHealth, type MemberHealth, missingOnSpare, type Presence } from './ledger-check.js';
-import type { RepairPlacement } from './repair-placement.js';
+import { mayCloseForPlacement, type RepairPlacement } from './repair-placement.js';
 import { ReplicaReader } from './replica-reader.js';
 import { storeMemberSwap } from './swap-member.js';
 
@@ -36,6 +36,8 @@ export interface RepairRequest {
   readPercent?: number | undefined;
   /** Copies that lie in too few racks or regions are moved, once nothing is missing. */
   movesMisplaced?: boolean;
+  /** For a move that is optional: only targets that keep the spread over racks and regions are used. */
+  keepsSpread?: boolean;
   /** Nothing is changed any more once it aborts. */
   stop: AbortSignal;
   onCopied?: ((copied: { entries: number; bytes: number }) => void) | undefined;
@@ -123,10 +125,21 @@ class LedgerRepair {
       await this.#close(health.stored);
       return 'again';
     }
+    if (open !== undefined && this.#isWorthClosing(health.stored, open)) {
+      if (!closesOpen) return { outcome: 'open', missing: [], closingHelps: true, problem: repairErrors.LEDGER_MISPLACED(ledgerId) };
+      await this.#close(health.stored);
+      return 'again';
+    }
     // A bookie that is away is the auditor's business; one that is up and does not tell is asked again later.
     const silent = unknown.filter(({ bookieId }) => this.#request.presence(bookieId) === 'up');
     if (silent.length === 0) return { outcome: 'whole', isChanged: this.#isChanged };
     return { outcome: 'failed', problems: silent.map(({ bookieId, code }) => repairErrors.MEMBER_UNKNOWN(ledgerId, bookieId, code ?? '')) };
+  }
+
+  /** An idle writer, such as a cursor, would keep a misplaced ledger open for hours. */
+  #isWorthClosing({ metadata }: VersionedLedger, { ensemble }: FragmentHealth): boolean {
+    if (this.#request.movesMisplaced !== true || !mayCloseForPlacement(metadata)) return false;
+    return this.#d.placement.improvements({ sizes: metadata, ensemble, avoided: this.#avoided() }).length > 0;
   }
 
   #openProblem({ metadata }: VersionedLedger, missing: readonly BookieId[], closingHelps: boolean): DaybookError {
@@ -139,7 +152,7 @@ class LedgerRepair {
   async #close({ metadata }: VersionedLedger): Promise<void> {
     const { ledgerId } = this.#request;
     if (metadata.namesNoDigest === true) throw repairErrors.NEEDS_PASSWORD(ledgerId);
-    this.#d.logger.info({ ledgerId }, 'the writer of an open ledger has not replaced a lost bookie: recovering and closing the ledger');
+    this.#d.logger.info({ ledgerId }, 'the writer of an open ledger has not replaced a lost or misplaced bookie: recovering and closing the ledger');
     const reader = await this.#d.ledgers.openWithRecovery(ledgerId, { password: metadata.password });
     await reader.close();
     this.#isChanged = true;
@@ -223,7 +236,9 @@ class LedgerRepair {
   }
 
   #spares({ metadata }: VersionedLedger, ensemble: readonly BookieId[], index: number): BookieId[] {
-    return this.#d.placement.spares({ sizes: metadata, ensemble, index, avoided: this.#avoided() });
+    const { placement } = this.#d;
+    const spares = placement.spares({ sizes: metadata, ensemble, index, avoided: this.#avoided() });
+    return spares.filter((to) => !this.#request.keepsSpread || placement.keepsSpread?.(metadata, ensemble, { index, to }) !== false);
   }
 
   #avoided(): BookieId[] {

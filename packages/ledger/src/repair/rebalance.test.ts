@@ -29,7 +29,7 @@ t.test('an even load: two new bookies → all have about the same, every copy is
   const counts = await copiesOn(world, ids);
   for (const name of ['b1', 'b2', 'b3', 'b4', 'b5']) t.ok(Math.abs((counts[name] ?? 0) - 16) <= 2, `${name} has ${counts[name]} of 80 copies`);
   const told = await world.run(rebalancing.read());
-  t.ok(told?.bytesLeft === 0 && told.ledgersMoved >= 28, `${told?.ledgersMoved} ledgers moved`);
+  t.ok(told?.bytesLeft === 0 && told.ledgersMoved >= 14, `${told?.ledgersMoved} ledgers moved`);
   for (const id of ids) t.ok((await world.holes(id)).length === 0 && (await world.isReadable(id, 20)));
   await world.run(recovery.close());
 });

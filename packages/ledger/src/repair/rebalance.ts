@@ -42,15 +42,20 @@ export async function rebalance(dependencies: RebalanceDependencies, request: Re
   const rate = new RateLimit({ clock: dependencies.clock, bytesPerSecond: request.bytesPerSecond });
   const { records, logger } = dependencies;
   // One at a time: this is to be unnoticeable, not fast.
-  await forEachLedger({ records, logger, stop: request.stop, concurrentMax: 1 }, async (ledgerId, stored) => {
-    const source = loads.sourceIn(stored);
-    if (source === undefined || loads.surplusBytes() === 0) return;
+  await forEachLedger({ records, logger, stop: request.stop, concurrentMax: 1 }, async (ledgerId, first) => {
+    if (loads.sourceIn(first) === undefined) return;
     const onBytes = (bytes: number): void => {
       progress.bytesMoved += bytes;
     };
-    if (await move({ ...dependencies, rate }, { ledgerId, source, loads, stop: request.stop, onBytes })) {
-      loads.moved(stored, source, await records.read(ledgerId));
-      progress.ledgersMoved++;
+    // When every zone has a new bookie, each replica may have to move.
+    let stored: VersionedLedger | undefined = first;
+    for (let movesCount = 0; stored !== undefined && movesCount < first.metadata.ensembleSize; movesCount++) {
+      const source = loads.sourceIn(stored);
+      if (source === undefined || !(await move({ ...dependencies, rate }, { ledgerId, source, loads, stop: request.stop, onBytes }))) break;
+      const after = await records.read(ledgerId);
+      loads.moved(stored, source, after);
+      stored = after;
+      if (movesCount === 0) progress.ledgersMoved++;
     }
     progress.bytesLeft = loads.surplusBytes();
     await request.onProgress(progress);
@@ -59,8 +64,10 @@ export async function rebalance(dependencies: RebalanceDependencies, request: Re
   return { ...progress, bytesLeft: 0 };
 }
 
-async function loadsOf({ records, logger, registry }: RebalanceDependencies, stop: AbortSignal): Promise<Loads> {
-  const loads = new Loads(registry.list().flatMap(({ bookieId, isWritable }) => (isWritable ? [bookieId] : [])));
+async function loadsOf({ records, logger, registry, placement }: RebalanceDependencies, stop: AbortSignal): Promise<Loads> {
+  const bookies = registry.list().flatMap(({ bookieId, isWritable }) => (isWritable ? [bookieId] : []));
+  const hasRegions = new Set(bookies.map((bookieId) => placement.locationOf?.(bookieId).region)).size > 1;
+  const loads = new Loads(new Map(bookies.map((bookieId) => [bookieId, placement.locationOf?.(bookieId)[hasRegions ? 'region' : 'rack']])));
   await forEachLedger({ records, logger, stop }, (_ledgerId, stored) => loads.add(stored));
   return loads;
 }
@@ -84,8 +91,9 @@ async function move(dependencies: RebalanceDependencies, { ledgerId, source, loa
     const { outcome } = await repairLedger(dependencies, {
       ledgerId,
       presence: (bookieId) => (bookieId === source ? 'gone' : registry.get(bookieId) === undefined ? 'away' : 'up'),
-      isAvoided: (bookieId) => !loads.hasRoom(bookieId),
+      isAvoided: (bookieId) => !loads.hasRoom(bookieId, source),
       closesOpen: false,
+      keepsSpread: true,
       stop: end.signal,
       onCopied: ({ bytes }) => onBytes(bytes),
     });
@@ -103,12 +111,19 @@ async function move(dependencies: RebalanceDependencies, { ledgerId, source, loa
 /** Estimated bytes of closed ledgers on each writable bookie, and each one's share. */
 class Loads {
   readonly #bytes: Map<BookieId, number>;
+  readonly #zones: ReadonlyMap<BookieId, string | undefined>;
+  readonly #zonesCount: number;
+  /** Ledgers have a replica in every zone, so only bookies of the same zone can share a load. */
+  #isPerZone = false;
 
-  constructor(bookies: readonly BookieId[]) {
-    this.#bytes = new Map(bookies.map((bookieId) => [bookieId, 0]));
+  constructor(zones: ReadonlyMap<BookieId, string | undefined>) {
+    this.#bytes = new Map([...zones.keys()].map((bookieId) => [bookieId, 0]));
+    this.#zones = zones;
+    this.#zonesCount = new Set(zones.values()).size;
   }
 
   add(stored: VersionedLedger): void {
+    this.#isPerZone ||= stored.metadata.writeQuorumSize >= this.#zonesCount;
     for (const [bookieId, bytes] of bytesByBookie(stored)) this.#change(bookieId, bytes);
   }
 
@@ -130,8 +145,8 @@ class Loads {
     return best?.bookieId;
   }
 
-  hasRoom(bookieId: BookieId): boolean {
-    return (this.#bytes.get(bookieId) ?? Number.POSITIVE_INFINITY) < this.#share;
+  hasRoom(bookieId: BookieId, source: BookieId): boolean {
+    return this.#sharesWith(bookieId, source) && (this.#bytes.get(bookieId) ?? Number.POSITIVE_INFINITY) < this.#shareOf(source);
   }
 
   surplusBytes(): number {
@@ -140,15 +155,19 @@ class Loads {
     return Math.round(sum);
   }
 
-  get #share(): number {
-    let sum = 0;
-    for (const bytes of this.#bytes.values()) sum += bytes;
-    return sum / Math.max(1, this.#bytes.size);
+  #sharesWith(one: BookieId, other: BookieId): boolean {
+    return !this.#isPerZone || this.#zones.get(one) === this.#zones.get(other);
+  }
+
+  #shareOf(bookieId: BookieId): number {
+    const loads = [...this.#bytes].filter(([other]) => this.#sharesWith(bookieId, other));
+    return loads.reduce((sum, [, bytes]) => sum + bytes, 0) / Math.max(1, loads.length);
   }
 
   #surplus(bookieId: BookieId): number {
-    const above = (this.#bytes.get(bookieId) ?? 0) - this.#share;
-    return above > this.#share * toleratedShare ? above : 0;
+    const share = this.#shareOf(bookieId);
+    const above = (this.#bytes.get(bookieId) ?? 0) - share;
+    return above > share * toleratedShare ? above : 0;
   }
 
   #change(bookieId: BookieId, bytes: number): void {

@@ -3,7 +3,7 @@ import type { BookieId } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
 import { defaultLedgerClientOptions } from '../ledger-client-options.js';
 import { type BookieHealth, type Placed, Placement } from '../placement.js';
-import { gradeEnsemble, type Move, type PlacementRule } from '../rack-placement.js';
+import { gradeEnsemble, type Location, type Move, type PlacementRule, shortfall } from '../rack-placement.js';
 
 /** A place in an ensemble that needs another bookie. */
 export interface VacantPlace {
@@ -22,6 +22,9 @@ export interface RepairPlacement {
   improvements(place: Omit<VacantPlace, 'index'>): Move[];
   /** What is wrong with where an ensemble lies, if it could be better. */
   problemOf(sizes: Placed, ensemble: readonly BookieId[]): string | undefined;
+  /** Whether the ensemble spans as many racks and regions after the move as before. */
+  keepsSpread?(sizes: Placed, ensemble: readonly BookieId[], move: Move): boolean;
+  locationOf?(bookieId: BookieId): Location;
   /** How many bookies that take entries may hold such a ledger; and, for error texts, which. */
   writableCount(sizes: Placed): number;
   describeWritable(sizes?: Placed): string;
@@ -62,10 +65,24 @@ export function createRepairPlacement(dependencies: RepairPlacementDependencies)
       if (topology === undefined) return undefined;
       const members = ensemble.map((bookieId) => placement.locationOf(bookieId));
       const available = placement.allowed(sizes, registry.list()).map(({ bookieId }) => placement.locationOf(bookieId));
-      if (gradeEnsemble(sizes, members, rule, available) !== 'fail') return undefined;
+      if (gradeEnsemble(sizes, members, placement.spreadGoal(sizes), available) !== 'fail') return undefined;
       return `${ensemble.map((bookieId, i) => `${bookieId} in ${members[i]?.rack}`).join(', ')}: more racks or regions could be spanned`;
     },
+    keepsSpread(sizes, ensemble, { index, to }) {
+      const locate = (members: readonly BookieId[]) => members.map((bookieId) => placement.locationOf(bookieId));
+      const widest = { racks: sizes.writeQuorumSize, regions: sizes.writeQuorumSize };
+      return shortfall(sizes, locate(ensemble.with(index, to)), widest) <= shortfall(sizes, locate(ensemble), widest);
+    },
+    locationOf: (bookieId) => placement.locationOf(bookieId),
     writableCount: (sizes) => placement.writableCount(sizes),
     describeWritable: (sizes) => placement.describeWritable(sizes),
   };
+}
+
+/**
+ * Daybook's brokers label their ledgers, and continue in a new one after a fence. Other writers may not, so placement alone never fences them.
+ * A striped ledger's successor might be placed no better.
+ */
+export function mayCloseForPlacement({ ensembleSize, writeQuorumSize, customMetadata }: Placed): boolean {
+  return ensembleSize === writeQuorumSize && customMetadata?.has('daybook/owner') === true;
 }

@@ -1,4 +1,5 @@
 import { Departures, deleteKey, type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
+import { type PlacementFacts, updatePlacementFacts } from '@daybook/metadata/internal';
 import type { BookieId } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { decodeCheckTime, decodeDelaySeconds, encodeCheckTime } from './repair-format.js';
@@ -109,6 +110,10 @@ export class RepairSettings {
 
   async writeCheckTime(check: PeriodicCheck, ms: number): Promise<void> {
     await this.#store.put(timePaths[check], encodeCheckTime(ms), 'any');
+  }
+
+  writeMisplaced(misplaced: PlacementFacts['misplaced']): Promise<void> {
+    return updatePlacementFacts(this.#store, () => ({ misplaced }));
   }
 
   /** Makes the check due at once. */

@@ -174,11 +174,11 @@ export async function countMarkedLedgers(store: Pick<MetadataStore, 'children'>)
   return count;
 }
 
-/** When the marked ledger with the lowest id was marked; undefined without a mark. */
-export async function firstMarkTimeMs(store: Pick<MetadataStore, 'children' | 'get'>): Promise<number | undefined> {
+/** The marked ledger with the lowest id; undefined without a mark. */
+export async function firstMarkedLedger(store: Pick<MetadataStore, 'children' | 'get'>): Promise<MarkedLedger | undefined> {
   for await (const { id } of marksIn(store)) {
     const found = await store.get(paths.underreplicatedLedger(id));
-    if (found !== undefined) return decodeMark(found.value).markedAtMs || undefined;
+    if (found !== undefined) return { ledgerId: id, mark: decodeMark(found.value), version: found.version };
   }
   return undefined;
 }
@@ -201,4 +201,9 @@ async function* marksIn(
       }
     }
   }
+}
+
+/** The ledger has all its replicas, and is marked only so that they move to other racks or zones. */
+export function isOnlyMisplaced({ mark }: MarkedLedger): boolean {
+  return mark.isMisplaced === true && !mark.isDamaged && !mark.isIncomplete && !mark.replicas?.length;
 }

@@ -64,6 +64,7 @@ export class MemoryBookie {
   timeoutMs = 5_000;
   /** Answer appends with this instead of storing them. */
   refuseAppends: BookieCode | undefined;
+  diskSpace = (): { totalBytes: number; freeBytes: number } => ({ totalBytes: 1e12, freeBytes: 1e12 });
   /** Answer reads (also fencing ones and LAC reads) with this. */
   refuseReads: BookieCode | undefined;
   /** Asked first for every request; a code is the answer, and nothing happens. */

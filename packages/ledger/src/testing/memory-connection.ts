@@ -106,7 +106,7 @@ export class MemoryConnection implements BookieService {
 
   info(): Promise<BookieInfoReply> {
     return this.#ask<BookieInfoReply>(
-      () => ({ code: 'OK', totalBytes: 1e12, freeBytes: 1e12 }),
+      () => ({ code: 'OK', ...this.#bookie.diskSpace() }),
       (code) => ({ code, totalBytes: 0, freeBytes: 0 }),
     );
   }

@@ -149,4 +149,6 @@ export interface BookieInfoReply {
   code: BookieCode;
   totalBytes: number;
   freeBytes: number;
+  /** Sent by writers since the bookie started, without recovery and repair. Absent or 0 if the bookie does not count them. */
+  writtenBytes?: number;
 }

@@ -125,7 +125,9 @@ export const brokerConfigSchema = z.strictObject({
     .string()
     .regex(/^(\/[^/\s]+){1,2}$/)
     .default('/default-region/default-rack')
-    .describe('Location of this broker, `/region/rack` or `/rack`. Ensembles start there, and reads prefer bookies there.'),
+    .describe(
+      'Location of this broker, `/region/rack` or `/rack`. Ensembles start there, and reads prefer bookies there. In Kubernetes, the default is the zone of its node.',
+    ),
   bookkeeperClientMinNumRacksPerWriteQuorum: z
     .int()
     .min(0)

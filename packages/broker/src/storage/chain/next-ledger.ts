@@ -124,17 +124,18 @@ export class NextLedger {
  * idle log keeps a bookie that leaves the cluster waiting. One that is down may only be restarted.
  */
 function couldLieBetter(
-  { metadata, isDegraded }: LedgerWriter,
+  writer: LedgerWriter,
   options: ManagedLedgerOptions,
   { ledgers, registry }: Pick<LogContext, 'ledgers' | 'registry'>,
 ): boolean {
+  const { metadata, isDegraded } = writer;
   const writableCount = () => ledgers.writableCount(placeOptions(options));
   // Messages have to leave bookies that are not theirs as soon as a new ledger can be made at all.
   const isElsewhere = JSON.stringify(bookieGroupsOf(metadata.customMetadata)) !== JSON.stringify(options.bookieGroups);
   if (isElsewhere) return writableCount() >= options.ackQuorumSize;
   const members = metadata.segments.at(-1)?.ensemble ?? [];
   const isWhole = areSame(metadata, options) && !isDegraded;
-  if (isWhole && !members.some((bookieId) => registry.get(bookieId)?.isWritable === false)) return false;
+  if (isWhole && !members.some((bookieId) => registry.get(bookieId)?.isWritable === false) && !ledgers.canPlaceBetter?.(writer)) return false;
   return writableCount() >= options.ensembleSize;
 }
 

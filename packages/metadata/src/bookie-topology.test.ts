@@ -1,0 +1,33 @@
+import { EventQueue, SimClock } from '@daybook/runtime/sim';
+import t from 'tap';
+import { updateBookieRacks, withBookieRack } from './bookie-racks.js';
+import { createBookieTopology } from './bookie-topology.js';
+import { MemoryTree } from './memory-store.js';
+import { paths } from './paths.js';
+import { recordZone, updatePlacementFacts } from './placement-facts.js';
+
+t.test('topology: zones and explicit racks → the rack wins, an empty one does not, and a damaged record heals', async (t) => {
+  const queue = new EventQueue({ seed: 1 });
+  const store = new MemoryTree().openSession({ clock: new SimClock(queue), random: queue.random });
+  await queue.complete(store.put(paths.placementFacts, Buffer.from('{'), 'any'));
+  const topology = await queue.complete(createBookieTopology(store));
+  const ids = ['b1', 'b2', 'b3', 'b4'];
+  await queue.complete(Promise.all(ids.map((id) => recordZone(store, id, 'a'))));
+  await queue.complete(recordZone(store, 'b4', undefined));
+  for (const [id, rack] of [
+    ['b1', '/x/1'],
+    ['b2', ''],
+  ])
+    await queue.complete(updateBookieRacks(store, (all) => withBookieRack(all, 'fast', id, { rack, hostname: '' })));
+  await queue.complete(updatePlacementFacts(store, () => ({ crowded: ['b3'] })));
+  await queue.runFor(1_000);
+  t.strictSame(
+    ids.map((id) => topology.locationOf(id)),
+    ['/x/1', '/a/default-rack', '/a/default-rack', undefined],
+  );
+  t.same(
+    ids.filter((id) => topology.isCrowded(id)),
+    ['b3'],
+  );
+  topology.close();
+});
