@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { metadataSettings } from './broker-config.js';
 import { processSettings } from './node-parts.js';
+import { scalingSettings } from './scaling/scaling-config.js';
 
 /** Settings of repair, of `daybook autorecovery` and of a bookie that does the same work beside its own. */
 export const autoRecoverySettings = {
@@ -35,8 +36,8 @@ export const autoRecoverySettings = {
   auditorPeriodicPlacementPolicyCheckInterval: z
     .int()
     .min(0)
-    .default(0)
-    .describe('Seconds between checks that ledgers span enough racks and regions; 0 disables them.'),
+    .default(3_600)
+    .describe('Seconds between checks that ledgers span enough racks and zones, which also run when bookies join or return; 0 disables them.'),
   repairedPlacementPolicyNotAdheringBookieEnable: z
     .boolean()
     .default(true)
@@ -85,4 +86,5 @@ export const autoRecoveryProcessConfigSchema = z.strictObject({
   name: z.string().min(1).optional().describe('Unique name of this process in locks and leader elections.'),
   ...processSettings,
   ...autoRecoverySettings,
+  ...scalingSettings,
 });

@@ -1,6 +1,6 @@
 import type { ConnectBookie } from '@daybook/ledger';
 import { type AutoRecovery, type AutoRecoveryOptions, startAutoRecovery } from '@daybook/ledger/repair';
-import type { MetadataStore } from '@daybook/metadata';
+import type { BookieTopology, MetadataStore } from '@daybook/metadata';
 import { Lifecycle } from '@daybook/runtime';
 import type { AutoRecoverySettings } from './autorecovery-config.js';
 import { connectLedgers } from './connect-ledgers.js';
@@ -16,6 +16,7 @@ export interface AutoRecoveryNodeOptions {
 
 export interface AutoRecoveryNode {
   recovery: AutoRecovery;
+  topology: BookieTopology;
   close(): Promise<void>;
 }
 
@@ -29,7 +30,7 @@ export async function startAutoRecoveryNode({ parts, config, store, connect, nam
     const connected = await connectLedgers(lifecycle, { parts, store, connect, client: placementRule });
     const recovery = await startAutoRecovery({ ...connected, clock, random, store, logger, metrics, name, placementRule }, recoveryOptions(config));
     lifecycle.onClose('autorecovery', () => recovery.close());
-    return { recovery, close: () => lifecycle.close() };
+    return { recovery, topology: connected.topology, close: () => lifecycle.close() };
   } catch (error) {
     await lifecycle.close();
     throw error;

@@ -9,6 +9,8 @@ import { openRepairMetadata, type Service, serveAcrossRollbacks } from './curren
 import { chosenPort, reachable } from './free-port.js';
 import { announceReady, beginServing, closeWhenSilent } from './life.js';
 import { type NodeParts, nodeParts, withNewMetrics } from './node-parts.js';
+import { startAutoscaler } from './scaling/autoscaler.js';
+import { autoscalerOptions } from './scaling/autoscaler-options.js';
 import { loadSettings, type SettingOptions } from './settings.js';
 import { WaitingRoom } from './waiting-room.js';
 
@@ -38,6 +40,7 @@ async function start(
   lifecycle: Lifecycle,
 ): Promise<Service> {
   const { logger, metrics, httpCertificates: certificates } = parts;
+  const scaling = autoscalerOptions(config, { environment: process.env, clock: parts.clock });
   const port = await chosenPort(config.host, config.httpPort);
   const room = new WaitingRoom({ ...parts, host: config.host, port });
   lifecycle.onClose('waiting room', () => room.close());
@@ -45,6 +48,8 @@ async function start(
   const name = config.name ?? `autorecovery-${hostname()}-${process.pid}`;
   const node = await startAutoRecoveryNode({ parts, config, store, name, connect: (bookie) => connectGrpcBookie(bookie, parts) });
   lifecycle.onClose('autorecovery', () => node.close());
+  const autoscaler = startAutoscaler({ ...node, store, metrics }, scaling);
+  lifecycle.onClose('autoscaler', () => autoscaler.close());
   await room.close();
   const http = await startAutoRecoveryHttp({ host: config.host, port, certificates, metrics, logger, store, recovery: node.recovery });
   lifecycle.onClose('http', () => http.close());
