@@ -66,3 +66,21 @@ t.test('doctor with an incomplete report, or on an older release → exit code 1
   t.match(await doctor(`http://127.0.0.1:${port}`), { code: 1, output: 'but the check is incomplete:\n  broker b: silent' });
   t.match(await doctor(`http://127.0.0.1:${port}`), { code: 1, errors: 'older release' });
 });
+
+t.test('doctor → a printed command reaches the same cluster without showing a token, and scaling decisions are listed', async (t) => {
+  const problem = (command: string) => ({ severity: 'info', summary: 's', cause: 'c', since: null, remedy: { text: 't', command } });
+  const problems = ['daybook admin bookies', 'daybook autorecovery --metadata zk://z/p'].map(problem);
+  const decisions = [{ atMs: 0, from: 3, to: 6, reason: 'disks fill' }];
+  const scaling = { mode: 'apply', replicas: 6, desired: 6, reason: 'enough', daysUntilFull: 12.3, decisions };
+  const report = JSON.stringify({ atMs: 300_000, scope: 'cluster', problems, omittedCount: 0, incomplete: [], scaling });
+  const port = await freePort();
+  const server = createServer((_, response) => response.setHeader('content-type', 'application/json').end(report)).listen(port, '127.0.0.1');
+  t.teardown(() => server.close());
+  const url = `http://127.0.0.1:${port}`;
+  const { output } = await doctor(url, '--token', 'secret');
+  t.match(output, `Run:    DAYBOOK_URL=${url} daybook admin bookies\n`);
+  t.match(output, 'Run:    daybook autorecovery --metadata zk://z/p\n');
+  t.match(output, /6 bookies, 6 desired\n +Reason: enough\n +Full: +in 12 days.*\n +5 min ago, 3 to 6: disks fill\n/);
+  const file = `${t.testdir({ 'my token': 'secret' })}/my token`;
+  t.match((await doctor(url, `--token=file:${file}`)).output, `DAYBOOK_TOKEN='file:${file}' daybook admin bookies`);
+});

@@ -30,9 +30,9 @@ Exit codes: 0 no warning or critical problem; 3 warnings; 4 a critical problem;
 1 the cluster could not be checked, or only in part and without finding a problem; 2 invalid arguments.
 Kinds and thresholds: docs/doctor.md.`,
     )
-    .action(async (options: DoctorOptions) => {
+    .action(async (options: DoctorOptions, self: Command) => {
       const report = await fetchReport(options);
-      printResult(options, report, reportText);
+      printResult(options, report, () => reportText(report, connectionPrefix(self)));
       process.exitCode = exitCodeOfReport(report);
     });
 }
@@ -55,23 +55,53 @@ function exitCodeOfReport({ problems: [worst], incomplete }: ProblemReport): num
   return incomplete.length > 0 ? exitCodes.failed : exitCodes.ok;
 }
 
+/** Variables that give a printed command the connection options that were typed. A token is repeated only if it names a file. */
+function connectionPrefix(command: Command): string {
+  const typed = (command.parent?.args ?? []).flatMap((word) => (word.startsWith('--token=') ? [word.slice('--token='.length)] : [word]));
+  const { url } = command.opts<ConnectionOptions>();
+  const hasUrl = typed.some((word) => /^(-u|--url)/.test(word));
+  const variables = { DAYBOOK_URL: hasUrl ? url : undefined, DAYBOOK_TOKEN: typed.find((word) => word.startsWith('file:')) };
+  const quoted = (value: string): string => (/^[\w@%+=:,./-]+$/.test(value) ? value : `'${value.replaceAll("'", "'\\''")}'`);
+  return Object.entries(variables)
+    .map(([name, value]) => (value === undefined ? '' : `${name}=${quoted(value)} `))
+    .join('');
+}
+
 /** Every line is escaped on its own, so a name cannot add lines or control a terminal. */
-function reportText({ atMs, scope, problems, omittedCount, incomplete }: ProblemReport): string {
+function reportText({ atMs, scope, problems, omittedCount, incomplete, scaling }: ProblemReport, prefix: string): string {
   const total = problems.length + omittedCount;
   const found = total === 0 ? 'No problems found' : `${total} ${total === 1 ? 'problem' : 'problems'} found`;
   const where = scope === 'cluster' ? '' : ' in the topics that you may use';
   const omitted = omittedCount === 0 ? '' : `; the worst ${problems.length} are listed (see --max)`;
   const unchecked = incomplete.length === 0 ? '.' : ', but the check is incomplete:';
-  const lines = [...problems.flatMap((problem) => problemLines(problem, atMs)), `${found}${where}${omitted}${unchecked}`];
+  const lines = [
+    ...problems.flatMap((problem) => problemLines(problem, atMs, prefix)),
+    ...scalingLines(scaling, atMs),
+    `${found}${where}${omitted}${unchecked}`,
+  ];
   return [...lines, ...incomplete.map((source) => `  ${source}`)].map(printable).join('\n');
 }
 
-function problemLines({ severity, summary, cause, since, remedy }: Problem, nowMs: number): string[] {
+function problemLines({ severity, summary, cause, since, remedy }: Problem, nowMs: number, prefix: string): string[] {
   return [
     `${severity.toUpperCase().padEnd(9)} ${summary}${since === null ? '' : ` (for ${durationText(nowMs - since)})`}`,
     `  Cause:  ${cause}`,
     `  Remedy: ${remedy.text}`,
-    ...(remedy.command === undefined ? [] : [`  Run:    ${remedy.command}`]),
+    ...(remedy.command === undefined ? [] : [`  Run:    ${remedy.command.includes(' --metadata ') ? '' : prefix}${remedy.command}`]),
+    '',
+  ];
+}
+
+function scalingLines(scaling: ProblemReport['scaling'], nowMs: number): string[] {
+  if (scaling === undefined) return [];
+  const { mode, replicas, desired, reason, daysUntilFull: days, decisions } = scaling;
+  const counts = replicas === undefined ? '' : `: ${replicas} bookies, ${desired} ${mode === 'apply' ? 'desired' : 'recommended'}`;
+  const full = days === undefined ? 'disk use is not growing' : `in ${days.toFixed(days < 10 ? 2 : 0)} days, at the current growth`;
+  return [
+    `Bookie autoscaling${counts}`,
+    `  Reason: ${reason}`,
+    ...(replicas === undefined ? [] : [`  Full:   ${full}`]),
+    ...decisions.map(({ atMs, from, to, reason }) => `  ${durationText(nowMs - atMs)} ago, ${from} to ${to}: ${reason}`),
     '',
   ];
 }

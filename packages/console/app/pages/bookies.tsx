@@ -6,8 +6,10 @@ import { bytes, count, duration, plural, time } from '../ui/format.js';
 import { Badge, type Column, Failure, Panel, Stat, sentence, Table, type Tone } from '../ui/parts.js';
 import { useMayChange } from '../ui/rights.js';
 import { Share } from '../ui/share.js';
+import { Autoscaling, type Scaling } from './autoscaling.js';
 
 interface BookieReport extends Bookie {
+  zone?: string;
   ledgersCount?: number;
   dataBytes?: number;
   ledgersTotal?: number;
@@ -21,6 +23,7 @@ interface StorageReport {
   surveyError?: string;
   isStandalone: boolean;
   obstacle?: string;
+  scaling?: Scaling;
   rebalance?: { state: 'running' | 'done'; bytesPerSecond: number; ledgersMoved: number; bytesMoved: number; bytesLeft?: number };
 }
 
@@ -57,6 +60,7 @@ function Storage({ report }: { report: StorageReport }) {
         <Stat label="To repair or move" value={count(ledgersMissingCopies)} unit="ledgers" />
       </dl>
       <Bookies report={report} />
+      {report.scaling !== undefined && <Autoscaling {...report.scaling} />}
       {departing.length > 0 && (
         <Panel title="Decommissions">
           <Table
@@ -91,9 +95,10 @@ function Bookies({ report: { bookies, survey, obstacle } }: { report: StorageRep
   const columns: Column<BookieReport>[] = [
     {
       name: 'Bookie',
-      cell: ({ bookieId, state }) => (
+      cell: ({ bookieId, state, zone }) => (
         <div className="badges">
           <span className="name lines">{bookieId}</span> <Badge tone={tones[state]}>{state}</Badge>
+          {zone !== undefined && <Badge>{zone}</Badge>}
         </div>
       ),
     },

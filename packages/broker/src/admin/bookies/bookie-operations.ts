@@ -1,5 +1,6 @@
 import type { LedgerClient } from '@daybook/ledger';
 import { type BookieMember, createBookieTopology, Departures, listBookieMembers, RebalancingRecord } from '@daybook/metadata';
+import { readBookieScaling, readPlacementFacts } from '@daybook/metadata/internal';
 import type { BookieId } from '@daybook/proto';
 import type { DaybookError, Random } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
@@ -39,11 +40,13 @@ export class ClusterBookies implements BookieOperations {
   }
 
   async report(waitMaxMs: number): Promise<StorageReport> {
-    const [state, obstacle, departures, rebalance] = await Promise.all([
+    const [state, obstacle, departures, rebalance, scaling, { zones }] = await Promise.all([
       storageState(this.#parts, waitMaxMs),
       this.#obstacle(),
       this.#departures.list(),
       this.#rebalancing.read(),
+      readBookieScaling(this.#parts.store),
+      readPlacementFacts(this.#parts.store),
       this.#refreshSurvey(waitMaxMs),
     ]);
     const survey = this.#survey;
@@ -52,13 +55,14 @@ export class ClusterBookies implements BookieOperations {
       const { ledgersCount = 0, dataBytes = 0 } = survey?.holdings.get(bookie.bookieId) ?? {};
       return {
         ...bookie,
+        zone: Object.hasOwn(zones, bookie.bookieId) ? zones[bookie.bookieId] : undefined,
         ...(survey && { ledgersCount, dataBytes }),
         ledgersTotal: departures.find(({ bookieId }) => bookieId === bookie.bookieId)?.progress?.ledgersTotal,
         decommissionRefusal: isDeparting(bookie) ? undefined : (obstacle ?? shortages.get(bookie.bookieId))?.message,
       };
     });
     return {
-      ...{ ...state, bookies, rebalance, obstacle: obstacle?.message, isStandalone: this.#parts.hasOneBookie === true },
+      ...{ ...state, bookies, rebalance, scaling, obstacle: obstacle?.message, isStandalone: this.#parts.hasOneBookie === true },
       survey: survey && { atMs: survey.atMs, ledgersCount: survey.ledgersCount, unmeasuredCount: survey.unmeasuredCount },
       surveyError: this.#surveyError,
     };

@@ -92,8 +92,10 @@ export function againstDeadLetters(viewer: Viewer, topic: string): Action[] {
   ];
 }
 
-export function raiseBacklogQuota(viewer: Viewer, topic: string, { type, action: policy, limit, used }: Excess): Action[] {
-  const raised = 2 * Math.max(limit, used, 1);
+/** `ceiling` is the topic's retention, which the quota must stay below. */
+export function raiseBacklogQuota(viewer: Viewer, topic: string, { type, action: policy, limit, used }: Excess, ceiling: number): Action[] {
+  const raised = Math.min(2 * Math.max(limit, used, 1), ceiling - 1);
+  if (raised <= Math.max(limit, used)) return [];
   const isSize = type === 'destination_storage';
   const [from, to] = [limit, raised].map((value) => (isSize ? bytesText(value) : counted(value, 'second')));
   return on(

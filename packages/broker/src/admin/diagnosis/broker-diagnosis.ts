@@ -1,5 +1,13 @@
-import { type BookieRegistry, type MetadataStore, paths } from '@daybook/metadata';
-import { readRollback } from '@daybook/metadata/internal';
+import {
+  type BookieRegistry,
+  bookieRackOf,
+  createLedgerRecords,
+  type MetadataStore,
+  metadataErrors,
+  paths,
+  readBookieRacks,
+} from '@daybook/metadata';
+import { readBookieScaling, readPlacementFacts, readRollback } from '@daybook/metadata/internal';
 import type { TopicName } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
@@ -92,8 +100,35 @@ export class BrokerDiagnosis implements Diagnosis {
 
   async clusterFacts(): Promise<ClusterFacts> {
     const { store, backups } = this.#parts;
-    const [rollback, lastBackup, releases, repair] = await Promise.all([readRollback(store), backups.last(), this.#releases(), this.#repair()]);
-    return { rollback: rollback?.why, lastBackup, releases, repair, skews: this.#skews, bookieChangesMs: this.#bookieChangesMs };
+    const [rollback, lastBackup, releases, repair, zones, scaling] = await Promise.all([
+      readRollback(store),
+      backups.last(),
+      this.#releases(),
+      this.#repair(),
+      this.#zones(),
+      readBookieScaling(store),
+    ]);
+    return {
+      rollback: rollback?.why,
+      lastBackup,
+      releases,
+      repair,
+      ...zones,
+      scaling,
+      ownsLedgerMetadata: store.ledgerOwnerId === undefined,
+      skews: this.#skews,
+      bookieChangesMs: this.#bookieChangesMs,
+    };
+  }
+
+  async #zones(): Promise<Pick<ClusterFacts, 'misplaced' | 'withoutZone'>> {
+    const { store, registry } = this.#parts;
+    const { zones, misplaced } = await readPlacementFacts(store);
+    const up = registry.list().map(({ bookieId }) => bookieId);
+    const others = up.filter((bookieId) => !Object.hasOwn(zones, bookieId));
+    if (others.length === 0 || others.length === up.length) return { misplaced, withoutZone: [] };
+    const racks = await readBookieRacks(store).catch(unlessCorrupt);
+    return { misplaced, withoutZone: others.filter((bookieId) => !bookieRackOf(racks ?? {}, bookieId)?.rack) };
   }
 
   async #releases(): Promise<ClusterFacts['releases']> {
@@ -112,9 +147,18 @@ export class BrokerDiagnosis implements Diagnosis {
   async #repair(): Promise<ClusterFacts['repair']> {
     const { store } = this.#parts;
     // Loaded on demand: brokers repair nothing.
-    const [{ firstMarkTimeMs }, { readAuditor }] = await Promise.all([import('@daybook/ledger/internal'), import('@daybook/ledger/repair')]);
-    const [markedAtMs, auditor, disabled] = await Promise.all([firstMarkTimeMs(store), readAuditor(store), store.get(paths.autoRecoveryDisabled)]);
-    return { markedAtMs, state: disabled !== undefined ? 'disabled' : auditor === undefined ? 'absent' : 'running' };
+    const [{ firstMarkedLedger, isOnlyMisplaced }, { readAuditor }] = await Promise.all([
+      import('@daybook/ledger/internal'),
+      import('@daybook/ledger/repair'),
+    ]);
+    const [first, auditor, disabled] = await Promise.all([firstMarkedLedger(store), readAuditor(store), store.get(paths.autoRecoveryDisabled)]);
+    const record = first && (await createLedgerRecords(store).read(first.ledgerId).catch(unlessCorrupt));
+    return {
+      state: disabled !== undefined ? 'disabled' : auditor === undefined ? 'absent' : 'running',
+      markedAtMs: first?.mark.markedAtMs || undefined,
+      ensembleSize: record?.metadata.ensembleSize,
+      isOnlyMisplaced: first && isOnlyMisplaced(first),
+    };
   }
 
   #followBookies(): { stop(): void } {
@@ -183,6 +227,10 @@ export class BrokerDiagnosis implements Diagnosis {
     if (increase > 0) this.#counted.set(owner, value);
     return increase;
   }
+}
+
+function unlessCorrupt(error: unknown): undefined {
+  if (!metadataErrors.CORRUPT.is(error)) throw error;
 }
 
 function backlogOf(topic: ServedTopic): number {

@@ -15,6 +15,9 @@ const quiet: ClusterFacts = {
   skews: [],
   bookieChangesMs: new Map(),
   repair: { state: 'running', markedAtMs: undefined },
+  misplaced: { count: 0 },
+  withoutZone: [],
+  scaling: undefined,
 };
 const brief = (findings: Finding[]): string => findings.map(({ severity, kind }) => `${severity} ${kind}`).join();
 
@@ -51,4 +54,22 @@ t.test('facts about the cluster → their problems', async (t) => {
 
 t.test('names in a command → a shell takes each as one argument, and none as an option', async (t) => {
   t.equal(commandLine('admin', 'a/b', "$(x) 'y'", '-f'), `daybook admin -- a/b '$(x) '\\''y'\\''' -f`);
+});
+
+t.test('marked ledgers → no promise of a repair that has no target, and only commands that run as printed', async (t) => {
+  const bookies = ['writable', 'writable', 'down'].map((state, index) => ({ bookieId: `b${index}`, state, totalBytes: 100, freeBytes: 50 }));
+  const described = (repair: object, url?: string, more = {}) =>
+    storageFindings({ bookies, ledgersMissingCopies: 2 }, { ...quiet, repair: { ...quiet.repair, ...repair }, ...more }, nowMs, url).map((one) =>
+      one.describe(),
+    );
+  const [down, stuck] = described({ ensembleSize: 3 }, 'zk://z/p');
+  t.equal(down.remedy.command, undefined);
+  t.match(stuck, { cause: /^no repair is possible until a bookie is started or added/, remedy: { command: 'daybook admin bookies' } });
+  t.match(described({ ensembleSize: 2 }, 'zk://z/p')[1], {
+    cause: /is copying/,
+    remedy: { command: 'daybook shell listunderreplicated --metadata zk://z/p' },
+  });
+  t.equal(described({ state: 'disabled' }, 'zk://z/p')[1].remedy.command, 'daybook shell autorecovery --enable --metadata zk://z/p');
+  t.equal(described({ state: 'absent' })[1].remedy.command, undefined);
+  t.equal(described({ isOnlyMisplaced: true }, undefined, { misplaced: { count: 2 } }).length, 1, 'misplaced ledgers lack no replica');
 });

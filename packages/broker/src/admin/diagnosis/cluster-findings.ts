@@ -10,10 +10,10 @@ import { thresholds } from './thresholds.js';
 interface Words extends Pick<Problem, 'summary' | 'cause'> {
   readonly subject?: Problem['subject'];
   readonly remedy: string;
-  readonly command?: string;
+  readonly command?: string | undefined;
 }
 
-function finding(
+export function finding(
   kind: ProblemKind,
   severity: Severity,
   forMs: number | null,
@@ -45,13 +45,19 @@ export function waitingReport(reason: string, { isRollback, atMs }: { isRollback
   return { atMs, scope: 'cluster', problems, omittedCount: 0, incomplete: ['everything else: the answering broker is not serving'] };
 }
 
-function rolledBackMetadata(cause: string): Finding {
+function rolledBackMetadata(cause: string, metadataUrl?: string): Finding {
   return finding('metadata-rollback', 'critical', null, {
     summary: 'The metadata was rolled back',
     cause,
-    remedy: 'restore the latest metadata, or reconcile it with the bookies (docs/disaster-recovery.md)',
-    command: 'daybook shell reconcile --dry-run',
+    remedy:
+      'restore the latest metadata, or reconcile it with the bookies, starting with daybook shell reconcile --dry-run (docs/disaster-recovery.md)',
+    command: onMetadata('shell reconcile --dry-run', metadataUrl),
   });
+}
+
+/** A command that does not go through a broker. It cannot run as printed without the metadata's URL. */
+function onMetadata(command: string, url: string | undefined): string | undefined {
+  return url === undefined ? undefined : commandLine(`${command} --metadata`, url);
 }
 
 type Bookie = StorageState['bookies'][number];
@@ -61,27 +67,43 @@ export function isSilent({ state, totalBytes }: Bookie): boolean {
   return (state === 'writable' || state === 'read-only') && totalBytes === undefined;
 }
 
-export function storageFindings({ bookies, ledgersMissingCopies }: StorageState, facts: ClusterFacts, nowMs: number): Finding[] {
+export function storageFindings(
+  { bookies, ledgersMissingCopies }: StorageState,
+  facts: ClusterFacts,
+  nowMs: number,
+  metadataUrl?: string,
+): Finding[] {
   const ageOf = (atMs: number | undefined): number | null => (atMs === undefined ? null : Math.max(0, nowMs - atMs));
   const findings = bookies.flatMap((bookie) => bookieFinding(bookie, ageOf(facts.bookieChangesMs.get(bookie.bookieId))) ?? []);
-  if (ledgersMissingCopies === 0) return findings;
-  const { state, markedAtMs } = facts.repair;
+  const { state, markedAtMs, ensembleSize = 0, isOnlyMisplaced } = facts.repair;
+  // Such ledgers lack no replica, and have a problem of their own.
+  if (ledgersMissingCopies <= (isOnlyMisplaced ? facts.misplaced.count : 0)) return findings;
+  const writableCount = bookies.filter((bookie) => bookie.state === 'writable').length;
   const isPlanned = bookies.some((bookie) => bookie.state === 'leaving') && !bookies.some((bookie) => bookie.state === 'down');
   const words = {
+    impossible: {
+      cause: `no repair is possible until a bookie is started or added: ledgers need ${ensembleSize} writable bookies, and there ${writableCount === 1 ? 'is' : 'are'} ${writableCount}`,
+      remedy: 'start the bookies that are down, make room on those that are read-only, or add a bookie',
+      command: 'daybook admin bookies',
+    },
     running: {
       cause: 'a bookie is down, is leaving or has lost data, and autorecovery is copying its ledgers',
-      remedy: 'wait for the number to fall; if it does not, start or add bookies, so that there is one to copy to',
-      command: 'daybook shell listunderreplicated',
+      remedy: "wait for the number to fall; if it does not, autorecovery's log gives the cause for each ledger",
+      command: onMetadata('shell listunderreplicated', metadataUrl),
     },
     disabled: {
       cause: 'autorecovery is disabled, so nothing repairs them',
       remedy: 'enable autorecovery',
-      command: 'daybook shell autorecovery --enable',
+      command: onMetadata('shell autorecovery --enable', metadataUrl),
     },
-    absent: { cause: 'no autorecovery process is running, so nothing repairs them', remedy: 'start autorecovery', command: 'daybook autorecovery' },
-  }[state];
+    absent: {
+      cause: 'no autorecovery process is running, so nothing repairs them',
+      remedy: 'start autorecovery',
+      command: onMetadata('autorecovery', metadataUrl),
+    },
+  }[state === 'running' && writableCount < ensembleSize ? 'impossible' : state];
   const summary = `${counted(ledgersMissingCopies, 'ledger is', 'ledgers are')} under-replicated`;
-  const severity = state !== 'running' ? 'critical' : isPlanned ? 'info' : 'warning';
+  const severity = state !== 'running' ? 'critical' : isPlanned && writableCount >= ensembleSize ? 'info' : 'warning';
   return [...findings, finding('under-replicated', severity, ageOf(markedAtMs), { summary, ...words })];
 }
 
@@ -94,13 +116,7 @@ function bookieFinding(member: Bookie, forMs: number | null): Finding | undefine
   if (state === 'down') {
     const cause = 'it is not registered: its process has stopped, or it cannot reach the metadata store';
     const remedy = 'start it with its own settings and directories; if it is lost for good, decommission it';
-    return finding('bookie-down', 'critical', forMs, {
-      subject,
-      summary: `Bookie ${bookie} is down`,
-      cause,
-      remedy,
-      command: 'daybook bookie --config FILE',
-    });
+    return finding('bookie-down', 'critical', forMs, { subject, summary: `Bookie ${bookie} is down`, cause, remedy });
   }
   if (isSilent(member)) {
     const cause = 'it is registered, but does not answer the broker';
@@ -108,8 +124,8 @@ function bookieFinding(member: Bookie, forMs: number | null): Finding | undefine
     return finding('bookie-down', 'critical', null, { subject, summary: `Bookie ${bookie} is not responding`, cause, remedy });
   }
   if (heldUpBy !== undefined) {
-    const remedy = 'remove the obstacle, or cancel the decommission';
-    const command = commandLine('bookie stay', bookie);
+    const remedy = 'remove the obstacle, or cancel the decommission; after a scale-down, only scaling up again cancels it';
+    const command = commandLine('admin call DELETE', `bookies/decommission/${encodeURIComponent(bookie)}`);
     return finding('blocked-decommission', 'warning', null, { subject, summary: `Bookie ${bookie} cannot leave`, cause: heldUpBy, remedy, command });
   }
   if (state === 'read-only') {
@@ -124,7 +140,7 @@ function bookieFinding(member: Bookie, forMs: number | null): Finding | undefine
 
 export function memberFindings(
   { rollback, lastBackup, releases, skews }: ClusterFacts,
-  { brokerId, nowMs }: { brokerId: string; nowMs: number },
+  { brokerId, nowMs, metadataUrl }: { brokerId: string; nowMs: number; metadataUrl?: string | undefined },
 ): Finding[] {
   const findings = skews.map(({ peer, skewMs, sinceMs }) =>
     finding('clock-skew', 'warning', Math.max(0, nowMs - sinceMs), {
@@ -134,7 +150,7 @@ export function memberFindings(
       remedy: 'synchronize the clocks of all hosts with NTP',
     }),
   );
-  if (rollback !== undefined) findings.push(rolledBackMetadata(clusterErrors.METADATA_OLDER(rollback).message));
+  if (rollback !== undefined) findings.push(rolledBackMetadata(clusterErrors.METADATA_OLDER(rollback).message, metadataUrl));
   const backupAgeMs = nowMs - (lastBackup?.completedMs ?? nowMs);
   if (lastBackup !== undefined && backupAgeMs > thresholds.backupMs) {
     findings.push(

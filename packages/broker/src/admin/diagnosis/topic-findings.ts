@@ -1,5 +1,6 @@
 import { parseTopicName } from '@daybook/proto';
 import { bytesText, eachInSteps } from '@daybook/runtime/internal';
+import { quotaCeilings } from '../../cluster/policies/backlog-quota.js';
 import type { Survey, TopicCondition } from '../../common/contract/diagnosis.js';
 import type { Reason } from '../../common/contract/explanation.js';
 import type { QuotaName, QuotaValues } from '../../common/contract/quotas.js';
@@ -141,9 +142,13 @@ function conditionFinding(condition: OwnCondition, { viewer, hasLasted }: Judgin
         const detail = type === 'message_age' ? excess.detail : `${bytesText(used)} are unacknowledged, and the limit is ${bytesText(limit)}`;
         const subscription = slowest !== undefined && viewer.may('consumer', parseTopicName(topic), slowest) ? slowest : undefined;
         const clear = subscription === undefined ? [] : actions.clearBacklog(viewer, { topic, subscription });
+        const ceiling = quotaCeilings(condition.retention)[type];
+        const reason = backlogQuotaReason({ ...excess, detail });
+        const retention = type === 'message_age' ? counted(ceiling, 'second') : bytesText(ceiling);
+        const wayOut = ceiling > 2 * used ? reason.wayOut : `${reason.wayOut}, which must stay below the topic's retention of ${retention}`;
         const { cause, remedy } = explained(
-          [backlogQuotaReason({ ...excess, detail })],
-          [...actions.raiseBacklogQuota(viewer, topic, excess), ...clear],
+          [{ ...reason, ...(wayOut !== undefined && { wayOut }) }],
+          [...actions.raiseBacklogQuota(viewer, topic, excess, ceiling), ...clear],
         );
         const summary = `The backlog quota of ${short(topic)} stops its producers`;
         const last = slowestRemote ? `replication to cluster ${slowestRemote}` : subscription && `subscription ${subscription}`;

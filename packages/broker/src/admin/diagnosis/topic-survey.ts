@@ -187,7 +187,8 @@ export class TopicSurvey {
       const limits = backlogLimits(effectivePolicies({ broker: brokerPolicies(), namespace: ofNamespaces.get(name.namespaceName) ?? {}, topic }));
       const { name: slowest, bytes = 0, oldestMs } = slowestOf(subscriptions) ?? {};
       const excess = (bytes >= limits.bytes ? sizeExcess(limits, bytes) : undefined) ?? ageExcess(limits, this.#ageOf(oldestMs) ?? 0);
-      if (excess !== undefined) found.push({ kind: 'backlog-quota', topic: name.full, forMs: null, excess, slowest });
+      if (excess !== undefined)
+        found.push({ kind: 'backlog-quota', topic: name.full, forMs: null, excess, retention: topic.retention_policies, slowest });
     };
     await inSlices(clock, sliceOwner, eachInSteps(backlogged, 100, check));
     return found;

@@ -113,7 +113,15 @@ export class TopicWatch {
       const sizes = topic.backlogCursors().map((cursor) => ({ name: cursor.name, bytes: log.bytesAfter(cursor.markDelete) }));
       const slowest = slowestOf(sizes)?.name;
       const slowestRemote = [...(topic.replication?.replicators.values() ?? [])].find(({ cursor }) => cursor.name === slowest)?.remoteCluster;
-      found.push({ kind: 'backlog-quota', topic: name.full, forMs: quotaMs, excess, slowest: slowestRemote ? undefined : slowest, slowestRemote });
+      found.push({
+        kind: 'backlog-quota',
+        topic: name.full,
+        forMs: quotaMs,
+        excess,
+        retention: topic.policies.retention_policies,
+        slowest: slowestRemote ? undefined : slowest,
+        slowestRemote,
+      });
     }
     if (writes !== undefined) found.push({ kind: 'failing-writes', topic: name.full, forMs: writesMs, reason: writes });
     if (offload !== undefined) found.push({ kind: 'failing-offload', topic: name.full, forMs: offloadMs, reason: offload });

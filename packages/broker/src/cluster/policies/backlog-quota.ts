@@ -69,13 +69,19 @@ export function checkedQuotas(value: unknown): Partial<Record<QuotaType, StoredQ
  */
 export function checkQuotaBelowRetention(policies: Readonly<Record<string, unknown>>, changed: string, level: 'namespace' | 'topic'): void {
   const { backlog_quota_map: quotas, retention_policies: retention } = policies;
-  const { retentionTimeInMinutes: minutes = 0, retentionSizeInMB: megabytes = 0 } = (retention ?? {}) as Record<string, number>;
-  if (minutes <= 0 || megabytes <= 0) return;
+  const ceilings = quotaCeilings(retention);
   const { destination_storage: size, message_age: age } = (quotas ?? {}) as Partial<Record<QuotaType, StoredQuota>>;
-  if ((size?.limitSize ?? 0) < megabytes * 1024 * 1024 && (age?.limitTime ?? 0) < minutes * 60) return;
+  if ((size?.limitSize ?? 0) < ceilings.destination_storage && (age?.limitTime ?? 0) < ceilings.message_age) return;
   throw directoryErrors.INVALID(
     changed === 'retention_policies'
       ? `Retention Quota must exceed configured backlog quota for ${level}.`
       : `Backlog Quota exceeds configured retention quota for ${level}. Please increase retention quota and retry`,
   );
+}
+
+/** The bytes and seconds that a quota must stay below, given the retention policy of the same level. */
+export function quotaCeilings(retention: unknown): Record<QuotaType, number> {
+  const { retentionTimeInMinutes: minutes = 0, retentionSizeInMB: megabytes = 0 } = (retention ?? {}) as Record<string, number>;
+  if (minutes <= 0 || megabytes <= 0) return { destination_storage: Number.POSITIVE_INFINITY, message_age: Number.POSITIVE_INFINITY };
+  return { destination_storage: megabytes * 1024 * 1024, message_age: minutes * 60 };
 }

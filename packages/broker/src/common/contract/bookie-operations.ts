@@ -1,5 +1,6 @@
 import type { DiskSpace } from '@daybook/ledger';
 import type { BookieMember, Rebalancing } from '@daybook/metadata';
+import type { BookieScaling } from '@daybook/metadata/internal';
 import type { BookieId } from '@daybook/proto';
 import { defineErrors } from '@daybook/runtime';
 
@@ -16,6 +17,8 @@ export const bookieOperationErrors = defineErrors('STORAGE', {
 });
 
 export interface BookieReport extends BookieMember, Partial<DiskSpace> {
+  /** The zone of its Kubernetes node. */
+  readonly zone?: string | undefined;
   /** From the last survey of all ledgers; absent until the first has finished. The bytes are an estimate. */
   readonly ledgersCount?: number;
   readonly dataBytes?: number;
@@ -35,6 +38,7 @@ export interface StorageReport {
   /** Why no ledger can be repaired or moved now. */
   readonly obstacle: string | undefined;
   readonly rebalance: Rebalancing | undefined;
+  readonly scaling?: BookieScaling | undefined;
 }
 
 /** Requests to autorecovery, which does the work. They are the records that `daybook shell` writes. */

@@ -1,3 +1,4 @@
+import type { BookieScaling, PlacementFacts } from '@daybook/metadata/internal';
 import type { TopicName } from '@daybook/proto';
 import type { Excess, Reason } from './explanation.js';
 
@@ -23,6 +24,8 @@ export const problemKinds = [
   'stalled-subscription',
   'under-replicated',
   'blocked-decommission',
+  'blocked-scaling',
+  'shared-zone',
   'failing-offload',
   'stale-backup',
   'clock-skew',
@@ -68,6 +71,8 @@ export interface ProblemReport {
   readonly omittedCount: number;
   /** Each source that did not answer. Its problems are missing. */
   readonly incomplete: readonly string[];
+  /** For superusers, if bookie autoscaling is on. */
+  readonly scaling?: BookieScaling | undefined;
 }
 
 /* Surveys and histories travel between brokers as JSON. They hold durations instead of times, so clock skew does not distort them. */
@@ -101,7 +106,13 @@ export interface SurveyedSubscription {
 /** Something that is wrong with one topic or partition. */
 export type TopicCondition = { readonly topic: string; readonly forMs: number | null } & (
   | { readonly kind: 'dead-letters'; readonly count: number; readonly isBeingHandled: boolean; readonly redriveError?: string | undefined }
-  | { readonly kind: 'backlog-quota'; readonly excess: Excess; readonly slowest: string | undefined; readonly slowestRemote?: string | undefined }
+  | {
+      readonly kind: 'backlog-quota';
+      readonly excess: Excess /** The topic's own policy, which its quota must stay below. */;
+      readonly retention?: unknown;
+      readonly slowest: string | undefined;
+      readonly slowestRemote?: string | undefined;
+    }
   | { readonly kind: 'failing-writes' | 'failing-offload'; readonly reason: Reason }
   | { readonly kind: 'stuck-migration'; readonly reason: Reason }
   | { readonly kind: 'unanswered-snapshots'; readonly cluster: string; readonly reason: Reason }
@@ -152,7 +163,19 @@ export interface ClusterFacts {
   readonly skews: readonly { readonly peer: string; readonly skewMs: number; readonly sinceMs: number }[];
   /** When a bookie last came, went or changed between writable and read-only, if this broker saw it. */
   readonly bookieChangesMs: ReadonlyMap<string, number>;
-  readonly repair: { readonly state: 'running' | 'disabled' | 'absent'; readonly markedAtMs: number | undefined };
+  /** The last three describe the marked ledger with the lowest id. */
+  readonly repair: {
+    readonly state: 'running' | 'disabled' | 'absent';
+    readonly markedAtMs: number | undefined;
+    readonly ensembleSize?: number | undefined;
+    readonly isOnlyMisplaced?: boolean | undefined;
+  };
+  /** False with an external BookKeeper. */
+  readonly ownsLedgerMetadata?: boolean;
+  readonly misplaced: PlacementFacts['misplaced'];
+  /** The bookies that are up and have neither a zone nor a rack, if others have a zone. */
+  readonly withoutZone: readonly string[];
+  readonly scaling: BookieScaling | undefined;
 }
 
 /** This broker's part of the cluster's diagnosis. It loads no topic. */

@@ -232,3 +232,29 @@ t.test('a bookie that is down, a marked ledger, an old backup and a wrong clock 
     { kind: 'clock-skew', subject: { broker: late.base }, summary: /s behind/ },
   ]);
 });
+
+t.test(
+  'a backlog quota just below the retention of its topic → it is raised as far as the broker accepts, and the text names the retention',
+  async (t) => {
+    const troubles = new Troubles(t, (await frontEndUnderTest(t)).base);
+    await troubles.createNamespace();
+    await troubles.backlog('clicks', 'archive', 1);
+    await troubles.call('POST', 'persistent/shop/live/clicks/retention', { retentionTimeInMinutes: 60, retentionSizeInMB: 1 });
+    const payload = Buffer.alloc(550_000).toString('base64');
+    await troubles.publish('clicks', 1, { payload });
+    const remedyAt = async (limitSize: number) => {
+      await troubles.call('POST', 'persistent/shop/live/clicks/backlogQuota', { limitSize, policy: 'producer_exception' });
+      return (await troubles.report()).problems.find(({ kind }) => kind === 'backlog-quota')?.remedy;
+    };
+    const { text, actions } = await remedyAt(540_000);
+    t.match(text, /must stay below the topic's retention of 1/);
+    await troubles.call(actions[0].method, actions[0].path, actions[0].body);
+    t.notOk(kinds(await troubles.report()).includes('backlog-quota'));
+    await troubles.publish('clicks', 1, { payload });
+    t.same(
+      (await remedyAt(1_000_000)).actions.map(({ label }) => label),
+      ['Clear backlog'],
+      'no quota would help',
+    );
+  },
+);

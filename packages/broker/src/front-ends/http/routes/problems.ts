@@ -2,6 +2,7 @@ import { forEachOf } from '@daybook/runtime';
 import { eachInSteps, inSlices, within } from '@daybook/runtime/internal';
 import { isSilent, memberFindings, storageFindings, unavailableBroker, unavailableMetadata } from '../../../admin/diagnosis/cluster-findings.js';
 import { type Finding, firstOf, problemOf, worstFirst } from '../../../admin/diagnosis/findings.js';
+import { scalingFindings, zoneFindings } from '../../../admin/diagnosis/placement-findings.js';
 import { lasting } from '../../../admin/diagnosis/thresholds.js';
 import { type Judging, surveyFindings, tenantQuotaFinding, transactionFinding } from '../../../admin/diagnosis/topic-findings.js';
 import { sliceOwner } from '../../../admin/diagnosis/topic-survey.js';
@@ -25,6 +26,7 @@ const tenantsAtOnceMax = 64;
 interface Checked {
   readonly findings: readonly Finding[];
   readonly incomplete: readonly string[];
+  readonly scaling?: ProblemReport['scaling'];
 }
 
 const problem: JsonSchema = {
@@ -48,6 +50,7 @@ const report: JsonSchema = {
     problems: { type: 'array', items: problem },
     omittedCount: { type: 'integer' },
     incomplete: names,
+    scaling: object('mode, atMs, replicas, desired, reason, obstacle, daysUntilFull, decisions'),
   },
   required: ['atMs', 'scope', 'problems', 'omittedCount', 'incomplete'],
 };
@@ -99,7 +102,15 @@ async function diagnose(context: RouteContext, call: Call): Promise<ProblemRepor
     eachInSteps(worst, 20, (finding) => problems.push(problemOf(finding, atMs))),
   );
   const incomplete = sources.flatMap((source) => source.incomplete);
-  return { atMs, scope: viewer.isSuperuser ? 'cluster' : 'permitted', problems, omittedCount: findings.length - worst.length, incomplete };
+  const scaling = sources.find((source) => source.scaling)?.scaling;
+  return {
+    atMs,
+    scope: viewer.isSuperuser ? 'cluster' : 'permitted',
+    problems,
+    omittedCount: findings.length - worst.length,
+    incomplete,
+    ...(scaling && { scaling }),
+  };
 }
 
 async function checkTopics(context: RouteContext, call: Call, judging: Judging): Promise<Checked> {
@@ -140,8 +151,16 @@ async function checkTenants({ broker: { diagnosis, quotas } }: RouteContext, { v
 async function checkMembers({ broker, clock }: RouteContext): Promise<Checked> {
   const [storage, facts] = await Promise.all([broker.storage(bookieWaitMs), broker.diagnosis.clusterFacts()]);
   const nowMs = clock.wallMs();
+  // With an external BookKeeper, the ledgers have metadata of their own.
+  const metadataUrl = broker.metadataStoreUrl.startsWith('zk://') && facts.ownsLedgerMetadata ? broker.metadataStoreUrl : undefined;
   return {
-    findings: [...storageFindings(storage, facts, nowMs), ...memberFindings(facts, { brokerId: broker.brokerId, nowMs })],
+    findings: [
+      ...storageFindings(storage, facts, nowMs, metadataUrl),
+      ...zoneFindings(facts),
+      ...scalingFindings(facts.scaling, nowMs),
+      ...memberFindings(facts, { brokerId: broker.brokerId, nowMs, metadataUrl }),
+    ],
+    scaling: facts.scaling,
     incomplete: storage.bookies.filter(isSilent).map(({ bookieId }) => `bookie ${bookieId}: it has not reported its disks`),
   };
 }
