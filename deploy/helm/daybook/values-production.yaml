@@ -18,6 +18,7 @@ bookie:
     limits: { memory: 4Gi }
 broker:
   replicas: 3
+  service: { preferSameZone: auto }
   resources:
     requests: { cpu: "2", memory: 2Gi }
     limits: { memory: 2Gi }

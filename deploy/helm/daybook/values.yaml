@@ -73,9 +73,24 @@ bookie:
   image: { tag: "" }
   # Settings from docs/configuration.md, for example journalMaxGroupWaitMSec: 1
   config: {}
+  # Adds and removes bookies by disk use, its growth and write load: see docs/autoscaling.md.
+  autoscaling:
+    enabled: false
+    # Only export the metric daybook_bookies_desired, for example for KEDA.
+    recommendOnly: false
+    minReplicas: 3
+    maxReplicas: 9
+    # Scale up when a zone's disks are forecast to be fuller than this within lookaheadSeconds.
+    diskPercent: 60
+    lookaheadSeconds: 1800
+    # Scale up when a zone's bookies each write more than this.
+    writeBytesPerSecond: 100000000
+    # Scale down when fewer bookies would have sufficed for this long.
+    downDelaySeconds: 3600
   # Must cover the longest decommission. It does not slow down an ordinary restart.
   terminationGracePeriodSeconds: 86400
   persistence:
+    # An upgrade with a larger size expands the volumes, if their storage class allows it.
     size: 8Gi
     storageClass: ""
     # A dedicated journal volume lowers latency. It cannot be changed after installation.
@@ -89,13 +104,35 @@ broker:
   replicas: 1
   image: { tag: "" }
   config: {}
-  service: { type: ClusterIP, port: 8080, pulsarPort: 6650, annotations: {} }
+  # With preferSameZone, clients use the brokers of their own zone if it has any. It needs Kubernetes 1.31; `auto` skips it on older versions.
+  service: { type: ClusterIP, port: 8080, pulsarPort: 6650, annotations: {}, preferSameZone: false }
   ingress: { enabled: false, className: "", host: "", annotations: {}, tlsSecret: "" }
+  # Serves https:// (8443) and pulsar+ssl:// (6651). service.httpsPort and service.pulsarTlsPort change the Services' ports.
+  tls:
+    # A Secret with tls.crt and tls.key.
+    existingSecret: ""
+    # Or an issuer of cert-manager. Without dnsNames, the certificate is for the Service's names inside the cluster.
+    certManager: { issuerName: "", issuerKind: Issuer, issuerGroup: cert-manager.io, dnsNames: [] }
+    # A type, such as LoadBalancer, adds the Service RELEASE-broker-tls, which has only the TLS ports.
+    service: { type: "", annotations: {} }
+  # Gateway API routes. Setting parentRefs enables one.
+  gateway:
+    # An HTTPRoute for REST, WebSockets and the console. The gateway terminates TLS.
+    http: { parentRefs: [], hostnames: [] }
+    # A TLSRoute for pulsar+ssl://. It needs broker.tls, and a listener in Passthrough mode.
+    pulsar: { parentRefs: [], hostnames: [] }
   # With autoscaling enabled, broker.replicas is ignored.
   autoscaling: { enabled: false, minReplicas: 2, maxReplicas: 10, targetCpuPercent: 70 }
   resources:
     requests: { cpu: 100m, memory: 192Mi }
     limits: { memory: 768Mi }
+
+# Runs `daybook apply` as a Job whenever these values change: see docs/apply.md.
+apply:
+  tenants: {}
+  # The command's flags --prune and --allow-data-loss.
+  prune: false
+  allowDataLoss: false
 
 # Moves closed ledgers to an S3 bucket: see docs/tiered-storage.md. Setting a bucket enables it.
 tieredStorage:
@@ -144,10 +181,14 @@ autorecovery:
     requests: { cpu: 50m, memory: 128Mi }
     limits: { memory: 512Mi }
 
+# Bookies and brokers learn their zone from their node's label topology.kubernetes.io/zone.
+zones: { automatic: true }
+
 serviceAccount:
   create: true
-  # An existing service account for the bookies, used when create is false.
+  # An existing service account for the roles that call the API server, used when create is false.
   name: ""
+  # For the bookies' service account.
   annotations: {}
 rbac:
   # If false, bookies cannot detect a scale-down: run `daybook bookie leave` before scaling. The chart's jobs
@@ -156,7 +197,7 @@ rbac:
 
 networkPolicy:
   enabled: false
-  # API server addresses, which no selector can match. Bookies need them to detect a scale-down.
+  # API server addresses, which no selector can match. Needed to detect a scale-down, to find zones and to autoscale.
   apiServerCidrs: []
   # Namespaces and pods allowed to reach the brokers. Empty allows all.
   clients: []
@@ -166,6 +207,14 @@ networkPolicy:
   bookKeeper: []
   # The same for tieredStorage and backup.location, on port 443 and the port of their endpoints.
   objectStore: []
+  # The same for broker.config.openIDAllowedTokenIssuers, on port 443 and the ports of the issuers.
+  identityProviders: []
+  # The same for geo-replication, on the ports below. An empty list of ports allows none.
+  remoteClusters: []
+  remoteClusterPorts: [6650, 6651, 8080, 8443]
+  # Further NetworkPolicy rules for all pods.
+  extraEgress: []
+  extraIngress: []
 
 # podMonitor and alerts require the Prometheus operator. `enabled: auto` creates them only if its CRDs are installed.
 podMonitor: { enabled: false, labels: {}, interval: 30s }
@@ -173,8 +222,10 @@ alerts: { enabled: false, labels: {} }
 # ConfigMaps for Grafana's dashboard sidecar.
 dashboards: { enabled: false, labels: { grafana_dashboard: "1" } }
 
-# Applied to every pod.
+# The rest applies to every pod. Each key except platformAssignsUser can also be set in bookie, broker, autorecovery,
+# backup and zookeeper (the last two without extraEnv). A role's maps are merged over these, and its lists are appended.
 nodeSelector: {}
+affinity: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
@@ -183,3 +234,11 @@ podLabels: {}
 spread: { hosts: ScheduleAnyway, zones: ScheduleAnyway }
 # For brokers, bookies and autorecovery. An entry replaces the chart's variable of the same name.
 extraEnv: []
+# For brokers, bookies, autorecovery and the jobs that run `daybook`. ZooKeeper gets only its own.
+extraVolumes: []
+extraVolumeMounts: []
+# Merged over the defaults, which meet the "restricted" Pod Security Standard with the user and group 1000. Any other id works.
+podSecurityContext: {}
+securityContext: {}
+# Omits the user and group ids, for platforms that assign them, such as OpenShift.
+platformAssignsUser: false

@@ -113,18 +113,6 @@ true
 {{ .Values.tls.existingSecret | empty | ternary "http" "https" }}
 {{- end -}}
 
-{{- define "daybook.certificatesMount" -}}
-{{- if .Values.tls.existingSecret }}
-- { name: certificates, mountPath: /certificates }
-{{- end }}
-{{- end -}}
-
-{{- define "daybook.certificatesVolume" -}}
-{{- with .Values.tls.existingSecret }}
-- { name: certificates, secret: { secretName: {{ . }} } }
-{{- end }}
-{{- end -}}
-
 {{- define "daybook.keys" -}}
 {{ .Values.auth.existingSecret | default (printf "%s-keys" (include "daybook.name" .)) }}
 {{- end -}}
@@ -169,81 +157,21 @@ true
 {{- end }}
 {{- end -}}
 
-{{- define "daybook.podSecurity" -}}
-runAsNonRoot: true
-runAsUser: 1000
-runAsGroup: 1000
-fsGroup: 1000
-fsGroupChangePolicy: OnRootMismatch
-seccompProfile: { type: RuntimeDefault }
-{{- end -}}
-
-{{- define "daybook.containerSecurity" -}}
-allowPrivilegeEscalation: false
-readOnlyRootFilesystem: true
-capabilities: { drop: [ALL] }
-{{- end -}}
-
-{{/* Where pods may run. Call with (list . "bookie"). */}}
-{{- define "daybook.scheduling" -}}
-{{- $root := index . 0 -}}
-{{- with $root.Values.image.pullSecrets }}
-imagePullSecrets: {{ toYaml . | nindent 2 }}
-{{- end }}
-{{- with $root.Values.nodeSelector }}
-nodeSelector: {{ toYaml . | nindent 2 }}
-{{- end }}
-{{- with $root.Values.tolerations }}
-tolerations: {{ toYaml . | nindent 2 }}
-{{- end }}
-{{- with $root.Values.priorityClassName }}
-priorityClassName: {{ . }}
-{{- end }}
-topologySpreadConstraints:
-  - maxSkew: 1
-    topologyKey: kubernetes.io/hostname
-    whenUnsatisfiable: {{ $root.Values.spread.hosts }}
-    labelSelector: { matchLabels: { {{- include "daybook.selector" . | replace "\n" ", " }} } }
-  - maxSkew: 1
-    topologyKey: topology.kubernetes.io/zone
-    whenUnsatisfiable: {{ $root.Values.spread.zones }}
-    labelSelector: { matchLabels: { {{- include "daybook.selector" . | replace "\n" ", " }} } }
-{{- end -}}
-
-{{/* Without the chart's version: an upgrade restarts those whose image or settings changed, and leaves ZooKeeper, and roles with a tag of their own, in peace. */}}
-{{- define "daybook.podMetadata" -}}
-{{- $root := index . 0 -}}
-labels: {{- include "daybook.selector" . | nindent 2 }}
-{{- if and (has (index . 1) (list "broker" "bookie" "autorecovery")) (ne (include "daybook.clusterAuth" $root) "disabled") }}
-  daybook/credentials: "true"
-{{- end }}
-{{- with $root.Values.podLabels }}{{ toYaml . | nindent 2 }}{{ end }}
-{{- with $root.Values.podAnnotations }}
-annotations: {{ toYaml . | nindent 2 }}
-{{- end }}
-{{- end -}}
-
-{{/*
-A role's variables merged with extraEnv, because server-side apply rejects duplicates. Call with (list . "bookie").
-$(NAME) sees only earlier entries, so POD_NAME and POD_IP are replaced in place and the rest keeps its order.
-*/}}
-{{- define "daybook.env" -}}
-{{- $root := index . 0 -}}
-{{- $extra := dict -}}
-{{- range $root.Values.extraEnv }}{{ $_ := set $extra .name . }}{{ end -}}
-{{- $all := list -}}
-{{- range include (printf "daybook.%sEnvironment" (index . 1)) $root | fromYamlArray -}}
-  {{- if or (hasPrefix "POD_" .name) (not (hasKey $extra .name)) -}}
-    {{- $all = append $all (get $extra .name | default .) -}}
-  {{- end -}}
-{{- end -}}
-{{- range $root.Values.extraEnv }}{{ $all = append $all (get $extra .name) }}{{ end -}}
-{{- uniq $all | toYaml -}}
-{{- end -}}
-
 {{/* Non-empty if a resource of the Prometheus operator is wanted. Call with (list . .Values.alerts "PrometheusRule"). */}}
 {{- define "daybook.monitors" -}}
 {{- $enabled := toString (index . 1).enabled -}}
 {{- $isInstalled := (index . 0).Capabilities.APIVersions.Has (printf "monitoring.coreos.com/v1/%s" (index . 2)) -}}
 {{- if or (eq $enabled "true") (and (eq $enabled "auto") $isInstalled) }}true{{ end -}}
+{{- end -}}
+
+{{/* An amount such as 8Gi, in bytes. */}}
+{{- define "daybook.bytes" -}}
+{{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "E" 1e18 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 "Ei" 1152921504606846976 "m" 0.001 -}}
+{{- mulf (regexFind "^[0-9.]+" .) (get $units (regexFind "[a-zA-Z]*$" .)) | int64 -}}
+{{- end -}}
+
+{{/* The port of a URL. */}}
+{{- define "daybook.urlPort" -}}
+{{- $url := urlParse (trim .) -}}
+{{- regexFind ":[0-9]+$" $url.host | trimPrefix ":" | default (eq $url.scheme "http" | ternary "80" "443") -}}
 {{- end -}}

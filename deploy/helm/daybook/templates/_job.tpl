@@ -1,4 +1,4 @@
-{{/* A Job that runs a task of job.mjs with its own role. Call with a dict of root, task, args, rules and optionally hook. */}}
+{{/* A Job that runs a task of job.mjs with its own role. Call with a dict of root, task, args, rules and optionally hook and failsFast. */}}
 {{- define "daybook.job" -}}
 {{- $name := printf "%s-%s" (include "daybook.name" .root) .task -}}
 {{- $pod := include "daybook.jobPod" . -}}
@@ -34,6 +34,9 @@ spec:
   # It must not act long after Helm has given up.
   activeDeadlineSeconds: 280
   {{- end }}
+  {{- if .failsFast }}
+  backoffLimit: 1
+  {{- end }}
   template: {{- $pod | nindent 4 }}
 {{- end -}}
 
@@ -54,10 +57,10 @@ metadata:
   # Not selected by the release's network policy, which would block the API server.
   labels: {{- merge (dict "app.kubernetes.io/name" "daybook-job") $values.podLabels | toYaml | nindent 4 }}
 spec:
-  restartPolicy: OnFailure
+  restartPolicy: {{ .failsFast | default false | ternary "Never" "OnFailure" }}
   serviceAccountName: {{ include "daybook.name" .root }}-{{ .task }}
   enableServiceLinks: false
-  securityContext: {{- include "daybook.podSecurity" .root | nindent 4 }}
+  securityContext: {{ include "daybook.podSecurity" (list .root .task) }}
   {{- include "daybook.scheduling" (list .root .task) | nindent 2 }}
   containers:
     - name: {{ .task }}
@@ -72,7 +75,7 @@ spec:
       resources:
         requests: { cpu: 50m, memory: 64Mi }
         limits: { memory: 128Mi }
-      securityContext: {{- include "daybook.containerSecurity" .root | nindent 8 }}
+      securityContext: {{ include "daybook.containerSecurity" (list .root .task) }}
 {{- end -}}
 
 {{/*

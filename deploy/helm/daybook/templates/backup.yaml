@@ -33,7 +33,7 @@ spec:
           enableServiceLinks: false
           # The first process of a namespace would ignore SIGTERM.
           shareProcessNamespace: true
-          securityContext: {{- include "daybook.podSecurity" . | nindent 12 }}
+          securityContext: {{ include "daybook.podSecurity" (list . "backup") }}
           {{- include "daybook.scheduling" (list . "backup") | nindent 10 }}
           containers:
             - name: backup
@@ -59,21 +59,9 @@ spec:
               envFrom: [{ secretRef: { name: {{ . | quote }} } }]
               {{- end }}
               resources: {{ toJson ($backup.resources | default dict) }}
-              securityContext: {{- include "daybook.containerSecurity" . | nindent 16 }}
-          {{- if or .Values.auth.enabled $backup.existingClaim }}
-              volumeMounts:
-                {{- if .Values.auth.enabled }}
-                - { name: keys, mountPath: /keys }
-                {{- end }}
-                {{- if $backup.existingClaim }}
-                - { name: backups, mountPath: /backups }
-                {{- end }}
-          volumes:
-            {{- if .Values.auth.enabled }}
-            - { name: keys, secret: { secretName: {{ include "daybook.keys" . }}, items: [{ key: admin.token, path: admin.token }] } }
-            {{- end }}
-            {{- with $backup.existingClaim }}
-            - { name: backups, persistentVolumeClaim: { claimName: {{ . | quote }} } }
-            {{- end }}
-          {{- end }}
+              securityContext: {{ include "daybook.containerSecurity" (list . "backup") }}
+              {{- $claim := $backup.existingClaim | default "" }}
+              volumeMounts: {{ include "daybook.mounts" (concat (list . "backup") (empty $claim | ternary list (list "backups"))) }}
+          {{- $volume := dict "name" "backups" "persistentVolumeClaim" (dict "claimName" $claim) }}
+          volumes: {{ include "daybook.volumes" (concat (list . "backup") (empty $claim | ternary list (list $volume))) }}
 {{- end }}

@@ -1,6 +1,7 @@
 {{- define "daybook.bookieEnvironment" -}}
 {{ include "daybook.environment" (list . (include "daybook.storageMetadata" .)) }}
 {{ include "daybook.credentials" (list . "bookie") }}
+{{ include "daybook.zoneEnvironment" (list . "bookie") }}
 - name: DAYBOOK_BOOKIE_ID
   value: $(POD_NAME)
 - name: DAYBOOK_ADVERTISED_ADDRESS
@@ -45,12 +46,12 @@ spec:
   template:
     metadata: {{- include "daybook.podMetadata" (list . "bookie") | nindent 6 }}
     spec:
-      serviceAccountName: {{ .Values.serviceAccount.create | ternary $name (.Values.serviceAccount.name | default "default") }}
+      {{- include "daybook.account" (list . "bookie") | nindent 6 }}
       enableServiceLinks: false
       # The first process of a namespace does not get a SIGTERM before it listens for it: deleted while it starts, a pod would stay until its time is over.
       shareProcessNamespace: true
       terminationGracePeriodSeconds: {{ .Values.bookie.terminationGracePeriodSeconds }}
-      securityContext: {{- include "daybook.podSecurity" . | nindent 8 }}
+      securityContext: {{ include "daybook.podSecurity" (list . "bookie") }}
       {{- include "daybook.scheduling" (list . "bookie") | nindent 6 }}
       containers:
         - name: bookie
@@ -80,16 +81,9 @@ spec:
             failureThreshold: 3
             timeoutSeconds: 5
           resources: {{- toYaml .Values.bookie.resources | nindent 12 }}
-          securityContext: {{- include "daybook.containerSecurity" . | nindent 12 }}
-          volumeMounts:
-            - { name: data, mountPath: /data }
-            {{- if $journal.enabled }}
-            - { name: journal, mountPath: /journal }
-            {{- end }}
-            {{- include "daybook.certificatesMount" . | indent 12 }}
-      {{- if .Values.tls.existingSecret }}
-      volumes: {{- include "daybook.certificatesVolume" . | indent 8 }}
-      {{- end }}
+          securityContext: {{ include "daybook.containerSecurity" (list . "bookie") }}
+          volumeMounts: {{ include "daybook.mounts" (concat (list . "bookie" "data") ($journal.enabled | ternary (list "journal") list)) }}
+      volumes: {{ include "daybook.volumes" (list . "bookie") }}
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:
@@ -131,42 +125,6 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels: {{- include "daybook.selector" (list . "bookie") | nindent 6 }}
-{{- if .Values.serviceAccount.create }}
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: {{ $name }}
-  labels: {{- include "daybook.labels" (list . "bookie") | nindent 4 }}
-  {{- with .Values.serviceAccount.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
-{{- end }}
-{{- if .Values.rbac.create }}
----
-# A bookie that is told to end asks its own set whether its place is still wanted. That is all it may ask.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: {{ $name }}
-  labels: {{- include "daybook.labels" (list . "bookie") | nindent 4 }}
-rules:
-  - apiGroups: [apps]
-    resources: [statefulsets]
-    resourceNames: [{{ $name }}]
-    verbs: [get]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: {{ $name }}
-  labels: {{- include "daybook.labels" (list . "bookie") | nindent 4 }}
-roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }} }
-subjects:
-  - kind: ServiceAccount
-    name: {{ .Values.serviceAccount.create | ternary $name (.Values.serviceAccount.name | default "default") }}
-    namespace: {{ .Release.Namespace }}
-{{- end }}
 {{- if .Values.bookie.enforceMinReplicas }}
 ---
 apiVersion: admissionregistration.k8s.io/v1

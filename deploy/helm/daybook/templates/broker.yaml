@@ -1,6 +1,7 @@
 {{- define "daybook.brokerEnvironment" -}}
 {{ include "daybook.environment" (list . (include "daybook.metadata" .)) }}
 {{ include "daybook.credentials" (list . "broker") }}
+{{ include "daybook.zoneEnvironment" (list . "broker") }}
 - name: DAYBOOK_ADVERTISED_ADDRESS
   value: $(POD_IP):8080
 # Until every node has heard that this pod ends, clients still arrive here.
@@ -44,15 +45,12 @@ spec:
   template:
     metadata: {{- include "daybook.podMetadata" (list . "broker") | nindent 6 }}
     spec:
-      automountServiceAccountToken: false
-      {{- with $tier.serviceAccountName }}
-      serviceAccountName: {{ . | quote }}
-      {{- end }}
+      {{- include "daybook.account" (list . "broker") | nindent 6 }}
       enableServiceLinks: false
       # The first process of a namespace does not get a SIGTERM before it listens for it: deleted while it starts, a pod would stay until its time is over.
       shareProcessNamespace: true
       terminationGracePeriodSeconds: 90
-      securityContext: {{- include "daybook.podSecurity" . | nindent 8 }}
+      securityContext: {{ include "daybook.podSecurity" (list . "broker") }}
       {{- include "daybook.scheduling" (list . "broker") | nindent 6 }}
       containers:
         - name: broker
@@ -76,6 +74,9 @@ spec:
             {{- if $tier.bucket }}
             {{- include "daybook.offloadSettings" $tier | nindent 12 }}
             {{- end }}
+            {{- if include "daybook.brokerTlsSecret" . }}
+            {{- include "daybook.settings" (dict "webServicePortTls" 8443 "brokerServicePortTls" 6651 "tlsCertificateFilePath" "/tls/tls.crt" "tlsKeyFilePath" "/tls/tls.key") | nindent 12 }}
+            {{- end }}
             {{- include "daybook.settings" .Values.broker.config | nindent 12 }}
           env: {{- include "daybook.env" (list . "broker") | nindent 12 }}
           {{- with $tier.existingSecret }}
@@ -84,6 +85,9 @@ spec:
           ports:
             - { name: http, containerPort: 8080 }
             - { name: pulsar, containerPort: 6650 }
+            {{- range include "daybook.tlsPorts" . | fromYamlArray }}
+            - { name: {{ .targetPort }}, containerPort: {{ .containerPort }} }
+            {{- end }}
           startupProbe:
             httpGet: { path: /healthz, port: http }
             periodSeconds: 2
@@ -101,34 +105,9 @@ spec:
             failureThreshold: 6
             timeoutSeconds: 5
           resources: {{- toYaml .Values.broker.resources | nindent 12 }}
-          securityContext: {{- include "daybook.containerSecurity" . | nindent 12 }}
-          {{- if or .Values.auth.enabled .Values.tls.existingSecret }}
-          volumeMounts:
-            {{- if .Values.auth.enabled }}
-            - { name: keys, mountPath: /keys }
-            {{- end }}
-            {{- include "daybook.certificatesMount" . | indent 12 }}
-      volumes:
-        {{- if .Values.auth.enabled }}
-        - { name: keys, secret: { secretName: {{ include "daybook.keys" . }} } }
-        {{- end }}
-        {{- include "daybook.certificatesVolume" . | indent 8 }}
-          {{- end }}
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: {{ $name }}
-  labels: {{- include "daybook.labels" (list . "broker") | nindent 4 }}
-  {{- with .Values.broker.service.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
-spec:
-  type: {{ .Values.broker.service.type }}
-  selector: {{- include "daybook.selector" (list . "broker") | nindent 4 }}
-  ports:
-    - { name: http, port: {{ .Values.broker.service.port }}, targetPort: http }
-    - { name: pulsar, port: {{ .Values.broker.service.pulsarPort | default 6650 }}, targetPort: pulsar }
+          securityContext: {{ include "daybook.containerSecurity" (list . "broker") }}
+          volumeMounts: {{ include "daybook.mounts" (list . "broker") }}
+      volumes: {{ include "daybook.volumes" (list . "broker") }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -155,32 +134,4 @@ spec:
   metrics:
     - type: Resource
       resource: { name: cpu, target: { type: Utilization, averageUtilization: {{ .Values.broker.autoscaling.targetCpuPercent }} } }
-{{- end }}
-{{- if .Values.broker.ingress.enabled }}
----
-# WebSockets are quiet for long: give your controller's time-outs an hour by annotations.
-apiVersion: networking.k8s.io/v1
-kind: Ingress
-metadata:
-  name: {{ $name }}
-  labels: {{- include "daybook.labels" (list . "broker") | nindent 4 }}
-  {{- with .Values.broker.ingress.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
-spec:
-  {{- with .Values.broker.ingress.className }}
-  ingressClassName: {{ . }}
-  {{- end }}
-  rules:
-    - {{- with .Values.broker.ingress.host }}
-      host: {{ . }}
-      {{- end }}
-      http:
-        paths:
-          - { path: /, pathType: Prefix, backend: { service: { name: {{ $name }}, port: { name: http } } } }
-  {{- with .Values.broker.ingress.tlsSecret }}
-  tls:
-    - secretName: {{ . }}
-      hosts: [{{ $.Values.broker.ingress.host }}]
-  {{- end }}
 {{- end }}

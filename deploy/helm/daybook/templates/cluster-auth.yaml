@@ -46,7 +46,7 @@ spec:
   enableServiceLinks: false
   # The first process of a namespace would ignore SIGTERM.
   shareProcessNamespace: true
-  securityContext: {{- include "daybook.podSecurity" . | nindent 4 }}
+  securityContext: {{ include "daybook.podSecurity" (list . "acl") }}
   {{- include "daybook.scheduling" (list . "acl") | nindent 2 }}
   containers:
     - name: acl
@@ -57,9 +57,7 @@ spec:
       resources:
         requests: { cpu: 50m, memory: 128Mi }
         limits: { memory: 512Mi }
-      securityContext: {{- include "daybook.containerSecurity" . | nindent 8 }}
-      {{- if .Values.tls.existingSecret }}
-      volumeMounts: {{- include "daybook.certificatesMount" . | indent 8 }}
-  volumes: {{- include "daybook.certificatesVolume" . | indent 4 }}
-      {{- end }}
+      securityContext: {{ include "daybook.containerSecurity" (list . "acl") }}
+      volumeMounts: {{ include "daybook.mounts" (list . "acl") }}
+  volumes: {{ include "daybook.volumes" (list . "acl") }}
 {{- end -}}

@@ -1,6 +1,6 @@
 {{- if .Values.networkPolicy.enabled }}
 {{- $name := include "daybook.name" . -}}
-# Daybook's pods reach each other, DNS, a ZooKeeper of your own, and (bookies) the API server; clients reach the brokers.
+# Daybook's pods reach each other, DNS and external storage. The other policies add what single roles need.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -17,11 +17,13 @@ spec:
     # Monitoring.
     - from: [{ namespaceSelector: {} }]
       ports: [{ port: 8000 }, { port: 8001 }]
+    {{- with .Values.networkPolicy.extraIngress }}{{ toYaml . | nindent 4 }}{{ end }}
   egress:
     - to:
         - podSelector:
             matchLabels: { app.kubernetes.io/name: daybook, app.kubernetes.io/instance: {{ .Release.Name }} }
     - ports: [{ port: 53, protocol: UDP }, { port: 53, protocol: TCP }]
+    {{- with .Values.networkPolicy.extraEgress }}{{ toYaml . | nindent 4 }}{{ end }}
     {{- if not .Values.zookeeper.enabled }}
     - ports:
         {{- range include "daybook.metadata" . | include "daybook.metadataPorts" | splitList "," | uniq }}
@@ -52,21 +54,45 @@ spec:
     matchLabels: {{- include "daybook.selector" (list . "broker") | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{ port: 8080 }, { port: 6650 }]
+    - ports: [{ port: 8080 }, { port: 6650 }{{ range include "daybook.tlsPorts" . | fromYamlArray }}, { port: {{ .containerPort }} }{{ end }}]
       {{- with .Values.networkPolicy.clients }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
-{{- $stores := dict }}
-{{- if (.Values.tieredStorage).bucket }}{{ $_ := set $stores "broker" .Values.tieredStorage }}{{ end }}
-{{- if and (.Values.backup).schedule (.Values.backup).location }}{{ $_ := set $stores "backup" .Values.backup }}{{ end }}
-{{- range $role, $store := $stores }}
-{{- $endpoint := $store.endpoint | default "" | urlParse }}
-{{- $port := regexFind ":[0-9]+$" $endpoint.host | trimPrefix ":" | default (eq $endpoint.scheme "http" | ternary "80" "443") }}
+{{- /* What a role may reach beyond the release, by the suffix of the policy's name. */}}
+{{- $policy := .Values.networkPolicy }}{{ $config := .Values.broker.config | default dict }}
+{{- $egress := dict }}
+{{- $endpoint := $config.s3ManagedLedgerOffloadServiceEndpoint | default (.Values.tieredStorage).endpoint | default "" }}
+{{- if or (.Values.tieredStorage).bucket $config.s3ManagedLedgerOffloadBucket }}
+  {{- $_ := set $egress "object-store" (dict "roles" (list "broker") "ports" (list "443" (include "daybook.urlPort" $endpoint)) "to" $policy.objectStore) }}
+{{- end }}
+{{- if and (.Values.backup).schedule (.Values.backup).location }}
+  {{- $port := include "daybook.urlPort" (.Values.backup.endpoint | default "") }}
+  {{- $_ := set $egress "backup-store" (dict "roles" (list "backup") "ports" (list "443" $port) "to" $policy.objectStore) }}
+{{- end }}
+{{- with $config.openIDAllowedTokenIssuers }}
+  {{- /* A provider may serve its keys from another host. */}}
+  {{- $ports := list "443" }}
+  {{- range regexFindAll "https?://[^,\"\\s\\]]+" . -1 }}{{ $ports = append $ports (include "daybook.urlPort" .) }}{{ end }}
+  {{- $_ := set $egress "identity-providers" (dict "roles" (list "broker") "ports" $ports "to" $policy.identityProviders) }}
+{{- end }}
+{{- with $policy.remoteClusterPorts }}
+  {{- $_ := set $egress "remote-clusters" (dict "roles" (list "broker") "ports" . "to" $policy.remoteClusters) }}
+{{- end }}
+{{- with $policy.apiServerCidrs }}
+  {{- $roles := list }}{{ $blocks := list }}
+  {{- range list "bookie" "broker" "autorecovery" }}
+    {{- if include "daybook.apiRules" (list $ .) | fromJsonArray }}{{ $roles = append $roles . }}{{ end }}
+  {{- end }}
+  {{- range . }}{{ $blocks = append $blocks (dict "ipBlock" (dict "cidr" .)) }}{{ end }}
+  {{- $_ := set $egress "api-server" (dict "roles" $roles "ports" (list 443 6443) "to" $blocks) }}
+{{- end }}
+{{- range $suffix, $rule := $egress }}
+{{- range $index, $role := $rule.roles }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ $name }}-{{ eq $role "broker" | ternary "object-store" "backup-store" }}
+  name: {{ $name }}-{{ $suffix }}{{ if $index }}-{{ $role }}{{ end }}
   labels: {{- include "daybook.labels" (list $ "network") | nindent 4 }}
 spec:
   podSelector:
@@ -74,29 +100,12 @@ spec:
   policyTypes: [Egress]
   egress:
     - ports:
-        {{- range list "443" $port | uniq }}
+        {{- range uniq $rule.ports }}
         - port: {{ . }}
         {{- end }}
-      {{- with $.Values.networkPolicy.objectStore }}
+      {{- with $rule.to }}
       to: {{- toYaml . | nindent 8 }}
       {{- end }}
 {{- end }}
-{{- with .Values.networkPolicy.apiServerCidrs }}
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: {{ $name }}-api-server
-  labels: {{- include "daybook.labels" (list $ "network") | nindent 4 }}
-spec:
-  podSelector:
-    matchLabels: {{- include "daybook.selector" (list $ "bookie") | nindent 6 }}
-  policyTypes: [Egress]
-  egress:
-    - ports: [{ port: 443 }, { port: 6443 }]
-      to:
-        {{- range . }}
-        - ipBlock: { cidr: {{ . }} }
-        {{- end }}
 {{- end }}
 {{- end }}

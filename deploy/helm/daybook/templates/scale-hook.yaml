@@ -5,7 +5,9 @@ an equal count is no conflict, so a hook scales first. It is rendered only for s
 {{- $changes := list -}}{{- $rules := list -}}
 {{- range concat (include "daybook.hasBookies" . | empty | ternary (list "broker") (list "bookie" "broker" "autorecovery")) (.Values.zookeeper.enabled | ternary (list "zookeeper") list) -}}
   {{- $scale := include "daybook.scale" (list $ .) | fromYaml -}}
-  {{- if and $scale.conflict (not (hasPrefix "v3." $.Capabilities.HelmVersion.Version)) -}}
+  {{- /* A StatefulSet whose volumes grow is created again, without a conflict. */ -}}
+  {{- $isReplaced := and (has . (list "bookie" "zookeeper")) (include "daybook.growth" (list $ .) | fromJsonArray) -}}
+  {{- if and $scale.conflict (not $isReplaced) (not (hasPrefix "v3." $.Capabilities.HelmVersion.Version)) -}}
     {{- if not $.Values.rbac.create -}}
       {{- fail (printf "%s was scaled outside Helm, and rbac.create is false. First run: kubectl --namespace %s scale %s --replicas=%v" $scale.conflict $.Release.Namespace $scale.conflict $scale.wanted) -}}
     {{- end -}}

@@ -11,9 +11,12 @@ data:
   zoo.cfg: |
     dataDir=/data
     clientPort=2181
-    tickTime=2000
-    initLimit=10
+    # A lost leader is replaced after syncLimit ticks, and only then do the sessions of its zone begin to expire.
+    tickTime=1000
+    initLimit=20
     syncLimit=5
+    minSessionTimeout=4000
+    maxSessionTimeout=40000
     autopurge.snapRetainCount=5
     autopurge.purgeInterval=24
     admin.enableServer=false
@@ -43,7 +46,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 30
-      securityContext: {{- include "daybook.podSecurity" . | nindent 8 }}
+      securityContext: {{ include "daybook.podSecurity" (list . "zookeeper") }}
       {{- include "daybook.scheduling" (list . "zookeeper") | nindent 6 }}
       {{- if $isEnsemble }}
       # Empty servers must never form a quorum among themselves, which would erase the metadata. Only the first
@@ -72,7 +75,7 @@ spec:
               done
               exit 1
           resources: {{- toYaml .Values.zookeeper.resources | nindent 12 }}
-          securityContext: {{- include "daybook.containerSecurity" . | nindent 12 }}
+          securityContext: {{ include "daybook.containerSecurity" (list . "zookeeper") }}
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: configuration, mountPath: /conf }
@@ -103,18 +106,24 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
           resources: {{- toYaml .Values.zookeeper.resources | nindent 12 }}
-          securityContext: {{- include "daybook.containerSecurity" . | nindent 12 }}
+          securityContext: {{ include "daybook.containerSecurity" (list . "zookeeper") }}
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: {{ ternary "scratch" "configuration" $isEnsemble }}, mountPath: /conf/zoo.cfg, subPath: zoo.cfg }
             - { name: scratch, mountPath: /tmp }
             - { name: scratch, mountPath: /logs }
             - { name: scratch, mountPath: /datalog }
+            {{- range .Values.zookeeper.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         - name: configuration
           configMap: { name: {{ $name }} }
         - name: scratch
           emptyDir: {}
+        {{- range .Values.zookeeper.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:

@@ -12,16 +12,14 @@ spec:
   restartPolicy: Never
   automountServiceAccountToken: false
   enableServiceLinks: false
-  securityContext: {{- include "daybook.podSecurity" . | nindent 4 }}
-  {{- with .Values.image.pullSecrets }}
-  imagePullSecrets: {{ toYaml . | nindent 4 }}
-  {{- end }}
+  securityContext: {{ include "daybook.podSecurity" (list . "test") }}
+  {{- include "daybook.scheduling" (list . "test") | nindent 2 }}
   initContainers:
     - name: produce
       image: {{ include "daybook.image" (list . .Values.broker) }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       args: [produce, helm-test, -m, "it works", -u, "http://{{ $name }}-broker:{{ .Values.broker.service.port }}"]
-      securityContext: {{- include "daybook.containerSecurity" . | nindent 8 }}
+      securityContext: {{ include "daybook.containerSecurity" (list . "test") }}
       {{- if .Values.auth.enabled }}
       env: [{ name: DAYBOOK_TOKEN, value: "file:/keys/admin.token" }]
       volumeMounts: [{ name: keys, mountPath: /keys }]
@@ -31,7 +29,7 @@ spec:
       image: {{ include "daybook.image" (list . .Values.broker) }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       args: [consume, helm-test, -s, "test-{{ .Release.Revision }}", -p, Earliest, -n, "1", -u, "http://{{ $name }}-broker:{{ .Values.broker.service.port }}"]
-      securityContext: {{- include "daybook.containerSecurity" . | nindent 8 }}
+      securityContext: {{ include "daybook.containerSecurity" (list . "test") }}
       {{- if .Values.auth.enabled }}
       env: [{ name: DAYBOOK_TOKEN, value: "file:/keys/admin.token" }]
       volumeMounts: [{ name: keys, mountPath: /keys }]
