@@ -1,3 +1,4 @@
+export * from './any-message-id.js';
 export { bytesOfBase64 } from './base64.js';
 export {
   type AppendAcknowledgement,
