@@ -12,7 +12,8 @@ export function adminTypes(routes: readonly DescribedRoute[]): string {
   for (const { method, path, schema } of routes.filter((route) => route.path.startsWith(root))) {
     const query = Object.keys(schema.querystring?.properties ?? {}).map((name) => JSON.stringify(name));
     const answers = new Set(Object.values(schema.response).map((answer) => (answer.type === 'null' ? 'undefined' : typeOf(answer, named))));
-    const body = schema.body === undefined ? 'undefined' : typeOf(schema.body, named);
+    // Routes treat a missing body like `null`.
+    const body = schema.body === undefined ? 'undefined' : typeOf(schema.body, named) + (isNullable(schema.body) ? ' | undefined' : '');
     const members = `query: ${query.join(' | ') || 'never'}; body: ${body}; answer: ${[...answers].join(' | ')}`;
     const lines = methods.get(method) ?? [];
     methods.set(method, [...lines, `    /** ${schema.summary} */\n    ${JSON.stringify(path.slice(root.length))}: { ${members} };\n`]);
@@ -25,6 +26,10 @@ ${types.join('\n')}
 export interface AdminCalls {
 ${calls.join('')}}
 `;
+}
+
+function isNullable({ type, anyOf = [] }: JsonSchema): boolean {
+  return [type].flat().includes('null') || anyOf.some(isNullable);
 }
 
 /** In TypeScript's words. Schemas of objects with a title become types of that name. */

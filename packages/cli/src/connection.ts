@@ -36,8 +36,13 @@ function resolveConnection(command: Command): void {
 }
 
 export function brokerUrls(text: string): string[] {
-  const urls = text.split(',').map((url) => url.trim());
-  if (!urls.every((url) => /^https?:\/\/[^/]/.test(url) && URL.canParse(url))) throw cliErrors.USAGE(`--url ${text}: expected http://HOST:PORT`);
+  // An address copied from a browser includes the path of the console or the API.
+  const urls = text
+    .replace(/#.*/s, '')
+    .split(',')
+    .map((url) => url.trim().replace(/(?<!\/)\/(console|admin\/v2)([/?].*)?$/, ''));
+  if (!urls.every((url) => /^https?:\/\/[^/]/.test(url) && URL.canParse(url)))
+    throw cliErrors.USAGE(`--url ${text}: expected http://HOST:PORT or https://HOST:PORT`);
   return urls;
 }
 

@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs';
-import { readInputFile } from '@daybook/runtime/text';
+import { readInputFile, typedPath } from '@daybook/runtime/text';
 import { Command, Option } from 'commander';
 import { type ConnectionOptions, clientOf, untilConnected, withConnection } from './connection.js';
 import { inputLines } from './input-lines.js';
@@ -37,7 +37,7 @@ const fileBytesMax = 5 * 1024 * 1024;
 function contentsOf(files: readonly string[]): Iterable<Buffer> {
   const kept = files.map((file) => {
     const content = readInputFile(file, fileBytesMax);
-    return statSync(file).isFile() ? undefined : content;
+    return statSync(typedPath(file)).isFile() ? undefined : content;
   });
   return (function* () {
     for (const [index, file] of files.entries()) yield kept[index] ?? readInputFile(file, fileBytesMax);

@@ -58,7 +58,7 @@ import { OwnPolicies, type SharedPolicies } from './own-policies.js';
 import { persistentTopicInternalStats, persistentTopicStats } from './persistent-topic-stats.js';
 import type { TopicState } from './publishing.js';
 import { Publishing } from './publishing.js';
-import { startOf } from './start-position.js';
+import { startOf, withBatchSize } from './start-position.js';
 import { StoredMessages } from './stored-messages.js';
 import { subscribeForDeletions } from './subscribe-compacted.js';
 import { Subscriptions } from './subscriptions.js';
@@ -457,7 +457,8 @@ export class PersistentTopic implements Topic {
 
   async skip(subscription: string, what: SkipTarget, caller?: Caller): Promise<void> {
     this.assertOpen();
-    const skippedCount = await this.backlogOf(subscription).skip(what);
+    const target = typeof what === 'object' && 'batchIndexes' in what ? await withBatchSize(this.#log, what) : what;
+    const skippedCount = await this.backlogOf(subscription).skip(target);
     const fields = { topic: this.name.full, subscription, skippedCount, caller: caller?.address };
     this.#host.logger.info(fields, 'messages skipped on request');
   }

@@ -1,4 +1,5 @@
 import { topicPath } from '@daybook/client';
+import { type AnyMessageId, anyMessageIdText, messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { Command } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from '../connection.js';
 import { cliErrors } from '../errors.js';
@@ -82,13 +83,14 @@ export function skipCommand(): Command {
     .description('acknowledge messages without delivering them')
     .argument('<topic>')
     .argument('<subscription>')
-    .argument('<messages>', 'a number of messages, oldest first; or LEDGER:ENTRY for one entry, which may be unreadable or a whole batch')
+    .argument('<messages>', 'a number of messages, oldest first; or a message id; or LEDGER:ENTRY for a whole entry, which may be unreadable')
     .option('--entries', 'count stored entries of one topic or partition instead of messages; they may be unreadable')
     .action(async (topic: string, subscription: string, what: string, options: ConnectionOptions & { entries?: boolean }) => {
-      if (!/^\d{1,15}(:\d{1,15})?$/.test(what) || Number(what) === 0)
-        throw cliErrors.USAGE(`expected a positive number or LEDGER:ENTRY, not "${what}"`);
+      const id = parseAnyMessageId(what);
+      if (id === undefined && (!/^\d{1,15}$/.test(what) || Number(what) === 0))
+        throw cliErrors.USAGE(`expected a positive number or ${messageIdForms}, not "${what}"`);
       const backlog = await backlogOf(topic, subscription, options);
-      if (what.includes(':')) await skipEntry(backlog, what);
+      if (id !== undefined) await skipEntry(backlog, id);
       else await (options.entries ? skipEntries : skipMessages)(backlog, Number(what));
     });
 }
@@ -146,13 +148,13 @@ interface InternalStats {
   readonly ledgers: readonly { readonly ledgerId: number; readonly entries: number }[];
 }
 
-async function skipEntry({ admin, topics, subscription }: Backlog, position: string): Promise<void> {
-  const [ledger, entry = 0] = position.split(':').map(Number);
+async function skipEntry({ admin, topics, subscription }: Backlog, id: AnyMessageId): Promise<void> {
+  const { ledgerId: ledger, entryId: entry } = id;
   for (const topic of topics) {
     const { ledgers, lastConfirmedEntry } = (await admin.get(`${topicPath(topic)}/internalStats`)) as InternalStats;
     const [lastLedger, lastEntry = -1] = lastConfirmedEntry.split(':').map(Number);
     const entries = ledger === lastLedger ? lastEntry + 1 : (ledgers.find(({ ledgerId }) => ledgerId === ledger)?.entries ?? 0);
-    if (entry < entries) return void (await admin.call('POST', `${pathOf(topic, subscription)}/skip/${encodeURIComponent(position)}`));
+    if (entry < entries) return void (await admin.call('POST', `${pathOf(topic, subscription)}/skip/${encodeURIComponent(anyMessageIdText(id))}`));
   }
-  throw cliErrors.NOT_DONE(`nothing was skipped: the topic has no entry ${position}`);
+  throw cliErrors.NOT_DONE(`nothing was skipped: the topic has no entry ${ledger}:${entry}`);
 }

@@ -4,6 +4,7 @@ import { cliErrors } from '../errors.js';
 import { bytesText, durationText, tableText } from '../shell/output.js';
 import { explanationText } from './explanation-text.js';
 import { jsonArgument } from './json-argument.js';
+import { pastTimeForms, pastTimeMs } from './past-time.js';
 
 /** One REST call as a sub-command: its words, its arguments, and what they become. */
 export interface AdminCall {
@@ -255,10 +256,24 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
       {
         name: 'create',
         arguments: ['<topic>', '<subscription>', '[position]'],
-        description: 'create a subscription at `latest` (default) or `earliest`',
+        description: 'create a subscription at `latest` (default), `earliest` or a message id',
         method: 'PUT',
         path: (t, s) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}`,
-        body: (_t, _s, position) => position?.toLowerCase() ?? 'latest',
+        body: (_t, _s, position = 'latest') => (/^(earliest|latest)$/i.test(position) ? position.toLowerCase() : position),
+      },
+      {
+        name: 'replay',
+        arguments: ['<topic>', '<subscription>', '<time>'],
+        description: `move a subscription to the first stored message published since a time: ${pastTimeForms}`,
+        method: 'POST',
+        path: (t, s, time) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}/resetcursor/${pastTimeMs(time ?? '')}`,
+      },
+      {
+        name: 'clear-backlog',
+        arguments: ['<topic>', '<subscription>'],
+        description: 'acknowledge all messages of a subscription without delivering them',
+        method: 'POST',
+        path: (t, s) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}/skip_all`,
       },
       {
         name: 'set-replicated',

@@ -24,9 +24,13 @@ export function changedRecord(before: ClusterRecord, options: RecordOptions): Cl
   const set = (field: string, value: string | undefined): void => {
     if (value !== undefined) record[field] = value || undefined;
   };
-  for (const [field, url] of Object.entries({ serviceUrl: options.serviceUrl, brokerServiceUrl: options.brokerUrl })) {
+  for (const [field, flag, url, plain, tls] of [
+    ['serviceUrl', '--service-url', options.serviceUrl, 'http://', 'https://'],
+    ['brokerServiceUrl', '--broker-url', options.brokerUrl, 'pulsar://', 'pulsar+ssl://'],
+  ] as const) {
     if (url === undefined) continue;
-    const isTls = /^(https|pulsar\+ssl):/.test(url);
+    const isTls = url.startsWith(tls);
+    if (url !== '' && !isTls && !url.startsWith(plain)) throw cliErrors.USAGE(`${flag}: expected ${plain}HOST:PORT or ${tls}HOST:PORT`);
     set(field, isTls ? '' : url);
     set(`${field}Tls`, isTls ? url : '');
     // Brokers use a TLS address whenever there is no plain one.

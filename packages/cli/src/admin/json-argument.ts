@@ -1,10 +1,11 @@
-import { parseRelaxedJson, readInputFile } from '@daybook/runtime/text';
-import { fileNamed } from '../key-files.js';
+import { parseRelaxedJson, readInputFile, typedPath } from '@daybook/runtime/text';
 
-/** The bytes of `file:PATH`, or the argument itself, with a name for error messages. */
+/** No JSON text starts with `file:`, `./` or `/name`, or is a bare name with an extension. */
+const filePath = /^(file:.*|[.~]*\/[^/*].*|[\w.][^"{[]*\.[a-z]\w*)$/i;
+
+/** The bytes of a file, or the argument itself, with a name for error messages. */
 export function argumentInput(given: string, name: string): [input: string | Buffer, source: string] {
-  const file = given.startsWith('file:') ? fileNamed(given) : undefined;
-  return file === undefined ? [given, name] : [readInputFile(file), file];
+  return filePath.test(given) ? [readInputFile(given), typedPath(given)] : [given, name];
 }
 
 export function jsonArgument(given: string, name: string): unknown {

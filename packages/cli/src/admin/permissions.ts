@@ -60,8 +60,10 @@ async function listPermissions(target: string, options: Options): Promise<void> 
 
 async function grant(target: string, role: string, actions: string, options: Options): Promise<void> {
   const { admin } = clientOf(options);
-  if (list(actions).length === 0) throw cliErrors.USAGE('<actions> must not be empty: use "revoke" to remove permissions');
+  // An unset shell variable must not take a role's permissions away.
+  if (actions === '') throw cliErrors.USAGE('<actions> must not be empty: use "revoke" to remove permissions');
   printResponse(await admin.call('POST', pathOf(target, role), list(actions)));
+  if (list(actions).length === 0) printWarning(`the grant to role ${JSON.stringify(role)} now has no actions: "revoke" removes it`);
   if (target.includes('*')) printWarning("granted on the one topic with this name: * is not a wildcard in a topic's name");
   if (role.includes(',')) printWarning(`granted to the one role ${JSON.stringify(role)}: for several roles, run the command for each`);
   if (role.includes('*'))

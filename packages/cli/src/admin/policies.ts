@@ -74,7 +74,7 @@ function inScope(name: string, url: string, options: PolicyOptions): string {
 
 async function set(name: string, policy: string, text: string, options: PolicyOptions): Promise<void> {
   const { path, fields, isEnforced } = await targetOf(name, policy);
-  const value = parseValue(text);
+  const value = fields === undefined ? parseValue(text) : jsonArgument(text, 'the value');
   if (fields !== undefined && value !== null) checkFields(policy, value, fields);
   if (policy === 'backlogQuotaMap') for (const [type, quota] of Object.entries(value ?? {})) checkFields(type, quota, quotaFields);
   for (const query of policy === 'backlogQuota' ? quotaQueries(value) : [''])

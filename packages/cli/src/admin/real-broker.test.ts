@@ -1,8 +1,10 @@
+import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { Client } from '@daybook/client';
 import t from 'tap';
-import { Daybook, runDaybook, temporaryFolder } from '../testing/run-daybook.js';
+import { Daybook, plainEnvironment, runDaybook, temporaryFolder } from '../testing/run-daybook.js';
 import { skipCommand } from './backlog.js';
 
 const folder = temporaryFolder(t);
@@ -125,4 +127,48 @@ t.test('peek and skip merge partitions by publish time', async (t) => {
   t.equal(payload, '2');
   await text(`subscriptions skip merged s ${position}`);
   t.equal(await text('subscriptions peek merged s -n 9'), '3\n4\n');
+});
+
+t.test('every printed message id names one message for scan, skip and seek', async (t) => {
+  await text('topics create-partitioned ids 2');
+  await text('subscriptions create ids s');
+  await client.producer('ids-partition-1').sendAll(['a', 'b', 'c']);
+  const peeked = (await text('subscriptions peek ids s -n 3 --json')).trim().split('\n');
+  const batch = peeked.map((line) => JSON.parse(line).messageId);
+  const messages = ['d', 'e'].map((payload) => ({ payload }));
+  const published = await client.admin.call('POST', '/topics/persistent/public/default/ids/partitions/1', { messages });
+  const [d, e] = published.messagePublishResults.map(({ messageId }) => messageId);
+  const scan = (cursor: string) => client.admin.post('persistent/public/default/ids/scan', { cursor });
+  t.equal((await scan(batch[1])).messages.length, 4);
+  t.equal((await scan(e)).messages.length, 1, `${e} ends with the partition`);
+  for (const id of [batch[1], d]) await text(`subscriptions skip ids s ${id}`);
+  t.equal(await text('subscriptions peek ids s -n 9'), 'a\nc\ne\n');
+  await text(`subscriptions create ids-partition-1 later ${batch[2]}`);
+  t.equal(await text('subscriptions peek ids-partition-1 later -n 9'), 'c\nd\ne\n');
+  await client.admin.post('persistent/public/default/ids-partition-1/subscription/later/resetcursor', e);
+  t.equal(await text('subscriptions peek ids-partition-1 later -n 9'), 'e\n');
+  await text('subscriptions clear-backlog ids s');
+  t.equal(await text('subscriptions peek ids s'), '');
+  await text('subscriptions replay ids s 1h');
+  t.equal(await text('subscriptions peek ids s -n 9'), 'a\nb\nc\nd\ne\n');
+});
+
+t.test('files and URLs are read as people type them', async (t) => {
+  const file = join(folder, 'typed.json');
+  writeFileSync(file, '{"maxTopics": 500}');
+  await text(`tenants set-quotas public ${file} --url ${url}/console/#/topics`);
+  t.same(await json('tenants quotas public'), { maxTopics: 500 });
+  await t.rejects(text('policies set public/default retention missing.json'), /missing.json: no such file/);
+  await t.rejects(text('clusters create west --service-url west:8443'), /https:/);
+  await text('subscriptions create typed-file s');
+  for (const words of [`produce typed-file -f file:${file}`, `export typed-file file:${file}l`, `import typed-copy file://${file}l`])
+    t.match(await runDaybook(words.split(' '), { DAYBOOK_URL: url }), { code: 0 }, words);
+});
+
+t.test('export escapes controls on a terminal', { skip: process.platform !== 'linux' }, async (t) => {
+  await text('subscriptions create controls s');
+  await client.producer('controls').send('a\u009b\u200f', { key: '\u202e' });
+  const command = `"${process.execPath}" "${fileURLToPath(new URL('../../bin/daybook.js', import.meta.url))}" export controls -u ${url}`;
+  const shown = execFileSync('script', ['-qec', command, '/dev/null'], { env: plainEnvironment(), encoding: 'utf8', timeout: 60_000 });
+  for (const escaped of ['a\\u009b\\u200f', '\\u202e']) t.match(shown, escaped);
 });

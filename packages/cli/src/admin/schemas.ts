@@ -1,4 +1,5 @@
 import { topicPath } from '@daybook/client';
+import { typedPath } from '@daybook/runtime/text';
 import { Command } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from '../connection.js';
 import { cliErrors } from '../errors.js';
@@ -12,7 +13,7 @@ interface FileOptions extends ConnectionOptions {
 const pathOf = (topic: string, below: string): string => `/admin/v2/schemas/${topicPath(topic).replace(/^[^/]+\//, '')}/${below}`;
 
 async function schemaIn(file: string, type: string | undefined): Promise<object> {
-  return (await import('./schema-file.js')).readSchemaFile(file.replace(/^file:/, ''), type);
+  return (await import('./schema-file.js')).readSchemaFile(typedPath(file), type);
 }
 
 export function schemasCommand(): Command {

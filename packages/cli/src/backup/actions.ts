@@ -3,7 +3,7 @@ import { lstat, mkdtemp, open, readlink, realpath, rename, stat } from 'node:fs/
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { textErrors } from '@daybook/runtime/text';
+import { printableLines, textErrors, typedPath } from '@daybook/runtime/text';
 import { cliErrors } from '../errors.js';
 import { bytesText, printLine, printWarning, tableText } from '../shell/output.js';
 import { BrokerCalls, type CallOptions } from './broker-calls.js';
@@ -96,14 +96,19 @@ function scopeOf({ namespace, topic }: RestoreOptions): RestoreParts['scope'] {
 }
 
 export async function exportTo(topic: string, file: string, options: Options): Promise<void> {
-  const { messagesCount, isComplete } = await withProgress(options.quiet || (file === '-' && process.stdout.isTTY), async (progress) => {
+  const isOnTerminal = file === '/dev/tty' || (['-', '/dev/stdout'].includes(file) && process.stdout.isTTY);
+  const { messagesCount, isComplete } = await withProgress(options.quiet || isOnTerminal, async (progress) => {
     const exported = new TopicExport(new BrokerCalls(options), topic, progress);
-    await writeOutput(file, exported.chunks()).catch((cause: NodeJS.ErrnoException) => {
+    await writeOutput(typedPath(file), isOnTerminal ? escaped(exported.chunks()) : exported.chunks()).catch((cause: NodeJS.ErrnoException) => {
       if (cause.code !== 'EPIPE') throw cause.syscall === undefined ? cause : cliErrors.NOT_DONE(`cannot write ${file}: ${cause.message}`, { cause });
     });
     return exported;
   });
   if (isComplete && !options.quiet) process.stderr.write(`Exported ${counted(messagesCount, 'message')}.\n`);
+}
+
+async function* escaped(chunks: AsyncIterable<string>): AsyncGenerator<string> {
+  for await (const chunk of chunks) yield printableLines(chunk);
 }
 
 /** A regular file is replaced only by a complete export, also through a symbolic link. */
@@ -134,7 +139,7 @@ export async function importFrom(topic: string, path: string, options: ImportOpt
   if (options.cancel) return printLine((await cancelImport(calls, topic)) ? 'The import is cancelled.' : 'The topic has no unfinished import.');
   if (path === '-' && /\.(jsonl?|ndjson)(\.gz)?$/.test(topic) && existsSync(topic))
     printWarning(`${topic} is taken as the topic. To import that file, run: daybook import TOPIC ${topic}`);
-  const count = await withRegularFile(path, (file) =>
+  const count = await withRegularFile(typedPath(path), (file) =>
     withProgress(options.quiet, (progress) => importTopic({ calls, topic, file, progress, append: options.append })),
   );
   printLine(count === undefined ? 'This file was already imported into the topic: nothing was added.' : `Imported ${counted(count, 'message')}.`);

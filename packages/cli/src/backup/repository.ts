@@ -3,6 +3,7 @@ import { backupErrors, type Definitions, type TopicEnd, type TopicStart } from '
 import type { ListedObject, ObjectContent, ObjectStore, WrittenObject } from '@daybook/broker/objects';
 import { EntryObject, objectErrors, openObjectStore, writeEntryObject } from '@daybook/broker/objects';
 import type { Position } from '@daybook/proto';
+import { typedPath } from '@daybook/runtime/text';
 import { cliErrors } from '../errors.js';
 
 /** An object with entries of one topic. Its key is relative to the repository. Persisted. */
@@ -93,9 +94,10 @@ export class Repository {
     const [, bucket, prefix] = /^s3:\/\/([^/]+)\/*(.*?)\/*$/i.exec(location) ?? [];
     if (endpoint !== undefined && !/^https?:\/\/[^/]/.test(endpoint)) throw cliErrors.USAGE('--s3-endpoint must start with http:// or https://');
     if (bucket !== undefined) return new Repository(await openObjectStore({ bucket, endpoint, region, onRetry }), prefix);
-    if (location === '' || /^\w{2,}:\//.test(location)) throw cliErrors.USAGE(`"${location}" is neither a folder nor s3://BUCKET/PREFIX`);
+    const folder = typedPath(location);
+    if (folder === '' || /^\w{2,}:\//.test(folder)) throw cliErrors.USAGE(`"${location}" is neither a folder nor s3://BUCKET/PREFIX`);
     if ((endpoint ?? region) !== undefined) throw cliErrors.USAGE('--s3-endpoint and --s3-region need a location that starts with s3://');
-    return new Repository(await openObjectStore({ folder: location }));
+    return new Repository(await openObjectStore({ folder }));
   }
 
   /** Of complete backups, oldest first. */

@@ -375,13 +375,13 @@ export interface AdminCalls {
   };
   PUT: {
     /** Registers a cluster */
-    "clusters/{cluster}": { query: never; body: { serviceUrl?: unknown; serviceUrlTls?: unknown; brokerServiceUrl?: unknown; brokerServiceUrlTls?: unknown; authenticationPlugin?: unknown; authenticationParameters?: unknown; brokerClientTlsEnabled?: unknown; brokerClientTrustCertsFilePath?: unknown; replicatorRoles?: string[] | null } | null; answer: undefined };
+    "clusters/{cluster}": { query: never; body: { serviceUrl?: unknown; serviceUrlTls?: unknown; brokerServiceUrl?: unknown; brokerServiceUrlTls?: unknown; authenticationPlugin?: unknown; authenticationParameters?: unknown; brokerClientTlsEnabled?: unknown; brokerClientTrustCertsFilePath?: unknown; replicatorRoles?: string[] | null } | null | undefined; answer: undefined };
     /** Creates a tenant */
-    "tenants/{tenant}": { query: never; body: { adminRoles?: string[] | null; allowedClusters?: string[] | null } | null; answer: undefined };
+    "tenants/{tenant}": { query: never; body: { adminRoles?: string[] | null; allowedClusters?: string[] | null } | null | undefined; answer: undefined };
     /** Replaces a tenant's quotas */
     "tenants/{tenant}/quotas": { query: never; body: { maxNamespaces?: number; maxTopics?: number; maxSubscriptions?: number; maxConnections?: number; maxOpenTransactions?: number; maxSchemaVersions?: number; maxStoredBytes?: number; publishRateInMsgs?: number; publishRateInBytes?: number; dispatchRateInMsgs?: number; dispatchRateInBytes?: number }; answer: undefined };
     /** Creates a namespace */
-    "namespaces/{tenant}/{namespace}": { query: never; body: { bundles?: { numBundles?: number | null } | null; replication_clusters?: string[] | null; properties?: Record<string, string> | null } | null; answer: undefined };
+    "namespaces/{tenant}/{namespace}": { query: never; body: { bundles?: { numBundles?: number | null } | null; replication_clusters?: string[] | null; properties?: Record<string, string> | null } | null | undefined; answer: undefined };
     /** Adds or updates namespace properties */
     "namespaces/{tenant}/{namespace}/properties": { query: never; body: Record<string, string>; answer: undefined };
     /** Sets a namespace property */
@@ -399,33 +399,33 @@ export interface AdminCalls {
     /** Sets a policy */
     "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: "messageTTL" | "isGlobal" | "updateLocalTopicOnly"; body: unknown; answer: undefined };
     /** Creates a subscription at the end of the topic, or at the position in the body */
-    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}": { query: "replicated"; body: null | "latest" | "earliest" | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null }; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}": { query: "replicated"; body: string | null | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null } | undefined; answer: undefined };
     /** Returns the backlog size in bytes after a message */
-    "persistent/{tenant}/{namespace}/{topic}/backlogSize": { query: never; body: null | "latest" | "earliest" | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null }; answer: number };
+    "persistent/{tenant}/{namespace}/{topic}/backlogSize": { query: never; body: string | null | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null } | undefined; answer: number };
     /** Replaces a subscription's properties */
-    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/properties": { query: never; body: Record<string, string | number | boolean> | null; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/properties": { query: never; body: Record<string, string | number | boolean> | null | undefined; answer: undefined };
     /** Starts moving the closed ledgers before a message to tiered storage */
-    "persistent/{tenant}/{namespace}/{topic}/offload": { query: "keepBytes"; body: Record<string, unknown> | null; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/offload": { query: "keepBytes"; body: Record<string, unknown> | string | null | undefined; answer: undefined };
     /** Creates a partitioned topic, also in its remote clusters */
     "persistent/{tenant}/{namespace}/{topic}/partitions": { query: "createLocalTopicOnly"; body: number | { partitions?: number; properties?: Record<string, string> | null }; answer: undefined };
     /** Creates a scalable topic */
-    "scalable/{tenant}/{namespace}/{topic}": { query: "numInitialSegments"; body: Record<string, string | number | boolean> | null; answer: undefined };
+    "scalable/{tenant}/{namespace}/{topic}": { query: "numInitialSegments"; body: Record<string, string | number | boolean> | null | undefined; answer: undefined };
     /** Creates a subscription at the start of the active segments */
     "scalable/{tenant}/{namespace}/{topic}/subscriptions/{subscription}": { query: "type"; body: undefined; answer: undefined };
     /** Creates a topic */
-    "persistent/{tenant}/{namespace}/{topic}": { query: never; body: Record<string, string | number | boolean> | null; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}": { query: never; body: Record<string, string | number | boolean> | null | undefined; answer: undefined };
     /** Starts compaction, which lets readers fetch only the latest message of each key */
     "persistent/{tenant}/{namespace}/{topic}/compaction": { query: never; body: undefined; answer: undefined };
     /** Unloads a topic, so that the next broker to open it serves it */
     "persistent/{tenant}/{namespace}/{topic}/unload": { query: never; body: undefined; answer: undefined };
     /** Adds or updates topic properties */
-    "persistent/{tenant}/{namespace}/{topic}/properties": { query: never; body: Record<string, string | number | boolean> | null; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/properties": { query: never; body: Record<string, string | number | boolean> | null | undefined; answer: undefined };
     /** Starts moving a bookie's replicas to other bookies, if there are enough */
     "bookies/decommission/{bookie}": { query: never; body: undefined; answer: undefined };
     /** Starts a rebalance, which moves old ledgers to bookies with less data */
     "bookies/rebalance": { query: "bytesPerSecond"; body: undefined; answer: undefined };
     /** Sets a bookie's rack placement */
-    "bookies/racks-info/{bookie}": { query: "group"; body: { rack?: unknown; hostname?: unknown } | null; answer: undefined };
+    "bookies/racks-info/{bookie}": { query: "group"; body: { rack?: unknown; hostname?: unknown } | null | undefined; answer: undefined };
     /** Creates or updates a resource group */
     "resourcegroups/{group}": { query: never; body: { publishRateInMsgs?: number; publishRateInBytes?: number; dispatchRateInMsgs?: number; dispatchRateInBytes?: number }; answer: undefined };
     /** Revokes a token */
@@ -435,7 +435,7 @@ export interface AdminCalls {
   };
   POST: {
     /** Replaces a cluster's record; omitted credentials and roles stay */
-    "clusters/{cluster}": { query: never; body: { serviceUrl?: unknown; serviceUrlTls?: unknown; brokerServiceUrl?: unknown; brokerServiceUrlTls?: unknown; authenticationPlugin?: unknown; authenticationParameters?: unknown; brokerClientTlsEnabled?: unknown; brokerClientTrustCertsFilePath?: unknown; replicatorRoles?: string[] | null } | null; answer: undefined };
+    "clusters/{cluster}": { query: never; body: { serviceUrl?: unknown; serviceUrlTls?: unknown; brokerServiceUrl?: unknown; brokerServiceUrlTls?: unknown; authenticationPlugin?: unknown; authenticationParameters?: unknown; brokerClientTlsEnabled?: unknown; brokerClientTrustCertsFilePath?: unknown; replicatorRoles?: string[] | null } | null | undefined; answer: undefined };
     /** Sets a cluster's peer clusters */
     "clusters/{cluster}/peers": { query: never; body: string[]; answer: undefined };
     /** Failure domains: sets one */
@@ -443,11 +443,11 @@ export interface AdminCalls {
     /** Namespace isolation policies: sets one */
     "clusters/{cluster}/namespaceIsolationPolicies/{name}": { query: never; body: { namespaces?: string[]; primary?: string[]; secondary?: string[]; auto_failover_policy?: Record<string, unknown> | null }; answer: undefined };
     /** Sends this cluster's clients to another cluster, or stops that */
-    "clusters/{cluster}/migrate": { query: "migrated"; body: { serviceUrl?: string | null; serviceUrlTls?: string | null; brokerServiceUrl?: string | null; brokerServiceUrlTls?: string | null } | null; answer: undefined };
+    "clusters/{cluster}/migrate": { query: "migrated"; body: { serviceUrl?: string | null; serviceUrlTls?: string | null; brokerServiceUrl?: string | null; brokerServiceUrlTls?: string | null } | null | undefined; answer: undefined };
     /** Sends a namespace's clients to another cluster, or stops that */
     "namespaces/{tenant}/{namespace}/migration": { query: never; body: boolean; answer: undefined };
     /** Updates a tenant */
-    "tenants/{tenant}": { query: never; body: { adminRoles?: string[] | null; allowedClusters?: string[] | null } | null; answer: undefined };
+    "tenants/{tenant}": { query: never; body: { adminRoles?: string[] | null; allowedClusters?: string[] | null } | null | undefined; answer: undefined };
     /** Sets a namespace's replication clusters, which must include this one */
     "namespaces/{tenant}/{namespace}/replication": { query: never; body: string[]; answer: undefined };
     /** Sets a topic's replication clusters, which must include this one */
@@ -489,7 +489,7 @@ export interface AdminCalls {
     /** Sets a subscription's dispatch rate limit */
     "persistent/{tenant}/{namespace}/{topic}/{subscription}/dispatchRate": { query: "isGlobal" | "updateLocalTopicOnly"; body: unknown; answer: undefined };
     /** Sets a namespace's bookie affinity groups */
-    "namespaces/{tenant}/{namespace}/persistence/bookieAffinity": { query: never; body: { bookkeeperAffinityGroupPrimary?: string; bookkeeperAffinityGroupSecondary?: string } | null; answer: undefined };
+    "namespaces/{tenant}/{namespace}/persistence/bookieAffinity": { query: never; body: { bookkeeperAffinityGroupPrimary?: string; bookkeeperAffinityGroupSecondary?: string } | null | undefined; answer: undefined };
     /** Sets a policy */
     "namespaces/{tenant}/{namespace}/{policy}": { query: "messageTTL"; body: unknown; answer: undefined };
     /** Sets a policy */
@@ -499,23 +499,23 @@ export interface AdminCalls {
     /** Resets a subscription to a publish time */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/resetcursor/{time}": { query: never; body: undefined; answer: undefined };
     /** Resets a subscription to a message, or to just after it */
-    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/resetcursor": { query: never; body: null | "latest" | "earliest" | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null }; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/resetcursor": { query: never; body: string | null | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null } | undefined; answer: undefined };
     /** Expires a subscription's messages older than the given age */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/expireMessages/{seconds}": { query: never; body: undefined; answer: undefined };
     /** Expires a subscription's messages up to a message id */
-    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/expireMessages": { query: never; body: null | "latest" | "earliest" | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null }; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/expireMessages": { query: never; body: string | null | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null } | undefined; answer: undefined };
     /** Expires messages older than the given age on all subscriptions */
     "persistent/{tenant}/{namespace}/{topic}/all_subscription/expireMessages/{seconds}": { query: never; body: undefined; answer: undefined };
-    /** Skips the entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch */
+    /** Skips the message or entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/skip/{what}": { query: "exact"; body: undefined; answer: undefined };
     /** Counts a subscription's backlog, optionally from a given message */
-    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/analyzeBacklog": { query: never; body: null | "latest" | "earliest" | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null }; answer: Record<string, unknown> };
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/analyzeBacklog": { query: never; body: string | null | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null } | undefined; answer: Record<string, unknown> };
     /** Starts or stops replicating a subscription to the other clusters */
-    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/replicatedSubscriptionStatus": { query: never; body: boolean | null; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/replicatedSubscriptionStatus": { query: never; body: boolean | null | undefined; answer: undefined };
     /** Returns the stored messages that match a filter, from a scan of about 20,000 at most; its cursor continues the scan */
     "persistent/{tenant}/{namespace}/{topic}/scan": { query: never; body: { direction?: "forward" | "backward"; count?: number; format?: "view" | "export"; filter?: { key?: string; properties?: Record<string, string | null>; sinceMs?: number; untilMs?: number; text?: string; field?: { path: string; value?: string } }; cursor?: string }; answer: { messages?: (Record<string, unknown>)[]; stoppedBy?: "count" | "scan-limit" | "end"; cursor?: string; end?: string; scannedCount?: number; unreadableCount?: number; heldBy?: (Record<string, unknown>)[] } };
     /** Starts moving dead letters back to their original topics */
-    "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: { allowOtherTenants?: boolean; subscription?: string; messageIds?: string[] } | null; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
+    "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: { allowOtherTenants?: boolean; subscription?: string; messageIds?: string[] } | null | undefined; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
     /** Trims ledgers that are no longer needed, immediately */
     "persistent/{tenant}/{namespace}/{topic}/trim": { query: never; body: undefined; answer: unknown };
     /** Adds partitions; the body is the new total */
@@ -555,7 +555,7 @@ export interface AdminCalls {
     /** Shuts down the broker that gets the request, as SIGTERM does */
     "brokers/shutdown": { query: never; body: undefined; answer: undefined };
     /** Sets a bookie's rack placement */
-    "bookies/racks-info/{bookie}": { query: "group"; body: { rack?: unknown; hostname?: unknown } | null; answer: undefined };
+    "bookies/racks-info/{bookie}": { query: "group"; body: { rack?: unknown; hostname?: unknown } | null | undefined; answer: undefined };
     /** Sets the resource quota for a bundle (stored only, no effect) */
     "resource-quotas": { query: never; body: { msgRateIn?: number; msgRateOut?: number; bandwidthIn?: number; bandwidthOut?: number; memory?: number; dynamic?: boolean }; answer: undefined };
     /** Sets the resource quota for a bundle (stored only, no effect) */

@@ -1,6 +1,7 @@
 import { closeSync, existsSync, openSync, readSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { normalizePem } from '../text/credentials.js';
 import { decodeText, tryDecodeText } from '../text/decode.js';
 import { textErrors } from '../text/errors.js';
@@ -21,10 +22,16 @@ export function withHome(path: string, folder = '.'): string | undefined {
   return rest === undefined || rest.includes('${') ? undefined : homedir() + rest;
 }
 
+/** The path that a user means, with or without `file:` and `~`. A path that exists as written stays. */
+export function typedPath(given: string): string {
+  if (!given.startsWith('file:') || existsSync(given)) return withHome(given) ?? given;
+  return /^file:\/\/(localhost)?\//.test(given) ? fileURLToPath(given) : typedPath(given.slice('file:'.length));
+}
+
 /** Reads a file that a user named. Throws `TEXT_UNREADABLE`. */
 export function readInputFile(file: string, bytesMax = inputBytesMax): Buffer {
   try {
-    return readUpTo(withHome(file) ?? file, bytesMax);
+    return readUpTo(typedPath(file), bytesMax);
   } catch (error) {
     const { code = '', message } = error as NodeJS.ErrnoException;
     throw textErrors.UNREADABLE(file, causes[code] ?? message, { cause: error });

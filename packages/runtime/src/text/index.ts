@@ -1,5 +1,5 @@
 // The one reader for text that people write. It is a separate entry point so that short commands load nothing else.
-export { readInputFile, readPemFile, readTextFile } from '../real/input-file.js';
+export { readInputFile, readPemFile, readTextFile, typedPath } from '../real/input-file.js';
 export { normalizePem, parseToken } from './credentials.js';
 export { decodeText, normalizeLines, tryDecodeText, unquotedScalar } from './decode.js';
 export { textErrors } from './errors.js';

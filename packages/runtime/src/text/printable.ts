@@ -1,5 +1,5 @@
-/** Control characters, line separators, and the marks that reverse the direction of text. */
-const unprintable = /[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu;
+/** Control characters, line separators, and the marks that change the direction of text. */
+const unprintable = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
 const shortEscapes: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
 
 function escaped(character: string): string {

@@ -128,8 +128,8 @@ export interface TopicStorage {
   setNotes(subscription: string, notes: Partial<SubscriptionNotes>): Promise<void>;
 }
 
-/** One entry, a number of entries (a batch counts as one), an exact number of messages, or the whole backlog. */
-export type SkipTarget = Position | number | { readonly messagesCount: number } | { readonly upTo: Position } | 'all';
+/** One entry or message, a number of entries (a batch counts as one), an exact number of messages, or the whole backlog. */
+export type SkipTarget = MessageIds | number | { readonly messagesCount: number } | { readonly upTo: Position } | 'all';
 
 export interface BacklogAnalysis {
   readonly entries: number;

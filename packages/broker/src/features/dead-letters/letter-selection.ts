@@ -18,7 +18,9 @@ export class LetterSelection {
   /** Takes the letters in log order, and returns those to move now. */
   add({ position, message }: Letter): MessageRef[] {
     if (this.#messageIds === undefined) return [position];
-    if (this.#messageIds.includes(refText(position))) this.incompleteIds.add(refText(position));
+    const own = refText(position);
+    // Outside a batch, a third number is the partition that a REST publish returned.
+    if (this.#messageIds.some((id) => id === own || id.startsWith(`${own}:`))) this.incompleteIds.add(own);
     const leading = message.metadata.chunkId === undefined ? [] : this.#chunks.add(position, chunkFactsOf(message))?.leading;
     if (leading === undefined) return [];
     const positions = [...leading, position];

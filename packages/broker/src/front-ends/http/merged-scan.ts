@@ -1,17 +1,18 @@
+import { messageIdForms, parseAnyMessageId } from '@daybook/proto';
 import { type ScanCursor, type ScanMatch, type ScanRequest, type ScanResult, scanLimits } from '../../common/contract/scan.js';
 import { Refused } from '../shared/error-mapping.js';
 
 /** One for each partition; undefined for the end at which the direction begins. */
 export type ScanCursors = readonly (ScanCursor | undefined)[];
 
-/** Reads `ledger:entry[:index]` for each partition, separated by commas. */
+/** Reads a message id for each partition, separated by commas. */
 export function parseCursors(text: string | undefined, topicsCount: number): ScanCursors {
   const parts = text?.split(',') ?? [];
   if (parts.length > topicsCount) throw new Refused(400, `The cursor names ${parts.length} partitions, and the topic has ${topicsCount}`);
   return parts.map((part) => {
-    if (!/^\d{1,15}:\d{1,15}(:\d{1,7})?$/.test(part)) throw new Refused(400, 'cursor must come from an earlier scan, or be ledger:entry');
-    const [ledgerId, entryId, index = 0] = part.split(':').map(Number);
-    return { ledgerId, entryId, index } as ScanCursor;
+    const id = parseAnyMessageId(part);
+    if (id === undefined) throw new Refused(400, `cursor must come from an earlier scan, or be ${messageIdForms}`);
+    return { ledgerId: id.ledgerId, entryId: id.entryId, index: Math.max(0, id.batchIndex) };
   });
 }
 

@@ -1,4 +1,5 @@
 import type { TopicName } from '@daybook/proto';
+import { anyMessageIdText, messageIdForms, parseAnyMessageId } from '@daybook/proto';
 import type { RedriveRequest, RedriveStatus, TopicDeadLetters } from '../../../common/contract/dead-letters.js';
 import { topicErrors } from '../../../common/contract/errors.js';
 import { Refused } from '../../shared/error-mapping.js';
@@ -25,15 +26,21 @@ const statusSchema: JsonSchema = {
 
 const requestSchema: JsonSchema = {
   description:
-    'the body is optional, and may have "subscription" (a name), "messageIds" (a list of "ledger:entry" or "ledger:entry:batchIndex") and "allowOtherTenants" (true or false)',
+    'the body is optional, and may have "subscription" (a name), "messageIds" (a list of message ids) and "allowOtherTenants" (true or false)',
   type: ['object', 'null'],
   properties: {
     allowOtherTenants: { type: 'boolean' },
     subscription: text,
-    messageIds: { type: 'array', items: { type: 'string', pattern: '^\\d{1,16}:\\d{1,16}(:\\d{1,7})?$' } },
+    messageIds: { type: 'array', items: text },
   },
   additionalProperties: false,
 };
+
+function normalizedId(given: string): string {
+  const id = parseAnyMessageId(given);
+  if (id === undefined) throw new Refused(400, `Each of messageIds must be ${messageIdForms}`);
+  return anyMessageIdText(id);
+}
 
 /** Redrive of dead letters. */
 export function addDeadLetterRoutes(routes: Routes, context: RouteContext): void {
@@ -46,9 +53,10 @@ export function addDeadLetterRoutes(routes: Routes, context: RouteContext): void
     .add('POST', path, 'topic admin', starts, async (call) => {
       const {
         subscription,
-        messageIds,
+        messageIds: given,
         allowOtherTenants: mayLeaveTenant = false,
       } = call.json<Omit<RedriveRequest, 'mayLeaveTenant'> & { allowOtherTenants?: boolean }>() ?? {};
+      const messageIds = given?.map(normalizedId);
       if ((messageIds?.length ?? 0) > messageIdsMax) throw new Refused(400, `messageIds may name at most ${messageIdsMax} messages`);
       // Any producer can write the property that names a letter's topic.
       if (mayLeaveTenant) await requireSuperuser(context.broker.gate, call.identity ?? { role: undefined });

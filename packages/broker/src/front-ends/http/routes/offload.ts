@@ -1,4 +1,5 @@
 import type { TopicName } from '@daybook/proto';
+import { messageIdForms, parseAnyMessageId } from '@daybook/proto';
 import { inSlices, OneAtATime } from '@daybook/runtime/internal';
 import { passes } from '../../../cluster/auth/passes.js';
 import type { OffloadRequest, OffloadStatus } from '../../../storage/offload/offload-api.js';
@@ -28,7 +29,7 @@ type ShownStatus = Pick<OffloadStatus, 'status' | 'lastError' | 'bookieBytes' | 
 
 export function addOffloadRoutes(routes: Routes, context: RouteContext): void {
   const starts = does('Starts moving the closed ledgers before a message to tiered storage', {
-    body: { type: ['object', 'null'], description: 'MessageId' },
+    body: { type: ['object', 'string', 'null'], description: 'MessageId, as an object or as text' },
     querystring: { type: 'object', properties: { keepBytes } },
   });
   routes
@@ -63,8 +64,10 @@ function addScanRoute(routes: Routes, { broker, clock }: RouteContext): void {
 }
 
 function requestOf(call: Call): OffloadRequest {
-  const id = (call.json() ?? undefined) as { ledgerId?: unknown } | undefined;
-  if (id === undefined) throw new Refused(400, 'messageId is null');
+  const body = call.json() ?? undefined;
+  if (body === undefined) throw new Refused(400, 'messageId is null');
+  const id = (typeof body === 'string' ? parseAnyMessageId(body) : body) as { ledgerId?: unknown } | undefined;
+  if (id === undefined) throw new Refused(400, `the body must be ${messageIdForms}`);
   const before = ['number', 'bigint', 'string'].includes(typeof id.ledgerId) ? Number(id.ledgerId) : Number.NaN;
   return { before, keepBytes: call.query.keepBytes === undefined ? undefined : Number(call.query.keepBytes) };
 }

@@ -1,4 +1,4 @@
-import type { TopicName } from '@daybook/proto';
+import { comparePositions, type TopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { inSlices } from '@daybook/runtime/internal';
 import { LogScan } from '../../../admin/scan/log-scan.js';
@@ -9,7 +9,7 @@ import { Refused } from '../../shared/error-mapping.js';
 import { textOfDone } from '../../shared/forward.js';
 import { type Answer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
-import { MergedScan, parseCursors } from '../merged-scan.js';
+import { MergedScan, parseCursors, type ScanCursors } from '../merged-scan.js';
 import { withReadMemory } from '../request-memory.js';
 import { type JsonSchema, object, oneOf, type Routes, tells, text } from '../route.js';
 import { slicedJsonAnswer } from '../sliced-json.js';
@@ -95,7 +95,7 @@ async function scanTopic(context: RouteContext, call: Call): Promise<Answer> {
   if (partitions > scanLimits.partitions)
     throw new Refused(405, `A scan covers at most ${scanLimits.partitions} partitions: scan one, such as ${all[0]?.full}`);
   const topics = partitions === 0 ? [name] : all;
-  const cursors = parseCursors(cursor, topics.length);
+  const cursors = await placedCursors(context, call, topics, cursor);
   const merged = new MergedScan({ direction, count }, topics.length);
   await forEachOf(topics.entries(), partitionsAtOnceMax, async ([index, topic]) => {
     try {
@@ -105,11 +105,34 @@ async function scanTopic(context: RouteContext, call: Call): Promise<Answer> {
         await scanAtOwner(context, call, topic, { direction, count, format, filter, partitions, cursor: cursors[index] }),
       );
     } catch (error) {
-      // A partition exists only from its first use on.
-      if (partitions === 0 || (error as { code?: unknown }).code !== topicErrors.NOT_FOUND.code) throw error;
+      if (partitions === 0 || !isUnusedPartition(error)) throw error;
     }
   });
   return slicedAnswer(context, name, merged.page());
+}
+
+/** A partition exists only from its first use on. */
+function isUnusedPartition(error: unknown): boolean {
+  return (error as { code?: unknown }).code === topicErrors.NOT_FOUND.code;
+}
+
+/** A single message id positions the partition that stores the message. */
+async function placedCursors(context: RouteContext, call: Call, topics: readonly TopicName[], given: string | undefined): Promise<ScanCursors> {
+  let cursors = parseCursors(given, topics.length);
+  const [only] = cursors;
+  if (only === undefined || cursors.length > 1 || topics.length === 1) return cursors;
+  const cursor = { ...only, index: 0 };
+  const probe: ScanRequest = { direction: 'forward', count: 1, format: 'view', filter: {}, partitions: topics.length, cursor };
+  await forEachOf(topics.entries(), partitionsAtOnceMax, async ([index, topic]) => {
+    const result = await scanAtOwner(context, call, topic, probe).catch((error: unknown) =>
+      isUnusedPartition(error) ? undefined : Promise.reject(error),
+    );
+    const [first] = result?.matches ?? [];
+    if (first === undefined || comparePositions(first.cursor, only) !== 0) return;
+    const isRestId = given === `${only.ledgerId}:${only.entryId}:${topic.partition}`;
+    cursors = topics.map((_, at) => (at !== index ? undefined : isRestId ? cursor : only));
+  });
+  return cursors;
 }
 
 function checkFilter({ field, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY }: MessageFilter): void {

@@ -1,6 +1,6 @@
-import { entryId, ledgerId, type Position } from '@daybook/proto';
+import { entryId, ledgerId, messageIdForms, type Position, parseAnyMessageId } from '@daybook/proto';
 import { topicErrors } from '../../../common/contract/errors.js';
-import type { BacklogAnalysis, InitialPosition } from '../../../common/contract/topic.js';
+import type { BacklogAnalysis, InitialPosition, MessageIds } from '../../../common/contract/topic.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { type Answer, jsonAnswer, noContent, notSupported, Unreadable } from '../answer.js';
 import type { Call } from '../call.js';
@@ -13,9 +13,9 @@ const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 const one = `${topicPath}/subscription/:subscription`;
 
 const startSchema: JsonSchema = {
-  description: 'the position must be "latest", "earliest" or a message id {"ledgerId":...,"entryId":...}',
+  description: `the position must be "latest", "earliest", {"ledgerId":...,"entryId":...} or ${messageIdForms}`,
   anyOf: [
-    { enum: [null, 'latest', 'earliest'] },
+    { type: ['string', 'null'] },
     // Numbers are looked at later: they may have 64 bits.
     { type: 'object', properties: { ledgerId: {}, entryId: {}, partitionIndex: {}, batchIndex: {}, excluded: {}, properties: propertiesSchema } },
   ],
@@ -106,7 +106,7 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
 }
 
 function addSkipRoute(routes: Routes, context: RouteContext): void {
-  const summary = 'Skips the entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch';
+  const summary = 'Skips the message or entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch';
   routes.add('POST', `${one}/skip/:what`, 'consumer', does(summary, { querystring: { type: 'object', properties: { exact: flag } } }), (call) => {
     const what = skipped(call.parameter('what'));
     return onOneTopic(context, call, call.topic(), async (topic) => {
@@ -182,6 +182,8 @@ function createSubscription(call: Call, context: RouteContext): Promise<Answer> 
 function initialPosition(body: JsonValue | undefined): InitialPosition {
   if (body === undefined || body === null) return 'latest';
   if (body === 'latest' || body === 'earliest') return body;
+  const named = typeof body === 'string' ? messageNamed(body) : undefined;
+  if (named !== undefined) return { position: named, isInclusive: true };
   if (!isJsonObject(body)) throw new Unreadable(String(startSchema.description));
   if (body.ledgerId === undefined && body.entryId === undefined) return 'latest';
   const ledger = long(body.ledgerId, 'ledgerId');
@@ -207,12 +209,16 @@ function expire(call: Call, context: RouteContext, subscription: string | undefi
 }
 
 /** How many messages, or the id of one. */
-function skipped(text: string): Position | number {
-  const [, first = '', second] = /^(\d{1,15})(?::(\d{1,15}))?$/.exec(text) ?? [];
-  if (second !== undefined) return { ledgerId: ledgerId(Number(first)), entryId: entryId(Number(second)) };
-  if (Number(first) === 0)
-    throw new Refused(400, 'Specify the messages: skip/COUNT skips the oldest unacknowledged ones, skip/LEDGER:ENTRY one entry');
-  return Number(first);
+function skipped(text: string): MessageIds | number {
+  const what = /^\d{1,15}$/.test(text) ? Number(text) : messageNamed(text);
+  if (what === undefined || what === 0)
+    throw new Refused(400, `Specify the messages: skip/COUNT skips the oldest unacknowledged ones, and skip/ID takes ${messageIdForms}`);
+  return what;
+}
+
+function messageNamed(text: string): MessageIds | undefined {
+  const id = parseAnyMessageId(text);
+  return id && { ledgerId: id.ledgerId, entryId: id.entryId, ...(id.batchIndex >= 0 && { batchIndexes: [id.batchIndex] }) };
 }
 
 const safeMax = BigInt(Number.MAX_SAFE_INTEGER);
