@@ -122,6 +122,7 @@ const edges: readonly (readonly [library: RegExp, allowed: RegExp])[] = [
   [/^protobufjs/, /^packages\/proto\//],
   [/^prom-client$/, /^packages\/runtime\/src\/metrics\.ts$/],
   [/^pino$/, /^packages\/runtime\/src\/log[^/]*\.ts$/],
+  [/^yaml$/, /^packages\/cli\/src\/apply\/yaml-format\.ts$/],
   [/^commander$/, /^packages\/cli\//],
   [/^@(aws-sdk|smithy)\//, /\/objects\/s3-store\.ts$/],
   [/^jose$/, /^packages\/broker\/src\/cluster\/auth\//],

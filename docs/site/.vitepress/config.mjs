@@ -46,6 +46,7 @@ export const tasks = {
     ['Find and fix problems', 'docs/doctor.md'],
     ['Monitoring and alerts', 'docs/monitoring.md'],
     ['Console', 'docs/console.md'],
+    ['Declare topics in a file', 'docs/apply.md'],
     ['Upgrading', 'docs/upgrading.md'],
     ['Changelog', 'CHANGELOG.md'],
   ],

@@ -6,12 +6,21 @@ export { waitingReport } from './admin/diagnosis/cluster-findings.js';
 export { type ReconcileParts, reconcile } from './admin/reconcile/reconcile.js';
 export { describeReconciliation, type Reconciliation } from './admin/reconcile/reconciliation.js';
 export { type UserClaim, userOf } from './cluster/auth/user-claim.js';
-export { isSystemTopic } from './cluster/policies/names.js';
+export { checkQuotaBelowRetention, quotaTypes } from './cluster/policies/backlog-quota.js';
+export { deletionRules } from './cluster/policies/deletion-rules.js';
+export { actions } from './cluster/policies/grants.js';
+export { checkEntityName, checkNewEntityName, checkNewSubscriptionName, checkSubscriptionName, isSystemTopic } from './cluster/policies/names.js';
+export { checkAllowedClusters, checkReplicationClusters } from './cluster/policies/namespace-policies.js';
+export { schemaStrategy } from './cluster/policies/schema-strategy.js';
+export { globalKey, resolvedPolicies } from './cluster/policies/topic-policies.js';
 export { plainBytesMax } from './common/codecs/decompress.js';
 export { parseOffsetTime } from './common/codecs/iso-time.js';
 export type { CompletedBackup, RestorePlan, RestoreRequest } from './common/contract/backups.js';
 export type { Problem, ProblemReport } from './common/contract/diagnosis.js';
-export type { StoredSchema } from './common/contract/schemas.js';
+export { quotaNames } from './common/contract/quotas.js';
+export type { Schema, SchemaStrategy, StoredSchema } from './common/contract/schemas.js';
+export { activeSegmentsMax } from './common/contract/segment-layout.js';
+export { partitionsMax } from './common/contract/topic-groups.js';
 export { qualifiedUuid } from './common/payloads/chunks.js';
 export {
   batchedMetadata,
@@ -26,6 +35,7 @@ export {
   versionBytes,
   versionNumber,
 } from './common/payloads/message-line-format.js';
+export { checkSchema, identityDigest, objectionTo } from './common/schemas/compatibility.js';
 export { isInline } from './common/schemas/inline-pair.js';
 export { type PayloadCodec, payloadCodecOf } from './common/schemas/payload-codec.js';
 export { compactionWantedKey } from './features/compaction/compaction.js';
@@ -36,4 +46,4 @@ export type { ConnectionListener, PulsarConnection } from './features/replicatio
 export { encodeCompactedEntry } from './features/subscriptions/compacted-entry.js';
 export { replicatedMark } from './features/subscriptions/replication-role.js';
 export { stampOfTime } from './storage/entry-stamp.js';
-export { compactionCursor, deduplicationCursor } from './storage/managed-ledger-api.js';
+export { compactionCursor, deduplicationCursor, isBrokersCursor } from './storage/managed-ledger-api.js';

@@ -16,6 +16,7 @@ const commands = new Map<string, () => Promise<{ command(): Command }>>([
   ['produce', () => import('./produce.js')],
   ['consume', () => import('./consume.js')],
   ['admin', () => import('./admin/command.js')],
+  ['apply', () => import('./apply/command.js')],
   ['doctor', () => import('./doctor.js')],
   ['backup', async () => ({ command: (await import('./backup/commands.js')).backupCommand })],
   ['restore', async () => ({ command: (await import('./backup/commands.js')).restoreCommand })],
@@ -47,6 +48,7 @@ Start here:
   daybook consume my-topic -s my-subscription     receive and acknowledge
   daybook cluster --bookies 3 --brokers 2         a whole cluster of processes on this machine
   daybook admin topics stats my-topic             topic statistics
+  daybook apply -f topics.yaml                    create and update what a file declares
   daybook doctor                                  the cluster's problems, with their remedies
   daybook COMMAND --help                          options and examples of a command
 
@@ -78,8 +80,8 @@ const unreadMs = 500;
 
 /** `daybook ... | head`: nobody reads any more, which is no failure. Who lost the reader of its log goes on without. */
 function endWhenNobodyReads([, , command, subcommand]: readonly string[]): void {
-  // These must finish their input: stopping early would report success for payloads that were never stored.
-  const isWriter = command === 'produce' || (command === 'ledger' && subcommand === 'append');
+  // These must finish their input: stopping early would report success for what was never stored.
+  const isWriter = command === 'produce' || command === 'apply' || (command === 'ledger' && subcommand === 'append');
   process.stderr.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code !== 'EPIPE') throw error;
   });

@@ -14,7 +14,7 @@ const synonyms: readonly (readonly string[])[] = [
 ];
 
 /** Top-level commands that people look for under `admin`, which is loaded without them. */
-const elsewhere = ['doctor', 'backup', 'restore', 'export', 'import', 'produce', 'consume'];
+const elsewhere = ['apply', 'doctor', 'backup', 'restore', 'export', 'import', 'produce', 'consume'];
 
 /**
  * Makes a group refuse a word that names none of its commands, before any option is checked. Commander does so only for

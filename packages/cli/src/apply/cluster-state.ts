@@ -1,0 +1,62 @@
+import type { Schema } from '@daybook/broker/internal';
+import type { Shape } from './declaration.js';
+import type { Json, PolicyValues } from './policy-slots.js';
+
+/* What a cluster has now, as far as a plan needs it. */
+
+export type Lists = ReadonlyMap<string, readonly string[]>;
+
+export interface SubscriptionState {
+  readonly consumersCount: number;
+  readonly backlogCount: number;
+}
+
+export interface TopicState {
+  readonly shape: Shape;
+  readonly policies: PolicyValues;
+  /** They apply where the topic has no local policy. A file does not manage them. */
+  readonly globalPolicies: PolicyValues;
+  /** The names of the policies in which its partitions differ. */
+  readonly unevenPolicies: ReadonlySet<string>;
+  /** The durable ones that all partitions have. */
+  readonly subscriptions: ReadonlyMap<string, SubscriptionState>;
+  readonly clientsCount: number;
+  readonly storedBytes: number;
+  readonly hasDeadLetters: boolean;
+}
+
+export interface NamespaceState {
+  readonly clusters: readonly string[];
+  readonly allowedClusters: readonly string[];
+  readonly policies: PolicyValues;
+  readonly grants: Lists;
+  readonly subscriptionRoles: Lists;
+  readonly topicNames: readonly string[];
+  /** Each partition counts as one. */
+  readonly topicsCount: number;
+  /** Only the topics that the file declares, or that may be pruned. */
+  readonly topics: ReadonlyMap<string, TopicState>;
+  /** By the full name of a topic, which need not exist. */
+  readonly topicGrants: ReadonlyMap<string, Lists>;
+  /** By the local name of a topic, which need not exist. Oldest first. */
+  readonly schemas: ReadonlyMap<string, readonly Schema[]>;
+}
+
+export interface TenantState {
+  /** Undefined unless the caller is a superuser. */
+  readonly info: { readonly adminRoles: readonly string[]; readonly allowedClusters: readonly string[] } | undefined;
+  readonly quotas: ReadonlyMap<string, number>;
+  /** By quota. Empty if the tenant neither has nor gets quotas. */
+  readonly usage: ReadonlyMap<string, number>;
+  readonly namespaces: ReadonlyMap<string, NamespaceState>;
+}
+
+export interface ClusterState {
+  readonly clusterName: string;
+  readonly clusters: readonly string[];
+  readonly isSuperuser: boolean;
+  /** The brokers' defaults by stored field. Empty if the caller can read no namespace. */
+  readonly brokerPolicies: Json;
+  /** Those of the file's tenants that exist and that the caller administers. */
+  readonly tenants: ReadonlyMap<string, TenantState>;
+}

@@ -1,0 +1,163 @@
+import { isDeepStrictEqual } from 'node:util';
+import { checkNewEntityName } from '@daybook/broker/internal';
+import { type TopicName, topicNameOf } from '@daybook/proto';
+import type { ClusterState, NamespaceState, TenantState } from './cluster-state.js';
+import { type Declaration, type Declared, type DeclaredNamespace, type DeclaredTenant, entriesOf } from './declaration.js';
+import { Draft, type Plan, type PlanOptions, type Request, withChanges } from './draft.js';
+import { checkClusters, checkKnownClusters, type Owner, planPolicies } from './plan-policies.js';
+import { planTopic, planTopicDeletion, type Surroundings } from './plan-topic.js';
+
+/** What the namespaces of a tenant are planned against. */
+interface Tenant {
+  readonly name: string;
+  readonly state: TenantState | undefined;
+  readonly allowedClusters: readonly string[] | undefined;
+  readonly take: Surroundings['take'];
+}
+
+/** The steps from a cluster's state to a declaration, and every reason not to take them. Does no I/O. */
+export async function makePlan(declaration: Declaration, cluster: ClusterState, options: PlanOptions): Promise<Plan> {
+  const draft = new Draft(cluster, options);
+  for (const [name, declared] of declaration) {
+    if (cluster.isSuperuser || cluster.tenants.has(name)) await planTenant(draft, name, declared);
+    else draft.refuse(declared.line, `tenant ${name} needs a superuser or one of its admins, and only a superuser can create it`);
+  }
+  return draft.plan;
+}
+
+async function planTenant(draft: Draft, name: string, declared: Declared<DeclaredTenant>): Promise<void> {
+  const state = draft.cluster.tenants.get(name);
+  const { namespaces, quotas } = declared.value;
+  const allowedClusters = planTenantInfo(draft, name, declared, state);
+  let limits = state?.quotas ?? new Map<string, number>();
+  // One request replaces all quotas.
+  for (const change of draft.changes(quotas, limits)) {
+    const others = limits;
+    const subject = `quota ${change.key} of tenant ${name}`;
+    draft.needsSuperuser(change.line, subject);
+    draft.change('tenants', subject, change, (after) => [
+      'PUT',
+      `tenants/${name}/quotas`,
+      Object.fromEntries(withChanges(others, [{ ...change, after }])),
+    ]);
+    limits = withChanges(limits, [change]);
+  }
+  const counters = new Map<string, Counter>();
+  const take: Tenant['take'] = (quota, count, line) => {
+    const counter = counters.get(quota) ?? counterOf(draft, `the quota ${quota} of tenant ${name}`, state?.usage.get(quota) ?? 0, limits.get(quota));
+    counters.set(quota, counter);
+    counter(count, line);
+  };
+  const tenant: Tenant = { name, state, allowedClusters, take };
+  for (const [local, namespace] of entriesOf(namespaces)) await planNamespace(draft, tenant, local, namespace);
+  const pruned = draft.prunedIn({ name, line: declared.line }, 'namespaces', namespaces, [...(state?.namespaces.keys() ?? [])]);
+  for (const { key, line } of pruned) planNamespaceDeletion(draft, tenant, key, line);
+  for (const [local, { clusters }] of state?.namespaces ?? []) {
+    const isChanging = entriesOf(namespaces).get(local)?.value.clusters !== undefined || pruned.some(({ key }) => key === local);
+    const used = clusters.find((cluster) => state?.info?.allowedClusters.includes(cluster) && !allowedClusters?.includes(cluster));
+    if (used !== undefined && !isChanging)
+      draft.refuse(declared.value.allowedClusters?.line ?? declared.line, `namespace ${name}/${local} still uses the cluster ${used}`);
+  }
+}
+
+type Counter = (addedCount: number, line: number) => void;
+
+/** Refuses the first addition beyond a limit. Deletions run last, so they make no room. */
+function counterOf(draft: Draft, subject: string, usedCount: number, limit: unknown): Counter {
+  let [count, isRefused] = [usedCount, false];
+  return (addedCount, line) => {
+    count += addedCount;
+    if (isRefused || addedCount === 0 || !(Number(limit) > 0 && count > Number(limit))) return;
+    isRefused = true;
+    draft.refuse(line, `this exceeds ${subject}: ${count} of ${limit}`);
+  };
+}
+
+/** Returns the allowed clusters afterwards, if the caller can know them. */
+function planTenantInfo(
+  draft: Draft,
+  name: string,
+  { line, value }: Declared<DeclaredTenant>,
+  state: TenantState | undefined,
+): Tenant['allowedClusters'] {
+  const { adminRoles: roles, allowedClusters: clusters } = value;
+  const path = `tenants/${name}`;
+  if (roles !== undefined) draft.needsSuperuser(roles.line, `declaring the adminRoles of tenant ${name}`);
+  if (clusters !== undefined) draft.needsSuperuser(clusters.line, `declaring the allowedClusters of tenant ${name}`);
+  if (clusters !== undefined) checkKnownClusters(draft, clusters.line, clusters.value);
+  if (state === undefined) {
+    const info = { adminRoles: roles?.value ?? [], allowedClusters: clusters?.value ?? [draft.cluster.clusterName] };
+    draft.check(line, `tenant ${name}`, () => checkNewEntityName('Tenant', name));
+    draft.add('tenants', { line, sign: '+', text: `tenant ${name}: ${JSON.stringify(info)}`, request: ['PUT', path, info], undo: ['DELETE', path] });
+    return info.allowedClusters;
+  }
+  if (state.info === undefined) return undefined;
+  let { info } = state;
+  const change = (phase: 'tenants' | 'tenantClusters', key: keyof typeof info, at: number, after: readonly string[]): void => {
+    const others = info;
+    if (isDeepStrictEqual(info[key], after)) return;
+    draft.change(
+      phase,
+      `${key} of tenant ${name}`,
+      { key, line: at, before: info[key], after },
+      (list): Request => ['POST', path, { ...others, [key]: list }],
+    );
+    info = { ...info, [key]: after };
+  };
+  if (roles !== undefined) change('tenants', 'adminRoles', roles.line, roles.value);
+  if (clusters !== undefined) {
+    // Namespaces need a new cluster first, and must stop using an old one first.
+    change('tenants', 'allowedClusters', clusters.line, [...new Set([...info.allowedClusters, ...clusters.value])].sort());
+    change('tenantClusters', 'allowedClusters', clusters.line, clusters.value);
+  }
+  return info.allowedClusters;
+}
+
+async function planNamespace(draft: Draft, tenant: Tenant, local: string, { line, value: namespace }: Declared<DeclaredNamespace>): Promise<void> {
+  const state = tenant.state?.namespaces.get(local);
+  const name = `${tenant.name}/${local}`;
+  const path = `namespaces/${name}`;
+  const owner: Owner = { level: 'namespace', name, path, state };
+  if (state === undefined) {
+    draft.check(line, `namespace ${name}`, () => checkNewEntityName('Namespace', local));
+    tenant.take('maxNamespaces', 1, line);
+    draft.add('newNamespaces', { line, sign: '+', text: `namespace ${name}`, request: ['PUT', path], undo: ['DELETE', path] });
+  }
+  const allowed = { ofTenant: tenant.allowedClusters, ofNamespace: state?.allowedClusters ?? [] };
+  const before = state?.clusters ?? [draft.cluster.clusterName];
+  const clusters = { key: 'clusters', line: namespace.clusters?.line ?? line, before, after: namespace.clusters?.value ?? before };
+  if (state === undefined || namespace.clusters !== undefined) checkClusters(draft, owner, clusters, allowed);
+  const policies = planPolicies(draft, owner, namespace.policies);
+  if (!isDeepStrictEqual(before, clusters.after))
+    draft.change('namespaces', `clusters of ${name}`, clusters, (list) => ['POST', `${path}/replication`, list]);
+  // Restrictions precede the grants that they narrow.
+  for (const change of draft.changes(namespace.subscriptionRoles, state?.subscriptionRoles ?? new Map())) {
+    const route = `${path}/permissions/subscription/${encodeURIComponent(change.key)}`;
+    draft.change('namespaces', `roles of subscription ${change.key} in ${name}`, change, (roles = []) => ['POST', route, roles]);
+  }
+  draft.grants('namespaces', owner, draft.changes(namespace.grants, state?.grants ?? new Map()));
+
+  const topicsMax = policies.after.max_topics_per_namespace ?? draft.cluster.brokerPolicies.max_topics_per_namespace;
+  const countTopics = counterOf(draft, `maxTopicsPerNamespace of ${name}`, state?.topicsCount ?? 0, topicsMax);
+  const take: Tenant['take'] = (quota, count, at) => {
+    if (quota === 'maxTopics') countTopics(count, at);
+    tenant.take(quota, count, at);
+  };
+  const declared = entriesOf(namespace.topics);
+  const topicNamed = (topic: string): TopicName => topicNameOf('persistent', tenant.name, local, topic);
+  for (const [topic, one] of declared) await planTopic(draft, topicNamed(topic), one, { state, policies, clusters, allowed, take });
+  if (state === undefined) return;
+  // Clients create these for a declared topic, and they hold the messages that failed.
+  const holdsLetters = (topic: string): boolean =>
+    /-(DLQ|RETRY)$/.test(topic) && [...declared.keys()].some((original) => topic.startsWith(`${original}-`));
+  for (const { key, line: at } of draft.prunedIn({ name, line }, 'topics', namespace.topics, state.topicNames))
+    if (!holdsLetters(key) && state.topics.has(key)) planTopicDeletion(draft, topicNamed(key), at, { state, clusters: clusters.after });
+}
+
+function planNamespaceDeletion(draft: Draft, tenant: Tenant, local: string, line: number): void {
+  const state = tenant.state?.namespaces.get(local) as NamespaceState;
+  const name = `${tenant.name}/${local}`;
+  for (const topic of state.topicNames)
+    planTopicDeletion(draft, topicNameOf('persistent', tenant.name, local, topic), line, { state, clusters: state.clusters });
+  draft.add('deletions', { line, sign: '-', text: `namespace ${name}`, request: ['DELETE', `namespaces/${name}`] });
+}
