@@ -1,3 +1,4 @@
+import { createServer } from 'node:http';
 import { frontEndUnderTest, tokenOf, withTokens } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import t from 'tap';
@@ -240,4 +241,19 @@ t.test('a step that is refused halfway → undone if all can be, else the applie
   await t.rejects(reversible.run(), /f, line 10: "\+ topic race\/n\/late .*undone: 1.\nNothing was changed/s);
   t.equal(await admin.get('namespaces/race/n/maxProducersPerTopic'), 1);
   await t.rejects(permanent.run(), /Applied 2 of 3 steps:\n~ policy .*: 1 -> 2\n\+ topic race\/n\/first \(plain\)$/);
+});
+
+t.test('a listing that fails or is no list → an error, never an empty state', async (t) => {
+  await apply(inTenant('blind')({ topics: { t: { policies: retention(5) } } }));
+  let status = 0;
+  const proxy = createServer(async (request, response) => {
+    if (request.url === '/admin/v2/persistent/blind/n') return response.writeHead(status).end();
+    const found = await fetch(url + request.url, { headers: { authorization: `Bearer ${root}` } });
+    return response.writeHead(found.status, { 'content-type': 'application/json' }).end(await found.text());
+  });
+  await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
+  t.teardown(() => proxy.close());
+  const options = { url: `http://127.0.0.1:${proxy.address().port}`, prune: true };
+  for (status of [500, 404, 200])
+    await t.rejects(planOf({ tenants: { blind: { namespaces: {} } } }, options), status === 200 ? /not a list/ : new RegExp(`${status}`));
 });
