@@ -21,8 +21,8 @@ const sampledCrashTests = [
 
 async function kubernetesParts() {
   const { rows } = await import(pathToFileURL(`${root}/test/dist/kubernetes/rows.js`).href);
-  const numbers = [...rows.keys()];
-  const parts = {};
+  const numbers = [...rows.keys()].filter((number) => !rows.get(number).hasZones);
+  const parts = { 'kubernetes/zones': `test/kubernetes/run.sh --bundle ${[...rows.keys()].filter((number) => !numbers.includes(number)).join(' ')}` };
   while (numbers.length > 0) {
     const part = numbers.splice(0, rowsPerPart);
     // The Dockerfile's build stage takes minutes, so only the first part runs it.

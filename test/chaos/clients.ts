@@ -123,7 +123,12 @@ export class Acknowledger {
     const socket = new WebSocket(this.#urls[this.#tries++ % this.#urls.length] as string, { perMessageDeflate: false, handshakeTimeout: 5_000 });
     this.#socket = socket;
     socket.on('error', () => {});
-    socket.on('close', () => setTimeout(() => this.#connect(), 100));
+    // A consumer that only waits would never notice that its broker's machine has restarted.
+    const pings = setInterval(() => socket.readyState === WebSocket.OPEN && socket.ping(), 5_000).unref();
+    socket.on('close', () => {
+      clearInterval(pings);
+      setTimeout(() => this.#connect(), 100);
+    });
     socket.on('message', (data: Buffer) => {
       const frame = JSON.parse(data.toString('utf8')) as { messageId: string; payload: string };
       const number = Number(Buffer.from(frame.payload, 'base64').toString('utf8'));

@@ -13,6 +13,8 @@ export interface PodStatus {
   isReady: boolean;
   isTerminating: boolean;
   restarts: number;
+  node: string;
+  address: string;
 }
 
 /** Of the chart, as after `--set`. */
@@ -27,7 +29,13 @@ interface Items<T> {
 
 interface PodObject {
   metadata: { name: string; deletionTimestamp?: string };
-  status: { conditions?: { type: string; status: string }[]; containerStatuses?: { restartCount: number }[] };
+  spec: { nodeName?: string };
+  status: { podIP?: string; conditions?: { type: string; status: string }[]; containerStatuses?: { restartCount: number }[] };
+}
+
+interface NodeObject {
+  metadata: { name: string; labels: Record<string, string> };
+  status: { addresses: { type: string; address: string }[] };
 }
 
 interface WorkloadObject {
@@ -43,6 +51,8 @@ export class Cluster {
   /** Polling goes through `kubectl proxy`, which is much cheaper than a process per request. */
   readonly #socketPath = `${scratchFolder()}/api`;
   #url = '';
+  #nodePort = '';
+  #avoidedNode: string | undefined;
 
   private constructor(context: string, namespace: string) {
     this.#context = context;
@@ -63,10 +73,32 @@ export class Cluster {
     const selector = `app.kubernetes.io/name=daybook,app.kubernetes.io/instance=${release},app.kubernetes.io/component=broker`;
     await cluster.kubectl('create', 'service', 'nodeport', outside, '--tcp=8080:8080');
     await cluster.kubectl('set', 'selector', 'service', outside, selector);
-    const port = await cluster.kubectl('get', 'service', outside, '--output=jsonpath={.spec.ports[0].nodePort}');
-    const addresses = await cluster.kubectl('get', 'nodes', '--output=jsonpath={.items[0].status.addresses[?(@.type=="InternalIP")].address}');
-    cluster.#url = `http://${addresses.split(' ')[0]}:${port}`;
+    // As with broker.service.preferSameZone.
+    await cluster.kubectl('patch', 'service', outside, '--patch={"spec":{"trafficDistribution":"PreferClose"}}');
+    cluster.#nodePort = await cluster.kubectl('get', 'service', outside, '--output=jsonpath={.spec.ports[0].nodePort}');
+    await cluster.avoid(undefined);
     return cluster;
+  }
+
+  /** `url` reaches the brokers through that node. */
+  async nodes(): Promise<{ name: string; zone: string | undefined; url: string }[]> {
+    const { items } = JSON.parse(await this.kubectl('get', 'nodes', '--output=json')) as Items<NodeObject>;
+    return items.map(({ metadata: { name, labels }, status }) => ({
+      name,
+      zone: labels['topology.kubernetes.io/zone'],
+      url: `http://${status.addresses.find(({ type }) => type === 'InternalIP')?.address}:${this.#nodePort}`,
+    }));
+  }
+
+  /** From now on, `url` and `reachablePod` use other nodes. */
+  async avoid(node: string | undefined): Promise<void> {
+    this.#avoidedNode = node;
+    this.#url = (await this.nodes()).find(({ name }) => name !== node)?.url ?? '';
+  }
+
+  async reachablePod(role: Role): Promise<string> {
+    const pods = (await this.pods(role)).filter(({ node }) => node !== this.#avoidedNode);
+    return (pods.find(({ isTerminating }) => !isTerminating) ?? pods[0])?.name ?? '';
   }
 
   get url(): string {
@@ -101,8 +133,10 @@ export class Cluster {
 
   async pods(role: Role): Promise<PodStatus[]> {
     const { items } = JSON.parse(await this.#read('/api/v1', `pods?labelSelector=app.kubernetes.io/component=${role}`)) as Items<PodObject>;
-    return items.map(({ metadata, status }) => ({
+    return items.map(({ metadata, spec, status }) => ({
       name: metadata.name,
+      node: spec.nodeName ?? '',
+      address: status.podIP ?? '',
       isReady: status.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') === true,
       isTerminating: metadata.deletionTimestamp !== undefined,
       restarts: status.containerStatuses?.[0]?.restartCount ?? 0,

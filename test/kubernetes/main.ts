@@ -10,11 +10,20 @@ const { values, positionals } = parseArgs({
     suffix: { type: 'string', default: '' },
     megabytes: { type: 'string', default: '0' },
     'keep-logs': { type: 'boolean' },
+    'print-nodes': { type: 'boolean' },
   },
 });
-const wanted = positionals.length > 0 ? positionals.map(Number) : [...rows.keys()];
+const hasZones = (number: number | undefined): boolean => rows.get(number ?? 0)?.hasZones === true;
+// Only the local cluster's nodes can be killed and cut off.
+const isLocal = (values.context ?? 'local') === 'local';
+const wanted = positionals.length > 0 ? positionals.map(Number) : [...rows.keys()].filter((number) => isLocal || !hasZones(number));
 const unknown = wanted.filter((number) => !rows.has(number));
 if (unknown.length > 0) throw new Error(`there are no rows ${unknown}, but ${[...rows.keys()]}`);
+if (!isLocal && wanted.some(hasZones)) throw new Error(`the rows ${wanted.filter(hasZones)} need the local cluster`);
+if (values['print-nodes']) {
+  console.log(wanted.some(hasZones) ? '3' : '1');
+  process.exit(0);
+}
 
 const { context } = values;
 if (context === undefined) throw new Error('--context is required');
@@ -57,6 +66,8 @@ async function explain(): Promise<void> {
 process.once('SIGTERM', () => process.exit(1));
 for (const [index, number] of wanted.entries()) {
   const failedBefore = counts.failed;
+  // The number of ZooKeeper servers cannot change within a release.
+  if (index > 0 && hasZones(number) !== hasZones(wanted[index - 1])) await world.clear();
   await play(number);
   if (counts.failed === failedBefore) continue;
   if (values['keep-logs'] || index === wanted.length - 1) break;

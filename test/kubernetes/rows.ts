@@ -1,4 +1,5 @@
 import type { Values } from './cluster.js';
+import { followBacklog, growVolumes } from './rows/autoscaling.js';
 import { evictions, foreignMetadata, forgottenMetadata, loseVolume, lostNode, unansweredQuestion } from './rows/failures.js';
 import {
   appliedTwice,
@@ -38,7 +39,9 @@ import {
   upgrade,
   upgradeAndRollBack,
 } from './rows/upgrading.js';
+import { drainNode, loseZone } from './rows/zones.js';
 import type { World } from './world.js';
+import { zonedValues } from './zones.js';
 
 /** Resolves to what was seen; rejects when something does not hold. */
 export type Row = (world: World) => Promise<string>;
@@ -48,6 +51,8 @@ interface Scenario {
   /** How many bookies it begins with; none: with an empty cluster. */
   bookies?: number;
   values?: Values;
+  /** It needs the three nodes of the local cluster. */
+  hasZones?: boolean;
   play: Row;
 }
 
@@ -101,4 +106,9 @@ export const rows: ReadonlyMap<number, Scenario> = new Map<number, Scenario>([
   [36, { title: 'ZooKeeper restart behind a DNS cache', bookies: 3, play: restartZooKeeper }],
   [37, { title: 'rolling restart of three ZooKeeper servers behind a DNS cache', play: restartEnsemble }],
   [38, { title: 'upgrade from 0.3.0, and roll back', play: upgradeAndRollBack }],
+  [39, { title: 'grow the volumes', play: growVolumes }],
+  [41, { title: 'drain a node', hasZones: true, bookies: 3, values: zonedValues, play: drainNode }],
+  [42, { title: 'kill a node', hasZones: true, bookies: 6, values: zonedValues, play: loseZone('kill') }],
+  [43, { title: 'cut off a zone', hasZones: true, bookies: 6, values: zonedValues, play: loseZone('cut') }],
+  [44, { title: 'autoscale from 3 to 6 and back, through a zone failure', hasZones: true, play: followBacklog }],
 ]);

@@ -56,7 +56,7 @@ export class World {
     this.#megabytes = 0;
     // A bookie that was away has little, and could leave before anybody sees it.
     for (;;) {
-      const records = await this.#records();
+      const records = await this.records();
       const counts = Array.from({ length: bookies }, (_, ordinal) => records.filter((record) => record.bookies.includes(bookie(ordinal))).length);
       if (Math.min(...counts) >= 6) break;
       await this.load.store({ ledgers: 8, megabytes: 8 });
@@ -161,9 +161,15 @@ export class World {
   }
 
   async members(): Promise<Map<string, Member>> {
+    return new Map((await this.rest<Member[]>('bookies/members')).map((member) => [member.bookieId, member]));
+  }
+
+  async rest<T>(path: string, method = 'GET'): Promise<T> {
     const headers = { authorization: `Bearer ${await this.token()}` };
-    const response = await fetch(`${this.cluster.url}/admin/v2/bookies/members`, { headers, signal: AbortSignal.timeout(10_000) });
-    return new Map(((await response.json()) as Member[]).map((member) => [member.bookieId, member]));
+    const response = await fetch(`${this.cluster.url}/admin/v2/${path}`, { method, headers, signal: AbortSignal.timeout(10_000) });
+    const body = await response.text();
+    if (!response.ok) throw new Error(`${path} returned ${response.status}: ${body}`);
+    return JSON.parse(body || 'null') as T;
   }
 
   /** Of the admin that the chart has made. */
@@ -188,15 +194,15 @@ export class World {
 
   /** Ledgers that name a bookie, by a listing of all records: it does not depend on what the auditor believes. */
   async ledgersOf(bookieId: string): Promise<number[]> {
-    return (await this.#records()).filter(({ bookies }) => bookies.includes(bookieId)).map(({ ledgerId }) => ledgerId);
+    return (await this.records()).filter(({ bookies }) => bookies.includes(bookieId)).map(({ ledgerId }) => ledgerId);
   }
 
   /** Without the ledgers of cursors, which are replaced now and then. */
   async dataLedgersOf(bookieId: string): Promise<number[]> {
-    return (await this.#records()).filter(({ bookies, isCursor }) => bookies.includes(bookieId) && !isCursor).map(({ ledgerId }) => ledgerId);
+    return (await this.records()).filter(({ bookies, isCursor }) => bookies.includes(bookieId) && !isCursor).map(({ ledgerId }) => ledgerId);
   }
 
-  async #records(): Promise<{ ledgerId: number; bookies: string[]; isCursor: boolean }[]> {
+  async records(): Promise<{ ledgerId: number; ensembles: string[][]; bookies: string[]; isCursor: boolean }[]> {
     const printed = await this.daybook('shell', 'listledgers', '--meta', '--json');
     return lines(printed).map((line) => {
       const { ledgerId, segments, customMetadata } = JSON.parse(line) as {
@@ -204,7 +210,8 @@ export class World {
         segments: { ensemble: string[] }[];
         customMetadata: object;
       };
-      return { ledgerId, bookies: segments.flatMap(({ ensemble }) => ensemble), isCursor: 'pulsar/cursor' in customMetadata };
+      const ensembles = segments.map(({ ensemble }) => ensemble);
+      return { ledgerId, ensembles, bookies: ensembles.flat(), isCursor: 'pulsar/cursor' in customMetadata };
     });
   }
 
@@ -236,7 +243,6 @@ export class World {
 
   /** A command in the pod of a broker. */
   async daybook(...words: string[]): Promise<string> {
-    const [broker] = await this.cluster.pods('broker');
-    return await this.cluster.exec(broker?.name ?? '', [...daybook, ...words]);
+    return await this.cluster.exec(await this.cluster.reachablePod('broker'), [...daybook, ...words]);
   }
 }

@@ -1,0 +1,112 @@
+import { deepEqual, equal, match, ok } from 'node:assert/strict';
+import { pause } from '../../chaos/processes.js';
+import { seconds, type World } from '../world.js';
+import { Application, doctor, ownerNode, untilSpread, without, zooKeeperLeaderNode } from '../zones.js';
+
+const pauseMsMax = 20_000;
+const pauseText = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
+
+/** Bookies and brokers know their zones without a permission on nodes, and a drained node costs no message. */
+export async function drainNode(world: World): Promise<string> {
+  const { cluster } = world;
+  const zones = new Map((await cluster.nodes()).map(({ name, zone }) => [name, zone]));
+  const { bookies } = await world.rest<{ bookies: { bookieId: string; zone?: string }[] }>('bookies/storage');
+  for (const { name, node } of await cluster.pods('bookie')) equal(bookies.find(({ bookieId }) => bookieId === name)?.zone, zones.get(node), name);
+  equal(await cluster.kubectl('get', 'clusterrolebindings', '--selector=app.kubernetes.io/name=daybook', '--output=name'), '');
+  const localShare = await readsLocally(world);
+
+  const application = await Application.connect(world, 'drain');
+  try {
+    application.publish();
+    const node = await ownerNode(world, 'drain');
+    const beganMs = performance.now();
+    try {
+      await cluster.kubectl('drain', node, '--delete-emptydir-data', '--timeout=240s');
+      await pause(10_000);
+    } finally {
+      await cluster.kubectl('uncordon', node);
+    }
+    await world.serving(3);
+    const pauseMs = application.longestPauseMs(beganMs);
+    await application.verify();
+    await world.whole();
+    await untilSpread(world);
+    ok(pauseMs < pauseMsMax, `publishing paused for ${pauseText(pauseMs)}`);
+    return `${localShare} of a backlog came from the broker's zone; the drain paused publishing for ${pauseText(pauseMs)}`;
+  } finally {
+    await application.close();
+  }
+}
+
+async function readsLocally(world: World): Promise<string> {
+  const application = await Application.connect(world, 'local');
+  try {
+    application.publish({ count: 10, payloadBytes: 100_000 });
+    await world.until('20 MB are stored', 60_000, async () => application.published.length >= 200);
+    await application.stop();
+    // This empties the broker's cache.
+    await application.client.admin.call('PUT', '/admin/v2/persistent/public/default/local/unload');
+    const node = await ownerNode(world, 'local');
+    const pods = await world.cluster.pods('bookie');
+    const readBytes = () => Promise.all(pods.map(({ name }) => world.metric(name, 8000, 'daybook_bookie_read_bytes_total')));
+    const before = await readBytes();
+    await application.verify();
+    const read = (await readBytes()).map((bytes, index) => bytes - (before[index] ?? 0));
+    const share = (read[pods.findIndex((pod) => pod.node === node)] ?? 0) / read.reduce((sum, bytes) => sum + bytes);
+    ok(share > 0.8, `the owner is on ${node}, and the bookies on ${pods.map((pod) => pod.node)} read ${read} bytes`);
+    return `${Math.round(100 * share)}%`;
+  } finally {
+    await application.close();
+  }
+}
+
+/** The worst case: the zone has ZooKeeper's leader, the topic's owner, the client's connection and two of six bookies. */
+export function loseZone(how: 'kill' | 'cut'): (world: World) => Promise<string> {
+  return async (world) => {
+    await untilSpread(world);
+    const node = await zooKeeperLeaderNode(world);
+    const application = await Application.connect(world, await topicOn(world, node), node);
+    try {
+      application.publish();
+      await world.until('publishing has begun', 30_000, async () => application.published.length > 20);
+      const pauseMs = await without(world, { node, how }, async () => {
+        const beganMs = performance.now();
+        await world.until('the two other zones hold three replicas of every ledger', 240_000, async () => {
+          const lost = (await world.cluster.pods('bookie')).filter((pod) => pod.node === node).map(({ name }) => name);
+          const isPublishing = (application.published.at(-1)?.atMs ?? 0) > beganMs + 1_000;
+          return isPublishing && (await world.records()).every(({ bookies }) => !bookies.some((name) => lost.includes(name)));
+        });
+        return application.longestPauseMs(beganMs);
+      });
+      const backMs = performance.now();
+      const summary = await world.until('doctor reports the ledgers that share a zone', 180_000, async () => {
+        return (await doctor(world)).problems.find(({ kind }) => kind === 'shared-zone')?.summary;
+      });
+      match(summary, /share a zone/);
+      await world.recovered(6);
+      await untilSpread(world);
+      const spreadAfter = seconds(backMs);
+      await world.until('doctor finds no shared zone', 120_000, async () =>
+        (await doctor(world)).problems.every(({ kind }) => kind !== 'shared-zone'),
+      );
+      await application.verify();
+      deepEqual(await world.load.losses(), []);
+      ok(pauseMs < pauseMsMax, `publishing paused for ${pauseText(pauseMs)}`);
+      return `publishing paused for ${pauseText(pauseMs)}; "${summary}"; spread again ${spreadAfter} after the zone's return`;
+    } finally {
+      await application.close();
+    }
+  };
+}
+
+/** A new topic that the broker on this node serves. */
+async function topicOn(world: World, node: string): Promise<string> {
+  for (let attempt = 0; attempt < 40; attempt++) {
+    const topic = `zone-${Math.round(performance.now())}`;
+    await world.rest(`persistent/public/default/${topic}`, 'PUT');
+    if ((await ownerNode(world, topic)) === node) return topic;
+    await world.rest(`persistent/public/default/${topic}`, 'DELETE');
+    if (attempt % 10 === 9) await world.rest('namespaces/public/default/unload', 'PUT');
+  }
+  throw new Error(`the broker on ${node} got none of 40 topics`);
+}

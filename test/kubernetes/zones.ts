@@ -1,0 +1,132 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { Client } from '@daybook/client';
+import type { Published } from '../chaos/clients.js';
+import { findLosses } from '../chaos/losses.js';
+import { pause } from '../chaos/processes.js';
+import type { Values } from './cluster.js';
+import type { World } from './world.js';
+
+/** One broker and one ZooKeeper server in each zone, and requests that three nodes on two cores can meet. */
+export const zonedValues: Values = {
+  'zookeeper.replicas': 3,
+  'broker.replicas': 3,
+  'autorecovery.replicas': 2,
+  'broker.service.preferSameZone': 'true',
+  'spread.zones': 'DoNotSchedule',
+};
+
+export interface Report {
+  problems: { kind: string; summary: string }[];
+  scaling?: { replicas: number; daysUntilFull?: number; reason: string; decisions: { from: number; to: number; reason: string }[] };
+}
+
+/** An application on Daybook's client, which reconnects and resends. It knows the address of every node. */
+export class Application {
+  readonly client: Client;
+  readonly published: Published[] = [];
+  readonly errors: string[] = [];
+  readonly #world: World;
+  readonly #topic: string;
+  #sending: Promise<void> | undefined;
+  #isStopped = false;
+
+  private constructor(world: World, topic: string, client: Client) {
+    this.#world = world;
+    this.#topic = topic;
+    this.client = client;
+  }
+
+  /** Creates a topic with the subscription `keeper`. The client connects to `firstNode` first. */
+  static async connect(world: World, topic: string, firstNode?: string): Promise<Application> {
+    const nodes = (await world.cluster.nodes()).toSorted((a, b) => Number(b.name === firstNode) - Number(a.name === firstNode));
+    const client = new Client({ url: nodes.map(({ url }) => url), token: await world.token(), timeoutMs: 120_000 });
+    await client.admin.put(`persistent/public/default/${topic}/subscription/keeper`, 'earliest').catch((error: { status?: number }) => {
+      if (error.status !== 409) throw error;
+    });
+    return new Application(world, topic, client);
+  }
+
+  /** Sends `count` numbered messages at a time, every 100 ms at most. */
+  publish({ count = 1, payloadBytes = 0 } = {}): void {
+    const producer = this.client.producer(this.#topic);
+    const send = async (number: number): Promise<void> => {
+      const messageId = await producer.send(String(number).padEnd(payloadBytes));
+      this.published.push({ number, messageId, atMs: performance.now() });
+    };
+    this.#sending = (async () => {
+      for (let next = 0; !this.#isStopped; ) {
+        const sends = Array.from({ length: count }, () => send(next++).catch((error) => this.errors.push(String(error))));
+        await Promise.all([...sends, pause(100)]);
+      }
+    })();
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#sending;
+  }
+
+  /** The longest time without a receipt, including the present one. */
+  longestPauseMs(sinceMs: number): number {
+    const times = [sinceMs, ...this.published.map(({ atMs }) => atMs).filter((atMs) => atMs > sinceMs), performance.now()];
+    return times.reduce((longest, atMs, index) => Math.max(longest, atMs - (times[index - 1] ?? atMs)), 0);
+  }
+
+  /** Stops, and reads every acknowledged message again. */
+  async verify(): Promise<void> {
+    await this.stop();
+    const { cluster } = this.#world;
+    const url = `${cluster.url.replace(/^http/, 'ws')}/ws/v2/reader/persistent/public/default/${this.#topic}?messageId=earliest&token=${await this.#world.token()}`;
+    const problems = [...this.errors, ...(await this.#world.until('the topic can be read', 120_000, () => findLosses(this.published, url)))];
+    if (problems.length > 0) throw new Error(`${this.#topic}: ${problems.slice(0, 5).join('; ')}`);
+  }
+
+  async close(): Promise<void> {
+    this.#isStopped = true;
+    await this.client.close({ timeoutMs: 1_000 }).catch(() => undefined);
+  }
+}
+
+export function doctor(world: World): Promise<Report> {
+  return world.rest('broker-stats/cluster/problems');
+}
+
+/** The node of the broker that serves a topic. */
+export async function ownerNode(world: World, topic: string): Promise<string> {
+  const { ownerBroker } = await world.rest<{ ownerBroker: string }>(`persistent/public/default/${topic}/stats`);
+  const pod = (await world.cluster.pods('broker')).find(({ address }) => ownerBroker.startsWith(`${address}:`));
+  if (pod === undefined) throw new Error(`no pod has the address of ${ownerBroker}`);
+  return pod.node;
+}
+
+export async function zooKeeperLeaderNode({ cluster }: World): Promise<string> {
+  for (const { name, node } of await cluster.pods('zookeeper')) {
+    if (/Mode: leader/.test(await cluster.exec(name, ['bash', '-c', 'exec 3<>/dev/tcp/127.0.0.1/2181; printf srvr >&3; cat <&3']))) return node;
+  }
+  throw new Error('ZooKeeper has no leader');
+}
+
+/** Runs `during` while a node is dead or cut off, and the tests call the brokers through another one. */
+export async function without<T>(world: World, { node, how }: { node: string; how: 'kill' | 'cut' }, during: () => Promise<T>): Promise<T> {
+  const control = (command: string) =>
+    promisify(execFile)('test/kubernetes/local/cluster.sh', [command, node.replace('node', '')], { timeout: 300_000 });
+  await world.cluster.avoid(node);
+  await control(how);
+  try {
+    return await during();
+  } finally {
+    await control(how === 'kill' ? 'start' : 'connect');
+  }
+}
+
+/** Waits until every ledger has a replica in each of the three zones, by the nodes of the pods and not by what Daybook believes. */
+export async function untilSpread(world: World): Promise<void> {
+  await world.until('every ledger spans three zones', 240_000, async () => {
+    const nodes = new Map((await world.cluster.pods('bookie')).map(({ name, node }) => [name, node]));
+    const ensembles = (await world.records()).flatMap((record) => record.ensembles);
+    const shared = ensembles.find((ensemble) => new Set(ensemble.map((name) => nodes.get(name))).size < ensemble.length);
+    if (shared !== undefined) throw new Error(`the ensemble ${shared} shares a zone`);
+    return true;
+  });
+}
