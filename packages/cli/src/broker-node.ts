@@ -4,11 +4,13 @@ import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
 import { locationOfZone } from '@daybook/metadata/internal';
 import { Lifecycle } from '@daybook/runtime';
 import { usableMemoryBytes } from '@daybook/runtime/real';
+import { withKeysRead } from './broker-keys.js';
 import { brokerCertificates, checkBrokerTls, tlsOptions } from './broker-tls.js';
 import { connectLedgers } from './connect-ledgers.js';
 import { chosenPort } from './free-port.js';
 import type { NodeParts } from './node-parts.js';
 import { version } from './package-files.js';
+import { reloadTokenKeys } from './reload-token-keys.js';
 
 export interface BrokerNodeOptions {
   parts: NodeParts;
@@ -39,7 +41,8 @@ export interface BrokerNode {
 
 /** A broker with its ledger client and front end, from metadata and a way to reach bookies; part of standalone and of `daybook broker`. */
 export async function startBrokerNode(options: BrokerNodeOptions): Promise<BrokerNode> {
-  const { parts, config, store, registry } = options;
+  const { parts, store, registry } = options;
+  const config = withKeysRead(options.config);
   const { clock, random, logger, metrics } = parts;
   const lifecycle = new Lifecycle();
   try {
@@ -65,6 +68,7 @@ export async function startBrokerNode(options: BrokerNodeOptions): Promise<Broke
       brokerTls,
     });
     await lifecycle.start({ name: 'broker', close: () => broker.close() });
+    lifecycle.onClose('token keys', reloadTokenKeys({ config: options.config, started: config, gate: broker.gate, clock, logger }));
     const frontEnd = await startFrontEnd({
       broker,
       clock,

@@ -9,7 +9,6 @@ import { startBrokerNode } from './broker-node.js';
 import { awaitCurrentMetadata, type Service, serveAcrossRollbacks } from './current-metadata.js';
 import { fittingMessageSize, openBrokerMetadata } from './external-bookkeeper.js';
 import { advertised, chosenPort, reachable } from './free-port.js';
-import { withKeysRead } from './key-files.js';
 import { announceReady, askToEnd, beginServing, closeWhenSilent, untilAskedToEnd } from './life.js';
 import { type NodeParts, nodeParts, withNewMetrics } from './node-parts.js';
 import { podZone } from './pod-zone.js';
@@ -58,7 +57,7 @@ async function start(config: DeepReadonly<z.output<typeof brokerProcessConfigSch
   const maxMessageSize = fittingMessageSize(config, registry, logger);
   const node = await startBrokerNode({
     parts,
-    config: withKeysRead(brokerConfigSchema.parse(settingsOf(brokerConfigSchema, { ...config, maxMessageSize }))),
+    config: brokerConfigSchema.parse(settingsOf(brokerConfigSchema, { ...config, maxMessageSize })),
     store,
     registry,
     connect: (bookie) => connectGrpcBookie(bookie, parts),

@@ -1,32 +1,11 @@
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import type { BrokerConfig } from '@daybook/broker';
-import { decodeText, parseToken, readInputFile, readPemFile, tryDecodeText } from '@daybook/runtime/text';
+import { decodeText, parseToken, readInputFile, tryDecodeText } from '@daybook/runtime/text';
 import { cliErrors } from './errors.js';
 
 /** The largest of these files is the password file. */
 const keyFileBytesMax = 16 * 1024 * 1024;
-
-/** The same settings with keys and tokens themselves in place of the files that have them. */
-export function withKeysRead(config: BrokerConfig): BrokerConfig {
-  const read = (setting: string | undefined, readFile: (file: string) => Buffer) => {
-    const file = setting === undefined ? undefined : fileNamed(setting);
-    // A path is valid base64, and must not become a guessable key because its file is missing.
-    if (file === undefined && /^\/(etc|run|var|opt|mnt|home|tmp|pulsar)\//.test(setting ?? ''))
-      throw cliErrors.BAD_KEY_FILE(String(setting), 'no such file');
-    return file === undefined ? setting : `data:;base64,${readFile(file).toString('base64')}`;
-  };
-  const adminToken = readSecret(config.adminToken, 24);
-  return {
-    ...config,
-    adminToken,
-    metricsToken: readSecret(config.metricsToken, 24),
-    basicAuthConf: read(config.basicAuthConf, readKeyFile),
-    tokenSecretKey: read(config.tokenSecretKey, readKeyFile),
-    tokenPublicKey: read(config.tokenPublicKey, readPublicKey),
-  };
-}
 
 export function readKeyFile(file: string): Buffer {
   try {
@@ -34,12 +13,6 @@ export function readKeyFile(file: string): Buffer {
   } catch (error) {
     throw cliErrors.BAD_KEY_FILE(file, ((error as Error).cause as Error).message, { cause: error });
   }
-}
-
-function readPublicKey(file: string): Buffer {
-  const bytes = readKeyFile(file);
-  if (bytes.length === 0) throw cliErrors.BAD_KEY_FILE(file, 'the file is empty');
-  return (tryDecodeText(bytes) ?? bytes).includes('-----BEGIN') ? readPemFile(file) : bytes;
 }
 
 /** A token as an option gives it: itself, or `file:PATH`. */

@@ -4,7 +4,6 @@ import { Lifecycle } from '@daybook/runtime';
 import { startBrokerNode } from './broker-node.js';
 import { awaitCurrentMetadata } from './current-metadata.js';
 import { chosenPort, reachable } from './free-port.js';
-import { withKeysRead } from './key-files.js';
 import { announceReady, askToEnd, beginServing, untilAskedToEnd } from './life.js';
 import { nodeParts } from './node-parts.js';
 import { loadSettings, type SettingOptions, settingsOf } from './settings.js';
@@ -42,7 +41,7 @@ export async function runStandalone(request: StandaloneRequest): Promise<void> {
     await awaitCurrentMetadata(storage.store, { parts, room, reconciles: { connect: storage.connect } });
     const node = await startBrokerNode({
       parts,
-      config: withKeysRead(brokerConfigSchema.parse(settingsOf(brokerConfigSchema, config))),
+      config: brokerConfigSchema.parse(settingsOf(brokerConfigSchema, config)),
       ...storage,
       hasOneBookie: true,
       shutDown: askToEnd,

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
-import { basename, join, relative, resolve } from 'node:path';
+import { join, relative, resolve } from 'node:path';
 import type { UserClaim } from '@daybook/broker/internal';
 import { factsOfToken, makeToken } from '@daybook/broker/tokens';
 import { issueUserToken, type UserTokenOptions } from '@daybook/client/tokens';
@@ -129,7 +129,7 @@ async function init({ folder, role }: { folder: string; role: string }): Promise
     const made = await newToken(role, readKeyFile(key), undefined);
     keep(token, () => made);
   }
-  const values = { authenticationEnabled: true, superUserRoles: [role], tokenSecretKey: `file:${basename(key)}` };
+  const values = { authenticationEnabled: true, superUserRoles: [role], tokenSecretKey: 'file:secret*.key' };
   keep(settings, () => `${JSON.stringify(values, undefined, 2)}\n`);
   const shown = relative('', settings);
   printLine(`${isNew ? 'Made' : 'Kept'} ${relative('', key)}, ${relative('', token)} and ${shown}. Start brokers with the settings, and authenticate with the token:

@@ -7,7 +7,7 @@ import type { BrokerConfig } from '../../common/config/config.js';
 import { type Audit, refusalOfRole } from '../../common/contract/audit.js';
 import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.js';
 import type { Directory } from '../../common/contract/broker.js';
-import type { Credentials, Gate, Identity, Rule, Target } from '../../common/contract/gate.js';
+import type { Credentials, Gate, Identity, Rule, Target, TokenKeySettings } from '../../common/contract/gate.js';
 import { rolesOf, rules } from '../../common/contract/gate.js';
 import { patternText, permissionOf, type User } from '../../common/contract/users.js';
 import { allOf } from '../../common/contract/watches.js';
@@ -21,7 +21,7 @@ import { PermissionWatches } from './permission-watches.js';
 import { RevokedTokens } from './revoked-tokens.js';
 import { type Facts, isAllowed, isAllowedToUser } from './rules.js';
 import { issuerKeyIn, TenantIssuers } from './tenant-issuers.js';
-import { needsTokenKey, tokenKeys } from './token-keys.js';
+import { needsTokenKey, type TokenKey, tokenKeys } from './token-keys.js';
 import { readToken, type TokenOptions } from './tokens.js';
 import { type SlotKind, UserSlots } from './user-slots.js';
 
@@ -54,7 +54,6 @@ export class BrokerGate implements Gate {
   readonly #parts: GateParts;
   readonly #tenantIssuers: TenantIssuers;
   readonly #slots = new UserSlots();
-  readonly #tokens: TokenOptions | undefined;
   readonly #brokerTokens: BrokerTokens;
   readonly #issuers: OpenIdIssuers;
   readonly #passwords: Passwords | undefined;
@@ -63,6 +62,7 @@ export class BrokerGate implements Gate {
   readonly #failuresCounter: Counter | undefined;
   /** Whose connections are open for as long as their tokens are good. */
   readonly #guests = new Set<Guest>();
+  #tokens: (TokenOptions & { readonly keys: readonly TokenKey[] }) | undefined;
 
   constructor(parts: GateParts) {
     const { config, clock } = parts;
@@ -79,7 +79,7 @@ export class BrokerGate implements Gate {
     this.#failuresCounter = parts.metrics
       ?.counter({ name: 'daybook_authentication_failures_total', help: 'Requests refused for an invalid token, or after too many failed attempts.' })
       .with({});
-    this.revokedTokens = new RevokedTokens(parts, () => this.#sendRevokedAway());
+    this.revokedTokens = new RevokedTokens(parts, () => this.#dismissWithdrawn());
     if (!config.authenticationEnabled) return;
     if (config.adminToken !== undefined && config.superUserRoles.length === 0) throw authConfigErrors.NO_SUPERUSER();
     this.#passwords = config.basicAuthConf === undefined ? undefined : new Passwords(config.basicAuthConf);
@@ -101,6 +101,12 @@ export class BrokerGate implements Gate {
 
   close(): void {
     this.revokedTokens.close();
+  }
+
+  replaceTokenKeys(settings: TokenKeySettings): void {
+    if (this.#tokens === undefined) return;
+    this.#tokens = { ...this.#tokens, keys: tokenKeys(settings, { isNeeded: needsTokenKey(this.#parts.config) }) };
+    this.#dismissWithdrawn();
   }
 
   async identify({ token, certificate, address = 'unknown', brokerToken }: Credentials): Promise<Identity> {
@@ -204,7 +210,7 @@ export class BrokerGate implements Gate {
     const guest: Guest = { identity, leave };
     if (identity.tokenId !== undefined) this.#guests.add(guest);
     // It may have happened between the handshake's first and last step.
-    if (this.#isRevoked(identity)) leave(revoked);
+    this.#dismissIfWithdrawn(guest);
     return { stop };
   }
 
@@ -251,8 +257,13 @@ export class BrokerGate implements Gate {
     return tokenId !== undefined && this.revokedTokens.has(tokenId, expiresAtMs / 1000 - this.#parts.config.tokenAllowedClockSkewSeconds);
   }
 
-  #sendRevokedAway(): void {
-    for (const guest of [...this.#guests]) if (this.#isRevoked(guest.identity)) guest.leave(revoked);
+  #dismissWithdrawn(): void {
+    for (const guest of [...this.#guests]) this.#dismissIfWithdrawn(guest);
+  }
+
+  #dismissIfWithdrawn({ identity, leave }: Guest): void {
+    if (this.#isRevoked(identity)) leave(revoked);
+    else if (identity.keyId !== undefined && !this.#tokens?.keys.some(({ id }) => id === identity.keyId)) leave("the token's key has been removed");
   }
 }
 

@@ -25,14 +25,15 @@ export interface TokenOptions {
 
 /** What a token says that somebody signed with one of the keys. `AUTH_REFUSED`. */
 export async function readToken(token: string, options: TokenOptions): Promise<Identity> {
-  const payload = await readClaims(token, options);
+  const { payload, keyId } = await readSigned(token, options);
   const { roleClaim, audienceClaim, audiences, clockSkewMs } = options;
   if (audiences !== undefined && ![payload[audienceClaim]].flat().some((named) => audiences.includes(String(named)))) {
     throw authErrors.REFUSED(`the token is for another audience: its claim "${audienceClaim}" must include this broker's audience`);
   }
   const [role, ...others] = [payload[roleClaim]].flat();
   if (!isRole(role)) throw authErrors.REFUSED(`the token names no role in its claim "${roleClaim}"`);
-  const identity = { role, expiresAtMs: payload.exp === undefined ? undefined : payload.exp * 1000 + clockSkewMs, tokenId: idIn(payload, token) };
+  const expiresAtMs = payload.exp === undefined ? undefined : payload.exp * 1000 + clockSkewMs;
+  const identity = { role, expiresAtMs, tokenId: idIn(payload, token), ...(keyId !== undefined && { keyId }) };
   const { issuer, hasMultiRoles } = options;
   // The users of two tenants may have the same name.
   if (issuer !== undefined) return { ...identity, role: `${role}@${issuer.tenant}`, issuer, user: userOf(payload[userClaim], role, issuer.tenant) };
@@ -56,25 +57,29 @@ export function idOfToken(token: string): string {
     .slice(0, 32);
 }
 
-/** What a token claims, when its signature and times are good. `AUTH_REFUSED`. The library is loaded with the first token: no start waits for it. */
-export async function readClaims(
-  token: string,
-  { clock, keys, clockSkewMs }: Pick<TokenOptions, 'clock' | 'keys' | 'clockSkewMs'>,
-): Promise<JWTPayload> {
+type SignatureOptions = Pick<TokenOptions, 'clock' | 'keys' | 'clockSkewMs'>;
+
+interface Signed {
+  readonly payload: JWTPayload;
+  readonly keyId?: string | undefined;
+}
+
+/** What a token claims, when its signature and times are good. `AUTH_REFUSED`. */
+export async function readClaims(token: string, options: SignatureOptions): Promise<JWTPayload> {
+  return (await readSigned(token, options)).payload;
+}
+
+/** The library is loaded with the first token: no start waits for it. */
+async function readSigned(token: string, { clock, keys, clockSkewMs }: SignatureOptions): Promise<Signed> {
   const { errors } = await import('jose');
   try {
     // biome-ignore lint/style/noRestrictedGlobals: the library wants a Date; the time in it is the clock's.
-    const currentDate = new Date(clock.wallMs());
-    return await verify(token, typeof keys === 'function' ? keys : keyAmong(keys), { currentDate, clockTolerance: clockSkewMs / 1000 });
+    const options = { currentDate: new Date(clock.wallMs()), clockTolerance: clockSkewMs / 1000 };
+    return typeof keys === 'function' ? { payload: await verify(token, keys, options) } : await verifyWithAny(token, keys, options);
   } catch (error) {
     if (error instanceof DaybookError) throw error;
     if (error instanceof errors.JWTExpired) throw authErrors.REFUSED('the token has expired');
-    if (error instanceof errors.JWSSignatureVerificationFailed) {
-      // A secret key may come in two spellings.
-      if (typeof keys !== 'function' && keys[1]?.key instanceof Uint8Array)
-        return await readClaims(token, { clock, keys: keys.slice(1), clockSkewMs });
-      throw authErrors.REFUSED('the token was signed with another key');
-    }
+    if (error instanceof errors.JWSSignatureVerificationFailed) throw authErrors.REFUSED('the token was signed with another key');
     if (error instanceof errors.JWTClaimValidationFailed) throw authErrors.REFUSED(`the token cannot be used: ${error.message}`);
     throw authErrors.REFUSED('the token is not a signed JSON Web Token');
   }
@@ -98,12 +103,21 @@ async function verify(token: string, keys: JWTVerifyGetKey, options: JWTVerifyOp
   }
 }
 
-function keyAmong(keys: readonly TokenKey[]): ({ alg }: { alg: string }) => TokenKey['key'] {
-  return ({ alg }) => {
-    const found = keys.find(({ algorithms }) => algorithms.includes(alg));
-    if (found === undefined) throw authErrors.REFUSED(`tokens signed with ${alg.slice(0, 20)} are not accepted`);
-    return found.key;
+/** Tries each key that fits the token's algorithm. */
+async function verifyWithAny(token: string, keys: readonly TokenKey[], options: JWTVerifyOptions): Promise<Signed> {
+  const { jwtVerify, errors } = await import('jose');
+  let fitting: readonly TokenKey[] = [];
+  const firstFitting = ({ alg }: { alg: string }): TokenKey['key'] => {
+    fitting = keys.filter(({ algorithms }) => algorithms.includes(alg));
+    if (fitting[0] === undefined) throw authErrors.REFUSED(`tokens signed with ${alg.slice(0, 20)} are not accepted`);
+    return fitting[0].key;
   };
+  try {
+    return { payload: (await jwtVerify(token, firstFitting, options)).payload, keyId: fitting[0]?.id };
+  } catch (error) {
+    if (error instanceof errors.JWSSignatureVerificationFailed && fitting.length > 1) return await verifyWithAny(token, fitting.slice(1), options);
+    throw error;
+  }
 }
 
 /** What stands in a token. */

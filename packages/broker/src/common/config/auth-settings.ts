@@ -107,7 +107,10 @@ export const authSettings = {
     .min(1)
     .meta({ secret: true })
     .optional()
-    .describe('Key of tokens signed with HS256, HS384 or HS512: `file:///PATH`, `data:;base64,...` or the base64 alone; 32 bytes or more.'),
+    .describe(
+      'Key of tokens signed with HS256, HS384 or HS512: `file:///PATH`, `data:;base64,...` or the base64 alone; 32 bytes or more. ' +
+        'For [several keys](security.md#rotate-the-signing-key), put `*` in the file name, or separate `data:` URLs with commas.',
+    ),
   tokenPublicKey: z
     .string()
     .min(1)

@@ -34,6 +34,15 @@ export interface Identity {
   readonly expiresAtMs?: number | undefined;
   /** By which the token can be revoked. */
   readonly tokenId?: string;
+  /** Set if one of the cluster's own keys has signed the token. */
+  readonly keyId?: string;
+}
+
+/** The cluster's own token keys, with the contents of any files in place of their names. */
+export interface TokenKeySettings {
+  readonly tokenSecretKey?: string | undefined;
+  readonly tokenPublicKey?: string | undefined;
+  readonly tokenPublicAlg?: string | undefined;
 }
 
 /** What somebody wants to use. */
@@ -66,6 +75,8 @@ export interface Gate {
   brokerToken(client?: Identity): Promise<string | undefined>;
   /** Whether another broker made this token. Where nobody asks for one, whoever says to be a broker is believed. */
   isBroker(brokerToken: string | undefined): Promise<boolean>;
+  /** Verifies tokens with these keys from now on, and ends the connections of keys that are gone. `AUTH_CONFIG_BAD_KEY` changes nothing. */
+  replaceTokenKeys?(settings: TokenKeySettings): void;
   readonly revokedTokens: RevokedTokenRecord;
   readonly audit: Audit;
   /** The setting `authenticateMetricsEndpoint`. */
