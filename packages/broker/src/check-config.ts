@@ -1,6 +1,6 @@
 import { Passwords } from './cluster/auth/passwords.js';
 import { needsTokenKey, tokenKeys } from './cluster/auth/token-keys.js';
-import { checkMetricsSettings } from './common/config/auth-settings.js';
+import { checkMetricsSettings, signInSettings } from './common/config/auth-settings.js';
 import type { BrokerConfig } from './common/config/config.js';
 import { authConfigErrors } from './common/contract/auth-errors.js';
 import { brokerLimits } from './limits.js';
@@ -10,6 +10,7 @@ import { offloadDestination } from './open-tier.js';
 export function checkBrokerConfig(config: BrokerConfig): void {
   brokerLimits(config);
   offloadDestination(config);
+  signInSettings(config);
   if (!config.authenticationEnabled) return;
   checkMetricsSettings(config);
   if (config.adminToken !== undefined && config.superUserRoles.length === 0) throw authConfigErrors.NO_SUPERUSER();

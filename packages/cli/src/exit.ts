@@ -12,6 +12,7 @@ export const exitCodes = {
 /** By code and not by table: this file is loaded before any of the packages that define them. */
 const usageErrors: ReadonlySet<string | undefined> = new Set([
   'AUTH_CONFIG_BAD_KEY',
+  'AUTH_CONFIG_BAD_SIGN_IN',
   'AUTH_CONFIG_NO_KEY',
   'AUTH_CONFIG_NO_SUPERUSER',
   'CLI_BAD_KEY_FILE',

@@ -2,12 +2,12 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import type { MetadataStore, Watch } from '@daybook/metadata';
 import type { Features } from '@daybook/metadata/internal';
 import type { Clock, Counter, Logger, Metrics, Random } from '@daybook/runtime';
-import { checkMetricsSettings, multiRolesProvider } from '../../common/config/auth-settings.js';
+import { checkMetricsSettings, multiRolesProvider, signInSettings } from '../../common/config/auth-settings.js';
 import type { BrokerConfig } from '../../common/config/config.js';
 import { type Audit, refusalOfRole } from '../../common/contract/audit.js';
 import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.js';
 import type { Directory } from '../../common/contract/broker.js';
-import type { Credentials, Gate, Identity, Rule, Target, TokenKeySettings } from '../../common/contract/gate.js';
+import type { Credentials, Gate, Identity, Rule, SignInSettings, Target, TokenKeySettings } from '../../common/contract/gate.js';
 import { rolesOf, rules } from '../../common/contract/gate.js';
 import { patternText, permissionOf, type User } from '../../common/contract/users.js';
 import { allOf } from '../../common/contract/watches.js';
@@ -51,6 +51,7 @@ export class BrokerGate implements Gate {
   readonly audit: Audit;
   readonly protectsMetrics: boolean;
   readonly allowsWildcards: boolean;
+  readonly signIn: SignInSettings | undefined;
   readonly #parts: GateParts;
   readonly #tenantIssuers: TenantIssuers;
   readonly #slots = new UserSlots();
@@ -68,6 +69,7 @@ export class BrokerGate implements Gate {
     const { config, clock } = parts;
     checkMetricsSettings(config);
     this.protectsMetrics = config.authenticateMetricsEndpoint;
+    this.signIn = signInSettings(config);
     this.audit = parts.audit;
     this.allowsWildcards = config.authorizationAllowWildcardsMatching;
     this.#parts = parts;
@@ -101,6 +103,10 @@ export class BrokerGate implements Gate {
 
   close(): void {
     this.revokedTokens.close();
+  }
+
+  async signInOrigins(): Promise<readonly string[]> {
+    return this.signIn === undefined ? [] : await this.#issuers.originsOf(this.signIn.issuer);
   }
 
   replaceTokenKeys(settings: TokenKeySettings): void {

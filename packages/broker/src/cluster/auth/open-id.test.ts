@@ -21,17 +21,19 @@ t.test('OpenID: keys through an outage and a rotation', async (t) => {
   const server = createServer((_request, response) => {
     requestsCount++;
     const keys = published.map((kid) => ({ ...pairs[kid].publicKey.export({ format: 'jwk' }), kid }));
-    if (status !== 0) response.writeHead(status).end(JSON.stringify({ issuer, jwks_uri: `${issuer}/keys`, keys }));
+    const endpoints = { jwks_uri: `${issuer}/keys`, token_endpoint: 'https://tokens.test/a', revocation_endpoint: 'https://a;script-src/' };
+    if (status !== 0) response.writeHead(status).end(JSON.stringify({ issuer, ...endpoints, keys }));
   }).listen(0, '127.0.0.1');
   t.teardown(() => server.close().closeAllConnections());
   await once(server, 'listening');
   const issuer: string = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const clock = Object.assign(new RealClock(), { monoMs: () => nowMs });
   const warnings: unknown[] = [];
-  const keys = new OpenIdIssuers([issuer], {
+  const issuers = new OpenIdIssuers([issuer], {
     clock,
     logger: { info: () => undefined, warn: (fields: unknown) => void warnings.push(fields) },
-  }).keysOf(issuer);
+  });
+  const keys = issuers.keysOf(issuer);
   const outcome = async (name: KeyName, header: { kid?: string } = { kid: name }): Promise<string> => {
     const token = await new SignJWT({}).setProtectedHeader({ alg: 'ES256', ...header }).sign(pairs[name].privateKey);
     return readClaims(token, { clock, keys, clockSkewMs: 0 }).then(
@@ -41,6 +43,7 @@ t.test('OpenID: keys through an outage and a rotation', async (t) => {
   };
 
   t.equal(await outcome('old'), 'accepted');
+  t.same(await issuers.originsOf(issuer), [issuer, 'https://tokens.test']);
   status = 502;
   nowMs += 23 * hourMs;
   t.equal(await outcome('old'), 'accepted', 'cached keys outlast the outage');
@@ -53,9 +56,12 @@ t.test('OpenID: keys through an outage and a rotation', async (t) => {
   t.match(warnings, { length: 1, 0: { reason: /HTTP 502/ } });
 
   status = 200;
-  published = ['old', 'next'];
   nowMs += 5000;
-  t.equal(await outcome('next'), 'accepted');
+  t.equal(await outcome('next'), 'AUTH_REFUSED');
+  published = ['old', 'next'];
+  const beforeRotation = requestsCount;
+  t.same(await Promise.all([outcome('next'), outcome('next')]), ['accepted', 'accepted'], 'a key published just after a fetch');
+  t.equal(requestsCount, beforeRotation + 2, 'one discovery and one key set');
   t.equal(await outcome('next', {}), 'accepted', 'without a key id, each key is tried');
   published = ['next'];
   nowMs += hourMs;

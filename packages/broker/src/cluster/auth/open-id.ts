@@ -8,7 +8,8 @@ const refreshAfterMs = 10 * 60_000;
 const refreshWaitMsMax = 1000;
 const keysAgeMsMax = 24 * 3_600_000;
 /** Between two fetches, so that tokens with unknown keys cannot flood the provider. */
-const fetchPauseMs = 5000;
+const fetchPauseMs = 1000;
+const fetchPauseInOutageMs = 5000;
 const fetchPauseWithoutKeysMs = 250;
 const otherKey = 'the token was signed with another key';
 
@@ -42,9 +43,18 @@ export class OpenIdIssuers {
 
   /** The returned function rejects with `AUTH_REFUSED` or `AUTH_ISSUER_UNREACHABLE`. */
   keysOf(issuer: string): JWTVerifyGetKey {
+    return this.#named(issuer).find;
+  }
+
+  /** The origins that a browser calls to sign in. Only the issuer's own until its discovery document has been read. */
+  originsOf(issuer: string): Promise<string[]> {
+    return this.#named(issuer).origins();
+  }
+
+  #named(issuer: string): IssuerKeys {
     const keys = this.#keys.get(issuer);
     invariant(keys !== undefined, `${issuer} is not a configured issuer`);
-    return keys.find;
+    return keys;
   }
 }
 
@@ -52,11 +62,12 @@ export class OpenIdIssuers {
 class IssuerKeys {
   readonly #issuer: string;
   readonly #parts: OpenIdParts;
-  #keysUrl: string | undefined;
+  #endpoints: Endpoints | undefined;
   #keys: JWTVerifyGetKey | undefined;
   #fetchedAtMs = Number.NEGATIVE_INFINITY;
   #attemptedAtMs = Number.NEGATIVE_INFINITY;
   #fetching: Promise<void> | undefined;
+  #fetchesCount = 0;
   /** Why the last fetch failed; undefined after a success. */
   #failure: unknown;
 
@@ -66,6 +77,7 @@ class IssuerKeys {
   }
 
   readonly find: JWTVerifyGetKey = async (header, token) => {
+    const fetchesBefore = this.#fetchesCount;
     const { errors } = await import('jose');
     const cached = async (): Promise<Awaited<ReturnType<JWTVerifyGetKey>> | undefined> => {
       try {
@@ -76,11 +88,19 @@ class IssuerKeys {
       }
     };
     if (this.#ageMs >= refreshAfterMs) await this.#refreshBriefly();
-    const key = (await cached()) ?? (await this.#refresh().then(cached));
+    const key = (await cached()) ?? (await this.#refreshAfter(fetchesBefore).then(cached));
     if (key !== undefined) return key;
     // During an outage an unknown key may be a new one, so the client is told to retry.
     throw this.#failure === undefined ? authErrors.REFUSED(otherKey) : authErrors.ISSUER_UNREACHABLE(this.#issuer, { cause: this.#failure });
   };
+
+  async origins(): Promise<string[]> {
+    if (this.#ageMs >= refreshAfterMs) await this.#refreshBriefly();
+    const urls = [this.#issuer, this.#endpoints?.token_endpoint, this.#endpoints?.revocation_endpoint];
+    const origins = urls.flatMap((url) => (typeof url === 'string' && URL.canParse(url) ? new URL(url).origin : []));
+    // A host name may contain characters that have a meaning in a Content-Security-Policy.
+    return [...new Set(origins)].filter((origin) => /^https?:\/\/[\w.:-]+$/.test(origin));
+  }
 
   get #ageMs(): number {
     return this.#parts.clock.monoMs() - this.#fetchedAtMs;
@@ -93,29 +113,42 @@ class IssuerKeys {
     await within(this.#parts.clock, refreshWaitMsMax, refreshed);
   }
 
-  /** Never rejects. */
+  /** A provider may sign with a key as soon as it is published, so only a fetch that began after a token arrived can refuse it. */
+  async #refreshAfter(fetchesBefore: number): Promise<void> {
+    await this.#fetching;
+    if (this.#fetchesCount > fetchesBefore) return;
+    if (this.#failure !== undefined) return await this.#refresh();
+    await this.#parts.clock.sleep(Math.max(0, this.#pauseLeftMs));
+    await (this.#fetchesCount > fetchesBefore ? this.#fetching : this.#fetchShared());
+  }
+
+  get #pauseLeftMs(): number {
+    const pauseMs = this.#ageMs >= keysAgeMsMax ? fetchPauseWithoutKeysMs : this.#failure === undefined ? fetchPauseMs : fetchPauseInOutageMs;
+    return this.#attemptedAtMs + pauseMs - this.#parts.clock.monoMs();
+  }
+
   async #refresh(): Promise<void> {
-    const { clock } = this.#parts;
-    const pauseMs = this.#ageMs < keysAgeMsMax ? fetchPauseMs : fetchPauseWithoutKeysMs;
-    if (clock.monoMs() - this.#attemptedAtMs < pauseMs) return;
+    if (this.#pauseLeftMs <= 0) await this.#fetchShared();
+  }
+
+  /** Never rejects. */
+  #fetchShared(): Promise<void> {
     this.#fetching ??= this.#fetch().finally(() => {
-      this.#attemptedAtMs = clock.monoMs();
+      this.#attemptedAtMs = this.#parts.clock.monoMs();
       this.#fetching = undefined;
     });
-    await this.#fetching;
+    return this.#fetching;
   }
 
   async #fetch(): Promise<void> {
     const { clock, logger } = this.#parts;
     const issuer = this.#issuer;
+    this.#fetchesCount++;
     try {
       const { createLocalJWKSet } = await import('jose');
-      const url: string = await discover(issuer).catch((error: unknown) => {
-        if (this.#keysUrl === undefined) throw error;
-        return this.#keysUrl;
-      });
-      this.#keysUrl = url;
-      this.#keys = createLocalJWKSet((await fetchJson(url)) as JSONWebKeySet);
+      const endpoints: Endpoints = await discover(issuer).catch((error: unknown) => this.#endpoints ?? Promise.reject(error));
+      this.#endpoints = endpoints;
+      this.#keys = createLocalJWKSet((await fetchJson(endpoints.jwks_uri)) as JSONWebKeySet);
       this.#fetchedAtMs = clock.monoMs();
       if (this.#failure !== undefined) logger.info({ issuer }, 'the OpenID provider is available again');
       this.#failure = undefined;
@@ -128,12 +161,18 @@ class IssuerKeys {
   }
 }
 
-/** The URL of the provider's key set. */
-async function discover(issuer: string): Promise<string> {
+/** From a provider's discovery document. */
+interface Endpoints {
+  readonly jwks_uri: string;
+  readonly token_endpoint?: unknown;
+  readonly revocation_endpoint?: unknown;
+}
+
+async function discover(issuer: string): Promise<Endpoints> {
   const found = (await fetchJson(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`)) as { issuer?: unknown; jwks_uri?: unknown } | null;
   if (found?.issuer !== issuer) throw new Error(`the discovery document names the issuer ${JSON.stringify(found?.issuer)}`);
   if (typeof found.jwks_uri !== 'string') throw new Error('the discovery document has no jwks_uri');
-  return found.jwks_uri;
+  return found as Endpoints;
 }
 
 async function fetchJson(url: string): Promise<unknown> {

@@ -1,5 +1,7 @@
+import type { DeepReadonly } from '@daybook/runtime';
 import { z } from 'zod';
 import { authConfigErrors } from '../contract/auth-errors.js';
+import type { SignInSettings } from '../contract/gate.js';
 
 const roles = () => z.array(z.string().min(1));
 const staticToken = () =>
@@ -123,6 +125,17 @@ export const authSettings = {
     .describe('Trusted OpenID Connect issuers, exactly as in the `iss` claim. The broker fetches their keys.'),
   openIDAllowedAudiences: z.array(z.string().min(1)).default([]).describe('Accepted audiences of OpenID Connect tokens.'),
   openIDRoleClaim: z.string().min(1).default('sub').describe('The claim that contains the role in OpenID Connect tokens.'),
+  openIDClientId: z
+    .string()
+    .min(1)
+    .optional()
+    .describe(
+      'Enables [sign-in](sign-in.md) for the console and `daybook login`: the ID of a public client at the first of `openIDAllowedTokenIssuers`.',
+    ),
+  openIDScopes: z
+    .array(z.string().regex(/^[ !#-[\]-~]+$/, 'expected scope names, such as openid,email'))
+    .optional()
+    .describe('Scopes that a sign-in requests, which must include `openid`. Default: `openid` and `offline_access`.'),
   tokenAuthClaim: z.string().min(1).default('sub').describe('The claim of a token that names the role.'),
   tokenAudienceClaim: z.string().min(1).default('aud').describe('The claim of a token that names its audience.'),
   tokenAudience: z.string().min(1).optional().describe('Accept only tokens for this audience.'),
@@ -140,4 +153,21 @@ export function checkMetricsSettings(config: MetricsSettings): void {
     throw authConfigErrors.NEEDS_SETTING('authenticateMetricsEndpoint', 'authenticationEnabled');
   const idle = (['metricsRole', 'metricsToken'] as const).find((name) => config[name] !== undefined);
   if (idle !== undefined && !config.authenticateMetricsEndpoint) throw authConfigErrors.NEEDS_SETTING(idle, 'authenticateMetricsEndpoint');
+}
+
+/** Undefined if sign-in is disabled. Refuses settings with which nobody could sign in. */
+export function signInSettings(config: DeepReadonly<z.output<z.ZodObject<typeof authSettings>>>): SignInSettings | undefined {
+  const { openIDClientId: clientId, openIDAllowedAudiences: audiences, openIDRoleClaim: roleClaim, openIDScopes } = config;
+  const [issuer] = config.openIDAllowedTokenIssuers;
+  if (clientId === undefined) {
+    if (openIDScopes !== undefined) throw authConfigErrors.BAD_SIGN_IN('openIDScopes has no effect without openIDClientId');
+    return undefined;
+  }
+  if (!config.authenticationEnabled) throw authConfigErrors.BAD_SIGN_IN('openIDClientId needs authenticationEnabled');
+  if (issuer === undefined) throw authConfigErrors.BAD_SIGN_IN("openIDClientId needs the provider's URL in openIDAllowedTokenIssuers");
+  if (audiences.length === 0)
+    throw authConfigErrors.BAD_SIGN_IN("openIDClientId needs openIDAllowedAudiences: the audience of the provider's access tokens, or the client ID");
+  const scopes = openIDScopes?.flatMap((item) => item.trim().split(/ +/)) ?? ['openid', 'offline_access'];
+  if (!scopes.includes('openid')) throw authConfigErrors.BAD_SIGN_IN('openIDScopes must include openid');
+  return { issuer, clientId, scopes, audiences, roleClaim };
 }

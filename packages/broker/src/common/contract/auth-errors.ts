@@ -4,7 +4,7 @@ export const authErrors = defineErrors('AUTH', {
   MISSING: {
     retry: 'never',
     text: () =>
-      'Authentication required: send "Authorization: Bearer TOKEN" (daybook commands: --token or DAYBOOK_TOKEN); see docs/security.md to create a token',
+      'Authentication required: send "Authorization: Bearer TOKEN" (daybook commands: --token, DAYBOOK_TOKEN or daybook login); see docs/security.md to create a token',
   },
   REFUSED: { retry: 'never', text: (why: string) => `Failed to authenticate: ${why}` },
   ISSUER_UNREACHABLE: { retry: 'later', text: (issuer: string) => `Failed to authenticate: the keys of ${issuer} cannot be fetched; try again` },
@@ -40,5 +40,6 @@ export const authConfigErrors = defineErrors('AUTH_CONFIG', {
   },
   NO_SUPERUSER: { retry: 'never', text: () => 'adminToken needs superUserRoles: the token authenticates as the first of these roles' },
   NEEDS_SETTING: { retry: 'never', text: (setting: string, needed: string) => `${setting} has no effect unless ${needed} is true` },
+  BAD_SIGN_IN: { retry: 'never', text: (detail: string) => `sign-in is misconfigured: ${detail}` },
   BAD_KEY: { retry: 'never', text: (setting: string, detail: string) => `${setting} cannot be used: ${detail}` },
 });

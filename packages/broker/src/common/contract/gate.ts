@@ -45,6 +45,15 @@ export interface TokenKeySettings {
   readonly tokenPublicAlg?: string | undefined;
 }
 
+/** What the console and the command need to sign in at an OpenID provider, and to choose a token that brokers accept. */
+export interface SignInSettings {
+  readonly issuer: string;
+  readonly clientId: string;
+  readonly scopes: readonly string[];
+  readonly audiences: readonly string[];
+  readonly roleClaim: string;
+}
+
 /** What somebody wants to use. */
 export interface Target {
   readonly tenant?: string | undefined;
@@ -77,6 +86,10 @@ export interface Gate {
   isBroker(brokerToken: string | undefined): Promise<boolean>;
   /** Verifies tokens with these keys from now on, and ends the connections of keys that are gone. `AUTH_CONFIG_BAD_KEY` changes nothing. */
   replaceTokenKeys?(settings: TokenKeySettings): void;
+  /** Undefined if sign-in is disabled. */
+  readonly signIn?: SignInSettings | undefined;
+  /** The provider's origins that a browser calls to sign in. Never rejects. */
+  signInOrigins?(): Promise<readonly string[]>;
   readonly revokedTokens: RevokedTokenRecord;
   readonly audit: Audit;
   /** The setting `authenticateMetricsEndpoint`. */

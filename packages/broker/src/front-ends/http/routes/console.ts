@@ -20,17 +20,19 @@ const types: Readonly<Record<string, string>> = {
   '.txt': 'text/plain; charset=utf-8',
 };
 
-/** The page loads its own files, and talks to its own broker. Nobody else shows it inside a page. */
-const policy = [
-  "default-src 'none'",
-  "script-src 'self'",
-  "style-src 'self'",
-  "img-src 'self' data:",
-  "connect-src 'self'",
-  "base-uri 'none'",
-  "form-action 'none'",
-  "frame-ancestors 'none'",
-].join('; ');
+/** The page loads its own files, and talks to its own broker and the OpenID provider. Nobody else shows it inside a page. */
+function policyWith(providerOrigins: readonly string[]): string {
+  return [
+    "default-src 'none'",
+    "script-src 'self'",
+    "style-src 'self'",
+    "img-src 'self' data:",
+    ["connect-src 'self'", ...providerOrigins].join(' '),
+    "base-uri 'none'",
+    "form-action 'none'",
+    "frame-ancestors 'none'",
+  ].join('; ');
+}
 
 /** Key of the page as served at `/console`, where relative links start one level higher than at `/console/`. */
 const pageWithoutSlash = '';
@@ -49,9 +51,12 @@ export function addConsoleRoutes(routes: Routes, { broker, isConsoleReadOnly = f
       throw error;
     });
     const hasSlash = call.url.split('?')[0]?.endsWith('/');
-    const file = (await files).get(call.parameter('*') || (hasSlash ? 'index.html' : pageWithoutSlash));
+    const name = call.parameter('*') || (hasSlash ? 'index.html' : pageWithoutSlash);
+    const file = (await files).get(name);
     if (file === undefined) throw new Refused(404, 'Not Found: the console has no such file');
-    return /\bgzip\b/.test(String(call.headers['accept-encoding'])) ? file.compressed : file.plain;
+    const answer = /\bgzip\b/.test(String(call.headers['accept-encoding'])) ? file.compressed : file.plain;
+    const origins = name === 'index.html' || name === pageWithoutSlash ? await broker.gate.signInOrigins?.() : [];
+    return { ...answer, headers: { ...answer.headers, 'content-security-policy': policyWith(origins ?? []) } };
   };
   const schema = { ...tells('Serves the web console', text), hide: true };
   const settings = { ...tells("Returns the console's startup configuration", object('settings')), hide: true };
@@ -90,7 +95,6 @@ async function fileOf(name: string, bytes: Buffer): Promise<File> {
     'content-type': types[extname(name)] ?? 'application/octet-stream',
     // Names of these contain a hash of what is in them.
     'cache-control': name.startsWith('assets/') ? 'public, max-age=31536000, immutable' : 'no-cache',
-    'content-security-policy': policy,
     'referrer-policy': 'no-referrer',
     'x-content-type-options': 'nosniff',
     vary: 'accept-encoding',
