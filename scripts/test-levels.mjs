@@ -30,6 +30,7 @@ const slow = [
   /^packages\/cli\/dist\/((bookie|broker)-process|backup\/backup|cluster-secret|damaged-copies|encrypted-cluster|interrupted-start|main|package|tokens)\./,
   /^packages\/cli\/dist\/(admin\/(admin|real-broker)|cluster\/run-cluster|ledger\/ledger-commands|migrate\/(hand-over|migrate)|shell\/shell-(live|repair))\./,
   /^packages\/cli\/dist\/(apply\/apply|autorecovery|backup\/restore-ids|consume|doctor|full-disk|sim\/run-simulator)\./,
+  /^packages\/cli\/dist\/(autorecovery|backup\/restore-ids|consume|doctor|full-disk|login\/commands|sim\/run-simulator)\./,
   broker('http/console.*', 'generated-calls', 'routes/problems', 'policy-limits', 'binary-front-end', 'scalable-sessions', 'session-socket'),
   broker('interrupted-steps', 'lease', 'paused-broker', 'topics/admission', 'cursor-state-format', 'topic-replication'),
   /^packages\/metadata\/dist\/zookeeper-(ensemble|store)\./,

@@ -29,7 +29,7 @@ const arrows: Readonly<Record<string, readonly string[]>> = {
   console: ['proto'],
   broker: ['runtime', 'proto', 'metadata', 'ledger', 'console'],
   client: [],
-  cli: ['runtime', 'proto', 'metadata', 'ledger', 'bookie', 'broker', 'client'],
+  cli: ['runtime', 'proto', 'metadata', 'ledger', 'bookie', 'console', 'broker', 'client'],
 };
 
 /** Installed with it, or part of its bundle. */
@@ -126,6 +126,7 @@ const edges: readonly (readonly [library: RegExp, allowed: RegExp])[] = [
   [/^commander$/, /^packages\/cli\//],
   [/^@(aws-sdk|smithy)\//, /\/objects\/s3-store\.ts$/],
   [/^jose$/, /^packages\/broker\/src\/cluster\/auth\//],
+  [/^openid-client$/, /^packages\/console\/src\/open-id\.ts$/],
   [/^lru-cache$/, /^packages\/(bookie|broker)\//],
 ];
 

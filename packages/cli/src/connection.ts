@@ -3,26 +3,44 @@ import { type Command, Option } from 'commander';
 import { contextNamed, readContexts } from './contexts.js';
 import { cliErrors } from './errors.js';
 import { readToken } from './key-files.js';
+import { signedInToken } from './login/signed-in-token.js';
+import { signInFor } from './login/stored-sign-ins.js';
 import { plainFetch } from './plain-fetch.js';
 
 export interface ConnectionOptions {
   url: string;
   token?: string;
+  /** Set if `token` comes from `daybook login`. Returns its successor before it expires. */
+  currentToken?: () => Promise<string>;
 }
 
 /** The options of every command that talks to a running broker. What was typed wins over the environment, and that over the context (`daybook admin contexts`). */
 export function withConnection(command: Command): Command {
-  return command
-    .option('-u, --url <url>', `broker URLs, comma-separated (default: DAYBOOK_URL, the current context, or ${defaultUrl})`)
+  return withUrl(command)
     .addOption(new Option('--token <token>', 'authentication token, or file:PATH').env('DAYBOOK_TOKEN'))
     .hook('preAction', resolveConnection);
+}
+
+export function withUrl(command: Command): Command {
+  return command.option('-u, --url <url>', `broker URLs, comma-separated (default: DAYBOOK_URL, the current context, or ${defaultUrl})`);
 }
 
 const defaultUrl = 'http://127.0.0.1:8080';
 
 /** Runs just before the action, so that a broken contexts file affects only the commands that use it. */
-function resolveConnection(command: Command): void {
-  let { url = process.env.DAYBOOK_URL, token } = command.opts<Partial<ConnectionOptions>>();
+async function resolveConnection(command: Command): Promise<void> {
+  const { url, token } = connectionDefaults(command.opts());
+  command.setOptionValue('url', url);
+  if (token !== undefined) command.setOptionValue('token', readToken(token));
+  else if (signInFor(brokerUrls(url)) !== undefined) {
+    const currentToken = (): Promise<string> => signedInToken(brokerUrls(url));
+    command.setOptionValue('currentToken', currentToken).setOptionValue('token', await currentToken());
+  }
+}
+
+/** Completes what was typed from the environment and the current context. */
+export function connectionDefaults(given: Partial<ConnectionOptions>): { url: string; token: string | undefined } {
+  let { url = process.env.DAYBOOK_URL, token } = given;
   if (url === undefined || token === undefined) {
     const all = readContexts();
     if (all.current !== undefined) {
@@ -31,8 +49,7 @@ function resolveConnection(command: Command): void {
       if (all.contexts[all.current]?.url === url) token ??= all.contexts[all.current]?.token ?? undefined;
     }
   }
-  command.setOptionValue('url', brokerUrls(url ?? defaultUrl).join(','));
-  if (token !== undefined) command.setOptionValue('token', readToken(token));
+  return { url: brokerUrls(url ?? defaultUrl).join(','), token };
 }
 
 export function brokerUrls(text: string): string[] {
@@ -47,7 +64,7 @@ export function brokerUrls(text: string): string[] {
 }
 
 export function clientOf(options: ConnectionOptions, overrides: Pick<ClientOptions, 'onConnection' | 'fetch'> = {}): Client {
-  const { token } = options;
+  const token = options.currentToken ?? options.token;
   return new Client({
     url: brokerUrls(options.url),
     fetch: plainFetch,

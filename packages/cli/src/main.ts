@@ -24,6 +24,8 @@ const commands = new Map<string, () => Promise<{ command(): Command }>>([
   ['import', async () => ({ command: (await import('./backup/commands.js')).importCommand })],
   ['migrate', () => import('./migrate/command.js')],
   ['completion', () => import('./completion.js')],
+  ['login', async () => ({ command: (await import('./login/commands.js')).loginCommand })],
+  ['logout', async () => ({ command: (await import('./login/commands.js')).logoutCommand })],
   ['tokens', () => import('./tokens.js')],
   ['ledger', () => import('./ledger.js')],
   ['shell', () => import('./shell.js')],

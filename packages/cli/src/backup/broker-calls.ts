@@ -56,7 +56,8 @@ export class BrokerCalls {
   }
 
   async #request(url: string, { method, path, body }: { method: string; path: string; body: unknown }): Promise<Buffer> {
-    const { token, ca } = this.#options;
+    const { currentToken, ca } = this.#options;
+    const token = (await currentToken?.()) ?? this.#options.token;
     const request = {
       method,
       signal: AbortSignal.timeout(requestTimeoutMs),
@@ -76,6 +77,8 @@ export class BrokerCalls {
     for (let count = 0; response.status === 307 && count < redirectsMax; count++) {
       const { location = '' } = response;
       if (!URL.canParse(location) || !location.startsWith(new URL(url).protocol)) break;
+      // A sign-in is bound to its brokers.
+      if (currentToken !== undefined && !this.#urls.some((own) => location.startsWith(`${own}/`))) break;
       response = await send(location);
     }
     this.#wasReached = true;

@@ -1,3 +1,4 @@
 export { Authority } from './authority.js';
 export { frontEndUnderTest, rest, TestClient, TestCluster, type UnderTest, type UnderTestOptions } from './front-end-under-test.js';
+export { type ProviderOptions, startOpenIdProvider, visit } from './open-id-provider.js';
 export { tokenOf, withTokens } from './tokens.js';
