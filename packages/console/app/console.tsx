@@ -1,7 +1,9 @@
-import { type FormEvent, type ReactNode, useEffect, useState } from 'react';
+import { type ReactNode, useEffect, useState } from 'react';
 import type { Settings } from '../src/answers.js';
-import { refresh, useSettings } from './api/queries.js';
-import { brokerUrl, CallFailed, token } from './api/rest.js';
+import { brokerUrl } from './api/broker-url.js';
+import { hasCredentials, signOut } from './api/credentials.js';
+import { useSettings } from './api/queries.js';
+import { CallFailed } from './api/rest.js';
 import { AllSubscriptionsPage } from './pages/all-subscriptions.js';
 import { BookiesPage } from './pages/bookies.js';
 import { ConnectionsPage } from './pages/connections.js';
@@ -9,6 +11,7 @@ import { OverviewPage } from './pages/overview.js';
 import { PermissionsPage } from './pages/permissions.js';
 import { PoliciesPage } from './pages/policies.js';
 import { ProblemCount } from './pages/problems.js';
+import { SignIn } from './pages/sign-in.js';
 import { TenantsPage } from './pages/tenants.js';
 import { TopicPage } from './pages/topic.js';
 import { TopicsPage } from './pages/topics.js';
@@ -32,10 +35,10 @@ const pages: readonly { name: string; title: string; for: Audience; key: string 
   { name: 'policies', title: 'Policies', for: 'admin', key: 'p' },
 ];
 
-/** Asks for a token where the broker wants one, then shows the page that the address names. */
-export function Console() {
+/** Asks the user to sign in where the broker wants that, then shows the page that the address names. */
+export function Console({ signInFailure }: { signInFailure: Error | null }) {
   const settings = useSettings();
-  if (settings.error instanceof CallFailed && settings.error.isForbidden) return <SignIn reason={settings.error.message} />;
+  if (settings.error instanceof CallFailed && settings.error.isForbidden) return <SignIn refusal={settings.error} signInFailure={signInFailure} />;
   if (settings.data !== undefined)
     return (
       <AccessContext value={settings.data.access}>
@@ -111,8 +114,8 @@ function SideBar({ settings, page }: { settings: Settings; page: string }) {
       <div className="end">
         {settings.isReadOnly && <Badge>read only</Badge>}
         <ThemeChoice />
-        {token.get() !== null && (
-          <button type="button" className="button quiet" onClick={signOut}>
+        {hasCredentials() && (
+          <button type="button" className="button quiet" onClick={() => void signOut()}>
             Sign out
           </button>
         )}
@@ -140,11 +143,6 @@ function ThemeChoice() {
   );
 }
 
-function signOut() {
-  token.forget();
-  location.reload();
-}
-
 /** `/` goes to the search field; `g` and a letter to a page. */
 function useKeys() {
   useEffect(() => {
@@ -162,33 +160,4 @@ function useKeys() {
     window.addEventListener('keydown', pressed);
     return () => window.removeEventListener('keydown', pressed);
   }, []);
-}
-
-function SignIn({ reason }: { reason: string }) {
-  const wasRefused = token.get() !== null;
-  const submit = (event: FormEvent<HTMLFormElement>) => {
-    event.preventDefault();
-    token.set(String(new FormData(event.currentTarget).get('token')).trim());
-    void refresh();
-  };
-  return (
-    <main className="alone">
-      <form onSubmit={submit} className="panel sign-in">
-        <img src={brokerUrl('/console/icon.svg')} alt="" width="40" height="40" />
-        <h1>Daybook</h1>
-        <p>This broker requires authentication. Your token is kept only in this tab, until you close it.</p>
-        <label className="field">
-          <span>Token</span>
-          <input name="token" type="password" required autoComplete="off" spellCheck={false} />
-          <small>
-            To create a token: <code>daybook tokens create NAME</code>
-          </small>
-        </label>
-        {wasRefused && <Failure error={new Error(reason)} />}
-        <button type="submit" className="button primary">
-          Sign in
-        </button>
-      </form>
-    </main>
-  );
 }

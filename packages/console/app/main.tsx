@@ -1,5 +1,6 @@
 import { QueryClientProvider } from '@tanstack/react-query';
 import { createRoot } from 'react-dom/client';
+import { resumeSignIn } from './api/credentials.js';
 import { queries } from './api/queries.js';
 import { Console } from './console.js';
 import './theme.css';
@@ -13,8 +14,12 @@ import './pages/administration.css';
 import { applyTheme } from './ui/theme.js';
 
 applyTheme();
-createRoot(document.getElementById('root') as HTMLElement).render(
-  <QueryClientProvider client={queries}>
-    <Console />
-  </QueryClientProvider>,
-);
+void resumeSignIn().then(() => render(null), render);
+
+function render(signInFailure: Error | null): void {
+  createRoot(document.getElementById('root') as HTMLElement).render(
+    <QueryClientProvider client={queries}>
+      <Console signInFailure={signInFailure} />
+    </QueryClientProvider>,
+  );
+}

@@ -1,7 +1,9 @@
 import { decodeMessageIdText } from '@daybook/proto/browser';
 import type { TopicExplanation } from '../../src/answers.js';
+import { brokerUrl } from './broker-url.js';
+import { currentToken } from './credentials.js';
 import { mergeExplanations } from './partitions.js';
-import { adminPath, brokerUrl, call, token, topicPath } from './rest.js';
+import { adminPath, call, topicPath } from './rest.js';
 import { schemasOf } from './schemas.js';
 
 export interface NewMessage {
@@ -37,9 +39,9 @@ async function throwInFull(topic: string, error: Error): Promise<never> {
 }
 
 async function publishBytes(topic: string, message: NewMessage): Promise<string> {
-  const shown = token.get();
+  const shown = await currentToken();
   const url = brokerUrl(`/ws/v2/producer/${topicPath(topic)}`).replace(/^http/, 'ws');
-  const socket = new WebSocket(url, ['daybook', refusalProtocol, ...(shown === null ? [] : [`daybook.token.${shown}`])]);
+  const socket = new WebSocket(url, ['daybook', refusalProtocol, ...(shown === undefined ? [] : [`daybook.token.${shown}`])]);
   const payload = btoa(Array.from(new TextEncoder().encode(message.payload), (byte) => String.fromCharCode(byte)).join(''));
   const frame = await new Promise<string>((resolve, reject) => {
     const fail = (reason: string) => reject(new Error(reason));

@@ -20,7 +20,7 @@ export const queries = new QueryClient({
   queryCache: new QueryCache({
     // The token may have expired: this question tells, as everybody known may ask it.
     onError: (error, { queryKey }) =>
-      void (isForbidden(error) && queryKey[0] !== 'settings' && queries.invalidateQueries({ queryKey: ['settings'] })),
+      void (isForbidden(error) && queryKey[0] !== 'settings' && queryKey[0] !== 'sign-in' && queries.invalidateQueries({ queryKey: ['settings'] })),
   }),
   defaultOptions: {
     queries: {

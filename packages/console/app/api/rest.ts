@@ -1,3 +1,6 @@
+import { brokerUrl } from './broker-url.js';
+import { currentToken } from './credentials.js';
+
 /** The broker refused, or could not be reached (status 0). Its words say what to do. */
 export class CallFailed extends Error {
   readonly status: number;
@@ -13,24 +16,6 @@ export class CallFailed extends Error {
   }
 }
 
-/** The path under which a reverse proxy serves the broker; empty without one. */
-const prefix = location.pathname.replace(/\/+(console\/*)?(index\.html)?$/, '');
-
-/** The absolute URL of one of the broker's paths. */
-export function brokerUrl(path: string): string {
-  return location.origin + prefix + path;
-}
-
-/** Clusters behind one proxy share an origin, and must not be sent each other's tokens. */
-const tokenKey = `daybook.token${prefix}`;
-
-/** Kept by the browser until its tab is closed. */
-export const token = {
-  get: (): string | null => sessionStorage.getItem(tokenKey),
-  set: (value: string): void => sessionStorage.setItem(tokenKey, value),
-  forget: (): void => sessionStorage.removeItem(tokenKey),
-};
-
 export interface CallOptions {
   method?: 'GET' | 'PUT' | 'POST' | 'DELETE';
   body?: unknown;
@@ -39,9 +24,9 @@ export interface CallOptions {
 
 /** Calls the REST API of the broker that this page came from. `null`: it had nothing to say. */
 export async function call<T = null>(path: string, { method = 'GET', body, signal }: CallOptions = {}): Promise<T> {
-  const shown = token.get();
+  const shown = await currentToken();
   const headers = {
-    ...(shown !== null && { authorization: `Bearer ${shown}` }),
+    ...(shown !== undefined && { authorization: `Bearer ${shown}` }),
     ...(body !== undefined && { 'content-type': 'application/json' }),
   };
   const response = await fetch(brokerUrl(path), {
