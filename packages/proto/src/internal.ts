@@ -10,7 +10,7 @@ export { bytesBeforePayload, exceedsPropertiesCount } from './message/metadata-s
 export { checksummedFrom, decodeMetadata, hasBrokerEntry, messageChecksum } from './message/payload.js';
 export { replicatedEntry, sourcePositionKey } from './message/replicated-entry.js';
 export { scanMessageId } from './message-id-scan.js';
-export { definesMessage } from './protobuf-descriptors.js';
+export { definesMessage, describedMessage, type ProtobufField, type ProtobufType } from './protobuf-descriptors.js';
 export { type ClusterPosition, decodeMarker, encodeMarker, type SubscriptionMarker } from './pulsar/markers.js';
 export { ReceiptEncoder } from './pulsar/receipts.js';
 export { scalableNameOf, segmentText } from './scalable-names.js';

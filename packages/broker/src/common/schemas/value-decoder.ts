@@ -3,15 +3,17 @@ import { decodeAvro, shortestFloat, type TextBudget } from './avro/decoding.js';
 import { parseAvro } from './avro/definition.js';
 import { partsOf } from './compatibility.js';
 import { inlineValueOf, isInline } from './inline-pair.js';
+import { decodeProtobuf } from './protobuf/decoding.js';
+import { protobufTypeOf } from './protobuf/definition.js';
 
 export type DecodedValue = { readonly text: string } | { readonly error: string };
 
 type Decode = (bytes: Buffer, budget: TextBudget) => string;
 
-/** For all Avro values of one request together. */
+/** For all Avro and Protobuf values of one request together. */
 const textLengthMax = 4_000_000;
 
-/** The payloads as text, in the form that REST publishing accepts. One that does not fit the schema gets an error. */
+/** The payloads as text, in the form that REST publishing accepts (it takes no Protobuf). One that does not fit the schema gets an error. */
 export function decodeValues(schema: Schema, payloads: readonly Buffer[]): DecodedValue[] {
   const decode = decoderOf(schema);
   const budget = { left: textLengthMax };
@@ -38,6 +40,10 @@ export function decoderOf(schema: Schema): Decode {
   if (schema.type === 'AVRO') {
     const type = parseAvro(schema.data);
     return (bytes, budget) => decodeAvro(type, bytes, budget);
+  }
+  if (schema.type === 'PROTOBUF' || schema.type === 'PROTOBUF_NATIVE') {
+    const type = protobufTypeOf(schema);
+    return (bytes, budget) => decodeProtobuf(type, bytes, budget);
   }
   return (bytes) => {
     if (schema.type === 'STRING' || schema.type === 'JSON') return bytes.toString();
