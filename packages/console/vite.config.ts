@@ -10,7 +10,9 @@ export default defineConfig({
   base: './',
   publicDir: inPackage('app/public'),
   // Other packages of the workspace bring an older React, which libraries would find first.
-  resolve: { dedupe: ['react', 'react-dom'] },
+  resolve: { dedupe: ['react', 'react-dom'], alias: { 'console-jsx': inPackage('app/ui') } },
+  // See app/ui/jsx-runtime.ts.
+  esbuild: { jsxImportSource: 'console-jsx', jsxDev: false },
   build: {
     outDir: inPackage('dist/site'),
     emptyOutDir: true,

@@ -16,6 +16,7 @@ import { TenantsPage } from './pages/tenants.js';
 import { TopicPage } from './pages/topic.js';
 import { TopicsPage } from './pages/topics.js';
 import { TransactionsPage } from './pages/transactions.js';
+import { withVisibleControls } from './ui/format.js';
 import { Badge, Failure } from './ui/parts.js';
 import { AccessContext, type Audience, belongsTo, MayChange, useAccess } from './ui/rights.js';
 import { linkTo, useRoute } from './ui/route.js';
@@ -60,7 +61,8 @@ function Pages({ settings }: { settings: Settings }) {
   const page = asked === 'topic' ? asked : ((allowed.find(({ name }) => name === asked) ?? allowed[0])?.name ?? '');
   useKeys();
   useEffect(() => {
-    document.title = `${page === 'topic' ? below[0]?.replace(/^persistent:\/\//, '') : (pages.find(({ name }) => name === page)?.title ?? 'Overview')} · Daybook`;
+    const title = page === 'topic' ? below[0]?.replace(/^persistent:\/\//, '') : pages.find(({ name }) => name === page)?.title;
+    document.title = `${withVisibleControls(title ?? 'Overview')} · Daybook`;
   }, [page, below[0]]);
   const shown: Record<string, ReactNode> = {
     overview: <OverviewPage />,

@@ -10,9 +10,11 @@ export interface RedriveStatus {
   readonly lastError: string;
 }
 
-/** The topic that a dead letter comes from; undefined for any other message. */
-export function originOf({ properties }: Pick<Message, 'properties'>): string | undefined {
-  return properties.REAL_TOPIC;
+/** Any producer can set `REAL_TOPIC`. Outside a topic with the default name, a dead letter also has its original id, as retries do. */
+export function isDeadLetter(topic: string, { properties }: Pick<Message, 'properties'>): boolean {
+  const name = topic.replace(/-partition-\d+$/, '');
+  const hasOriginalId = (properties.ORIGIN_MESSAGE_ID ?? properties.ORIGIN_MESSAGE_IDY_TIME) !== undefined;
+  return properties.REAL_TOPIC !== undefined && (name.endsWith('-DLQ') || (hasOriginalId && !name.endsWith('-RETRY')));
 }
 
 export function useDeadLetters(topic: string): RedriveStatus | undefined {

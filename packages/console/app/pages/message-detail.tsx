@@ -1,4 +1,4 @@
-import { originOf } from '../api/dead-letters.js';
+import { isDeadLetter } from '../api/dead-letters.js';
 import { bytesOf, type Message, textOf } from '../api/messages.js';
 import { Code } from '../ui/code.js';
 import { bytes, time } from '../ui/format.js';
@@ -10,7 +10,6 @@ import { ReplayDialog } from './replay.js';
 
 export function MessageDetail({ topic, message, subscriptions }: { topic: string; message: Message; subscriptions: readonly string[] }) {
   const { properties, payload, publishTime, eventTime, key, position, isTruncated } = message;
-  const origin = originOf(message);
   const mayChange = useMayChange();
   const facts: [name: string, value: string | undefined, kind?: string][] = [
     ['Partition', message.partition?.toString()],
@@ -39,7 +38,7 @@ export function MessageDetail({ topic, message, subscriptions }: { topic: string
           {mayChange && subscriptions.length > 0 && (
             <ReplayDialog key={message.messageId} topic={topic} subscriptions={subscriptions} from={position.split(':', 2).join(':')} />
           )}
-          {mayChange && origin !== undefined && <MoveBackDialog topic={topic} letter={message} subscriptions={subscriptions} />}
+          {mayChange && isDeadLetter(topic, message) && <MoveBackDialog topic={topic} letter={message} subscriptions={subscriptions} />}
         </div>
       </header>
       <dl className="facts">

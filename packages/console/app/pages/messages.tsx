@@ -1,6 +1,6 @@
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { type KeyboardEvent, memo, type ReactNode, useState } from 'react';
-import { originOf } from '../api/dead-letters.js';
+import { isDeadLetter } from '../api/dead-letters.js';
 import { type Message, type Scan, type ScanPage, scan, textOf } from '../api/messages.js';
 import { partsOf } from '../api/rest.js';
 import { tailLengthMax, useTail } from '../api/tail.js';
@@ -66,7 +66,7 @@ function Results({ topic, subscriptions, search, isLive, controls }: MessagesPro
     <>
       <Failure error={error ?? tail.error} />
       <HeldNote heldBy={tail.heldBy ?? pages.at(-1)?.heldBy ?? []} />
-      {messages.some((message) => originOf(message) !== undefined) && <DeadLetters topic={topic} subscriptions={subscriptions} showsNone />}
+      {messages.some((message) => isDeadLetter(topic, message)) && <DeadLetters topic={topic} subscriptions={subscriptions} showsNone />}
       <div className="status">
         <p className="muted" aria-live={isLive ? 'off' : 'polite'}>
           {isFetching ? 'Scanning …' : pages.length > 0 && summary(messages.length, isAdjoining ? pages : [], search)}

@@ -47,3 +47,8 @@ function two(value: number): string {
 export function plural(value: number, one: string, many = `${one}s`): string {
   return `${count(value)} ${value === 1 ? one : many}`;
 }
+
+/** Writes bidirectional controls as JSON escapes, as the `daybook` command does, so that they cannot reorder the text around them. */
+export function withVisibleControls(text: string): string {
+  return text.replace(/\p{Bidi_Control}/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
