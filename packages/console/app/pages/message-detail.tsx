@@ -8,7 +8,14 @@ import { say } from '../ui/toasts.js';
 import { MoveBackDialog } from './move-back.js';
 import { ReplayDialog } from './replay.js';
 
-export function MessageDetail({ topic, message, subscriptions }: { topic: string; message: Message; subscriptions: readonly string[] }) {
+interface MessageDetailProps {
+  topic: string;
+  message: Message;
+  subscriptions: readonly string[];
+  close(): void;
+}
+
+export function MessageDetail({ topic, message, subscriptions, close }: MessageDetailProps) {
   const { properties, payload, publishTime, eventTime, key, position, isTruncated } = message;
   const mayChange = useMayChange();
   const facts: [name: string, value: string | undefined, kind?: string][] = [
@@ -22,7 +29,7 @@ export function MessageDetail({ topic, message, subscriptions }: { topic: string
     ...Object.entries(properties).map(([name, value]): [string, string, string] => [name, value, 'property']),
   ];
   return (
-    <section className="panel detail" aria-label={`Message ${position}`}>
+    <section ref={reveal} className="panel detail" aria-label={`Message ${position}`}>
       <header>
         <h2>{position}</h2>
         <div className="acts">
@@ -39,6 +46,9 @@ export function MessageDetail({ topic, message, subscriptions }: { topic: string
             <ReplayDialog key={message.messageId} topic={topic} subscriptions={subscriptions} from={position.split(':', 2).join(':')} />
           )}
           {mayChange && isDeadLetter(topic, message) && <MoveBackDialog topic={topic} letter={message} subscriptions={subscriptions} />}
+          <button type="button" className="button quiet" onClick={close}>
+            Close
+          </button>
         </div>
       </header>
       <dl className="facts">
@@ -55,6 +65,11 @@ export function MessageDetail({ topic, message, subscriptions }: { topic: string
       <Code label="Payload" text={textOf(message) ?? dump(bytesOf(payload).slice(0, dumpedBytesMax))} />
     </section>
   );
+}
+
+/** On a narrow screen the details open below the list. */
+function reveal(element: HTMLElement | null): void {
+  element?.scrollIntoView({ block: 'nearest' });
 }
 
 const dumpedBytesMax = 4096;

@@ -1,15 +1,16 @@
 import { useInfiniteQuery } from '@tanstack/react-query';
-import { type KeyboardEvent, memo, type ReactNode, useState } from 'react';
+import { type ReactNode, useState } from 'react';
 import { isDeadLetter } from '../api/dead-letters.js';
-import { type Message, type Scan, type ScanPage, scan, textOf } from '../api/messages.js';
+import { type Message, type Scan, type ScanPage, scan } from '../api/messages.js';
 import { partsOf } from '../api/rest.js';
 import { tailLengthMax, useTail } from '../api/tail.js';
-import { bytes, count, plural, time } from '../ui/format.js';
+import { count, plural } from '../ui/format.js';
 import { Failure } from '../ui/parts.js';
 import { useAccess } from '../ui/rights.js';
 import { linkTo } from '../ui/route.js';
 import { DownloadDialog } from './download.js';
 import { MessageDetail } from './message-detail.js';
+import { MessageList } from './message-list.js';
 import { DeadLetters } from './move-back.js';
 import { ScanForm } from './scan-form.js';
 
@@ -44,7 +45,7 @@ export function MessagesTab({ topic, subscriptions }: MessagesProps) {
 }
 
 function Results({ topic, subscriptions, search, isLive, controls }: MessagesProps & { search: Scan; isLive: boolean; controls: ReactNode }) {
-  const [chosenMessage, choose] = useState<Message>();
+  const [chosen, choose] = useState<Message>();
   const [mount] = useState(Math.random);
   const { data, error, isFetching, hasNextPage, fetchNextPage } = useInfiniteQuery({
     queryKey: ['messages', search, mount],
@@ -61,7 +62,6 @@ function Results({ topic, subscriptions, search, isLive, controls }: MessagesPro
   const isAdjoining = tail.messages.length < tailLengthMax && !tail.hasSkipped;
   const found = isAdjoining ? pages.flatMap((page) => page.messages).slice(-pagesShownMax * pageLength) : [];
   const messages = [...new Map([...tail.messages, ...found].map((message) => [message.messageId, message])).values()];
-  const chosen = chosenMessage ?? messages[0];
   return (
     <>
       <Failure error={error ?? tail.error} />
@@ -80,10 +80,10 @@ function Results({ topic, subscriptions, search, isLive, controls }: MessagesPro
         {controls}
         <DownloadDialog scan={search} />
       </div>
-      {chosen !== undefined && (
+      {messages.length > 0 && (
         <div className="messages">
           <MessageList messages={messages} chosen={chosen} choose={choose} />
-          <MessageDetail topic={topic} message={chosen} subscriptions={subscriptions} />
+          {chosen !== undefined && <MessageDetail topic={topic} message={chosen} subscriptions={subscriptions} close={() => choose(undefined)} />}
         </div>
       )}
     </>
@@ -120,41 +120,5 @@ function HeldNote({ heldBy }: { heldBy: ScanPage['heldBy'] }) {
       ))}
       {heldBy.length > heldShownMax && <p>Transactions also hide entries in {count(heldBy.length - heldShownMax)} more partitions.</p>}
     </div>
-  );
-}
-
-/** Decoding is too slow to repeat for every message whenever the tail grows. */
-const Preview = memo(({ message }: { message: Message }) => (
-  <span className="preview">{textOf(message)?.slice(0, 160) ?? `${bytes(message.size)} of binary data`}</span>
-));
-
-interface MessageListProps {
-  messages: readonly Message[];
-  chosen: Message;
-  choose(message: Message): void;
-}
-
-function MessageList({ messages, chosen, choose }: MessageListProps) {
-  const move = (event: KeyboardEvent) => {
-    const step = { ArrowDown: 'nextElementSibling', ArrowUp: 'previousElementSibling' }[event.key] as 'nextElementSibling' | undefined;
-    const next = step && document.activeElement?.closest('li')?.[step]?.querySelector('button');
-    if (!next) return;
-    event.preventDefault();
-    next.focus();
-    next.click();
-  };
-  return (
-    <ol className="list" aria-label="Messages" onKeyDown={move}>
-      {messages.map((message) => (
-        <li key={message.messageId}>
-          <button type="button" aria-pressed={message.messageId === chosen.messageId} onClick={() => choose(message)}>
-            <span className="id">{message.position}</span>
-            <span className="at">{time(message.publishTime, { isShort: true })}</span>
-            <span className="key">{message.key}</span>
-            <Preview message={message} />
-          </button>
-        </li>
-      ))}
-    </ol>
   );
 }

@@ -46,6 +46,7 @@ export function TopicPage({ topic, tab }: { topic: string; tab: string }) {
 function TopicView({ topic, tab, rights }: { topic: string; tab: string; rights: TopicRights }) {
   const { data: stats, error } = useTopicStats(topic);
   const allowed = tabs.filter(({ needs }) => needs === undefined || rights[needs]);
+  const shownTab = allowed.some(({ name }) => name === tab) ? tab : 'subscriptions';
   const { domain, namespace, name } = partsOf(topic);
   const partitionNames = Object.keys(stats?.partitions ?? {});
   const isScalable = useIsScalable(topic, partitionNames.length > 0);
@@ -69,11 +70,10 @@ function TopicView({ topic, tab, rights }: { topic: string; tab: string; rights:
       {stats !== undefined && (
         <>
           <DeadLetters topic={topic} subscriptions={Object.keys(stats.subscriptions)} />
-          <TopicNumbers topic={topic} stats={stats} />
-          {isScalable && <Segments topic={topic} byName={stats.partitions ?? {}} />}
-          <Replication topic={topic} stats={stats} />
           <Tabs.Root
-            value={allowed.some(({ name: value }) => value === tab) ? tab : 'subscriptions'}
+            className="topic-tabs"
+            data-tab={shownTab}
+            value={shownTab}
             onValueChange={(value) => location.replace(linkToTopic(topic, String(value)))}
           >
             <Tabs.List className="tabs">
@@ -104,6 +104,11 @@ function TopicView({ topic, tab, rights }: { topic: string; tab: string; rights:
             <Tabs.Panel value="policies">
               <PolicyTable path={adminPath(topic)} readPath={adminPath(partitionNames[0] ?? topic)} level="topic" />
             </Tabs.Panel>
+            <div className="topic-figures">
+              <TopicNumbers topic={topic} stats={stats} />
+              {isScalable && <Segments topic={topic} byName={stats.partitions ?? {}} />}
+              <Replication topic={topic} stats={stats} />
+            </div>
           </Tabs.Root>
         </>
       )}
@@ -124,7 +129,7 @@ function TopicNumbers({ topic, stats }: { topic: string; stats: TopicStats }) {
         <Stat label="Stored" value={bytes(stats.storageSize)} />
         <Stat label="Producers" value={count(stats.publishers.length)} />
       </dl>
-      <HistoryCharts topic={topic} heightPx={92} />
+      <HistoryCharts topic={topic} heightPx={120} />
     </>
   );
 }

@@ -49,7 +49,7 @@ export function Chart({ title, series, data, heightPx, format }: ChartProps) {
   }, [names, heightPx]);
   useEffect(() => plot.current?.setData(data), [data]);
   const spanMs = 1000 * ((data[0].at(-1) ?? 0) - (data[0][0] ?? 0));
-  const now = series.map(({ label: name }, index) => `${name} ${format(Number(data[index + 1]?.at(-1) ?? 0))}`).join(', ');
+  const now = series.map(({ label: name }, index) => `${name} ${format(Number(valuesOf(data[index + 1]).at(-1) ?? 0))}`).join(', ');
   return (
     <figure className="panel chart">
       <figcaption>
@@ -84,7 +84,7 @@ function optionsOf({ series, format, heightPx, widthPx }: Omit<ChartProps, 'titl
       y: { range: (_plot, _min, max) => [0, Math.max(max * 1.15, 4)] },
     },
     axes: [
-      { ...axis, size: 22, gap: 4, space: 90, values: (_plot, splits, _axis, _space, stepS) => splits.map((atS) => clockText(atS, stepS)) },
+      { ...axis, size: 24, gap: 7, space: 64, values: (_plot, splits, _axis, _space, stepS) => splits.map((atS) => clockText(atS, stepS)) },
       { ...axis, size: 52, gap: 6, space: 28, values: (_plot, splits) => splits.map(format) },
     ],
     series: [
@@ -93,10 +93,15 @@ function optionsOf({ series, format, heightPx, widthPx }: Omit<ChartProps, 'titl
         label,
         stroke: color(name),
         width: 2,
-        points: { show: ({ data: [times = []] }: uPlot) => times.length === 1 },
+        points: { show: ({ data }: uPlot, index: number) => valuesOf(data[index]).length === 1 },
       })),
     ],
   };
+}
+
+/** Without the gaps. */
+function valuesOf(column: ArrayLike<number | null | undefined> = []): number[] {
+  return Array.from(column).filter((value) => typeof value === 'number');
 }
 
 function clockText(atS: number, stepS: number): string {

@@ -26,9 +26,11 @@ export function HistoryCharts({ topic, heightPx }: { topic?: string; heightPx: n
   );
 }
 
-function columnsOf(history: History | undefined): Record<'rates' | 'backlog', [number[], ...number[][]]> {
-  const { atMs = 0, stepMs = 0, rateIn = [], rateOut = [], backlog = [] } = history ?? {};
+/** Always with at least one time, because a chart without any draws no axes. */
+function columnsOf(history: History | undefined): Record<'rates' | 'backlog', [number[], ...(number | null)[][]]> {
+  const { atMs = Date.now(), stepMs = 0, rateIn = [], rateOut = [], backlog: recorded = [] } = history ?? {};
+  const backlog = recorded.length === 0 ? [null] : recorded;
   const times = backlog.map((_, index) => (atMs - (backlog.length - 1 - index) * stepMs) / 1000);
   // The last step is unfinished, so its rates would look like a drop.
-  return { rates: [times.slice(0, -1), rateIn.slice(0, -1), rateOut.slice(0, -1)], backlog: [times, backlog] };
+  return { rates: [times, [...rateIn.slice(0, -1), null], [...rateOut.slice(0, -1), null]], backlog: [times, backlog] };
 }

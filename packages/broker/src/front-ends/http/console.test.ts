@@ -45,7 +45,7 @@ t.test('the console in a browser', { skip: withoutChromium, timeout: 400_000 }, 
       ['overview', '', 'text=dead letters wait'],
       ['topics', 'topics', 'text=payments'],
       ['subscriptions', `topic/${encodeURIComponent(ordersTopic)}`, 'text=not acknowledged, among'],
-      ['messages', `topic/${encodeURIComponent(ordersTopic)}/messages`, 'pre'],
+      ['messages', `topic/${encodeURIComponent(ordersTopic)}/messages`, '.preview'],
       ['dead-letters', `topic/${encodeURIComponent(lettersTopic)}/messages`, 'text=Move all back'],
       ['storage', `topic/${encodeURIComponent(ordersTopic)}/storage`, 'text=being written'],
       ['policies', 'policies/shop%2Fproduction', 'text=this namespace'],
@@ -59,6 +59,7 @@ t.test('the console in a browser', { skip: withoutChromium, timeout: 400_000 }, 
       for (const [name, path, waitFor] of pages) {
         await page.goto(`http://${base}/console#/${path}`);
         await page.waitForSelector(waitFor, { state: 'attached' });
+        if (name === 'dead-letters') await page.locator('.preview').first().click();
         t.same(await violations(page), [], `${name}, ${kind}`);
         const widthPx = await page.evaluate('document.documentElement.scrollWidth - document.documentElement.clientWidth');
         t.equal(widthPx, 0, `${name}, ${kind}: nothing sticks out`);
@@ -89,13 +90,15 @@ t.test('the console in a browser', { skip: withoutChromium, timeout: 400_000 }, 
     await dialog.getByLabel('Properties').fill('from=the console');
     t.same(await violations(page), []);
     await dialog.getByRole('button', { name: 'Publish' }).click();
+    await page.locator('.preview').click();
     const payload = page.getByLabel('Payload');
     await payload.waitFor();
     t.equal(await payload.textContent(), '{\n  "article": "Ä-1",\n  "left": 9007199254740993\n}', 'every digit is there');
     t.match(await page.locator('.facts').textContent(), /fromthe console/);
 
     await page.goto(`http://${base}/console#/topic/${encodeURIComponent(lettersTopic)}/messages`);
-    await page.getByRole('button', { name: 'Move back' }).waitFor();
+    await page.getByText('Move all back').waitFor();
+    await page.locator('.preview').first().click();
     // Else its consumer would give them up again at once.
     shop.close();
     const before = await backlogOf(lettersTopic, 'review');
