@@ -1,5 +1,6 @@
+import { type AnyMessageId, messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { useState } from 'react';
-import { parsePosition, positionText } from '../../src/positions.js';
+import { type Position, parsePosition } from '../../src/positions.js';
 import { physicalTopics } from '../api/partitions.js';
 import { refresh } from '../api/queries.js';
 import { adminPath, call } from '../api/rest.js';
@@ -56,7 +57,10 @@ export function ReplayDialog({ topic, subscriptions, from }: ReplayDialogProps) 
         </Field>
       )}
       {place === 'message' && (
-        <Field label="Message" hint="ledger:entry, as in the message list. On a partitioned topic, only the partition of this message is replayed.">
+        <Field
+          label="Message"
+          hint="A message ID in any form. A batch is replayed whole. On a partitioned topic, only this message's partition is replayed."
+        >
           <input name="position" required defaultValue={from} autoComplete="off" />
         </Field>
       )}
@@ -64,10 +68,16 @@ export function ReplayDialog({ topic, subscriptions, from }: ReplayDialogProps) 
   );
 }
 
-export function positionIn(text: string) {
-  const position = parsePosition(text);
-  if (position === undefined) throw new Error(`A message ID must be ledger:entry, such as ${positionText({ ledgerId: 7, entryId: 5 })}`);
-  return position;
+export function messageIdIn(text: string): AnyMessageId {
+  const id = parseAnyMessageId(text);
+  if (id === undefined) throw new Error(`Expected ${messageIdForms}`);
+  return id;
+}
+
+/** The whole entry of a message. `7:-1` is the start of a ledger, as a subscription's position shows it. */
+function positionIn(text: string): Position {
+  const { ledgerId, entryId } = (/^\s*\d+:-1\s*$/.test(text) ? parsePosition(text) : undefined) ?? messageIdIn(text);
+  return { ledgerId, entryId };
 }
 
 /** As a field for times wants it. */

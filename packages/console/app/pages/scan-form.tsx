@@ -1,3 +1,4 @@
+import { anyMessageIdText } from '@daybook/proto/browser';
 import { type FormEvent, useState } from 'react';
 import { pairIn } from '../../src/filter-pair.js';
 import { positionText } from '../../src/positions.js';
@@ -5,7 +6,7 @@ import type { MessageFilter, Scan } from '../api/messages.js';
 import { physicalTopics } from '../api/partitions.js';
 import { Field } from '../ui/form-dialog.js';
 import { Failure } from '../ui/parts.js';
-import { positionIn } from './replay.js';
+import { messageIdIn } from './replay.js';
 
 /** Asks where to start and what to look for. */
 export function ScanForm({ topic, start }: { topic: string; start(scan: Scan): void }) {
@@ -16,10 +17,9 @@ export function ScanForm({ topic, start }: { topic: string; start(scan: Scan): v
     event.preventDefault();
     const fields = new FormData(event.currentTarget);
     try {
-      const position = place === 'position' ? positionIn(String(fields.get('position'))) : undefined;
-      const [holder = topic] = position === undefined ? [] : await physicalTopics(topic, position);
+      const from = place === 'position' ? await startAt(topic, String(fields.get('position'))) : { topic };
       const direction = place === 'newest' ? 'backward' : 'forward';
-      start({ topic: holder, direction, cursor: position && positionText(position), filter: filterIn(fields) });
+      start({ ...from, direction, filter: filterIn(fields) });
       setError(null);
     } catch (failure) {
       setError(failure as Error);
@@ -32,7 +32,7 @@ export function ScanForm({ topic, start }: { topic: string; start(scan: Scan): v
         <option value="oldest">Oldest</option>
         <option value="position">From a message</option>
       </select>
-      {place === 'position' && <input name="position" required aria-label="Message, as ledger:entry" placeholder="ledger:entry" />}
+      {place === 'position' && <input name="position" required aria-label="Message ID" placeholder="Message ID" />}
       <input name="search" type="search" aria-label="Search in key, properties or text" placeholder="Search key, properties, text   /" />
       <button type="button" className="button" aria-expanded={hasFilters} onClick={() => setHasFilters(!hasFilters)}>
         Filters
@@ -62,6 +62,14 @@ export function ScanForm({ topic, start }: { topic: string; start(scan: Scan): v
       <Failure error={error} />
     </form>
   );
+}
+
+async function startAt(topic: string, text: string): Promise<Pick<Scan, 'topic' | 'cursor'>> {
+  const id = messageIdIn(text);
+  const [holder = topic] = await physicalTopics(topic, id);
+  // In the id of a REST publish, the third number is the partition and not an index in a batch.
+  const mayBePartition = text.split(':').length === 3 && holder.endsWith(`-partition-${id.batchIndex}`);
+  return { topic: holder, cursor: mayBePartition ? positionText(id) : anyMessageIdText(id) };
 }
 
 function filterIn(fields: FormData): MessageFilter {

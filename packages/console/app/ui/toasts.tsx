@@ -23,7 +23,7 @@ function ToastList() {
   const { toasts } = Toast.useToastManager();
   return toasts.map((toast) => (
     <Toast.Root key={toast.id} toast={toast} className="toast">
-      <Toast.Title render={<p />} />
+      <Toast.Title render={<p />}>{toast.title}</Toast.Title>
     </Toast.Root>
   ));
 }
