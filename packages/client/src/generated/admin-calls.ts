@@ -364,6 +364,8 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/history": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Lists the client connections of all brokers; at most 500 */
     "connections": { query: "filter" | "protocol"; body: undefined; answer: { total?: number; connections?: ({ id?: string; broker?: string; protocol?: string; address?: string; role?: string; clientVersion?: string; through?: string; sinceMs?: number; usesCount?: number; uses?: ({ kind?: "producer" | "consumer" | "reader"; topic?: string; subscription?: string; name?: string })[] })[]; silent?: string[] } };
+    /** Returns the OpenID Connect issuer, client id and scopes for signing in */
+    "tokens/sign-in": { query: never; body: undefined; answer: { issuer: string; clientId: string; scopes: string[]; audiences: string[]; roleClaim: string } };
     /** Lists revoked token ids with their expiry, in Unix seconds */
     "tokens/revoked": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Returns the public keys of a tenant's token issuers, by name */

@@ -29,7 +29,7 @@ export const authErrors = defineErrors('AUTH', {
   TOO_MANY_REVOKED: {
     retry: 'never',
     text: (max: number) =>
-      `The limit of ${max} revoked tokens is reached: create a new key (daybook tokens init), which invalidates all tokens of the old key`,
+      `The limit of ${max} revoked tokens is reached: rotate the signing key (docs/security.md), which invalidates all tokens of the old key`,
   },
 });
 
