@@ -69,7 +69,7 @@ export function MessageDetail({ topic, message, subscriptions, close }: MessageD
 
 /** On a narrow screen the details open below the list. */
 function reveal(element: HTMLElement | null): void {
-  element?.scrollIntoView({ block: 'nearest' });
+  if (matchMedia('(width <= 1000px)').matches) element?.scrollIntoView({ block: 'nearest' });
 }
 
 const dumpedBytesMax = 4096;
