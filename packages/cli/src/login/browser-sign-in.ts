@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { beginSignIn, completeSignIn, type Provider, type Session } from '@daybook/console/open-id';
+import { beginSignIn, completeSignIn, type Provider, type Session } from '@daybook/console/internal';
 import { cliErrors } from '../errors.js';
 
 const waitMinutes = 10;

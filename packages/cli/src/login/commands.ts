@@ -1,12 +1,13 @@
 import { ClientError } from '@daybook/client';
-import { type Provider, revoke, signInOnDevice } from '@daybook/console/open-id';
+import { type Provider, revoke, signInOnDevice } from '@daybook/console/internal';
 import { printable } from '@daybook/runtime/text';
 import { Command } from 'commander';
 import { brokerUrls, clientOf, connectionDefaults, withUrl } from '../connection.js';
 import { cliErrors } from '../errors.js';
 import { printLine, printWarning } from '../shell/output.js';
 import { signInWithBrowser } from './browser-sign-in.js';
-import { canonicalUrl, changeSignIns, covers, type SignIn } from './stored-sign-ins.js';
+import { changeSignIns } from './change-sign-ins.js';
+import { canonicalUrl, covers, type SignIn } from './stored-sign-ins.js';
 
 interface LoginOptions {
   url?: string;

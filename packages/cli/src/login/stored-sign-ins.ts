@@ -1,7 +1,6 @@
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { Session } from '@daybook/console/open-id';
+import type { Session } from '@daybook/console/internal';
 import { contextsFile } from '../contexts.js';
 import { cliErrors } from '../errors.js';
 
@@ -12,11 +11,8 @@ export interface SignIn {
   readonly session: Session;
 }
 
-/** Longer than a renewal can take. */
-const lockWaitMs = 60_000;
-
 /** In a folder of its own, because the lock covers a whole folder. */
-function signInsFile(): string {
+export function signInsFile(): string {
   return join(dirname(contextsFile()), 'sign-ins', 'tokens.json');
 }
 
@@ -47,33 +43,4 @@ export function readSignIns(): SignIn[] {
     // The parser's message would quote tokens.
   }
   throw cliErrors.USAGE(`${file} is damaged: delete it and run 'daybook login'`);
-}
-
-/** One process at a time reads, changes and writes the file. Readers need no lock, because it is replaced whole. */
-export async function changeSignIns(change: (all: readonly SignIn[]) => readonly SignIn[] | Promise<readonly SignIn[]>): Promise<void> {
-  const file = signInsFile();
-  mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-  const lock = await waitForLock(dirname(file));
-  try {
-    const before = readSignIns();
-    const draft = `${file}.new`;
-    rmSync(draft, { force: true });
-    const after = await change(before);
-    if (after === before) return;
-    writeFileSync(draft, `${JSON.stringify(after, undefined, 2)}\n`, { mode: 0o600, flag: 'wx', flush: true });
-    renameSync(draft, file);
-  } finally {
-    await lock.release();
-  }
-}
-
-async function waitForLock(folder: string): Promise<{ release(): Promise<void> }> {
-  const { lockFolder } = await import('@daybook/runtime/lock');
-  for (const deadlineMs = performance.now() + lockWaitMs; ; await sleep(Math.random() * 100)) {
-    try {
-      return await lockFolder(folder);
-    } catch (error) {
-      if ((error as { code?: string }).code !== 'DISK_LOCKED' || performance.now() > deadlineMs) throw error;
-    }
-  }
 }
