@@ -15,6 +15,13 @@ export interface PublisherOptions {
   payloadBytes?: number;
 }
 
+/** It sends pings, because a client that only waits would never notice that its broker's machine has restarted. */
+function openSocket(url: string): WebSocket {
+  const socket = new WebSocket(url, { perMessageDeflate: false, handshakeTimeout: 5_000 });
+  const pings = setInterval(() => socket.readyState === WebSocket.OPEN && socket.ping(), 5_000).unref();
+  return socket.on('close', () => clearInterval(pings));
+}
+
 /** Publishes 0, 1, 2, ... with many unanswered, over any of several brokers; goes on with the next broker after a lost socket. Unanswered messages are not sent again. */
 export class Publisher {
   readonly published: Published[] = [];
@@ -67,7 +74,7 @@ export class Publisher {
   #connect(): void {
     if (this.#isStopped) return;
     const url = this.#urls[this.#tries++ % this.#urls.length] as string;
-    const socket = new WebSocket(url, { perMessageDeflate: false, handshakeTimeout: 5_000 });
+    const socket = openSocket(url);
     this.#socket = socket;
     this.#unanswered = 0;
     socket.on('open', () => this.#fill(socket));
@@ -120,15 +127,10 @@ export class Acknowledger {
   }
   #connect(): void {
     if (this.#isStopped) return;
-    const socket = new WebSocket(this.#urls[this.#tries++ % this.#urls.length] as string, { perMessageDeflate: false, handshakeTimeout: 5_000 });
+    const socket = openSocket(this.#urls[this.#tries++ % this.#urls.length] as string);
     this.#socket = socket;
     socket.on('error', () => {});
-    // A consumer that only waits would never notice that its broker's machine has restarted.
-    const pings = setInterval(() => socket.readyState === WebSocket.OPEN && socket.ping(), 5_000).unref();
-    socket.on('close', () => {
-      clearInterval(pings);
-      setTimeout(() => this.#connect(), 100);
-    });
+    socket.on('close', () => setTimeout(() => this.#connect(), 100));
     socket.on('message', (data: Buffer) => {
       const frame = JSON.parse(data.toString('utf8')) as { messageId: string; payload: string };
       const number = Number(Buffer.from(frame.payload, 'base64').toString('utf8'));

@@ -64,7 +64,7 @@ for text in 'kind: CronJob' '"s3://b/p"' --keep=14 --s3-endpoint=http://127.0.0.
 done
 for auth in true false; do
   check validate $newest --set=backup.schedule=@daily,backup.existingClaim=share,auth.enabled=$auth
-  check grep -Fq 'claimName: "share"' "$rendered"
+  check grep -Fq '"claimName":"share"' "$rendered"
 done
 check not helm template daybook $chart --set=backup.schedule=@daily
 helm template daybook $chart --set=backup.schedule=@weekly,backup.location=s3://b,backup.alertAfterHours=170,alerts.enabled=true >"$rendered"
@@ -88,5 +88,29 @@ helm template daybook $chart --set=broker.config.authenticateMetricsEndpoint=tru
 for text in DAYBOOK_METRICS_TOKEN '["metrics","daybook-metrics"]' 'credentials: { name: daybook-metrics, key: metrics.token }'; do
   check grep -Fq "$text" "$rendered"
 done
+has() { for text; do check grep -Fqe "$text" "$rendered"; done; }
+refuses() { helm template daybook $chart "${@:2}" 2>&1 | grep -Fqe "$1"; }
+# Egress follows the settings, and accepts more.
+check validate $newest "$production" --set=podMonitor.enabled=false,bookie.autoscaling.enabled=true \
+  '--set=broker.config.openIDAllowedTokenIssuers=https://a.example\,https://b.example:8444/realm,networkPolicy.extraEgress[0].ports[0].port=4317'
+has 'port: 8444' 'port: 4317' daybook-remote-clusters daybook-api-server-broker daybook-api-server-autorecovery \
+  bookieScaling=apply bookieScalingWriteBytesPerSecond=100000000 '"verbs":["get","patch"]' 'trafficDistribution: PreferClose'
+check not grep -E 'kind: ClusterRole' "$rendered"
+check validate $oldest --set=bookie.autoscaling.enabled=true,bookie.autoscaling.recommendOnly=true,zones.automatic=false
+check not grep -E 'patch"|endpointslices|POD_ZONE' "$rendered"
+check refuses 'at least 3' --set=bookie.autoscaling.enabled=true,bookie.autoscaling.minReplicas=2
+check refuses apiServerCidrs --set=bookie.autoscaling.enabled=true,networkPolicy.enabled=true
+# TLS ports, whichever value opens them.
+check validate $newest --set=broker.config.brokerServicePortTls=7651,networkPolicy.enabled=true
+has '"port":7651' '{ port: 7651 }'
+helm template daybook $chart --api-versions=gateway.networking.k8s.io/v1alpha2/TLSRoute --set=broker.tls.certManager.issuerName=ca \
+  '--set-json=broker.gateway={"http":{"parentRefs":[{"name":"g"}]},"pulsar":{"parentRefs":[{"name":"g"}],"hostnames":["p.example"]}}' >"$rendered"
+has 'kind: Certificate' '"secretName":"daybook-broker-tls"' 'kind: HTTPRoute' k8s.io/v1alpha2 'name: daybook-broker, port: 6651'
+check refuses 'needs broker.tls' '--set=broker.gateway.pulsar.parentRefs[0].name=g'
+# Values for one role.
+check validate $oldest --set=platformAssignsUser=true,nodeSelector.pool=a,bookie.nodeSelector.disk=nvme,broker.securityContext.readOnlyRootFilesystem=false \
+  '--set=zookeeper.extraVolumes[0].name=x,zookeeper.extraVolumes[0].emptyDir.medium=Memory' '--set-json=apply.tenants={"acme":{}}'
+has 'nodeSelector: {"disk":"nvme","pool":"a"}' '"readOnlyRootFilesystem":false' '"medium":"Memory"' --file=/state/state.json
+check test "$(grep -c nvme "$rendered") $(grep -c runAsUser "$rendered")" = '1 0'
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

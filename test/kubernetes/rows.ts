@@ -1,5 +1,6 @@
 import type { Values } from './cluster.js';
 import { followBacklog, growVolumes } from './rows/autoscaling.js';
+import { inCompany } from './rows/company.js';
 import { evictions, foreignMetadata, forgottenMetadata, loseVolume, lostNode, unansweredQuestion } from './rows/failures.js';
 import {
   appliedTwice,
@@ -107,6 +108,7 @@ export const rows: ReadonlyMap<number, Scenario> = new Map<number, Scenario>([
   [37, { title: 'rolling restart of three ZooKeeper servers behind a DNS cache', play: restartEnsemble }],
   [38, { title: 'upgrade from 0.3.0, and roll back', play: upgradeAndRollBack }],
   [39, { title: 'grow the volumes', play: growVolumes }],
+  [40, { title: 'TLS, an arbitrary user, declared topics and a new signing key', play: inCompany }],
   [41, { title: 'drain a node', hasZones: true, bookies: 3, values: zonedValues, play: drainNode }],
   [42, { title: 'kill a node', hasZones: true, bookies: 6, values: zonedValues, play: loseZone('kill') }],
   [43, { title: 'cut off a zone', hasZones: true, bookies: 6, values: zonedValues, play: loseZone('cut') }],

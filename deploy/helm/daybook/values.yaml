@@ -44,6 +44,8 @@ auth:
   # An existing Secret with secret.key (at least 32 bytes) and admin.token (at least 24). With
   # broker.config.authenticateMetricsEndpoint, it also needs metrics.token (at least 24).
   existingSecret: ""
+  # Accept every secret*.key of that Secret, to rotate the signing key: see docs/security.md. Brokers before 0.5.0 refuse it.
+  rotateKeys: false
 
 # Credentials for bookies and ZooKeeper, generated in the Secret RELEASE-cluster. See docs/kubernetes.md.
 clusterAuth:

@@ -33,6 +33,8 @@ export const tasks = {
   'Deploy and operate': [
     ['Deploy a cluster', 'docs/cluster.md'],
     ['Kubernetes', 'docs/kubernetes.md'],
+    ['Zones', 'docs/zones.md'],
+    ['Bookie autoscaling', 'docs/autoscaling.md'],
     ['Run on Apache BookKeeper', 'docs/apache-bookkeeper.md'],
     ['Production checklist', 'docs/production.md'],
     ['Security', 'docs/security.md'],

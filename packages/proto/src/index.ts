@@ -1,4 +1,3 @@
-export * from './any-message-id.js';
 export { bytesOfBase64 } from './base64.js';
 export {
   type AppendAcknowledgement,

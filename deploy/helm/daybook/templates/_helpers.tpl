@@ -136,7 +136,7 @@ true
 - name: DAYBOOK_SUPER_USER_ROLES
   value: admin
 - name: DAYBOOK_TOKEN_SECRET_KEY
-  value: file:/keys/secret.key
+  value: file:/keys/secret{{ if .Values.auth.rotateKeys }}*{{ end }}.key
 - name: DAYBOOK_ADMIN_TOKEN
   value: file:/keys/admin.token
 - name: DAYBOOK_TOKEN

@@ -1,4 +1,4 @@
-import { messageIdForms, parseAnyMessageId } from '@daybook/proto';
+import { messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { type ScanCursor, type ScanMatch, type ScanRequest, type ScanResult, scanLimits } from '../../common/contract/scan.js';
 import { Refused } from '../shared/error-mapping.js';
 

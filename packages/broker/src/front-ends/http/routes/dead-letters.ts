@@ -1,5 +1,5 @@
 import type { TopicName } from '@daybook/proto';
-import { anyMessageIdText, messageIdForms, parseAnyMessageId } from '@daybook/proto';
+import { anyMessageIdText, messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import type { RedriveRequest, RedriveStatus, TopicDeadLetters } from '../../../common/contract/dead-letters.js';
 import { topicErrors } from '../../../common/contract/errors.js';
 import { Refused } from '../../shared/error-mapping.js';

@@ -1,5 +1,5 @@
 import type { TopicName } from '@daybook/proto';
-import { messageIdForms, parseAnyMessageId } from '@daybook/proto';
+import { messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { inSlices, OneAtATime } from '@daybook/runtime/internal';
 import { passes } from '../../../cluster/auth/passes.js';
 import type { OffloadRequest, OffloadStatus } from '../../../storage/offload/offload-api.js';

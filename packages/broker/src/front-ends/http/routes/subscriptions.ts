@@ -1,4 +1,5 @@
-import { entryId, ledgerId, messageIdForms, type Position, parseAnyMessageId } from '@daybook/proto';
+import { entryId, ledgerId, type Position } from '@daybook/proto';
+import { messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { topicErrors } from '../../../common/contract/errors.js';
 import type { BacklogAnalysis, InitialPosition, MessageIds } from '../../../common/contract/topic.js';
 import { Refused } from '../../shared/error-mapping.js';
