@@ -1,4 +1,12 @@
-import { Agent, request as httpRequest, type IncomingHttpHeaders, type IncomingMessage, type OutgoingHttpHeaders, STATUS_CODES } from 'node:http';
+import {
+  Agent,
+  type ClientRequest,
+  request as httpRequest,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+  STATUS_CODES,
+} from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '@daybook/runtime';
 import { hasSpareDescriptor } from '@daybook/runtime/internal';
@@ -168,8 +176,7 @@ export class Forwarder {
     const headers = { ...(await this.#onward({ headers: request.headers, identity }, brokerId)), ...clientHeaders(caller) };
     if (!socket.readable) return void socket.destroy();
     const onward = httpRequest({ ...addressOf(brokerId), method: 'GET', path: request.url, headers, agent: false, ...this.#broker.toBrokers });
-    const timer = this.#clock.after(waitMaxMs, () => onward.destroy(new Error('no answer')));
-    onward.once('close', () => timer.cancel());
+    this.#limitHandshake(onward, brokerId, waitMaxMs);
     // The owner must learn at once that the client has left. After the upgrade, this has no effect.
     for (const event of ['end', 'close']) socket.once(event, () => onward.destroy());
     onward.once('response', (response) => relayRefusal(response, socket, this.#clock));
@@ -193,12 +200,11 @@ export class Forwarder {
     const upgrade = { connection: 'Upgrade', upgrade: 'websocket' };
     const headers = { ...(await this.#onward({ headers: upgrade, identity: null }, brokerId)), ...(caller && clientHeaders(caller)) };
     const onward = httpRequest({ ...addressOf(brokerId), path, headers, agent: false, ...this.#broker.toBrokers });
-    const timer = this.#clock.after(5000, () => onward.destroy(new Error('no response')));
+    this.#limitHandshake(onward, brokerId, 5000);
     const peer = await new Promise<Socket | Error>((resolve) => {
       onward.on('error', resolve).once('upgrade', (_, socket: Socket) => resolve(socket));
       onward.once('response', (response) => resolve(new TunnelDeclined(brokerId, response.resume().statusCode))).end();
     });
-    timer.cancel();
     if (peer instanceof TunnelDeclined) throw peer;
     if (peer instanceof Error) throw await this.#failure(peer, brokerId);
     const life = this.#broker.whenGone(brokerId, () => peer.destroy());
@@ -212,6 +218,17 @@ export class Forwarder {
   close(): void {
     for (const finish of [...this.#pairs]) finish();
     this.#agent.destroy();
+  }
+
+  /** A broker in a lost zone refuses nothing. Its topics can move as soon as its session ends, so the wait ends then too. */
+  #limitHandshake(request: ClientRequest, brokerId: string, waitMaxMs: number): void {
+    const abort = () => request.destroy(new Error('no response'));
+    const timer = this.#clock.after(waitMaxMs, abort);
+    const life = this.#broker.whenGone(brokerId, abort);
+    request.once('close', () => {
+      timer.cancel();
+      life.stop();
+    });
   }
 
   /** Nobody listens at its address: the process is dead. All else may be the way there. */
