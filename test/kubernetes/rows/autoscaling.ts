@@ -19,6 +19,7 @@ const values: Values = {
   'bookie.autoscaling.lookaheadSeconds': 120,
   'bookie.autoscaling.downDelaySeconds': 60,
   'bookie.config.gcWaitTime': 10_000,
+  'bookie.config.journalMaxSizeMB': 16,
   'bookie.config.logSizeLimit': 32 * 1024 ** 2,
   'broker.config.managedLedgerMinLedgerRolloverTimeMinutes': 0,
   'broker.config.managedLedgerMaxSizePerLedgerMbytes': 64,
@@ -35,7 +36,7 @@ export async function followBacklog(world: World): Promise<string> {
     world.until(what, timeoutMs, async () => {
       const { bookies } = await world.rest<{ bookies: { state: string; totalBytes?: number; freeBytes?: number }[] }>('bookies/storage');
       fullest = Math.max(fullest, ...bookies.map(({ totalBytes = 1, freeBytes = 1 }) => 1 - freeBytes / totalBytes));
-      if (fullest >= 0.95 || application.errors.length > 0) throw new Broken(`${application.errors[0]}: ${JSON.stringify(bookies)}`);
+      if (fullest >= 0.95 || application.errors.length > 0) throw new Broken(application.errors[0] ?? `a disk is full: ${JSON.stringify(bookies)}`);
       return probe();
     });
   try {

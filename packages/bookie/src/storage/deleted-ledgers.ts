@@ -37,6 +37,7 @@ export interface DeletedLedgersOptions {
 
 /** Ids below one branch of the metadata tree, listed with one request. */
 const idsPerBranch = 10_000;
+const urgentQuietMs = 60_000;
 
 /**
  * Deletes ledgers that metadata does not know (any more). What is kept in doubt: a ledger goes only after a listing that was begun after this bookie's own
@@ -51,11 +52,6 @@ export class DeletedLedgers {
   constructor(options: DeletedLedgersOptions) {
     this.#options = options;
     this.#rate = new RateLimit({ clock: options.clock, entriesPerSecond: options.metadataOpsPerSecond });
-  }
-
-  /** How long a ledger of other bookies is kept at least. */
-  get quietMs(): number {
-    return this.#options.recoveryQuietMs;
   }
 
   /** Ledgers deleted so far. */
@@ -94,21 +90,22 @@ export class DeletedLedgers {
 
   /**
    * Deletes ledgers that are closed and belong to other bookies alone. `isFormer`: the bookie had left the cluster, so nobody was copying anything here before this
-   * process began.
+   * process began. `isUrgent`: their space is needed, so the grace period after a copy is short. Daybook's repairs hold the guard's lock anyway.
    */
-  async collectForeign(stop: AbortSignal, { isFormer = false } = {}): Promise<void> {
+  async collectForeign(stop: AbortSignal, { isFormer = false, isUrgent = false } = {}): Promise<void> {
+    const quietMs = isUrgent ? Math.min(urgentQuietMs, this.#options.recoveryQuietMs) : this.#options.recoveryQuietMs;
     const { storage, guardReplication } = this.#options;
     await this.#checkCluster();
     for (const ledgerId of storage.states.ledgerIds()) {
       if (stop.aborted) return;
-      if (!this.#isQuiet(ledgerId, isFormer) || !(await this.#isForeign(ledgerId, stop))) continue;
+      if (!this.#isQuiet(ledgerId, quietMs, isFormer) || !(await this.#isForeign(ledgerId, stop))) continue;
       const guard = guardReplication === undefined ? noGuard : await guardReplication(ledgerId as LedgerId);
       if (guard === undefined) continue;
       try {
         // What was read before the guard was held may be old.
         if (!(await this.#isForeign(ledgerId, stop))) continue;
         await this.#options.metadataAge.confirm();
-        await this.#delete(ledgerId, () => this.#isQuiet(ledgerId, isFormer));
+        await this.#delete(ledgerId, () => this.#isQuiet(ledgerId, quietMs, isFormer));
       } finally {
         await guard.release();
       }
@@ -150,11 +147,11 @@ export class DeletedLedgers {
     return states.has(ledgerId) && states.quietMs(ledgerId).sinceCreated >= this.#options.ledgerAgeMsMin;
   }
 
-  #isQuiet(ledgerId: number, isFormer: boolean): boolean {
-    const { storage, recoveryQuietMs } = this.#options;
+  #isQuiet(ledgerId: number, quietMs: number, isFormer: boolean): boolean {
+    const { storage } = this.#options;
     if (!storage.states.has(ledgerId)) return false;
     const { sinceCreated, sinceRecovered } = storage.states.quietMs(ledgerId);
-    return sinceRecovered >= recoveryQuietMs && (isFormer || sinceCreated >= recoveryQuietMs);
+    return sinceRecovered >= quietMs && (isFormer || sinceCreated >= quietMs);
   }
 
   async #isForeign(ledgerId: number, stop: AbortSignal): Promise<boolean> {

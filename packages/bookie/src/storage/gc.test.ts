@@ -325,17 +325,22 @@ t.test('garbage collection: more unlisted ledgers than a call can have arguments
   t.equal((await sim.read(1, [0])).code, 'NO_LEDGER');
 });
 
-t.test('garbage collection: a rebalance moves ledgers away → their space is back after the quiet hour, not after a day', async (t) => {
-  const { sim, ledgers } = await made(4, { gcWaitTime: 600_000 }, { gcRecoveryQuietMs: 3_600_000 });
+t.test('garbage collection: ledgers are moved away → their space is back in minutes; a recent copy stays, and the scans end', async (t) => {
+  const { sim, ledgers } = await made(5, { gcWaitTime: 600_000 }, { gcRecoveryQuietMs: 3_600_000 });
   const usedBytes = () => sim.bookie.garbageCollector.logs().reduce((sum, log) => sum + log.bytes, 0);
-  for (const ledger of [1, 2]) ledgers.create(ledger, { ...metadataOf(['bookie-2' as BookieId]), state: 'CLOSED' });
-  sim.bookie.garbageCollector.expectMoves();
-  await sim.queue.runFor(3_500_000);
+  const moveAway = (ledger: number) => ledgers.create(ledger, { ...metadataOf(['bookie-2' as BookieId]), state: 'CLOSED' });
+  await sim.collect();
   const before = usedBytes();
-  await checkLedger(t, sim, 1, 'within the hour');
-  await sim.queue.runFor(1_400_000);
+  for (const ledger of [1, 2, 3]) moveAway(ledger);
+  sim.bookie.garbageCollector.expectMoves();
+  await sim.queue.runFor(50_000);
+  await checkLedger(t, sim, 1, 'within the first minute');
+  await sim.append({ ledger: 3, first: 40, count: 1, isRecovery: true });
+  await sim.queue.runFor(60_000);
   t.equal((await sim.read(1, [0])).code, 'NO_LEDGER');
-  t.ok(usedBytes() < 0.6 * before, `${usedBytes()} of ${before} bytes`);
-  for (const ledger of [3, 4]) await checkLedger(t, sim, ledger);
+  t.ok(usedBytes() < 0.7 * before, `${usedBytes()} of ${before} bytes`);
+  moveAway(4);
+  await sim.queue.runFor(1_400_000);
+  for (const ledger of [3, 4, 5]) await checkLedger(t, sim, ledger);
   await sim.close();
 });

@@ -50,6 +50,9 @@ const hurryPauseMsMin = 1_000;
 const hurryPauseMsMax = 60_000;
 /** An open log that is written now and then is sealed after so many times `rollIdleMs`. */
 const rollAgeFactor = 6;
+/** Rounds after the last sign of moves. Together they outlast the grace period of a ledger that was copied here just before. */
+const moveRounds = 5;
+const movePauseMsMin = 20_000;
 
 /**
  * Gives space back: deletes ledgers that are gone from metadata, removes entry logs without anything live, and has sparse ones rewritten. A round runs every
@@ -69,10 +72,7 @@ export class GarbageCollector {
   #lastForeignMs: number;
   /** Something from before this bookie left and came back may still be here. */
   #hasFormer = false;
-  /** Until then, every round looks for ledgers that a rebalance has moved away. */
-  #movesUntilMs = Number.NEGATIVE_INFINITY;
-  /** Such ledgers were deleted, so a major compaction is due. */
-  #hasDeletedMoved = false;
+  #moveRoundsLeft = 0;
   #hurryNotBeforeMs = Number.NEGATIVE_INFINITY;
   #lastHurriedCompactionMs = Number.NEGATIVE_INFINITY;
   /** When the open logs were last seen to grow. */
@@ -137,10 +137,28 @@ export class GarbageCollector {
     this.#tasks.run('garbage collection of over-replicated ledgers', () => this.#begin('periodic'));
   }
 
-  /** Ledgers are being moved away to make room, so their space must not wait for the daily scan and compaction. */
+  /**
+   * Ledgers are being moved to other bookies, and take their space twice until they are collected here. That must not wait for the daily scan and
+   * compaction. To be called again while the moves go on; the rounds take a small share of the time.
+   */
   expectMoves(): void {
-    const { clock, settings, deletedLedgers } = this.#options;
-    this.#movesUntilMs = clock.monoMs() + (deletedLedgers?.quietMs ?? 0) + 2 * settings.waitMs;
+    const { clock, deletedLedgers } = this.#options;
+    const isRunning = this.#moveRoundsLeft > 0;
+    this.#moveRoundsLeft = moveRounds;
+    if (isRunning) return;
+    this.#tasks.run('garbage collection of moved ledgers', async (stop) => {
+      for (let pauseMs = movePauseMsMin; this.#moveRoundsLeft > 0; this.#moveRoundsLeft--) {
+        await clock.sleep(pauseMs, stop);
+        if (stop.aborted) return;
+        while (this.#round !== undefined) await this.#round;
+        const [startMs, deletedBefore] = [clock.monoMs(), deletedLedgers?.deletedCount];
+        await this.#begin('forced');
+        pauseMs = Math.max(movePauseMsMin, (clock.monoMs() - startMs) * hurryPauseFactor);
+        if (deletedLedgers?.deletedCount === deletedBefore) continue;
+        while (this.#compaction !== undefined) await this.#compaction;
+        await this.#beginCompaction(this.#forcedCompaction({}));
+      }
+    });
   }
 
   /**
@@ -233,7 +251,9 @@ export class GarbageCollector {
   async #run(kind: 'periodic' | 'forced', stop: AbortSignal): Promise<void> {
     const { clock, onRun, logger } = this.#options;
     const startMs = clock.monoMs();
-    const isComplete = await this.#guarded('ledgers could not be collected', () => this.#collectLedgers(stop));
+    const isComplete = await this.#guarded('ledgers could not be collected', () =>
+      this.#collectLedgers(stop, kind === 'forced' && this.#moveRoundsLeft > 0),
+    );
     await this.#guarded('space could not be reclaimed', () => this.#collectLogs(kind === 'forced', stop));
     const durationMs = clock.monoMs() - startMs;
     this.#tally.noteRound({ durationMs, isComplete });
@@ -254,18 +274,15 @@ export class GarbageCollector {
     }
   }
 
-  async #collectLedgers(stop: AbortSignal): Promise<void> {
+  async #collectLedgers(stop: AbortSignal, isUrgent: boolean): Promise<void> {
     const { deletedLedgers, storage, settings, clock, flush, logger } = this.#options;
     storage.states.forgetDeleted(deletedFenceAgeMs);
     if (deletedLedgers === undefined) return;
     const { deletedCount, keptCount } = deletedLedgers;
     try {
       await deletedLedgers.collectUnlisted(stop);
-      const expectsMoves = clock.monoMs() < this.#movesUntilMs;
-      if (settings.foreignWaitMs > 0 && (this.#hasFormer || expectsMoves || clock.monoMs() - this.#lastForeignMs >= settings.foreignWaitMs)) {
-        const countBefore = deletedLedgers.deletedCount;
-        await deletedLedgers.collectForeign(stop, { isFormer: this.#hasFormer });
-        this.#hasDeletedMoved ||= expectsMoves && deletedLedgers.deletedCount > countBefore;
+      if (settings.foreignWaitMs > 0 && (this.#hasFormer || isUrgent || clock.monoMs() - this.#lastForeignMs >= settings.foreignWaitMs)) {
+        await deletedLedgers.collectForeign(stop, { isFormer: this.#hasFormer, isUrgent });
         this.#lastForeignMs = clock.monoMs();
         this.#hasFormer = false;
       }
@@ -348,7 +365,7 @@ export class GarbageCollector {
     return kinds.find((kind) => {
       const { threshold, intervalMs } = this.#options.settings[kind];
       if (threshold <= 0 || intervalMs <= 0 || this.#isSuspended(kind)) return false;
-      return this.#hasDeletedMoved || this.#tally.sinceCompactionMs(kind) >= intervalMs;
+      return this.#tally.sinceCompactionMs(kind) >= intervalMs;
     });
   }
 
@@ -365,7 +382,6 @@ export class GarbageCollector {
     const { threshold, durationMsMax } = settings[kind];
     const callsBefore = this.#suspendCalls;
     this.#tally.beginCompaction(kind);
-    this.#hasDeletedMoved = false;
     let outcome: CompactionOutcome | undefined;
     // Asked for by name although suspended: only a suspension that comes later ends it.
     const isSuspended = (): boolean => this.#isSuspended(kind) && this.#suspendCalls !== callsBefore;
