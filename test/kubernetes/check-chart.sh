@@ -28,13 +28,13 @@ check kube apply --dry-run=server --filename=- <<<"$manifest"
 # Without the Prometheus operator's CRDs.
 check upgrade --values $chart/values-production.yaml
 before=$(keys)
-check kube scale "${workloads[@]}" --replicas=6
+check kube scale "${workloads[@]}" --replicas=7
 check upgrade --set 'image.tag=next,broker.ingress.enabled=true,extraEnv[0].name=DAYBOOK_LOG_FORMAT,extraEnv[0].value=text'
-check test "$(kube get "${workloads[@]}" --output=jsonpath='{.items[*].spec.replicas}')" = '6 6 6'
+check test "$(kube get "${workloads[@]}" --output=jsonpath='{.items[*].spec.replicas}')" = '7 7 7'
 check test "${before:-missing}" = "$(keys)"
-check kube autoscale deployment/daybook-broker --min=6 --max=9
+check kube autoscale deployment/daybook-broker --min=7 --max=9
 check upgrade --set broker.replicas=2
-check test "$(kube get deployment/daybook-broker --output=jsonpath='{.spec.replicas}')" = 6
+check test "$(kube get deployment/daybook-broker --output=jsonpath='{.spec.replicas}')" = 7
 check grep -Fq bookie.secret <<<"$before"
 check refused 'clusterAuth.mode=permissive first' --set clusterAuth.mode=disabled
 check refused 'from 3 to 1' --set zookeeper.replicas=1

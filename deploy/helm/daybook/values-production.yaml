@@ -1,5 +1,5 @@
 # helm install daybook deploy/helm/daybook -f deploy/helm/daybook/values-production.yaml
-# Five bookies (three replicas and two spares), three brokers and three ZooKeeper servers, spread across zones.
+# Six bookies, three brokers and three ZooKeeper servers, spread evenly across three zones.
 # Choose storage classes with local or fast disks. See docs/production.md for sizing.
 zookeeper:
   replicas: 3
@@ -9,7 +9,7 @@ zookeeper:
     requests: { cpu: 500m, memory: 1Gi }
     limits: { memory: 1Gi }
 bookie:
-  replicas: 5
+  replicas: 6
   persistence:
     size: 500Gi
     journal: { enabled: true, size: 20Gi }

@@ -279,8 +279,9 @@ function domainRule<B extends PendingBatch>({ limits, members, sizes }: WriterSt
   const { domainsMin, domainOf, isPreference } = limits.faultDomains;
   const domains = members.map((member) => domainOf(member.identity.bookieId));
   if (!isPreference) return { domainsMin, domains };
-  // If no two members share a domain, every ack quorum spans enough.
-  if (domains.every((domain, index) => domains.indexOf(domain) === index)) return undefined;
+  // If all members share one domain, or no two do, every ack quorum spans as many as it can.
+  const count = domains.filter((domain, index) => domains.indexOf(domain) === index).length;
+  if (count === 1 || count === domains.length) return undefined;
   return { domainsMin: Math.min(domainsMin, sizes.ackQuorumSize), domains, isFailed: members.map((member) => member.isFailed) };
 }
 

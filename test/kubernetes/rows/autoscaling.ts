@@ -19,6 +19,7 @@ const values: Values = {
   'bookie.autoscaling.lookaheadSeconds': 120,
   'bookie.autoscaling.downDelaySeconds': 60,
   'bookie.config.gcWaitTime': 10_000,
+  'bookie.config.minorCompactionInterval': 30,
   'bookie.config.journalMaxSizeMB': 16,
   'bookie.config.logSizeLimit': 32 * 1024 ** 2,
   'broker.config.managedLedgerMinLedgerRolloverTimeMinutes': 0,
@@ -44,6 +45,9 @@ export async function followBacklog(world: World): Promise<string> {
     await until('six bookies are writable', 400_000, () => world.areWritable(6));
     const scaledAt = `${Math.round(100 * fullest)}%`;
     match(await world.daybook('doctor').catch(({ stdout }) => stdout), /Full: +in [\d.]+ days.*ago, 3 to 6: disks in zone-/s);
+
+    await cluster.upgrade({});
+    deepEqual(await cluster.replicas('bookie'), 6, 'an upgrade keeps the count');
 
     const node = await ownerNode(world, 'backlog');
     const pauseMs = await without(world, { node, how: 'cut' }, async () => {
