@@ -1,10 +1,10 @@
 import { type BrokerConfig, type FrontEndOptions, openBroker, startFrontEnd } from '@daybook/broker';
-import type { ConnectBookie, LedgerClientOptions } from '@daybook/ledger';
+import type { ConnectBookie } from '@daybook/ledger';
 import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
-import { locationOfZone } from '@daybook/metadata/internal';
 import { Lifecycle } from '@daybook/runtime';
 import { usableMemoryBytes } from '@daybook/runtime/real';
 import { withKeysRead } from './broker-keys.js';
+import { placementOptions } from './broker-placement.js';
 import { brokerCertificates, checkBrokerTls, tlsOptions } from './broker-tls.js';
 import { connectLedgers } from './connect-ledgers.js';
 import { chosenPort } from './free-port.js';
@@ -50,7 +50,13 @@ export async function startBrokerNode(options: BrokerNodeOptions): Promise<Broke
     const tls = await tlsOptions(config, options.host, config.webServicePortTls);
     const brokerTls = config.brokerClientTlsEnabled ? brokerCertificates(config, { clock, logger, port: tls?.port }) : undefined;
     lifecycle.onClose('certificates', () => brokerTls?.certificates.close());
-    const { ledgers } = await connectLedgers(lifecycle, { parts, store, registry, connect: options.connect, client: placementOptions(options) });
+    const { ledgers } = await connectLedgers(lifecycle, {
+      parts,
+      store,
+      registry,
+      connect: options.connect,
+      client: placementOptions(config, options.zone),
+    });
     const broker = await openBroker({
       config,
       brokerId: options.brokerId,
@@ -97,17 +103,6 @@ export async function startBrokerNode(options: BrokerNodeOptions): Promise<Broke
     await lifecycle.close();
     throw error;
   }
-}
-
-function placementOptions({ config, zone }: BrokerNodeOptions): Partial<LedgerClientOptions> {
-  const isDefault = config.networkLocation === '/default-region/default-rack';
-  return {
-    networkLocation: isDefault && zone !== undefined ? locationOfZone(zone) : config.networkLocation,
-    // While two replicas share a zone, they must not acknowledge an entry by themselves.
-    preferFaultDomainsForWrite: zone !== undefined,
-    minNumRacksPerWriteQuorum: config.bookkeeperClientMinNumRacksPerWriteQuorum,
-    enforceMinNumRacksPerWriteQuorum: config.bookkeeperClientEnforceMinNumRacksPerWriteQuorum,
-  };
 }
 
 async function binaryOptions(config: BrokerConfig, host: string): Promise<FrontEndOptions['binary']> {

@@ -73,7 +73,7 @@ async function rotateKey(world: World): Promise<void> {
     // Any change to a pod makes its kubelet refresh the Secret at once.
     await cluster.kubectl('annotate', '--overwrite', 'pods', ...brokers, `refresh=${performance.now()}`);
   };
-  const issue = async (): Promise<string> => (await world.daybook('tokens', 'create', 'admin', '--secret-key', 'file:/keys/secret.key')).trim();
+  const issue = async (): Promise<string> => (await world.daybook('tokens', 'create', 'admin', '--key', '/keys/secret.key')).trim();
   const untilAll = (token: string, status: number): Promise<boolean> =>
     world.until(`every broker responds with ${status}`, 150_000, async () => {
       const script = `fetch('http://127.0.0.1:8080/admin/v2/tenants', { headers: { authorization: 'Bearer ${token}' } }).then(({ status }) => console.log(String(status)))`;
