@@ -110,7 +110,7 @@ check refuses 'needs broker.tls' '--set=broker.gateway.pulsar.parentRefs[0].name
 # Values for one role.
 check validate $oldest --set=platformAssignsUser=true,nodeSelector.pool=a,bookie.nodeSelector.disk=nvme,broker.securityContext.readOnlyRootFilesystem=false \
   '--set=zookeeper.extraVolumes[0].name=x,zookeeper.extraVolumes[0].emptyDir.medium=Memory' '--set-json=apply.tenants={"acme":{}}'
-has 'nodeSelector: {"disk":"nvme","pool":"a"}' '"readOnlyRootFilesystem":false' '"medium":"Memory"' --file=/state/state.json
+has 'nodeSelector: {"disk":"nvme","pool":"a"}' '"readOnlyRootFilesystem":false' '"medium":"Memory"' --file=/state/
 check test "$(grep -c nvme "$rendered") $(grep -c runAsUser "$rendered")" = '1 0'
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

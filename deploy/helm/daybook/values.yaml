@@ -129,7 +129,7 @@ broker:
     requests: { cpu: 100m, memory: 192Mi }
     limits: { memory: 768Mi }
 
-# Runs `daybook apply` as a Job whenever these values change: see docs/apply.md.
+# Runs `daybook apply` as a Job at every install and upgrade: see docs/apply.md.
 apply:
   tenants: {}
   # The command's flags --prune and --allow-data-loss.

@@ -1,4 +1,4 @@
-import { deepEqual, equal } from 'node:assert/strict';
+import { deepEqual, equal, match, rejects } from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:tls';
 import { scratchFolder } from '../../compatibility/releases.js';
 import { chart, release } from '../cluster.js';
-import { bookie, type World } from '../world.js';
+import { bookie, lines, type World } from '../world.js';
 
 const topics = { created: { partitions: 3, subscriptions: { billing: {} } } };
 const values = {
@@ -51,18 +51,40 @@ export async function inCompany(world: World): Promise<string> {
   }
 
   const shorter = { 'apply.tenants.acme.namespaces.orders.policies.retention.retentionTimeInMinutes': 1 };
-  await cluster.upgrade(shorter);
-  await world.until('the job refuses to shorten retention', 60_000, async () => {
-    return /--allow-data-loss/.test(await cluster.kubectl('logs', '--selector=app.kubernetes.io/component=apply'));
-  });
-  await cluster.upgrade({ 'apply.allowDataLoss': 'true' });
+  await rejects(cluster.helm(['upgrade', '--reuse-values', release, chart, '--wait', '--wait-for-jobs', '--timeout=40s'], shorter));
+  match(await cluster.kubectl('logs', '--selector=app.kubernetes.io/component=apply', '--container=apply'), /--allow-data-loss/);
+  await supersededJob(world);
+  await cluster.upgrade({ ...shorter, 'apply.allowDataLoss': 'true' });
   await world.until('the retention is shorter', 60_000, async () => {
     return (await world.rest<{ retentionTimeInMinutes: number }>('namespaces/acme/orders/retention')).retentionTimeInMinutes === 1;
   });
   await rotateKey(world);
   await world.whole();
   await world.clear();
+  // Those of the failed upgrades outlive the release.
+  await cluster.kubectl('delete', 'jobs', '--all');
   return 'both TLS ports have the certificate, the topics exist, and the key changed without a restart';
+}
+
+/** The job of an upgrade that has timed out starts late, and would prune a topic that the next upgrade declares again. */
+async function supersededJob(world: World): Promise<void> {
+  const { cluster } = world;
+  const upgrade = (apply: object, ...flags: string[]): Promise<string> => {
+    const file = `${scratchFolder()}/values.json`;
+    writeFileSync(file, JSON.stringify({ ...values, apply }));
+    return cluster.helm(['upgrade', '--reset-values', release, chart, `--values=${file}`, ...flags]);
+  };
+  const jobs = async () => lines(await cluster.kubectl('get', 'jobs', '--selector=app.kubernetes.io/component=apply', '--output=name'));
+  const before = await jobs();
+  await cluster.kubectl('create', 'quota', 'no-pods', '--hard=pods=0');
+  await rejects(
+    upgrade({ prune: true, tenants: { acme: { namespaces: { orders: { topics: { other: {} } } } } } }, '--wait', '--wait-for-jobs', '--timeout=3s'),
+  );
+  const [late = ''] = (await jobs()).filter((job) => !before.includes(job));
+  await upgrade(values.apply);
+  await cluster.kubectl('delete', 'quota', 'no-pods');
+  await world.until('the late job fails', 120_000, async () => (await cluster.kubectl('get', late, '--output=jsonpath={.status.failed}')) === '1');
+  deepEqual(await world.rest('persistent/acme/orders/created/subscriptions'), ['billing']);
 }
 
 async function rotateKey(world: World): Promise<void> {

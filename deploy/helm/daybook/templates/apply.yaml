@@ -1,33 +1,42 @@
+{{- /*
+Helm leaves the Job of a failed upgrade behind. It must not act on outdated values, so it is never retried, and its
+pod gives up unless this ConfigMap still names its values. That is why the ConfigMap always exists.
+*/ -}}
 {{- $apply := .Values.apply | default dict -}}
-{{- if $apply.tenants }}
-{{- $file := dict "tenants" $apply.tenants | toPrettyJson -}}
-{{- $pod := include "daybook.applyPod" . -}}
-{{- /* A Job cannot change, so other values give it another name. */ -}}
-{{- $name := printf "%s-apply" (include "daybook.name" .) -}}
+{{- if and (not $apply.tenants) (or $apply.prune $apply.allowDataLoss) }}{{ fail "apply.prune and apply.allowDataLoss need apply.tenants" }}{{ end -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ $name }}-{{ sha256sum $file | trunc 8 }}
+  name: {{ include "daybook.name" . }}-apply
   labels: {{- include "daybook.labels" (list . "apply") | nindent 4 }}
 data:
-  state.json: {{ $file | quote }}
+  current: {{ include "daybook.applyDigest" . | quote }}
+{{- if $apply.tenants }}
+  {{ include "daybook.applyDigest" . }}.json: {{ dict "tenants" $apply.tenants | toPrettyJson | quote }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}-{{ sha256sum $pod | trunc 8 }}
+  name: {{ include "daybook.applyJob" . }}
   labels: {{- include "daybook.labels" (list . "apply") | nindent 4 }}
 spec:
-  backoffLimit: 3
-  template: {{- $pod | nindent 4 }}
-{{- else if or $apply.prune $apply.allowDataLoss }}
-{{- fail "apply.prune and apply.allowDataLoss need apply.tenants" }}
+  backoffLimit: 0
+  template: {{- include "daybook.applyPod" . | nindent 4 }}
 {{- end }}
+
+{{- define "daybook.applyDigest" -}}
+{{ .Values.apply | toJson | sha256sum | trunc 16 }}
+{{- end -}}
+
+{{/* A Job cannot change or run again, so each revision has its own. Offline, the revision is always 1. */}}
+{{- define "daybook.applyJob" -}}
+{{ include "daybook.name" . }}-apply-{{ printf "%d %s" .Release.Revision (include "daybook.applyPod" .) | sha256sum | trunc 8 }}
+{{- end -}}
 
 {{- define "daybook.applyPod" -}}
 {{- $name := include "daybook.name" . -}}
 {{- $url := printf "http://%s-broker:%v" $name .Values.broker.service.port -}}
-{{- $file := printf "%s-apply-%s" $name (dict "tenants" .Values.apply.tenants | toPrettyJson | sha256sum | trunc 8) -}}
+{{- $digest := include "daybook.applyDigest" . -}}
 metadata: {{- include "daybook.podMetadata" (list . "apply") | nindent 2 }}
 spec:
   # Failed pods stay, with the error in their log.
@@ -53,13 +62,21 @@ spec:
         requests: { cpu: 50m, memory: 128Mi }
         limits: { memory: 512Mi }
       securityContext: {{ include "daybook.containerSecurity" (list . "apply") }}
+    # A variable is read when its container starts. A mounted file can be a minute old.
+    - name: check-values
+      image: {{ include "daybook.image" (list . .Values.broker) }}
+      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      command: [node, --eval, "if (process.env.CURRENT !== '{{ $digest }}') throw new Error('the release has other values by now')"]
+      env: [{ name: CURRENT, valueFrom: { configMapKeyRef: { name: {{ $name }}-apply, key: current } } }]
+      resources: *resources
+      securityContext: {{ include "daybook.containerSecurity" (list . "apply") }}
   containers:
     - name: apply
       image: {{ include "daybook.image" (list . .Values.broker) }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       args:
         - apply
-        - --file=/state/state.json
+        - --file=/state/{{ $digest }}.json
         - --url={{ $url }}
         {{- if .Values.apply.prune }}
         - --prune
@@ -73,5 +90,5 @@ spec:
       resources: *resources
       securityContext: {{ include "daybook.containerSecurity" (list . "apply") }}
       volumeMounts: {{ include "daybook.mounts" (list . "apply" "state") }}
-  volumes: {{ include "daybook.volumes" (list . "apply" (dict "name" "state" "configMap" (dict "name" $file))) }}
+  volumes: {{ include "daybook.volumes" (list . "apply" (dict "name" "state" "configMap" (dict "name" (printf "%s-apply" $name)))) }}
 {{- end -}}
