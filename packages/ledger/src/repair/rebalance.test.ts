@@ -57,3 +57,15 @@ t.test('an even load: stopped on the way, by a wish or with its auditor → noth
   t.ok(((await copiesOn(world, ids)) as Record<BookieId, number>)['b4' as BookieId]);
   await world.run(second.close());
 });
+
+t.test('an even load: one large ledger → it stays, because moving it would only swap the full and the empty bookies', async (t) => {
+  const world = new RepairWorld({ bookiesCount: 3 });
+  const ledgerId = await world.ledger({ count: 50 });
+  for (const name of ['b4', 'b5', 'b6']) world.cluster.addBookie(name);
+  const recovery = await world.autoRecovery();
+  await world.run(recovery.tools.rebalancing.start(1_000_000));
+  t.ok(await world.until(async () => (await recovery.tools.rebalancing.read())?.state === 'done', 60_000));
+  t.has(await world.run(recovery.tools.rebalancing.read()), { bytesMoved: 0 });
+  t.same((await world.ensemble(ledgerId)).sort(), ['b1', 'b2', 'b3']);
+  await world.run(recovery.close());
+});

@@ -53,7 +53,7 @@ export async function rebalance(dependencies: RebalanceDependencies, request: Re
       const source = loads.sourceIn(stored);
       if (source === undefined || !(await move({ ...dependencies, rate }, { ledgerId, source, loads, stop: request.stop, onBytes }))) break;
       const after = await records.read(ledgerId);
-      loads.moved(stored, source, after);
+      loads.moved(stored, source.bookieId, after);
       stored = after;
       if (movesCount === 0) progress.ledgersMoved++;
     }
@@ -72,9 +72,15 @@ async function loadsOf({ records, logger, registry, placement }: RebalanceDepend
   return loads;
 }
 
+/** A replica of one ledger. */
+interface Source {
+  readonly bookieId: BookieId;
+  readonly bytes: number;
+}
+
 interface Move {
   ledgerId: LedgerId;
-  source: BookieId;
+  source: Source;
   loads: Loads;
   stop: AbortSignal;
   onBytes(bytes: number): void;
@@ -90,7 +96,7 @@ async function move(dependencies: RebalanceDependencies, { ledgerId, source, loa
   try {
     const { outcome } = await repairLedger(dependencies, {
       ledgerId,
-      presence: (bookieId) => (bookieId === source ? 'gone' : registry.get(bookieId) === undefined ? 'away' : 'up'),
+      presence: (bookieId) => (bookieId === source.bookieId ? 'gone' : registry.get(bookieId) === undefined ? 'away' : 'up'),
       isAvoided: (bookieId) => !loads.hasRoom(bookieId, source),
       closesOpen: false,
       keepsSpread: true,
@@ -134,19 +140,23 @@ class Loads {
     for (const [bookieId, bytes] of bytesByBookie(after)) if (bookieId !== source) this.#change(bookieId, bytes);
   }
 
-  /** The member with the most above its share, if moving this ledger away from it makes things more even. */
-  sourceIn(stored: VersionedLedger): BookieId | undefined {
+  /** The member with the most above its share, if moving its replica makes things more even. */
+  sourceIn(stored: VersionedLedger): Source | undefined {
     if (stored.metadata.state !== 'CLOSED') return undefined;
-    let best: { bookieId: BookieId; surplus: number } | undefined;
+    let best: (Source & { surplus: number }) | undefined;
     for (const [bookieId, bytes] of bytesByBookie(stored)) {
       const surplus = this.#surplus(bookieId);
-      if (bytes > 0 && surplus >= bytes / 2 && surplus > (best?.surplus ?? 0)) best = { bookieId, surplus };
+      if (bytes === 0 || surplus <= (best?.surplus ?? 0)) continue;
+      if ([...this.#bytes.keys()].some((other) => this.hasRoom(other, { bookieId, bytes }))) best = { bookieId, bytes, surplus };
     }
-    return best?.bookieId;
+    return best;
   }
 
-  hasRoom(bookieId: BookieId, source: BookieId): boolean {
-    return this.#sharesWith(bookieId, source) && (this.#bytes.get(bookieId) ?? Number.POSITIVE_INFINITY) < this.#shareOf(source);
+  /** The target must end up emptier than the source is now, or the replica would move back and forth. */
+  hasRoom(bookieId: BookieId, source: Source): boolean {
+    const load = this.#bytes.get(bookieId) ?? Number.POSITIVE_INFINITY;
+    const isBetter = load + source.bytes * (1 + toleratedShare) < (this.#bytes.get(source.bookieId) ?? 0);
+    return isBetter && this.#sharesWith(bookieId, source.bookieId) && load < this.#shareOf(source.bookieId);
   }
 
   surplusBytes(): number {
