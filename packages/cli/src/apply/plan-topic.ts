@@ -171,6 +171,7 @@ export function planTopicDeletion(draft: Draft, name: TopicName, line: number, a
   const clusters = (state.policies.get('replication') ?? state.globalPolicies.get('replication') ?? around.clusters) as readonly string[];
   if (clusters.length > 1) draft.refuse(line, `${subject} cannot be pruned while it is replicated`);
   const paths = { plain: topicUrlPath(name), partitioned: `${topicUrlPath(name)}/partitions`, scalable: scalablePath(name) };
-  const text = `${subject} (${bytesText(state.storedBytes)} stored, subscriptions: ${state.subscriptions.size})`;
+  const backlogCount = Math.max(0, ...Array.from(state.subscriptions.values(), (subscription) => subscription.backlogCount));
+  const text = `${subject} (${bytesText(state.storedBytes)} stored, subscriptions: ${state.subscriptions.size}, largest backlog: ${backlogCount})`;
   draft.add('deletions', { line, sign: '-', text, request: ['DELETE', paths[state.shape.kind]] });
 }

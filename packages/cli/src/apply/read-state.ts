@@ -39,7 +39,12 @@ interface NamespaceRecord {
 interface Stats {
   readonly storageSize: number;
   readonly publishers: readonly unknown[];
-  readonly subscriptions: ByName<{ readonly durable: boolean; readonly msgBacklog: number; readonly consumers: readonly unknown[] }>;
+  readonly subscriptions: ByName<{
+    readonly durable: boolean;
+    readonly msgBacklog: number;
+    readonly backlogMessages?: number;
+    readonly consumers: readonly unknown[];
+  }>;
   readonly partitions?: ByName<Stats>;
 }
 
@@ -161,7 +166,12 @@ export class StateReader {
     return {
       shape: { kind, count },
       ...(await this.#topicPolicies(path, declared?.policies)),
-      subscriptions: new Map(kept.map(([one, { consumers, msgBacklog }]) => [one, { consumersCount: consumers.length, backlogCount: msgBacklog }])),
+      subscriptions: new Map(
+        kept.map(([one, { consumers, msgBacklog, backlogMessages }]) => [
+          one,
+          { consumersCount: consumers.length, backlogCount: backlogMessages ?? msgBacklog },
+        ]),
+      ),
       clientsCount: all.reduce((sum, [, { consumers }]) => sum + consumers.length, stats.publishers.length),
       storedBytes: stats.storageSize,
       hasDeadLetters: name.local.endsWith('-DLQ') || (declared?.policies !== undefined && (await lettersCount()) > 0),

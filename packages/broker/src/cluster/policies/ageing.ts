@@ -60,8 +60,9 @@ export function checkedRetention(value: unknown): RetentionPolicies {
     );
   }
   if ((minutes === 0) !== (megabytes === 0)) {
+    const missing = (['retentionTimeInMinutes', 'retentionSizeInMB'] as const).find((key) => given[key] === undefined);
     throw directoryErrors.POLICY_MALFORMED(
-      'Invalid retention policy: Setting a single time or size limit to 0 is invalid when one of the limits has a non-zero value. Use the value of -1 instead of 0 to ignore a specific limit. To disable retention both limits must be set to 0.',
+      `Invalid retention policy: Setting a single time or size limit to 0 is invalid when one of the limits has a non-zero value. Use the value of -1 instead of 0 to ignore a specific limit. To disable retention both limits must be set to 0.${missing === undefined ? '' : ` The missing ${missing} counts as 0.`}`,
     );
   }
   return { retentionTimeInMinutes: minutes, retentionSizeInMB: megabytes };
