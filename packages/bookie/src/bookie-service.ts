@@ -192,7 +192,7 @@ export class StoredBookie implements BookieService {
       reply.totalBytes += totalBytes;
       reply.freeBytes += freeBytes;
     }
-    return reply;
+    return { ...reply, overheadBytes: Math.max(0, reply.totalBytes - reply.freeBytes - this.#parts.storage.entryLogs.bytes) };
   }
 
   async #readEntries(ledgerId: LedgerId, entryIds: readonly EntryId[], bytesMax: number, allocate?: (bytes: number) => Buffer): Promise<ReadReply> {

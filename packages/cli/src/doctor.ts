@@ -96,7 +96,10 @@ function scalingLines(scaling: ProblemReport['scaling'], nowMs: number): string[
   if (scaling === undefined) return [];
   const { mode, replicas, desired, reason, daysUntilFull: days, decisions } = scaling;
   const counts = replicas === undefined ? '' : `: ${replicas} bookies, ${desired} ${mode === 'apply' ? 'desired' : 'recommended'}`;
-  const full = days === undefined ? 'disk use is not growing' : `in ${days.toFixed(days < 10 ? 2 : 0)} days, at the current growth`;
+  const full =
+    days === undefined
+      ? 'disk use is not growing'
+      : `in ${days < 2 ? durationText(days * 86_400_000) : `${Math.floor(days)} days`}, at the current growth`;
   return [
     `Bookie autoscaling${counts}`,
     `  Reason: ${reason}`,

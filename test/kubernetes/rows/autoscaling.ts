@@ -44,7 +44,7 @@ export async function followBacklog(world: World): Promise<string> {
     application.publish({ count: 4, payloadBytes });
     await until('six bookies are writable', 400_000, () => world.areWritable(6));
     const scaledAt = `${Math.round(100 * fullest)}%`;
-    match(await world.daybook('doctor').catch(({ stdout }) => stdout), /Full: +in [\d.]+ days.*ago, 3 to 6: disks in zone-/s);
+    match(await world.daybook('doctor').catch(({ stdout }) => stdout), /Full: +in \d+ .*ago, 3 to 6: disks in zone-/s);
 
     await cluster.upgrade({});
     deepEqual(await cluster.replicas('bookie'), 6, 'an upgrade keeps the count');

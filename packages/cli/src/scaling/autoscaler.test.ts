@@ -20,7 +20,7 @@ async function cluster(t: Test, count: number) {
   };
   for (let ordinal = 0; ordinal < count; ordinal++) await add(0.1);
   const topology = await world.run(createBookieTopology(store));
-  const scale = { replicas: count, failure: undefined };
+  const scale = { replicas: count, failure: undefined, readFailure: undefined };
   const set = async (replicas: number) => {
     if (scale.failure === undefined) scale.replicas = replicas;
     return scale.failure;
@@ -29,7 +29,8 @@ async function cluster(t: Test, count: number) {
     const node = world.addNode();
     const recovery = await world.autoRecovery({}, node);
     const metrics = new Metrics();
-    const options = mode === 'off' ? undefined : { mode, policy, setName: 'set', readScale: async () => ({ replicas: scale.replicas, set }) };
+    const options =
+      mode === 'off' ? undefined : { mode, policy, setName: 'set', readScale: async () => scale.readFailure ?? { replicas: scale.replicas, set } };
     const autoscaler = startAutoscaler({ recovery, store: node.session, topology, metrics }, options);
     const stop = () => world.run(autoscaler.close().then(() => recovery.close()));
     t.teardown(stop);
@@ -98,6 +99,16 @@ t.test('autoscaler: only recommending, or refused by the API server → the coun
     const { decisions, obstacle } = await record();
     t.same([scale.replicas, await desired(), decisions.length, obstacle?.cause], mode === 'apply' ? [3, '6', 0, 'denied'] : [3, '6', 1, undefined]);
   }
+});
+
+t.test('autoscaler: the StatefulSet cannot be read → a problem only once that lasts', async (t) => {
+  const { world, scale, start, record } = await cluster(t, 3);
+  const { desired } = await start('apply');
+  scale.readFailure = { why: 'not found', status: 404 };
+  await world.runFor(30_000);
+  t.same([(await record()).obstacle, await desired()], [undefined, undefined]);
+  await world.runFor(60_000);
+  t.match((await record()).obstacle, { cause: 'not found' });
 });
 
 t.test('autoscaler: settings that cannot work → refused by name', async (t) => {

@@ -24,6 +24,8 @@ export interface AutoscalerParts {
 
 const stepMsMax = 10_000;
 const decisionsMax = 20;
+/** An upgrade that grows the volumes deletes the StatefulSet for a moment. */
+const unreadableMsMax = 60_000;
 /** The default of `daybook admin bookies rebalance`. */
 const rebalanceBytesPerSecond = 20_000_000;
 
@@ -63,6 +65,7 @@ class Autoscaler {
   #needed = { count: 0, untilMs: 0 };
   #rebalanced = { replicas: 0, untilMs: 0 };
   #record: BookieScaling | undefined;
+  #unreadableSinceMs: number | undefined;
 
   constructor(parts: AutoscalerParts, options: AutoscalerOptions) {
     this.#parts = parts;
@@ -101,7 +104,13 @@ class Autoscaler {
   async #evaluate(stop: AbortSignal): Promise<Pick<BookieScaling, 'reason'> & Partial<BookieScaling>> {
     const { mode, policy, readScale } = this.#options;
     const scale = await readScale();
-    if ('why' in scale) return { reason: 'the replica count is unknown', obstacle: apiObstacle(scale) };
+    const nowMs = this.#parts.recovery.tools.clock.monoMs();
+    if ('why' in scale) {
+      this.#unreadableSinceMs ??= nowMs;
+      const isLasting = nowMs - this.#unreadableSinceMs >= unreadableMsMax;
+      return { reason: `the replica count is unknown: ${scale.why}`, obstacle: isLasting ? apiObstacle(scale) : undefined };
+    }
+    this.#unreadableSinceMs = undefined;
     const { replicas } = scale;
     const verdict = await this.#decide(replicas, stop);
     const { desired, reason, daysUntilFull } = verdict;
@@ -146,7 +155,12 @@ class Autoscaler {
     const { replicas, desired, decisions = [] } = this.#record ?? {};
     if (this.#options.mode === 'recommend' && replicas === from && desired === to) return { decisions };
     logger.info({ from, to, reason }, this.#options.mode === 'apply' ? 'scaling the bookies' : 'recommending another number of bookies');
-    return { decisions: [{ atMs: clock.wallMs(), from, to, reason }, ...decisions].slice(0, decisionsMax) };
+    return {
+      decisions: [
+        { atMs: clock.wallMs(), from, to, reason: this.#options.mode === 'apply' ? reason : `recommended only: ${reason}` },
+        ...decisions,
+      ].slice(0, decisionsMax),
+    };
   }
 }
 

@@ -15,15 +15,23 @@ interface Situation {
   growthGbPerHour?: number;
   writtenMbPerSecond?: number;
   minutes?: number;
+  journalGb?: number;
 }
 
-function historyOf({ zones, usedGb, growthGbPerHour = 0, writtenMbPerSecond = growthGbPerHour / 3.6, minutes = 61 }: Situation): Sample[] {
+function historyOf({
+  zones,
+  usedGb,
+  growthGbPerHour = 0,
+  writtenMbPerSecond = growthGbPerHour / 3.6,
+  minutes = 61,
+  journalGb = 0,
+}: Situation): Sample[] {
   return Array.from({ length: minutes + 1 }, (_, at) => ({
     atMs: at * minute,
     bookies: [...zones].map((letter, ordinal) => {
       const isUp = /[a-z-]/.test(letter);
       const usedBytes = ((Array.isArray(usedGb) ? usedGb[ordinal] : usedGb) - (growthGbPerHour * (minutes - at)) / 60) * gb;
-      const disk = { totalBytes: 100 * gb, usedBytes, writtenBytes: writtenMbPerSecond * 60e6 * at };
+      const disk = { totalBytes: 100 * gb, usedBytes, writtenBytes: writtenMbPerSecond * 60e6 * at, overheadBytes: journalGb * gb };
       return { bookieId: `b${ordinal}`, zone: /\w/.test(letter) ? letter.toLowerCase() : undefined, isWritable: isUp, disk: isUp ? disk : undefined };
     }),
   }));
@@ -53,6 +61,7 @@ t.test('scaling: situations → the count and its reason', async (t) => {
     [{ zones: 'abcabC', usedGb: 55 }, 6, /b5 is not writable/],
     [{ zones: 'abC', usedGb: 61 }, 5, /disks in a/],
     [{ zones: 'abcabc', usedGb: 19 }, 3, /for 60 min, 3 bookies would have been at most 38% full/],
+    [{ zones: 'abcabc', usedGb: 30, journalGb: 28 }, 3, /at most 32% full/],
     [{ zones: 'abcabc', usedGb: 21 }, 6, /lack headroom/],
     [{ zones: 'abcabc', usedGb: 10, growthGbPerHour: -15 }, 6, /peak of the last 60 min/],
     [{ zones: 'abcabc', usedGb: 5, writtenMbPerSecond: 40 }, 6, /lack headroom/],

@@ -134,7 +134,9 @@ function scaleDown(policy: ScalingPolicy, input: ScalingInput, zones: Record<'re
   const shareWith = (count: number): number[] =>
     zones.lasting.map((zone, index) => {
       const growthBytesPerMs = Math.max(zone.growthBytesPerMs, zones.recent[index]?.growthBytesPerMs ?? 0);
-      return (zone.peak.usedBytes + growthBytesPerMs * policy.lookaheadMs) / sum(staying(zone, count), ({ disk }) => disk.totalBytes);
+      // A bookie that leaves hands over its entries, but not its journal.
+      const droppedBytes = sum(zone.bookies, ({ ordinal, disk }) => (ordinal < count ? 0 : (disk.overheadBytes ?? 0)));
+      return (zone.peak.usedBytes - droppedBytes + growthBytesPerMs * policy.lookaheadMs) / sum(staying(zone, count), ({ disk }) => disk.totalBytes);
     });
   const fits = (count: number): boolean =>
     shareWith(count).every((share) => share <= downFactor * policy.diskShare) &&

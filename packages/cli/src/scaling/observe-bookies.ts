@@ -25,14 +25,14 @@ export class BookieObserver {
     const leaving = new Set((await departures.list()).map((departure) => departure.bookieId));
     const measure = async (id: BookieId): Promise<BookieSample> => {
       const asked = leaving.has(id) ? undefined : bookies.get(id)?.service.info();
-      const { code, totalBytes = 0, freeBytes = 0, writtenBytes = 0 } = (asked && (await within(clock, infoMsMax, asked))) ?? {};
+      const { code, totalBytes = 0, freeBytes = 0, writtenBytes = 0, overheadBytes = 0 } = (asked && (await within(clock, infoMsMax, asked))) ?? {};
       const location = this.#topology.locationOf(id);
       return {
         bookieId: id,
         // A rack without a region is not a zone.
         zone: location !== undefined && location.lastIndexOf('/') > 0 ? parseLocation(location).region : undefined,
         isWritable: registry.get(id)?.isWritable === true,
-        disk: code === 'OK' && totalBytes > 0 ? { totalBytes, usedBytes: totalBytes - freeBytes, writtenBytes } : undefined,
+        disk: code === 'OK' && totalBytes > 0 ? { totalBytes, usedBytes: totalBytes - freeBytes, writtenBytes, overheadBytes } : undefined,
       };
     };
     return { atMs: clock.monoMs(), bookies: await Promise.all(this.#ids(replicas).map(measure)) };

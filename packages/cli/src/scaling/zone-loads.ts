@@ -4,8 +4,10 @@ export interface BookieSample {
   /** Undefined if the bookie has none, or has never started. */
   readonly zone: string | undefined;
   readonly isWritable: boolean;
-  /** Undefined unless it responded and is staying. `writtenBytes` counts from its start, and leaves out repairs. */
-  readonly disk: { readonly totalBytes: number; readonly usedBytes: number; readonly writtenBytes: number } | undefined;
+  /** Undefined unless it responded and is staying. `writtenBytes` counts from its start, and leaves out repairs. The overhead is part of `usedBytes`. */
+  readonly disk:
+    | { readonly totalBytes: number; readonly usedBytes: number; readonly writtenBytes: number; readonly overheadBytes?: number }
+    | undefined;
 }
 
 export interface Sample {

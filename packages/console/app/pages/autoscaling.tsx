@@ -1,4 +1,4 @@
-import { count, time } from '../ui/format.js';
+import { count, duration, time } from '../ui/format.js';
 import { type Column, Panel, Stat, sentence, Table } from '../ui/parts.js';
 
 interface Decision {
@@ -25,12 +25,17 @@ const columns: readonly Column<Decision>[] = [
 ];
 
 export function Autoscaling({ mode, atMs, desired, reason, obstacle, daysUntilFull, decisions }: Scaling) {
-  const days = daysUntilFull === undefined ? 'not growing' : daysUntilFull < 10 ? daysUntilFull.toFixed(2) : count(Math.round(daysUntilFull));
+  const days =
+    daysUntilFull === undefined
+      ? 'not growing'
+      : daysUntilFull < 2
+        ? duration(daysUntilFull * 86_400_000)
+        : `${count(Math.floor(daysUntilFull))} days`;
   return (
     <Panel title={mode === 'apply' ? 'Autoscaling' : 'Autoscaling recommendations'}>
       <dl className="stats">
         <Stat label="Desired bookies" value={desired === undefined ? '–' : count(desired)} />
-        <Stat label="Days until full" value={desired === undefined ? '–' : days} />
+        <Stat label="Disks full in" value={desired === undefined ? '–' : days} />
       </dl>
       <p className="explanation">
         As of {time(atMs)}: {sentence(reason)}

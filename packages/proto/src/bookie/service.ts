@@ -151,4 +151,6 @@ export interface BookieInfoReply {
   freeBytes: number;
   /** Sent by writers since the bookie started, without recovery and repair. Absent or 0 if the bookie does not count them. */
   writtenBytes?: number;
+  /** The used bytes that are not entry logs, such as a journal on the same disk. Absent or 0 if the bookie does not tell. */
+  overheadBytes?: number;
 }

@@ -40,7 +40,7 @@ export const schema = {
     ListEntriesRequest: {"edition":"proto2","fields":{"expected":{"rule":"required","type":"Identity","id":1},"ledgerId":{"rule":"required","type":"uint64","id":2,"protoName":"ledger_id"}}},
     ListEntriesReply: {"edition":"proto2","fields":{"code":{"rule":"required","type":"Code","id":1},"runs":{"rule":"repeated","type":"uint64","id":2,"options":{"packed":true}}}},
     InfoRequest: {"edition":"proto2","fields":{"expected":{"rule":"required","type":"Identity","id":1}}},
-    InfoReply: {"edition":"proto2","fields":{"code":{"rule":"required","type":"Code","id":1},"totalBytes":{"rule":"required","type":"uint64","id":2,"protoName":"total_bytes"},"freeBytes":{"rule":"required","type":"uint64","id":3,"protoName":"free_bytes"},"writtenBytes":{"type":"uint64","id":4,"protoName":"written_bytes"}}},
+    InfoReply: {"edition":"proto2","fields":{"code":{"rule":"required","type":"Code","id":1},"totalBytes":{"rule":"required","type":"uint64","id":2,"protoName":"total_bytes"},"freeBytes":{"rule":"required","type":"uint64","id":3,"protoName":"free_bytes"},"writtenBytes":{"type":"uint64","id":4,"protoName":"written_bytes"},"overheadBytes":{"type":"uint64","id":5,"protoName":"overhead_bytes"}}},
   },
   message: {
     KeyValue: {"edition":"proto2","fields":{"key":{"rule":"required","type":"string","id":1},"value":{"rule":"required","type":"string","id":2}}},
