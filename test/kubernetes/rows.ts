@@ -110,7 +110,7 @@ export const rows: ReadonlyMap<number, Scenario> = new Map<number, Scenario>([
   [39, { title: 'grow the volumes', play: growVolumes }],
   [40, { title: 'TLS, an arbitrary user, declared topics and a new signing key', play: inCompany }],
   [41, { title: 'drain a node', hasZones: true, bookies: 3, values: zonedValues, play: drainNode }],
-  [42, { title: 'kill a node', hasZones: true, bookies: 6, values: zonedValues, play: loseZone('kill') }],
-  [43, { title: 'cut off a zone', hasZones: true, bookies: 6, values: zonedValues, play: loseZone('cut') }],
+  [42, { title: 'kill a node', hasZones: true, bookies: 6, values: zonedValues, play: loseZone('kill', 'elsewhere') }],
+  [43, { title: 'cut off a zone', hasZones: true, bookies: 6, values: zonedValues, play: loseZone('cut', 'there') }],
   [44, { title: 'autoscale from 3 to 6 and back, through a zone failure', hasZones: true, play: followBacklog }],
 ]);

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { Client } from '@daybook/client';
+import { Client, type ClientOptions, type ConnectionEvent } from '@daybook/client';
 import type { Published } from '../chaos/clients.js';
 import { findLosses } from '../chaos/losses.js';
 import { pause } from '../chaos/processes.js';
@@ -26,32 +26,40 @@ export class Application {
   readonly client: Client;
   readonly published: Published[] = [];
   readonly errors: string[] = [];
+  readonly #events: { atMs: number; event: ConnectionEvent }[] = [];
   readonly #world: World;
   readonly #topic: string;
+  readonly #producer: ReturnType<Client['producer']>;
   #sending: Promise<void> | undefined;
   #isStopped = false;
 
-  private constructor(world: World, topic: string, client: Client) {
+  private constructor(world: World, topic: string, options: ClientOptions) {
     this.#world = world;
     this.#topic = topic;
-    this.client = client;
+    this.client = new Client({ ...options, onConnection: (event) => this.#events.push({ atMs: performance.now(), event }) });
+    this.#producer = this.client.producer(topic);
   }
 
-  /** Creates a topic with the subscription `keeper`. The client connects to `firstNode` first. */
-  static async connect(world: World, topic: string, firstNode?: string): Promise<Application> {
-    const nodes = (await world.cluster.nodes()).toSorted((a, b) => Number(b.name === firstNode) - Number(a.name === firstNode));
-    const client = new Client({ url: nodes.map(({ url }) => url), token: await world.token(), timeoutMs: 120_000 });
-    await client.admin.put(`persistent/public/default/${topic}/subscription/keeper`, 'earliest').catch((error: { status?: number }) => {
-      if (error.status !== 409) throw error;
-    });
-    return new Application(world, topic, client);
+  /** Creates a topic with the subscription `keeper`. With `node`, it tries until the client has chosen that one. */
+  static async connect(world: World, topic: string, node?: string): Promise<Application> {
+    const nodes = await world.cluster.nodes();
+    const options = { url: nodes.map(({ url }) => url), token: await world.token(), timeoutMs: 120_000 };
+    for (let attempt = 0; attempt < 100; attempt++) {
+      const application = new Application(world, topic, options);
+      await application.client.admin.put(`persistent/public/default/${topic}/subscription/keeper`, 'earliest').catch((error: { status?: number }) => {
+        if (error.status !== 409) throw error;
+      });
+      await application.#producer.ready();
+      if (node === undefined || application.#events[0]?.event.url === nodes.find(({ name }) => name === node)?.url) return application;
+      await application.close();
+    }
+    throw new Error(`the client never chose ${node}`);
   }
 
   /** Sends `count` numbered messages at a time, every 100 ms at most. */
   publish({ count = 1, payloadBytes = 0 } = {}): void {
-    const producer = this.client.producer(this.#topic);
     const send = async (number: number): Promise<void> => {
-      const messageId = await producer.send(String(number).padEnd(payloadBytes));
+      const messageId = await this.#producer.send(String(number).padEnd(payloadBytes));
       this.published.push({ number, messageId, atMs: performance.now() });
     };
     this.#sending = (async () => {
@@ -65,6 +73,14 @@ export class Application {
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#sending;
+  }
+
+  /** What the client did since then, to explain a pause. */
+  eventsSince(sinceMs: number): string {
+    const events = this.#events.filter(({ atMs }) => atMs > sinceMs);
+    return events
+      .map(({ atMs, event }) => `${((atMs - sinceMs) / 1000).toFixed(1)} s ${event.kind} ${event.url} ${event.error?.message ?? ''}`)
+      .join('; ');
   }
 
   /** The longest time without a receipt, including the present one. */
@@ -100,11 +116,16 @@ export async function ownerNode(world: World, topic: string): Promise<string> {
   return pod.node;
 }
 
-export async function zooKeeperLeaderNode({ cluster }: World): Promise<string> {
-  for (const { name, node } of await cluster.pods('zookeeper')) {
-    if (/Mode: leader/.test(await cluster.exec(name, ['bash', '-c', 'exec 3<>/dev/tcp/127.0.0.1/2181; printf srvr >&3; cat <&3']))) return node;
-  }
-  throw new Error('ZooKeeper has no leader');
+/** Waits for all three servers, because losing a zone before the previous one has rejoined is a double failure. */
+export function zooKeeperLeaderNode(world: World): Promise<string> {
+  const { cluster } = world;
+  return world.until('ZooKeeper has a leader and two followers', 120_000, async () => {
+    const pods = await cluster.pods('zookeeper');
+    const states = await Promise.all(
+      pods.map(({ name }) => cluster.exec(name, ['bash', '-c', 'exec 3<>/dev/tcp/127.0.0.1/2181; printf srvr >&3; cat <&3'])),
+    );
+    return states.every((state) => state.includes('Mode: ')) && pods[states.findIndex((state) => state.includes('Mode: leader'))]?.node;
+  });
 }
 
 /** Runs `during` while a node is dead or cut off, and the tests call the brokers through another one. */

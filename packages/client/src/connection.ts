@@ -178,9 +178,9 @@ export class Connection {
         message,
       });
     } catch (error) {
-      this.#brokers.failed(url);
       this.#failuresCount++;
       const known = error instanceof ClientError ? error : new ClientError('UNREACHABLE', String(error), undefined, { cause: error });
+      if (!known.message.includes(ownerLost)) this.#brokers.failed(url);
       if (known.code === 'UNREACHABLE') this.#brokeMs = performance.now();
       return { error: known, wasOpen: false };
     }
@@ -191,7 +191,7 @@ export class Connection {
     this.#brokeMs = performance.now();
     if (this.#brokeMs - openedMs > livedMs) this.#failuresCount = 0;
     else this.#failuresCount++;
-    if (code !== normalEnd) this.#brokers.failed(url);
+    if (code !== normalEnd && !reason.includes(ownerLost)) this.#brokers.failed(url);
     return {
       error: new ClientError('CLOSED', `the broker closed the ${this.#user.name} (${code}): ${reason || 'no reason given'}`, code),
       wasOpen: true,
@@ -287,6 +287,8 @@ export class Connection {
 }
 
 const normalEnd = 1000;
+/** The broker that says this works. Another one may be the lost broker, which would cost a whole timeout. */
+const ownerLost = 'serves the topic is unavailable';
 /** Pulsar's text for an exclusive producer that another has replaced. */
 const producerReplaced = 'Topic epoch has already moved';
 

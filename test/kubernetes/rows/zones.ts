@@ -60,17 +60,19 @@ async function readsLocally(world: World): Promise<string> {
   }
 }
 
-/** The worst case: the zone has ZooKeeper's leader, the topic's owner, the client's connection and two of six bookies. */
-export function loseZone(how: 'kill' | 'cut'): (world: World) => Promise<string> {
+/** The worst case: the zone has ZooKeeper's leader, the topic's owner and two of six bookies. The client is connected there or elsewhere. */
+export function loseZone(how: 'kill' | 'cut', client: 'there' | 'elsewhere'): (world: World) => Promise<string> {
   return async (world) => {
     await untilSpread(world);
     const node = await zooKeeperLeaderNode(world);
-    const application = await Application.connect(world, await topicOn(world, node), node);
+    const other = (await world.cluster.nodes()).find(({ name }) => name !== node)?.name;
+    const application = await Application.connect(world, await topicOn(world, node), client === 'there' ? node : other);
     try {
       application.publish();
       await world.until('publishing has begun', 30_000, async () => application.published.length > 20);
+      let beganMs = 0;
       const pauseMs = await without(world, { node, how }, async () => {
-        const beganMs = performance.now();
+        beganMs = performance.now();
         await world.until('the two other zones hold three replicas of every ledger', 240_000, async () => {
           const lost = (await world.cluster.pods('bookie')).filter((pod) => pod.node === node).map(({ name }) => name);
           const isPublishing = (application.published.at(-1)?.atMs ?? 0) > beganMs + 1_000;
@@ -91,7 +93,7 @@ export function loseZone(how: 'kill' | 'cut'): (world: World) => Promise<string>
       );
       await application.verify();
       deepEqual(await world.load.losses(), []);
-      ok(pauseMs < pauseMsMax, `publishing paused for ${pauseText(pauseMs)}`);
+      ok(pauseMs < pauseMsMax, `publishing paused for ${pauseText(pauseMs)}: ${application.eventsSince(beganMs)}`);
       return `publishing paused for ${pauseText(pauseMs)}; "${summary}"; spread again ${spreadAfter} after the zone's return`;
     } finally {
       await application.close();
