@@ -70,19 +70,15 @@ export async function followBacklog(world: World): Promise<string> {
     await world.recovered(3);
     await untilSpread(world);
     await pause(20_000);
-    deepEqual(
-      (await doctor(world)).scaling?.decisions.map(({ from, to }) => [from, to]),
-      [
-        [6, 3],
-        [3, 6],
-      ],
-    );
+    // Zones free their space at different times, so the way down may have several steps.
+    const counts = (await doctor(world)).scaling?.decisions.map(({ to }) => to).reverse() ?? [];
+    match(counts.join(' '), /^6( 5)?( 4)? 3$/);
     const [pod] = await cluster.pods('autorecovery');
     deepEqual(await world.metric(pod?.name ?? '', 8001, 'daybook_bookies_desired'), 3);
     ok(pauseMs < 20_000, `publishing paused for ${pauseMs} ms`);
     await world.clear();
     const megabytes = Math.round((application.published.length * payloadBytes) / 1e6);
-    return `six bookies at ${scaledAt}, fullest disk ${Math.round(100 * fullest)}%, pause ${(pauseMs / 1000).toFixed(1)} s, ${megabytes} MB read back, three bookies ${downAfter} later`;
+    return `six bookies at ${scaledAt}, fullest disk ${Math.round(100 * fullest)}%, pause ${(pauseMs / 1000).toFixed(1)} s, ${megabytes} MB read back, counts ${counts.join(', ')}, the last ${downAfter} later`;
   } finally {
     await application.close();
   }
