@@ -14,12 +14,12 @@ const { values, positionals } = parseArgs({
   },
 });
 const hasZones = (number: number | undefined): boolean => rows.get(number ?? 0)?.hasZones === true;
-// Only the local cluster's nodes can be killed and cut off.
+const needsLocal = (number: number): boolean => hasZones(number) || rows.get(number)?.hasSizedVolumes === true;
 const isLocal = (values.context ?? 'local') === 'local';
-const wanted = positionals.length > 0 ? positionals.map(Number) : [...rows.keys()].filter((number) => isLocal || !hasZones(number));
+const wanted = positionals.length > 0 ? positionals.map(Number) : [...rows.keys()].filter((number) => isLocal || !needsLocal(number));
 const unknown = wanted.filter((number) => !rows.has(number));
 if (unknown.length > 0) throw new Error(`there are no rows ${unknown}, but ${[...rows.keys()]}`);
-if (!isLocal && wanted.some(hasZones)) throw new Error(`the rows ${wanted.filter(hasZones)} need the local cluster`);
+if (!isLocal && wanted.some(needsLocal)) throw new Error(`the rows ${wanted.filter(needsLocal)} need the local cluster`);
 if (values['print-nodes']) {
   console.log(wanted.some(hasZones) ? '3' : '1');
   process.exit(0);

@@ -54,6 +54,8 @@ interface Scenario {
   values?: Values;
   /** It needs the three nodes of the local cluster. */
   hasZones?: boolean;
+  /** It needs the local cluster's storage class `sized`. */
+  hasSizedVolumes?: boolean;
   play: Row;
 }
 
@@ -107,7 +109,7 @@ export const rows: ReadonlyMap<number, Scenario> = new Map<number, Scenario>([
   [36, { title: 'ZooKeeper restart behind a DNS cache', bookies: 3, play: restartZooKeeper }],
   [37, { title: 'rolling restart of three ZooKeeper servers behind a DNS cache', play: restartEnsemble }],
   [38, { title: 'upgrade from 0.3.0, and roll back', play: upgradeAndRollBack }],
-  [39, { title: 'grow the volumes', play: growVolumes }],
+  [39, { title: 'grow the volumes', hasSizedVolumes: true, play: growVolumes }],
   [40, { title: 'TLS, an arbitrary user, declared topics and a new signing key', play: inCompany }],
   [41, { title: 'drain a node', hasZones: true, bookies: 3, values: zonedValues, play: drainNode }],
   [42, { title: 'kill a node', hasZones: true, bookies: 6, values: zonedValues, play: loseZone('kill', 'elsewhere') }],
