@@ -91,7 +91,7 @@ $(NAME) sees only earlier entries, so POD_NAME and POD_IP are replaced in place 
 {{- if and $root.Values.tls.existingSecret (has $role (list "broker" "bookie" "autorecovery" "acl")) -}}
   {{- $_ := set $secrets "certificates" (dict "secretName" $root.Values.tls.existingSecret) -}}
 {{- end -}}
-{{- if and $root.Values.auth.enabled (has $role (list "broker" "backup" "apply" "test")) -}}
+{{- if and $root.Values.auth.enabled (has $role (list "broker" "backup" "apply")) -}}
   {{- $keys := dict "secretName" (include "daybook.keys" $root) -}}
   {{- if ne $role "broker" }}{{ $_ := set $keys "items" (list (dict "key" "admin.token" "path" "admin.token")) }}{{ end -}}
   {{- $_ := set $secrets "keys" $keys -}}

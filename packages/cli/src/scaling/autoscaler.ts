@@ -73,12 +73,15 @@ class Autoscaler {
     this.#observer = new BookieObserver(parts.recovery.tools, parts.topology, options.setName);
     // Every autorecovery process exports the auditor's values, and none exports outdated ones. Without a label, a missing value would show as 0.
     const gauge = (name: string, help: string, field: 'desired' | 'daysUntilFull'): void => {
-      const value = () => (this.#record && !isScalingStale(this.#record, parts.recovery.tools.clock.wallMs()) ? this.#record[field] : undefined);
       parts.metrics.computedGauge({
         name,
         help,
         labels: ['statefulset'],
-        collect: (set) => void (value() === undefined || set(value() as number, { statefulset: options.setName })),
+        collect: (set) => {
+          if (this.#record === undefined || isScalingStale(this.#record, parts.recovery.tools.clock.wallMs())) return;
+          const value = this.#record[field];
+          if (value !== undefined) set(value, { statefulset: options.setName });
+        },
       });
     };
     gauge('daybook_bookies_desired', 'The number of bookies that autoscaling wants', 'desired');
