@@ -26,7 +26,7 @@ export interface BrokerNodeOptions {
   metadataStoreUrl?: string;
   /** As standalone: policies that want more copies have no effect. */
   hasOneBookie?: boolean;
-  /** Of its Kubernetes node. */
+  /** The zone of the broker's Kubernetes node. */
   zone?: string | undefined;
   shutDown?: FrontEndOptions['shutDown'];
 }

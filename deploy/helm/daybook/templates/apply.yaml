@@ -66,7 +66,7 @@ spec:
     - name: check-values
       image: {{ include "daybook.image" (list . .Values.broker) }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
-      command: [node, --eval, "if (process.env.CURRENT !== '{{ $digest }}') throw new Error('the release has other values by now')"]
+      command: [node, --eval, "if (process.env.CURRENT !== '{{ $digest }}') throw new Error('a later upgrade or rollback replaced the values of this Job')"]
       env: [{ name: CURRENT, valueFrom: { configMapKeyRef: { name: {{ $name }}-apply, key: current } } }]
       resources: *resources
       securityContext: {{ include "daybook.containerSecurity" (list . "apply") }}

@@ -139,7 +139,7 @@ export class GarbageCollector {
 
   /**
    * Ledgers are being moved to other bookies, and take their space twice until they are collected here. That must not wait for the daily scan and
-   * compaction. To be called again while the moves go on; the rounds take a small share of the time.
+   * compaction. The caller repeats this call while the moves continue; the rounds take a small share of the time.
    */
   expectMoves(): void {
     const { clock, deletedLedgers } = this.#options;

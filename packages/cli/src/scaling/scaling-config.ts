@@ -22,7 +22,7 @@ export const scalingSettings = {
     .int()
     .min(1_000)
     .default(100_000_000)
-    .describe('Bookies are added when those of a zone write more than this each.'),
+    .describe("Bookies are added when a zone's write rate per bookie exceeds this."),
   bookieScalingLookaheadSeconds: z
     .int()
     .min(30)

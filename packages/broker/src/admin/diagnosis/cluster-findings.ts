@@ -76,7 +76,7 @@ export function storageFindings(
   const ageOf = (atMs: number | undefined): number | null => (atMs === undefined ? null : Math.max(0, nowMs - atMs));
   const findings = bookies.flatMap((bookie) => bookieFinding(bookie, ageOf(facts.bookieChangesMs.get(bookie.bookieId))) ?? []);
   const { state, markedAtMs, ensembleSize = 0, isOnlyMisplaced } = facts.repair;
-  // Such ledgers lack no replica, and have a problem of their own.
+  // A ledger that is only misplaced has all its replicas, and is reported separately.
   if (ledgersMissingCopies <= (isOnlyMisplaced ? facts.misplaced.count : 0)) return findings;
   const writableCount = bookies.filter((bookie) => bookie.state === 'writable').length;
   const isPlanned = bookies.some((bookie) => bookie.state === 'leaving') && !bookies.some((bookie) => bookie.state === 'down');

@@ -108,7 +108,8 @@ export type TopicCondition = { readonly topic: string; readonly forMs: number | 
   | { readonly kind: 'dead-letters'; readonly count: number; readonly isBeingHandled: boolean; readonly redriveError?: string | undefined }
   | {
       readonly kind: 'backlog-quota';
-      readonly excess: Excess /** The topic's own policy, which its quota must stay below. */;
+      readonly excess: Excess;
+      /** The topic's own retention policy. Its backlog quota must stay below it. */
       readonly retention?: unknown;
       readonly slowest: string | undefined;
       readonly slowestRemote?: string | undefined;
@@ -163,7 +164,7 @@ export interface ClusterFacts {
   readonly skews: readonly { readonly peer: string; readonly skewMs: number; readonly sinceMs: number }[];
   /** When a bookie last came, went or changed between writable and read-only, if this broker saw it. */
   readonly bookieChangesMs: ReadonlyMap<string, number>;
-  /** The last three describe the marked ledger with the lowest id. */
+  /** `markedAtMs`, `ensembleSize` and `isOnlyMisplaced` describe the marked ledger with the lowest id. */
   readonly repair: {
     readonly state: 'running' | 'disabled' | 'absent';
     readonly markedAtMs: number | undefined;
