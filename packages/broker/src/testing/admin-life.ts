@@ -40,7 +40,7 @@ const changes = {
 const deletions = {
   'delete the topic': (broker: Broker) => broker.admin.deleteTopic(name, { force: true }),
   'delete the partitioned topic': (broker: Broker) => broker.admin.deletePartitioned(name, { force: true }),
-  'delete the namespace': (broker: Broker) => broker.admin.deleteNamespace(name.namespaceName),
+  'delete the namespace': (broker: Broker) => broker.admin.deleteNamespace(name.namespaceName, { force: true }),
   'delete the tenant': (broker: Broker) => broker.admin.deleteTenant(name.tenant),
 };
 const operations = { ...changes, ...deletions };

@@ -56,7 +56,7 @@ export class AdministeredTopic {
   async recreate(scope: 'topic' | 'namespace' | 'tenant'): Promise<void> {
     await this.#persist(async ({ admin, directory, partitionedTopics, topics }) => {
       if (scope === 'tenant' && (await directory.tenant(name.tenant))) await admin.deleteTenant(name.tenant);
-      if (scope === 'namespace' && (await directory.namespace(name.namespaceName))) await admin.deleteNamespace(name.namespaceName);
+      if (scope === 'namespace' && (await directory.namespace(name.namespaceName))) await admin.deleteNamespace(name.namespaceName, { force: true });
       if (await partitionedTopics.find(name)) await admin.deletePartitioned(name, { force: true });
       if (await topics.exists(name)) await admin.deleteTopic(name, { force: true });
     });

@@ -23,7 +23,7 @@ import { type Consumer, readsView } from '../features/subscriptions/consumer.js'
 import { copyProperties, generationOf, isReplicated, replicatedMark } from '../features/subscriptions/replication-role.js';
 import { Subscription } from '../features/subscriptions/subscription.js';
 import { notesWithFilter, storedFilter, sweptUpTo, wantedFilter } from '../features/subscriptions/subscription-filter.js';
-import { userMark, withNewSubscriptionId } from '../features/subscriptions/subscription-id.js';
+import { subscriptionIdOf, userMark, withNewSubscriptionId } from '../features/subscriptions/subscription-id.js';
 import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../features/subscriptions/subscription-parts.js';
 import { TailFeed } from '../features/subscriptions/tail-feed.js';
 import { baselineOf, migrateViewPosition, startingAt, withBaseline } from '../features/subscriptions/view-position.js';
@@ -318,9 +318,11 @@ export class Subscriptions implements SubscriptionHost {
     await this.#whileBusy(name, () => this.#open(name, initial, this.#startOf(initial, true)));
   }
 
-  async delete(name: string, force: boolean): Promise<void> {
+  /** With `id`, only that incarnation. */
+  async delete(name: string, force: boolean, id?: number): Promise<void> {
     while (this.#busy?.has(name)) await this.#busy.get(name);
     const subscription = this.get(name);
+    if (id !== undefined && id !== subscriptionIdOf(subscription.cursor)) throw topicErrors.SUBSCRIPTION_NOT_FOUND(name, this.#topic.full);
     if (subscription.consumers.length > 0) {
       if (!force) throw topicErrors.SUBSCRIPTION_IN_USE();
       // Its clients would come back and make it again before anybody saw that it was gone.
@@ -441,7 +443,7 @@ export class Subscriptions implements SubscriptionHost {
   async #open(name: string, initial: InitialPosition, { mark, properties }: CursorStart): Promise<void> {
     this.#openingCount++;
     try {
-      const needsId = this.#topic.partition !== undefined && this.#log.mayWrite('incarnations');
+      const needsId = this.#log.mayWrite('incarnations');
       const cursor = await this.#log.openCursor(name, mark, needsId ? withNewSubscriptionId(properties, this.#host.random) : properties);
       this.#assertOpen();
       this.#add(begun(cursor, initial), initial);

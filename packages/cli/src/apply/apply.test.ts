@@ -243,6 +243,66 @@ t.test('a step that is refused halfway → undone if all can be, else the applie
   await t.rejects(permanent.run(), /Applied 2 of 3 steps:\n~ policy .*: 1 -> 2\n\+ topic race\/n\/first \(plain\)$/);
 });
 
+t.test('--prune deletes what its plan shows, and no successor of that name', async (t) => {
+  const file = inTenant('again');
+  for (const [name, shape] of Object.entries({ plain: {}, partitioned: { partitions: 2 }, scalable: { segments: 2 } })) {
+    const withTopic = (subscriptions: object) => file({ topics: { [name]: { ...shape, subscriptions } } });
+    const whole = withTopic({ s: {} });
+    const [withoutSubscription, withoutTopic] = [withTopic({}), file({ topics: {} })];
+    for (const [planned, removed] of [
+      [withoutSubscription, withoutSubscription],
+      [withoutSubscription, withoutTopic],
+      [withoutTopic, withoutTopic],
+    ]) {
+      await apply(whole);
+      const stale = await planOf(planned, { prune: true });
+      await apply(removed, { prune: true });
+      await apply(whole);
+      await t.rejects(stale.run(), /recreated .* since the plan was made\nNothing was changed/, `${name}: ${stale.texts}`);
+      t.same(await apply(whole), []);
+    }
+    const current = await planOf(withoutSubscription, { prune: true });
+    await admin.put(`persistent/again/n/${name}/unload`);
+    await current.run();
+    t.same(await admin.get(`persistent/again/n/${name}/subscriptions`), [], `${name}: a reload is no new incarnation`);
+    await apply(withoutTopic, { prune: true });
+  }
+  const stale = await planOf({ tenants: { again: { namespaces: {} } } }, { prune: true });
+  await admin.delete('namespaces/again/n');
+  await admin.put('namespaces/again/n');
+  await t.rejects(stale.run(), /recreated/);
+  t.same(await admin.get('namespaces/again'), ['again/n']);
+});
+
+t.test('a new namespace is undone only while it is empty, and otherwise keeps its policies', async (t) => {
+  for (const isUsed of [false, true]) {
+    const tenant = `undo-${isUsed}`;
+    const { steps } = await planOf(inTenant(tenant)({ policies: retention(60) }, { quotas: { maxTopics: 5 } }));
+    const { calls } = new StateReader({ url, token: root, retryFor: 10 }, undefined);
+    const useAndFail = async () => {
+      if (isUsed) await admin.put(`persistent/${tenant}/n/used`);
+      return admin.get('tenants/missing');
+    };
+    const withClient = { bytes: calls.bytes.bind(calls), json: (method, path) => (path === 'late' ? useAndFail() : calls.json(method, path)) };
+    const late = { line: 1, sign: '+', text: 'late', request: ['PUT', 'late', () => ({})] };
+    await t.rejects(runSteps(withClient, [...steps, late], 'f'), isUsed ? /Applied 4 of 5/ : /undone: 4.\nNothing was changed/);
+    t.equal((await admin.get('tenants')).includes(tenant), isUsed);
+  }
+  t.same(await admin.get('namespaces/undo-true/n/retention'), retention(60).retention);
+});
+
+t.test("a tenant's other fields and quotas keep what was changed after the plan", async (t) => {
+  const [here] = await admin.get('clusters');
+  await admin.put('clusters/wider', {});
+  await apply({ tenants: { shared: { adminRoles: ['former'], quotas: { maxConnections: 1 } } } });
+  const plan = await planOf({ tenants: { shared: { allowedClusters: [here, 'wider'], quotas: { maxTopics: 7 } } } });
+  await admin.post('tenants/shared', { adminRoles: [], allowedClusters: [here] });
+  await admin.put('tenants/shared/quotas', { maxConnections: 2 });
+  await plan.run();
+  t.same(await admin.get('tenants/shared'), { adminRoles: [], allowedClusters: [here, 'wider'] });
+  t.same(await admin.get('tenants/shared/quotas'), { maxConnections: 2, maxTopics: 7 });
+});
+
 t.test('a listing that fails or is no list → an error, never an empty state', async (t) => {
   await apply(inTenant('blind')({ topics: { t: { policies: retention(5) } } }));
   let status = 0;

@@ -6,12 +6,17 @@ import type { Json, PolicyValues } from './policy-slots.js';
 
 export type Lists = ReadonlyMap<string, readonly string[]>;
 
-export interface SubscriptionState {
+export interface Deletable {
+  /** Known only for what may be pruned. It is read before the figures that the plan shows, so those are never of an earlier one. */
+  readonly incarnation: string | undefined;
+}
+
+export interface SubscriptionState extends Deletable {
   readonly consumersCount: number;
   readonly backlogCount: number;
 }
 
-export interface TopicState {
+export interface TopicState extends Deletable {
   readonly shape: Shape;
   readonly policies: PolicyValues;
   /** They apply where the topic has no local policy. A file does not manage them. */
@@ -25,7 +30,7 @@ export interface TopicState {
   readonly hasDeadLetters: boolean;
 }
 
-export interface NamespaceState {
+export interface NamespaceState extends Deletable {
   readonly clusters: readonly string[];
   readonly allowedClusters: readonly string[];
   readonly policies: PolicyValues;

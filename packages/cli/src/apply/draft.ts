@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { ClusterState } from './cluster-state.js';
+import type { ClusterState, Deletable } from './cluster-state.js';
 import { entriesOf, type Section } from './declaration.js';
 
 export interface PlanOptions {
@@ -7,7 +7,7 @@ export interface PlanOptions {
   readonly allowDataLoss?: boolean;
 }
 
-/** The path is below `/admin/v2/`. */
+/** The path is below `/admin/v2/`. A body that is a function is given the path's present value. */
 export type Request = readonly [method: string, path: string, body?: unknown];
 
 export interface Step {
@@ -15,7 +15,7 @@ export interface Step {
   readonly sign: '+' | '~' | '-';
   readonly text: string;
   readonly request: Request;
-  /** Absent if undoing could lose messages, or is impossible. */
+  /** Absent if undoing could lose messages, or is impossible. Steps may share one. */
   readonly undo?: Request;
 }
 
@@ -55,6 +55,8 @@ export class Draft {
   readonly #steps = new Map<Phase, Step[]>(phases.map((phase) => [phase, []]));
   readonly #errors: Remark[] = [];
   readonly #warnings: Remark[] = [];
+  /** The deletion of each new namespace, by its path. */
+  readonly #newNamespaces = new Map<string, Request>();
 
   constructor(cluster: ClusterState, options: PlanOptions) {
     this.cluster = cluster;
@@ -67,8 +69,22 @@ export class Draft {
   }
 
   add(phase: Phase, step: Step): void {
-    if (/\/\.\.?(\/|$)/.test(step.request[1])) this.refuse(step.line, `${step.text}: "." and ".." cannot be used as names`);
-    this.#steps.get(phase)?.push(step);
+    if (/\/\.\.?([/?]|$)/.test(step.request[1])) this.refuse(step.line, `${step.text}: "." and ".." cannot be used as names`);
+    // Clients may already have published in a new namespace. It then cannot be deleted, and must keep its policies.
+    const undo = this.#newNamespaces.get(step.request[1].split('/', 3).join('/'));
+    this.#steps.get(phase)?.push(undo === undefined ? step : { ...step, undo });
+  }
+
+  createNamespace(line: number, name: string): void {
+    const path = `namespaces/${name}`;
+    this.#newNamespaces.set(path, ['DELETE', path]);
+    this.add('newNamespaces', { line, sign: '+', text: `namespace ${name}`, request: ['PUT', path] });
+  }
+
+  /** Deletes the incarnation that the plan shows, and no later one. */
+  delete(line: number, text: string, path: string, { incarnation }: Deletable): void {
+    if (incarnation === undefined) this.refuse(line, `${text} cannot be pruned yet: a rolling upgrade is unfinished, or it has just been created`);
+    this.add('deletions', { line, sign: '-', text, request: ['DELETE', `${path}?incarnation=${incarnation}`] });
   }
 
   /** `requestFor` gives the request that sets a value, or removes it. */
@@ -144,6 +160,11 @@ export class Draft {
 
 export function setOrRemove(path: string, value: unknown): Request {
   return value === undefined ? ['DELETE', path] : ['POST', path, value];
+}
+
+/** For a route that replaces a whole record: sets or removes one field, and keeps what others have changed since the plan. */
+export function withField(key: string, value: unknown): (present: object) => object {
+  return (present) => ({ ...present, [key]: value });
 }
 
 export function withChanges<T>(values: ReadonlyMap<string, T>, changes: readonly Change<T>[]): Map<string, T> {

@@ -14,7 +14,7 @@ import {
 import { effectivePolicies } from '@daybook/broker/policies';
 import { checkNewTopicName, hasPartitionMark, type TopicName, topicUrlPath } from '@daybook/proto';
 import { bytesText } from '../shell/output.js';
-import type { NamespaceState, TopicState } from './cluster-state.js';
+import type { NamespaceState, SubscriptionState, TopicState } from './cluster-state.js';
 import { type Declared, type DeclaredTopic, entriesOf, type Shape } from './declaration.js';
 import type { Draft, Request } from './draft.js';
 import { type AllowedClusters, checkClusters, type Owner, planPolicies, type Transition } from './plan-policies.js';
@@ -153,8 +153,9 @@ function planSubscriptions(draft: Draft, owner: Owner, { subscriptions, shape }:
   }
   for (const { key, line } of draft.prunedIn({ name: owner.name, line: shape.line }, 'subscriptions', subscriptions, [...present.keys()])) {
     const subject = `subscription ${key} of ${owner.name}`;
-    if (present.get(key)?.consumersCount) draft.refuse(line, `${subject} cannot be pruned while it has consumers`);
-    draft.add('deletions', { line, sign: '-', text: `${subject} (backlog: ${present.get(key)?.backlogCount})`, request: ['DELETE', pathOf(key)] });
+    const state = present.get(key) as SubscriptionState;
+    if (state.consumersCount > 0) draft.refuse(line, `${subject} cannot be pruned while it has consumers`);
+    draft.delete(line, `${subject} (backlog: ${state.backlogCount})`, pathOf(key), state);
   }
   return added.map(([, { line }]) => line);
 }
@@ -173,5 +174,5 @@ export function planTopicDeletion(draft: Draft, name: TopicName, line: number, a
   const paths = { plain: topicUrlPath(name), partitioned: `${topicUrlPath(name)}/partitions`, scalable: scalablePath(name) };
   const backlogCount = Math.max(0, ...Array.from(state.subscriptions.values(), (subscription) => subscription.backlogCount));
   const text = `${subject} (${bytesText(state.storedBytes)} stored, subscriptions: ${state.subscriptions.size}, largest backlog: ${backlogCount})`;
-  draft.add('deletions', { line, sign: '-', text, request: ['DELETE', paths[state.shape.kind]] });
+  draft.delete(line, text, paths[state.shape.kind], state);
 }

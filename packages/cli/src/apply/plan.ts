@@ -3,7 +3,7 @@ import { checkNewEntityName } from '@daybook/broker/internal';
 import { type TopicName, topicNameOf } from '@daybook/proto';
 import type { ClusterState, NamespaceState, TenantState } from './cluster-state.js';
 import { type Declaration, type Declared, type DeclaredNamespace, type DeclaredTenant, entriesOf } from './declaration.js';
-import { Draft, type Plan, type PlanOptions, type Request, withChanges } from './draft.js';
+import { Draft, type Plan, type PlanOptions, type Request, withChanges, withField } from './draft.js';
 import { checkClusters, checkKnownClusters, type Owner, planPolicies } from './plan-policies.js';
 import { planTopic, planTopicDeletion, type Surroundings } from './plan-topic.js';
 
@@ -29,18 +29,13 @@ async function planTenant(draft: Draft, name: string, declared: Declared<Declare
   const state = draft.cluster.tenants.get(name);
   const { namespaces, quotas } = declared.value;
   const allowedClusters = planTenantInfo(draft, name, declared, state);
-  let limits = state?.quotas ?? new Map<string, number>();
-  // One request replaces all quotas.
-  for (const change of draft.changes(quotas, limits)) {
-    const others = limits;
+  const present = state?.quotas ?? new Map<string, number>();
+  const changes = draft.changes(quotas, present);
+  const limits = withChanges(present, changes);
+  for (const change of changes) {
     const subject = `quota ${change.key} of tenant ${name}`;
     draft.needsSuperuser(change.line, subject);
-    draft.change('tenants', subject, change, (after) => [
-      'PUT',
-      `tenants/${name}/quotas`,
-      Object.fromEntries(withChanges(others, [{ ...change, after }])),
-    ]);
-    limits = withChanges(limits, [change]);
+    draft.change('tenants', subject, change, (after) => ['PUT', `tenants/${name}/quotas`, withField(change.key, after)]);
   }
   const counters = new Map<string, Counter>();
   const take: Tenant['take'] = (quota, count, line) => {
@@ -94,13 +89,12 @@ function planTenantInfo(
   if (state.info === undefined) return undefined;
   let { info } = state;
   const change = (phase: 'tenants' | 'tenantClusters', key: keyof typeof info, at: number, after: readonly string[]): void => {
-    const others = info;
     if (isDeepStrictEqual(info[key], after)) return;
     draft.change(
       phase,
       `${key} of tenant ${name}`,
       { key, line: at, before: info[key], after },
-      (list): Request => ['POST', path, { ...others, [key]: list }],
+      (list): Request => ['POST', path, withField(key, list)],
     );
     info = { ...info, [key]: after };
   };
@@ -121,7 +115,7 @@ async function planNamespace(draft: Draft, tenant: Tenant, local: string, { line
   if (state === undefined) {
     draft.check(line, `namespace ${name}`, () => checkNewEntityName('Namespace', local));
     tenant.take('maxNamespaces', 1, line);
-    draft.add('newNamespaces', { line, sign: '+', text: `namespace ${name}`, request: ['PUT', path], undo: ['DELETE', path] });
+    draft.createNamespace(line, name);
   }
   const allowed = { ofTenant: tenant.allowedClusters, ofNamespace: state?.allowedClusters ?? [] };
   const before = state?.clusters ?? [draft.cluster.clusterName];
@@ -159,5 +153,5 @@ function planNamespaceDeletion(draft: Draft, tenant: Tenant, local: string, line
   const name = `${tenant.name}/${local}`;
   for (const topic of state.topicNames)
     planTopicDeletion(draft, topicNameOf('persistent', tenant.name, local, topic), line, { state, clusters: state.clusters });
-  draft.add('deletions', { line, sign: '-', text: `namespace ${name}`, request: ['DELETE', `namespaces/${name}`] });
+  draft.delete(line, `namespace ${name}`, `namespaces/${name}`, state);
 }

@@ -5,7 +5,7 @@ import { forEachOf } from '@daybook/runtime';
 import { BrokerCalls, ignoring, topicsAtOnceMax } from '../backup/broker-calls.js';
 import { type ConnectionOptions, clientOf } from '../connection.js';
 import { cliErrors } from '../errors.js';
-import type { ClusterState, Lists, NamespaceState, TenantState, TopicState } from './cluster-state.js';
+import type { ClusterState, Deletable, Lists, NamespaceState, TenantState, TopicState } from './cluster-state.js';
 import { type Declaration, type DeclaredTenant, type DeclaredTopic, entriesOf, type Section, type Shape, systemTenant } from './declaration.js';
 import { type Json, readValues, slots } from './policy-slots.js';
 
@@ -50,6 +50,14 @@ interface Stats {
 
 const sorted = (names: readonly string[]): string[] => [...new Set(names)].sort();
 const listsOf = (lists: ByName<string[]>): Lists => new Map(Object.entries(lists).map(([name, list]) => [name, sorted(list)]));
+
+/** The durable ones that all partitions have. */
+function managedSubscriptions({ subscriptions, partitions = {} }: Stats, kind: Shape['kind']): [string, Stats['subscriptions'][string]][] {
+  const isOnAll = (name: string): boolean => Object.values(partitions).every((part) => Object.hasOwn(part.subscriptions, name));
+  return Object.entries(subscriptions).filter(
+    ([name, { durable }]) => durable && !isBrokersCursor(name) && (kind !== 'partitioned' || isOnAll(name)),
+  );
+}
 
 /** Reads what a declaration concerns, or without one everything that the caller administers. */
 export class StateReader {
@@ -97,6 +105,12 @@ export class StateReader {
     return rows;
   }
 
+  /** The broker responds with 412 below feature level 5. */
+  async #incarnation(path: string, isUndeclared: boolean): Promise<string | undefined> {
+    if (!this.#prunes || !isUndeclared) return undefined;
+    return (await this.calls.json<Deletable>('GET', `${path}/incarnation`).catch(ignoring(412)))?.incarnation;
+  }
+
   async #tenant(name: string, isSuperuser: boolean): Promise<TenantState> {
     const declared = this.#declaration?.get(name)?.value;
     const record = isSuperuser ? await this.calls.json<NonNullable<TenantState['info']>>('GET', `tenants/${name}`) : undefined;
@@ -115,6 +129,7 @@ export class StateReader {
   async #namespace(tenant: string, namespace: string, ofTenant: DeclaredTenant | undefined): Promise<NamespaceState> {
     const name = `${tenant}/${namespace}`;
     const declared = entriesOf(ofTenant?.namespaces).get(namespace)?.value;
+    const incarnation = await this.#incarnation(`namespaces/${name}`, declared === undefined && ofTenant?.namespaces !== undefined);
     const record = await this.calls.json<NamespaceRecord>('GET', `namespaces/${name}`);
     const rows = await this.#explain('namespace', `namespaces/${name}`);
     const stored = (await this.#list(`persistent/${name}`)).map(parseTopicName);
@@ -135,6 +150,7 @@ export class StateReader {
     });
     const grants = record.auth_policies;
     return {
+      incarnation,
       clusters: sorted(record.replication_clusters),
       allowedClusters: record.allowed_clusters ?? [],
       policies: new Map(rows.flatMap((row) => readValues('namespace', row.name, row.namespace))),
@@ -152,27 +168,31 @@ export class StateReader {
 
   async #topic(name: TopicName, kind: Shape['kind'], declared: DeclaredTopic | undefined): Promise<TopicState> {
     const path = topicUrlPath(name);
-    const stats = await this.calls.json<Stats>('GET', `${path}/${kind === 'plain' ? 'stats' : 'partitioned-stats'}`);
+    const incarnation = await this.#incarnation(path, declared === undefined);
+    const readStats = (): Promise<Stats> => this.calls.json<Stats>('GET', `${path}/${kind === 'plain' ? 'stats' : 'partitioned-stats'}`);
+    let stats = await readStats();
+    const incarnations = new Map<string, string>();
+    for (const [one] of managedSubscriptions(stats, kind)) {
+      const id = await this.#incarnation(`${path}/subscription/${encodeURIComponent(one)}`, declared?.subscriptions?.value.has(one) === false);
+      if (id !== undefined) incarnations.set(one, id);
+    }
+    if (incarnations.size > 0) stats = await readStats();
     const parts = Object.values(stats.partitions ?? { stats });
     const layout = kind === 'scalable' ? await this.calls.json<{ segments: ByName<Json> }>('GET', path.replace('persistent', 'scalable')) : undefined;
     const count = layout === undefined ? parts.length : Object.values(layout.segments).filter(({ state }) => state === 'ACTIVE').length;
-    const all = Object.entries(stats.subscriptions);
-    const kept = all.filter(
-      ([one, { durable }]) =>
-        durable && !isBrokersCursor(one) && (kind !== 'partitioned' || parts.every((part) => Object.hasOwn(part.subscriptions, one))),
-    );
     const lettersCount = async (): Promise<number> =>
       (await this.calls.json<{ pending: number }>('GET', `${path}/redrive`).catch(ignoring(412)))?.pending ?? 0;
     return {
+      incarnation,
       shape: { kind, count },
       ...(await this.#topicPolicies(path, declared?.policies)),
       subscriptions: new Map(
-        kept.map(([one, { consumers, msgBacklog, backlogMessages }]) => [
+        managedSubscriptions(stats, kind).map(([one, { consumers, msgBacklog, backlogMessages }]) => [
           one,
-          { consumersCount: consumers.length, backlogCount: backlogMessages ?? msgBacklog },
+          { incarnation: incarnations.get(one), consumersCount: consumers.length, backlogCount: backlogMessages ?? msgBacklog },
         ]),
       ),
-      clientsCount: all.reduce((sum, [, { consumers }]) => sum + consumers.length, stats.publishers.length),
+      clientsCount: Object.values(stats.subscriptions).reduce((sum, { consumers }) => sum + consumers.length, stats.publishers.length),
       storedBytes: stats.storageSize,
       hasDeadLetters: name.local.endsWith('-DLQ') || (declared?.policies !== undefined && (await lettersCount()) > 0),
     };

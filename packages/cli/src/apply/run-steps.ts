@@ -2,45 +2,61 @@ import { ClientError } from '@daybook/client';
 import { printable } from '@daybook/runtime/text';
 import type { BrokerCalls } from '../backup/broker-calls.js';
 import { cliErrors } from '../errors.js';
-import type { Step } from './draft.js';
+import type { Request, Step } from './draft.js';
+
+type Calls = Pick<BrokerCalls, 'bytes' | 'json'>;
 
 export function stepText({ sign, text }: Step): string {
   return printable(`${sign} ${text}`);
 }
 
 /** Runs the steps in order. The first failure throws `CLI_NOT_DONE` with its line and the steps that remain applied. */
-export async function runSteps(calls: Pick<BrokerCalls, 'bytes'>, steps: readonly Step[], source: string): Promise<void> {
+export async function runSteps(calls: Calls, steps: readonly Step[], source: string): Promise<void> {
   const applied: Step[] = [];
   for (const step of steps) {
     try {
-      await calls.bytes(...step.request);
+      await send(calls, step.request);
       applied.push(step);
     } catch (cause) {
-      const isRefusal = cause instanceof ClientError && (cause.status ?? 500) < 500;
-      const undoneCount = isRefusal ? await undo(calls, applied) : 0;
-      const lines = [
-        `${source}, line ${step.line}: "${stepText(step)}" failed: ${printable((cause as Error).message)}`,
-        ...(isRefusal ? [] : ['That step may have taken effect.']),
-        ...(undoneCount === 0 ? [] : [`Earlier steps undone: ${undoneCount}.`]),
-        applied.length === 0 ? `Nothing ${isRefusal ? '' : 'else '}was changed.` : `Applied ${applied.length} of ${steps.length} steps:`,
-        ...applied.map(stepText),
-      ];
-      throw cliErrors.NOT_DONE(lines.join('\n'), { cause });
+      const status = (cause instanceof ClientError ? cause.status : undefined) ?? 500;
+      const isRefusal = status < 500;
+      const isGone = step.sign === '-' && status === 404;
+      const reason = isGone ? 'it has been deleted, recreated or changed since the plan was made' : (cause as Error).message;
+      const remaining = isRefusal ? await undo(calls, applied) : applied;
+      const outcome = outcomeLines(remaining, { isRefusal, undoneCount: applied.length - remaining.length, stepsCount: steps.length });
+      throw cliErrors.NOT_DONE([`${source}, line ${step.line}: "${stepText(step)}" failed: ${printable(reason)}`, ...outcome].join('\n'), { cause });
     }
   }
 }
 
-/** Removes what it undoes from `applied`. It undoes nothing if a step is permanent: a new topic must keep its policies. */
-async function undo(calls: Pick<BrokerCalls, 'bytes'>, applied: Step[]): Promise<number> {
+function outcomeLines(
+  remaining: readonly Step[],
+  { isRefusal, undoneCount, stepsCount }: { isRefusal: boolean; undoneCount: number; stepsCount: number },
+): string[] {
+  return [
+    ...(isRefusal ? [] : ['That step may have taken effect.']),
+    ...(undoneCount === 0 ? [] : [`Earlier steps undone: ${undoneCount}.`]),
+    remaining.length === 0 ? `Nothing ${isRefusal ? '' : 'else '}was changed.` : `Applied ${remaining.length} of ${stepsCount} steps:`,
+    ...remaining.map(stepText),
+  ];
+}
+
+async function send(calls: Calls, [method, path, body]: Request): Promise<void> {
+  await calls.bytes(method, path, typeof body === 'function' ? body(await calls.json('GET', path)) : body);
+}
+
+/** Returns the steps that remain applied. It undoes nothing if a step is permanent: a new topic must keep its policies. */
+async function undo(calls: Calls, applied: readonly Step[]): Promise<readonly Step[]> {
   const requests = applied.flatMap((step) => (step.undo === undefined ? [] : [step.undo]));
-  if (requests.length < applied.length) return 0;
-  for (const request of requests.reverse()) {
+  if (requests.length < applied.length) return applied;
+  const undone = new Set<Request | undefined>();
+  for (const request of new Set(requests.reverse())) {
     try {
-      await calls.bytes(...request);
-      applied.pop();
+      await send(calls, request);
+      undone.add(request);
     } catch {
       break;
     }
   }
-  return requests.length - applied.length;
+  return applied.filter((step) => !undone.has(step.undo));
 }

@@ -282,6 +282,12 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/backlog": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Returns a topic's properties */
     "persistent/{tenant}/{namespace}/{topic}/properties": { query: never; body: undefined; answer: Record<string, string | number | boolean> | null };
+    /** Returns the id that tells a namespace from a later one of the same name */
+    "namespaces/{tenant}/{namespace}/incarnation": { query: never; body: undefined; answer: { incarnation?: string } };
+    /** Returns the id that tells a topic from a later one of the same name */
+    "persistent/{tenant}/{namespace}/{topic}/incarnation": { query: never; body: undefined; answer: { incarnation?: string } };
+    /** Returns the id that tells a subscription from a later one of the same name */
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/incarnation": { query: never; body: undefined; answer: { incarnation?: string } };
     /** Returns a topic's latest schema */
     "schemas/{tenant}/{namespace}/{topic}/schema": { query: never; body: undefined; answer: { version: number; type: string; timestamp: number; data: string; properties: Record<string, string> | null } };
     /** Returns one schema version */
@@ -575,7 +581,7 @@ export interface AdminCalls {
     /** Removes a tenant's quotas */
     "tenants/{tenant}/quotas": { query: never; body: undefined; answer: undefined };
     /** Deletes an empty namespace; with force, also its topics */
-    "namespaces/{tenant}/{namespace}": { query: "force"; body: undefined; answer: undefined };
+    "namespaces/{tenant}/{namespace}": { query: "force" | "incarnation"; body: undefined; answer: undefined };
     /** Deletes all namespace properties */
     "namespaces/{tenant}/{namespace}/properties": { query: never; body: undefined; answer: undefined };
     /** Deletes a namespace property and returns its value */
@@ -611,23 +617,23 @@ export interface AdminCalls {
     /** Removes a policy */
     "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: "isGlobal" | "updateLocalTopicOnly"; body: undefined; answer: undefined };
     /** Deletes a subscription; requires force if it has consumers */
-    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}": { query: "force"; body: undefined; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}": { query: "force" | "incarnation"; body: undefined; answer: undefined };
     /** Cancels a running redrive */
     "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: undefined; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
     /** Truncates a topic: subscriptions continue with the next published message */
     "persistent/{tenant}/{namespace}/{topic}/truncate": { query: never; body: undefined; answer: undefined };
     /** Deletes a partitioned topic; requires force if it is in use or replicated */
-    "persistent/{tenant}/{namespace}/{topic}/partitions": { query: "force"; body: undefined; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/partitions": { query: "force" | "incarnation"; body: undefined; answer: undefined };
     /** Deletes a scalable topic; requires force if it is in use */
-    "scalable/{tenant}/{namespace}/{topic}": { query: "force"; body: undefined; answer: undefined };
+    "scalable/{tenant}/{namespace}/{topic}": { query: "force" | "incarnation"; body: undefined; answer: undefined };
     /** Deletes a subscription without consumers from all segments */
-    "scalable/{tenant}/{namespace}/{topic}/subscriptions/{subscription}": { query: never; body: undefined; answer: undefined };
+    "scalable/{tenant}/{namespace}/{topic}/subscriptions/{subscription}": { query: "incarnation"; body: undefined; answer: undefined };
     /** Removes a namespace's scaling policy */
     "namespaces/{tenant}/{namespace}/scalableTopicAutoScalePolicy": { query: never; body: undefined; answer: undefined };
     /** Removes a topic's scaling policy */
     "scalable/{tenant}/{namespace}/{topic}/autoScalePolicy": { query: never; body: undefined; answer: undefined };
     /** Deletes a topic; requires force if it is in use or replicated */
-    "persistent/{tenant}/{namespace}/{topic}": { query: "force"; body: undefined; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}": { query: "force" | "incarnation"; body: undefined; answer: undefined };
     /** Deletes a topic property */
     "persistent/{tenant}/{namespace}/{topic}/properties": { query: "key"; body: undefined; answer: undefined };
     /** Deletes a topic's schema; with force, also its older versions */

@@ -9,6 +9,7 @@ import type { PersistentTopic } from '../../topics/persistent-topic.js';
 import { applyAction, applyStep, checkAction } from './actions.js';
 import { type AdminParts, callerOf } from './admin-parts.js';
 import { deletePartitionedHere } from './deletions.js';
+import { isWanted } from './incarnation-tags.js';
 
 /** The receiving end of the services `topic` and `broker`. */
 export class AdminService {
@@ -34,6 +35,7 @@ export class AdminService {
       apply: async ({ action, step }) => {
         if (step !== undefined) return this.#applyStep(ref.name, action, step, caller);
         if (action.kind === 'subscribe' && ref.name.domain !== 'persistent') throw topicErrors.ONLY_BY_CLIENTS();
+        if (action.kind === 'unsubscribe' && action.tag !== undefined) return this.#unsubscribeTagged(ref, action);
         const mayCreate = action.kind === 'subscribe' && ref.incarnation === undefined;
         return applyAction(await (mayCreate ? topics.load(ref.name, { create: true }, caller) : topics.loadExisting(ref)), action, caller);
       },
@@ -48,6 +50,15 @@ export class AdminService {
       delete: ({ force }) => topics.delete(ref.name, { force, incarnation: ref.incarnation }, caller),
       deletePartitioned: ({ force }) => deletePartitionedHere(this.#parts, ref, force, requester),
     };
+  }
+
+  async #unsubscribeTagged(ref: TopicRef, action: Extract<Action, { kind: 'unsubscribe' }>): Promise<null> {
+    const topic = (await this.#parts.broker.topics.loadExisting(ref)) as PersistentTopic;
+    const mark = await checkAction(topic, action);
+    if (!isWanted(action.tag, ref, [mark])) throw topicErrors.SUBSCRIPTION_NOT_FOUND(action.subscription, ref.name.full);
+    topic.assertOpen();
+    await topic.subscriptions.delete(action.subscription, action.isForced, mark[2]);
+    return null;
   }
 
   /** The record is read after the load, so a step never reaches a recreated topic. Several brokers may send the same one. */

@@ -1,5 +1,5 @@
 import type { Position, TopicName } from '@daybook/proto';
-import type { Admin, NewPartitionedTopic } from '../../common/contract/admin.js';
+import type { Admin, Deletion, NewPartitionedTopic } from '../../common/contract/admin.js';
 import type { Action } from '../../common/contract/admin-calls.js';
 import type { PartitionedTopic } from '../../common/contract/broker.js';
 import { type Requester, resultsOf } from '../../common/contract/calls.js';
@@ -9,6 +9,7 @@ import { partitionRefs } from '../../common/contract/topic-groups.js';
 import type { AdminParts } from './admin-parts.js';
 import { deleteNamespace, deletePartitioned, deleteTenant, deleteTopic, liveTopics, partitionDeleter } from './deletions.js';
 import { expireSubscriptions } from './expire-subscriptions.js';
+import { namespaceTag, requireTags, topicTag } from './incarnation-tags.js';
 import { Operations } from './operations.js';
 
 /** The entry point of administration, which any broker serves for any topic. */
@@ -23,6 +24,7 @@ export class ClusterAdmin implements Admin {
 
   async apply(name: TopicName, action: Action, requester: Requester = {}): Promise<(Position | null)[]> {
     const { cluster, partitionedTopics, quotas, topics } = this.#parts.broker;
+    if (action.kind === 'unsubscribe' && action.tag !== undefined) requireTags(this.#parts, name);
     const plain = action.kind === 'subscribe' ? Promise.resolve({ name }) : topics.refTo(name);
     const [topic] = await Promise.all([name.partition === undefined ? partitionedTopics.find(name) : undefined, plain.catch(() => {})]);
     if (topic?.isDeleting === false) {
@@ -72,20 +74,28 @@ export class ClusterAdmin implements Admin {
     await this.#parts.broker.partitionedTopics.grow(name, partitions, requester.caller, () => this.#lastSequenceIds(name, requester));
   }
 
-  deleteTopic(name: TopicName, { force }: { force: boolean }, requester: Requester = {}): Promise<void> {
-    return deleteTopic(this.#parts, name, force, requester);
+  deleteTopic(name: TopicName, options: Deletion, requester: Requester = {}): Promise<void> {
+    return deleteTopic(this.#parts, name, options, requester);
   }
 
-  deletePartitioned(name: TopicName, { force }: { force: boolean }, requester: Requester = {}): Promise<void> {
-    return deletePartitioned(this.#parts, name, force, requester);
+  deletePartitioned(name: TopicName, options: Deletion, requester: Requester = {}): Promise<void> {
+    return deletePartitioned(this.#parts, name, options, requester);
   }
 
-  deleteNamespace(namespaceName: string, requester: Requester = {}): Promise<void> {
-    return deleteNamespace(this.#parts, namespaceName, requester);
+  deleteNamespace(namespaceName: string, options: Deletion, requester: Requester = {}): Promise<void> {
+    return deleteNamespace(this.#parts, namespaceName, options, requester);
   }
 
   deleteTenant(tenant: string, requester: Requester = {}): Promise<void> {
     return deleteTenant(this.#parts, tenant, requester);
+  }
+
+  topicTag(name: TopicName, subscription: string | undefined, requester: Requester = {}): Promise<string> {
+    return topicTag(this.#parts, name, subscription, requester);
+  }
+
+  namespaceTag(namespaceName: string): Promise<string> {
+    return namespaceTag(this.#parts, namespaceName);
   }
 
   liveTopics(namespaceName: string, requester: Requester = {}): Promise<string[]> {

@@ -2,11 +2,13 @@ import { metadataErrors } from '@daybook/metadata';
 import { parseTopicName, type TopicName } from '@daybook/proto';
 import { errorCode, forEachOf } from '@daybook/runtime';
 import { directoryErrors } from '../../cluster/policies/errors.js';
+import type { Deletion } from '../../common/contract/admin.js';
 import type { DeletePartition, SessionScope } from '../../common/contract/broker.js';
 import { type Requester, resultsOf, type TopicRef } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
 import type { AdminParts } from './admin-parts.js';
+import { isWanted, requireTags } from './incarnation-tags.js';
 
 /* Each deletion reads the incarnation of its target once, so that no later step reaches a target that has been recreated. */
 
@@ -14,14 +16,18 @@ import type { AdminParts } from './admin-parts.js';
 const roundsMax = 3;
 const deletedAtOnceMax = 16;
 
-export async function deleteTopic({ broker }: AdminParts, name: TopicName, force: boolean, requester: Requester): Promise<void> {
-  await broker.cluster.at(await broker.topics.refTo(name), requester).call('topic', 'delete', { force });
+export async function deleteTopic(parts: AdminParts, name: TopicName, { force, tag }: Deletion, requester: Requester): Promise<void> {
+  if (tag !== undefined) requireTags(parts, name);
+  const topic = await parts.broker.topics.refTo(name);
+  if (!isWanted(tag, topic)) throw topicErrors.NOT_FOUND(name.full);
+  await parts.broker.cluster.at(topic, requester).call('topic', 'delete', { force });
 }
 
-export async function deletePartitioned({ broker }: AdminParts, name: TopicName, force: boolean, requester: Requester): Promise<void> {
-  const { cluster, partitionedTopics } = broker;
+export async function deletePartitioned(parts: AdminParts, name: TopicName, { force, tag }: Deletion, requester: Requester): Promise<void> {
+  const { cluster, partitionedTopics } = parts.broker;
+  if (tag !== undefined) requireTags(parts, name);
   const topic = await partitionedTopics.find(name);
-  if (topic === undefined) throw topicErrors.NOT_FOUND(name.full);
+  if (topic === undefined || !isWanted(tag, topic)) throw topicErrors.NOT_FOUND(name.full);
   const checked = force || topic.isDeleting ? [] : partitionRefs(name, topic);
   const count = resultsOf(await cluster.atEach(checked, requester).call('connectionsCount', () => ({}))).reduce((sum, one) => sum + one, 0);
   if (count > 0) throw topicErrors.IN_USE(count);
@@ -37,11 +43,14 @@ export function partitionDeleter(parts: AdminParts, requester: Requester): Delet
   return (name, scope) => forceDelete(parts, { name, incarnation: scope.incarnation }, 'delete', inSession(requester, scope));
 }
 
-export function deleteNamespace(parts: AdminParts, namespaceName: string, requester: Requester): Promise<void> {
+export function deleteNamespace(parts: AdminParts, namespaceName: string, { force, tag }: Deletion, requester: Requester): Promise<void> {
   const { broker } = parts;
   return broker.inOneSession(async (scope) => {
+    if (tag !== undefined) requireTags(parts);
     const incarnation = await broker.directory.incarnationOf(namespaceName);
-    await emptyAndDelete(parts, { namespaceName, incarnation }, scope, requester);
+    if (incarnation === undefined || !isWanted(tag, { incarnation })) throw directoryErrors.NAMESPACE_NOT_FOUND();
+    if (force) await emptyAndDelete(parts, { namespaceName, incarnation }, scope, requester);
+    else await broker.directory.deleteNamespace(namespaceName, incarnation);
   });
 }
 
@@ -68,14 +77,14 @@ export async function liveTopics({ broker }: AdminParts, namespaceName: string, 
 
 async function emptyAndDelete(
   parts: AdminParts,
-  { namespaceName, incarnation }: { namespaceName: string; incarnation: string | undefined },
+  { namespaceName, incarnation }: { namespaceName: string; incarnation: string },
   scope: SessionScope,
   requester: Requester,
 ): Promise<void> {
   const { directory, partitionedTopics, topics } = parts.broker;
   // The topic's incarnation was read before the namespace's, so it belongs to this namespace.
   const remove = async (topic: TopicRef, call: 'delete' | 'deletePartitioned'): Promise<void> => {
-    if (incarnation === undefined || (await directory.incarnationOf(namespaceName)) !== incarnation) throw directoryErrors.NAMESPACE_NOT_FOUND();
+    if ((await directory.incarnationOf(namespaceName)) !== incarnation) throw directoryErrors.NAMESPACE_NOT_FOUND();
     checkSession(scope);
     await forceDelete(parts, topic, call, inSession(requester, scope));
   };
@@ -87,7 +96,7 @@ async function emptyAndDelete(
     await forEachOf(names, deletedAtOnceMax, (full) => topics.refTo(parseTopicName(full)).then((topic) => remove(topic, 'delete'), unlessMissing));
     checkSession(scope);
     try {
-      return await directory.deleteNamespace(namespaceName, incarnation ?? '');
+      return await directory.deleteNamespace(namespaceName, incarnation);
     } catch (error) {
       if (round === roundsMax || !directoryErrors.NAMESPACE_NOT_EMPTY.is(error)) throw error;
     }

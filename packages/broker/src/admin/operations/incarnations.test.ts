@@ -125,6 +125,40 @@ t.test('a tenant is deleted with everything in it → no incarnation is left, an
   t.same(await keys(), []);
 });
 
+t.test('a deletion with a tag stalls while its target is recreated → the new one stays', async (t) => {
+  const subscribe = ({ admin }) => admin.apply(name, { kind: 'subscribe', subscription: 's', initial: 'earliest', isReplicated: false });
+  const unsubscribe = ({ admin }, tag) => admin.apply(name, { kind: 'unsubscribe', subscription: 's', isForced: false, tag });
+  for (const partitions of [0, 2]) {
+    const createTopic = async (broker) => {
+      if (partitions > 0) await create(broker, partitions);
+      await subscribe(broker);
+    };
+    const deleteTopic = ({ admin }, tag) => admin[partitions > 0 ? 'deletePartitioned' : 'deleteTopic'](name, { force: false, tag });
+    for (const [subscription, remove, restore] of [
+      [undefined, deleteTopic, createTopic],
+      ['s', unsubscribe, subscribe],
+    ]) {
+      let [tag, successor] = [];
+      await atEveryStep(t, {
+        prepare: async (broker) => {
+          await createTopic(broker);
+          tag = await broker.admin.topicTag(name, subscription);
+        },
+        work: (broker) => remove(broker, tag),
+        meanwhile: async (broker) => {
+          await remove(broker).catch(ignore);
+          await restore(broker);
+          successor = await broker.admin.topicTag(name, subscription);
+        },
+        isIntact: async (broker) => {
+          await t.rejects(remove(broker, tag), { code: /NOT_FOUND/ });
+          return (await broker.admin.topicTag(name, subscription)) === successor;
+        },
+      });
+    }
+  }
+});
+
 t.test('a record has lost the key of its incarnation → it can still be changed and deleted', async (t) => {
   const world = new ClusterWorld();
   const { broker, store } = await world.broker('a:8080');

@@ -1,6 +1,6 @@
 import { deleteKey, paths } from '@daybook/metadata';
 import { type Position, parseTopicName, partitionOf, type TopicName } from '@daybook/proto';
-import { DaybookError, errorCode, uuid } from '@daybook/runtime';
+import { uuid } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
 import { isTransient } from '../../cluster/calls/cluster-calls.js';
 import { createRecord, readRecord } from '../../cluster/policies/records.js';
@@ -12,6 +12,8 @@ import { isLimitReached, topicErrors } from '../../common/contract/errors.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
 import { isGrowth } from '../../topics/partition-growth.js';
 import type { AdminParts } from './admin-parts.js';
+import { isWanted, requireTags } from './incarnation-tags.js';
+import { isAlreadyDone, settled } from './outcomes.js';
 
 /** An operation that has passed its check. Persisted, under its id. */
 interface Plan {
@@ -112,6 +114,10 @@ export class Operations {
     if (topic === undefined || topic.incarnation !== incarnation) throw topicErrors.NOT_FOUND(name.full);
     const partitions = partitionRefs(name, topic);
     const checks = settled(await broker.cluster.atEach(partitions, requester).call('check', () => ({ action })));
+    if (action.kind === 'unsubscribe' && action.tag !== undefined) {
+      requireTags(this.#parts, name);
+      if (!isWanted(action.tag, topic, checks)) throw topicErrors.SUBSCRIPTION_NOT_FOUND(action.subscription, name.full);
+    }
     if (!broker.features.supports('adminCalls') || checks.includes(null)) {
       // An older broker has joined, and would delete the subscription without asking for how long it was inactive.
       if (action.kind === 'unsubscribe' && action.isExpiry) throw topicErrors.SUBSCRIPTION_IN_USE();
@@ -200,18 +206,4 @@ function ageMaxMsOf({ action }: Plan): number {
 
 function mayPass(error: unknown): boolean {
   return (isTransient(error) && !isLimitReached(error)) || topicErrors.UPGRADE_PENDING.is(error);
-}
-
-/** Brokers before release 0.3.0 respond with a status and no code. */
-function isAlreadyDone(error: unknown): boolean {
-  const { NOT_FOUND, NOTHING_TO_EXPIRE, SUBSCRIPTION_EXISTS, SUBSCRIPTION_NOT_FOUND } = topicErrors;
-  if (!(error instanceof DaybookError)) return [404, 409].includes((error as { status?: number }).status ?? 0);
-  return [NOT_FOUND, NOTHING_TO_EXPIRE, SUBSCRIPTION_EXISTS, SUBSCRIPTION_NOT_FOUND].some(({ code }) => code === errorCode(error));
-}
-
-/** A partition that needs no change has no result. That is an error only if it holds for all. */
-function settled<T>(outcomes: readonly Outcome<T>[]): T[] {
-  const needed = outcomes.filter((outcome) => 'result' in outcome || !isAlreadyDone(outcome.error));
-  resultsOf(needed.length > 0 ? needed : outcomes);
-  return outcomes.map((outcome) => ('result' in outcome ? outcome.result : undefined) as T);
 }

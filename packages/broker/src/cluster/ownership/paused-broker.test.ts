@@ -79,7 +79,7 @@ function refilled(topic, work, { isUnloaded }) {
   return { ...recreated(create, work, hasMessage), prepare };
 }
 
-const deleteNamespace = ({ admin }) => admin.deleteNamespace(namespace);
+const deleteNamespace = ({ admin }) => admin.deleteNamespace(namespace, { force: true });
 
 const scenarios = {
   'deletes a partition that is then refilled': refilled(partition, deletePartitioned, { isUnloaded: false }),

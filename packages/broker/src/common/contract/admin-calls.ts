@@ -23,6 +23,8 @@ export type Action =
       readonly consumerName?: string | undefined;
       /** Only if every partition has found it inactive for long enough. */
       readonly isExpiry?: true;
+      /** Only the incarnation with this tag. */
+      readonly tag?: string | undefined;
     }
   /** `starts` are exceptions, by segment id. */
   | {

@@ -8,6 +8,12 @@ export interface NewPartitionedTopic {
   readonly properties: ReadonlyMap<string, string>;
 }
 
+export interface Deletion {
+  readonly force: boolean;
+  /** Deletes only the incarnation with this tag. Any other counts as not found. */
+  readonly tag?: string | undefined;
+}
+
 /** Operations on whole topics, namespaces and tenants: docs/internals/administration.md. */
 export interface Admin {
   /**
@@ -21,13 +27,16 @@ export interface Admin {
   createPartitioned(name: TopicName, topic: NewPartitionedTopic, requester?: Requester): Promise<void>;
   grow(name: TopicName, partitions: number, requester?: Requester): Promise<void>;
   /** A plain topic or one partition. */
-  deleteTopic(name: TopicName, options: { readonly force: boolean }, requester?: Requester): Promise<void>;
+  deleteTopic(name: TopicName, options: Deletion, requester?: Requester): Promise<void>;
   /** `TOPIC_IN_USE` unless forced. */
-  deletePartitioned(name: TopicName, options: { readonly force: boolean }, requester?: Requester): Promise<void>;
-  /** With all its topics. After a failure, the remaining topics are intact and the call can be repeated. */
-  deleteNamespace(namespaceName: string, requester?: Requester): Promise<void>;
+  deletePartitioned(name: TopicName, options: Deletion, requester?: Requester): Promise<void>;
+  /** If forced, with all its topics. After a failure, the remaining topics are intact and the call can be repeated. */
+  deleteNamespace(namespaceName: string, options: Deletion, requester?: Requester): Promise<void>;
   /** With all its namespaces. */
   deleteTenant(tenant: string, requester?: Requester): Promise<void>;
+  /** Identifies the present incarnation of a topic, or of one of its subscriptions. */
+  topicTag(name: TopicName, subscription: string | undefined, requester?: Requester): Promise<string>;
+  namespaceTag(namespaceName: string): Promise<string>;
   /** The full names of a namespace's non-persistent topics, sorted. */
   liveTopics(namespaceName: string, requester?: Requester): Promise<string[]>;
 }

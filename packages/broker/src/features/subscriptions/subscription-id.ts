@@ -2,7 +2,7 @@ import type { Random } from '@daybook/runtime';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 
 /**
- * The incarnation of a subscription on a partition: a cursor property, drawn when it is created and after each step of an
+ * The incarnation of a subscription on a topic or partition: a cursor property, drawn when it is created and after each step of an
  * operation. A step applies only to the incarnation that was checked, so it is applied once. Persisted, from feature level 5 on.
  */
 export const subscriptionIdKey = 'daybook.subscriptionId';

@@ -16,6 +16,7 @@ import { addConsoleRoutes } from './console.js';
 import { addDeadLetterRoutes } from './dead-letters.js';
 import { addDiagnosisRoutes } from './diagnosis.js';
 import { addExplainRoutes } from './explain.js';
+import { addIncarnationRoutes } from './incarnations.js';
 import { addIssuerRoutes } from './issuers.js';
 import { addLookupRoutes } from './lookup.js';
 import { addNamespaceRoutes } from './namespaces.js';
@@ -67,6 +68,7 @@ export function addRoutes(server: Routes, context: RouteContext, metrics: Metric
   addScalableTopicRoutes(routes, context);
   addScalingPolicyRoutes(routes, context);
   addTopicRoutes(routes, context);
+  addIncarnationRoutes(routes, context);
   addSchemaRoutes(routes, context);
   addBrokerRoutes(routes, context);
   addBookieRoutes(routes, context);

@@ -9,8 +9,9 @@ import type { Answer } from '../answer.js';
 import { jsonAnswer, noContent, textAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { requirePolicySupport } from '../feature-gates.js';
-import { does, force, type JsonSchema, names, notYet, object, oneOf, plainText, type Routes, tells, text } from '../route.js';
+import { does, type JsonSchema, names, notYet, object, oneOf, plainText, type Routes, tells, text } from '../route.js';
 import { addClusterListRoutes, requireReplicationSupport } from './cluster-lists.js';
+import { deletionOf, deletionQuery } from './incarnations.js';
 import { checkForceAllowed, type RouteContext, requireNamespace } from './route-context.js';
 import { namesAnswer } from './topic-names.js';
 
@@ -48,13 +49,19 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
       return jsonAnswer({ ...policies, clusterDispatchRate: policies.topicDispatchRate ?? {} });
     })
     .add('PUT', one, 'tenant admin', does('Creates a namespace', { body: policiesSchema }), async (call) => createNamespace(call, context))
-    .add('DELETE', one, 'tenant admin', does('Deletes an empty namespace; with force, also its topics', { querystring: force }), async (call) => {
-      const name = call.namespaceName();
-      if ((await directory.namespace(name)) === undefined) throw new Refused(404, `Namespace ${name} does not exist.`);
-      if (call.flag('force')) await checkForceAllowed(context, 'Namespace');
-      await (call.flag('force') ? broker.admin.deleteNamespace(name, requesterOf(context, call)) : directory.deleteNamespace(name));
-      return noContent;
-    })
+    .add(
+      'DELETE',
+      one,
+      'tenant admin',
+      does('Deletes an empty namespace; with force, also its topics', { querystring: deletionQuery }),
+      async (call) => {
+        const name = call.namespaceName();
+        if ((await directory.namespace(name)) === undefined) throw new Refused(404, `Namespace ${name} does not exist.`);
+        if (call.flag('force')) await checkForceAllowed(context, 'Namespace');
+        await broker.admin.deleteNamespace(name, deletionOf(call), requesterOf(context, call));
+        return noContent;
+      },
+    )
     .add(
       'GET',
       `${one}/topics`,

@@ -9,9 +9,10 @@ import { type Answer, jsonAnswer, noContent, Unreadable } from '../answer.js';
 import { partitionedStats, partitionsInfo } from '../answer-schemas.js';
 import type { Call } from '../call.js';
 import { isJsonObject } from '../json-body.js';
-import { does, flag, force, type JsonSchema, names, object, query, type Routes, tells } from '../route.js';
+import { does, flag, type JsonSchema, names, object, query, type Routes, tells } from '../route.js';
 import { slicedJsonAnswer } from '../sliced-json.js';
 import { eachPartition, forPartition, type PartitionResult } from './each-partition.js';
+import { deletionOf, deletionQuery } from './incarnations.js';
 import { togetherOf } from './partitioned-stats.js';
 import { onOwner, partitionsOf, type RouteContext, requireNamespace, requireUnreplicated } from './route-context.js';
 import { lastMessageId, topicActs } from './topic-acts.js';
@@ -89,7 +90,7 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
       'DELETE',
       `${one}/partitions`,
       'tenant admin',
-      does('Deletes a partitioned topic; requires force if it is in use or replicated', { querystring: force }),
+      does('Deletes a partitioned topic; requires force if it is in use or replicated', { querystring: deletionQuery }),
       (call) => deletePartitioned(call, context),
     );
   addPartitionedStats(routes, context);
@@ -207,7 +208,7 @@ export async function deletePartitioned(call: Call, context: RouteContext): Prom
     throw new Refused(409, `${name.full} is a non-partitioned topic. Instead of calling delete-partitioned-topic please call delete.`);
   }
   if (!force && (await partitionsOf(context, name)).length > 0) await requireUnreplicated(broker, name);
-  await broker.admin.deletePartitioned(name, { force }, requesterOf(context, call)).catch((error: unknown) => {
+  await broker.admin.deletePartitioned(name, deletionOf(call), requesterOf(context, call)).catch((error: unknown) => {
     throw topicErrors.IN_USE.is(error) ? new Refused(412, 'Topic has active producers/subscriptions') : error;
   });
   return noContent;

@@ -13,6 +13,7 @@ import { Refused } from '../../shared/error-mapping.js';
 import { type Answer, jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
 import { does, force, names, object, query, type Routes, tells, text } from '../route.js';
+import { deletionQuery } from './incarnations.js';
 import { askEach, askPartitions, deletePartitioned } from './partitioned-topics.js';
 import { applyTo, onOwner, type RouteContext, requireNamespace } from './route-context.js';
 import { scalableStats, segmentStats } from './scalable-stats.js';
@@ -62,7 +63,7 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
       'DELETE',
       scalablePath,
       'tenant admin',
-      does('Deletes a scalable topic; requires force if it is in use', { querystring: force }),
+      does('Deletes a scalable topic; requires force if it is in use', { querystring: deletionQuery }),
       async (call) => {
         // An interrupted deletion can be repeated.
         if ((await broker.partitionedTopics.find(call.topic()))?.layout === undefined) throw topicErrors.NOT_FOUND(call.topic().full);
@@ -161,8 +162,12 @@ function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
       await broker.quotas.admitToPartitions({ name, partitions }, call.subscription(), create);
       return noContent;
     })
-    .add('DELETE', subscriptionPath, 'consumer', does('Deletes a subscription without consumers from all segments'), (call) =>
-      onSegments(call, { kind: 'unsubscribe', subscription: call.subscription(), isForced: false }),
+    .add(
+      'DELETE',
+      subscriptionPath,
+      'consumer',
+      does('Deletes a subscription without consumers from all segments', { querystring: query({ incarnation: text }) }),
+      (call) => onSegments(call, { kind: 'unsubscribe', subscription: call.subscription(), isForced: false, tag: call.query.incarnation }),
     )
     .add('POST', `${subscriptionPath}/skip-all`, 'consumer', does("Clears a subscription's backlog in all segments"), (call) =>
       onSegments(call, { kind: 'skip', subscription: call.subscription() }),

@@ -6,7 +6,8 @@ import { Refused } from '../../shared/error-mapping.js';
 import { type Answer, jsonAnswer, noContent, notSupported, Unreadable } from '../answer.js';
 import type { Call } from '../call.js';
 import { isJsonObject, type JsonValue } from '../json-body.js';
-import { does, flag, force, type JsonSchema, names, notYet, object, type Routes, tells } from '../route.js';
+import { does, flag, type JsonSchema, names, notYet, object, type Routes, tells } from '../route.js';
+import { deletionQuery } from './incarnations.js';
 import { applyTo, onOneTopic, onTopic, type RouteContext } from './route-context.js';
 import { propertiesSchema, textsOf } from './topic-properties.js';
 
@@ -43,8 +44,8 @@ export function addSubscriptionRoutes(routes: Routes, context: RouteContext): vo
       }),
       (call) => createSubscription(call, context),
     )
-    .add('DELETE', one, 'consumer', does('Deletes a subscription; requires force if it has consumers', { querystring: force }), (call) =>
-      applyTo(context, call, { kind: 'unsubscribe', subscription: call.subscription(), isForced: call.flag('force') }),
+    .add('DELETE', one, 'consumer', does('Deletes a subscription; requires force if it has consumers', { querystring: deletionQuery }), (call) =>
+      applyTo(context, call, { kind: 'unsubscribe', subscription: call.subscription(), isForced: call.flag('force'), tag: call.query.incarnation }),
     );
   addPlaceRoutes(routes, context);
   addSkipRoute(routes, context);

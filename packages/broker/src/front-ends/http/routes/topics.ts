@@ -9,7 +9,8 @@ import { refuseOnScalable } from '../../shared/scalable-for-client.js';
 import { type Answer, jsonAnswer, noContent, notSupported } from '../answer.js';
 import { jobStatus, messageId, topicStats } from '../answer-schemas.js';
 import type { Call } from '../call.js';
-import { does, flag, force, names, notYet, object, query, type Routes, tells, text } from '../route.js';
+import { does, flag, names, notYet, object, query, type Routes, tells, text } from '../route.js';
+import { deletionOf, deletionQuery } from './incarnations.js';
 import { onOwner, onOwners, onTopic, partitionsOf, type RouteContext, requireNamespace, requireTopic, requireUnreplicated } from './route-context.js';
 import { lastMessageId, topicActs } from './topic-acts.js';
 import { addTopicBacklogRoute } from './topic-backlog.js';
@@ -29,7 +30,7 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
       'DELETE',
       one,
       'tenant admin',
-      does('Deletes a topic; requires force if it is in use or replicated', { querystring: force }),
+      does('Deletes a topic; requires force if it is in use or replicated', { querystring: deletionQuery }),
       async (call) => {
         const name = call.topic();
         if ((await partitionsOf(context, name)).length > 0) {
@@ -37,7 +38,7 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
         }
         await refuseOnScalable(broker, name, 'Deleting one segment');
         if (!call.flag('force') && (await broker.topics.exists(name))) await requireUnreplicated(broker, name);
-        await broker.admin.deleteTopic(name, { force: call.flag('force') }, requesterOf(context, call));
+        await broker.admin.deleteTopic(name, deletionOf(call), requesterOf(context, call));
         return noContent;
       },
     )

@@ -1,0 +1,54 @@
+import { createHash } from 'node:crypto';
+import type { TopicName } from '@daybook/proto';
+import { directoryErrors } from '../../cluster/policies/errors.js';
+import type { Mark } from '../../common/contract/admin-calls.js';
+import type { Requester, TopicRef } from '../../common/contract/calls.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import { partitionRefs } from '../../common/contract/topic-groups.js';
+import type { AdminParts } from './admin-parts.js';
+import { settled } from './outcomes.js';
+
+/*
+ * A tag shows an incarnation to clients, so that a deletion can name it. A subscription has an id on each partition, and its
+ * tag covers all of them, and its topic's.
+ */
+
+/** A subscription's, in the order of the partitions. */
+type Marks = readonly (Mark | null | undefined)[];
+
+function tagOf({ incarnation }: Pick<TopicRef, 'incarnation'>, marks: Marks = []): string {
+  const ids = [incarnation, ...marks.map((mark) => mark?.[2])];
+  return `${createHash('sha256').update(JSON.stringify(ids)).digest('hex').slice(0, 32)}-${marks.length}`;
+}
+
+/** True if the request names no incarnation, or this one. Partitions that are newer than the tag do not count. */
+export function isWanted(tag: string | undefined, owner: Pick<TopicRef, 'incarnation'>, marks: Marks = []): boolean {
+  return tag === undefined || tag === tagOf(owner, marks.slice(0, Math.max(1, Number(tag.split('-')[1]))));
+}
+
+/** Throws unless a recreated object would get another tag. */
+export function requireTags({ broker }: AdminParts, name?: TopicName): void {
+  const refusal = broker.features.refusal('incarnations');
+  if (refusal !== undefined) throw refusal;
+  if (name?.domain === 'non-persistent') throw topicErrors.NOT_PERSISTENT('Naming an incarnation');
+}
+
+export async function namespaceTag(parts: AdminParts, namespaceName: string): Promise<string> {
+  requireTags(parts);
+  const incarnation = await parts.broker.directory.incarnationOf(namespaceName);
+  if (incarnation === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND();
+  return tagOf({ incarnation });
+}
+
+/** Of a topic of any shape, or of one of its subscriptions. */
+export async function topicTag(parts: AdminParts, name: TopicName, subscription: string | undefined, requester: Requester): Promise<string> {
+  const { cluster, partitionedTopics, topics } = parts.broker;
+  requireTags(parts, name);
+  const found = name.partition === undefined ? await partitionedTopics.find(name) : undefined;
+  const partitioned = found?.isDeleting === false ? found : undefined;
+  const topic = partitioned ?? (await topics.refTo(name));
+  if (subscription === undefined) return tagOf(topic);
+  const partitions = partitioned === undefined ? [{ name, incarnation: topic.incarnation }] : partitionRefs(name, partitioned);
+  const action = { kind: 'unsubscribe', subscription, isForced: true } as const;
+  return tagOf(topic, settled(await cluster.atEach(partitions, requester).call('check', () => ({ action }))));
+}
