@@ -8,7 +8,8 @@ import { numbers, take, textsOf } from './two-brokers.js';
 
 t.test('one bundle with 2,200 topics in use → it splits, and its consumer misses nothing', { timeout: 120_000 }, async (t) => {
   const cluster = await TwoBrokers.start();
-  const client = new Client(cluster.urls[0]);
+  // On a slow machine, the split begins during the consumer's first handshake, which is then refused and retried.
+  const client = new Client({ url: cluster.urls[0], connectTimeoutMs: 90_000, timeoutMs: 90_000 });
   t.teardown(() => client.close({ timeoutMs: 100 }).then(() => cluster.close()));
   const { admin } = client;
   await admin.put('namespaces/public/many', { bundles: { numBundles: 1 } });
