@@ -1,5 +1,5 @@
 import type { Problem, ProblemReport } from '@daybook/broker/internal';
-import { printable } from '@daybook/runtime/text';
+import { printable, shellWord } from '@daybook/runtime/text';
 import { Command } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from './connection.js';
 import { cliErrors } from './errors.js';
@@ -61,9 +61,8 @@ function connectionPrefix(command: Command): string {
   const { url } = command.opts<ConnectionOptions>();
   const hasUrl = typed.some((word) => /^(-u|--url)/.test(word));
   const variables = { DAYBOOK_URL: hasUrl ? url : undefined, DAYBOOK_TOKEN: typed.find((word) => word.startsWith('file:')) };
-  const quoted = (value: string): string => (/^[\w@%+=:,./-]+$/.test(value) ? value : `'${value.replaceAll("'", "'\\''")}'`);
   return Object.entries(variables)
-    .map(([name, value]) => (value === undefined ? '' : `${name}=${quoted(value)} `))
+    .map(([name, value]) => (value === undefined ? '' : `${name}=${shellWord(value)} `))
     .join('');
 }
 

@@ -1,4 +1,5 @@
 import type { Lifecycle } from '@daybook/runtime';
+import { shellWord } from '@daybook/runtime/text';
 import { cliErrors } from '../errors.js';
 import { withoutSecret } from '../without-secret.js';
 import { choosePorts } from './choose-ports.js';
@@ -122,13 +123,9 @@ export class LocalCluster {
   #memberEnded({ role, name }: { role: MemberRole; name: string }, pid: number, how: string, command: readonly string[]): void {
     if (this.#isEnding) return;
     this.#print(`${name} (pid ${pid}) ${how}; the other members keep running. Its log: ${this.#folder.logFile(name)}`);
-    this.#print(`  to start it again: ${command.map((word) => quoted(withoutSecret(word))).join(' ')}`);
+    this.#print(`  to start it again: ${command.map((word) => shellWord(withoutSecret(word))).join(' ')}`);
     this.#alive[role].delete(name);
     if (this.#isReady && Object.values(this.#alive).every((names) => names.size === 0))
       this.#fail(cliErrors.CLUSTER_GONE(`${this.#folder.path}/logs`));
   }
-}
-
-function quoted(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,3 +1,4 @@
+import { shellWord } from '@daybook/runtime/text';
 import { type Action, type Problem, type ProblemKind, problemKinds, type Severity, severities } from '../../common/contract/diagnosis.js';
 import type { Reason } from '../../common/contract/explanation.js';
 
@@ -52,6 +53,5 @@ export function counted(count: number, one: string, many = `${one}s`): string {
 
 /** A command line that is safe to paste into a shell, whatever the names in it contain. */
 export function commandLine(command: string, ...names: readonly string[]): string {
-  const quoted = names.map((name) => (/^[\w@%+=:,./-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`));
-  return ['daybook', command, ...(names.some((name) => name.startsWith('-')) ? ['--'] : []), ...quoted].join(' ');
+  return ['daybook', command, ...(names.some((name) => name.startsWith('-')) ? ['--'] : []), ...names.map(shellWord)].join(' ');
 }
