@@ -2,7 +2,7 @@ import { metadataErrors, paths } from '@daybook/metadata';
 import type { BookieId, LedgerId } from '@daybook/proto';
 import t from 'tap';
 import { RepairWorld } from './testing/repair-world.js';
-import type { RepairWork } from './under-replication.js';
+import { firstMarkedLedger, type RepairWork } from './under-replication.js';
 
 const b1 = 'b1' as BookieId;
 const b2 = 'b2' as BookieId;
@@ -24,6 +24,16 @@ t.test('under-replication: prepared → the keys and texts of BookKeeper; anothe
   t.ok(await world.run(store.get('/ledgers/underreplication/locks')));
   await world.run(store.put('/ledgers/underreplication/LAYOUT', Buffer.from('type: "FANCY"\n'), 'any'));
   await t.rejects(world.tools(), { code: 'REPAIR_UNKNOWN_LAYOUT' });
+});
+
+t.test('under-replication: a misplaced ledger precedes one that lacks a replica → the latter is reported', async (t) => {
+  const world = new RepairWorld();
+  const { underReplication } = await world.tools();
+  const first = async () => (await world.run(firstMarkedLedger(world.admin.parts.store)))?.ledgerId;
+  await world.run(underReplication.mark(5, [], { isMisplaced: true }));
+  t.equal(await first(), 5);
+  await world.run(underReplication.mark(ledger, [b1]));
+  t.equal(await first(), ledger);
 });
 
 t.test('under-replication: two bookies marked → one mark with both, a new version each time, also for the same one', async (t) => {

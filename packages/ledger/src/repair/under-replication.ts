@@ -166,6 +166,7 @@ export class UnderReplication {
 /** Hex groups of a ledger id between the list and a mark. */
 const levels = 4;
 const retryMs = 100;
+const marksReadMax = 256;
 
 /** How many ledgers wait for repair, about: a mark that is being removed may count. */
 export async function countMarkedLedgers(store: Pick<MetadataStore, 'children'>): Promise<number> {
@@ -174,13 +175,17 @@ export async function countMarkedLedgers(store: Pick<MetadataStore, 'children'>)
   return count;
 }
 
-/** The marked ledger with the lowest id; undefined without a mark. */
+/** The first marked ledger that lacks a replica, or else the first one. It reads a limited number of marks. */
 export async function firstMarkedLedger(store: Pick<MetadataStore, 'children' | 'get'>): Promise<MarkedLedger | undefined> {
+  const misplaced: MarkedLedger[] = [];
   for await (const { id } of marksIn(store)) {
     const found = await store.get(paths.underreplicatedLedger(id));
-    if (found !== undefined) return { ledgerId: id, mark: decodeMark(found.value), version: found.version };
+    if (found === undefined) continue;
+    const marked = { ledgerId: id, mark: decodeMark(found.value), version: found.version };
+    if (!isOnlyMisplaced(marked)) return marked;
+    if (misplaced.push(marked) === marksReadMax) break;
   }
-  return undefined;
+  return misplaced[0];
 }
 
 /** The keys right above marks. They tell the id already, so that a look at a long list takes one request per 65,536 ids, and not one per ledger. */

@@ -164,7 +164,7 @@ export interface ClusterFacts {
   readonly skews: readonly { readonly peer: string; readonly skewMs: number; readonly sinceMs: number }[];
   /** When a bookie last came, went or changed between writable and read-only, if this broker saw it. */
   readonly bookieChangesMs: ReadonlyMap<string, number>;
-  /** `markedAtMs`, `ensembleSize` and `isOnlyMisplaced` describe the marked ledger with the lowest id. */
+  /** `markedAtMs`, `ensembleSize` and `isOnlyMisplaced` describe one marked ledger, preferably one that lacks a replica. */
   readonly repair: {
     readonly state: 'running' | 'disabled' | 'absent';
     readonly markedAtMs: number | undefined;
