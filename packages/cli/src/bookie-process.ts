@@ -5,9 +5,9 @@ import { type BookieServer, startBookieServer } from '@daybook/bookie/grpc';
 import type { ConnectBookie } from '@daybook/ledger';
 import { RepairRequests } from '@daybook/ledger/repair';
 import { Departures, type MetadataStore, paths } from '@daybook/metadata';
-import { recordZone } from '@daybook/metadata/internal';
+import { keepZoneRecorded } from '@daybook/metadata/internal';
 import { ledgerId } from '@daybook/proto';
-import type { DeepReadonly, Lifecycle } from '@daybook/runtime';
+import type { DeepReadonly, Lifecycle, Logger } from '@daybook/runtime';
 import type { z } from 'zod';
 import { leaveIfUnwanted } from './bookie-leaving.js';
 import { kubernetesPlace } from './bookie-place.js';
@@ -102,7 +102,7 @@ async function start(config: Config, parts: NodeParts, lifecycle: Lifecycle): Pr
     protectsLedgers: (parts.clusterSecret ?? parts.certificates ?? config.metadataCredentials) !== undefined,
   });
   const httpAddress = withPort(address, httpPort);
-  await joinPlacement(bookie, { store, lifecycle, found: await zone });
+  await joinPlacement(bookie, { store, lifecycle, logger, found: await zone });
   await bookie.register({ address, ip: podIpBehind(address, process.env), httpAddress, isEncrypted: parts.certificates !== undefined });
   isRegistered = true;
   if (config.autoRecoveryDaemonEnabled) startRepair(config, { parts, room, bookie }, lifecycle);
@@ -115,13 +115,16 @@ async function start(config: Config, parts: NodeParts, lifecycle: Lifecycle): Pr
 /** An unknown zone leaves the recorded one as it is. */
 async function joinPlacement(
   bookie: Bookie,
-  { store, lifecycle, found }: { store: MetadataStore; lifecycle: Lifecycle; found: PodZone | undefined },
+  { store, lifecycle, logger, found }: { store: MetadataStore; lifecycle: Lifecycle; logger: Logger; found: PodZone | undefined },
 ): Promise<void> {
   for (const path of [paths.rebalancing, paths.placementFacts]) {
     const watch = store.watch(path, () => bookie.garbageCollector.expectMoves());
     lifecycle.onClose(`watch on ${path}`, () => watch.stop());
   }
-  if (found !== undefined) await recordZone(store, bookie.identity.bookieId, found.zone);
+  if (found === undefined) return;
+  const onFailure = (error: unknown): void => logger.warn({ error }, 'cannot check the recorded zone');
+  const watch = await keepZoneRecorded(store, { bookieId: bookie.identity.bookieId, zone: found.zone, onFailure });
+  lifecycle.onClose('watch on the zone', () => watch.stop());
 }
 
 /** Asks once at the start as well: rights that are missing are better known then than when copies are at stake. */

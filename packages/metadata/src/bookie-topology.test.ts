@@ -4,7 +4,7 @@ import { updateBookieRacks, withBookieRack } from './bookie-racks.js';
 import { createBookieTopology } from './bookie-topology.js';
 import { MemoryTree } from './memory-store.js';
 import { paths } from './paths.js';
-import { recordZone, updatePlacementFacts } from './placement-facts.js';
+import { keepZoneRecorded, readPlacementFacts, recordZone, updatePlacementFacts } from './placement-facts.js';
 
 t.test('topology: zones and explicit racks → the rack wins, an empty one does not, and a damaged record heals', async (t) => {
   const queue = new EventQueue({ seed: 1 });
@@ -30,4 +30,14 @@ t.test('topology: zones and explicit racks → the rack wins, an empty one does 
     ['b3'],
   );
   topology.close();
+});
+
+t.test('topology: the record is damaged while bookies run → each records its zone again', async (t) => {
+  const queue = new EventQueue({ seed: 1 });
+  const store = new MemoryTree().openSession({ clock: new SimClock(queue), random: queue.random });
+  const zones = { b1: 'a', b2: 'b' };
+  for (const [bookieId, zone] of Object.entries(zones)) await queue.complete(keepZoneRecorded(store, { bookieId, zone, onFailure: t.error }));
+  await queue.complete(store.put(paths.placementFacts, Buffer.from('{'), 'any'));
+  await queue.runFor(1_000);
+  t.same((await queue.complete(readPlacementFacts(store))).zones, zones);
 });

@@ -5,7 +5,8 @@ export { deleteEmptyKey } from './delete-key.js';
 export type { Features } from './feature-levels.js';
 export { advanceLedgerIds, blockStartOf, counterPathOf, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
 export { inOneSession, onOneConnection, sessionView, withWrites } from './one-connection.js';
-export { locationOfZone, type PlacementFacts, readPlacementFacts, recordZone, updatePlacementFacts } from './placement-facts.js';
+export { keepZoneRecorded, locationOfZone, type PlacementFacts, readPlacementFacts, recordZone, updatePlacementFacts } from './placement-facts.js';
+export { rebalanceRateDefault } from './rebalancing.js';
 export { callForReports, callRoll } from './roll-call.js';
 export {
   acceptRollback,

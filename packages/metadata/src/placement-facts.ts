@@ -1,4 +1,4 @@
-import type { MetadataStore, Versioned } from './metadata-store.js';
+import type { MetadataStore, Versioned, Watch } from './metadata-store.js';
 import { paths } from './paths.js';
 import { updateKey } from './update-key.js';
 
@@ -37,6 +37,17 @@ export function recordZone(store: MetadataStore, bookieId: string, zone: string 
     const others = Object.fromEntries(Object.entries(zones).filter(([id]) => id !== bookieId));
     return { zones: zone === undefined ? others : { ...zones, [bookieId]: zone } };
   });
+}
+
+/** Records a bookie's zone, and again if the record loses it. A different zone stays, so two processes with one id do not alternate. */
+export async function keepZoneRecorded(
+  store: MetadataStore,
+  { bookieId, zone, onFailure }: { bookieId: string; zone: string | undefined; onFailure(error: unknown): void },
+): Promise<Watch> {
+  await recordZone(store, bookieId, zone);
+  const restore = ({ zones }: PlacementFacts): Partial<PlacementFacts> =>
+    zone === undefined || Object.hasOwn(zones, bookieId) ? {} : { zones: { ...zones, [bookieId]: zone } };
+  return store.watch(paths.placementFacts, () => void updatePlacementFacts(store, restore).catch(onFailure));
 }
 
 /** A damaged record counts as empty: its writers restore it. */

@@ -3,6 +3,9 @@ import { metadataErrors } from './errors.js';
 import type { MetadataStore, Watch } from './metadata-store.js';
 import { paths } from './paths.js';
 
+/** In bytes per second. */
+export const rebalanceRateDefault = 20_000_000;
+
 /** An operator's wish that old ledgers move to bookies that have less, and how far that is. */
 export interface Rebalancing {
   state: 'running' | 'done';

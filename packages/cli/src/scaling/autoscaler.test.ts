@@ -1,5 +1,5 @@
 import { RepairWorld } from '@daybook/ledger/testing';
-import { createBookieTopology } from '@daybook/metadata';
+import { createBookieTopology, paths } from '@daybook/metadata';
 import { readBookieScaling, readPlacementFacts, recordZone } from '@daybook/metadata/internal';
 import { Metrics } from '@daybook/runtime';
 import t, { type Test } from 'tap';
@@ -87,6 +87,15 @@ t.test('autoscaler: scale-down → waits for the delay again under a new auditor
   await world.run(recovery.tools.settings.setEnabled(true));
   await world.runFor(1_000_000);
   t.match(await record(), { replicas: 5, reason: /ledgers need 5/, decisions: { length: 1, 0: { from: 6, to: 5 } } });
+});
+
+t.test("autoscaler: a ledger's metadata is unreadable → no scale-down, and the record names the ledger", async (t) => {
+  const { world, scale, start, record } = await cluster(t, 6);
+  await world.run(world.admin.session.put(paths.ledger(7), Buffer.from('damaged'), 'absent'));
+  await start('apply');
+  await world.runFor(900_000);
+  t.equal(scale.replicas, 6);
+  t.match((await record()).reason, /metadata of ledger 7 is unreadable/);
 });
 
 t.test('autoscaler: only recommending, or refused by the API server → the count stays, and the record says so', async (t) => {

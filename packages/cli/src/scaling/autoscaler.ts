@@ -1,10 +1,17 @@
 import type { AutoRecovery } from '@daybook/ledger/repair';
 import { type BookieTopology, deleteKey, type MetadataStore, paths } from '@daybook/metadata';
-import { type BookieScaling, isScalingStale, readBookieScaling, updatePlacementFacts, writeBookieScaling } from '@daybook/metadata/internal';
+import {
+  type BookieScaling,
+  isScalingStale,
+  readBookieScaling,
+  rebalanceRateDefault,
+  updatePlacementFacts,
+  writeBookieScaling,
+} from '@daybook/metadata/internal';
 import { DaybookError, type Metrics, TaskSet } from '@daybook/runtime';
 import type { ApiFailure } from '../kubernetes-api.js';
 import { decideScaling, historyMs, rateWindowMs, type ScalingPolicy, type ScalingVerdict } from './decide-scaling.js';
-import { BookieObserver } from './observe-bookies.js';
+import { BookieObserver, type LedgerNeeds } from './observe-bookies.js';
 import type { ReadScale } from './stateful-set-scale.js';
 import type { Sample } from './zone-loads.js';
 
@@ -26,8 +33,6 @@ const stepMsMax = 10_000;
 const decisionsMax = 20;
 /** An upgrade that grows the volumes deletes the StatefulSet for a moment. */
 const unreadableMsMax = 60_000;
-/** The default of `daybook admin bookies rebalance`. */
-const rebalanceBytesPerSecond = 20_000_000;
 
 /** Evaluates while this process is the auditor. Without options, it only removes what an earlier autoscaler has recorded. */
 export function startAutoscaler(parts: AutoscalerParts, options: AutoscalerOptions | undefined): { close(): Promise<void> } {
@@ -62,7 +67,7 @@ class Autoscaler {
   readonly #observer: BookieObserver;
   /** Starts empty in each term, so a new auditor waits for the whole delay before it scales down. */
   #history: Sample[] = [];
-  #needed = { count: 0, untilMs: 0 };
+  #needs: LedgerNeeds & { untilMs: number } = { count: 0, untilMs: 0 };
   #rebalanced = { replicas: 0, untilMs: 0 };
   #record: BookieScaling | undefined;
   #unreadableSinceMs: number | undefined;
@@ -131,24 +136,28 @@ class Autoscaler {
     // One older sample stays, so that the history covers the whole delay.
     const oldest = this.#history.findLastIndex(({ atMs }) => sample.atMs - atMs > historyMs(policy));
     this.#history = [...this.#history.slice(Math.max(0, oldest)), sample];
-    const decide = async (neededCount: number): Promise<ScalingVerdict> =>
-      decideScaling(policy, { history: this.#history, neededCount, busyWith: await this.#observer.busyWith() });
-    let verdict = await decide(sample.atMs < this.#needed.untilMs ? this.#needed.count : 0);
+    let busyWith = await this.#observer.busyWith();
+    const decide = ({ count, unreadableId }: LedgerNeeds): ScalingVerdict => {
+      const unreadable = unreadableId === undefined ? undefined : `the metadata of ledger ${unreadableId} is unreadable`;
+      return decideScaling(policy, { history: this.#history, neededCount: count, busyWith: busyWith ?? unreadable });
+    };
+    let verdict = decide(sample.atMs < this.#needs.untilMs ? this.#needs : { count: 0 });
     // Reading all ledgers is expensive, so it happens only before a scale-down.
     if (verdict.desired < replicas) {
-      this.#needed = { count: await this.#observer.neededCount(replicas, stop), untilMs: sample.atMs + rateWindowMs(policy) };
-      verdict = await decide(this.#needed.count);
+      this.#needs = { ...(await this.#observer.needs(replicas, stop)), untilMs: sample.atMs + rateWindowMs(policy) };
+      busyWith = await this.#observer.busyWith();
+      verdict = decide(this.#needs);
     }
     await updatePlacementFacts(this.#parts.store, () => ({ crowded: verdict.crowded }));
-    if (verdict.isUneven && verdict.desired === replicas) await this.#rebalance(sample);
+    if (verdict.isUneven && verdict.desired === replicas && busyWith === undefined) await this.#rebalance(sample);
     return verdict;
   }
 
   /** Open ledgers cannot move, so one rebalance may not be enough. */
   async #rebalance({ atMs, bookies }: Sample): Promise<void> {
     const isDue = bookies.length !== this.#rebalanced.replicas || atMs >= this.#rebalanced.untilMs;
-    if (!isDue || bookies.some(({ disk }) => disk === undefined) || (await this.#observer.busyWith()) !== undefined) return;
-    await this.#parts.recovery.tools.rebalancing.start(rebalanceBytesPerSecond);
+    if (!isDue || bookies.some(({ disk }) => disk === undefined)) return;
+    await this.#parts.recovery.tools.rebalancing.start(rebalanceRateDefault);
     this.#rebalanced = { replicas: bookies.length, untilMs: atMs + this.#options.policy.lookaheadMs };
   }
 

@@ -40,6 +40,12 @@ function historyOf({
 const decide = (situation: Situation, more = {}) =>
   decideScaling({ ...policy, ...more }, { history: historyOf(situation), neededCount: 3, busyWith: undefined, ...more });
 
+t.test('scaling: a gap in the samples → the delay of a scale-down starts again', async (t) => {
+  const situation = { zones: 'abcabc', usedGb: 5 };
+  t.equal(decide(situation).desired, 3);
+  t.match(decide(situation, { history: historyOf(situation).toSpliced(10, 31) }), { desired: 6, reason: /still holds in 40 min/ });
+});
+
 t.test('scaling: situations → the count and its reason', async (t) => {
   const cases: [Situation, desired: number, reason: RegExp, more?: object][] = [
     [{ zones: 'abc', usedGb: 59 }, 3, /59% full; 3 bookies are the minimum/],

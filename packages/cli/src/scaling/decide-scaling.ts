@@ -40,6 +40,7 @@ const downFactor = 2 / 3;
 /** The default of `diskUsageThreshold`. */
 const readOnlyShare = 0.95;
 const unevenShare = 0.15;
+const gapMsMax = 300_000;
 const dayMs = 86_400_000;
 
 /** Growth and write load are averaged over this time, and a new bookie is expected within it. */
@@ -145,14 +146,19 @@ function scaleDown(policy: ScalingPolicy, input: ScalingInput, zones: Record<'re
   while (desired > Math.max(policy.min, input.neededCount) && fits(desired - 1)) desired--;
   if (desired === replicas) return hold(`fewer bookies would lack headroom for the peak of the last ${timeText(policy.downDelayMs)}`);
 
-  const stableSince = input.history[input.history.findLastIndex((sample) => sample.bookies.length !== replicas) + 1] as Sample;
-  const waitMs = stableSince.atMs + policy.downDelayMs - atMs;
+  const waitMs = stableSinceMs(input.history) + policy.downDelayMs - atMs;
   if (waitMs > 0) return hold(`${desired} bookies would suffice, if that still holds in ${timeText(waitMs)}`);
   if (input.busyWith !== undefined) return hold(`no scale-down while ${input.busyWith}`);
   return {
     desired,
     reason: `for ${timeText(policy.downDelayMs)}, ${desired} bookies would have been at most ${percent(Math.max(...shareWith(desired)))} full`,
   };
+}
+
+/** Since when the count has been the same, and samples have been taken without a gap that could hide a peak. */
+function stableSinceMs(history: readonly Sample[]): number {
+  const breaksWith = (sample: Sample, next = sample): boolean => sample.bookies.length !== next.bookies.length || next.atMs - sample.atMs > gapMsMax;
+  return (history[history.findLastIndex((sample, index) => breaksWith(sample, history[index + 1])) + 1] as Sample).atMs;
 }
 
 /** Only bookies that are well above the limit count, because avoiding them concentrates the writes on the others. */

@@ -2,11 +2,17 @@ import { bookieGroupsOf } from '@daybook/ledger';
 import { forEachLedger, parseLocation } from '@daybook/ledger/internal';
 import type { RepairTools } from '@daybook/ledger/repair';
 import type { BookieTopology } from '@daybook/metadata';
-import { type BookieId, bookieId } from '@daybook/proto';
+import { type BookieId, bookieId, type LedgerId } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
 import type { BookieSample, Sample } from './zone-loads.js';
 
 const infoMsMax = 3_000;
+
+export interface LedgerNeeds {
+  readonly count: number;
+  /** A ledger whose record cannot be decoded. It may need more. */
+  readonly unreadableId?: LedgerId | undefined;
+}
 
 /** Reads what the autoscaler needs to know about the bookies of one StatefulSet, whose ids are their pod names. */
 export class BookieObserver {
@@ -48,15 +54,16 @@ export class BookieObserver {
   }
 
   /** The fewest replicas that hold every ledger's ensemble, and include every bookie of a group that a ledger is restricted to. Reads all ledgers. */
-  async neededCount(replicas: number, stop: AbortSignal): Promise<number> {
+  async needs(replicas: number, stop: AbortSignal): Promise<LedgerNeeds> {
     const groupsByOrdinal = this.#ids(replicas).map((id) => this.#topology.groupOf(id) ?? '');
     let count = 0;
-    await forEachLedger({ ...this.#tools, stop }, (_, { metadata }) => {
+    let unreadableId: LedgerId | undefined;
+    await forEachLedger({ ...this.#tools, stop, onUnreadable: (id) => (unreadableId ??= id) }, (_, { metadata }) => {
       const { first = [], second = [] } = bookieGroupsOf(metadata.customMetadata) ?? {};
       const inGroups = groupsByOrdinal.findLastIndex((group) => first.includes(group) || second.includes(group)) + 1;
       count = Math.max(count, metadata.ensembleSize, inGroups);
     });
-    return count;
+    return { count, unreadableId };
   }
 
   #ids(replicas: number): BookieId[] {

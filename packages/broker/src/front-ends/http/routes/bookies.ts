@@ -1,4 +1,5 @@
 import { type BookieRack, type BookieRacks, bookieRackOf, withBookieRack, withoutBookieRack } from '@daybook/metadata';
+import { rebalanceRateDefault } from '@daybook/metadata/internal';
 import { type BookieId, bookieId } from '@daybook/proto';
 import type { BookieOperations } from '../../../common/contract/bookie-operations.js';
 import { Refused } from '../../shared/error-mapping.js';
@@ -108,11 +109,9 @@ function bookieOf(call: Call): BookieId {
   }
 }
 
-const bytesPerSecondDefault = 20_000_000;
-
 function rateOf(call: Call): number {
   const text = call.query.bytesPerSecond;
-  const rate = text === undefined ? bytesPerSecondDefault : Number(text);
+  const rate = text === undefined ? rebalanceRateDefault : Number(text);
   if (!Number.isSafeInteger(rate) || rate < 1_000) throw new Refused(400, 'bytesPerSecond must be a whole number of at least 1000');
   return rate;
 }
