@@ -231,6 +231,12 @@ t.test('--prune spares omitted sections, dead letters, readers and what is in us
   t.match((await planOf(kept, { prune: true })).texts, { length: 2, 0: /- subscription s/, 1: /- topic prune\/n\/old/ });
 });
 
+t.test('a namespace has a partitioned non-persistent topic → pruning it is refused before its other topics are deleted', async (t) => {
+  await apply(inTenant('mixed')({ topics: { data: {} } }));
+  await admin.put('non-persistent/mixed/n/q/partitions', 2);
+  t.match(await errorsOf({ tenants: { mixed: { namespaces: {} } } }, { prune: true }), /while it has non-persistent:\/\/mixed\/n\/q:/);
+});
+
 t.test('a step that is refused halfway → undone if all can be, else the applied steps are named', async (t) => {
   const file = inTenant('race');
   await apply(file({ policies: { maxProducersPerTopic: 1 } }));

@@ -37,6 +37,8 @@ export interface NamespaceState extends Deletable {
   readonly grants: Lists;
   readonly subscriptionRoles: Lists;
   readonly topicNames: readonly string[];
+  /** The full names of its partitioned non-persistent topics, which keep it from being deleted. Read only if it may be pruned. */
+  readonly unmanagedTopics: readonly string[];
   /** Each partition counts as one. */
   readonly topicsCount: number;
   /** Only the topics that the file declares, or that may be pruned. */

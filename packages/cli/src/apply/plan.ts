@@ -151,6 +151,8 @@ async function planNamespace(draft: Draft, tenant: Tenant, local: string, { line
 function planNamespaceDeletion(draft: Draft, tenant: Tenant, local: string, line: number): void {
   const state = tenant.state?.namespaces.get(local) as NamespaceState;
   const name = `${tenant.name}/${local}`;
+  for (const topic of state.unmanagedTopics)
+    draft.refuse(line, `namespace ${name} cannot be pruned while it has ${topic}: delete that with "daybook admin"`);
   for (const topic of state.topicNames)
     planTopicDeletion(draft, topicNameOf('persistent', tenant.name, local, topic), line, { state, clusters: state.clusters });
   draft.delete(line, `namespace ${name}`, `namespaces/${name}`, state);

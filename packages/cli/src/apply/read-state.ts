@@ -130,6 +130,7 @@ export class StateReader {
     const name = `${tenant}/${namespace}`;
     const declared = entriesOf(ofTenant?.namespaces).get(namespace)?.value;
     const incarnation = await this.#incarnation(`namespaces/${name}`, declared === undefined && ofTenant?.namespaces !== undefined);
+    const unmanagedTopics = incarnation === undefined ? [] : await this.#list(`non-persistent/${name}/partitioned`);
     const record = await this.calls.json<NamespaceRecord>('GET', `namespaces/${name}`);
     const rows = await this.#explain('namespace', `namespaces/${name}`);
     const stored = (await this.#list(`persistent/${name}`)).map(parseTopicName);
@@ -151,6 +152,7 @@ export class StateReader {
     const grants = record.auth_policies;
     return {
       incarnation,
+      unmanagedTopics,
       clusters: sorted(record.replication_clusters),
       allowedClusters: record.allowed_clusters ?? [],
       policies: new Map(rows.flatMap((row) => readValues('namespace', row.name, row.namespace))),

@@ -9,7 +9,7 @@ import type { PersistentTopic } from '../../topics/persistent-topic.js';
 import { applyAction, applyStep, checkAction } from './actions.js';
 import { type AdminParts, callerOf } from './admin-parts.js';
 import { deletePartitionedHere } from './deletions.js';
-import { isWanted } from './incarnation-tags.js';
+import { checkTag } from './incarnation-tags.js';
 
 /** The receiving end of the services `topic` and `broker`. */
 export class AdminService {
@@ -55,7 +55,7 @@ export class AdminService {
   async #unsubscribeTagged(ref: TopicRef, action: Extract<Action, { kind: 'unsubscribe' }>): Promise<null> {
     const topic = (await this.#parts.broker.topics.loadExisting(ref)) as PersistentTopic;
     const mark = await checkAction(topic, action);
-    if (!isWanted(action.tag, ref, [mark])) throw topicErrors.SUBSCRIPTION_NOT_FOUND(action.subscription, ref.name.full);
+    checkTag(action.tag, `Subscription ${action.subscription}`, ref, [mark]);
     topic.assertOpen();
     await topic.subscriptions.delete(action.subscription, action.isForced, mark[2]);
     return null;

@@ -8,7 +8,7 @@ import { type Requester, resultsOf, type TopicRef } from '../../common/contract/
 import { topicErrors } from '../../common/contract/errors.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
 import type { AdminParts } from './admin-parts.js';
-import { isWanted, requireTags } from './incarnation-tags.js';
+import { checkTag, requireTags } from './incarnation-tags.js';
 
 /* Each deletion reads the incarnation of its target once, so that no later step reaches a target that has been recreated. */
 
@@ -19,7 +19,7 @@ const deletedAtOnceMax = 16;
 export async function deleteTopic(parts: AdminParts, name: TopicName, { force, tag }: Deletion, requester: Requester): Promise<void> {
   if (tag !== undefined) requireTags(parts, name);
   const topic = await parts.broker.topics.refTo(name);
-  if (!isWanted(tag, topic)) throw topicErrors.NOT_FOUND(name.full);
+  checkTag(tag, `Topic ${name.full}`, topic);
   await parts.broker.cluster.at(topic, requester).call('topic', 'delete', { force });
 }
 
@@ -27,7 +27,8 @@ export async function deletePartitioned(parts: AdminParts, name: TopicName, { fo
   const { cluster, partitionedTopics } = parts.broker;
   if (tag !== undefined) requireTags(parts, name);
   const topic = await partitionedTopics.find(name);
-  if (topic === undefined || !isWanted(tag, topic)) throw topicErrors.NOT_FOUND(name.full);
+  if (topic === undefined) throw topicErrors.NOT_FOUND(name.full);
+  checkTag(tag, `Topic ${name.full}`, topic);
   const checked = force || topic.isDeleting ? [] : partitionRefs(name, topic);
   const count = resultsOf(await cluster.atEach(checked, requester).call('connectionsCount', () => ({}))).reduce((sum, one) => sum + one, 0);
   if (count > 0) throw topicErrors.IN_USE(count);
@@ -48,7 +49,8 @@ export function deleteNamespace(parts: AdminParts, namespaceName: string, { forc
   return broker.inOneSession(async (scope) => {
     if (tag !== undefined) requireTags(parts);
     const incarnation = await broker.directory.incarnationOf(namespaceName);
-    if (incarnation === undefined || !isWanted(tag, { incarnation })) throw directoryErrors.NAMESPACE_NOT_FOUND();
+    if (incarnation === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND();
+    checkTag(tag, `Namespace ${namespaceName}`, { incarnation });
     if (force) await emptyAndDelete(parts, { namespaceName, incarnation }, scope, requester);
     else await broker.directory.deleteNamespace(namespaceName, incarnation);
   });

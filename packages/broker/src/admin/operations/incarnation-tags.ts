@@ -21,9 +21,11 @@ function tagOf({ incarnation }: Pick<TopicRef, 'incarnation'>, marks: Marks = []
   return `${createHash('sha256').update(JSON.stringify(ids)).digest('hex').slice(0, 32)}-${marks.length}`;
 }
 
-/** True if the request names no incarnation, or this one. Partitions that are newer than the tag do not count. */
-export function isWanted(tag: string | undefined, owner: Pick<TopicRef, 'incarnation'>, marks: Marks = []): boolean {
-  return tag === undefined || tag === tagOf(owner, marks.slice(0, Math.max(1, Number(tag.split('-')[1]))));
+/** Throws if the request names another incarnation. Partitions that are newer than the tag do not count. */
+export function checkTag(tag: string | undefined, name: string, owner: Pick<TopicRef, 'incarnation'>, marks: Marks = []): void {
+  if (tag === undefined) return;
+  const partitionsCount = Math.max(1, Number(tag.split('-')[1]));
+  if (tag !== tagOf(owner, marks.slice(0, partitionsCount))) throw topicErrors.OTHER_INCARNATION(name);
 }
 
 /** Throws unless a recreated object would get another tag. */
@@ -31,6 +33,8 @@ export function requireTags({ broker }: AdminParts, name?: TopicName): void {
   const refusal = broker.features.refusal('incarnations');
   if (refusal !== undefined) throw refusal;
   if (name?.domain === 'non-persistent') throw topicErrors.NOT_PERSISTENT('Naming an incarnation');
+  // A partition keeps its topic's id when it is deleted and used again.
+  if (name?.partition !== undefined) throw topicErrors.UNSUPPORTED('Naming an incarnation on a single partition');
 }
 
 export async function namespaceTag(parts: AdminParts, namespaceName: string): Promise<string> {
@@ -44,7 +48,7 @@ export async function namespaceTag(parts: AdminParts, namespaceName: string): Pr
 export async function topicTag(parts: AdminParts, name: TopicName, subscription: string | undefined, requester: Requester): Promise<string> {
   const { cluster, partitionedTopics, topics } = parts.broker;
   requireTags(parts, name);
-  const found = name.partition === undefined ? await partitionedTopics.find(name) : undefined;
+  const found = await partitionedTopics.find(name);
   const partitioned = found?.isDeleting === false ? found : undefined;
   const topic = partitioned ?? (await topics.refTo(name));
   if (subscription === undefined) return tagOf(topic);

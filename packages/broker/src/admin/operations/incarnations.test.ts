@@ -151,12 +151,21 @@ t.test('a deletion with a tag stalls while its target is recreated → the new o
           successor = await broker.admin.topicTag(name, subscription);
         },
         isIntact: async (broker) => {
-          await t.rejects(remove(broker, tag), { code: /NOT_FOUND/ });
+          await t.rejects(remove(broker, tag), { code: 'TOPIC_OTHER_INCARNATION' });
           return (await broker.admin.topicTag(name, subscription)) === successor;
         },
       });
     }
   }
+});
+
+t.test('a single partition has no incarnation of its own → a tag is neither issued nor accepted', async (t) => {
+  const world = new ClusterWorld();
+  const { broker } = await world.broker('a:8080');
+  await world.complete(create(broker, 2));
+  const tag = await world.complete(broker.admin.topicTag(name, undefined));
+  await t.rejects(broker.admin.topicTag(partitionOf(name, 0), undefined), { code: 'TOPIC_UNSUPPORTED' });
+  await t.rejects(broker.admin.deleteTopic(partitionOf(name, 0), { force: true, tag }), { code: 'TOPIC_UNSUPPORTED' });
 });
 
 t.test('a record has lost the key of its incarnation → it can still be changed and deleted', async (t) => {

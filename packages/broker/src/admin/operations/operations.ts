@@ -12,7 +12,7 @@ import { isLimitReached, topicErrors } from '../../common/contract/errors.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
 import { isGrowth } from '../../topics/partition-growth.js';
 import type { AdminParts } from './admin-parts.js';
-import { isWanted, requireTags } from './incarnation-tags.js';
+import { checkTag, requireTags } from './incarnation-tags.js';
 import { isAlreadyDone, settled } from './outcomes.js';
 
 /** An operation that has passed its check. Persisted, under its id. */
@@ -116,7 +116,7 @@ export class Operations {
     const checks = settled(await broker.cluster.atEach(partitions, requester).call('check', () => ({ action })));
     if (action.kind === 'unsubscribe' && action.tag !== undefined) {
       requireTags(this.#parts, name);
-      if (!isWanted(action.tag, topic, checks)) throw topicErrors.SUBSCRIPTION_NOT_FOUND(action.subscription, name.full);
+      checkTag(action.tag, `Subscription ${action.subscription}`, topic, checks);
     }
     if (!broker.features.supports('adminCalls') || checks.includes(null)) {
       // An older broker has joined, and would delete the subscription without asking for how long it was inactive.

@@ -10,7 +10,7 @@ export interface NewPartitionedTopic {
 
 export interface Deletion {
   readonly force: boolean;
-  /** Deletes only the incarnation with this tag. Any other counts as not found. */
+  /** Deletes only the incarnation with this tag. Any other rejects with `TOPIC_OTHER_INCARNATION`, or as not found. */
   readonly tag?: string | undefined;
 }
 

@@ -5,6 +5,7 @@ export const topicErrors = defineErrors('TOPIC', {
   NOT_FOUND: { retry: 'never', text: (topic: string) => `Topic ${topic} not found` },
   EXISTS: { retry: 'never', text: () => 'This topic already exists' },
   NAMESPACE_NOT_FOUND: { retry: 'never', text: () => 'Namespace not found' },
+  OTHER_INCARNATION: { retry: 'never', text: (name: string) => `${name} exists, but is not the given incarnation: nothing was deleted` },
   RECENTLY_DELETED: {
     retry: 'later',
     text: (topic: string) => `${topic} was just deleted and cannot be auto-created yet: create it, or wait a few seconds`,
