@@ -1,5 +1,6 @@
 import type { Problem, ProblemReport } from '@daybook/broker/internal';
-import { printable, shellWord } from '@daybook/runtime/text';
+import { shellWord } from '@daybook/runtime/internal';
+import { printable } from '@daybook/runtime/text';
 import { Command } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from './connection.js';
 import { cliErrors } from './errors.js';

@@ -25,6 +25,7 @@ export { backoffMs } from './retry.js';
 export { mergeRuns, type Run, subtractRuns } from './runs.js';
 export { bytesText } from './text/bytes-text.js';
 export { compressionOf } from './text/compression.js';
+export { shellWord } from './text/shell-word.js';
 export { similarNames } from './text/spelling.js';
 export { atOnce, eachInSteps, inOneSlice, inSlices, mapInSteps, noteTraffic, takeTurn } from './time-slices.js';
 export { flushAtEndOfTurn } from './turn-flush.js';

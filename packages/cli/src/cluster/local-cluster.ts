@@ -1,5 +1,5 @@
 import type { Lifecycle } from '@daybook/runtime';
-import { shellWord } from '@daybook/runtime/text';
+import { shellWord } from '@daybook/runtime/internal';
 import { cliErrors } from '../errors.js';
 import { withoutSecret } from '../without-secret.js';
 import { choosePorts } from './choose-ports.js';

@@ -7,4 +7,3 @@ export { parseRelaxedJson, strictJson } from './json.js';
 export { readLines } from './lines.js';
 export { printable, printableLines } from './printable.js';
 export { type Property, parseProperties } from './properties.js';
-export { shellWord } from './shell-word.js';

@@ -1,4 +1,4 @@
-import { shellWord } from '@daybook/runtime/text';
+import { shellWord } from '@daybook/runtime/internal';
 import { type Action, type Problem, type ProblemKind, problemKinds, type Severity, severities } from '../../common/contract/diagnosis.js';
 import type { Reason } from '../../common/contract/explanation.js';
 
