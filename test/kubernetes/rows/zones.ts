@@ -101,14 +101,15 @@ export function loseZone(how: 'kill' | 'cut', client: 'there' | 'elsewhere'): (w
   };
 }
 
-/** A new topic that the broker on this node serves. */
+/** A new topic that the broker on this node serves. Hashing may give that broker none of the few bundles, so they are all sent there. */
 async function topicOn(world: World, node: string): Promise<string> {
-  for (let attempt = 0; attempt < 40; attempt++) {
-    const topic = `zone-${Math.round(performance.now())}`;
-    await world.rest(`persistent/public/default/${topic}`, 'PUT');
-    if ((await ownerNode(world, topic)) === node) return topic;
-    await world.rest(`persistent/public/default/${topic}`, 'DELETE');
-    if (attempt % 10 === 9) await world.rest('namespaces/public/default/unload', 'PUT');
-  }
-  throw new Error(`the broker on ${node} got none of 40 topics`);
+  const { address } = (await world.cluster.pods('broker')).find((pod) => pod.node === node) ?? {};
+  const brokerId = (await world.rest<string[]>('brokers')).find((id) => id.startsWith(`${address}:`));
+  const { boundaries } = await world.rest<{ boundaries: string[] }>('namespaces/public/default/bundles');
+  for (const [index, end] of boundaries.slice(1).entries())
+    await world.rest(`namespaces/public/default/${boundaries[index]}_${end}/unload?destinationBroker=${brokerId}`, 'PUT');
+  const topic = `zone-${Math.round(performance.now())}`;
+  await world.rest(`persistent/public/default/${topic}`, 'PUT');
+  equal(await ownerNode(world, topic), node);
+  return topic;
 }
