@@ -1,3 +1,4 @@
+import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import type { SubscribeOptions } from '../../common/contract/topic.js';
 import { frontEndUnderTest, rest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.js';
@@ -170,7 +171,7 @@ t.test('compaction over REST and WebSocket, also of batches → readers with rea
   t.match(await rest(base, 'GET', `/admin/v2/${topic}/compaction`), { json: { status: 'NOT_RUN', lastError: '' } });
   t.equal((await rest(base, 'PUT', `/admin/v2/${topic}/compaction`)).status, 204);
   const status = async () => ((await rest(base, 'GET', `/admin/v2/${topic}/compaction`)).json as { status: string }).status;
-  for (let tries = 0; tries < 500 && (await status()) === 'RUNNING'; tries++);
+  await until(async () => (await status()) !== 'RUNNING');
   t.equal(await status(), 'SUCCESS');
   const compacted = await TestClient.open(base, `reader/${topic}?messageId=earliest&readCompacted=true`);
   producer.send(message('c', 'c1'));
