@@ -1,4 +1,5 @@
 import { mkdirSync } from 'node:fs';
+import { paths } from '@daybook/metadata';
 import { RealClock } from '@daybook/runtime/real';
 import { until, withoutChromium } from '@daybook/runtime/testing';
 import type { Page } from 'playwright-core';
@@ -84,10 +85,11 @@ t.test('problems, subscriptions and history in a browser', { skip: withoutChromi
   t.test('a problem that the console cannot fix → its command, and a link to the page that helps', async (t) => {
     const { base, cluster, store } = await shopUnderTest(t);
     await store.put('/ledgers/cookies/b3', Buffer.alloc(0), 'any');
+    await store.put(paths.backups, Buffer.from(JSON.stringify({ clusterId: 'c', last: { id: 'b', location: '/backups', completedMs: 1 } })), 'any');
     cluster.bookies.kill('b3');
     const { page } = await look(t, browser);
     await page.goto(`http://${base}/console`);
-    await problemOn(page, 'Bookie b3 is down').getByText('daybook bookie').waitFor();
+    await problemOn(page, 'The last backup is').getByText('daybook backup /backups').waitFor();
     await problemOn(page, 'Bookie b3 is down').getByRole('link', { name: 'Open storage' }).click();
     await page.getByRole('heading', { name: 'Storage', level: 1 }).waitFor();
     t.match(page.url(), /#\/storage$/);
