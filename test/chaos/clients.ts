@@ -15,10 +15,20 @@ export interface PublisherOptions {
   payloadBytes?: number;
 }
 
-/** It sends pings, because a client that only waits would never notice that its broker's machine has restarted. */
+const silentMsMax = 60_000;
+
+/**
+ * It sends pings, because a client that only waits would never notice that its broker's machine has restarted. After a long
+ * outage TCP retransmits them only every two minutes, so a silent socket is given up.
+ */
 function openSocket(url: string): WebSocket {
   const socket = new WebSocket(url, { perMessageDeflate: false, handshakeTimeout: 5_000 });
-  const pings = setInterval(() => socket.readyState === WebSocket.OPEN && socket.ping(), 5_000).unref();
+  let heardMs = performance.now();
+  for (const event of ['pong', 'message']) socket.on(event, () => (heardMs = performance.now()));
+  const pings = setInterval(() => {
+    if (performance.now() - heardMs > silentMsMax) socket.terminate();
+    else if (socket.readyState === WebSocket.OPEN) socket.ping();
+  }, 5_000).unref();
   return socket.on('close', () => clearInterval(pings));
 }
 
