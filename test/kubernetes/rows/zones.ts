@@ -105,11 +105,14 @@ export function loseZone(how: 'kill' | 'cut', client: 'there' | 'elsewhere'): (w
 async function topicOn(world: World, node: string): Promise<string> {
   const { address } = (await world.cluster.pods('broker')).find((pod) => pod.node === node) ?? {};
   const brokerId = (await world.rest<string[]>('brokers')).find((id) => id.startsWith(`${address}:`));
-  const { boundaries } = await world.rest<{ boundaries: string[] }>('namespaces/public/default/bundles');
-  for (const [index, end] of boundaries.slice(1).entries())
-    await world.rest(`namespaces/public/default/${boundaries[index]}_${end}/unload?destinationBroker=${brokerId}`, 'PUT');
   const topic = `zone-${Math.round(performance.now())}`;
   await world.rest(`persistent/public/default/${topic}`, 'PUT');
-  equal(await ownerNode(world, topic), node);
+  // A bundle may split meanwhile.
+  await world.until(`the broker on ${node} serves ${topic}`, 60_000, async () => {
+    const { boundaries } = await world.rest<{ boundaries: string[] }>('namespaces/public/default/bundles');
+    for (const [index, end] of boundaries.slice(1).entries())
+      await world.rest(`namespaces/public/default/${boundaries[index]}_${end}/unload?destinationBroker=${brokerId}`, 'PUT');
+    return (await ownerNode(world, topic)) === node;
+  });
   return topic;
 }
