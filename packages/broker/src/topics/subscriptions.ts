@@ -318,7 +318,7 @@ export class Subscriptions implements SubscriptionHost {
     await this.#whileBusy(name, () => this.#open(name, initial, this.#startOf(initial, true)));
   }
 
-  /** With `id`, only that incarnation. */
+  /** If `id` is given, the subscription is deleted only if it still has that id. */
   async delete(name: string, force: boolean, id?: number): Promise<void> {
     while (this.#busy?.has(name)) await this.#busy.get(name);
     const subscription = this.get(name);

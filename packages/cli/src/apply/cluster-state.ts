@@ -7,7 +7,7 @@ import type { Json, PolicyValues } from './policy-slots.js';
 export type Lists = ReadonlyMap<string, readonly string[]>;
 
 export interface Deletable {
-  /** Known only for what may be pruned. It is read before the figures that the plan shows, so those are never of an earlier one. */
+  /** The id is read only for objects that may be pruned, and before their statistics, so a plan never shows those of a predecessor. */
   readonly incarnation: string | undefined;
 }
 

@@ -15,7 +15,7 @@ export interface Step {
   readonly sign: '+' | '~' | '-';
   readonly text: string;
   readonly request: Request;
-  /** Absent if undoing could lose messages, or is impossible. Steps may share one. */
+  /** Absent if undoing could lose messages, or is impossible. Several steps may share one undo request. */
   readonly undo?: Request;
 }
 

@@ -51,7 +51,7 @@ interface Stats {
 const sorted = (names: readonly string[]): string[] => [...new Set(names)].sort();
 const listsOf = (lists: ByName<string[]>): Lists => new Map(Object.entries(lists).map(([name, list]) => [name, sorted(list)]));
 
-/** The durable ones that all partitions have. */
+/** Returns the durable subscriptions that exist on all partitions. */
 function managedSubscriptions({ subscriptions, partitions = {} }: Stats, kind: Shape['kind']): [string, Stats['subscriptions'][string]][] {
   const isOnAll = (name: string): boolean => Object.values(partitions).every((part) => Object.hasOwn(part.subscriptions, name));
   return Object.entries(subscriptions).filter(

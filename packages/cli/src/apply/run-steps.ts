@@ -21,7 +21,7 @@ export async function runSteps(calls: Calls, steps: readonly Step[], source: str
       const status = (cause instanceof ClientError ? cause.status : undefined) ?? 500;
       const isRefusal = status < 500;
       const isGone = step.sign === '-' && status === 404;
-      const reason = isGone ? 'it has been deleted, recreated or changed since the plan was made' : (cause as Error).message;
+      const reason = isGone ? 'its target has been deleted, recreated or changed since the plan was made' : (cause as Error).message;
       const remaining = isRefusal ? await undo(calls, applied) : applied;
       const outcome = outcomeLines(remaining, { isRefusal, undoneCount: applied.length - remaining.length, stepsCount: steps.length });
       throw cliErrors.NOT_DONE([`${source}, line ${step.line}: "${stepText(step)}" failed: ${printable(reason)}`, ...outcome].join('\n'), { cause });

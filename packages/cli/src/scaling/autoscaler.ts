@@ -145,6 +145,7 @@ class Autoscaler {
     // Reading all ledgers is expensive, so it happens only before a scale-down.
     if (verdict.desired < replicas) {
       this.#needs = { ...(await this.#observer.needs(replicas, stop)), untilMs: sample.atMs + rateWindowMs(policy) };
+      // A repair may have started while the ledgers were being read.
       busyWith = await this.#observer.busyWith();
       verdict = decide(this.#needs);
     }

@@ -9,11 +9,11 @@ import type { AdminParts } from './admin-parts.js';
 import { settled } from './outcomes.js';
 
 /*
- * A tag shows an incarnation to clients, so that a deletion can name it. A subscription has an id on each partition, and its
- * tag covers all of them, and its topic's.
+ * A tag is the opaque form of an incarnation id that REST clients see. A subscription has one id on each partition, so its tag
+ * hashes those ids together with the topic's. The suffix of a tag is the number of partitions that it covers.
  */
 
-/** A subscription's, in the order of the partitions. */
+/** The marks of one subscription, in partition order. */
 type Marks = readonly (Mark | null | undefined)[];
 
 function tagOf({ incarnation }: Pick<TopicRef, 'incarnation'>, marks: Marks = []): string {
@@ -28,7 +28,7 @@ export function checkTag(tag: string | undefined, name: string, owner: Pick<Topi
   if (tag !== tagOf(owner, marks.slice(0, partitionsCount))) throw topicErrors.OTHER_INCARNATION(name);
 }
 
-/** Throws unless a recreated object would get another tag. */
+/** Throws where tags are unsupported: below feature level 5, on a non-persistent topic and on a single partition. */
 export function requireTags({ broker }: AdminParts, name?: TopicName): void {
   const refusal = broker.features.refusal('incarnations');
   if (refusal !== undefined) throw refusal;
@@ -44,7 +44,7 @@ export async function namespaceTag(parts: AdminParts, namespaceName: string): Pr
   return tagOf({ incarnation });
 }
 
-/** Of a topic of any shape, or of one of its subscriptions. */
+/** Returns the tag of a topic of any shape, or of one of its subscriptions. */
 export async function topicTag(parts: AdminParts, name: TopicName, subscription: string | undefined, requester: Requester): Promise<string> {
   const { cluster, partitionedTopics, topics } = parts.broker;
   requireTags(parts, name);

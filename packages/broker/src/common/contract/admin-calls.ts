@@ -23,7 +23,7 @@ export type Action =
       readonly consumerName?: string | undefined;
       /** Only if every partition has found it inactive for long enough. */
       readonly isExpiry?: true;
-      /** Only the incarnation with this tag. */
+      /** The subscription is deleted only if it still has this incarnation tag. */
       readonly tag?: string | undefined;
     }
   /** `starts` are exceptions, by segment id. */
