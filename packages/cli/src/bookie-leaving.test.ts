@@ -12,7 +12,8 @@ const b3 = bookieId('bookie-3');
 function ending(place: PlaceAnswer) {
   const queue = new EventQueue({ seed: 1 });
   const clock = new SimClock(queue);
-  const departures = new Departures(new MemoryTree().openSession({ clock, random: queue.random }), clock);
+  const store = new MemoryTree().openSession({ clock, random: queue.random });
+  const departures = new Departures(store, clock);
   const warnings: string[] = [];
   const logger = { ...silentLogger, warn: (fields: LogFields, text: string) => void warnings.push(`${text} ${JSON.stringify(fields)}`) };
   const state = { place, hasEnded: false };
@@ -20,11 +21,11 @@ function ending(place: PlaceAnswer) {
     state.hasEnded = true;
   });
   const run = <T>(promise: Promise<T>) => queue.complete(promise);
-  return { queue, departures, warnings, state, run };
+  return { queue, store, departures, warnings, state, run };
 }
 
 t.test('leaving: a restart, or a question without an answer → it ends at once and leaves nothing behind', async (t) => {
-  for (const place of [{ is: 'wanted' }, { is: 'unknown', why: 'forbidden' }] as const) {
+  for (const place of [{ is: 'wanted' }, { is: 'absent' }, { is: 'unknown', why: 'forbidden' }] as const) {
     const { queue, departures, state, warnings, run } = ending(place);
     await queue.runFor(10);
     t.ok(state.hasEnded);
@@ -75,4 +76,24 @@ t.test("leaving: the scale-down is cancelled → an operator's departure stays",
   await queue.runFor(15_000);
   t.ok(state.hasEnded);
   t.match(await run(departures.read(b3)), { reason: 'operator' });
+});
+
+t.test('leaving: the StatefulSet is missing while its volumes grow → the decommission continues', async (t) => {
+  const { queue, departures, state, run } = ending({ is: 'unwanted' });
+  await queue.runFor(5_000);
+  state.place = { is: 'absent' };
+  await queue.runFor(3_600_000);
+  t.notOk(state.hasEnded);
+  t.match(await run(departures.read(b3)), { state: 'leaving' });
+});
+
+t.test('leaving: the StatefulSet and the metadata store are gone → shuts down', async (t) => {
+  const { queue, store, state, run } = ending({ is: 'unwanted' });
+  await queue.runFor(5_000);
+  state.place = { is: 'absent' };
+  await run(store.close());
+  await queue.runFor(60_000);
+  t.notOk(state.hasEnded);
+  await queue.runFor(90_000);
+  t.ok(state.hasEnded);
 });

@@ -14,6 +14,8 @@ export interface LeavingOptions {
 const askAgainMs = 10_000;
 const lookMs = 1_000;
 const tellMs = 60_000;
+/** Without its StatefulSet and without the metadata store for this long, the cluster has been removed. */
+const abandonedMs = 120_000;
 
 /**
  * Called when the process is told to end, while it still serves. A bookie whose place is wanted ends at once. One that was scaled away writes down that it leaves,
@@ -37,6 +39,7 @@ class Leaving {
   readonly #o: LeavingOptions;
   #toldMs = Number.NEGATIVE_INFINITY;
   #told: string | undefined;
+  #aloneSinceMs: number | undefined;
 
   constructor(options: LeavingOptions) {
     this.#o = options;
@@ -59,6 +62,11 @@ class Leaving {
       const isStalled = departure === undefined || departureObstacle(departure, clock.wallMs()) !== undefined;
       if (answer.is === 'unknown' && answer.isDenied && isStalled) {
         logger.warn({ why: answer.why }, 'API access was revoked and the decommission cannot proceed; shutting down with the remaining data');
+        return;
+      }
+      this.#aloneSinceMs = answer.is === 'absent' && departure === undefined ? (this.#aloneSinceMs ?? clock.monoMs()) : undefined;
+      if (this.#aloneSinceMs !== undefined && clock.monoMs() - this.#aloneSinceMs >= abandonedMs) {
+        logger.warn({}, 'the StatefulSet and the metadata store are gone; shutting down with the remaining data');
         return;
       }
       if (answer.is !== 'wanted') continue;

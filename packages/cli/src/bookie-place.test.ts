@@ -27,14 +27,14 @@ t.test('place of a bookie: what the set says → wanted, or scaled away', async 
     ['daybook-bookie-4', set(0), 'wanted'],
     ['daybook-bookie-12', set(3, { ordinals: { start: 10 } }), 'wanted'],
     ['daybook-bookie-13', set(3, { ordinals: { start: 10 } }), 'unwanted'],
-    ['daybook-bookie-4', { ...set(3), metadata: { deletionTimestamp: '2026-12-17T10:00:00Z' } }, 'wanted'],
+    ['daybook-bookie-4', { ...set(3), metadata: { deletionTimestamp: '2026-12-17T10:00:00Z' } }, 'absent'],
   ];
   for (const [pod, found, expected] of cases) {
     const { place } = await apiServer(t, () => ({ status: 200, set: found }));
     t.same(await place(pod)?.ask(), { is: expected }, `${pod} of ${JSON.stringify(found)}`);
   }
   const { place } = await apiServer(t, () => ({ status: 404 }));
-  t.same(await place('daybook-bookie-3')?.ask(), { is: 'wanted' }, 'the set is gone: the cluster stops');
+  t.same(await place('daybook-bookie-3')?.ask(), { is: 'absent' }, 'the set is gone');
 });
 
 t.test('place of a bookie: an API server that fails for a moment → asked again; forbidden, or silent → not known, with the reason', async (t) => {
