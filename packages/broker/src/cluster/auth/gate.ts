@@ -2,7 +2,7 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import type { MetadataStore, Watch } from '@daybook/metadata';
 import type { Features } from '@daybook/metadata/internal';
 import type { Clock, Counter, Logger, Metrics, Random } from '@daybook/runtime';
-import { checkMetricsSettings, multiRolesProvider, signInSettings } from '../../common/config/auth-settings.js';
+import { checkMetricsSettings, multiRolesProvider, protectsMetrics, signInSettings } from '../../common/config/auth-settings.js';
 import type { BrokerConfig } from '../../common/config/config.js';
 import { type Audit, refusalOfRole } from '../../common/contract/audit.js';
 import { authConfigErrors, authErrors } from '../../common/contract/auth-errors.js';
@@ -68,7 +68,7 @@ export class BrokerGate implements Gate {
   constructor(parts: GateParts) {
     const { config, clock } = parts;
     checkMetricsSettings(config);
-    this.protectsMetrics = config.authenticateMetricsEndpoint;
+    this.protectsMetrics = protectsMetrics(config);
     this.signIn = signInSettings(config);
     this.audit = parts.audit;
     this.allowsWildcards = config.authorizationAllowWildcardsMatching;
@@ -252,7 +252,7 @@ export class BrokerGate implements Gate {
   /** Tokens of outside providers are checked with their keys, and have audiences of their own. */
   async #optionsFor(token: string, own: TokenOptions): Promise<TokenOptions> {
     const ofTenant = await this.#tenantIssuers.find(token);
-    if (ofTenant !== undefined) return { ...own, keys: [ofTenant.key], issuer: ofTenant.issuer, roleClaim: 'sub', audiences: undefined };
+    if (ofTenant !== undefined) return { ...own, keys: [ofTenant.key], issuer: ofTenant.issuer, roleClaim: 'sub' };
     const issuer = await this.#issuers.issuerOf(token);
     if (issuer === undefined) return own;
     const { openIDRoleClaim: roleClaim, openIDAllowedAudiences: audiences } = this.#parts.config;

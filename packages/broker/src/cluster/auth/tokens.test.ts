@@ -67,6 +67,8 @@ t.test('tokens: forged, foreign, too early, too late → refused with the reason
     ['not yet good', await sign('HS256', secret, { sub: 'alice', nbf: nowS + 60 }), /nbf/],
     ['no role', await sign('HS256', secret, {}), /names no role/],
     ['a role that is no text', await sign('HS256', secret, { sub: 7 as unknown as string }), /role|sub/],
+    ['an audience, where none is configured', await sign('HS256', secret, { sub: 'alice', aud: ['there'] }), /tokenAudience/],
+    ['no audience', await sign('HS256', secret, { sub: 'alice' }), /audience/, 'here'],
     ['another audience', await sign('HS256', secret, { sub: 'alice', aud: 'there' }), /audience/, 'here'],
     ['no audience', good, /audience/, 'here'],
     ['critical headers', `${part({ alg: 'HS256', crit: ['x'], x: 1 })}.${payload}.${signature}`, /not a signed/],

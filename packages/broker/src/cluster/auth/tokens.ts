@@ -14,7 +14,7 @@ export interface TokenOptions {
   /** Of the role: Pulsar's `tokenAuthClaim`. */
   readonly roleClaim: string;
   readonly audienceClaim: string;
-  /** Undefined: tokens for any audience. */
+  /** A token must name one of these. If undefined, it must name none (RFC 7519, section 4.1.3). */
   readonly audiences: readonly string[] | undefined;
   readonly clockSkewMs: number;
   /** Every role of a list counts. */
@@ -26,10 +26,8 @@ export interface TokenOptions {
 /** What a token says that somebody signed with one of the keys. `AUTH_REFUSED`. */
 export async function readToken(token: string, options: TokenOptions): Promise<Identity> {
   const { payload, keyId } = await readSigned(token, options);
-  const { roleClaim, audienceClaim, audiences, clockSkewMs } = options;
-  if (audiences !== undefined && ![payload[audienceClaim]].flat().some((named) => audiences.includes(String(named)))) {
-    throw authErrors.REFUSED(`the token is for another audience: its claim "${audienceClaim}" must include this broker's audience`);
-  }
+  const { roleClaim, clockSkewMs } = options;
+  checkAudience(payload, options);
   const [role, ...others] = [payload[roleClaim]].flat();
   if (!isRole(role)) throw authErrors.REFUSED(`the token names no role in its claim "${roleClaim}"`);
   const expiresAtMs = payload.exp === undefined ? undefined : payload.exp * 1000 + clockSkewMs;
@@ -39,6 +37,14 @@ export async function readToken(token: string, options: TokenOptions): Promise<I
   if (issuer !== undefined) return { ...identity, role: `${role}@${issuer.tenant}`, issuer, user: userOf(payload[userClaim], role, issuer.tenant) };
   if (payload[userClaim] !== undefined) return { ...identity, user: userOf(payload[userClaim], role) };
   return hasMultiRoles && others.length > 0 ? { ...identity, roles: [role, ...others.filter(isRole)] } : identity;
+}
+
+/** A tenant's issuer need not know the broker's audience. */
+function checkAudience(payload: JWTPayload, { audienceClaim, audiences, issuer }: TokenOptions): void {
+  const named = [payload[audienceClaim] ?? []].flat();
+  if (named.length === 0 ? audiences === undefined || issuer !== undefined : named.some((one) => audiences?.includes(String(one)))) return;
+  const rule = audiences === undefined ? 'must be absent, or match the setting tokenAudience' : "must include this broker's audience";
+  throw authErrors.REFUSED(`the token is for another audience: its claim "${audienceClaim}" ${rule}`);
 }
 
 function isRole(value: unknown): value is string {

@@ -40,11 +40,11 @@ export const authSettings = {
   ),
   authenticateMetricsEndpoint: z
     .boolean()
-    .default(false)
-    .describe('Restrict `/metrics` to superusers, `metricsRole` and `metricsToken`. Needs `authenticationEnabled`.'),
-  metricsRole: z.string().min(1).optional().describe('Role that may read `/metrics` with `authenticateMetricsEndpoint`.'),
+    .optional()
+    .describe('Restrict `/metrics` to superusers, `metricsRole` and `metricsToken`. Default: the value of `authenticationEnabled`.'),
+  metricsRole: z.string().min(1).optional().describe('Role that may read `/metrics`. Needs `authenticationEnabled`.'),
   metricsToken: staticToken().describe(
-    'Static token of at least 24 characters, or `file:PATH`, that may only read `/metrics`. Needs `authenticateMetricsEndpoint`.',
+    'Static token of at least 24 characters, or `file:PATH`, that may only read `/metrics`. Needs `authenticationEnabled`.',
   ),
   maxFailedAuthenticationsPerIpPerMinute: z
     .int()
@@ -138,7 +138,7 @@ export const authSettings = {
     .describe('Scopes that a sign-in requests, which must include `openid`. Default: `openid` and `offline_access`.'),
   tokenAuthClaim: z.string().min(1).default('sub').describe('The claim of a token that names the role.'),
   tokenAudienceClaim: z.string().min(1).default('aud').describe('The claim of a token that names its audience.'),
-  tokenAudience: z.string().min(1).optional().describe('Accept only tokens for this audience.'),
+  tokenAudience: z.string().min(1).optional().describe('Accept only tokens for this audience. If unset, tokens that name an audience are refused.'),
   tokenAllowedClockSkewSeconds: z.int().min(0).max(3600).default(0).describe('Allowed clock skew between token issuers and the broker.'),
 };
 
@@ -147,12 +147,17 @@ type MetricsSettings = Pick<
   'authenticationEnabled' | 'authenticateMetricsEndpoint' | 'metricsRole' | 'metricsToken'
 >;
 
+export function protectsMetrics(config: MetricsSettings): boolean {
+  return config.authenticateMetricsEndpoint ?? config.authenticationEnabled;
+}
+
 /** Refuses settings that would leave `/metrics` open while they appear to protect it. */
 export function checkMetricsSettings(config: MetricsSettings): void {
   if (config.authenticateMetricsEndpoint && !config.authenticationEnabled)
     throw authConfigErrors.NEEDS_SETTING('authenticateMetricsEndpoint', 'authenticationEnabled');
   const idle = (['metricsRole', 'metricsToken'] as const).find((name) => config[name] !== undefined);
-  if (idle !== undefined && !config.authenticateMetricsEndpoint) throw authConfigErrors.NEEDS_SETTING(idle, 'authenticateMetricsEndpoint');
+  if (idle !== undefined && !protectsMetrics(config))
+    throw authConfigErrors.NEEDS_SETTING(idle, config.authenticationEnabled ? 'authenticateMetricsEndpoint' : 'authenticationEnabled');
 }
 
 /** Undefined if sign-in is disabled. Refuses settings with which nobody could sign in. */

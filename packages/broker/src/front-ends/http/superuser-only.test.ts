@@ -42,9 +42,9 @@ t.test("placement → refused to a tenant's admin on every route, and done for a
   }
 });
 
-t.test('authenticateMetricsEndpoint → only superusers, metricsRole and metricsToken read /metrics', async (t) => {
+t.test('authentication → only superusers, metricsRole and metricsToken read /metrics', async (t) => {
   const metricsToken = 'a-static-token-for-prometheus';
-  const { base } = await withTenant(t, { authenticateMetricsEndpoint: true, metricsRole: 'prometheus', metricsToken });
+  const { base } = await withTenant(t, { metricsRole: 'prometheus', metricsToken });
   const status = async (path: string, headers = {}) => (await rest(base, 'GET', path, undefined, { headers, isUndescribed: true })).status;
   const scraper = { authorization: `Bearer ${metricsToken}` };
   const callers = [{}, await as('admin'), await as('metricsToken'), await as('root'), await as('prometheus'), scraper];
@@ -53,6 +53,10 @@ t.test('authenticateMetricsEndpoint → only superusers, metricsRole and metrics
 });
 
 t.test('a metrics setting that would protect nothing → refused', async (t) => {
-  for (const config of [{ authenticateMetricsEndpoint: true }, { ...withTokens, metricsRole: 'prometheus' }])
+  for (const config of [
+    { authenticateMetricsEndpoint: true },
+    { metricsRole: 'a' },
+    { ...withTokens, authenticateMetricsEndpoint: false, metricsRole: 'a' },
+  ])
     t.throws(() => checkMetricsSettings(brokerConfigSchema.parse(config)), { code: 'AUTH_CONFIG_NEEDS_SETTING' });
 });

@@ -51,7 +51,8 @@ const who: Readonly<Record<Rule, readonly Person[]>> = {
   consumer: ['consumer', 'topic-consumer', 's-consumer'],
 };
 
-const mayUse = (rule: Rule, person: Person) => person === 'root' || (person === 'admin' && rule !== 'superuser') || who[rule].includes(person);
+const mayUse = (rule: Rule, person: Person) =>
+  person === 'root' || (person === 'admin' && rule !== 'superuser' && rule !== 'metrics reader') || who[rule].includes(person);
 
 /** A broker with everybody's grants; a subscription `private` is for one of them. */
 async function withPeople(t: Test) {
