@@ -3,7 +3,7 @@ import { access, mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/p
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { freePort } from '@daybook/runtime/internal';
+import { freePort, privateFileMode, privateFolderMode } from '@daybook/runtime/internal';
 import { isZooKeeperServing } from './zookeeper-probe.js';
 
 export interface ZooKeeperServerOptions {
@@ -57,7 +57,7 @@ export class ZooKeeperServer {
     const found = await findZooKeeper();
     if ('missing' in found) throw new Error(found.missing);
     const dataDirectory = options.dataDirectory ?? (await mkdtemp(join(tmpdir(), 'daybook-zookeeper-')));
-    await mkdir(join(dataDirectory, 'data'), { recursive: true });
+    await mkdir(join(dataDirectory, 'data'), { recursive: true, mode: privateFolderMode });
     if (options.ensembleId !== undefined) await writeFile(join(dataDirectory, 'data', 'myid'), String(options.ensembleId));
     const port = options.port ?? (await freePort());
     await writeFile(join(dataDirectory, 'zoo.cfg'), configuration(dataDirectory, port, options));
@@ -128,7 +128,7 @@ export class ZooKeeperServer {
   }
 
   async #spawn(): Promise<void> {
-    const log = await open(this.#logFile, 'a');
+    const log = await open(this.#logFile, 'a', privateFileMode);
     const [java, ...words] = this.command as [string, ...string[]];
     const child = spawn(java, words, { stdio: ['ignore', log.fd, log.fd], cwd: this.dataDirectory, detached: this.#isDetached });
     this.#process = child;

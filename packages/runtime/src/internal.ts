@@ -12,6 +12,7 @@ export { RateLimit } from './rate-limit.js';
 export { alignedBufferBytes, alignedMemory, directBlockBytes } from './real/aligned-memory.js';
 export { hasSpareDescriptor, keepDescriptorReserve, reservedDescriptors } from './real/descriptors.js';
 export { lockFolder } from './real/disk-lock.js';
+export { makeFolderPrivate, privateFileMode, privateFolderMode } from './real/file-modes.js';
 export { freePort, reservePort } from './real/free-port.js';
 export { closeHttpServer } from './real/http-server.js';
 export { sentBytesOf } from './real/sent-bytes.js';

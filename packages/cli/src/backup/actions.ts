@@ -3,6 +3,7 @@ import { lstat, mkdtemp, open, readlink, realpath, rename, stat } from 'node:fs/
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { privateFileMode } from '@daybook/runtime/internal';
 import { printableLines, textErrors, typedPath } from '@daybook/runtime/text';
 import { cliErrors } from '../errors.js';
 import { bytesText, printLine, printWarning, tableText } from '../shell/output.js';
@@ -120,7 +121,7 @@ async function writeOutput(path: string, chunks: AsyncIterable<string>): Promise
   const partial = `${file}.${process.pid}.part`;
   await withTemporary(partial, async () => {
     // Opened first: a stream that fails early would create the file after its removal.
-    const output = await open(partial, 'w', existing?.mode);
+    const output = await open(partial, 'w', privateFileMode);
     await pipeline(chunks, output.createWriteStream({ flush: true }));
     await rename(partial, file);
   });

@@ -1,5 +1,6 @@
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { privateFileMode, privateFolderMode } from '@daybook/runtime/internal';
 import type { MemberRole } from './cluster-plan.js';
 
 /** One row of `cluster.json`. */
@@ -20,7 +21,7 @@ export class ClusterFolder {
   readonly path: string;
   constructor(path: string) {
     this.path = resolve(path);
-    mkdirSync(join(this.path, 'logs'), { recursive: true });
+    mkdirSync(join(this.path, 'logs'), { recursive: true, mode: privateFolderMode });
   }
 
   logFile(name: string): string {
@@ -58,7 +59,7 @@ export class ClusterFolder {
   }
 
   #replace(file: string, content: unknown): void {
-    writeFileSync(`${file}.new`, `${JSON.stringify(content, undefined, 2)}\n`);
+    writeFileSync(`${file}.new`, `${JSON.stringify(content, undefined, 2)}\n`, { mode: privateFileMode });
     renameSync(`${file}.new`, file);
   }
 }

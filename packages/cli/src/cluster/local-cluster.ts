@@ -1,5 +1,5 @@
 import type { Lifecycle } from '@daybook/runtime';
-import { shellWord } from '@daybook/runtime/internal';
+import { makeFolderPrivate, shellWord } from '@daybook/runtime/internal';
 import { cliErrors } from '../errors.js';
 import { withoutSecret } from '../without-secret.js';
 import { choosePorts } from './choose-ports.js';
@@ -54,6 +54,7 @@ export class LocalCluster {
   async start(options: LocalClusterOptions): Promise<StartedCluster> {
     const folder = this.#folder;
     folder.removeMembers();
+    for (const name of ['logs', 'zookeeper']) await makeFolderPrivate(folder.data(name));
     const ports = await choosePorts(folder, options);
     const metadata = options.metadata ?? `zk://127.0.0.1:${ports.zookeeper}/daybook`;
     const plans = planMembers({ ...options, folder: folder.path, metadata, ports });

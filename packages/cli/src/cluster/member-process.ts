@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import type { ProcessEnd } from '@daybook/metadata/local-zookeeper';
+import { privateFileMode } from '@daybook/runtime/internal';
 import { cliErrors } from '../errors.js';
 import { isReadyMessage } from '../life.js';
 import { daybookCommand } from '../package-files.js';
@@ -26,7 +27,7 @@ export class MemberProcess {
   constructor(plan: MemberPlan, logFile: string) {
     this.plan = plan;
     this.logFile = logFile;
-    const log = openSync(logFile, 'a');
+    const log = openSync(logFile, 'a', privateFileMode);
     this.#child = spawn(process.execPath, [...process.execArgv, daybookCommand, ...plan.arguments], {
       stdio: ['ignore', log, log, 'ipc'],
       env: { ...plan.environment },

@@ -3,6 +3,7 @@ import { listLocalLedgers } from '@daybook/bookie/shell';
 import { ledgerErrors } from '@daybook/ledger';
 import { metadataErrors, paths, readInstanceId } from '@daybook/metadata';
 import { type BookieId, decodeLedgerMetadata, encodeLedgerMetadata, type LedgerId, type LedgerMetadata, ledgerId } from '@daybook/proto';
+import { privateFileMode } from '@daybook/runtime/internal';
 import { readInputFile } from '@daybook/runtime/text';
 import { cliErrors } from '../errors.js';
 import { bookieSpaces, clusterInfo, endpointFacts, listBookies, metadataFacts } from './cluster-facts.js';
@@ -90,7 +91,7 @@ export async function ledgerMetadata(id: number, options: LedgerMetadataOptions)
     if (restorefromfile === undefined) {
       const found = await records.read(ledgerId(id));
       if (found === undefined) throw ledgerErrors.NOT_FOUND(id);
-      if (dumptofile !== undefined) writeFileSync(dumptofile, encodeLedgerMetadata(found.metadata));
+      if (dumptofile !== undefined) writeFileSync(dumptofile, encodeLedgerMetadata(found.metadata), { mode: privateFileMode });
       printResult(options, metadataFacts(ledgerId(id), found.metadata), factsText);
       return;
     }

@@ -13,6 +13,7 @@ import {
 import { deleteCookieOf, ledgersNaming, repairErrors } from '@daybook/ledger/repair';
 import { createCookieRecords } from '@daybook/metadata';
 import { type BookieId, type Cookie, decodeCookie, encodeCookie } from '@daybook/proto';
+import { privateFileMode } from '@daybook/runtime/internal';
 import { RealDisk } from '@daybook/runtime/real';
 import { normalizeLines, readTextFile } from '@daybook/runtime/text';
 import { cliErrors } from '../errors.js';
@@ -139,7 +140,7 @@ async function deleteChecked({ records, registry, parts, store }: ClusterSession
 export async function cookieGenerate(options: CookieOptions): Promise<void> {
   const found = await readFolderCookie(await bookieFolder(options));
   if (found === undefined) throw shellErrors.PROBLEMS(1, 'there is no cookie in these folders');
-  writeFileSync(options.outputFile as string, found.bytes);
+  writeFileSync(options.outputFile as string, found.bytes, { mode: privateFileMode });
   printCookie(options, found.bytes);
 }
 

@@ -6,6 +6,7 @@ import { invariant } from '../invariant.js';
 import { directBlockBytes } from './aligned-memory.js';
 import { DirectFile } from './direct-io.js';
 import { diskFailure } from './disk-failure.js';
+import { privateFileMode } from './file-modes.js';
 
 /** macOS has the flag but keeps the data in the drive's cache, Windows has no such flag: there a write is followed by a sync. */
 const syncFlagWorks = process.platform === 'linux' || process.platform === 'freebsd';
@@ -23,7 +24,7 @@ const modeFlags = {
 export function openRealFile(path: string, { mode = 'write', syncEachWrite = false }: OpenOptions = {}): Promise<DiskFile> {
   const flags = modeFlags[mode] | (syncEachWrite && syncFlagWorks ? constants.O_DSYNC : 0);
   return new Promise((resolve, reject) => {
-    open(path, flags, 0o644, (error, handle) => {
+    open(path, flags, privateFileMode, (error, handle) => {
       if (error === null) resolve(new RealDiskFile(path, handle, flags, syncEachWrite && !syncFlagWorks));
       else reject(diskFailure(path, error));
     });

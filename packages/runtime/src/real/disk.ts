@@ -5,6 +5,7 @@ import { whenDescriptorIsFree } from './descriptors.js';
 import { diskFailure, isMissing } from './disk-failure.js';
 import { openRealFile } from './disk-file.js';
 import { isLockName, lockFolder } from './disk-lock.js';
+import { makeFolderPrivate, privateFolderMode } from './file-modes.js';
 import { PacedRemoval } from './paced-removal.js';
 
 type Settle<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
@@ -26,13 +27,19 @@ export class RealDisk implements Disk {
     return call(path, (settle: Settle<void>) => unlink(path, (error) => settle(error?.code === 'ENOENT' ? null : error, undefined)));
   }
 
+  /** Also closes an existing directory to other accounts. */
+  async makeDirectory(path: string): Promise<void> {
+    await this.#createDirectory(path);
+    await makeFolderPrivate(path);
+  }
+
   /**
    * Syncs the parent of every directory it made. Of one that was there already it syncs the direct parent too: a start that was
    * killed between making and syncing must not leave a directory that only looks durable.
    */
-  async makeDirectory(path: string): Promise<void> {
+  async #createDirectory(path: string): Promise<void> {
     const target = resolvePath(path);
-    const first = await call(path, (settle: Settle<string | undefined>) => mkdir(target, { recursive: true }, settle));
+    const first = await call(path, (settle: Settle<string | undefined>) => mkdir(target, { recursive: true, mode: privateFolderMode }, settle));
     const highest = dirname(first ?? target);
     for (let directory = dirname(target); ; directory = dirname(directory)) {
       await syncFolder(directory, first === undefined);
@@ -70,7 +77,7 @@ export class RealDisk implements Disk {
   }
 
   async lock(path: string): Promise<DiskLock> {
-    await this.makeDirectory(path);
+    await this.#createDirectory(path);
     return lockFolder(path);
   }
 }

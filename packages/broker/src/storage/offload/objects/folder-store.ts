@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
+import { makeFolderPrivate, privateFileMode, privateFolderMode } from '@daybook/runtime/internal';
 import { callFolder, cleanUpAfter } from './folder-calls.js';
 import { type ByteRange, type Chunks, checkKey, type ListedObject, type ObjectStore, objectErrors, type UnfinishedUpload } from './object-store.js';
 
@@ -26,7 +27,9 @@ export class FolderStore implements ObjectStore {
     const write = <T>(work: () => Promise<T>): Promise<T> => this.#call(`write ${key}`, stop, work);
     let opening: Promise<FileHandle> | undefined;
     try {
-      const file = await write(() => (opening = makeFolder(dirname(path)).then(() => open(partial, 'wx', 0o640))));
+      // The location itself can be any folder of the user's.
+      if (key.includes('/')) await write(() => makeFolderPrivate(join(this.location, key.slice(0, key.indexOf('/')))));
+      const file = await write(() => (opening = makeFolder(dirname(path)).then(() => open(partial, 'wx', privateFileMode))));
       let unsyncedBytes = 0;
       for await (const chunk of chunks) {
         await write(() => file.writeFile(chunk));
@@ -116,7 +119,7 @@ async function readRange(file: FileHandle, { offset, bytes }: ByteRange): Promis
 }
 
 async function makeFolder(path: string): Promise<void> {
-  const first = await mkdir(path, { recursive: true });
+  const first = await mkdir(path, { recursive: true, mode: privateFolderMode });
   if (first === undefined) return;
   for (let made = path; made.length >= first.length; made = dirname(made)) await syncFolder(dirname(made));
 }
