@@ -6,6 +6,7 @@ export { FrameSplitter } from './bookkeeper/frames.js';
 export { crc32cFromDigest } from './entry.js';
 export { wholeMurmur3 } from './key-hash.js';
 export { type IndexedBatch, indexBatch } from './message/batch.js';
+export { batchMentionsAny, mentionsAny } from './message/metadata-search.js';
 export { bytesBeforePayload, exceedsPropertiesCount } from './message/metadata-size.js';
 export { checksummedFrom, decodeMetadata, hasBrokerEntry, messageChecksum } from './message/payload.js';
 export { replicatedEntry, sourcePositionKey } from './message/replicated-entry.js';

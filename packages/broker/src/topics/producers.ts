@@ -14,9 +14,11 @@ import { Inflow } from '../common/contract/traffic.js';
 import type { TransactionUse } from '../common/contract/transactions.js';
 import { transactionOf } from '../common/contract/transactions.js';
 import { ownProducerName, userRefusal } from '../common/contract/users.js';
+import type { Work } from '../common/contract/work.js';
 import { chunkedMessageKey } from '../common/payloads/chunks.js';
 import { AdmissionQueue } from '../features/transactions/admission-queue.js';
 import { admitProducer, checkMessage, lacksEncryption, type ProducedTopic, type ProducerClaims } from './admission.js';
+import { withoutClaimedSender } from './claimed-sender.js';
 import type { DeduplicationLog } from './deduplication-log.js';
 import { prepareStamping, stamped, stampedBatchBytesMax, unstampable } from './sender-stamp.js';
 import type { TopicHost } from './topic-host.js';
@@ -63,6 +65,8 @@ export class Producer implements TopicProducer {
   readonly #producers: Producers;
   /** Shared by all producers of a user on this broker. */
   readonly #userRate: MessageRate | undefined;
+  /** It is an authenticated client. Without authentication, no sender can be trusted anyway. */
+  readonly #mayClaimSender: boolean;
   inFlightCount = 0;
   /** Whether its messages can be dead letters. Known only on a topic that is named like a dead-letter topic. */
   mayBeDeadLetters: boolean | undefined;
@@ -97,6 +101,7 @@ export class Producer implements TopicProducer {
     this.topicEpoch = parts.topicEpoch;
     const { isEncrypted = false, hasSchema = false, forwards, limitsEachMessage = false, replicatesFrom } = parts.options;
     this.claims = { isEncrypted, hasSchema, forwards, limitsEachMessage, replicatesFrom };
+    this.#mayClaimSender = this.caller.role !== undefined && forwards === undefined && replicatesFrom === undefined;
     const lastSequenceId = replicatesFrom !== undefined ? undefined : parts.owner.deduplication.joined(parts.producerName);
     this.#nextSequenceId = (parts.options.initialSequenceId ?? lastSequenceId ?? -1n) + 1n;
   }
@@ -133,11 +138,14 @@ export class Producer implements TopicProducer {
     if (refusal !== undefined) throw refusal;
     this.#userRate?.take(facts.messagesInBatch ?? 1, entry.length);
     if (this.#userRate !== undefined || this.#producers.limits.stampsSender) ({ entry, facts } = this.#stamped(entry, facts));
+    const checked = this.#mayClaimSender && !this.#stampsSender ? withoutClaimedSender(this.#producers.work, entry, facts) : entry;
+    const pending = checked instanceof Promise ? checked : undefined;
+    if (!(checked instanceof Promise)) entry = checked;
     const id = facts.markerType === undefined ? transactionOf(facts) : undefined;
     const admission = id === undefined ? undefined : this.#owner.admit({ id, role: this.caller.role });
-    if (admission === undefined && this.#admissions?.isEmpty !== false) return void this.append(entry, facts);
+    if (admission === undefined && pending === undefined && this.#admissions?.isEmpty !== false) return void this.append(entry, facts);
     this.#admissions ??= new AdmissionQueue(this);
-    this.#admissions.add(entry, admission);
+    this.#admissions.add(entry, admission, pending);
   }
 
   /** Replicated, imported and restored messages keep what their origin has stored. */
@@ -254,6 +262,10 @@ export class Producers implements ProducedTopic {
     this.name = name;
     this.clock = host.clock;
     this.limits = topicLimits(host.brokerPolicies);
+  }
+
+  get work(): Work {
+    return { clock: this.clock, owner: this.name.tenant };
   }
 
   get isSchemaRequired(): boolean {

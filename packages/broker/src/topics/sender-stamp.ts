@@ -8,10 +8,16 @@ import type { Caller, Forwarded } from '../common/contract/topic.js';
 /** Persisted. */
 const senderProperty = 'daybook.sender';
 const originalSenderProperty = 'daybook.originalSender';
+/** Only the broker may set these. */
+export const senderProperties: readonly string[] = [senderProperty, originalSenderProperty];
+
+export function withoutSender(properties: readonly KeyValue[]): KeyValue[] {
+  return properties.filter(({ key }) => !senderProperties.includes(key));
+}
 
 /** A batch is rewritten on the event loop, so it has to be small. */
 export const stampedBatchBytesMax = 1024 * 1024;
-const stampedMessagesMax = 5000;
+export const stampedMessagesMax = 5000;
 const senderLengthMax = 256;
 
 /** What the broker changes in a producer's messages. */
@@ -59,7 +65,7 @@ function restamping({ caller: { role, user }, forwards }: NonNullable<Stamp['sen
   if (value !== undefined && value.length > senderLengthMax)
     throw topicErrors.MESSAGE_INVALID(`its sender's role has more than ${senderLengthMax} characters`);
   const stamps = value === undefined ? [] : [{ key: senderProperty, value }];
-  return (properties) => properties.filter(({ key }) => key !== senderProperty && key !== originalSenderProperty).concat(stamps);
+  return (properties) => withoutSender(properties).concat(stamps);
 }
 
 function messagesOf({ metadata, payload }: StoredMessage): NonNullable<ReturnType<typeof batchIn>> {

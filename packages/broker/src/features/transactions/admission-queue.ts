@@ -5,7 +5,8 @@ import type { ProducerSession } from '../../common/contract/topic.js';
 const bytesMax = 1024 * 1024;
 
 interface Waiting {
-  readonly entry: Uint8Array;
+  entry: Uint8Array;
+  readonly bytes: number;
   state: 'asking' | 'admitted' | Error;
 }
 
@@ -17,7 +18,7 @@ export interface QueuedProducer {
   append(entry: Uint8Array): void;
 }
 
-/** A producer's publishes that wait for their transaction's coordinator, and all later ones. Keeps entries and responses in order. */
+/** A producer's publishes that wait for their transaction's coordinator or for an inspection, and all later ones. Keeps entries and responses in order. */
 export class AdmissionQueue {
   readonly #producer: QueuedProducer;
   readonly #waiting = new Queue<Waiting>();
@@ -40,16 +41,21 @@ export class AdmissionQueue {
     this.#whenDrained.push(task);
   }
 
-  /** The entry is copied. */
-  add(entry: Uint8Array, admission: Promise<void> | undefined): void {
-    const waiting: Waiting = { entry: Buffer.from(entry), state: admission === undefined ? 'admitted' : 'asking' };
+  /** The entry is copied. `replacement` is stored in its place. */
+  add(entry: Uint8Array, admission: Promise<void> | undefined, replacement?: Promise<Uint8Array>): void {
+    const isAdmitted = admission === undefined && replacement === undefined;
+    const waiting: Waiting = { entry: Buffer.from(entry), bytes: entry.length, state: isAdmitted ? 'admitted' : 'asking' };
     this.#waiting.push(waiting);
     this.#bytes += entry.length;
     const settle = (state: Waiting['state']): void => {
       waiting.state = state;
       this.advance();
     };
-    admission?.then(() => settle('admitted'), settle);
+    const replaced = replacement?.then((other) => {
+      waiting.entry = other;
+    });
+    const ready = replaced === undefined ? admission : Promise.all([admission, replaced]);
+    ready?.then(() => settle('admitted'), settle);
   }
 
   /** Passes on what it can. A refusal waits until all earlier publishes have their responses. */
@@ -63,7 +69,7 @@ export class AdmissionQueue {
       }
       if (first.state !== 'admitted' && producer.inFlightCount > 0) break;
       this.#waiting.shift();
-      this.#bytes -= first.entry.length;
+      this.#bytes -= first.bytes;
       if (first.state !== 'admitted') producer.session.publishFailed(1, first.state);
     }
     if (!this.isFull) for (const task of this.#whenDrained.splice(0)) task();

@@ -77,6 +77,28 @@ t.test("stampSender and a user's compressed batch → its name and producer, wha
   t.match(await publish(alice, encrypted), { type: 'SEND_ERROR', command: { message: /cannot stamp/ } });
 });
 
+t.test('a claimed sender without stampSender → removed from small and large batches, in order', async (t) => {
+  const { connect } = await setUp(t);
+  const [reader, root] = [await connect('root'), await connect('root')];
+  await reader.ask('SUBSCRIBE', { ...subscribe, subscription: 's' });
+  await root.ask('PRODUCER', { ...ids, topic });
+  const batches = [['large'.padEnd(100_000), 'b'], ['c']];
+  const sent = batches.map((keys, at) => {
+    const entry = batchOf(keys, { properties: [], partitionKey: 'k', sequenceId: BigInt(at) });
+    return root.ask('SEND', { producerId: 1n, sequenceId: BigInt(at) }, entry);
+  });
+  t.match(await Promise.all(sent), [{ type: 'SEND_RECEIPT' }, { type: 'SEND_RECEIPT' }]);
+  for (const keys of batches) {
+    const message = decodeMessage((await reader.ask('FLOW', { consumerId: 1n, messagePermits: keys.length })).payload);
+    t.same(
+      batchIn(message).map(({ metadata, payload }) => [metadata.properties, `${payload}` === `for ${metadata.partitionKey}`]),
+      keys.map(() => [[], true]),
+    );
+  }
+  const corrupt = batchOf(['a'], { uncompressedBytes: 1 });
+  t.match(await root.ask('SEND', { producerId: 1n, sequenceId: 2n }, corrupt), { type: 'SEND_ERROR', command: { message: /corrupt/ } });
+});
+
 t.test('a user over the binary protocol → readers, but no listing, statistics, transaction or foreign subscription', async (t) => {
   const { connect } = await setUp(t);
   const alice = await connect('alice');
