@@ -25,6 +25,7 @@ import { Subscription } from '../features/subscriptions/subscription.js';
 import { notesWithFilter, storedFilter, sweptUpTo, wantedFilter } from '../features/subscriptions/subscription-filter.js';
 import { subscriptionIdOf, userMark, withNewSubscriptionId } from '../features/subscriptions/subscription-id.js';
 import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../features/subscriptions/subscription-parts.js';
+import { recordRole, withRole } from '../features/subscriptions/subscription-roles.js';
 import { TailFeed } from '../features/subscriptions/tail-feed.js';
 import { baselineOf, migrateViewPosition, startingAt, withBaseline } from '../features/subscriptions/view-position.js';
 import { ParticipantState } from '../features/transactions/participant-state.js';
@@ -271,7 +272,7 @@ export class Subscriptions implements SubscriptionHost {
     admitUserSubscription(this.#topic, callerIn(options), name, () => new Set([...this.#byName.keys(), ...(this.#busy?.keys() ?? [])]));
     const { mark, properties } = this.#startOf(initial, readsView(options));
     if (options.isDurable) {
-      const own = caller?.user === undefined ? properties : new Map(properties).set(userMark, 1n);
+      const own = withRole(caller?.user === undefined ? properties : new Map(properties).set(userMark, 1n), caller?.role);
       return this.#whileBusy(name, () => this.#open(name, initial, { mark, properties: own })).then(() => this.auditCreation(name, caller));
     }
     const own = readsView(options) && typeof initial === 'object' && !options.hasSought ? withBaseline(properties, mark) : properties;
@@ -395,6 +396,7 @@ export class Subscriptions implements SubscriptionHost {
     // A new partition or segment has inherited the subscription, or an administrator has created it.
     if (options.caller?.user !== undefined && cursor.isDurable && !cursor.properties.has(userMark))
       cursor.setProperties(new Map(cursor.properties).set(userMark, 1n));
+    recordRole(cursor, options.caller?.role);
     return subscription.addConsumer(options, session);
   }
 

@@ -5,6 +5,8 @@ import type { CallRequest, Requester, TopicRef } from '../../common/contract/cal
 import { topicErrors } from '../../common/contract/errors.js';
 import { replicatorPrefix } from '../../common/contract/replication.js';
 import type { Caller } from '../../common/contract/topic.js';
+import { isUsedBy, recordRole } from '../../features/subscriptions/subscription-roles.js';
+import type { Cursor } from '../../storage/managed-ledger-api.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
 import { applyAction, applyStep, checkAction } from './actions.js';
 import { type AdminParts, callerOf } from './admin-parts.js';
@@ -30,6 +32,8 @@ export class AdminService {
   #topicCalls(ref: TopicRef, requester: Requester): TopicCalls {
     const { topics } = this.#parts.broker;
     const caller = callerOf(requester);
+    const cursorOf = async (name: string): Promise<Cursor | undefined> =>
+      ((await topics.loadExisting(ref)) as PersistentTopic).subscriptions.find(name)?.cursor;
     return {
       check: async ({ action }) => checkAction((await topics.loadExisting(ref)) as PersistentTopic, action),
       apply: async ({ action, step }) => {
@@ -42,6 +46,14 @@ export class AdminService {
       connectionsCount: async () => {
         const topic = await topics.loadExisting(ref);
         return topic.connectionsCount + ('publishing' in topic ? topic.publishing.producers.replicators.size : 0);
+      },
+      isUsedBy: async ({ subscription, roles }) => {
+        const cursor = await cursorOf(subscription);
+        return (cursor && isUsedBy(cursor, roles)) ?? null;
+      },
+      recordUse: async ({ subscription, role }) => {
+        const cursor = await cursorOf(subscription);
+        if (cursor !== undefined) recordRole(cursor, role);
       },
       lastSequenceIds: async () => {
         const ids = await (await topics.loadExisting(ref)).storage.lastSequenceIds();

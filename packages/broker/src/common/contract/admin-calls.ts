@@ -55,6 +55,10 @@ export interface TopicCalls {
   apply(body: { readonly action: Action; readonly step?: Step | undefined }): Promise<Position | null>;
   /** Of producers, consumers and inbound replicators. */
   connectionsCount(body: object): Promise<number>;
+  /** Whether one of the roles has used a subscription. Null if no role has, or if it does not exist. */
+  isUsedBy(body: { readonly subscription: string; readonly roles: readonly string[] }): Promise<boolean | null>;
+  /** Records that a role uses a subscription. */
+  recordUse(body: { readonly subscription: string; readonly role: string }): Promise<void>;
   /** By producer name, in decimal. */
   lastSequenceIds(body: object): Promise<Record<string, string>>;
   /** Deletes a plain topic or one partition. */

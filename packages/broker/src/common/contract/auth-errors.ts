@@ -16,6 +16,11 @@ export const authErrors = defineErrors('AUTH', {
     retry: 'never',
     text: (role: string, whose: string) => `Not authorized: role "${role}" lacks permission; access is limited to ${whose}`,
   },
+  OTHERS_SUBSCRIPTION: {
+    retry: 'never',
+    text: (role: string, subscription: string) =>
+      `Not authorized: only other roles than "${role}" have used the subscription ${subscription}. Ask one of them or an admin of the tenant, or grant the role that subscription`,
+  },
   NOT_FOR_USERS: { retry: 'never', text: (feature: string) => `Not authorized: a user token does not allow ${feature}` },
   USER_BUSY: {
     retry: 'later',

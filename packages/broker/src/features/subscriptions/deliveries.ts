@@ -14,6 +14,7 @@ import type { Settlement } from './settlement.js';
 import { indexesExcept, splitMessagesMax } from './split-batches.js';
 import { subscriptionIdKey, userMark } from './subscription-id.js';
 import type { SubscriptionParts } from './subscription-parts.js';
+import { rolesKey } from './subscription-roles.js';
 
 const orderedTrackedMax = 200_000;
 
@@ -37,7 +38,7 @@ export class Deliveries {
     this.#settlement = settlement;
     // The previous owner may have had dead letters in flight. Consumers must not get those.
     const { properties } = parts.cursor;
-    if (properties.size > Number(properties.has(subscriptionIdKey)) + Number(properties.has(userMark)))
+    if (properties.size > [subscriptionIdKey, userMark, rolesKey].filter((key) => properties.has(key)).length)
       for (const position of this.#deadLetters().positions) books.leave(position);
   }
 

@@ -44,6 +44,8 @@ function topicCalls(send: Send): ByRest<TopicCalls> {
       const inbound = Object.values(replication).filter(({ inboundConnection }) => inboundConnection !== undefined);
       return [...publishers, ...inbound, ...Object.values(subscriptions).flatMap(({ consumers }) => consumers)].length;
     },
+    isUsedBy: async () => null,
+    recordUse: async () => undefined,
     // Release 0.2.0 cannot tell.
     lastSequenceIds: () => send('GET', '/internal/sequenceIds').catch((error: unknown) => (statusOf(error) === 405 ? {} : Promise.reject(error))),
     delete: ({ force }) => send('DELETE', `?force=${force}`),

@@ -135,6 +135,7 @@ const backupStatus: StatusTable<typeof backupErrors> = {
 
 const authStatus: StatusTable<typeof authErrors> = {
   NOT_FOR_USERS: 403,
+  OTHERS_SUBSCRIPTION: 403,
   USER_BUSY: 429,
   USER_LIMIT: 403,
   MISSING: 401,

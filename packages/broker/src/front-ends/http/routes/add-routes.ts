@@ -33,6 +33,7 @@ import { addScalableTopicRoutes } from './scalable-topics.js';
 import { addScalingPolicyRoutes } from './scaling-policies.js';
 import { addSchemaRoutes } from './schemas.js';
 import { addStorageRoutes } from './storage.js';
+import { guardingSubscriptions } from './subscription-guard.js';
 import { addSubscriptionNotes } from './subscription-notes.js';
 import { addSubscriptionRoutes } from './subscriptions.js';
 import { addTenantQuotaRoutes } from './tenant-quotas.js';
@@ -45,7 +46,7 @@ import { addTransactionRoutes } from './transactions.js';
 /** Everything that REST answers. */
 export function addRoutes(server: Routes, context: RouteContext, metrics: Metrics | undefined): void {
   const shown: DescribedRoute[] = [];
-  const routes = noting(withFeatureGates(server, context.broker), shown);
+  const routes = noting(guardingSubscriptions(withFeatureGates(server, context.broker), context), shown);
   addClusterRoutes(routes, context);
   addClusterMigrationRoutes(routes, context);
   addTenantRoutes(routes, context);
