@@ -4,6 +4,7 @@ pod gives up unless this ConfigMap still names its values. That is why the Confi
 */ -}}
 {{- $apply := .Values.apply | default dict -}}
 {{- if and (not $apply.tenants) (or $apply.prune $apply.allowDataLoss) }}{{ fail "apply.prune and apply.allowDataLoss need apply.tenants" }}{{ end -}}
+{{- include "daybook.refuseNulls" (list "apply.tenants" ($apply.tenants | default dict)) -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -23,6 +24,16 @@ spec:
   backoffLimit: 0
   template: {{- include "daybook.applyPod" . | nindent 4 }}
 {{- end }}
+
+{{/* Helm drops keys without a value in some upgrades, and apply.prune would then delete what they declare. Call with (list PATH VALUE). */}}
+{{- define "daybook.refuseNulls" -}}
+{{- $path := index . 0 -}}{{- $value := index . 1 -}}
+{{- if kindIs "invalid" $value -}}
+  {{- fail (printf "%s has no value, and Helm can drop such a key in a later upgrade. Write {} instead, or remove the key." $path) -}}
+{{- else if kindIs "map" $value -}}
+  {{- range $key, $child := $value }}{{ include "daybook.refuseNulls" (list (printf "%s.%s" $path $key) $child) }}{{ end -}}
+{{- end -}}
+{{- end -}}
 
 {{- define "daybook.applyDigest" -}}
 {{ .Values.apply | toJson | sha256sum | trunc 16 }}
