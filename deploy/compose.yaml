@@ -4,6 +4,7 @@
 # `down` keeps the data, `down --volumes` deletes it.
 # Brokers ask who you are. The token of an admin:
 #   export DAYBOOK_TOKEN=$(docker compose -f deploy/compose.yaml exec -T broker-1 cat /data/admin.token)
+# Prometheus needs the token in /credentials/metrics.token.
 name: daybook
 
 x-daybook: &daybook
@@ -22,6 +23,7 @@ x-environment: &environment
   DAYBOOK_HOST: 0.0.0.0
   DAYBOOK_CLUSTER_SECRET: file:/credentials/cluster.secret
   DAYBOOK_METADATA_CREDENTIALS: file:/credentials/metadata.credentials
+  DAYBOOK_METRICS_TOKEN: file:/credentials/metrics.token
 
 x-bookie: &bookie
   <<: *daybook
@@ -50,7 +52,7 @@ services:
     depends_on: []
     volumes: [keys:/data]
 
-  # The same for the credentials of bookies and ZooKeeper. Their volume is separate, so that only brokers see the key.
+  # The same for the credentials of bookies, ZooKeeper and metrics. Their volume is separate, so that only brokers see the key.
   credentials:
     <<: *daybook
     command: [tokens, init-cluster, --folder, /data]

@@ -189,7 +189,12 @@ export class Cluster {
   }
 
   async get(pod: string, port: number, path: string): Promise<string> {
-    return await this.#read('/api/v1', `pods/${pod}:${port}/proxy${path}`);
+    // The API server's proxy passes no credentials on, so the request comes from the pod itself.
+    const program = `const token = process.env.DAYBOOK_METADATA_CREDENTIALS ?? process.env.DAYBOOK_METRICS_TOKEN;
+      const response = await fetch('http://127.0.0.1:${port}${path}', { headers: { authorization: 'Bearer ' + token } });
+      if (!response.ok) throw new Error(await response.text());
+      process.stdout.write(await response.text());`;
+    return await this.exec(pod, ['node', '--input-type=module', '--eval', program]);
   }
 
   async log(pod: string): Promise<string> {

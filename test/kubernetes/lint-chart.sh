@@ -84,12 +84,22 @@ for values in --set=clusterAuth.mode=disabled --set=rbac.create=false,auth.exist
 done
 check validate $newest "$external"
 check test "$(grep -Ec 'DAYBOOK_(CLUSTER_SECRET|METADATA_CREDENTIALS)' "$rendered")" = 1
-helm template daybook $chart --set=broker.config.authenticateMetricsEndpoint=true,podMonitor.enabled=true >"$rendered"
+helm template daybook $chart --set=podMonitor.enabled=true >"$rendered"
 for text in DAYBOOK_METRICS_TOKEN '["metrics","daybook-metrics"]' 'credentials: { name: daybook-metrics, key: metrics.token }'; do
   check grep -Fq "$text" "$rendered"
 done
 has() { for text; do check grep -Fqe "$text" "$rendered"; done; }
 refuses() { helm template daybook $chart "${@:2}" 2>&1 | grep -Fqe "$1"; }
+count() { grep -Fce "$1" "$rendered"; }
+check test "$(count DAYBOOK_METRICS_TOKEN) $(count ALLOW_ANONYMOUS) $(count --allow-anonymous)" = '3 0 0'
+check validate $newest --set=clusterAuth.mode=disabled
+check test "$(count ALLOW_ANONYMOUS) $(count --allow-anonymous)" = '2 1'
+check validate $newest --set=clusterAuth.mode=permissive,auth.existingSecret=mine
+check test "$(count ALLOW_ANONYMOUS) $(count 'key: metrics.token')" = '1 3'
+check not grep -F daybook-metrics "$rendered"
+check validate $newest --set=clusterAuth.mode=permissive,bookie.image.tag=0.5.0
+check test "$(count ALLOW_ANONYMOUS) $(count DAYBOOK_METRICS_TOKEN)" = '0 2'
+check refuses 'apply.tenants.acme.namespaces.shop has no value' '--set-json=apply.tenants={"acme":{"namespaces":{"shop":null}}}'
 # Egress follows the settings, and accepts more.
 check validate $newest "$production" --set=podMonitor.enabled=false,bookie.autoscaling.enabled=true \
   '--set=broker.config.openIDAllowedTokenIssuers=https://a.example\,https://b.example:8444/realm,networkPolicy.extraEgress[0].ports[0].port=4317'

@@ -41,15 +41,15 @@ externalBookKeeper:
 # Token authentication. The chart generates a signing key and an admin token in the Secret RELEASE-keys.
 auth:
   enabled: true
-  # An existing Secret with secret.key (at least 32 bytes) and admin.token (at least 24). With
-  # broker.config.authenticateMetricsEndpoint, it also needs metrics.token (at least 24).
+  # An existing Secret with secret.key (at least 32 bytes) and admin.token (at least 24). It can also have
+  # metrics.token (at least 24), which a PodMonitor needs there if the chart is rendered without cluster access.
   existingSecret: ""
   # Accept every secret*.key of that Secret, to rotate the signing key: see docs/security.md. Brokers before 0.5.0 refuse it.
   rotateKeys: false
 
 # Credentials for bookies and ZooKeeper, generated in the Secret RELEASE-cluster. See docs/kubernetes.md.
 clusterAuth:
-  # auto: a new release requires them; a release that ran without them gets them, but does not require them yet.
+  # auto: they are required, unless a running pod lacks them. Then the pods get them, and the next upgrade requires them.
   # permissive: all pods have them, and nothing requires them. enforced: they are required. disabled: there are none.
   mode: auto
   # An existing Secret with cluster.secret (at least 16 characters) and metadata.credentials (USER:PASSWORD).
@@ -131,6 +131,7 @@ broker:
 
 # Runs `daybook apply` as a Job at every install and upgrade: see docs/apply.md.
 apply:
+  # Write {} for a topic or subscription without settings. A key without a value is refused.
   tenants: {}
   # The command's flags --prune and --allow-data-loss.
   prune: false

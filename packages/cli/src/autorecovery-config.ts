@@ -1,3 +1,4 @@
+import { brokerConfigSchema } from '@daybook/broker';
 import { z } from 'zod';
 import { metadataSettings } from './broker-config.js';
 import { processSettings } from './node-parts.js';
@@ -69,10 +70,24 @@ export const autoRecoverySettings = {
   concurrentLedgerRepairs: z.int().min(1).max(64).default(4).describe('Number of ledgers that one process repairs concurrently.'),
 };
 
-export const httpServerTlsEnable = z
+const httpServerTlsEnable = z
   .boolean()
   .default(false)
   .describe('Serve `httpPort` over TLS with the certificate in `bookkeeperTLSCertificateFilePath`. No client certificate is required.');
+
+/** Who may reach a bookie or an autorecovery process. */
+export const accessSettings = {
+  httpServerTlsEnable,
+  allowAnonymous: z
+    .boolean()
+    .default(false)
+    .describe("Allow listening on a non-loopback address without the cluster's credentials. Otherwise the process refuses to start."),
+  authenticateMetricsEndpoint: z
+    .boolean()
+    .default(true)
+    .describe("If the process has `metricsToken` or the cluster's credentials, require one of them for `/metrics`."),
+  metricsToken: brokerConfigSchema.shape.metricsToken,
+};
 
 const autoRecoverySchema = z.strictObject(autoRecoverySettings);
 export type AutoRecoverySettings = Readonly<z.output<typeof autoRecoverySchema>>;
@@ -82,7 +97,7 @@ export const autoRecoveryProcessConfigSchema = z.strictObject({
   ...metadataSettings,
   host: z.string().min(1).default('127.0.0.1').describe('Address to listen on. The default accepts local connections only.'),
   httpPort: z.int().min(0).max(65_535).default(8001).describe('Port for metrics, health and status; 0 picks a free port.'),
-  httpServerTlsEnable,
+  ...accessSettings,
   name: z.string().min(1).optional().describe('Unique name of this process in locks and leader elections.'),
   ...processSettings,
   ...autoRecoverySettings,

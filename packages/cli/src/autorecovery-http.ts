@@ -5,12 +5,14 @@ import { type MetadataStore, metadataErrors } from '@daybook/metadata';
 import type { Logger, Metrics } from '@daybook/runtime';
 import { closeHttpServer } from '@daybook/runtime/internal';
 import { type CertificateFiles, createHttpServer } from '@daybook/runtime/real';
+import type { RefusalOf } from './member-access.js';
 
 export interface AutoRecoveryHttpOptions {
   host: string;
   port: number;
   /** With them it takes only encrypted connections. */
   certificates: CertificateFiles | undefined;
+  refusalOf: RefusalOf;
   metrics: Metrics;
   logger: Logger;
   store: MetadataStore;
@@ -38,6 +40,11 @@ async function answer(options: AutoRecoveryHttpOptions, request: IncomingMessage
   const respond = (code: number, text: string, type = 'text/plain; charset=utf-8'): void => {
     response.writeHead(code, { 'content-type': type }).end(request.method === 'HEAD' ? undefined : text);
   };
+  const refusal = options.refusalOf(request);
+  if (refusal !== undefined) {
+    response.setHeader('www-authenticate', 'Bearer');
+    return respond(401, `${refusal}\n`);
+  }
   if (request.method !== 'GET' && request.method !== 'HEAD') return respond(405, 'only GET is supported\n');
   switch (path) {
     case '/metrics':

@@ -8,10 +8,12 @@ import { startAutoRecoveryNode } from './autorecovery-node.js';
 import { openRepairMetadata, type Service, serveAcrossRollbacks } from './current-metadata.js';
 import { chosenPort, reachable } from './free-port.js';
 import { announceReady, beginServing, closeWhenSilent } from './life.js';
+import { memberAccess } from './member-access.js';
 import { type NodeParts, nodeParts, withNewMetrics } from './node-parts.js';
 import { startAutoscaler } from './scaling/autoscaler.js';
 import { autoscalerOptions } from './scaling/autoscaler-options.js';
 import { loadSettings, type SettingOptions } from './settings.js';
+import { requireClusterCredentials } from './strangers.js';
 import { WaitingRoom } from './waiting-room.js';
 
 export interface AutoRecoveryCommandOptions extends SettingOptions {
@@ -19,14 +21,16 @@ export interface AutoRecoveryCommandOptions extends SettingOptions {
   host?: string;
   httpPort?: number;
   name?: string;
+  allowAnonymous?: boolean;
   logFormat?: string;
   logLevel?: string;
 }
 
 /** Runs until the process is asked to end. */
 export async function runAutoRecovery(options: AutoRecoveryCommandOptions): Promise<void> {
-  const { metadata, host, httpPort: askedPort, name: askedName } = options;
-  const config = loadSettings(autoRecoveryProcessConfigSchema, options, { metadata, host, httpPort: askedPort, name: askedName });
+  const { metadata, host, httpPort: askedPort, name: askedName, allowAnonymous } = options;
+  const config = loadSettings(autoRecoveryProcessConfigSchema, options, { metadata, host, httpPort: askedPort, name: askedName, allowAnonymous });
+  requireClusterCredentials(config, 'autorecovery');
   beginServing();
   const parts = nodeParts(config);
   await serveAcrossRollbacks(parts, (lifecycle) => start(config, withNewMetrics(parts), lifecycle), {
@@ -42,6 +46,7 @@ async function start(
   const { logger, metrics, httpCertificates: certificates } = parts;
   const scaling = autoscalerOptions(config, { environment: process.env, clock: parts.clock });
   const port = await chosenPort(config.host, config.httpPort);
+  const refusalOf = memberAccess(config);
   const room = new WaitingRoom({ ...parts, host: config.host, port });
   lifecycle.onClose('waiting room', () => room.close());
   const store = await openRepairMetadata(lifecycle, { parts, room, config });
@@ -51,7 +56,7 @@ async function start(
   const autoscaler = startAutoscaler({ ...node, store, metrics }, scaling);
   lifecycle.onClose('autoscaler', () => autoscaler.close());
   await room.close();
-  const http = await startAutoRecoveryHttp({ host: config.host, port, certificates, metrics, logger, store, recovery: node.recovery });
+  const http = await startAutoRecoveryHttp({ host: config.host, port, certificates, refusalOf, metrics, logger, store, recovery: node.recovery });
   lifecycle.onClose('http', () => http.close());
   const address = reachable(config.host, port);
   lifecycle.onClose('patience with the metadata', () => closeWhenSilent(store, parts));

@@ -9,6 +9,7 @@ export function command(): Command {
     .option('-m, --metadata <url>', 'metadata store URL, zk://HOST:PORT[,HOST:PORT...]/PATH')
     .option('--http-port <port>', 'port for metrics, health and status; 0 picks a free port (default: 8001)', wholeNumber(0, 65_535))
     .option('--host <address>', 'address to listen on (default: 127.0.0.1)')
+    .option('--allow-anonymous', "allow listening on a non-loopback address without the cluster's credentials")
     .option('--name <text>', 'unique process name (default: host name and process ID)')
     .addHelpText(
       'after',

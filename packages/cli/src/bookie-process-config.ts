@@ -1,6 +1,6 @@
 import { bookieConfigSchema } from '@daybook/bookie';
 import { z } from 'zod';
-import { autoRecoverySettings, httpServerTlsEnable } from './autorecovery-config.js';
+import { accessSettings, autoRecoverySettings } from './autorecovery-config.js';
 import { metadataSettings } from './broker-config.js';
 import { advertisedAddress } from './free-port.js';
 import { processSettings } from './node-parts.js';
@@ -13,7 +13,7 @@ export const bookieProcessConfigSchema = z.strictObject({
   host: z.string().min(1).default('127.0.0.1').describe('Address to listen on. The default accepts local connections only.'),
   port: z.int().min(0).max(65_535).default(3181).describe('gRPC port for brokers; 0 picks a free port.'),
   httpPort: z.int().min(0).max(65_535).default(8000).describe('Port for metrics and health; 0 picks a free port.'),
-  httpServerTlsEnable,
+  ...accessSettings,
   advertisedAddress: advertisedAddress.describe('`host:port` that brokers connect to. Defaults to `host` and `port`.'),
   dataDirectory: z
     .string()

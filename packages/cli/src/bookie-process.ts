@@ -15,11 +15,13 @@ import { bookieProcessConfigSchema } from './bookie-process-config.js';
 import { openRepairMetadata, type Service, serveAcrossRollbacks } from './current-metadata.js';
 import { advertised, chosenPort, withPort } from './free-port.js';
 import { announceReady, beginServing, closeWhenSilent } from './life.js';
+import { memberAccess } from './member-access.js';
 import { exitAtOnce, type NodeParts, nodeParts, withNewMetrics } from './node-parts.js';
 import { podIpBehind } from './pod-network.js';
 import { type PodZone, podZone } from './pod-zone.js';
 import { loadSettings, type SettingOptions, settingsOf, withoutSecrets } from './settings.js';
 import { bookieAdmin } from './shell/bookie-admin.js';
+import { requireClusterCredentials } from './strangers.js';
 import { WaitingRoom } from './waiting-room.js';
 
 export interface BookieOptions extends SettingOptions {
@@ -30,14 +32,16 @@ export interface BookieOptions extends SettingOptions {
   httpPort?: number;
   bookieId?: string;
   advertisedAddress?: string;
+  allowAnonymous?: boolean;
   logFormat?: string;
   logLevel?: string;
 }
 
 /** Runs until the process is asked to end; exits when its disks or its identity can be trusted no more. */
 export async function runBookie(options: BookieOptions): Promise<void> {
-  const { metadata, data: dataDirectory, host, port, httpPort, bookieId, advertisedAddress } = options;
-  const config = loadSettings(bookieProcessConfigSchema, options, { metadata, dataDirectory, host, port, httpPort, bookieId, advertisedAddress });
+  const { metadata, data: dataDirectory, host, port, httpPort, bookieId, advertisedAddress, allowAnonymous } = options;
+  const flags = { metadata, dataDirectory, host, port, httpPort, bookieId, advertisedAddress, allowAnonymous };
+  const config = loadSettings(bookieProcessConfigSchema, options, flags);
   beginServing();
   const parts = nodeParts(config);
   await serveAcrossRollbacks(parts, (lifecycle) => start(config, withNewMetrics(parts), lifecycle), {
@@ -54,6 +58,8 @@ async function start(config: Config, parts: NodeParts, lifecycle: Lifecycle): Pr
   const port = await chosenPort(host, config.port);
   const httpPort = await chosenPort(host, config.httpPort);
   const address = advertised(config, port);
+  requireClusterCredentials(config, 'bookie');
+  const refusalOf = memberAccess(config);
   const room = new WaitingRoom({ ...parts, host, port: httpPort });
   lifecycle.onClose('waiting room', () => room.close());
   const zone = podZone({ environment: process.env, clock, logger });
@@ -99,7 +105,7 @@ async function start(config: Config, parts: NodeParts, lifecycle: Lifecycle): Pr
     isReady,
     rolloutObstacle: admin.rolloutObstacle,
     routes: admin.routes,
-    protectsLedgers: (parts.clusterSecret ?? parts.certificates ?? config.metadataCredentials) !== undefined,
+    refusalOf,
   });
   const httpAddress = withPort(address, httpPort);
   await joinPlacement(bookie, { store, lifecycle, logger, found: await zone });

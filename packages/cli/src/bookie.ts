@@ -13,6 +13,7 @@ export function command(): Command {
     .option('-p, --port <port>', 'gRPC port for brokers; 0 picks a free port (default: 3181)', wholeNumber(0, 65_535))
     .option('--http-port <port>', 'port for metrics and health; 0 picks a free port (default: 8000)', wholeNumber(0, 65_535))
     .option('--host <address>', 'address to listen on (default: 127.0.0.1)')
+    .option('--allow-anonymous', "allow listening on a non-loopback address without the cluster's credentials")
     .option('--bookie-id <id>', 'permanent bookie ID (default: generated on first start)')
     .option('--advertised-address <host:port>', 'address that brokers connect to (default: host and port)')
     .addHelpText('after', '\nExample:\n  daybook bookie --metadata zk://127.0.0.1:2181/daybook --data ./bookie-1 --port 3181 --http-port 8000')

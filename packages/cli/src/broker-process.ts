@@ -13,7 +13,7 @@ import { announceReady, askToEnd, beginServing, closeWhenSilent, untilAskedToEnd
 import { type NodeParts, nodeParts, withNewMetrics } from './node-parts.js';
 import { podZone } from './pod-zone.js';
 import { loadSettings, type SettingOptions, settingsOf } from './settings.js';
-import { refuseStrangers } from './strangers.js';
+import { refuseStrangers, requireClusterCredentials } from './strangers.js';
 import { WaitingRoom } from './waiting-room.js';
 
 export interface BrokerOptions extends SettingOptions {
@@ -43,6 +43,7 @@ async function start(config: DeepReadonly<z.output<typeof brokerProcessConfigSch
   const port = await chosenPort(config.host, config.port);
   const brokerId = advertised(config, port);
   refuseStrangers(config);
+  requireClusterCredentials(config, 'broker');
   const room = new WaitingRoom({ ...parts, host: config.host, port });
   lifecycle.onClose('waiting room', () => room.close());
   const found = podZone({ environment: process.env, clock, logger });

@@ -51,15 +51,29 @@ t.test(
     t.teardown(() => zookeeper.stop());
     const own = { DAYBOOK_METADATA: `zk://${zookeeper.address}/daybook` };
     const DAYBOOK_CLUSTER_SECRET = 'the secret of this cluster';
+    const DAYBOOK_METRICS_TOKEN = 'a-static-token-for-prometheus';
     const words = ['bookie', '--data', temporaryFolder(t), '--port', '0', '--http-port', '0'];
-    const bookie = new Daybook(words, { ...own, DAYBOOK_CLUSTER_SECRET });
+    const bookie = new Daybook(words, { ...own, DAYBOOK_CLUSTER_SECRET, DAYBOOK_METRICS_TOKEN });
     t.teardown(() => bookie.end('SIGKILL'));
-    const ledgers = `${await bookie.printed(/(http:\S+)\/metrics/)}/api/v1/ledger`;
-    // A web page counts as another machine.
-    const elsewhere = { headers: { origin: 'http://page.example' } };
-    for (const path of ['list', 'metadata?ledger_id=0', 'read?ledger_id=0'])
-      t.equal((await fetch(`${ledgers}/${path}`, elsewhere)).status, 403, path);
-    t.equal((await fetch(`${ledgers}/list`)).status, 200);
+    const http = await bookie.printed(/(http:\S+)\/metrics/);
+    const recovery = new Daybook(['autorecovery', '--http-port', '0'], { ...own, DAYBOOK_CLUSTER_SECRET, DAYBOOK_METRICS_TOKEN });
+    t.teardown(() => recovery.end('SIGKILL'));
+    const repair = await recovery.printed(/(http:\S+)\/status/);
+    const statuses = (url: string) =>
+      Promise.all(
+        ['', DAYBOOK_METRICS_TOKEN, DAYBOOK_CLUSTER_SECRET].map(
+          async (token) => (await fetch(url, { headers: { authorization: `Bearer ${token}` } })).status,
+        ),
+      );
+    for (const url of [`${http}/api/v1/ledger/list`, `${http}/api/v1/bookie/status`, `${repair}/status`])
+      t.same(await statuses(url), [401, 401, 200], url);
+    for (const base of [http, repair]) {
+      t.same(await statuses(`${base}/metrics`), [401, 200, 200]);
+      t.same(await statuses(`${base}/healthz`), [200, 200, 200]);
+    }
+    const collect = ['shell', 'gc', 'force', '--http', http];
+    t.match(await runDaybook(collect, own), { code: 1, errors: /DAYBOOK_CLUSTER_SECRET/ });
+    t.match(await runDaybook(collect, { DAYBOOK_CLUSTER_SECRET, DAYBOOK_METADATA_CREDENTIALS: 'other:one' }), { code: 0 });
     const one = ['-e', '1', '-w', '1', '-a', '1'];
     const strangers = [own, { ...own, DAYBOOK_CLUSTER_SECRET: 'the secret of another one' }];
     for (const command of [
@@ -77,3 +91,21 @@ t.test(
     }
   },
 );
+
+t.test('a cluster member on a network address → needs the credentials, or --allow-anonymous', async (t) => {
+  const [secret, credentials] = ['clusterSecret=the secret of this cluster', 'metadataCredentials=daybook:password'];
+  const tokens = ['authenticationEnabled=true', `tokenSecretKey=data:;base64,${'a'.repeat(64)}`];
+  for (const [role, settings, missing] of [
+    ['bookie', [], 'clusterSecret and metadataCredentials'],
+    ['bookie', [credentials], 'clusterSecret'],
+    ['bookie', [secret, credentials]],
+    ['bookie', ['allowAnonymous=true']],
+    ['autorecovery', [secret], 'metadataCredentials'],
+    ['broker', tokens, 'metadataCredentials'],
+    ['broker', [...tokens, credentials]],
+  ]) {
+    const words = ['metadata=zk://127.0.0.1:1/daybook', 'host=192.0.2.1', ...settings].flatMap((setting) => ['--set', setting]);
+    const { errors } = await runDaybook(['config', 'check', '--role', role, ...words]);
+    t.match(errors, missing === undefined ? /^$/ : `without ${missing}.`, `${role} ${settings}`);
+  }
+});

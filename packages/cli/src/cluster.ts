@@ -19,6 +19,9 @@ export function command(): Command {
 Settings from --set and DAYBOOK_... apply to every member that supports them. With three or more bookies, the write
 quorum is 3 and the ack quorum 2; with fewer, every bookie stores every entry.
 
+On a non-loopback address, authentication is enabled with keys that are generated in FOLDER/keys. With authentication,
+bookies and ZooKeeper require generated credentials too.
+
 The role, PID and address of each member are printed and written to FOLDER/cluster.json. Logs are in FOLDER/logs.
 If a member exits, the others keep running and its restart command is printed.
 

@@ -17,6 +17,11 @@ export const cliErrors = defineErrors('CLI', {
     text: (host: string) =>
       `refusing to listen on ${host} without authentication. Run "daybook tokens init" and start with --config daybook-keys/settings.json, or give everyone full access with --allow-anonymous`,
   },
+  NO_CLUSTER_CREDENTIALS: {
+    retry: 'never',
+    text: (host: string, settings: string) =>
+      `refusing to listen on ${host} without ${settings}. Run "daybook tokens init-cluster" and give every process the credentials (docs/security.md), or leave the cluster's data open to everyone with --allow-anonymous`,
+  },
   BAD_KEY_FILE: { retry: 'never', text: (file: string, detail: string) => `the key in ${file} cannot be read: ${detail}` },
   MEMBER_FAILED: {
     retry: 'never',

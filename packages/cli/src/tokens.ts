@@ -1,14 +1,13 @@
-import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
-import { join, relative, resolve } from 'node:path';
-import type { UserClaim } from '@daybook/broker/internal';
-import { factsOfToken, makeToken } from '@daybook/broker/tokens';
+import { existsSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { factsOfToken } from '@daybook/broker/tokens';
 import { issueUserToken, type UserTokenOptions } from '@daybook/client/tokens';
 import { tryDecodeText } from '@daybook/runtime/text';
 import { Command, InvalidArgumentError } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from './connection.js';
 import { cliErrors } from './errors.js';
 import { readKeyFile, readToken } from './key-files.js';
+import { KeyFolder, newToken } from './key-folder.js';
 import { factsText, type OutputOptions, printLine, printResult, printWarning, tableText } from './shell/output.js';
 import { withJson } from './shell/shell-options.js';
 import { issuerCommand, issuerKeyIn } from './token-issuers.js';
@@ -26,7 +25,7 @@ export function command(): Command {
     .action(init);
   tokens
     .command('init-cluster')
-    .description('Create the credentials that protect bookies and ZooKeeper. Existing files are kept.')
+    .description('Create the credentials that protect bookies, ZooKeeper and metrics. Existing files are kept.')
     .option('-f, --folder <folder>', 'output directory', folderDefault)
     .action(initCluster);
   const creation = tokens
@@ -115,22 +114,11 @@ function keyIn(file: string): Buffer {
 }
 
 async function init({ folder, role }: { folder: string; role: string }): Promise<void> {
-  const [key, token, settings] = ['secret.key', 'admin.token', 'settings.json'].map((name) => join(resolve(folder), name)) as [
-    string,
-    string,
-    string,
-  ];
-  if (existsSync(token) && !existsSync(key)) throw cliErrors.USAGE(`${token} would not match a new key: restore ${key}, or delete the token`);
+  const keys = new KeyFolder(folder);
+  const { key, adminToken: token, settings } = keys.files;
   const before = existsSync(token) ? (await factsOfToken(readToken(`file:${token}`)))?.role : role;
+  const isNew = await keys.createTokenKeys(role);
   if (before !== role) printWarning(`keeping ${token}, which is not a token for the role "${role}"`);
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const isNew = keep(key, () => randomBytes(32).toString('hex'));
-  if (!existsSync(token)) {
-    const made = await newToken(role, readKeyFile(key), undefined);
-    keep(token, () => made);
-  }
-  const values = { authenticationEnabled: true, superUserRoles: [role], tokenSecretKey: 'file:secret*.key' };
-  keep(settings, () => `${JSON.stringify(values, undefined, 2)}\n`);
   const shown = relative('', settings);
   printLine(`${isNew ? 'Made' : 'Kept'} ${relative('', key)}, ${relative('', token)} and ${shown}. Start brokers with the settings, and authenticate with the token:
   daybook standalone --host 0.0.0.0 --config ${shown}
@@ -138,26 +126,13 @@ async function init({ folder, role }: { folder: string; role: string }): Promise
 }
 
 function initCluster({ folder }: { folder: string }): void {
-  const [secret, credentials] = [resolve(folder, 'cluster.secret'), resolve(folder, 'metadata.credentials')];
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  keep(secret, () => randomBytes(32).toString('hex'));
-  keep(credentials, () => `daybook:${randomBytes(32).toString('hex')}`);
-  printLine(`Set these variables for every process of the cluster:
-  DAYBOOK_CLUSTER_SECRET=file:${secret}
-  DAYBOOK_METADATA_CREDENTIALS=file:${credentials}`);
-}
-
-/** Writes a file for its owner's eyes; one that exists stays. */
-function keep(file: string, content: () => string): boolean {
-  if (existsSync(file)) return false;
-  writeFileSync(file, content(), { mode: 0o600, flag: 'wx' });
-  return true;
-}
-
-function newToken(role: string, key: Buffer, lifeS: number | undefined, claim?: UserClaim): Promise<string> {
-  if (role.trim() === '') throw cliErrors.USAGE('the role must not be empty');
-  const expiresAtS = lifeS === undefined ? undefined : Math.floor(Date.now() / 1000) + lifeS;
-  return makeToken({ role, id: randomBytes(8).toString('hex'), expiresAtS, claim }, key);
+  const keys = new KeyFolder(folder);
+  keys.createClusterCredentials();
+  const { clusterSecret, metadataCredentials, metricsToken } = keys.files;
+  printLine(`Set these variables for every process of the cluster, and give Prometheus the metrics token:
+  DAYBOOK_CLUSTER_SECRET=file:${clusterSecret}
+  DAYBOOK_METADATA_CREDENTIALS=file:${metadataCredentials}
+  DAYBOOK_METRICS_TOKEN=file:${metricsToken}`);
 }
 
 const unitSeconds: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };

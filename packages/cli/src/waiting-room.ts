@@ -53,7 +53,10 @@ export class WaitingRoom {
     try {
       for (;;) {
         try {
-          return await openZooKeeperStore({ url, clock, credentials, certificates, metadataSessionTimeoutMs, onRefused });
+          const store = await openZooKeeperStore({ url, clock, credentials, certificates, metadataSessionTimeoutMs, onRefused });
+          if (credentials !== undefined && (await store.isOpen().catch(() => false)))
+            logger.warn({ url }, 'the metadata is open to any caller: once all processes have the credentials, run "daybook shell protectmetadata"');
+          return store;
         } catch (error) {
           if (!metadataErrors.UNAVAILABLE.is(error) || clock.monoMs() >= deadlineMs) throw error;
           logger.warn({ url, error }, 'the metadata store is not responding; retrying');

@@ -155,6 +155,11 @@ export class ZooKeeperStore implements MetadataStore {
     await this.#client.close();
   }
 
+  /** Whether callers without credentials have any access to the root. */
+  isOpen(): Promise<boolean> {
+    return this.#perform('/', 0, (client) => client.isOpen(this.#full('/')));
+  }
+
   /**
    * Gives all that is there to anybody, or to who has the credentials of this store alone; processes that have them go on, and make what is new likewise. Resolves to how
    * many keys were changed.

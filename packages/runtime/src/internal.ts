@@ -14,7 +14,7 @@ export { hasSpareDescriptor, keepDescriptorReserve, reservedDescriptors } from '
 export { lockFolder } from './real/disk-lock.js';
 export { makeFolderPrivate, privateFileMode, privateFolderMode } from './real/file-modes.js';
 export { freePort, reservePort } from './real/free-port.js';
-export { closeHttpServer } from './real/http-server.js';
+export { closeHttpServer, isFromThisMachine } from './real/http-server.js';
 export { sentBytesOf } from './real/sent-bytes.js';
 export { onInput } from './real/socket-input.js';
 export { corkUntilNextTick } from './real/socket-output.js';

@@ -34,7 +34,7 @@ app.kubernetes.io/name=daybook,app.kubernetes.io/instance={{ .Release.Name }},ap
 
 {{/*
 The variables with a role's credentials. Call with (list . "bookie"). A bookie that has the secret requires it, so in mode
-auto it reads the key bookie.secret, which exists only if the release has been protected before.
+auto it reads the key bookie.secret, which exists only once every pod has the credentials.
 Apache BookKeeper's processes have neither credential, so storage that is shared with them stays open.
 */}}
 {{- define "daybook.credentials" -}}
@@ -57,12 +57,30 @@ Apache BookKeeper's processes have neither credential, so storage that is shared
 {{- end }}
 {{- end -}}
 
+{{/*
+The variables that say who may reach a bookie or autorecovery. Call with (list . "bookie"). An image before 0.6.0, as in a
+staged upgrade, refuses them.
+*/}}
+{{- define "daybook.access" -}}
+{{- $root := index . 0 -}}{{- $role := index . 1 -}}
+{{- if not (regexMatch ":0\\.[0-5]\\.[^:/]*$" (include "daybook.image" (list $root (get $root.Values $role)))) }}
+{{- include "daybook.metricsToken" $root }}
+{{- $lacksSecret := and (eq $role "bookie") (not (include "daybook.isEnforced" $root)) }}
+{{- if or $lacksSecret (include "daybook.externalUri" $root) (eq (include "daybook.clusterAuth" $root) "disabled") }}
+- name: DAYBOOK_ALLOW_ANONYMOUS
+  value: "true"
+{{- end }}
+{{- end }}
+{{- end -}}
+
 {{/* Non-empty if bookies and ZooKeeper require the credentials after this install or upgrade. Needs cluster access in mode auto. */}}
 {{- define "daybook.isEnforced" -}}
 {{- $mode := include "daybook.clusterAuth" . -}}
-{{- $live := (lookup "v1" "Secret" .Release.Namespace (include "daybook.clusterSecretName" .)).data | default dict -}}
-{{- $isNew := and .Release.IsInstall (not $live) (not (include "daybook.podWithoutCredentials" .)) -}}
-{{- if or (eq $mode "enforced") (and (eq $mode "auto") (or $isNew (hasKey $live "bookie.secret"))) }}true{{ end -}}
+{{- $secret := lookup "v1" "Secret" .Release.Namespace (include "daybook.clusterSecretName" .) -}}
+{{- $live := $secret.data | default dict -}}
+{{- $isOwn := and $live (ne (dig "metadata" "labels" "app.kubernetes.io/managed-by" "" $secret) "daybook-job") -}}
+{{- $isReady := and (or $isOwn (and .Release.IsInstall (not $live))) (not (include "daybook.podWithoutCredentials" .)) -}}
+{{- if or (eq $mode "enforced") (and (eq $mode "auto") (or $isReady (hasKey $live "bookie.secret"))) }}true{{ end -}}
 {{- end -}}
 
 {{- define "daybook.aclEnvironment" -}}

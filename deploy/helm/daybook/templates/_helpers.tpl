@@ -117,11 +117,29 @@ true
 {{ .Values.auth.existingSecret | default (printf "%s-keys" (include "daybook.name" .)) }}
 {{- end -}}
 
-{{/* The Secret with the key metrics.token. Empty unless the brokers' metrics require a token. */}}
+{{/*
+The Secret with the key metrics.token. Empty if no metrics require a token. The chart generates one unless
+auth.existingSecret has the key, which it must assume without cluster access.
+*/}}
 {{- define "daybook.metricsSecret" -}}
-{{- if and .Values.auth.enabled (eq (toString (.Values.broker.config).authenticateMetricsEndpoint) "true") -}}
-{{ .Values.auth.existingSecret | default (printf "%s-metrics" (include "daybook.name" .)) }}
+{{- $isOnline := include "daybook.isOnline" . -}}
+{{- $existing := and .Values.auth.enabled .Values.auth.existingSecret -}}
+{{- $live := and $existing (lookup "v1" "Secret" .Release.Namespace $existing).data | default dict -}}
+{{- $isNeeded := or .Values.auth.enabled .Values.tls.existingSecret (ne (include "daybook.clusterAuth" .) "disabled") -}}
+{{- if and $existing (or (not $isOnline) (not $live) (hasKey $live "metrics.token")) -}}
+{{ $existing }}
+{{- else if and $isNeeded (or $isOnline .Values.rbac.create) -}}
+{{ include "daybook.name" . }}-metrics
 {{- end -}}
+{{- end -}}
+
+{{/* The variable with that token. Without a PodMonitor, auth.existingSecret may lack it. */}}
+{{- define "daybook.metricsToken" -}}
+{{- with include "daybook.metricsSecret" . }}
+{{- $isOptional := and (eq . ($.Values.auth.existingSecret | default "")) (not (include "daybook.monitors" (list $ $.Values.podMonitor "PodMonitor"))) }}
+- name: DAYBOOK_METRICS_TOKEN
+  valueFrom: { secretKeyRef: { name: {{ . }}, key: metrics.token{{ if $isOptional }}, optional: true{{ end }} } }
+{{- end }}
 {{- end -}}
 
 {{/* Non-empty with cluster access, where even a list without items is not empty. */}}
@@ -141,9 +159,10 @@ true
   value: file:/keys/admin.token
 - name: DAYBOOK_TOKEN
   value: file:/keys/admin.token
-{{- with include "daybook.metricsSecret" . }}
-- name: DAYBOOK_METRICS_TOKEN
-  valueFrom: { secretKeyRef: { name: {{ . }}, key: metrics.token } }
+{{- if ne (toString (.Values.broker.config).authenticateMetricsEndpoint) "false" }}
+- name: DAYBOOK_AUTHENTICATE_METRICS_ENDPOINT
+  value: "true"
+{{- include "daybook.metricsToken" . }}
 {{- end }}
 {{- end -}}
 

@@ -1,6 +1,7 @@
 {{- define "daybook.autorecoveryEnvironment" -}}
 {{ include "daybook.environment" (list . (include "daybook.storageMetadata" .)) }}
 {{ include "daybook.credentials" (list . "autorecovery") }}
+{{ include "daybook.access" (list . "autorecovery") }}
 - name: DAYBOOK_NAME
   value: $(POD_NAME)
 {{- if .Values.tls.existingSecret }}

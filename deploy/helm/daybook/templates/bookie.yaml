@@ -1,6 +1,7 @@
 {{- define "daybook.bookieEnvironment" -}}
 {{ include "daybook.environment" (list . (include "daybook.storageMetadata" .)) }}
 {{ include "daybook.credentials" (list . "bookie") }}
+{{ include "daybook.access" (list . "bookie") }}
 {{ include "daybook.zoneEnvironment" (list . "bookie") }}
 - name: DAYBOOK_BOOKIE_ID
   value: $(POD_NAME)

@@ -58,7 +58,7 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - broker
-            {{- if not .Values.auth.enabled }}
+            {{- if or (not .Values.auth.enabled) (eq (include "daybook.clusterAuth" .) "disabled") }}
             - --allow-anonymous
             {{- end }}
             - --set

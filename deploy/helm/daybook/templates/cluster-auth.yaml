@@ -21,8 +21,10 @@
 {{- /* New metadata is protected as it is created. Metadata that exists, also on the volumes of an earlier install, needs this job. */}}
 {{- $hasOldVolumes := and $isEnforced (not $live) .Values.zookeeper.enabled (include "daybook.claims" (list . "zookeeper") | atoi) }}
 {{- $isShared := and (include "daybook.externalUri" .) (eq (include "daybook.metadata" .) (include "daybook.storageMetadata" .)) }}
-{{- if and (or (has $mode (list "permissive" "enforced")) $hasOldVolumes) (not $isShared) }}
-{{- if not (regexMatch "^zk://[^/]+/." (include "daybook.metadata" .)) }}
+{{- $hasPath := regexMatch "^zk://[^/]+/." (include "daybook.metadata" .) }}
+{{- $beginsEnforcing := and $isEnforced $live (not (hasKey $live "bookie.secret")) $hasPath }}
+{{- if and (or (has $mode (list "permissive" "enforced")) $hasOldVolumes $beginsEnforcing) (not $isShared) }}
+{{- if not $hasPath }}
   {{- fail "clusterAuth.mode would change the ACLs of the whole ZooKeeper, because metadata.url has no path. Leave it at auto." }}
 {{- end }}
 {{- $pod := include "daybook.aclPod" . }}

@@ -21,6 +21,9 @@ spec:
       scheme: https
       path: /metrics
       interval: {{ $.Values.podMonitor.interval }}
+      {{- with include "daybook.metricsSecret" $ }}
+      authorization: { credentials: { name: {{ . }}, key: metrics.token } }
+      {{- end }}
       # Any name that the certificate is for.
       tlsConfig: { ca: { secret: { name: {{ . }}, key: ca.crt } }, serverName: any.{{ include "daybook.name" $ }}-bookie.{{ $.Release.Namespace }}.svc }
     {{- end }}

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { DaybookError, type Logger, type Metrics } from '@daybook/runtime';
-import { closeHttpServer } from '@daybook/runtime/internal';
+import { closeHttpServer, isFromThisMachine } from '@daybook/runtime/internal';
 import { type CertificateFiles, createHttpServer } from '@daybook/runtime/real';
 import { type AdminMethod, type AdminRoute, adminMethods, bodyBytesMax, parseBody, statusOf } from './admin-route.js';
 import { bookieHttpErrors } from './http-errors.js';
@@ -25,8 +25,8 @@ export interface BookieHttpOptions {
   rolloutObstacle?(): Promise<string | undefined>;
   /** Paths of the administration service. */
   routes?: readonly AdminRoute[];
-  /** Ledgers need credentials elsewhere, so only this machine may read their names and entries here. */
-  protectsLedgers?: boolean;
+  /** The reason to refuse a request with 401; undefined admits it. */
+  refusalOf?(request: IncomingMessage): string | undefined;
   logger: Logger;
 }
 
@@ -62,6 +62,12 @@ async function answer(
   response: ServerResponse,
 ): Promise<void> {
   const [path = '/', query = ''] = (request.url ?? '/').split('?', 2);
+  const refusal = options.refusalOf?.(request);
+  if (refusal !== undefined) {
+    response.setHeader('www-authenticate', 'Bearer');
+    respondError(request, response, 401, bookieHttpErrors.REFUSED(refusal));
+    return;
+  }
   const plain = await plainAnswer(options, path, new URLSearchParams(query));
   if (plain !== undefined) {
     const isRead = request.method === 'GET' || request.method === 'HEAD';
@@ -110,7 +116,7 @@ function readiness(obstacle: string | undefined): { code: number; text: string; 
 }
 
 async function answerRoute(
-  { logger, protectsLedgers }: BookieHttpOptions,
+  { logger }: BookieHttpOptions,
   route: AdminRoute,
   { query, request, response }: { query: URLSearchParams; request: IncomingMessage; response: ServerResponse },
 ): Promise<void> {
@@ -122,10 +128,8 @@ async function answerRoute(
     respondError(request, response, 405, bookieHttpErrors.BAD_REQUEST(`method ${request.method} is not allowed; use ${allowed.join(', ')}`));
     return;
   }
-  const isLocalOnly = method !== 'GET' || (protectsLedgers === true && route.path.startsWith('/api/v1/ledger/'));
-  if (isLocalOnly && !isFromHere(request)) {
-    const what = method === 'GET' ? 'ledger reads' : 'changes';
-    const text = `this API has no authentication, so it accepts ${what} from this machine only, and never from a web page: run the command on the bookie's host`;
+  if (method !== 'GET' && !isFromThisMachine(request)) {
+    const text = "this API accepts changes from this machine only, and never from a web page: run the command on the bookie's host";
     respondError(request, response, 403, bookieHttpErrors.REFUSED(text));
     return;
   }
@@ -141,13 +145,6 @@ async function answerRoute(
     logger.error({ error, path: route.path }, 'an administration request failed');
     respondJson(request, response, 500, { error: "internal error; see the bookie's log" });
   }
-}
-
-/** Not from another machine, nor from a web page that somebody looks at on this one: browsers name the page with every change. */
-function isFromHere({ socket, headers }: IncomingMessage): boolean {
-  // Who calls the address at which it listens comes from that address, when both are one machine.
-  const { remoteAddress = '', localAddress } = socket;
-  return headers.origin === undefined && (remoteAddress === localAddress || /^(::1|(::ffff:)?127\..*)$/.test(remoteAddress));
 }
 
 function respondError(request: IncomingMessage, response: ServerResponse, status: number, error: DaybookError): void {

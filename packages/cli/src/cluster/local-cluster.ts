@@ -4,6 +4,7 @@ import { cliErrors } from '../errors.js';
 import { withoutSecret } from '../without-secret.js';
 import { choosePorts } from './choose-ports.js';
 import type { ClusterFolder, ClusterMember } from './cluster-folder.js';
+import { protectMetadata, provideKeys } from './cluster-keys.js';
 import { type MemberPlan, type MemberRole, planMembers } from './cluster-plan.js';
 import { GuardedZooKeeper } from './guarded-zookeeper.js';
 import { endText, MemberProcess } from './member-process.js';
@@ -26,6 +27,8 @@ export interface LocalClusterOptions {
 export interface StartedCluster {
   members: readonly ClusterMember[];
   metadata: string;
+  /** They name the generated credentials. */
+  variables: Readonly<Record<string, string>>;
 }
 
 /** The members of a cluster as child processes. Closing the life cycle it was given ends them, in order. */
@@ -57,9 +60,13 @@ export class LocalCluster {
     for (const name of ['logs', 'zookeeper']) await makeFolderPrivate(folder.data(name));
     const ports = await choosePorts(folder, options);
     const metadata = options.metadata ?? `zk://127.0.0.1:${ports.zookeeper}/daybook`;
-    const plans = planMembers({ ...options, folder: folder.path, metadata, ports });
+    const keys = await provideKeys(folder.data('keys'), options);
+    const plans = planMembers({ ...options, settings: { ...options.settings, ...keys.settings }, folder: folder.path, metadata, ports });
     const members: ClusterMember[] = [];
-    if (options.metadata === undefined) members.push(await this.#startZooKeeper(ports.zookeeper));
+    if (options.metadata === undefined) {
+      members.push(await this.#startZooKeeper(ports.zookeeper));
+      if (keys.metadataCredentials !== undefined) await protectMetadata(metadata, keys.metadataCredentials);
+    }
     const processes = [...(await this.#startMembers('bookie', plans)), ...(await this.#startMembers('broker', plans))];
     members.push(...(await Promise.all(processes.map((member) => this.#whenReady(member)))));
     await this.#lifecycle.start({
@@ -68,7 +75,7 @@ export class LocalCluster {
       close: () => this.#end(async () => folder.removeMembers()),
     });
     this.#isReady = true;
-    return { members, metadata };
+    return { members, metadata, variables: keys.variables };
   }
 
   async #startZooKeeper(port: number): Promise<ClusterMember> {

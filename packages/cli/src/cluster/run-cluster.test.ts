@@ -85,3 +85,20 @@ t.test('cluster: with a ZooKeeper server', { skip: withoutZooKeeper }, async (t)
     await t.resolves(until(() => !pids.some(isAlive)));
   });
 });
+
+t.test('cluster: authentication in a folder that was open -> generates all keys, and closes ZooKeeper', { skip: withoutZooKeeper }, async (t) => {
+  const words = ['cluster', '--bookies', '1', '--brokers', '1', '--port', '0', '--data', temporaryFolder(t)];
+  const open = new Daybook(words);
+  await open.printed(/The cluster is ready/).finally(() => open.end());
+  const cluster = new Daybook([...words, '--set', 'authenticationEnabled=true']);
+  t.teardown(() => cluster.end());
+  const reach = { DAYBOOK_URL: await cluster.printed(/brokers (http:\S+),/), DAYBOOK_METADATA: await cluster.printed(/metadata (zk:\S+)/) };
+  const exported = Object.fromEntries(Array.from(cluster.output.matchAll(/export (\w+)='?([^'\n]+)/g), ([, name, value]) => [name, value]));
+  for (const command of [
+    ['produce', 'orders', '-m', 'x'],
+    ['shell', 'bookieinfo'],
+  ]) {
+    t.match(await runDaybook(command, reach), { code: 1, errors: /Authentication required|requires the cluster's credentials/ });
+    t.match(await runDaybook(command, { ...reach, ...exported }), { code: 0 });
+  }
+});

@@ -1,4 +1,5 @@
 import { Lifecycle } from '@daybook/runtime';
+import { shellWord } from '@daybook/runtime/internal';
 import { RealDisk } from '@daybook/runtime/real';
 import { endWithParent, untilAskedToEnd } from '../life.js';
 import { ClusterFolder } from './cluster-folder.js';
@@ -43,7 +44,10 @@ async function start(cluster: LocalCluster, folder: ClusterFolder, options: Clus
   const { host, metadata: url, logFormat, logLevel } = options;
   const settings = options.allowAnonymous ? { ...options.set, allowAnonymous: 'true' } : options.set;
   const counts = { bookiesCount: options.bookies, brokersCount: options.brokers, firstBrokerPort: options.port };
-  const { members, metadata } = await cluster.start({ ...counts, host, metadata: url, settings, environment: process.env, logFormat, logLevel });
+  const request = { ...counts, host, metadata: url, settings, environment: process.env, logFormat, logLevel };
+  const { members, metadata, variables } = await cluster.start(request);
+  if (Object.keys(variables).length > 0) print('Commands need the generated credentials:');
+  for (const [name, value] of Object.entries(variables)) print(`  export ${name}=${shellWord(value)}`);
   const brokers = members.filter(({ role }) => role === 'broker').map(({ address }) => `http://${address}`);
   print(`The cluster is ready after ${((performance.now() - startMs) / 1000).toFixed(1)} s: brokers ${brokers.join(' ')}, metadata ${metadata}`);
   print(`Members are listed in ${folder.membersFile}. Ctrl-C stops all of them.`);

@@ -8,12 +8,12 @@ import { brokerProcessConfigSchema } from '../broker-config.js';
 import { withKeysRead } from '../broker-keys.js';
 import { checkBrokerTls } from '../broker-tls.js';
 import { advertised } from '../free-port.js';
-import { readCredentials } from '../key-files.js';
+import { readCredentials, readSecret } from '../key-files.js';
 import { nodeParts } from '../node-parts.js';
 import { loadSettings, type SettingOptions, settingsOf, withoutSecrets } from '../settings.js';
 import { factsText, type OutputOptions, printResult } from '../shell/output.js';
 import { standaloneConfigSchema } from '../standalone-config.js';
-import { refuseStrangers } from '../strangers.js';
+import { refuseStrangers, requireClusterCredentials } from '../strangers.js';
 
 const schemas = {
   standalone: standaloneConfigSchema,
@@ -43,6 +43,8 @@ export function checkConfig(options: CheckOptions): void {
     checkBrokerConfig(broker);
     checkBrokerTls(broker, parts);
   }
+  if ('metadata' in config && role !== 'standalone') requireClusterCredentials(config, role);
+  readSecret(config.metricsToken, 24);
   if ('dataDirectory' in config) {
     const directories = { journalDirectories: ['journal'], ledgerDirectories: ['ledgers'] };
     bookieLimits(bookieConfigSchema.parse({ ...directories, ...settingsOf(bookieConfigSchema, config) }));

@@ -1,5 +1,6 @@
 import type { ConnectionOptions } from 'node:tls';
 import { readKeyFile } from '../key-files.js';
+import { memberHeaders } from '../member-access.js';
 import { plainFetch } from '../plain-fetch.js';
 import { shellErrors } from './errors.js';
 
@@ -17,7 +18,9 @@ export async function askBookie<T = unknown>(
   path: string,
   { method = 'GET', body }: { method?: string; body?: object } = {},
 ): Promise<T> {
-  const content = body === undefined ? { headers: {} } : { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
+  const { DAYBOOK_CLUSTER_SECRET: clusterSecret, DAYBOOK_METADATA_CREDENTIALS: metadataCredentials } = process.env;
+  const headers = memberHeaders({ clusterSecret, metadataCredentials });
+  const content = body === undefined ? { headers } : { headers: { ...headers, 'content-type': 'application/json' }, body: JSON.stringify(body) };
   const ask = (url: string) => plainFetch(url, { method, ...content, signal: AbortSignal.timeout(timeoutMs) }, trustIn(new URL(url)));
   const isWhole = /^https?:\/\//.test(address);
   let url = `${isWhole ? address : `http://${address}`}${path}`;

@@ -1,4 +1,4 @@
-import { createServer, type RequestListener, type Server } from 'node:http';
+import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http';
 import { createServer as createEncryptedServer } from 'node:https';
 import type { CertificateFiles } from './certificate-files.js';
 import { keepDescriptorReserve } from './descriptors.js';
@@ -18,4 +18,11 @@ export function closeHttpServer(server: Server): Promise<void> {
     server.close(() => resolve());
     server.closeAllConnections();
   });
+}
+
+/** Not from another machine, nor from a web page that somebody looks at on this one: browsers name the page with every change. */
+export function isFromThisMachine({ socket, headers }: IncomingMessage): boolean {
+  // Who calls the address at which it listens comes from that address, when both are one machine.
+  const { remoteAddress = '', localAddress } = socket;
+  return headers.origin === undefined && (remoteAddress === localAddress || /^(::1|(::ffff:)?127\..*)$/.test(remoteAddress));
 }

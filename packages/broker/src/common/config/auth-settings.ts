@@ -32,7 +32,9 @@ export const authSettings = {
   allowAnonymous: z
     .boolean()
     .default(false)
-    .describe('Allow listening on a non-loopback address without `authenticationEnabled`. Otherwise the broker refuses to start.'),
+    .describe(
+      'Allow listening on a non-loopback address without `authenticationEnabled`, or in a cluster without `metadataCredentials`. Otherwise the broker refuses to start.',
+    ),
   superUserRoles: roles().default([]).describe('Roles with full access.'),
   adminToken: staticToken().describe(
     'Static token of at least 24 characters, or `file:PATH`, that authenticates as the first role of `superUserRoles`. ' +
@@ -44,7 +46,7 @@ export const authSettings = {
     .describe('Restrict `/metrics` to superusers, `metricsRole` and `metricsToken`. Default: the value of `authenticationEnabled`.'),
   metricsRole: z.string().min(1).optional().describe('Role that may read `/metrics`. Needs `authenticationEnabled`.'),
   metricsToken: staticToken().describe(
-    'Static token of at least 24 characters, or `file:PATH`, that may only read `/metrics`. Needs `authenticationEnabled`.',
+    'Static token of at least 24 characters, or `file:PATH`, that may only read `/metrics`. On a broker, it needs `authenticationEnabled`.',
   ),
   maxFailedAuthenticationsPerIpPerMinute: z
     .int()
