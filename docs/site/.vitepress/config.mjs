@@ -38,7 +38,6 @@ export const tasks = {
     ['Run on Apache BookKeeper', 'docs/apache-bookkeeper.md'],
     ['Production checklist', 'docs/production.md'],
     ['Security', 'docs/security.md'],
-    ['Sign-in', 'docs/sign-in.md'],
     ['Retention', 'docs/retention.md'],
     ['Backup and restore', 'docs/backup.md'],
     ['Export and import', 'docs/export.md'],

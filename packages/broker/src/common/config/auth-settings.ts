@@ -132,7 +132,7 @@ export const authSettings = {
     .min(1)
     .optional()
     .describe(
-      'Enables [sign-in](sign-in.md) for the console and `daybook login`: the ID of a public client at the first of `openIDAllowedTokenIssuers`.',
+      'Enables [sign-in](security.md#sign-in) for the console and `daybook login`: the ID of a public client at the first of `openIDAllowedTokenIssuers`.',
     ),
   openIDScopes: z
     .array(z.string().regex(/^[ !#-[\]-~]+$/, 'expected scope names, such as openid,email'))
