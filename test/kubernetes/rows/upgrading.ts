@@ -178,7 +178,9 @@ export async function protectRunningRelease(world: World): Promise<string> {
   await cluster.upgrade({ 'clusterAuth.mode': 'auto' });
   await world.serving(3);
   deepEqual(await world.protections(), { bookies: false, metadata: false });
-  await world.until('the last old pod is gone', 120_000, () => cluster.upgrade({ 'clusterAuth.mode': 'enforced' }).then(() => true));
+  const oldPods = '--selector=app.kubernetes.io/component in (broker,bookie,autorecovery),!daybook/credentials';
+  await world.until('the last old pod is gone', 120_000, async () => (await cluster.kubectl('get', 'pods', oldPods, '--output=name')).trim() === '');
+  await cluster.upgrade({ 'clusterAuth.mode': 'auto' });
   await cluster.kubectl('wait', 'jobs', '--all', '--for=condition=Complete', '--timeout=180s');
   await world.serving(3);
   await world.whole();
