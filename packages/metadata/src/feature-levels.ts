@@ -41,6 +41,8 @@ export const featureLevels = {
   senderStamps: 5,
   filters: 5,
   multiplexing: 5,
+  // Release 0.6.0.
+  lossChecks: 6,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

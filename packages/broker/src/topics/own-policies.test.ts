@@ -45,7 +45,6 @@ t.test('a policy of a partitioned topic → one write, no partition loaded; it s
     [],
   );
   await call('PUT', 't/subscription/s');
-  await call('DELETE', 't-partition-0');
   await call('POST', 't/partitions', 4);
   t.strictSame(await ofPartitions(4, 'retention'), [forever, forever, forever, forever]);
   t.strictSame(await call('GET', 't-partition-3/subscriptions'), ['s']);
@@ -105,7 +104,6 @@ t.test('a policy of one partition → applies until the topic changes that polic
 });
 
 for (const [step, method, path, body] of [
-  ['partition 0 is deleted', 'DELETE', 't-partition-0', undefined],
   ['the topic grows', 'POST', 't/partitions', 4],
   ['another policy is set', 'POST', 't/maxConsumers', 4],
 ] as const) {

@@ -51,6 +51,7 @@ import { isAborted, isHeld, lastReadable } from '../storage/visibility.js';
 import { Ageing } from './ageing.js';
 import { whenHoldsLapse } from './backup-holds.js';
 import { beingLoaded, explainPublishing, sealedSegment, segmentWithoutConsumers } from './explain-publishing.js';
+import { checkOwnId } from './foreign-ids.js';
 import type { Usage } from './inactive-topics.js';
 import { changeUserProperties, epochKey, isImporting, loadingKey, userProperties } from './log-properties.js';
 import { OldestMessages } from './oldest-messages.js';
@@ -457,6 +458,7 @@ export class PersistentTopic implements Topic {
 
   async skip(subscription: string, what: SkipTarget, caller?: Caller): Promise<void> {
     this.assertOpen();
+    if (typeof what === 'object' && 'ledgerId' in what) checkOwnId(this.#log, this.name.full, what);
     const target = typeof what === 'object' && 'batchIndexes' in what ? await withBatchSize(this.#log, what) : what;
     const skippedCount = await this.backlogOf(subscription).skip(target);
     const fields = { topic: this.name.full, subscription, skippedCount, caller: caller?.address };

@@ -35,6 +35,14 @@ export function begun(cursor: Cursor, initial: InitialPosition): Cursor {
   return cursor;
 }
 
+/** Forgets the acknowledgements after `start`, which is at or beyond the cursor's mark. The mark stays, so no backlog is skipped. */
+export function replayFrom(cursor: Cursor, start: Position): Promise<void> {
+  const kept = cursor.stats().individuallyDeletedRanges.filter(({ after }) => comparePositions(after, start) < 0);
+  const isDurable = cursor.reset(cursor.markDelete);
+  for (const { after, upTo } of kept) cursor.acknowledgeUnread(after, comparePositions(upTo, start) < 0 ? upTo : start);
+  return isDurable;
+}
+
 /** Completes an id that has a batch index but no batch size, as REST sends it. The index is dropped if the entry is no batch. */
 export async function withBatchSize(log: ManagedLedger, id: MessageIds): Promise<MessageIds> {
   if (id.batchIndexes === undefined || (id.batchSize ?? 0) > 0) return id;

@@ -17,15 +17,18 @@ import { deletedGeneration } from '../features/replication/deleted-subscriptions
 import type { TopicReplication } from '../features/replication/topic-replication.js';
 import { EntryDelivery } from '../features/subscriptions/consumer.js';
 import { beforeFirstPublished, lastStoredBefore } from '../features/subscriptions/entry-times.js';
+import { storeNotes } from '../features/subscriptions/filter-changes.js';
 import { isReplicated, replicatedMark } from '../features/subscriptions/replication-role.js';
 import { indexesExcept } from '../features/subscriptions/split-batches.js';
 import type { Subscription } from '../features/subscriptions/subscription.js';
-import { filterIn, storedFilter } from '../features/subscriptions/subscription-filter.js';
+import { filterIn } from '../features/subscriptions/subscription-filter.js';
+import { isSubscriptionCursor } from '../storage/cursor-kinds.js';
 import type { ManagedLedger } from '../storage/managed-ledger-api.js';
-import { positionText } from '../storage/managed-ledger-api.js';
+import { deadLetterCursor } from '../storage/managed-ledger-api.js';
 import type { Offload, OffloadRequest } from '../storage/offload/offload-api.js';
 import { isAborted, isPassed, lastReadable, lastStable } from '../storage/visibility.js';
 import type { DeduplicationLog } from './deduplication-log.js';
+import { checkOwnId } from './foreign-ids.js';
 import { resolvedStart, startOf, withBatchSize } from './start-position.js';
 import type { Subscriptions } from './subscriptions.js';
 import type { TopicHost } from './topic-host.js';
@@ -34,7 +37,7 @@ import type { TopicTransactions } from './topic-transactions.js';
 interface StoredTopic {
   readonly isLoading: boolean;
   readonly name: TopicName;
-  readonly subscriptions: Pick<Subscriptions, 'get' | 'list' | 'checkFiltersSupported'>;
+  readonly subscriptions: Pick<Subscriptions, 'get' | 'list' | 'checkFiltersSupported' | 'applyFilters'>;
   readonly compaction: Compaction;
   readonly transactions: TopicTransactions;
   readonly publishing: { readonly deduplication: DeduplicationLog; takeSnapshots(): Promise<void> };
@@ -71,6 +74,18 @@ export class StoredMessages implements TopicStorage {
     return this.#topic.deadLetters;
   }
 
+  unconsumedCount(): number {
+    this.#topic.subscriptions.applyFilters();
+    const cursors = [...this.#log.cursors.values()].filter((cursor) => isSubscriptionCursor(cursor) || cursor.name === deadLetterCursor);
+    if (cursors.length === 0) return this.#log.entriesCount;
+    return cursors.reduce((max, { backlog, backlogMessages }) => Math.max(max, backlog, backlogMessages), 0);
+  }
+
+  async replay(subscription: string, to: SeekTarget, caller: Caller): Promise<void> {
+    await this.#topic.subscriptions.get(subscription).seek(to, { isReplay: true });
+    this.#host.logger.info({ topic: this.#topic.name.full, subscription, to, caller: caller.address }, 'subscription replayed on request');
+  }
+
   async lastSequenceIds(): Promise<ReadonlyMap<string, bigint>> {
     // A migration adds partitions to a topic that is still closed.
     if (this.#topic.isLoading) return new Map();
@@ -101,7 +116,7 @@ export class StoredMessages implements TopicStorage {
     const topic = this.#topic.name.full;
     const subscription = this.#topic.backlogOf(name);
     if (subscription.cursor.backlog === 0) throw topicErrors.NOTHING_TO_EXPIRE(name, topic);
-    if ('ledgerId' in upTo && isOfAnotherLog(this.#log, upTo)) throw topicErrors.FOREIGN_MESSAGE_ID(positionText(upTo), topic);
+    if ('ledgerId' in upTo) checkOwnId(this.#log, topic, upTo);
     const mark = 'publishTimeMs' in upTo ? await lastStoredBefore(this.#log, upTo.publishTimeMs + 1) : await withBatchSize(this.#log, upTo);
     const expiredCount = await subscription.expire(mark);
     this.#host.logger.info({ topic, subscription: name, expiredCount, caller: caller?.address }, 'messages expired on request');
@@ -238,15 +253,8 @@ export class StoredMessages implements TopicStorage {
     else if (notes.isReplicated && !isReplicated(cursor))
       replicationRole.begin(Math.max(Math.floor(this.#host.clock.wallMs()), deletedGeneration(this.#log, subscription) + 1));
     this.#topic.replication?.subscriptions.wake();
-    const stored = notes.properties === undefined ? cursor.flush() : cursor.setNotes(notes.properties);
-    found.setFilter(storedFilter(cursor));
-    await stored;
+    await (notes.properties === undefined ? cursor.flush() : storeNotes(found, notes.properties));
   }
-}
-
-/** False for an id before the first ledger, which may have been trimmed. */
-function isOfAnotherLog(log: ManagedLedger, id: Position): boolean {
-  return comparePositions(id, log.beforeFirst) > 0 && !log.internalStats().ledgers.some(({ ledgerId }) => ledgerId === id.ledgerId);
 }
 
 function isAfter(entry: Position, position: Position): boolean {

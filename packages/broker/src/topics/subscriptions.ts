@@ -20,9 +20,10 @@ import type { Compaction } from '../features/compaction/compaction.js';
 import { deletedGeneration, recordDeletion } from '../features/replication/deleted-subscriptions.js';
 import type { CompactedView } from '../features/subscriptions/compacted-view.js';
 import { type Consumer, readsView } from '../features/subscriptions/consumer.js';
+import { awaitsFilterKey, checkFilterChange, type FilterChange, storeNotes } from '../features/subscriptions/filter-changes.js';
 import { copyProperties, generationOf, isReplicated, replicatedMark } from '../features/subscriptions/replication-role.js';
 import { Subscription } from '../features/subscriptions/subscription.js';
-import { notesWithFilter, storedFilter, sweptUpTo, wantedFilter } from '../features/subscriptions/subscription-filter.js';
+import { imposedFilter, notesWithFilter, storedFilter, sweptUpTo, wantedFilter } from '../features/subscriptions/subscription-filter.js';
 import { subscriptionIdOf, userMark, withNewSubscriptionId } from '../features/subscriptions/subscription-id.js';
 import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../features/subscriptions/subscription-parts.js';
 import { recordRole, withRole } from '../features/subscriptions/subscription-roles.js';
@@ -33,8 +34,10 @@ import { isSubscriptionCursor } from '../storage/cursor-kinds.js';
 import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger } from '../storage/managed-ledger-api.js';
 import { skipAborted } from '../storage/visibility.js';
 import { admitConsumer, admitSubscription, SubscribeRate } from './admission.js';
+import { checkOwnId } from './foreign-ids.js';
 import type { GroupRate } from './group-rates.js';
-import { begun, resolvedStart, startInView, startOf } from './start-position.js';
+import type { SiblingFilters } from './sibling-filters.js';
+import { begun, replayFrom, resolvedStart, startInView, startOf } from './start-position.js';
 import { Tombstones } from './tombstones.js';
 import { admitUserSubscription } from './user-limits.js';
 
@@ -47,6 +50,8 @@ export interface SubscriptionsHost {
   readonly memory: FairBudget;
   readonly audit?: Pick<Audit, 'created'> | undefined;
   readonly letterbox: DeadLetterPublisher;
+  /** Undefined where topics run without a broker. */
+  readonly siblingFilters?: SiblingFilters | undefined;
   readonly brokerPolicies: Readonly<Policies>;
   readonly dispatchRate: MessageRate | undefined;
   groupRate(name: unknown): GroupRate | undefined;
@@ -253,7 +258,7 @@ export class Subscriptions implements SubscriptionHost {
       else if (existing === undefined) {
         if (typeof wanted === 'object') this.checkFiltersSupported();
         // A reader's subscription is created and joined in one step, as nothing else would end it.
-        const creating = this.#createFor(options);
+        const creating = this.#createFor(options, typeof wanted === 'object');
         if (creating !== undefined) await creating;
       } else {
         const filter = wanted === 'none' ? undefined : (wanted ?? existing.filter);
@@ -265,14 +270,16 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   /** Creates a consumer's subscription, at once unless it is durable. */
-  #createFor(options: SubscribeOptions): Promise<void> | undefined {
+  #createFor(options: SubscribeOptions, isFiltered: boolean): Promise<void> | undefined {
     const { subscription: name, initial, caller } = options;
     if (this.#tombstones.has(name)) throw topicErrors.RECENTLY_DELETED(`subscription ${name} of ${this.#topic.full}`);
     admitConsumer(this.#topic, this, options, undefined);
     admitUserSubscription(this.#topic, callerIn(options), name, () => new Set([...this.#byName.keys(), ...(this.#busy?.keys() ?? [])]));
     const { mark, properties } = this.#startOf(initial, readsView(options));
     if (options.isDurable) {
-      const own = withRole(caller?.user === undefined ? properties : new Map(properties).set(userMark, 1n), caller?.role);
+      const own = new Map(withRole(properties, caller?.role));
+      if (caller?.user !== undefined) own.set(userMark, 1n);
+      if (isFiltered) own.set(awaitsFilterKey, 1n);
       return this.#whileBusy(name, () => this.#open(name, initial, { mark, properties: own })).then(() => this.auditCreation(name, caller));
     }
     const own = readsView(options) && typeof initial === 'object' && !options.hasSought ? withBaseline(properties, mark) : properties;
@@ -301,7 +308,8 @@ export class Subscriptions implements SubscriptionHost {
       this.#assertOpen();
       if (!isWanted()) return;
       admitSubscription(this.#topic, this, name);
-      await this.#whileBusy(name, () => this.#open(name, 'earliest', this.#startOf('earliest', true, copyProperties(generation))));
+      const properties = new Map(copyProperties(generation)).set(awaitsFilterKey, 1n);
+      await this.#whileBusy(name, () => this.#open(name, 'earliest', this.#startOf('earliest', true, properties)));
     });
   }
 
@@ -353,13 +361,15 @@ export class Subscriptions implements SubscriptionHost {
     });
   }
 
-  async placeOf(to: SeekTarget): ReturnType<SubscriptionHost['placeOf']> {
+  async placeOf(to: SeekTarget, moved: Cursor): ReturnType<SubscriptionHost['placeOf']> {
+    if (typeof to === 'object' && 'position' in to) checkOwnId(this.#log, this.#topic.full, to.position, moved);
     const start = await resolvedStart(this.#log, to, this.#compaction);
-    const move = async (cursor: Cursor): Promise<void> => {
+    const move = async (cursor: Cursor, isReplay: boolean): Promise<void> => {
       const { mark, properties } = this.#startOf(start, true, cursor.properties);
-      cursor.setProperties(properties);
-      const isDurable = cursor.reset(mark);
-      begun(cursor, start);
+      const isReplayAhead = isReplay && comparePositions(mark, cursor.markDelete) >= 0;
+      if (!isReplayAhead) cursor.setProperties(properties);
+      const isDurable = isReplayAhead ? replayFrom(cursor, mark) : cursor.reset(mark);
+      if (!isReplayAhead) begun(cursor, start);
       skipAborted(this.#log, cursor);
       await isDurable;
       await cursor.flush();
@@ -397,6 +407,7 @@ export class Subscriptions implements SubscriptionHost {
     if (options.caller?.user !== undefined && cursor.isDurable && !cursor.properties.has(userMark))
       cursor.setProperties(new Map(cursor.properties).set(userMark, 1n));
     recordRole(cursor, options.caller?.role);
+    if (cursor.properties.has(awaitsFilterKey)) cursor.setProperties(new Map([...cursor.properties].filter(([key]) => key !== awaitsFilterKey)));
     return subscription.addConsumer(options, session);
   }
 
@@ -417,11 +428,21 @@ export class Subscriptions implements SubscriptionHost {
     }
     this.checkFiltersSupported();
     return this.#whileBusy(name, async () => {
-      await cursor.setNotes(notesWithFilter(cursor, filter)).finally(() => subscription.setFilter(storedFilter(cursor)));
+      const change = { filter, imposed: imposedFilter(this.#topic, options) };
+      const isImposed = filter?.text === change.imposed?.text;
+      const mayDiscard = isImposed || cursor.properties.has(awaitsFilterKey);
+      if (!mayDiscard && this.#topic.partition !== undefined) await this.#host.siblingFilters?.check(this.#topic, name, change);
+      if (!mayDiscard) await this.checkFilterChange(name, change);
+      await storeNotes(subscription, notesWithFilter(cursor, filter), { isImposed });
       this.#assertOpen();
       if (subscription.isClosed || subscription.filter?.text !== filter?.text) throw conflict();
       return this.#attach(subscription, options, session);
     });
+  }
+
+  /** Rejects with `TOPIC_FILTER_DISCARDS`. */
+  checkFilterChange(name: string, change: FilterChange): Promise<void> {
+    return checkFilterChange({ clock: this.#host.clock, owner: this.#topic.tenant }, this.#log, this.get(name), change);
   }
 
   checkFiltersSupported(): void {

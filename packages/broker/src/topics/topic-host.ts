@@ -12,6 +12,7 @@ import type { DispatchLimits } from '../features/subscriptions/subscription-part
 import type { TransactionHost } from '../features/transactions/transaction-host.js';
 import type { ManagedLedgerOptions } from '../storage/managed-ledger-api.js';
 import type { GroupRate } from './group-rates.js';
+import type { SiblingFilters } from './sibling-filters.js';
 
 /** A topic that another broker may take away. */
 export interface LosableTopic {
@@ -30,6 +31,8 @@ export interface TopicHost {
   readonly memory: FairBudget;
   readonly audit?: Pick<Audit, 'created'> | undefined;
   readonly letterbox: DeadLetterPublisher;
+  /** Undefined where topics run without a broker. */
+  readonly siblingFilters?: SiblingFilters | undefined;
   readonly transactions: TransactionHost['transactions'];
   /** Lists the topics with a running redrive, so that their next owner loads them. */
   readonly redrives: Pick<NamedRecords, 'set'>;

@@ -7,6 +7,7 @@ import { cuttingOverKey } from '../cluster/policies/auto-creation.js';
 import { LiveRecords } from '../cluster/policies/live-records.js';
 import { MessageRate } from '../cluster/policies/message-rate.js';
 import { KeyedSlots } from '../cluster/quotas/keyed-slots.js';
+import type { TopicDeletion } from '../common/contract/admin.js';
 import { attemptEach } from '../common/contract/attempt-each.js';
 import type { Topics } from '../common/contract/broker.js';
 import { callerIn } from '../common/contract/call-forms.js';
@@ -35,6 +36,7 @@ import { NonPersistentTopic } from './non-persistent-topic.js';
 import type { SharedPolicies } from './own-policies.js';
 import { PersistentTopic } from './persistent-topic.js';
 import type { ServedTopicsParts } from './served-topics-parts.js';
+import { SiblingFilters } from './sibling-filters.js';
 import type { LosableTopic, TopicHost } from './topic-host.js';
 import { checkIncarnation, refTo, withIdentity } from './topic-identities.js';
 import { TopicListing } from './topic-listing.js';
@@ -99,6 +101,7 @@ export class ServedTopics implements Topics {
     this.#groupRates = new GroupRates(parts, (group) => live.tellAgain(({ resource_group_name: name }) => name === group));
     this.#host = {
       redrives: parts.redrives,
+      siblingFilters: new SiblingFilters(parts),
       audit: parts.audit,
       mayBeDeadLetters: (topic, role) => this.#mayBeDeadLetters(topic, role),
       transactions: parts.transactions,
@@ -222,7 +225,7 @@ export class ServedTopics implements Topics {
     await this.#open({ name, creation: 'explicit', properties: userProperties(properties) });
   }
 
-  async delete(name: TopicName, { force, incarnation }: { force: boolean; incarnation?: string | undefined }, caller?: Caller): Promise<void> {
+  async delete(name: TopicName, { force, incarnation, check }: TopicDeletion, caller?: Caller): Promise<void> {
     const { ledgers, ownership } = this.#parts;
     if (isCoordinatorTopic(name)) throw transactionErrors.COORDINATOR_TOPIC();
     const log = managedLedgerName(name);
@@ -234,9 +237,11 @@ export class ServedTopics implements Topics {
       const entry = this.#entries.get(name.full);
       if (entry?.at === 'served') {
         if (incarnation !== undefined) await checkIncarnation(this.#parts, { name, incarnation });
-        if (this.#entries.get(name.full) === entry) return this.#deleteServed(entry, force, caller);
-        continue;
+        if (this.#entries.get(name.full) !== entry) continue;
+        check?.(entry.topic);
+        return this.#deleteServed(entry, force, caller);
       }
+      if (check !== undefined) throw topicErrors.UNAVAILABLE(name.full, 'it has just been unloaded');
       // Before the claim, as in `#checkOpening`.
       if (!(await ledgers.exists(log))) throw topicErrors.NOT_FOUND(name.full);
       const lease = await ownership.claim(name);

@@ -17,6 +17,8 @@ export interface AdminCall {
   /** Its value, or an empty string, follows the arguments of {@link body}. */
   option?: { flags: string; description: string };
   hasForce?: boolean;
+  /** It discards the unconsumed messages of the topic or subscription that its arguments name. */
+  discards?: boolean;
   /** The path below the topic that does the same for a partitioned topic. */
   partitioned?: string;
   /** Folds the partitions in a response into their topics. */
@@ -165,6 +167,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         path: (t) => topic(t ?? ''),
         partitioned: 'partitions',
         hasForce: true,
+        discards: true,
       },
       {
         name: 'stats',
@@ -264,9 +267,9 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
       {
         name: 'replay',
         arguments: ['<topic>', '<subscription>', '<time>'],
-        description: `move a subscription to the first stored message published since a time: ${pastTimeForms}`,
+        description: `deliver the stored messages since a time again, and keep the backlog: ${pastTimeForms}`,
         method: 'POST',
-        path: (t, s, time) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}/resetcursor/${pastTimeMs(time ?? '')}`,
+        path: (t, s, time) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}/replay?timestamp=${pastTimeMs(time ?? '')}`,
       },
       {
         name: 'clear-backlog',
@@ -274,6 +277,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         description: 'acknowledge all messages of a subscription without delivering them',
         method: 'POST',
         path: (t, s) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}/skip_all`,
+        discards: true,
       },
       {
         name: 'set-replicated',
@@ -290,6 +294,7 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
         method: 'DELETE',
         path: (t, s) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}`,
         hasForce: true,
+        discards: true,
       },
     ],
   },

@@ -13,6 +13,7 @@ import { type AdminCall, groups, topic } from './calls.js';
 import { addClusterCommands, addTenantClustersCommand } from './clusters.js';
 import { contextsCommand } from './contexts.js';
 import { deadLettersCommand } from './dead-letters.js';
+import { confirmDiscarding } from './discarding.js';
 import { argumentInput } from './json-argument.js';
 import { addOffloadCommands } from './offload.js';
 import { mergesPartitions, type PartitionOptions, withPartitionOptions } from './partition-options.js';
@@ -96,15 +97,17 @@ function addCall(parent: Command, call: AdminCall): void {
   if (call.text !== undefined) withJson(command);
   if (call.merged !== undefined) withPartitionOptions(command);
   if (call.hasForce) command.option('-f, --force', 'even while clients are connected');
+  if (call.discards) command.option('-y, --yes', 'do not ask before discarding unconsumed messages');
   const option = call.option && new Option(call.option.flags, call.option.description);
   if (option !== undefined) command.addOption(option);
   command.action(async (...given: unknown[]) => {
-    const options = given.at(-2) as ConnectionOptions & OutputOptions & PartitionOptions & { force?: boolean };
+    const options = given.at(-2) as ConnectionOptions & OutputOptions & PartitionOptions & { force?: boolean; yes?: boolean };
     const values = given.slice(0, -2) as string[];
     // An empty name, as from an unset shell variable, would address the parent resource.
     const empty = call.arguments[values.indexOf('')];
     if (empty !== undefined) throw cliErrors.USAGE(`${empty} must not be empty`);
     const { admin } = clientOf(options);
+    if (call.discards) await confirmDiscarding(admin, values, options);
     const bodyValues = option === undefined ? values : [...values, command.getOptionValue(option.attributeName()) ?? ''];
     const send = (path: string) => admin.call(call.method, pathOf(`${path}${options.force ? '?force=true' : ''}`), call.body?.(...bodyValues));
     const plain = () => send(call.path(...values));

@@ -4,7 +4,7 @@ const unitsMs: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600
 
 export const pastTimeForms = 'an age (30s, 10m, 2h, 7d), a time with its zone (2030-01-31T09:00Z), milliseconds since 1970, or earliest';
 
-/** Milliseconds since 1970. A future time is refused, because a seek to it would discard the backlog. */
+/** Milliseconds since 1970. A future time is refused. */
 export function pastTimeMs(given: string, nowMs: number = Date.now()): number {
   const timeMs = timeMsOf(given.trim(), nowMs);
   if (Number.isNaN(timeMs)) throw cliErrors.USAGE(`expected ${pastTimeForms}, not "${given}"`);

@@ -244,6 +244,8 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/offload": { query: never; body: undefined; answer: { status: "NOT_RUN" | "RUNNING" | "SUCCESS" | "ERROR"; lastError: string; bookieBytes: number; offloadedBytes: number; pendingBytes: number } };
     /** Compares a namespace's offloaded ledgers with the objects in tiered storage */
     "namespaces/{tenant}/{namespace}/scanOffloadedLedgers": { query: never; body: undefined; answer: Record<string, unknown> };
+    /** Counts a topic's unconsumed messages: the largest backlog, or the pending dead letters */
+    "persistent/{tenant}/{namespace}/{topic}/unconsumed": { query: never; body: undefined; answer: { topic?: string; count: number } };
     /** Lists a namespace's partitioned topics */
     "persistent/{tenant}/{namespace}/partitioned": { query: never; body: undefined; answer: string[] };
     /** Returns a topic's number of partitions */
@@ -410,8 +412,8 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}": { query: "replicated"; body: string | null | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null } | undefined; answer: undefined };
     /** Returns the backlog size in bytes after a message */
     "persistent/{tenant}/{namespace}/{topic}/backlogSize": { query: never; body: string | null | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null } | undefined; answer: number };
-    /** Replaces a subscription's properties */
-    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/properties": { query: never; body: Record<string, string | number | boolean> | null | undefined; answer: undefined };
+    /** Replaces a subscription's properties; a new filter needs discard=true to drop unconsumed messages */
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/properties": { query: "discard"; body: Record<string, string | number | boolean> | null | undefined; answer: undefined };
     /** Starts moving the closed ledgers before a message to tiered storage */
     "persistent/{tenant}/{namespace}/{topic}/offload": { query: "keepBytes"; body: Record<string, unknown> | string | null | undefined; answer: undefined };
     /** Creates a partitioned topic, also in its remote clusters */
@@ -514,6 +516,8 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/expireMessages": { query: never; body: string | null | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null } | undefined; answer: undefined };
     /** Expires messages older than the given age on all subscriptions */
     "persistent/{tenant}/{namespace}/{topic}/all_subscription/expireMessages/{seconds}": { query: never; body: undefined; answer: undefined };
+    /** Delivers the messages from a publish time (ms since 1970) or from a message id on again, and skips none */
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/replay": { query: "timestamp" | "messageId"; body: undefined; answer: undefined };
     /** Skips the message or entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/skip/{what}": { query: "exact"; body: undefined; answer: undefined };
     /** Counts a subscription's backlog, optionally from a given message */
@@ -617,23 +621,23 @@ export interface AdminCalls {
     /** Removes a policy */
     "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: "isGlobal" | "updateLocalTopicOnly"; body: undefined; answer: undefined };
     /** Deletes a subscription; requires force if it has consumers */
-    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}": { query: "force" | "incarnation"; body: undefined; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}": { query: "force" | "incarnation" | "ifConsumed"; body: undefined; answer: undefined };
     /** Cancels a running redrive */
     "persistent/{tenant}/{namespace}/{topic}/redrive": { query: never; body: undefined; answer: { status: "RUNNING" | "CANCELLED" | "SUCCESS" | "NOT_RUN"; moved: number; skipped: number; pending: number; lastError: string } };
     /** Truncates a topic: subscriptions continue with the next published message */
     "persistent/{tenant}/{namespace}/{topic}/truncate": { query: never; body: undefined; answer: undefined };
     /** Deletes a partitioned topic; requires force if it is in use or replicated */
-    "persistent/{tenant}/{namespace}/{topic}/partitions": { query: "force" | "incarnation"; body: undefined; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}/partitions": { query: "force" | "incarnation" | "ifConsumed"; body: undefined; answer: undefined };
     /** Deletes a scalable topic; requires force if it is in use */
-    "scalable/{tenant}/{namespace}/{topic}": { query: "force" | "incarnation"; body: undefined; answer: undefined };
+    "scalable/{tenant}/{namespace}/{topic}": { query: "force" | "incarnation" | "ifConsumed"; body: undefined; answer: undefined };
     /** Deletes a subscription without consumers from all segments */
-    "scalable/{tenant}/{namespace}/{topic}/subscriptions/{subscription}": { query: "incarnation"; body: undefined; answer: undefined };
+    "scalable/{tenant}/{namespace}/{topic}/subscriptions/{subscription}": { query: "incarnation" | "ifConsumed"; body: undefined; answer: undefined };
     /** Removes a namespace's scaling policy */
     "namespaces/{tenant}/{namespace}/scalableTopicAutoScalePolicy": { query: never; body: undefined; answer: undefined };
     /** Removes a topic's scaling policy */
     "scalable/{tenant}/{namespace}/{topic}/autoScalePolicy": { query: never; body: undefined; answer: undefined };
     /** Deletes a topic; requires force if it is in use or replicated */
-    "persistent/{tenant}/{namespace}/{topic}": { query: "force" | "incarnation"; body: undefined; answer: undefined };
+    "persistent/{tenant}/{namespace}/{topic}": { query: "force" | "incarnation" | "ifConsumed"; body: undefined; answer: undefined };
     /** Deletes a topic property */
     "persistent/{tenant}/{namespace}/{topic}/properties": { query: "key"; body: undefined; answer: undefined };
     /** Deletes a topic's schema; with force, also its older versions */

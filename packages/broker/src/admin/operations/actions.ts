@@ -11,6 +11,7 @@ import { admitSubscription } from '../../topics/admission.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
 import { startInView } from '../../topics/start-position.js';
 import { hasExpired } from '../../topics/subscriptions.js';
+import { checkLoss } from './loss-checks.js';
 
 /* What an action does to one topic or partition that this broker serves. */
 
@@ -37,6 +38,7 @@ export async function checkAction(topic: PersistentTopic, action: Action): Promi
       throw scalableErrors.NOT_APPLICABLE('Seeking a NonDurable subscription', partitionedTopicOf(topic.name).full);
     mark = startInView(topic.log, await topic.storage.startOf({ publishTimeMs: action.publishTimeMs }));
   }
+  await checkLoss(topic, action);
   return [mark.ledgerId, mark.entryId, subscriptionIdOf(cursorOf(topic, action) ?? { properties: new Map() })];
 }
 
@@ -104,9 +106,11 @@ export async function applyAction(topic: Topic, action: Action, caller: Caller, 
     case 'unsubscribe':
       await topic.deleteSubscription(action.subscription, action.isForced || mark !== undefined, caller).catch(unlessDone);
       break;
-    case 'seek':
-      await topic.seek(action.subscription, afterMark ?? { publishTimeMs: action.publishTimeMs }, caller).catch(unlessDone);
+    case 'seek': {
+      const to = afterMark ?? { publishTimeMs: action.publishTimeMs };
+      await (action.isReplay ? topic.storage.replay(action.subscription, to, caller) : topic.seek(action.subscription, to, caller)).catch(unlessDone);
       break;
+    }
     case 'skip':
       await topic.skip(action.subscription, position ? { upTo: position } : 'all', caller).catch(unlessDone);
       break;

@@ -12,6 +12,7 @@ import { applyAction, applyStep, checkAction } from './actions.js';
 import { type AdminParts, callerOf } from './admin-parts.js';
 import { deletePartitionedHere } from './deletions.js';
 import { checkTag } from './incarnation-tags.js';
+import { checkConsumed, checkLoss } from './loss-checks.js';
 
 /** The receiving end of the services `topic` and `broker`. */
 export class AdminService {
@@ -41,10 +42,13 @@ export class AdminService {
         if (action.kind === 'subscribe' && ref.name.domain !== 'persistent') throw topicErrors.ONLY_BY_CLIENTS();
         if (action.kind === 'unsubscribe' && action.tag !== undefined) return this.#unsubscribeTagged(ref, action);
         const mayCreate = action.kind === 'subscribe' && ref.incarnation === undefined;
-        return applyAction(await (mayCreate ? topics.load(ref.name, { create: true }, caller) : topics.loadExisting(ref)), action, caller);
+        const topic = await (mayCreate ? topics.load(ref.name, { create: true }, caller) : topics.loadExisting(ref));
+        await checkLoss(topic, action);
+        return applyAction(topic, action, caller);
       },
-      connectionsCount: async () => {
+      connectionsCount: async ({ ifConsumed }) => {
         const topic = await topics.loadExisting(ref);
+        if (ifConsumed) checkConsumed(topic);
         return topic.connectionsCount + ('publishing' in topic ? topic.publishing.producers.replicators.size : 0);
       },
       isUsedBy: async ({ subscription, roles }) => {
@@ -59,7 +63,10 @@ export class AdminService {
         const ids = await (await topics.loadExisting(ref)).storage.lastSequenceIds();
         return Object.fromEntries(Array.from(ids, ([producerName, id]) => [producerName, String(id)]));
       },
-      delete: ({ force }) => topics.delete(ref.name, { force, incarnation: ref.incarnation }, caller),
+      delete: async ({ force, ifConsumed }) => {
+        if (ifConsumed) await topics.loadExisting(ref);
+        return topics.delete(ref.name, { force, incarnation: ref.incarnation, check: ifConsumed ? checkConsumed : undefined }, caller);
+      },
       deletePartitioned: ({ force }) => deletePartitionedHere(this.#parts, ref, force, requester),
     };
   }

@@ -10,6 +10,7 @@ import type { AdminParts } from './admin-parts.js';
 import { deleteNamespace, deletePartitioned, deleteTenant, deleteTopic, liveTopics, partitionDeleter } from './deletions.js';
 import { expireSubscriptions } from './expire-subscriptions.js';
 import { namespaceTag, requireTags, topicTag } from './incarnation-tags.js';
+import { checkRequest } from './loss-checks.js';
 import { Operations } from './operations.js';
 
 /** The entry point of administration, which any broker serves for any topic. */
@@ -24,6 +25,7 @@ export class ClusterAdmin implements Admin {
 
   async apply(name: TopicName, action: Action, requester: Requester = {}): Promise<(Position | null)[]> {
     const { cluster, partitionedTopics, quotas, topics } = this.#parts.broker;
+    checkRequest(this.#parts, action);
     if (action.kind === 'unsubscribe' && action.tag !== undefined) requireTags(this.#parts, name);
     const plain = action.kind === 'subscribe' ? Promise.resolve({ name }) : topics.refTo(name);
     const [topic] = await Promise.all([name.partition === undefined ? partitionedTopics.find(name) : undefined, plain.catch(() => {})]);

@@ -9,6 +9,7 @@ import { topicErrors } from '../../common/contract/errors.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
 import type { AdminParts } from './admin-parts.js';
 import { checkTag, requireTags } from './incarnation-tags.js';
+import { requireLossChecks } from './loss-checks.js';
 
 /* Each deletion reads the incarnation of its target once, so that no later step reaches a target that has been recreated. */
 
@@ -16,22 +17,30 @@ import { checkTag, requireTags } from './incarnation-tags.js';
 const roundsMax = 3;
 const deletedAtOnceMax = 16;
 
-export async function deleteTopic(parts: AdminParts, name: TopicName, { force, tag }: Deletion, requester: Requester): Promise<void> {
+export async function deleteTopic(parts: AdminParts, name: TopicName, { force, tag, ifConsumed }: Deletion, requester: Requester): Promise<void> {
+  if (ifConsumed) requireLossChecks(parts);
   if (tag !== undefined) requireTags(parts, name);
   const topic = await parts.broker.topics.refTo(name);
   checkTag(tag, `Topic ${name.full}`, topic);
-  await parts.broker.cluster.at(topic, requester).call('topic', 'delete', { force });
+  await parts.broker.cluster.at(topic, requester).call('topic', 'delete', { force, ifConsumed });
 }
 
-export async function deletePartitioned(parts: AdminParts, name: TopicName, { force, tag }: Deletion, requester: Requester): Promise<void> {
+export async function deletePartitioned(
+  parts: AdminParts,
+  name: TopicName,
+  { force, tag, ifConsumed }: Deletion,
+  requester: Requester,
+): Promise<void> {
   const { cluster, partitionedTopics } = parts.broker;
+  if (ifConsumed) requireLossChecks(parts);
   if (tag !== undefined) requireTags(parts, name);
   const topic = await partitionedTopics.find(name);
   if (topic === undefined) throw topicErrors.NOT_FOUND(name.full);
   checkTag(tag, `Topic ${name.full}`, topic);
-  const checked = force || topic.isDeleting ? [] : partitionRefs(name, topic);
-  const count = resultsOf(await cluster.atEach(checked, requester).call('connectionsCount', () => ({}))).reduce((sum, one) => sum + one, 0);
-  if (count > 0) throw topicErrors.IN_USE(count);
+  const checked = (force && !ifConsumed) || topic.isDeleting ? [] : partitionRefs(name, topic);
+  const counts = resultsOf(await cluster.atEach(checked, requester).call('connectionsCount', () => ({ ifConsumed })));
+  const count = counts.reduce((sum, one) => sum + one, 0);
+  if (count > 0 && !force) throw topicErrors.IN_USE(count);
   await cluster.at({ name, incarnation: topic.incarnation }, requester).call('topic', 'deletePartitioned', { force });
 }
 

@@ -14,7 +14,16 @@ export type Action =
       readonly properties: Properties | undefined;
     }
   /** Sets the fields that are given. */
-  | { readonly kind: 'annotate'; readonly subscription: string; readonly isReplicated?: boolean; readonly properties?: Properties }
+  | {
+      readonly kind: 'annotate';
+      readonly subscription: string;
+      readonly isReplicated?: boolean;
+      readonly properties?: Properties;
+      /** A new filter may reject unconsumed messages. */
+      readonly mayDiscard?: boolean;
+      /** The filter of the user token that asks for the change. */
+      readonly imposedFilter?: string | undefined;
+    }
   | {
       readonly kind: 'unsubscribe';
       readonly subscription: string;
@@ -25,12 +34,16 @@ export type Action =
       readonly isExpiry?: true;
       /** The subscription is deleted only if it still has this incarnation tag. */
       readonly tag?: string | undefined;
+      /** Only if it has no backlog. */
+      readonly ifConsumed?: boolean;
     }
   /** `starts` are exceptions, by segment id. */
   | {
       readonly kind: 'seek';
       readonly subscription: string;
       readonly publishTimeMs: number;
+      /** Skips no unacknowledged message. */
+      readonly isReplay?: boolean;
       readonly starts?: Readonly<Record<number, InitialPosition>>;
     }
   | { readonly kind: 'skip'; readonly subscription: string }
@@ -53,8 +66,8 @@ export interface TopicCalls {
   check(body: { readonly action: Action }): Promise<Mark | null>;
   /** Resolves with the last position for `terminate`. */
   apply(body: { readonly action: Action; readonly step?: Step | undefined }): Promise<Position | null>;
-  /** Of producers, consumers and inbound replicators. */
-  connectionsCount(body: object): Promise<number>;
+  /** Of producers, consumers and inbound replicators. With `ifConsumed`, it rejects if there are unconsumed messages. */
+  connectionsCount(body: { readonly ifConsumed?: boolean | undefined }): Promise<number>;
   /** Whether one of the roles has used a subscription. Null if no role has, or if it does not exist. */
   isUsedBy(body: { readonly subscription: string; readonly roles: readonly string[] }): Promise<boolean | null>;
   /** Records that a role uses a subscription. */
@@ -62,7 +75,7 @@ export interface TopicCalls {
   /** By producer name, in decimal. */
   lastSequenceIds(body: object): Promise<Record<string, string>>;
   /** Deletes a plain topic or one partition. */
-  delete(body: { readonly force: boolean }): Promise<void>;
+  delete(body: { readonly force: boolean; readonly ifConsumed?: boolean | undefined }): Promise<void>;
   /** Called on the topic itself, whose owner then refuses automatic creation for a while. */
   deletePartitioned(body: { readonly force: boolean }): Promise<void>;
 }

@@ -2,6 +2,7 @@ import type { Position, TopicName } from '@daybook/proto';
 import type { Action } from './admin-calls.js';
 import type { Requester } from './calls.js';
 import type { LayoutChange } from './scalable-topics.js';
+import type { Topic } from './topic.js';
 
 export interface NewPartitionedTopic {
   readonly partitions: number;
@@ -12,6 +13,16 @@ export interface Deletion {
   readonly force: boolean;
   /** Deletes only the incarnation with this tag. Any other rejects with `TOPIC_OTHER_INCARNATION`, or as not found. */
   readonly tag?: string | undefined;
+  /** A topic with unconsumed messages rejects with `TOPIC_UNCONSUMED`. */
+  readonly ifConsumed?: boolean;
+}
+
+/** A deletion at the topic's owner. */
+export interface TopicDeletion {
+  readonly force: boolean;
+  readonly incarnation?: string | undefined;
+  /** Runs in the turn that closes the topic, which must be loaded, and throws to keep it. */
+  readonly check?: ((topic: Topic) => void) | undefined;
 }
 
 /** Operations on whole topics, namespaces and tenants: docs/internals/administration.md. */

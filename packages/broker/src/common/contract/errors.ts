@@ -22,6 +22,12 @@ export const topicErrors = defineErrors('TOPIC', {
     text: (topic: string) => `Encryption is required in ${topic}: connect with encryptionKeys and encrypt every message (policy encryptionRequired)`,
   },
   FILTER_INVALID: { retry: 'never', text: (cause: string) => `Invalid filter: ${cause}` },
+  FILTER_DISCARDS: {
+    retry: 'never',
+    text: (subscription: string, count: number) =>
+      `The new filter would discard at least ${count} unconsumed messages of subscription ${subscription}: check it, or consume them first. To discard them, set daybook.filter with PUT .../subscription/NAME/properties?discard=true`,
+  },
+  UNCONSUMED: { retry: 'never', text: (subject: string, count: number) => `${subject} has ${count} unconsumed messages: nothing was deleted` },
   CONSUMER_BUSY: { retry: 'later', text: (detail: string) => detail },
   QUOTA_EXCEEDED: {
     retry: 'later',

@@ -96,6 +96,10 @@ export interface TopicAdministration {
 
 /** What is kept of a topic, for those who look after it. Subscriptions that are not there: `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
 export interface TopicStorage {
+  /** The largest backlog, or the pending dead letters. With neither subscriptions nor dead letters, all entries are unconsumed. */
+  unconsumedCount(): number;
+  /** Delivers the messages from the target on again, and skips none before it. */
+  replay(subscription: string, to: SeekTarget, caller: Caller): Promise<void>;
   readonly offload: Pick<Offload, 'isEnabled' | 'status'>;
   startOffload(request: OffloadRequest, caller: Caller): Promise<void>;
   readonly deadLetters: TopicDeadLetters;

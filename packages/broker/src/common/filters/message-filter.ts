@@ -66,6 +66,10 @@ export class MessageFilter {
   and(other: MessageFilter): MessageFilter {
     return new MessageFilter({ kind: 'and', operands: [this.#condition, other.#condition] });
   }
+
+  negated(): MessageFilter {
+    return new MessageFilter({ kind: 'not', operand: this.#condition });
+  }
 }
 
 function holds(condition: Condition, subject: Subject): boolean {

@@ -8,6 +8,7 @@ import { deadLetterCursor, justBefore } from '../../storage/managed-ledger-api.j
 import type { Books } from './books.js';
 import { EntryDelivery } from './consumer.js';
 import type { DecodedEntry } from './decoded-entry.js';
+import { endFilterTrial } from './filter-trial.js';
 import type { Verdict } from './screening.js';
 import type { SubscriptionParts } from './subscription-parts.js';
 
@@ -36,6 +37,7 @@ export class Settlement {
   /** Acknowledges an entry or some of its messages, whoever holds them. Returns how many were unacknowledged. */
   settle(id: MessageIds): number {
     const { batchIndexes: indexes, restFrom } = id;
+    endFilterTrial(this.#parts.cursor);
     if (indexes !== undefined) return this.#settlePart(id, restFrom === undefined ? indexes : { indexes, restFrom });
     this.#books.forget(id);
     this.#deadLetters?.acknowledge(id);
@@ -49,6 +51,7 @@ export class Settlement {
     const { log, cursor } = this.#parts;
     const { backlog, markDelete: after } = cursor;
     const mark: Position = id.batchIndexes === undefined ? { ledgerId: id.ledgerId, entryId: id.entryId } : justBefore(id);
+    endFilterTrial(cursor);
     this.#books.forgetUpTo(mark);
     cursor.acknowledgeUpTo(mark);
     const count = backlog - cursor.backlog;

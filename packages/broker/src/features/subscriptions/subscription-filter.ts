@@ -8,13 +8,18 @@ import { filterProperty, type MessageFilter } from '../../common/filters/message
 import { parseFilter, storedFilterLimits } from '../../common/filters/parse-filter.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 
-/** The filter of a consumer together with that of its token. `none` removes a filter, and undefined leaves it as it is. */
-export function wantedFilter(topic: TopicName, { filter: asked, caller }: SubscribeOptions): MessageFilter | 'none' | undefined {
+/** The filter of a user token. */
+export function imposedFilter(topic: TopicName, { caller }: SubscribeOptions): MessageFilter | undefined {
   const permission = caller?.user && permissionOf(caller.user, topic, 'consume');
   // The token was renewed after the request had been checked.
   if (caller?.user !== undefined && permission === undefined) throw authErrors.FORBIDDEN(caller.user.name, rules.consumer);
-  const imposedText = permission?.filter;
-  const imposed = imposedText === undefined ? undefined : parseFilter(imposedText, { limits: storedFilterLimits });
+  return permission?.filter === undefined ? undefined : parseFilter(permission.filter, { limits: storedFilterLimits });
+}
+
+/** The filter of a consumer together with that of its token. `none` removes a filter, and undefined leaves it as it is. */
+export function wantedFilter(topic: TopicName, options: SubscribeOptions): MessageFilter | 'none' | undefined {
+  const { filter: asked, caller } = options;
+  const imposed = imposedFilter(topic, options);
   const own = asked?.trim() ? parseFilter(asked) : undefined;
   if (imposed !== undefined && own !== undefined) return imposed.and(own);
   // A user's subscription loses its filter when the token no longer has one.
@@ -23,7 +28,10 @@ export function wantedFilter(topic: TopicName, { filter: asked, caller }: Subscr
 
 /** Throws `TOPIC_FILTER_INVALID`. */
 export function filterIn(notes: ReadonlyMap<string, string>): MessageFilter | undefined {
-  const text = notes.get(filterProperty);
+  return filterOf(notes.get(filterProperty));
+}
+
+export function filterOf(text: string | undefined): MessageFilter | undefined {
   return text?.trim() ? parseFilter(text, { limits: storedFilterLimits }) : undefined;
 }
 

@@ -29,8 +29,8 @@ export interface SubscriptionHost {
   readonly limits: TopicLimits;
   /** Removes the subscription and its cursor; called with no consumer connected. */
   remove(name: string): Promise<void>;
-  /** Resolves a seek target. `move` sets a cursor there, and resolves when that is durable. */
-  placeOf(to: SeekTarget): Promise<{ start: InitialPosition; move(cursor: Cursor): Promise<void> }>;
+  /** Resolves a seek target, or rejects with `TOPIC_FOREIGN_MESSAGE_ID`. `move` sets a cursor there, and resolves when that is durable. */
+  placeOf(to: SeekTarget, moved: Cursor): Promise<{ start: InitialPosition; move(cursor: Cursor, isReplay: boolean): Promise<void> }>;
   /** Undefined until the topic has been compacted. */
   readonly compactedView?: CompactedView | undefined;
   /** Undefined until a transaction uses the topic. */

@@ -26,9 +26,11 @@ import { newDispatcher } from './dispatchers.js';
 import type { EntryReader } from './entry-reader.js';
 import { explain, type Obstacle } from './explain.js';
 import { FilterSweep } from './filter-sweep.js';
+import { beginFilterTrial, filterTrialStart } from './filter-trial.js';
 import { ReplicationRole } from './replication-role.js';
 import { SeekTargets } from './seek-targets.js';
 import { Settlement } from './settlement.js';
+import { sweptUpTo } from './subscription-filter.js';
 import type { SubscriptionParts } from './subscription-parts.js';
 import type { Throttle } from './throttle.js';
 import { TrimmedAcks } from './trimmed-acks.js';
@@ -156,11 +158,11 @@ export class Subscription implements ConsumerOwner {
     return this.#loop.filter;
   }
 
-  /** Connected consumers attach again, so that the filters of their tokens still apply. `sweptUpTo`: the filter has been applied that far. */
-  setFilter(filter: MessageFilter | undefined, sweptUpTo = this.cursor.markDelete): void {
+  /** Connected consumers attach again, so that the filters of their tokens still apply. `appliedUpTo`: the filter has been applied that far. */
+  setFilter(filter: MessageFilter | undefined, appliedUpTo = this.cursor.markDelete): void {
     if (this.#isClosed || filter?.text === this.filter?.text) return;
     this.#loop.filter = filter;
-    this.#sweepFrom(sweptUpTo);
+    this.#sweepFrom(appliedUpTo);
     for (const consumer of [...this.consumers]) consumer.end('unloaded');
   }
 
@@ -228,11 +230,15 @@ export class Subscription implements ConsumerOwner {
 
   /** Everything up to and including this message. An id that is none here has no effect. */
   acknowledgeUpTo(consumer: Consumer, position: MessageIds): void {
-    const { log } = this.#parts;
-    const isStored = comparePositions(log.next(log.previous(position)), position) === 0 && comparePositions(position, log.lastConfirmed) <= 0;
-    if (this.#isClosed || !(isStored || this.isOnlyInView(position))) return;
+    if (this.#isClosed || !this.#isOwn(position)) return;
     const count = this.#passUpTo(position);
     if (count > 0) this.#countAcknowledged(count, [consumer.traffic, this.traffic]);
+  }
+
+  #isOwn(position: Position): boolean {
+    const { log } = this.#parts;
+    const isStored = comparePositions(log.next(log.previous(position)), position) === 0 && comparePositions(position, log.lastConfirmed) <= 0;
+    return isStored || this.isOnlyInView(position);
   }
 
   /** Resolves when every acknowledgement so far survives a failover. */
@@ -250,7 +256,10 @@ export class Subscription implements ConsumerOwner {
     if (!properties.has(storesAllBatchesKey) && acks.some(({ message }) => message.batchIndexes !== undefined))
       this.cursor.setProperties(new Map(properties).set(storesAllBatchesKey, 1n));
     let count = 0;
-    for (const { message, isCumulative } of acks) count += isCumulative ? this.#passUpTo(message) : this.#settle(message);
+    for (const { message, isCumulative } of acks) {
+      if (!isCumulative) count += this.#settle(message);
+      else if (this.#isOwn(message)) count += this.#passUpTo(message);
+    }
     this.#countAcknowledged(count, [this.traffic]);
     if (this.#trimmedAcks !== undefined) await this.#trimmedAcks.applied();
     await this.cursor.flush();
@@ -301,11 +310,14 @@ export class Subscription implements ConsumerOwner {
     this.#loop.recountDelayed(count);
   }
 
-  /** Begins there again, whatever was acknowledged. Nobody holds anything then; the consumers stay. Durable when it resolves. */
-  async seek(to: SeekTarget): Promise<void> {
+  /**
+   * Begins there again, whatever was acknowledged. A replay also keeps the unacknowledged messages before the target. Nobody holds
+   * anything then; the consumers stay. Durable when it resolves.
+   */
+  async seek(to: SeekTarget, { isReplay = false } = {}): Promise<void> {
     this.#seekTargets ??= new SeekTargets(this.#parts);
     const number = this.#seekTargets.begin();
-    const { start, move } = await this.#parts.host.placeOf(to);
+    const { start, move } = await this.#parts.host.placeOf(to, this.cursor);
     const { log } = this.#parts;
     while (this.cursor.isDurable && log.trimInFlight !== undefined) await log.trimInFlight;
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
@@ -318,7 +330,8 @@ export class Subscription implements ConsumerOwner {
     this.#trimmedAcks?.clear();
     const from = this.cursor.markDelete;
     this.replicationRole.resign();
-    const isDurable = move(this.cursor);
+    const isDurable = move(this.cursor, isReplay);
+    if (filterTrialStart(this.cursor) !== undefined) beginFilterTrial(this.cursor, sweptUpTo(this.cursor));
     this.replicationRole.rewound(from);
     this.#loop.rewind();
     this.#sweepFrom(this.cursor.markDelete);

@@ -50,6 +50,8 @@ export interface RouteSchema {
   readonly isClientUse?: boolean;
   /** A POST that changes nothing, so only its refusals are audited. */
   readonly isRead?: boolean;
+  /** It can discard messages, so unknown parameters and bodies are refused. */
+  readonly isDestructive?: boolean;
   readonly params?: JsonSchema;
   /** The parameters that the route reads. Those of Pulsar that it does not are in ignored-parameters.ts. */
   readonly querystring?: JsonSchema;
@@ -109,6 +111,11 @@ export function tells(summary: string, what: JsonSchema, asked: Omit<RouteSchema
 /** For one that does something and has nothing to say then. */
 export function does(summary: string, asked: Omit<RouteSchema, 'summary' | 'response'> = {}): RouteSchema {
   return { summary, ...asked, response: { 204: done } };
+}
+
+/** For one that can discard messages. */
+export function discards(summary: string, asked: Omit<RouteSchema, 'summary' | 'response'> = {}): RouteSchema {
+  return does(summary, { ...asked, isDestructive: true });
 }
 
 export function query(properties: Readonly<Record<string, JsonSchema>>): JsonSchema {

@@ -1,5 +1,6 @@
 import type { Metrics } from '@daybook/runtime';
 import { type DescribedRoute, noting } from '../api-document.js';
+import { withStrictRequests } from '../destructive-routes.js';
 import { withFeatureGates } from '../feature-gates.js';
 import type { Routes } from '../route.js';
 import { addAntiAffinity } from './anti-affinity.js';
@@ -42,11 +43,12 @@ import { addTokenRoutes } from './tokens.js';
 import { addTopicRoutes } from './topics.js';
 import { addTransactionTopicRoutes } from './transaction-topics.js';
 import { addTransactionRoutes } from './transactions.js';
+import { addUnconsumedRoute } from './unconsumed.js';
 
 /** Everything that REST answers. */
 export function addRoutes(server: Routes, context: RouteContext, metrics: Metrics | undefined): void {
   const shown: DescribedRoute[] = [];
-  const routes = noting(guardingSubscriptions(withFeatureGates(server, context.broker), context), shown);
+  const routes = noting(guardingSubscriptions(withFeatureGates(withStrictRequests(server), context.broker), context), shown);
   addClusterRoutes(routes, context);
   addClusterMigrationRoutes(routes, context);
   addTenantRoutes(routes, context);
@@ -65,6 +67,7 @@ export function addRoutes(server: Routes, context: RouteContext, metrics: Metric
   addPeekRoutes(routes, context);
   addDeadLetterRoutes(routes, context);
   addStorageRoutes(routes, context);
+  addUnconsumedRoute(routes, context);
   addPartitionedTopicRoutes(routes, context);
   addScalableTopicRoutes(routes, context);
   addScalingPolicyRoutes(routes, context);

@@ -11,7 +11,7 @@ import { forwardedHeader } from '../../shared/forward.js';
 import { requireSuperuser } from '../admit.js';
 import { type Answer, jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
-import { does, flag, object, query, type Routes, tells, text } from '../route.js';
+import { discards, does, flag, object, query, type Routes, tells, text } from '../route.js';
 import { type RouteContext, requireNamespace } from './route-context.js';
 import { namesWhere } from './topic-names.js';
 
@@ -23,8 +23,8 @@ export function addBundleRoutes(routes: Routes, context: RouteContext): void {
   const unload = does('Unloads topics, so that they are assigned to brokers again', {
     querystring: { type: 'object', properties: { destinationBroker: text } },
   });
-  const clear = does('Clears the backlog of the matching subscriptions');
-  const forget = does('Deletes the named subscription from each topic');
+  const clear = discards('Clears the backlog of the matching subscriptions');
+  const forget = discards('Deletes the named subscription from each topic');
   for (const [path, bundleIn] of [
     [one, () => undefined],
     [`${one}/:bundle`, (call: Call) => call.parameter('bundle')],

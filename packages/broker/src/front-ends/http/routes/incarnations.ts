@@ -5,11 +5,12 @@ import type { Call } from '../call.js';
 import { flag, type JsonSchema, query, type RouteSchema, type Routes, tells, text } from '../route.js';
 import type { RouteContext } from './route-context.js';
 
-/** The query of a route that deletes a namespace, topic or subscription. */
-export const deletionQuery: JsonSchema = query({ force: flag, incarnation: text });
+export const namespaceDeletionQuery: JsonSchema = query({ force: flag, incarnation: text });
+/** The query of a route that deletes a topic or subscription. */
+export const deletionQuery: JsonSchema = query({ force: flag, incarnation: text, ifConsumed: flag });
 
 export function deletionOf(call: Call): Deletion {
-  return { force: call.flag('force'), tag: call.query.incarnation };
+  return { force: call.flag('force'), tag: call.query.incarnation, ifConsumed: call.flag('ifConsumed') };
 }
 
 /** Daybook's own routes. They return what a deletion takes as `incarnation`. */

@@ -9,9 +9,9 @@ import type { Answer } from '../answer.js';
 import { jsonAnswer, noContent, textAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { requirePolicySupport } from '../feature-gates.js';
-import { does, type JsonSchema, names, notYet, object, oneOf, plainText, type Routes, tells, text } from '../route.js';
+import { discards, does, type JsonSchema, names, notYet, object, oneOf, plainText, type Routes, tells, text } from '../route.js';
 import { addClusterListRoutes, requireReplicationSupport } from './cluster-lists.js';
-import { deletionOf, deletionQuery } from './incarnations.js';
+import { deletionOf, namespaceDeletionQuery } from './incarnations.js';
 import { checkForceAllowed, type RouteContext, requireNamespace } from './route-context.js';
 import { namesAnswer } from './topic-names.js';
 
@@ -53,7 +53,7 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
       'DELETE',
       one,
       'tenant admin',
-      does('Deletes an empty namespace; with force, also its topics', { querystring: deletionQuery }),
+      discards('Deletes an empty namespace; with force, also its topics', { querystring: namespaceDeletionQuery }),
       async (call) => {
         const name = call.namespaceName();
         if ((await directory.namespace(name)) === undefined) throw new Refused(404, `Namespace ${name} does not exist.`);

@@ -9,7 +9,7 @@ import { type Answer, jsonAnswer, noContent, Unreadable } from '../answer.js';
 import { partitionedStats, partitionsInfo } from '../answer-schemas.js';
 import type { Call } from '../call.js';
 import { isJsonObject } from '../json-body.js';
-import { does, flag, type JsonSchema, names, object, query, type Routes, tells } from '../route.js';
+import { discards, does, flag, type JsonSchema, names, object, query, type Routes, tells } from '../route.js';
 import { slicedJsonAnswer } from '../sliced-json.js';
 import { eachPartition, forPartition, type PartitionResult } from './each-partition.js';
 import { deletionOf, deletionQuery } from './incarnations.js';
@@ -90,7 +90,7 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
       'DELETE',
       `${one}/partitions`,
       'tenant admin',
-      does('Deletes a partitioned topic; requires force if it is in use or replicated', { querystring: deletionQuery }),
+      discards('Deletes a partitioned topic; requires force if it is in use or replicated', { querystring: deletionQuery }),
       (call) => deletePartitioned(call, context),
     );
   addPartitionedStats(routes, context);

@@ -151,6 +151,9 @@ function given(call: Call, policy: Policy): unknown {
   const names = isJsonObject(value as JsonValue) ? Object.keys(value as object) : [];
   if (parts !== undefined && names.length > 0 && !names.some((one) => parts.includes(one)))
     throw new Refused(400, `${name} has no field ${names[0]?.slice(0, 60)}: its fields are ${parts.join(', ')}`);
+  // Both limits would count as 0, which deletes the retained messages.
+  if (policy.field === 'retention_policies' && isJsonObject(value as JsonValue) && Object.values(value as object).every((one) => one === null))
+    throw new Refused(400, 'retention needs retentionTimeInMinutes and retentionSizeInMB. To retain nothing, set both to 0');
   return value === null ? undefined : policy.kind?.check(value, name);
 }
 

@@ -12,7 +12,7 @@ import { requesterOf } from '../../compatibility/rest-calls.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { type Answer, jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
-import { does, force, names, object, query, type Routes, tells, text } from '../route.js';
+import { discards, does, flag, force, names, object, query, type Routes, tells, text } from '../route.js';
 import { deletionQuery } from './incarnations.js';
 import { askEach, askPartitions, deletePartitioned } from './partitioned-topics.js';
 import { applyTo, onOwner, type RouteContext, requireNamespace } from './route-context.js';
@@ -63,7 +63,7 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
       'DELETE',
       scalablePath,
       'tenant admin',
-      does('Deletes a scalable topic; requires force if it is in use', { querystring: deletionQuery }),
+      discards('Deletes a scalable topic; requires force if it is in use', { querystring: deletionQuery }),
       async (call) => {
         // An interrupted deletion can be repeated.
         if ((await broker.partitionedTopics.find(call.topic()))?.layout === undefined) throw topicErrors.NOT_FOUND(call.topic().full);
@@ -166,17 +166,24 @@ function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
       'DELETE',
       subscriptionPath,
       'consumer',
-      does('Deletes a subscription without consumers from all segments', { querystring: query({ incarnation: text }) }),
-      (call) => onSegments(call, { kind: 'unsubscribe', subscription: call.subscription(), isForced: false, tag: call.query.incarnation }),
+      discards('Deletes a subscription without consumers from all segments', { querystring: query({ incarnation: text, ifConsumed: flag }) }),
+      (call) =>
+        onSegments(call, {
+          kind: 'unsubscribe',
+          subscription: call.subscription(),
+          isForced: false,
+          tag: call.query.incarnation,
+          ifConsumed: call.flag('ifConsumed'),
+        }),
     )
-    .add('POST', `${subscriptionPath}/skip-all`, 'consumer', does("Clears a subscription's backlog in all segments"), (call) =>
+    .add('POST', `${subscriptionPath}/skip-all`, 'consumer', discards("Clears a subscription's backlog in all segments"), (call) =>
       onSegments(call, { kind: 'skip', subscription: call.subscription() }),
     )
     .add(
       'POST',
       `${subscriptionPath}/seek`,
       'consumer',
-      does('Moves a subscription to a time', { querystring: query({ timestamp: text }) }),
+      discards('Moves a subscription to a time', { querystring: query({ timestamp: text }) }),
       (call) => onSegments(call, { kind: 'seek', subscription: call.subscription(), publishTimeMs: wholeNumber('timestamp', call.query.timestamp) }),
     );
 }

@@ -131,7 +131,7 @@ function addChanges(routes: Routes, context: RouteContext): void {
       'DELETE',
       `${one}/schema`,
       'topic admin',
-      tells("Deletes a topic's schema; with force, also its older versions", versionSchema, { querystring: force }),
+      tells("Deletes a topic's schema; with force, also its older versions", versionSchema, { querystring: force, isDestructive: true }),
       async (call) => {
         const version = await schemas.delete(call.topic(), { force: call.flag('force') });
         if (version === undefined) throw schemaErrors.NOT_FOUND();

@@ -5,7 +5,7 @@ import { type Answer, emptyAnswer, jsonAnswer } from '../answer.js';
 import { messageId } from '../answer-schemas.js';
 import type { Call } from '../call.js';
 import { withReadMemory } from '../request-memory.js';
-import { does, type JsonSchema, notYet, oneOf, type Routes, tells } from '../route.js';
+import { discards, type JsonSchema, notYet, oneOf, type Routes, tells } from '../route.js';
 import { addOffloadRoutes } from './offload.js';
 import { messageAnswer, rawMessage } from './peek.js';
 import { applyTo, onOneTopic, onTopic, type RouteContext } from './route-context.js';
@@ -48,7 +48,7 @@ export function addStorageRoutes(routes: Routes, context: RouteContext): void {
         return emptyAnswer;
       }),
     )
-    .add('DELETE', `${one}/truncate`, 'topic admin', does('Truncates a topic: subscriptions continue with the next published message'), (call) =>
+    .add('DELETE', `${one}/truncate`, 'topic admin', discards('Truncates a topic: subscriptions continue with the next published message'), (call) =>
       applyTo(context, call, { kind: 'truncate' }),
     );
   addIndex(routes);

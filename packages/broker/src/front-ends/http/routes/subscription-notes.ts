@@ -1,7 +1,7 @@
 import { textOfDone } from '../../shared/forward.js';
 import { type Answer, jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
-import { does, type JsonSchema, type Routes, tells } from '../route.js';
+import { discards, does, flag, type JsonSchema, query, type Routes, tells } from '../route.js';
 import { applyTo, onTopic, type RouteContext } from './route-context.js';
 import { propertiesOf, propertiesSchema } from './topic-properties.js';
 
@@ -14,8 +14,21 @@ export function addSubscriptionNotes(routes: Routes, context: RouteContext): voi
     .add('GET', `${one}/properties`, 'consumer', tells("Returns a subscription's properties", propertiesSchema), (call) =>
       onTopic(context, call, call.topic(), ({ storage }) => jsonAnswer(Object.fromEntries(storage.notesOf(call.subscription()).properties))),
     )
-    .add('PUT', `${one}/properties`, 'consumer', does("Replaces a subscription's properties", { body: propertiesSchema }), (call) =>
-      applyTo(context, call, { kind: 'annotate', subscription: call.subscription(), properties: [...propertiesOf(call)] }),
+    .add(
+      'PUT',
+      `${one}/properties`,
+      'consumer',
+      discards("Replaces a subscription's properties; a new filter needs discard=true to drop unconsumed messages", {
+        querystring: query({ discard: flag }),
+        body: propertiesSchema,
+      }),
+      (call) =>
+        applyTo(context, call, {
+          kind: 'annotate',
+          subscription: call.subscription(),
+          properties: [...propertiesOf(call)],
+          mayDiscard: call.flag('discard'),
+        }),
     )
     .add('GET', `${one}/replicatedSubscriptionStatus`, 'consumer', tells('Returns whether a subscription is marked as replicated', flags), (call) =>
       statusOf(context, call),

@@ -6,7 +6,7 @@ import { Refused } from '../../shared/error-mapping.js';
 import { type Answer, jsonAnswer, noContent, notSupported, Unreadable } from '../answer.js';
 import type { Call } from '../call.js';
 import { isJsonObject, type JsonValue } from '../json-body.js';
-import { does, flag, type JsonSchema, names, notYet, object, type Routes, tells } from '../route.js';
+import { discards, does, flag, type JsonSchema, names, notYet, object, query, type Routes, tells, text } from '../route.js';
 import { deletionQuery } from './incarnations.js';
 import { applyTo, onOneTopic, onTopic, type RouteContext } from './route-context.js';
 import { propertiesSchema, textsOf } from './topic-properties.js';
@@ -44,10 +44,17 @@ export function addSubscriptionRoutes(routes: Routes, context: RouteContext): vo
       }),
       (call) => createSubscription(call, context),
     )
-    .add('DELETE', one, 'consumer', does('Deletes a subscription; requires force if it has consumers', { querystring: deletionQuery }), (call) =>
-      applyTo(context, call, { kind: 'unsubscribe', subscription: call.subscription(), isForced: call.flag('force'), tag: call.query.incarnation }),
+    .add('DELETE', one, 'consumer', discards('Deletes a subscription; requires force if it has consumers', { querystring: deletionQuery }), (call) =>
+      applyTo(context, call, {
+        kind: 'unsubscribe',
+        subscription: call.subscription(),
+        isForced: call.flag('force'),
+        tag: call.query.incarnation,
+        ifConsumed: call.flag('ifConsumed'),
+      }),
     );
   addPlaceRoutes(routes, context);
+  addReplayRoute(routes, context);
   addSkipRoute(routes, context);
   addBacklogRoutes(routes, context);
   routes.add('*', `${one}/*`, 'consumer', notYet, (call) => {
@@ -63,53 +70,83 @@ export function addSubscriptionRoutes(routes: Routes, context: RouteContext): vo
 /** Where a subscription goes on: further on, or back. */
 function addPlaceRoutes(routes: Routes, context: RouteContext): void {
   routes
-    .add('POST', `${one}/skip_all`, 'consumer', does("Clears a subscription's backlog"), (call) =>
+    .add('POST', `${one}/skip_all`, 'consumer', discards("Clears a subscription's backlog"), (call) =>
       applyTo(context, call, { kind: 'skip', subscription: call.subscription() }),
     )
     .add(
       'POST',
       `${one}/resetcursor/:time`,
       'consumer',
-      does('Resets a subscription to a publish time', {
+      discards('Resets a subscription to a publish time', {
         params: { type: 'object', properties: { time: wholeNumber('ms since 1970') } },
       }),
       (call) => applyTo(context, call, { kind: 'seek', subscription: call.subscription(), publishTimeMs: Number(call.parameter('time')) }),
     )
-    .add('POST', `${one}/resetcursor`, 'consumer', does('Resets a subscription to a message, or to just after it', { body: startSchema }), (call) => {
-      const to = requiredPosition(call.json());
-      return onOneTopic(context, call, call.topic(), async (topic) => {
-        await topic.seek(call.subscription(), to, call.caller);
-        return noContent;
-      });
-    })
+    .add(
+      'POST',
+      `${one}/resetcursor`,
+      'consumer',
+      discards('Resets a subscription to a message, or to just after it', { body: startSchema }),
+      (call) => {
+        const to = requiredPosition(call.json());
+        return onOneTopic(context, call, call.topic(), async (topic) => {
+          await topic.seek(call.subscription(), to, call.caller);
+          return noContent;
+        });
+      },
+    )
     .add(
       'POST',
       `${one}/expireMessages/:seconds`,
       'consumer',
-      does("Expires a subscription's messages older than the given age", { params: { type: 'object', properties: { seconds: wholeNumber('s') } } }),
+      discards("Expires a subscription's messages older than the given age", {
+        params: { type: 'object', properties: { seconds: wholeNumber('s') } },
+      }),
       (call) => expire(call, context, call.subscription()),
     )
-    .add('POST', `${one}/expireMessages`, 'consumer', does("Expires a subscription's messages up to a message id", { body: startSchema }), (call) => {
-      const to = requiredPosition(call.json());
-      return onOneTopic(context, call, call.topic(), async (topic) => {
-        if (to !== 'earliest') await topic.expire(call.subscription(), to === 'latest' ? topic.lastPosition : to.position, call.caller);
-        return noContent;
-      });
-    })
+    .add(
+      'POST',
+      `${one}/expireMessages`,
+      'consumer',
+      discards("Expires a subscription's messages up to a message id", { body: startSchema }),
+      (call) => {
+        const to = requiredPosition(call.json());
+        return onOneTopic(context, call, call.topic(), async (topic) => {
+          if (to !== 'earliest') await topic.expire(call.subscription(), to === 'latest' ? topic.lastPosition : to.position, call.caller);
+          return noContent;
+        });
+      },
+    )
     .add(
       'POST',
       `${topicPath}/all_subscription/expireMessages/:seconds`,
       'topic admin',
-      does('Expires messages older than the given age on all subscriptions', {
+      discards('Expires messages older than the given age on all subscriptions', {
         params: { type: 'object', properties: { seconds: wholeNumber('s') } },
       }),
       (call) => expire(call, context, undefined),
     );
 }
 
+function addReplayRoute(routes: Routes, context: RouteContext): void {
+  const summary = 'Delivers the messages from a publish time (ms since 1970) or from a message id on again, and skips none';
+  routes.add('POST', `${one}/replay`, 'consumer', does(summary, { querystring: query({ timestamp: text, messageId: text }) }), (call) => {
+    const { timestamp, messageId } = call.query;
+    const subscription = call.subscription();
+    if (messageId === undefined && /^\d{1,15}$/.test(timestamp ?? ''))
+      return applyTo(context, call, { kind: 'seek', subscription, publishTimeMs: Number(timestamp), isReplay: true });
+    const position = timestamp === undefined ? messageNamed(messageId ?? '') : undefined;
+    if (position === undefined) throw new Refused(400, `Specify either timestamp, in ms since 1970, or messageId, as ${messageIdForms}`);
+    return onOneTopic(context, call, call.topic(), async ({ storage }) => {
+      await storage.replay(subscription, { position, isInclusive: true }, call.caller);
+      return noContent;
+    });
+  });
+}
+
 function addSkipRoute(routes: Routes, context: RouteContext): void {
   const summary = 'Skips the message or entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch';
-  routes.add('POST', `${one}/skip/:what`, 'consumer', does(summary, { querystring: { type: 'object', properties: { exact: flag } } }), (call) => {
+  routes.add('POST', `${one}/skip/:what`, 'consumer', discards(summary, { querystring: { type: 'object', properties: { exact: flag } } }), (call) => {
     const what = skipped(call.parameter('what'));
     return onOneTopic(context, call, call.topic(), async (topic) => {
       await topic.skip(call.subscription(), typeof what === 'number' && call.flag('exact') ? { messagesCount: what } : what, call.caller);
@@ -197,10 +234,17 @@ function initialPosition(body: JsonValue | undefined): InitialPosition {
   return { position: batchIndex < 0 ? position : { ...position, batchIndexes: [batchIndex] }, isInclusive: body.excluded !== true };
 }
 
-/** For requests that skip messages, where a missing or mistyped id must not mean `"latest"`. An empty object does. */
+/** Pulsar's admin clients send these, or the response of `lastMessageId`. */
+const positionFields = ['ledgerId', 'entryId', 'partitionIndex', 'batchIndex', 'batchSize', 'excluded', 'properties'];
+
+/** For requests that skip messages, where a missing or mistyped id must not mean `"latest"`. */
 function requiredPosition(body: JsonValue | undefined): InitialPosition {
-  if (body === undefined) throw new Refused(400, 'The request entity cannot be empty: expected a message id {"ledgerId":...,"entryId":...}');
-  if (isJsonObject(body) && body.ledgerId === undefined && Object.keys(body).length > 0) throw new Unreadable(String(startSchema.description));
+  if (body === undefined || body === null)
+    throw new Refused(400, 'The request entity cannot be empty: expected a message id {"ledgerId":...,"entryId":...}');
+  if (!isJsonObject(body)) return initialPosition(body);
+  if (body.ledgerId === undefined) throw new Unreadable(String(startSchema.description));
+  const unknown = Object.keys(body).find((name) => !positionFields.includes(name));
+  if (unknown !== undefined) throw new Unreadable(`a position has no field ${unknown.slice(0, 60)}: its fields are ${positionFields.join(', ')}`);
   return initialPosition(body);
 }
 

@@ -4,7 +4,7 @@ import { requesterOf } from '../../compatibility/rest-calls.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
-import { does, force, type JsonSchema, names, type Routes, tells } from '../route.js';
+import { discards, does, force, type JsonSchema, names, type Routes, tells } from '../route.js';
 import { checkForceAllowed, type RouteContext } from './route-context.js';
 
 const tenantSchema: JsonSchema = {
@@ -51,7 +51,7 @@ export function addTenantRoutes(routes: Routes, context: RouteContext): void {
       'DELETE',
       '/admin/v2/tenants/:tenant',
       'superuser',
-      does('Deletes an empty tenant; with force, also its namespaces and topics', { querystring: force }),
+      discards('Deletes an empty tenant; with force, also its namespaces and topics', { querystring: force }),
       async (call) => {
         const name = call.tenant();
         if ((await directory.tenant(name)) === undefined) throw new Refused(404, "Tenant doesn't exist");

@@ -9,7 +9,7 @@ import { refuseOnScalable } from '../../shared/scalable-for-client.js';
 import { type Answer, jsonAnswer, noContent, notSupported } from '../answer.js';
 import { jobStatus, messageId, topicStats } from '../answer-schemas.js';
 import type { Call } from '../call.js';
-import { does, flag, names, notYet, object, query, type Routes, tells, text } from '../route.js';
+import { discards, does, flag, names, notYet, object, query, type Routes, tells, text } from '../route.js';
 import { deletionOf, deletionQuery } from './incarnations.js';
 import { onOwner, onOwners, onTopic, partitionsOf, type RouteContext, requireNamespace, requireTopic, requireUnreplicated } from './route-context.js';
 import { lastMessageId, topicActs } from './topic-acts.js';
@@ -30,13 +30,14 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
       'DELETE',
       one,
       'tenant admin',
-      does('Deletes a topic; requires force if it is in use or replicated', { querystring: deletionQuery }),
+      discards('Deletes a topic; requires force if it is in use or replicated', { querystring: deletionQuery }),
       async (call) => {
         const name = call.topic();
         if ((await partitionsOf(context, name)).length > 0) {
           throw new Refused(409, `${name.full} is a partitioned topic, instead of calling delete topic, please call delete-partitioned-topic.`);
         }
         await refuseOnScalable(broker, name, 'Deleting one segment');
+        await refuseOnePartition(context, name);
         if (!call.flag('force') && (await broker.topics.exists(name))) await requireUnreplicated(broker, name);
         await broker.admin.deleteTopic(name, deletionOf(call), requesterOf(context, call));
         return noContent;
@@ -68,6 +69,13 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
     await requireTopic(broker, call.topic());
     throw notSupported(`${call.method} ${call.parameter('*')} of a topic`);
   });
+}
+
+/** Producers would go on using the partition, which would come back without its subscriptions. */
+async function refuseOnePartition(context: RouteContext, name: TopicName): Promise<void> {
+  const whole = partitionedTopicOf(name);
+  if (name.partition !== undefined && name.partition < (await partitionsOf(context, whole)).length)
+    throw new Refused(409, `${name.full} is a partition of ${whole.full}, and cannot be deleted alone: truncate it, or delete the whole topic`);
 }
 
 function addTopicLists(routes: Routes, context: RouteContext): void {

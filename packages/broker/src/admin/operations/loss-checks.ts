@@ -1,0 +1,46 @@
+import type { Action } from '../../common/contract/admin-calls.js';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { Topic } from '../../common/contract/topic.js';
+import { filterIn, filterOf } from '../../features/subscriptions/subscription-filter.js';
+import { checkProperties } from '../../storage/chain/ledger-list.js';
+import { checkOwnId } from '../../topics/foreign-ids.js';
+import { PersistentTopic } from '../../topics/persistent-topic.js';
+import type { AdminParts } from './admin-parts.js';
+
+/** Refuses an action before it creates or changes anything. */
+export function checkRequest({ broker }: AdminParts, action: Action): void {
+  if ('properties' in action && action.properties !== undefined) filterIn(new Map(action.properties));
+  if (action.kind === 'subscribe')
+    checkProperties(
+      Array.from(action.properties ?? [], ([key, value]) => ({ key, value })),
+      [],
+    );
+  if ((action.kind === 'seek' && action.isReplay) || (action.kind === 'unsubscribe' && action.ifConsumed)) requireLossChecks({ broker });
+}
+
+/** An older broker would ignore the condition, and discard the messages. */
+export function requireLossChecks({ broker }: Pick<AdminParts, 'broker'>): void {
+  const refusal = broker.features.refusal('lossChecks');
+  if (refusal !== undefined) throw refusal;
+}
+
+/** Rejects if an action would discard unconsumed messages of one topic or partition, although it does not ask for that. */
+export async function checkLoss(topic: Topic, action: Action): Promise<void> {
+  if (!(topic instanceof PersistentTopic)) return;
+  const { log, name, subscriptions } = topic;
+  if (action.kind === 'subscribe' && typeof action.initial === 'object') {
+    checkOwnId(log, name.full, action.initial.position);
+  } else if (action.kind === 'unsubscribe' && action.ifConsumed) {
+    subscriptions.applyFilters();
+    const { backlog, backlogMessages } = subscriptions.get(action.subscription).cursor;
+    if (backlog > 0) throw topicErrors.UNCONSUMED(`Subscription ${action.subscription} of ${name.full}`, backlogMessages);
+  } else if (action.kind === 'annotate' && action.properties !== undefined && !action.mayDiscard) {
+    const change = { filter: filterIn(new Map(action.properties)), imposed: filterOf(action.imposedFilter) };
+    await subscriptions.checkFilterChange(action.subscription, change);
+  }
+}
+
+export function checkConsumed(topic: Topic): void {
+  const count = topic instanceof PersistentTopic ? topic.storage.unconsumedCount() : 0;
+  if (count > 0) throw topicErrors.UNCONSUMED(`Topic ${topic.name.full}`, count);
+}

@@ -1,0 +1,65 @@
+import { takeTurn } from '@daybook/runtime/internal';
+import { topicErrors } from '../../common/contract/errors.js';
+import type { Work } from '../../common/contract/work.js';
+import type { MessageFilter } from '../../common/filters/message-filter.js';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
+import { isPassed } from '../../storage/visibility.js';
+import { beginFilterTrial, endFilterTrial, filterTrialStart } from './filter-trial.js';
+import { type ScreenedEntry, screen } from './screening.js';
+import type { Subscription } from './subscription.js';
+import { storedFilter, sweptUpTo } from './subscription-filter.js';
+
+/** The cursor property of a subscription whose first consumer may choose any filter: its creator, or the first one of a replicated copy. Persisted. */
+export const awaitsFilterKey = 'daybook.awaitsFilter';
+
+const readLimits = { entriesMax: 500, bytesMax: 1024 * 1024 };
+const readCpuMs = 1;
+
+export interface FilterChange {
+  readonly filter: MessageFilter | undefined;
+  /** The filter of a user token. Its user is not due the messages that it rejects. */
+  readonly imposed?: MessageFilter | undefined;
+}
+
+/** Rejects with `TOPIC_FILTER_DISCARDS` if the new filter rejects an unacknowledged message that the present one accepts. */
+export async function checkFilterChange(
+  work: Work,
+  log: ManagedLedger,
+  subscription: Subscription,
+  { filter, imposed }: FilterChange,
+): Promise<void> {
+  const { name, cursor, filter: present } = subscription;
+  if (filter === undefined || filter.text === present?.text || filter.text === imposed?.text || cursor.properties.has(awaitsFilterKey)) return;
+  const dropped = [present, imposed].reduce<MessageFilter>((all, due) => due?.and(all) ?? all, filter.negated());
+  for (let after = cursor.markDelete; !subscription.isClosed; ) {
+    await takeTurn(work.clock, work.owner, readCpuMs);
+    const entries = await log.read(after, readLimits);
+    const open = entries.filter(({ position }) => !isPassed(log, cursor, position));
+    const screened = await screen(work, dropped, open, false);
+    const count = screened.reduce((sum, entry) => sum + matchesCount(cursor, entry), 0);
+    if (count > 0) throw topicErrors.FILTER_DISCARDS(name, count);
+    const last = (screened.length < open.length ? screened : entries).at(-1);
+    if (last === undefined) return;
+    after = last.position;
+  }
+}
+
+/** Counts the unacknowledged messages of an entry that the filter has matched. */
+function matchesCount(cursor: Cursor, { position, message, verdict }: ScreenedEntry): number {
+  if (verdict === 'none' || verdict === 'unreadable') return 0;
+  const size = message?.metadata.messagesInBatch ?? 1;
+  return size - new Set([...(verdict === 'all' ? [] : verdict), ...cursor.acknowledgedPart(position, size)]).size;
+}
+
+/** Stores the notes of a durable subscription, and applies their filter. A filter that a token has imposed gets no trial. */
+export async function storeNotes(subscription: Subscription, notes: ReadonlyMap<string, string>, { isImposed = false } = {}): Promise<void> {
+  const { cursor } = subscription;
+  const stored = cursor.setNotes(notes);
+  const filter = storedFilter(cursor);
+  if (filter?.text === subscription.filter?.text) return stored;
+  const trialStart = filterTrialStart(cursor);
+  if (filter === undefined || isImposed) endFilterTrial(cursor);
+  else if (trialStart === undefined) beginFilterTrial(cursor, sweptUpTo(cursor));
+  subscription.setFilter(filter);
+  await Promise.all([stored, trialStart && subscription.seek({ position: trialStart, isInclusive: false }, { isReplay: true })]);
+}

@@ -1,0 +1,37 @@
+import { Refused } from '../shared/error-mapping.js';
+import type { Call } from './call.js';
+import { flag, type RouteSchema, type Routes } from './route.js';
+
+/** Pulsar's admin clients add these to their calls. A topic's schema is always deleted with it. */
+const harmlessParameters = ['authoritative', 'deleteSchema'];
+/** They also send one of these where a route takes no body. */
+const emptyBodies = ['', '""', '{}', 'null'];
+
+/** Makes the routes that destroy data refuse what they would ignore, because that may be a misspelt condition. */
+export function withStrictRequests(routes: Routes): Routes {
+  return {
+    add(method, path, rule, schema, handler) {
+      routes.add(method, path, rule, schema, (call) => {
+        if (schema.isDestructive) checkCall(call, schema);
+        return handler(call);
+      });
+      return this;
+    },
+  };
+}
+
+function checkCall(call: Call, { querystring, body }: RouteSchema): void {
+  const known = querystring?.properties ?? {};
+  const names = Object.keys(known);
+  for (const [name, value = ''] of Object.entries(call.query)) {
+    if (harmlessParameters.includes(name)) continue;
+    if (!names.includes(name)) throw refusal(`the parameter "${name.slice(0, 60)}" is unknown. This route takes ${names.join(', ') || 'none'}`);
+    if (known[name] === flag && !/^(true|false)$/i.test(value)) throw refusal(`${name} must be true or false`);
+    if (new Set(call.values(name)).size > 1) throw refusal(`${name} is given more than once`);
+  }
+  if (body === undefined && !emptyBodies.includes(call.body.toString('utf8', 0, 100).trim())) throw refusal('this route takes no body');
+}
+
+function refusal(cause: string): Refused {
+  return new Refused(400, `Nothing was changed: ${cause}`);
+}
