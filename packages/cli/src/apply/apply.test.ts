@@ -21,8 +21,9 @@ const { admin } = client;
 async function planOf(file: string | object, options: PlanOptions & { token?: string } = {}) {
   const declaration = parseDeclaration(typeof file === 'string' ? file : JSON.stringify(file, undefined, 1), 'f');
   const reader = new StateReader({ url, token: root, retryFor: 10, ...options }, declaration);
-  const plan = await makePlan(declaration, await reader.read(), options);
-  return { ...plan, run: () => runSteps(reader.calls, plan.steps, 'f'), texts: plan.steps.map(stepText) };
+  const replan = async () => makePlan(declaration, await reader.read(), options);
+  const plan = await replan();
+  return { ...plan, run: () => runSteps(reader.calls, plan.steps, { source: 'f', replan }), texts: plan.steps.map(stepText) };
 }
 
 const errorsOf = async (...given: Parameters<typeof planOf>) => (await planOf(...given)).errors.map(({ text }) => text).join('\n');
@@ -237,16 +238,44 @@ t.test('a namespace has a partitioned non-persistent topic → pruning it is ref
   t.match(await errorsOf({ tenants: { mixed: { namespaces: {} } } }, { prune: true }), /while it has non-persistent:\/\/mixed\/n\/q:/);
 });
 
-t.test('a step that is refused halfway → undone if all can be, else the applied steps are named', async (t) => {
+t.test('a step that is refused halfway → passed if another run has taken it, else the applied steps are named and stay', async (t) => {
   const file = inTenant('race');
   await apply(file({ policies: { maxProducersPerTopic: 1 } }));
   const policies = { maxProducersPerTopic: 2 };
-  const reversible = await planOf(file({ policies, topics: { late: {} } }));
-  const permanent = await planOf(file({ policies, topics: { first: {}, late: {} } }));
+  const same = await planOf(file({ policies, topics: { late: {}, last: {} } }));
+  const other = await planOf(file({ policies, topics: { first: {}, late: { partitions: 2 } } }));
   await admin.put('persistent/race/n/late');
-  await t.rejects(reversible.run(), /f, line 10: "\+ topic race\/n\/late .*undone: 1.\nNothing was changed/s);
-  t.equal(await admin.get('namespaces/race/n/maxProducersPerTopic'), 1);
-  await t.rejects(permanent.run(), /Applied 2 of 3 steps:\n~ policy .*: 1 -> 2\n\+ topic race\/n\/first \(plain\)$/);
+  await t.rejects(other.run(), /Applied 2 of 3 steps:\n~ policy .*: 1 -> 2\n\+ topic race\/n\/first \(plain\)$/);
+  t.equal(await admin.get('namespaces/race/n/maxProducersPerTopic'), 2);
+  t.match((await same.run()).map(stepText), { length: 2, 1: /topic race\/n\/last/ });
+});
+
+t.test('grants and admin roles → set after every topic and subscription', async (t) => {
+  const topics = { a: { grants: { one: ['produce'] } }, b: { partitions: 2, subscriptions: { s: {} } } };
+  const texts = await apply(inTenant('order')({ grants: { all: ['produce'] }, topics }, { adminRoles: ['boss'] }));
+  t.match(texts.slice(-4), [/subscription s/, /adminRoles/, /grant on order\/n to all/, /grant on order\/n\/a to one/]);
+});
+
+t.test('pruning unconsumed messages → refused by the plan, and by the broker if they arrive later', async (t) => {
+  const file = inTenant('unread');
+  const shapes = { plain: {}, partitioned: { partitions: 2 }, scalable: { segments: 2 } };
+  const cases = Object.entries(shapes).flatMap(([name, shape]) => {
+    const whole = { [name]: { ...shape, subscriptions: { s: {} } } };
+    return [
+      { name, whole, pruned: {} },
+      { name, whole, pruned: { [name]: { ...shape, subscriptions: {} } } },
+    ];
+  });
+  for (const { name, whole, pruned } of [...cases, { name: 'x-s-DLQ', whole: { 'x-s-DLQ': {} }, pruned: {} }]) {
+    await apply(file({ topics: whole }));
+    const stale = await planOf(file({ topics: pruned }), { prune: true });
+    const producer = client.producer(`unread/n/${name}`);
+    await producer.send('late');
+    await producer.close();
+    await t.rejects(stale.run(), /has 1 unconsumed messages.*--allow-data-loss/);
+    t.match(await errorsOf(file({ topics: pruned }), { prune: true }), /discards 1 unconsumed messages/);
+    await apply(file({ topics: {} }), { prune: true, allowDataLoss: true });
+  }
 });
 
 t.test('--prune deletes what its plan shows, and no successor of that name', async (t) => {
@@ -278,23 +307,6 @@ t.test('--prune deletes what its plan shows, and no successor of that name', asy
   await admin.put('namespaces/again/n');
   await t.rejects(stale.run(), /recreated/);
   t.same(await admin.get('namespaces/again'), ['again/n']);
-});
-
-t.test('a new namespace is undone only while it is empty, and otherwise keeps its policies', async (t) => {
-  for (const isUsed of [false, true]) {
-    const tenant = `undo-${isUsed}`;
-    const { steps } = await planOf(inTenant(tenant)({ policies: retention(60) }, { quotas: { maxTopics: 5 } }));
-    const { calls } = new StateReader({ url, token: root, retryFor: 10 }, undefined);
-    const useAndFail = async () => {
-      if (isUsed) await admin.put(`persistent/${tenant}/n/used`);
-      return admin.get('tenants/missing');
-    };
-    const withClient = { bytes: calls.bytes.bind(calls), json: (method, path) => (path === 'late' ? useAndFail() : calls.json(method, path)) };
-    const late = { line: 1, sign: '+', text: 'late', request: ['PUT', 'late', () => ({})] };
-    await t.rejects(runSteps(withClient, [...steps, late], 'f'), isUsed ? /Applied 4 of 5/ : /undone: 4.\nNothing was changed/);
-    t.equal((await admin.get('tenants')).includes(tenant), isUsed);
-  }
-  t.same(await admin.get('namespaces/undo-true/n/retention'), retention(60).retention);
 });
 
 t.test("a tenant's other fields and quotas keep what was changed after the plan", async (t) => {

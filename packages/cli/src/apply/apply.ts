@@ -3,7 +3,7 @@ import type { ConnectionOptions } from '../connection.js';
 import { cliErrors } from '../errors.js';
 import { printLine, printWarning } from '../shell/output.js';
 import { parseDeclaration } from './declaration.js';
-import type { PlanOptions, Remark } from './draft.js';
+import type { Plan, PlanOptions, Remark, Step } from './draft.js';
 import { exportText } from './export-state.js';
 import { makePlan } from './plan.js';
 import { StateReader } from './read-state.js';
@@ -21,16 +21,20 @@ export async function applyFile(file: string, options: ApplyOptions): Promise<vo
   const source = file === '-' ? 'standard input' : file;
   const declaration = parseDeclaration(decodeText(file === '-' ? await standardInput() : readInputFile(file, fileBytesMax), source), source);
   const reader = new StateReader({ ...options, retryFor }, declaration);
-  const { steps, errors, warnings } = await makePlan(declaration, await reader.read(), options);
+  const plan = async (): Promise<Plan> => makePlan(declaration, await reader.read(), options);
+  const { steps, errors, warnings } = await plan();
   const remarkText = ({ line, text }: Remark): string => printable(`${source}, line ${line}: ${text}`);
   for (const step of steps) printLine(stepText(step));
   for (const warning of warnings) printWarning(remarkText(warning));
   if (errors.length > 0) throw cliErrors.NOT_DONE([...errors.map(remarkText), 'Nothing was changed.'].join('\n'));
   if (steps.length === 0) return printLine('No changes.');
-  const count = (sign: string): number => steps.filter((step) => step.sign === sign).length;
-  if (options.dryRun) return printLine(`Dry run: ${count('+')} to add, ${count('~')} to change, ${count('-')} to delete.`);
-  await runSteps(reader.calls, steps, source);
-  printLine(`Applied: ${count('+')} added, ${count('~')} changed, ${count('-')} deleted.`);
+  const counts = (all: readonly Step[]): number[] => ['+', '~', '-'].map((sign) => all.filter((step) => step.sign === sign).length);
+  const [toAdd, toChange, toDelete] = counts(steps);
+  if (options.dryRun) return printLine(`Dry run: ${toAdd} to add, ${toChange} to change, ${toDelete} to delete.`);
+  const applied = await runSteps(reader.calls, steps, { source, replan: plan });
+  const [added, changed, deleted] = counts(applied);
+  if (applied.length < steps.length) printLine(`Steps that had been taken meanwhile: ${steps.length - applied.length}.`);
+  printLine(`Applied: ${added} added, ${changed} changed, ${deleted} deleted.`);
 }
 
 export async function exportState(options: ConnectionOptions): Promise<void> {

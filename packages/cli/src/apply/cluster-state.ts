@@ -27,6 +27,8 @@ export interface TopicState extends Deletable {
   readonly subscriptions: ReadonlyMap<string, SubscriptionState>;
   readonly clientsCount: number;
   readonly storedBytes: number;
+  /** It includes pending dead letters. Read only if the topic may be pruned. */
+  readonly unconsumedCount: number;
   readonly hasDeadLetters: boolean;
 }
 

@@ -9,7 +9,7 @@ export function command(): Command {
     .option('-f, --file <file>', 'the file, or - for standard input', onlyFile)
     .option('--dry-run', 'print the plan and change nothing')
     .option('--prune', "delete what the file's maps, such as a namespace's topics, do not list")
-    .option('--allow-data-loss', 'permit changes that make the broker discard messages sooner')
+    .option('--allow-data-loss', 'permit pruning unconsumed messages, and changes that make the broker discard messages sooner')
     .addOption(new Option('--export', 'print the current state as such a file').conflicts(['file', 'dryRun', 'prune', 'allowDataLoss']))
     .addHelpText(
       'after',

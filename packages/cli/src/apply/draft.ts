@@ -15,8 +15,6 @@ export interface Step {
   readonly sign: '+' | '~' | '-';
   readonly text: string;
   readonly request: Request;
-  /** Absent if undoing could lose messages, or is impossible. Several steps may share one undo request. */
-  readonly undo?: Request;
 }
 
 export interface Remark {
@@ -33,9 +31,10 @@ export interface Plan {
 
 /**
  * Steps run in this order. A topic gets its own policies before its namespace's change, and loses them only afterwards, so
- * that it never inherits a value that applies neither before nor after. Deletions come last, when all else has succeeded.
+ * that it never inherits a value that applies neither before nor after. Grants follow the topics, which a client would otherwise create
+ * in another shape, or fill before their subscriptions exist. Deletions come last, when all else has succeeded.
  */
-const phases = ['tenants', 'newNamespaces', 'overrides', 'namespaces', 'topics', 'deletions', 'tenantClusters'] as const;
+const phases = ['tenants', 'newNamespaces', 'overrides', 'namespaces', 'topics', 'grants', 'deletions', 'tenantClusters'] as const;
 export type Phase = (typeof phases)[number];
 
 /** A value that differs. Undefined means not set. */
@@ -44,8 +43,6 @@ export interface Change<T = unknown> {
   readonly line: number;
   readonly before: T | undefined;
   readonly after: T | undefined;
-  /** Setting `before` again would not undo it. */
-  readonly isPermanent?: boolean;
 }
 
 /** A plan while it is being made. */
@@ -55,8 +52,6 @@ export class Draft {
   readonly #steps = new Map<Phase, Step[]>(phases.map((phase) => [phase, []]));
   readonly #errors: Remark[] = [];
   readonly #warnings: Remark[] = [];
-  /** The deletion of each new namespace, by its path. */
-  readonly #newNamespaces = new Map<string, Request>();
 
   constructor(cluster: ClusterState, options: PlanOptions) {
     this.cluster = cluster;
@@ -70,25 +65,20 @@ export class Draft {
 
   add(phase: Phase, step: Step): void {
     if (/\/\.\.?([/?]|$)/.test(step.request[1])) this.refuse(step.line, `${step.text}: "." and ".." cannot be used as names`);
-    // Clients may already have published in a new namespace. It then cannot be deleted, and must keep its policies.
-    const undo = this.#newNamespaces.get(step.request[1].split('/', 3).join('/'));
-    this.#steps.get(phase)?.push(undo === undefined ? step : { ...step, undo });
+    this.#steps.get(phase)?.push(step);
   }
 
-  createNamespace(line: number, name: string): void {
-    const path = `namespaces/${name}`;
-    this.#newNamespaces.set(path, ['DELETE', path]);
-    this.add('newNamespaces', { line, sign: '+', text: `namespace ${name}`, request: ['PUT', path] });
-  }
-
-  /** Deletes the incarnation that the plan shows, and no later one. */
-  delete(line: number, text: string, path: string, { incarnation }: Deletable): void {
+  /** Deletes the incarnation that the plan shows, and no later one. Without `unconsumed`, the target holds no messages. */
+  delete(line: number, text: string, path: string, { incarnation }: Deletable, unconsumed?: { subject: string; count: number }): void {
     if (incarnation === undefined) this.refuse(line, `${text} cannot be pruned yet: a rolling upgrade is unfinished, or it has just been created`);
-    this.add('deletions', { line, sign: '-', text, request: ['DELETE', `${path}?incarnation=${incarnation}`] });
+    if (unconsumed?.count) this.losesData(line, `pruning ${unconsumed.subject} discards ${unconsumed.count} unconsumed messages`);
+    // Messages may arrive after the plan, so the broker checks again.
+    const condition = unconsumed === undefined || this.options.allowDataLoss ? '' : '&ifConsumed=true';
+    this.add('deletions', { line, sign: '-', text, request: ['DELETE', `${path}?incarnation=${incarnation}${condition}`] });
   }
 
   /** `requestFor` gives the request that sets a value, or removes it. */
-  change<T>(phase: Phase, subject: string, { line, before, after, isPermanent }: Change<T>, requestFor: (value: T | undefined) => Request): void {
+  change<T>(phase: Phase, subject: string, { line, before, after }: Change<T>, requestFor: (value: T | undefined) => Request): void {
     const values = [before, after].flatMap((value) => (value === undefined ? [] : JSON.stringify(value)));
     const sign = before === undefined ? '+' : after === undefined ? '-' : '~';
     this.add(phase, {
@@ -96,7 +86,6 @@ export class Draft {
       sign,
       text: `${subject}: ${values.join(' -> ')}`,
       request: requestFor(after),
-      ...(!isPermanent && { undo: requestFor(before) }),
     });
   }
 
@@ -150,10 +139,10 @@ export class Draft {
     return [...wanted.filter(({ before, after }) => !isDeepStrictEqual(before, after)), ...removed];
   }
 
-  grants(phase: Phase, owner: { name: string; path: string }, changes: readonly Change<readonly string[]>[]): void {
+  grants(owner: { name: string; path: string }, changes: readonly Change<readonly string[]>[]): void {
     for (const change of changes) {
       const path = `${owner.path}/permissions/${encodeURIComponent(change.key)}`;
-      this.change(phase, `grant on ${owner.name} to ${change.key}`, change, (value) => setOrRemove(path, value));
+      this.change('grants', `grant on ${owner.name} to ${change.key}`, change, (value) => setOrRemove(path, value));
     }
   }
 }

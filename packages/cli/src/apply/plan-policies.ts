@@ -43,8 +43,7 @@ export function planPolicies(draft: Draft, owner: Owner, section: Section<unknow
     const subject = `policy ${change.key} of ${owner.name}`;
     const phase: Phase =
       owner.level === 'namespace' ? 'namespaces' : owner.state !== undefined && index <= lastSet && !namesClusters(slot) ? 'overrides' : 'topics';
-    // Setting a policy on a topic replaces the exceptions of its partitions.
-    draft.change(phase, subject, { ...change, isPermanent: isUneven(change) }, (value) => setOrRemove(`${owner.path}/${slot.route}`, value));
+    draft.change(phase, subject, change, (value) => setOrRemove(`${owner.path}/${slot.route}`, value));
     if (slot.policy.isPlacement) draft.needsSuperuser(change.line, subject);
     const bytesMax = Number(draft.cluster.brokerPolicies.max_message_size);
     if (slot.policy.field === 'max_message_size' && Number(change.after) > bytesMax)

@@ -56,7 +56,7 @@ export async function planTopic(draft: Draft, name: TopicName, { line, value: to
       around.allowed,
     );
   const grants = around.state?.topicGrants.get(name.full) ?? new Map<string, readonly string[]>();
-  draft.grants('topics', owner, draft.changes(topic.grants, grants));
+  draft.grants(owner, draft.changes(topic.grants, grants));
   const versions = around.state?.schemas.get(name.local) ?? [];
   if (
     topic.schema !== undefined &&
@@ -155,7 +155,7 @@ function planSubscriptions(draft: Draft, owner: Owner, { subscriptions, shape }:
     const subject = `subscription ${key} of ${owner.name}`;
     const state = present.get(key) as SubscriptionState;
     if (state.consumersCount > 0) draft.refuse(line, `${subject} cannot be pruned while it has consumers`);
-    draft.delete(line, `${subject} (backlog: ${state.backlogCount})`, pathOf(key), state);
+    draft.delete(line, `${subject} (backlog: ${state.backlogCount})`, pathOf(key), state, { subject, count: state.backlogCount });
   }
   return added.map(([, { line }]) => line);
 }
@@ -174,5 +174,5 @@ export function planTopicDeletion(draft: Draft, name: TopicName, line: number, a
   const paths = { plain: topicUrlPath(name), partitioned: `${topicUrlPath(name)}/partitions`, scalable: scalablePath(name) };
   const backlogCount = Math.max(0, ...Array.from(state.subscriptions.values(), (subscription) => subscription.backlogCount));
   const text = `${subject} (${bytesText(state.storedBytes)} stored, subscriptions: ${state.subscriptions.size}, largest backlog: ${backlogCount})`;
-  draft.delete(line, text, paths[state.shape.kind], state);
+  draft.delete(line, text, paths[state.shape.kind], state, { subject, count: state.unconsumedCount });
 }

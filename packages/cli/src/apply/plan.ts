@@ -3,7 +3,7 @@ import { checkNewEntityName } from '@daybook/broker/internal';
 import { type TopicName, topicNameOf } from '@daybook/proto';
 import type { ClusterState, NamespaceState, TenantState } from './cluster-state.js';
 import { type Declaration, type Declared, type DeclaredNamespace, type DeclaredTenant, entriesOf } from './declaration.js';
-import { Draft, type Plan, type PlanOptions, type Request, withChanges, withField } from './draft.js';
+import { Draft, type Phase, type Plan, type PlanOptions, type Request, withChanges, withField } from './draft.js';
 import { checkClusters, checkKnownClusters, type Owner, planPolicies } from './plan-policies.js';
 import { planTopic, planTopicDeletion, type Surroundings } from './plan-topic.js';
 
@@ -80,31 +80,33 @@ function planTenantInfo(
   if (roles !== undefined) draft.needsSuperuser(roles.line, `declaring the adminRoles of tenant ${name}`);
   if (clusters !== undefined) draft.needsSuperuser(clusters.line, `declaring the allowedClusters of tenant ${name}`);
   if (clusters !== undefined) checkKnownClusters(draft, clusters.line, clusters.value);
+  let info = state?.info;
   if (state === undefined) {
-    const info = { adminRoles: roles?.value ?? [], allowedClusters: clusters?.value ?? [draft.cluster.clusterName] };
+    // Admins may create topics, so they get their role after the declared ones exist.
+    const hasTopics = [...entriesOf(value.namespaces).values()].some((namespace) => entriesOf(namespace.value.topics).size > 0);
+    info = { adminRoles: hasTopics ? [] : (roles?.value ?? []), allowedClusters: clusters?.value ?? [draft.cluster.clusterName] };
     draft.check(line, `tenant ${name}`, () => checkNewEntityName('Tenant', name));
-    draft.add('tenants', { line, sign: '+', text: `tenant ${name}: ${JSON.stringify(info)}`, request: ['PUT', path, info], undo: ['DELETE', path] });
-    return info.allowedClusters;
+    draft.add('tenants', { line, sign: '+', text: `tenant ${name}: ${JSON.stringify(info)}`, request: ['PUT', path, info] });
   }
-  if (state.info === undefined) return undefined;
-  let { info } = state;
-  const change = (phase: 'tenants' | 'tenantClusters', key: keyof typeof info, at: number, after: readonly string[]): void => {
-    if (isDeepStrictEqual(info[key], after)) return;
+  if (info === undefined) return undefined;
+  let planned = info;
+  const change = (phase: Phase, key: keyof typeof planned, at: number, after: readonly string[]): void => {
+    if (isDeepStrictEqual(planned[key], after)) return;
     draft.change(
       phase,
       `${key} of tenant ${name}`,
-      { key, line: at, before: info[key], after },
+      { key, line: at, before: planned[key], after },
       (list): Request => ['POST', path, withField(key, list)],
     );
-    info = { ...info, [key]: after };
+    planned = { ...planned, [key]: after };
   };
-  if (roles !== undefined) change('tenants', 'adminRoles', roles.line, roles.value);
+  if (roles !== undefined) change('grants', 'adminRoles', roles.line, roles.value);
   if (clusters !== undefined) {
     // Namespaces need a new cluster first, and must stop using an old one first.
-    change('tenants', 'allowedClusters', clusters.line, [...new Set([...info.allowedClusters, ...clusters.value])].sort());
+    change('tenants', 'allowedClusters', clusters.line, [...new Set([...planned.allowedClusters, ...clusters.value])].sort());
     change('tenantClusters', 'allowedClusters', clusters.line, clusters.value);
   }
-  return info.allowedClusters;
+  return planned.allowedClusters;
 }
 
 async function planNamespace(draft: Draft, tenant: Tenant, local: string, { line, value: namespace }: Declared<DeclaredNamespace>): Promise<void> {
@@ -115,7 +117,7 @@ async function planNamespace(draft: Draft, tenant: Tenant, local: string, { line
   if (state === undefined) {
     draft.check(line, `namespace ${name}`, () => checkNewEntityName('Namespace', local));
     tenant.take('maxNamespaces', 1, line);
-    draft.createNamespace(line, name);
+    draft.add('newNamespaces', { line, sign: '+', text: `namespace ${name}`, request: ['PUT', path] });
   }
   const allowed = { ofTenant: tenant.allowedClusters, ofNamespace: state?.allowedClusters ?? [] };
   const before = state?.clusters ?? [draft.cluster.clusterName];
@@ -129,7 +131,7 @@ async function planNamespace(draft: Draft, tenant: Tenant, local: string, { line
     const route = `${path}/permissions/subscription/${encodeURIComponent(change.key)}`;
     draft.change('namespaces', `roles of subscription ${change.key} in ${name}`, change, (roles = []) => ['POST', route, roles]);
   }
-  draft.grants('namespaces', owner, draft.changes(namespace.grants, state?.grants ?? new Map()));
+  draft.grants(owner, draft.changes(namespace.grants, state?.grants ?? new Map()));
 
   const topicsMax = policies.after.max_topics_per_namespace ?? draft.cluster.brokerPolicies.max_topics_per_namespace;
   const countTopics = counterOf(draft, `maxTopicsPerNamespace of ${name}`, state?.topicsCount ?? 0, topicsMax);

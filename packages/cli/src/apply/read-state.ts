@@ -196,6 +196,7 @@ export class StateReader {
       ),
       clientsCount: Object.values(stats.subscriptions).reduce((sum, { consumers }) => sum + consumers.length, stats.publishers.length),
       storedBytes: stats.storageSize,
+      unconsumedCount: incarnation === undefined ? 0 : (await this.calls.json<{ count: number }>('GET', `${path}/unconsumed`)).count,
       hasDeadLetters: name.local.endsWith('-DLQ') || (declared?.policies !== undefined && (await lettersCount()) > 0),
     };
   }
