@@ -43,7 +43,7 @@ const calls: readonly (readonly [words: string, request: string, body?: unknown]
   ['subscriptions create orders a/b', 'PUT /admin/v2/persistent/public/default/orders/subscription/a%2Fb', 'latest'],
   ['subscriptions create orders s earliest', 'PUT /admin/v2/persistent/public/default/orders/subscription/s', 'earliest'],
   ['subscriptions set-replicated orders s true', 'POST /admin/v2/persistent/public/default/orders/subscription/s/replicatedSubscriptionStatus', true],
-  ['subscriptions replay orders s earliest', 'POST /admin/v2/persistent/public/default/orders/subscription/s/resetcursor/0'],
+  ['subscriptions replay orders s earliest', 'POST /admin/v2/persistent/public/default/orders/subscription/s/replay?timestamp=0'],
   ['subscriptions clear-backlog orders s', 'POST /admin/v2/persistent/public/default/orders/subscription/s/skip_all'],
   ['permissions grant acme/shop a ,', 'POST /admin/v2/namespaces/acme/shop/permissions/a', []],
   ['subscriptions delete orders s', 'DELETE /admin/v2/persistent/public/default/orders/subscription/s'],
@@ -97,7 +97,8 @@ t.test('daybook admin: each command is its REST call', async (t) => {
     t.equal(code, 0, `${words}: ${errors}`);
     t.same(JSON.parse(output), ['an answer']);
     t.same(
-      seen.filter((one) => one.token === `Bearer ${token}`),
+      // A command that discards messages counts them first.
+      seen.filter((one) => one.token === `Bearer ${token}`).slice(/^(topics|subscriptions) (delete|clear)/.test(words) ? 1 : 0),
       [{ request, body, token: `Bearer ${token}` }],
       words,
     );
