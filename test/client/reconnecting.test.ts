@@ -133,7 +133,7 @@ t.test("a send's timeout can exceed the client's", async (t) => {
   t.same(textsOf(await read(1, 't')), ['unlimited']);
 });
 
-t.test('an automatic sequence id takes the next explicit one → that send fails, but only with deduplication', async (t) => {
+t.test('an automatic sequence id takes the next explicit one → that send fails', async (t) => {
   const { client, admin } = await setUp(t);
   const mix = async (topic) => {
     const producer = client.producer(topic);
@@ -141,7 +141,7 @@ t.test('an automatic sequence id takes the next explicit one → that send fails
     await t.resolves(producer.send('row 1', { sequenceId: 1 }));
     return producer.send('row 2', { sequenceId: 2 });
   };
-  await t.resolves(mix('plain'));
+  await t.rejects(mix('plain'), { code: 'SEND_FAILED', message: /without the deduplication policy/ });
   await admin.post(`${namespace}/deduplication`, true);
   await t.rejects(mix('deduplicated'), { code: 'SEND_FAILED', message: /without a sequenceId/ });
 });

@@ -24,8 +24,8 @@ import { storageState } from './admin/bookies/storage-state.js';
 import { BrokerDiagnosis } from './admin/diagnosis/broker-diagnosis.js';
 import { ClusterAdmin } from './admin/operations/cluster-admin.js';
 import { type ReplicationParts, ReplicationService } from './admin/replication/replication-service.js';
+import { segmentAncestry } from './admin/scalable/ancestry.js';
 import { ClusterScalableTopics } from './admin/scalable/cluster-scalable-topics.js';
-import { olderValuesAmong } from './admin/scalable/older-values.js';
 import { addBrokerMetrics } from './broker-metrics.js';
 import { AuditLog } from './cluster/audit/audit-log.js';
 import { BrokerGate } from './cluster/auth/gate.js';
@@ -229,7 +229,7 @@ class RunningBroker implements Broker {
       ...{ store, clock, random, features: this.features, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
       admit: (...creation) => this.topics.admit(...creation),
       accountOf: (tenant) => this.quotas.account(tenant),
-      olderValuesAmong: (partition, keys) => olderValuesAmong(this, partition, keys),
+      ...segmentAncestry(this),
       saw: (name, topic) => this.admin.notice(name, topic),
     });
     this.replication = new ReplicationService(this.#parts, this, { ownership: this.#ownership, ledgers: this.#managedLedgers }, this.#stop.signal);
@@ -253,7 +253,7 @@ class RunningBroker implements Broker {
       brokerPolicies: () => this.settings.policies,
       limits: limits.dispatch,
       ...limits.rates,
-      producerInactiveMs: limits.producerInactiveMs,
+      ...limits.deduplication,
       memory: this.memory.delivering,
       makeProducerName: producerNames(config.clusterName, random),
       isAuthorizing: config.authenticationEnabled && config.authorizationEnabled,

@@ -24,8 +24,8 @@ export interface BrokerLimits {
   dispatch: DispatchLimits;
   /** Of all topics together; undefined: not limited. */
   rates: { publishRate: RateLimit | undefined; dispatchRate: RateLimit | undefined };
-  /** How long a producer may be away before deduplication forgets it. */
-  producerInactiveMs: number;
+  /** How long deduplication remembers a producer that is away, and an idempotency key. */
+  deduplication: { producerInactiveMs: number; idempotencyWindowMs: number };
   tailCacheBytesMax: number;
   backlogYieldMaxMs: number;
   memory: MemoryLimits;
@@ -67,7 +67,10 @@ export function brokerLimits(config: BrokerConfig, usableMemoryBytes = Number.PO
       publishRate: rateLimit({ messages: config.brokerPublisherThrottlingMaxMessageRate, bytes: config.brokerPublisherThrottlingMaxByteRate }),
       dispatchRate: rateLimit({ messages: config.dispatchThrottlingRateInMsg, bytes: config.dispatchThrottlingRateInByte }),
     },
-    producerInactiveMs: config.brokerDeduplicationProducerInactivityTimeoutMinutes * minuteMs,
+    deduplication: {
+      producerInactiveMs: config.brokerDeduplicationProducerInactivityTimeoutMinutes * minuteMs,
+      idempotencyWindowMs: config.idempotencyWindowMinutes * minuteMs,
+    },
     backlogYieldMaxMs: config.backlogReadYieldMs,
     tailCacheBytesMax: config.managedLedgerCacheSizeMB * mebibyte,
     memory: memoryLimits(

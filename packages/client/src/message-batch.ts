@@ -6,6 +6,7 @@ import type { Payload, SendOptions } from './types.js';
 const frameBytesMax = 256 * 1024;
 const messagesMax = 5_000;
 const sizeBytes = 4;
+const idempotencyKeyLengthMax = 256;
 
 /** An answer of the broker to one message. */
 export interface Answer {
@@ -27,6 +28,8 @@ export function rejectSender(sender: Sender, error: Error): void {
 interface SenderObject {
   /** A resend could store the message twice in its transaction, so the send fails instead. */
   readonly isTransactional?: boolean;
+  /** Set if the caller has asked for deduplication. It is called instead of `resolve` if the broker drops the message. */
+  duplicate?(messageId: string): void;
   resolve(messageId: string): void;
   reject(error: Error): void;
 }
@@ -70,6 +73,7 @@ function kindOf(value: unknown): string {
 export class MessageBatch {
   /** Payloads, and what goes with them. */
   bytes = 0;
+  firstSequenceId = 0;
   readonly senders: Sender[] = [];
   readonly #payloads: Uint8Array[] = [];
   #list = '';
@@ -94,6 +98,7 @@ export class MessageBatch {
     // V8 would run a plain conversion to text for every message, even where the result is unused.
     const own = !message.isOwnSequence && sequenceId === this.#lastSequenceId + 1 ? '' : `,"sequenceId":${JSON.stringify(sequenceId)}`;
     this.#lastSequenceId = sequenceId;
+    if (this.senders.length === 0) this.firstSequenceId = sequenceId;
     const size = payload.length;
     // Most are like the one before.
     if (own === '' && members === '' && size === this.#plainSize) this.#plainCount++;
@@ -138,24 +143,35 @@ export function bytesWith(payload: Uint8Array, members: string): number {
 }
 
 /** What is said of a message beside its payload, as members of a JSON object that has others before them. */
-export function membersOf({ key, properties, eventTime, deliverAfterMs, deliverAt, txnId }: TaggedSendOptions): string {
+export function membersOf(options: TaggedSendOptions): string {
+  const { key, properties, eventTime, deliverAfterMs, deliverAt, txnId, idempotencyKey } = options;
+  const numbered = options.sequenceId === undefined ? '' : ',"needsDeduplication":true';
   if (
     key === undefined &&
     properties === undefined &&
     eventTime === undefined &&
     deliverAfterMs === undefined &&
     deliverAt === undefined &&
-    txnId === undefined
+    txnId === undefined &&
+    idempotencyKey === undefined
   )
-    return '';
+    return numbered;
+  if (idempotencyKey !== undefined) checkIdempotencyKey(options);
   for (const [name, value] of Object.entries(properties ?? {})) {
     if (typeof value !== 'string') throw badArgument(`property ${name} must be a string: put structured data in the payload`);
   }
   checkDate('eventTime', eventTime);
   checkDate('deliverAt', deliverAt);
   if (Number.isNaN(deliverAfterMs)) throw badArgument('deliverAfterMs must be a number of milliseconds, not NaN');
-  const members = JSON.stringify({ key, properties, eventTime, deliverAfterMs, deliverAt: deliverAt?.getTime(), txnId });
-  return members === '{}' ? '' : `,${members.slice(1, -1)}`;
+  const members = JSON.stringify({ key, properties, eventTime, deliverAfterMs, deliverAt: deliverAt?.getTime(), txnId, idempotencyKey });
+  return members === '{}' ? numbered : `${numbered},${members.slice(1, -1)}`;
+}
+
+function checkIdempotencyKey({ idempotencyKey, sequenceId, txnId }: TaggedSendOptions): void {
+  if (typeof idempotencyKey !== 'string' || idempotencyKey === '' || idempotencyKey.length > idempotencyKeyLengthMax)
+    throw badArgument(`idempotencyKey must be a string of 1 to ${idempotencyKeyLengthMax} characters`);
+  if (sequenceId !== undefined) throw badArgument('a message takes either an idempotencyKey or a sequenceId');
+  if (txnId !== undefined) throw badArgument('a transaction cannot use idempotencyKey: the retry of an aborted send would be dropped');
 }
 
 /** JSON would have null for a wrong one, as if it was not there. */

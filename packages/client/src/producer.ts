@@ -7,9 +7,10 @@ import type { TaggedSendOptions } from './message-batch.js';
 import { type Answer, bytesOf, bytesWith, failureOf, jsonBytesOf, MessageBatch, membersOf, rejectSender, type Sender } from './message-batch.js';
 import { checkOptions } from './options.js';
 import { schemaVersionOf } from './schema-version.js';
+import { SequenceIds } from './sequence-ids.js';
 import { refusesBinaryFrames, TextPublisher } from './text-frames.js';
 import { timerMsMax, within } from './time-limit.js';
-import type { CallOptions, Payload, ProducerOptions, Schema, SendOptions } from './types.js';
+import type { CallOptions, Payload, ProducerOptions, Schema, SendOptions, SendResult } from './types.js';
 import { queryText, topicPath } from './url.js';
 
 /** Frames without an answer on one socket; what is sent meanwhile collects in larger ones. */
@@ -26,6 +27,8 @@ interface Frame {
   readonly queuedBytes: number;
   readonly timeoutMs: number;
   readonly deadlineMs: number;
+  readonly sealedAtMs: number;
+  readonly firstSequenceId: number;
   /** Empty once the time was up. */
   senders: readonly Sender[];
   sentCount: number;
@@ -56,11 +59,7 @@ export class Producer<T = Payload> {
   #batchTimeoutMs = 0;
   #isFlushDue = false;
   #queuedBytes = 0;
-  /** By the clock, so that a producer that takes over a name counts on from there. */
-  #nextSequenceId = Date.now() * 1_000;
-  #hasOwnSequence = false;
-  /** The explicit sequence ids that automatic ones have used or skipped. */
-  readonly #shadowed = { after: -1, upTo: -1 };
+  readonly #sequenceIds = new SequenceIds();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #cluster: string | undefined;
   #isClosing = false;
@@ -99,7 +98,7 @@ export class Producer<T = Payload> {
     };
     this.#connection = new Connection(brokers, {
       name: `producer of ${topic}`,
-      path: () => `/ws/v2/producer/${path}${queryText({ ...parameters, schemaVersion: this.#schemaVersion })}`,
+      path: () => `/ws/v2/producer/${path}${queryText({ ...parameters, schemaVersion: this.#schemaVersion, resends: this.#resends() })}`,
       prepare: async () => {
         const { record } = options.schema ?? {};
         if (record !== undefined) this.#schemaVersion ??= await schemaVersionOf(brokers, topic, record);
@@ -133,20 +132,16 @@ export class Producer<T = Payload> {
    * Resolves to the message id once the message is stored durably. Calls in the same event loop turn are batched, so
    * send many before awaiting them. Do not modify the payload's bytes until the promise settles.
    */
-  send(payload: T, options: SendOptions = {}): Promise<string> {
+  send(payload: T, options: SendOptions = {}): Promise<SendResult> {
     const { tracing } = this.#brokers;
     return tracing === undefined ? this.#send(payload, options) : tracing.send(this.topic, options, (traced) => this.#send(payload, traced));
   }
 
-  #send(payload: T, options: TaggedSendOptions): Promise<string> {
+  #send(payload: T, options: TaggedSendOptions): Promise<SendResult> {
     try {
       options.signal?.throwIfAborted();
       const bytes = this.#bytesOf(payload);
-      let stored = new Promise<string>((resolve, reject) =>
-        this.#add(bytes, options, options.txnId === undefined ? resolve : { resolve, reject, isTransactional: true }),
-      );
-      const { sequenceId = -1 } = options;
-      if (sequenceId > this.#shadowed.after && sequenceId <= this.#shadowed.upTo) stored = stored.then(unlessDeduplicated);
+      const stored = new Promise<SendResult>((resolve, reject) => this.#add(bytes, options, this.#senderFor(options, resolve, reject)));
       if (options.timeoutMs === undefined && options.signal === undefined) return stored;
       return within(stored, options, () => this.#timeoutText(options.timeoutMs));
     } catch (error) {
@@ -154,11 +149,28 @@ export class Producer<T = Payload> {
     }
   }
 
+  #senderFor(
+    { txnId, sequenceId, idempotencyKey }: TaggedSendOptions,
+    resolve: (result: SendResult) => void,
+    reject: (error: Error) => void,
+  ): Sender {
+    if (txnId !== undefined) return { resolve, reject, isTransactional: true };
+    if (sequenceId === undefined && idempotencyKey === undefined) return resolve as Sender;
+    const duplicate = (id: string): void => {
+      const loss = sequenceId === undefined ? undefined : this.#sequenceIds.lossOf(sequenceId);
+      if (loss === undefined) resolve(Object.assign(Object(id), { duplicate: true }));
+      else reject(loss);
+    };
+    return { resolve, reject, duplicate };
+  }
+
   /**
    * Sends all payloads of a list or stream, with backpressure. Resolves to their count once all are stored, or rejects
    * with the first error. `timeoutMs` covers the whole call and has no default.
    */
-  async sendAll(payloads: Iterable<T> | AsyncIterable<T>, options: Omit<SendOptions, 'sequenceId'> = {}): Promise<number> {
+  async sendAll(payloads: Iterable<T> | AsyncIterable<T>, options: Omit<SendOptions, 'sequenceId' | 'idempotencyKey'> = {}): Promise<number> {
+    if (((options as SendOptions).sequenceId ?? (options as SendOptions).idempotencyKey) !== undefined)
+      throw badArgument('sendAll would give all messages the same sequenceId or idempotencyKey: use send for each');
     if (Object(payloads) !== payloads) throw badArgument('sendAll takes a list or a stream of payloads: use send for a single payload');
     const { tracing } = this.#brokers;
     if (tracing === undefined) return await this.#sendAll(payloads, options);
@@ -234,14 +246,14 @@ export class Producer<T = Payload> {
       const text = `more than ${this.#queueBytesMax} bytes are queued for ${this.topic}: await earlier calls of send, or use sendAll`;
       throw new ClientError('QUEUE_FULL', text + this.#connection.trouble);
     }
-    const sequenceId = this.#sequenceIdFor(options.sequenceId);
+    const sequenceId = this.#sequenceIds.take(options.sequenceId);
     // A shorter limit applies to the call only.
     const timeoutMs = Math.max(this.#brokers.timeoutMs, options.timeoutMs || 0);
     if (this.#batch.senders.length > 0 && !(this.#isBatching && timeoutMs === this.#batchTimeoutMs && this.#batch.hasRoomFor(bytes))) this.#seal();
     this.#batchTimeoutMs = timeoutMs;
     this.#queuedBytes += bytes;
     if (this.#batch.senders.length === 0) this.#batchDeadlineMs = performance.now() + timeoutMs;
-    this.#batch.add({ payload, members, sequenceId, isOwnSequence: this.#hasOwnSequence }, sender);
+    this.#batch.add({ payload, members, sequenceId, isOwnSequence: this.#sequenceIds.hasOwn }, sender);
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
     endOfTurn(() => {
@@ -263,17 +275,6 @@ export class Producer<T = Payload> {
     return jsonBytesOf(payload, this.#schema.acceptsBigints);
   }
 
-  #sequenceIdFor(own: number | undefined): number {
-    const sequenceId = own ?? this.#nextSequenceId;
-    if (!Number.isSafeInteger(sequenceId) || sequenceId < 0)
-      throw badArgument(`a sequence id must be a non-negative whole number, not ${sequenceId}`);
-    this.#hasOwnSequence ||= own !== undefined;
-    if (own === undefined) this.#shadowed.upTo = Math.max(this.#shadowed.upTo, sequenceId);
-    else if (this.#shadowed.upTo < 0) this.#shadowed.after = Math.max(this.#shadowed.after, own);
-    this.#nextSequenceId = sequenceId + 1;
-    return sequenceId;
-  }
-
   /** While many frames have no answer the batch grows. */
   #flush(): void {
     if (this.#batch.senders.length > 0 && (this.#frames.length < this.#framesInFlightMax || this.#batch.isFull)) this.#seal();
@@ -282,12 +283,14 @@ export class Producer<T = Payload> {
   }
 
   #seal(): void {
-    const { senders, bytes } = this.#batch;
+    const { senders, bytes, firstSequenceId } = this.#batch;
     this.#frames.push({
       bytes: this.#batch.toFrame(),
       queuedBytes: bytes,
       timeoutMs: this.#batchTimeoutMs,
       deadlineMs: this.#batchDeadlineMs,
+      sealedAtMs: performance.now(),
+      firstSequenceId,
       senders,
       sentCount: 0,
       sentElsewhereCount: 0,
@@ -303,6 +306,14 @@ export class Producer<T = Payload> {
       if (this.#textPublisher === undefined) socket.send(frame.bytes);
       else this.#textPublisher.send(socket, frame.bytes);
     }
+  }
+
+  /** Names the messages without a receipt, which the broker then looks for in the topic. A program's own ids are left to the deduplication policy. */
+  #resends(): string | undefined {
+    const sent = this.#frames.filter(({ sentCount, senders }) => sentCount > 0 && senders.length > 0);
+    const [first, last] = [sent[0], sent.at(-1)];
+    if (first === undefined || last === undefined || this.#sequenceIds.hasOwn) return undefined;
+    return `${first.firstSequenceId}.${last.firstSequenceId + last.senders.length - 1}.${Math.ceil(performance.now() - first.sealedAtMs)}`;
   }
 
   /** On a new socket everything goes out that somebody still waits for. */
@@ -336,25 +347,26 @@ export class Producer<T = Payload> {
     for (let index = 0, place = 0; place < frame.senders.length; index++) {
       const answer = (Array.isArray(answers) ? answers[index] : answers) ?? { result: 'no answer' };
       const { messageId = '', count = 1 } = answer;
-      const failure = this.#failureIn(answer, frame);
+      const failure = answer.result === 'ok' ? undefined : failureOf(answer);
+      const isDuplicate = messageId.startsWith(storedBefore);
       for (const id of count > 1 ? batchIds(messageId, count) : [messageId]) {
         const sender = frame.senders[place++] as Sender;
         if (failure !== undefined) rejectSender(sender, failure);
-        else if (typeof sender === 'function') sender(id);
-        else if (frame.sentCount > 1 && sender.isTransactional)
-          sender.reject(new ClientError('SEND_FAILED', 'the connection was lost during a transactional send'));
-        else sender.resolve(id);
+        else if (typeof sender === 'function' && !isDuplicate) sender(id);
+        else this.#confirm(sender, id, frame, isDuplicate);
       }
     }
     this.#settled(frame);
     this.#flush();
   }
 
-  #failureIn(answer: Answer, { sentCount, sentElsewhereCount }: Frame): ClientError | undefined {
-    if (answer.result !== 'ok') return failureOf(answer);
-    return sentCount - sentElsewhereCount === 1 && !this.#hasOwnSequence && answer.messageId?.startsWith(storedBefore)
-      ? this.#nameTaken()
-      : undefined;
+  #confirm(sender: Sender, id: string, { sentCount, sentElsewhereCount }: Frame, isDuplicate: boolean): void {
+    if (isDuplicate && typeof sender === 'object' && sender.duplicate !== undefined) sender.duplicate(id);
+    else if (isDuplicate && sentCount - sentElsewhereCount === 1) rejectSender(sender, this.#nameTaken());
+    else if (typeof sender === 'function') sender(id);
+    else if (sentCount > 1 && sender.isTransactional)
+      sender.reject(new ClientError('SEND_FAILED', 'the connection was lost during a transactional send'));
+    else sender.resolve(id);
   }
 
   /** The broker took a message for one it has, and this producer never sent it before. */
@@ -428,11 +440,4 @@ export class Producer<T = Payload> {
   #timeoutText(timeoutMs: number | undefined): string {
     return `no receipt within ${timeoutMs} ms: the message may or may not be stored${this.#connection.trouble}`;
   }
-}
-
-/** For a sequence id that an automatic one has passed: the broker's "stored before" may refer to that other message. */
-function unlessDeduplicated(id: string): string {
-  if (!id.startsWith(storedBefore)) return id;
-  const text = 'deduplication dropped the message, because a send without a sequenceId has used that id or a higher one';
-  throw new ClientError('SEND_FAILED', `${text}. Give every message a sequenceId, or use another producer name for the others`);
 }

@@ -27,7 +27,7 @@ export class Tracing {
       () => task({ ...options, properties: { ...options.properties, ...carrier } }),
       (stored) => {
         const name = typeof stored === 'number' ? 'messaging.batch.message_count' : 'messaging.message.id';
-        span.setAttribute(name, stored as string | number);
+        span.setAttribute(name, typeof stored === 'number' ? stored : String(stored));
       },
     );
     return result;

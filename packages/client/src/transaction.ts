@@ -12,7 +12,7 @@ import type { ConsumerMessage, SendOptions } from './types.js';
 export interface Transaction {
   readonly id: string;
   /** Consumers see the message after the commit. Awaiting is optional: the transaction aborts if any send fails. */
-  send<T>(producer: Pick<Producer<T>, 'send'>, payload: T, options?: Omit<SendOptions, 'sequenceId'>): Promise<string>;
+  send<T>(producer: Pick<Producer<T>, 'send'>, payload: T, options?: Omit<SendOptions, 'sequenceId' | 'idempotencyKey'>): Promise<string>;
   /** The message is acknowledged by the commit, and negatively acknowledged if the transaction fails. */
   ack(message: ConsumerMessage): void;
 }

@@ -173,11 +173,22 @@ export interface SendOptions extends CallOptions {
   /** Delivery time, on `Shared` and `Key_Shared` subscriptions. */
   deliverAt?: Date;
   /**
-   * The message's ascending position in its source. With deduplication enabled, a message is not stored unless its
-   * sequence id is higher than the previous one.
+   * Identifies the message in 1 to 256 characters. The broker drops a message whose key it has stored for the same role within its
+   * window, one hour by default. The result then has `duplicate`.
+   */
+  idempotencyKey?: string;
+  /**
+   * The message's position in a source that is read in strictly ascending order. The broker drops a message unless its id is the
+   * highest of this producer name so far. The send fails unless the topic has the deduplication policy.
    */
   sequenceId?: number;
 }
+
+/**
+ * The id of the stored message. If the broker has dropped the message for its `idempotencyKey` or `sequenceId`, the result is a `String`
+ * object with `duplicate: true`, and identifies no message.
+ */
+export type SendResult = string & { readonly duplicate?: true };
 
 export interface ConsumerOptions<T = unknown> {
   /** Gives messages a typed `value`. */

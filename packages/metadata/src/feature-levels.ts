@@ -43,6 +43,8 @@ export const featureLevels = {
   multiplexing: 5,
   // Release 0.6.0.
   lossChecks: 6,
+  idempotencyKeys: 6,
+  resendSearch: 6,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

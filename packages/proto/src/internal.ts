@@ -8,7 +8,7 @@ export { wholeMurmur3 } from './key-hash.js';
 export { type IndexedBatch, indexBatch } from './message/batch.js';
 export { batchMentionsAny, mentionsAny } from './message/metadata-search.js';
 export { bytesBeforePayload, exceedsPropertiesCount } from './message/metadata-size.js';
-export { checksummedFrom, decodeMetadata, hasBrokerEntry, messageChecksum } from './message/payload.js';
+export { checksummedFrom, decodeMetadata, hasBrokerEntry, messageChecksum, needingDeduplication, withIdempotencyDigest } from './message/payload.js';
 export { replicatedEntry, sourcePositionKey } from './message/replicated-entry.js';
 export { scanMessageId } from './message-id-scan.js';
 export { definesMessage, describedMessage, type ProtobufField, type ProtobufType } from './protobuf-descriptors.js';

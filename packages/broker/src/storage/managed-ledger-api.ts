@@ -34,13 +34,15 @@ export function snapshotLogName(log: string): string | undefined {
 export const deduplicationCursor = 'pulsar.dedup';
 /** The same for deduplicating the entries of remote replicators. */
 export const sourcePositionsCursor = '__source_positions';
+/** The same for idempotency keys. */
+export const idempotencyCursor = '__idempotency_keys';
 /** Another one, for compaction: what comes after its mark is still to be compacted. */
 export const compactionCursor = '__compaction';
 /** The cursor of a dead-letter topic that holds each message until it has been consumed, redriven or deleted. */
 export const deadLetterCursor = '__dead_letters';
 
 /** The cursors that hold a snapshot, and keep the entries after it for a replay. */
-export const snapshotCursors: readonly string[] = [deduplicationCursor, sourcePositionsCursor];
+export const snapshotCursors: readonly string[] = [deduplicationCursor, sourcePositionsCursor, idempotencyCursor];
 
 /** A cursor with this property stores all of its partly acknowledged batches, however many there are. Persisted. */
 export const storesAllBatchesKey = 'daybook.storesAllBatches';
@@ -65,7 +67,7 @@ export function precedesTrimmed({ lastTrimmed }: Pick<ManagedLedger, 'lastTrimme
 }
 
 export function isBrokersCursor(name: string): boolean {
-  return name === deduplicationCursor || name === sourcePositionsCursor || name === compactionCursor || name === deadLetterCursor;
+  return snapshotCursors.includes(name) || name === compactionCursor || name === deadLetterCursor;
 }
 
 export interface SideLogs {

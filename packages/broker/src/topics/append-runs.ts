@@ -12,10 +12,19 @@ interface Run<Owner> {
 export class AppendRuns<Owner> {
   readonly #runs = new Queue<Run<Owner>>();
   #total = 0;
+  #shiftedCount = 0;
+  #waiters: Queue<{ readonly shiftedCount: number; resolve(): void }> | undefined;
 
   /** Appends in flight, without duplicates. */
   get count(): number {
     return this.#total;
+  }
+
+  /** Resolves when the appends that are in flight now have their outcome, whatever is appended meanwhile. */
+  async settled(): Promise<void> {
+    if (this.#total === 0) return;
+    this.#waiters ??= new Queue();
+    await new Promise<void>((resolve) => this.#waiters?.push({ shiftedCount: this.#shiftedCount + this.#total, resolve }));
   }
 
   push(owner: Owner): void {
@@ -33,6 +42,8 @@ export class AppendRuns<Owner> {
    */
   shift(count: number, each: (owner: Owner, count: number, offset: number | undefined) => void): void {
     invariant(count <= this.#total, 'the log answers only what was appended');
+    this.#shiftedCount += count;
+    while (this.#waiters?.first !== undefined && this.#waiters.first.shiftedCount <= this.#shiftedCount) this.#waiters.shift()?.resolve();
     let offset = 0;
     for (let run = this.#runs.first; run !== undefined; run = this.#runs.first) {
       const taken = run.areDuplicates ? run.count : Math.min(run.count, count - offset);

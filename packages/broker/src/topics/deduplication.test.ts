@@ -34,15 +34,28 @@ t.test('deduplication: a producer is away for too long → forgotten; a connecte
   t.same([...known.snapshot(100 * hourMs).keys()].sort(), ['back', 'stays']);
 });
 
-t.test('deduplication: more producers than there is room for → those that left first are forgotten', async (t) => {
+t.test('deduplication: more producers than there is room for → those that left first are forgotten, connected ones last', async (t) => {
   const known = new Deduplication(hourMs);
-  for (let i = 0; i < 10_100; i++) {
+  known.published('connected', 1n);
+  for (let i = 0; i < 12_000; i++) {
     known.published(`p${i}`, 1n);
     known.disconnected(`p${i}`, i);
   }
-  known.published('x'.repeat(1024 * 1024 - 100), 1n);
-  known.stored(10_101);
+  t.same(
+    ['connected', 'p0', 'p2000', 'p11999'].map((name) => known.isDuplicate(name, 1n)),
+    [true, false, true, true],
+  );
+});
+
+t.test('deduplication: a user floods the topic with names → only that user loses any, and memory is bounded', async (t) => {
+  const known = new Deduplication(hourMs);
+  for (const name of ['copier', 'user/ann/phone']) {
+    known.published(name, 1n);
+    known.disconnected(name, 0);
+  }
+  for (let i = 0; i < 100; i++) known.published(`user/bob/${i}`.padEnd(30_000, 'n'), 1n);
+  known.stored(102);
   const names = [...known.snapshot(0).keys()];
-  t.ok(names.length < 20, `${names.length} producers`);
-  t.ok(names.includes('p10099'));
+  t.same(names.slice(0, 2), ['copier', 'user/ann/phone']);
+  t.ok(names.length < 40, `${names.length} producers`);
 });

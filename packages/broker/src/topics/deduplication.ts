@@ -1,6 +1,11 @@
-/** Beyond these the producers that were idle for longest are forgotten. */
-const producersMax = 10_000;
-const nameLengthsMax = 1024 * 1024;
+import { producerNameOwner } from '../common/contract/users.js';
+import { evictFairly } from './fair-eviction.js';
+
+/** Bounds the names of a topic's producers. A short name counts as 100 characters, which allows about 10,000 producers. */
+const weightMax = 1024 * 1024;
+const weightOf = (name: string): number => Math.max(100, name.length);
+/** Evicting many producers at once keeps the cost per producer constant. */
+const evictionSlack = weightMax / 16;
 
 interface KnownProducer {
   /** The highest sequence id that was given to the log; as signed numbers, as Pulsar's clients count. */
@@ -19,7 +24,7 @@ export class Deduplication {
   readonly #inactiveMs: number;
   /** The longest idle first, but for connected ones. */
   readonly #producers = new Map<string, KnownProducer>();
-  #nameLengths = 0;
+  #weight = 0;
   /** What the log has to confirm, in order: whose, and up to which sequence id. Undefined: published before anybody counted. */
   readonly #underWay: ({ readonly producer: KnownProducer; readonly sequenceId: bigint } | undefined)[] = [];
 
@@ -102,14 +107,15 @@ export class Deduplication {
 
   #add(producerName: string, producer: KnownProducer): void {
     this.#producers.set(producerName, producer);
-    this.#nameLengths += producerName.length;
-    for (const name of this.#producers.keys()) {
-      if (this.#producers.size <= producersMax && this.#nameLengths <= nameLengthsMax) return;
-      if (name !== producerName) this.#forget(name);
-    }
+    this.#weight += weightOf(producerName);
+    if (this.#weight <= weightMax + evictionSlack) return;
+    const holdings = [...this.#producers]
+      .sort(([, a], [, b]) => Number(a.isConnected) - Number(b.isConnected))
+      .map(([name]) => ({ name, owner: producerNameOwner(name), weight: weightOf(name) }));
+    for (const name of evictFairly(holdings, weightMax)) this.#forget(name);
   }
 
   #forget(producerName: string): void {
-    if (this.#producers.delete(producerName)) this.#nameLengths -= producerName.length;
+    if (this.#producers.delete(producerName)) this.#weight -= weightOf(producerName);
   }
 }

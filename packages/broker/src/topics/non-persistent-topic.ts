@@ -58,7 +58,7 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
   /** Undefined until the namespace's policies have loaded. No client is admitted before. */
   effectivePolicies: Readonly<Policies> | undefined;
   readonly lastPosition = nowhere;
-  readonly deduplication = { joined: () => undefined, isDuplicate: () => false };
+  readonly deduplication = { joined: () => undefined, isDuplicate: () => false, status: 'Disabled' } as const;
   readonly #host: TopicHost;
   readonly #subscriptions = new Map<string, NonPersistentSubscription>();
   /** Publishes of this turn, to be answered at its end. */
@@ -226,6 +226,10 @@ export class NonPersistentTopic implements Topic, ProducerOwner {
 
   admit(): never {
     throw topicErrors.NOT_PERSISTENT('A transaction');
+  }
+
+  admitKeys(): never {
+    throw topicErrors.NOT_PERSISTENT('An idempotency key');
   }
 
   withdraw(): boolean {

@@ -29,9 +29,11 @@ const refusedMessagesMax = 32;
 
 /** What a producer asks of the topic it belongs to. */
 export interface ProducerOwner {
-  readonly deduplication: Pick<DeduplicationLog, 'joined' | 'isDuplicate'>;
+  readonly deduplication: Pick<DeduplicationLog, 'joined' | 'isDuplicate' | 'status'>;
   /** Resolves when the topic may store entries of this transaction; undefined if it may already. */
   admit(use: TransactionUse): Promise<void> | undefined;
+  /** The same for entries with idempotency keys. */
+  admitKeys(): Promise<void> | undefined;
   append(producer: Producer, entry: Uint8Array, facts: MessageFacts): void;
   isFullFor(producer: Producer): boolean;
   onDrain(task: () => void, producer: Producer): void;
@@ -125,11 +127,34 @@ export class Producer implements TopicProducer {
 
   refusalOf(entry: Uint8Array, facts: MessageFacts): Error | undefined {
     const producers = this.#producers;
-    const refusal = producers.migration?.refusal(this.claims) ?? checkMessage(producers, this.claims, entry, facts);
+    let refusal = producers.migration?.refusal(this.claims) ?? checkMessage(producers, this.claims, entry, facts);
     if (this.caller.user !== undefined && transactionOf(facts) !== undefined) return userRefusal(this.caller, 'transactions');
     if (facts.encryptionKeys?.length && facts.messagesInBatch !== undefined && this.#stampsSender) return unstampable('that is encrypted');
+    if (refusal === undefined && (facts.needsDeduplication || facts.idempotencyDigest !== undefined)) refusal = this.#deduplicationRefusal(facts);
     // A marker is not stored.
     return refusal ?? (this.isReplicator && facts.markerType !== undefined ? undefined : producers.storageRefusal(this.claims));
+  }
+
+  /** False for a producer that passes on messages which another topic or cluster has accepted. */
+  get #isOrigin(): boolean {
+    return this.claims.forwards === undefined && !this.isReplicator;
+  }
+
+  #deduplicationRefusal(facts: MessageFacts): Error | undefined {
+    if (!this.#isOrigin) return undefined;
+    if (facts.needsDeduplication && this.#owner.deduplication.status === 'Disabled')
+      return topicErrors.MESSAGE_INVALID('sequenceId has no effect without the deduplication policy. Enable that, or use idempotencyKey');
+    if (facts.idempotencyDigest === undefined) return undefined;
+    // These clients write the metadata themselves, and could name another role's key.
+    if (this.caller.protocol === 'binary') return topicErrors.MESSAGE_INVALID('the binary protocol has no idempotency keys');
+    if (transactionOf(facts) === undefined) return undefined;
+    return topicErrors.MESSAGE_INVALID('a transaction cannot use idempotencyKey, because the retry of an aborted send would be dropped');
+  }
+
+  #admission(facts: MessageFacts): Promise<void> | undefined {
+    const id = facts.markerType === undefined ? transactionOf(facts) : undefined;
+    if (id !== undefined) return this.#owner.admit({ id, role: this.caller.role });
+    return facts.idempotencyDigest !== undefined && this.#isOrigin ? this.#owner.admitKeys() : undefined;
   }
 
   publish(entry: Uint8Array, facts: MessageFacts = factsIn(entry)): void {
@@ -141,8 +166,7 @@ export class Producer implements TopicProducer {
     const checked = this.#mayClaimSender && !this.#stampsSender ? withoutClaimedSender(this.#producers.work, entry, facts) : entry;
     const pending = checked instanceof Promise ? checked : undefined;
     if (!(checked instanceof Promise)) entry = checked;
-    const id = facts.markerType === undefined ? transactionOf(facts) : undefined;
-    const admission = id === undefined ? undefined : this.#owner.admit({ id, role: this.caller.role });
+    const admission = this.#admission(facts);
     if (admission === undefined && pending === undefined && this.#admissions?.isEmpty !== false) return void this.append(entry, facts);
     this.#admissions ??= new AdmissionQueue(this);
     this.#admissions.add(entry, admission, pending);
@@ -325,6 +349,10 @@ export class Producers implements ProducedTopic {
     const { replicatesFrom } = producer.claims;
     if (replicatesFrom === undefined) this.#byName.delete(producer.producerName);
     else for (const [key, one] of this.replicators) if (one === producer) this.#replicators?.delete(key);
+  }
+
+  has(producerName: string): boolean {
+    return this.#byName.has(producerName);
   }
 
   list(): Producer[] {

@@ -9,7 +9,9 @@ import type { BacklogLimits } from '../cluster/policies/backlog-quota.js';
 import type { Policies } from '../cluster/policies/namespace-policies.js';
 import type { TopicLimits } from '../cluster/policies/topic-limits.js';
 import { topicErrors } from '../common/contract/errors.js';
+import type { StoredKey } from '../common/contract/idempotency.js';
 import type { MarkerListener } from '../common/contract/replication.js';
+import type { Resends, StoredSends } from '../common/contract/resends.js';
 import type { Caller, MessageFacts, ProducerOptions, ProducerSession, TopicProducer } from '../common/contract/topic.js';
 import type { TopicFeature } from '../common/contract/topic-feature.js';
 import type { Inflow } from '../common/contract/traffic.js';
@@ -22,17 +24,25 @@ import { isReplicated, vouched } from '../features/replication/inbound/source-po
 import { SourcePositions } from '../features/replication/inbound/source-positions.js';
 import { fingerprintOf } from '../features/transactions/participant-state.js';
 import type { TopicParticipant } from '../features/transactions/topic-participant.js';
-import { type Cursor, type ManagedAppendListener, type ManagedLedger, sourcePositionsCursor } from '../storage/managed-ledger-api.js';
+import {
+  type Cursor,
+  idempotencyCursor,
+  type ManagedAppendListener,
+  type ManagedLedger,
+  sourcePositionsCursor,
+} from '../storage/managed-ledger-api.js';
 import { admitProducer } from './admission.js';
 import { AppendRuns } from './append-runs.js';
 import { DeduplicationLog } from './deduplication-log.js';
 import { ExclusiveAccess } from './exclusive-access.js';
+import { IdempotencyKeys, type IdempotencyKeysParts } from './idempotency-keys.js';
 import { epochKey } from './log-properties.js';
 import type { OldestMessages } from './oldest-messages.js';
 import type { ProducerOwner } from './producers.js';
 import { type Producer, Producers } from './producers.js';
 import type { HeldPublish } from './publish-control.js';
 import { type PublishControl, type PublishPolicies, publishControl, publishRates, sharedPublishRates } from './publish-control.js';
+import { ResendSearch } from './resend-search.js';
 import type { Subscriptions } from './subscriptions.js';
 import type { TopicHost } from './topic-host.js';
 import type { TopicTransactions } from './topic-transactions.js';
@@ -78,11 +88,16 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   readonly #runs = new AppendRuns<Producer>();
   /** Undefined unless the topic has had a remote replicator. */
   #sources: SourcePositions | undefined;
+  /** Undefined unless the topic has had an idempotency key. */
+  #keys: IdempotencyKeys | undefined;
+  readonly #inheritedKeys: IdempotencyKeysParts['inherited'];
+  #resendSearch: ResendSearch | undefined;
   #control: PublishControl | undefined;
   #terminating: Promise<Position> | undefined;
   #whenAnswered: (() => void)[] | undefined;
 
-  constructor(host: TopicHost, topic: PublishedTopic, log: ManagedLedger) {
+  constructor(host: TopicHost, topic: PublishedTopic, log: ManagedLedger, inheritedKeys?: IdempotencyKeysParts['inherited']) {
+    this.#inheritedKeys = inheritedKeys;
     this.#host = host;
     this.#topic = topic;
     this.#log = log;
@@ -106,6 +121,34 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     // Frees the entries that a crash has left behind the cursor.
     if (log.cursors.get(sourcePositionsCursor)?.backlog) void this.#openSources().release();
     else if (log.cursors.has(sourcePositionsCursor)) this.#openSources();
+    if (log.cursors.has(idempotencyCursor)) this.#openKeys();
+  }
+
+  #openKeys(): IdempotencyKeys {
+    const { clock, logger, idempotencyWindowMs: windowMs } = this.#host;
+    this.#keys ??= new IdempotencyKeys({ clock, logger, topicName: this.#topic.name.full, log: this.#log, windowMs, inherited: this.#inheritedKeys });
+    return this.#keys;
+  }
+
+  admitKeys(): Promise<void> | undefined {
+    return this.#openKeys().admit();
+  }
+
+  async idempotencyKeys(): Promise<StoredKey[]> {
+    return (await this.#keys?.list()) ?? [];
+  }
+
+  /** Call once the producer has reconnected, so that its earlier connection can publish nothing more. */
+  async storedSends(resends: Resends): Promise<StoredSends[]> {
+    const { clock, producerInactiveMs } = this.#host;
+    const { name } = this.#topic;
+    const log = this.#log;
+    await this.#runs.settled();
+    this.#topic.assertOpen();
+    if (log.hasAppendsInDoubt) throw topicErrors.UNAVAILABLE(name.full, 'messages that timed out may still be stored');
+    const isWanted = (producerName: string): boolean => log.terminatedAt !== undefined || this.producers.has(producerName);
+    this.#resendSearch ??= new ResendSearch({ clock, log, topicName: name.full, tenant: name.tenant, isWanted });
+    return this.#resendSearch.find({ ...resends, sinceMs: Math.max(resends.sinceMs, clock.wallMs() - producerInactiveMs) });
   }
 
   #openSources(): SourcePositions {
@@ -123,7 +166,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   /** Stores the deduplication state, so that the log can be trimmed up to its end. */
   async takeSnapshots(): Promise<void> {
-    await Promise.all([this.deduplication.release(), this.#sources?.release()]);
+    await Promise.all([this.deduplication.release(), this.#sources?.release(), this.#keys?.release()]);
   }
 
   get control(): PublishControl | undefined {
@@ -255,6 +298,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   appended(ledgerId: LedgerId, first: EntryId, count: number): void {
     if (this.#topic.state !== 'closed') {
       this.deduplication.stored(count);
+      this.#keys?.stored(count);
       this.#topic.transactions.participant?.stored(ledgerId, first, count);
     }
     this.#answer(count, { ledgerId, entryId: first });
@@ -262,7 +306,8 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   failed(count: number, error: Error): void {
     if (this.#topic.state === 'closed') return;
-    if (this.deduplication.isEnabled || this.#sources !== undefined || this.#topic.transactions.participant?.hasAppendsInFlight) {
+    const isTracked = this.deduplication.isEnabled || this.#sources !== undefined || this.#keys?.hasAppendsInFlight;
+    if (isTracked || this.#topic.transactions.participant?.hasAppendsInFlight) {
       // They may be stored all the same, and only who opens the log again can tell.
       this.#topic.lose(error);
       return;
@@ -287,6 +332,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     for (const held of this.#control?.close() ?? []) this.#publishHeld(held);
     if (this.#runs.count > 0) await this.#drain();
     this.deduplication.finish();
+    this.#keys?.finish();
     this.#sources?.close({ isClean: this.#runs.count === 0 });
   }
 
@@ -294,6 +340,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   failAll(error: Error): void {
     for (const { producer } of this.#control?.close() ?? []) if (!producer.isClosed) producer.session.publishFailed(1, error);
     this.#sources?.close({ isClean: false });
+    this.#keys?.stop();
     this.access.close(error);
     this.#failRuns(this.#runs.count, error);
     this.#checkDrained();
@@ -334,10 +381,11 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     const sources = isReplicated(facts) ? this.#sources : undefined;
     // After an interruption, a forwarder looks for its entries in the log, so none may be dropped.
     const isForwarded = producer.claims.forwards !== undefined;
+    const digest = isForwarded || producer.isReplicator ? undefined : facts.idempotencyDigest;
     if (isMarker) this.#passOnMarker(producer, entry, facts.markerType as number);
     if (
       isMarker ||
-      (sources === undefined ? !isForwarded && this.deduplication.isDuplicate(facts) : sources.isDuplicate(entry, facts)) ||
+      (sources === undefined ? !isForwarded && this.#isDuplicate(facts, digest) : sources.isDuplicate(entry, facts)) ||
       !this.#storeOnce(producer, entry, facts)
     ) {
       this.#runs.pushDuplicate(producer);
@@ -349,6 +397,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
         this.#topic.deadLetters.publishingUnderName({ mayBeDeadLetter: producer.mayBeDeadLetters, isAppending: this.#runs.count > 0 });
       this.#runs.push(producer);
       this.deduplication.published(facts);
+      if (digest !== undefined) this.#keys?.published(digest, this.#runs.count);
       sources?.published(entry, facts);
       if (producer.claims.forwards !== 'dead-letters') this.#topic.deadLetters.ordinaryMessagePublished();
     }
@@ -356,6 +405,11 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     const monoMs = recentMonoMs(this.#host.clock);
     this.#topic.inflow.add(monoMs, messagesInBatch, entry.length);
     producer.inflow.add(monoMs, messagesInBatch, entry.length);
+  }
+
+  /** An idempotency key alone decides, whatever the sequence id is. */
+  #isDuplicate(facts: MessageFacts, digest: string | undefined): boolean {
+    return digest === undefined ? this.deduplication.isDuplicate(facts) : this.#openKeys().isDuplicate(digest);
   }
 
   #passOnMarker({ claims: { replicatesFrom } }: Producer, entry: Uint8Array, type: number): void {

@@ -40,6 +40,8 @@ export interface ServedTopicsParts extends CreationParts {
   limits: DispatchLimits;
   /** How long a producer may be away before deduplication forgets it. */
   producerInactiveMs: number;
+  /** How long an idempotency key is remembered. */
+  idempotencyWindowMs: number;
   memory: FairBudget;
   makeProducerName: () => string;
   /** Clients need permissions. */

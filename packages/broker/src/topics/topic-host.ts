@@ -51,6 +51,8 @@ export interface TopicHost {
   accountOf(tenant: string): TenantAccount | undefined;
   /** How long a producer may be away before deduplication forgets it. */
   readonly producerInactiveMs: number;
+  /** How long an idempotency key is remembered. */
+  readonly idempotencyWindowMs: number;
   /** Calls the listener with the policies of a namespace, soon, and after each change. */
   followPolicies(namespaceName: string, listener: (policies: Policies) => void): { stop(): void };
   /** Whether what a role publishes to a topic named `...-DLQ` can be dead letters. */

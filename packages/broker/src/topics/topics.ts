@@ -111,6 +111,7 @@ export class ServedTopics implements Topics {
       random,
       limits,
       producerInactiveMs,
+      idempotencyWindowMs: parts.idempotencyWindowMs,
       logger,
       memory,
       letterbox,

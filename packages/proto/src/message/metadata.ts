@@ -55,6 +55,10 @@ export interface MessageMetadata {
   schemaId?: Uint8Array;
   /** The lowest bucket hash of a batch for a scalable topic. */
   entryHashMin?: number;
+  /** Stands for the message's idempotency key and its owner. */
+  idempotencyDigest?: string;
+  /** The program has chosen the sequence id, and relies on deduplication. */
+  needsDeduplication?: boolean;
 }
 
 /** Reads a MessageMetadata of message.proto. */
@@ -187,6 +191,12 @@ function readChunkField(metadata: MessageMetadata, reader: WireReader): void {
       break;
     case 33:
       metadata.entryHashMin = reader.int32();
+      break;
+    case 1001:
+      metadata.idempotencyDigest = reader.string();
+      break;
+    case 1002:
+      metadata.needsDeduplication = reader.bool();
       break;
     default:
       reader.skip();

@@ -136,14 +136,33 @@ export function encodeMessage(message: { metadata: MessageMetadata; payload: Uin
   return out;
 }
 
-/** A copy of a message from one of our encoders, as part of a transaction. Protobuf allows appending the two fields. */
+/** A copy of a message from one of our encoders, as part of a transaction. */
 export function inTransaction(entry: Buffer, [mostBits, leastBits]: readonly [number, number]): Buffer {
-  const fields = Buffer.allocUnsafe(24);
+  return withFields(entry, varints(22 * 8, leastBits, 23 * 8, mostBits));
+}
+
+/** The same with an idempotency key, whose digest is ASCII. */
+export function withIdempotencyDigest(entry: Buffer, digest: string): Buffer {
+  return withFields(entry, Buffer.concat([varints(1001 * 8 + 2, digest.length), Buffer.from(digest, 'latin1')]));
+}
+
+/** The same with `needsDeduplication`. */
+export function needingDeduplication(entry: Buffer): Buffer {
+  return withFields(entry, varints(1002 * 8, 1));
+}
+
+function varints(...values: number[]): Buffer {
+  const bytes = Buffer.allocUnsafe(10 * values.length);
   let end = 0;
-  for (const value of [22 * 8, leastBits, 23 * 8, mostBits]) end = writeVarint64(fields, end, value);
+  for (const value of values) end = writeVarint64(bytes, end, value);
+  return bytes.subarray(0, end);
+}
+
+/** Protobuf allows appending fields to the metadata. */
+function withFields(entry: Buffer, fields: Buffer): Buffer {
   const metadataBytes = readUint32(entry, 6);
-  const out = Buffer.concat([entry.subarray(0, 10 + metadataBytes), fields.subarray(0, end), entry.subarray(10 + metadataBytes)]);
-  finishMessage(out, 0, metadataBytes + end);
+  const out = Buffer.concat([entry.subarray(0, 10 + metadataBytes), fields, entry.subarray(10 + metadataBytes)]);
+  finishMessage(out, 0, metadataBytes + fields.length);
   return out;
 }
 

@@ -67,6 +67,7 @@ export class AdminService {
         if (ifConsumed) await topics.loadExisting(ref);
         return topics.delete(ref.name, { force, incarnation: ref.incarnation, check: ifConsumed ? checkConsumed : undefined }, caller);
       },
+      storedSends: async (resends) => ((await topics.loadExisting(ref)) as PersistentTopic).publishing.storedSends(resends),
       deletePartitioned: ({ force }) => deletePartitionedHere(this.#parts, ref, force, requester),
     };
   }

@@ -26,8 +26,7 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
       exclusiveProducer: holder?.caller.protocol === 'websocket' ? holder.producerName : undefined,
       isJustRestored: topic.isHeld && topic.log.properties.has(loadedKey),
       totals: { MsgRateIn: inflow.messagesCount, BytesRateIn: inflow.bytesCount, MsgRateOut: out.messages, BytesRateOut: out.bytes },
-      // A resent message is recognised by the producers that its sealed segment remembers.
-      isPrunable: isSealed && isEmptyAndUnused(topic) && (await topic.storage.lastSequenceIds()).size === 0,
+      isPrunable: isSealed && isEmptyAndUnused(topic) && !(await recognisesRepeats(topic)),
       unreplicatedTo: topic.replication?.cursors.flatMap(({ name, backlog }) => (backlog > 0 ? clusterOfCursor(name) : [])) ?? [],
       subscriptions: topic.subscriptions.list().flatMap((one) => (one.cursor.isDurable ? [reportOf(topic, one)] : [])),
     };
@@ -58,6 +57,7 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
       if (baselineOf(cursor) === undefined) cursor.setProperties(withBaseline(cursor.properties, view.upTo));
     },
     lastSequenceId: async ({ producerName }) => (await topic.storage.lastSequenceIds()).get(producerName)?.toString() ?? null,
+    idempotencyKeys: () => topic.publishing.idempotencyKeys(),
     async seal() {
       // An import that has just begun could never end.
       if (topic.log.properties.has(loadingKey)) throw topicErrors.BEING_LOADED(topic.name.full);
@@ -86,6 +86,11 @@ function isStalled(subscription: Subscription): boolean {
 /** Only ordinary retention deletes messages. A sealed segment stays empty, so no later subscription or seek can make it needed again. */
 function isEmptyAndUnused({ log, deadLetters, compaction, isHeld }: PersistentTopic): boolean {
   return log.entriesCount === 0 && log.visibility?.heldFrom === undefined && deadLetters.pendingCount === 0 && !compaction.last?.bytes && !isHeld;
+}
+
+/** A repeated message is recognised by the producers and keys that its sealed segment remembers. */
+async function recognisesRepeats({ storage, publishing }: PersistentTopic): Promise<boolean> {
+  return (await storage.lastSequenceIds()).size > 0 || (await publishing.idempotencyKeys()).length > 0;
 }
 
 function unlessItExists(error: unknown): void {

@@ -1,5 +1,6 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import type { QuotaValues } from './quotas.js';
+import type { Resends, StoredSends } from './resends.js';
 import type { InitialPosition } from './topic.js';
 
 type Properties = readonly (readonly [string, string])[];
@@ -74,6 +75,8 @@ export interface TopicCalls {
   recordUse(body: { readonly subscription: string; readonly role: string }): Promise<void>;
   /** By producer name, in decimal. */
   lastSequenceIds(body: object): Promise<Record<string, string>>;
+  /** The entries that hold any of these messages. Needs feature level 6. */
+  storedSends(body: Resends): Promise<StoredSends[]>;
   /** Deletes a plain topic or one partition. */
   delete(body: { readonly force: boolean; readonly ifConsumed?: boolean | undefined }): Promise<void>;
   /** Called on the topic itself, whose owner then refuses automatic creation for a while. */

@@ -1,6 +1,7 @@
 import type { Position, TopicName } from '@daybook/proto';
 import { defineErrors } from '@daybook/runtime';
 import type { ConsumerGroups, GroupRequest } from './consumer-groups.js';
+import type { StoredKey } from './idempotency.js';
 import type { Caller } from './topic.js';
 
 /*
@@ -120,6 +121,8 @@ export interface SegmentCalls {
   evaluate(body: object): Promise<void>;
   /** The highest sequence id that deduplication knows of a producer, in decimal; null if it knows none. */
   lastSequenceId(body: { readonly producerName: string }): Promise<string | null>;
+  /** The keys in the window. Needs feature level 6. */
+  idempotencyKeys(body: object): Promise<StoredKey[]>;
   /** Terminates the segment, after the receipts of everything that it has stored. */
   seal(body: object): Promise<SegmentReport>;
 }

@@ -251,6 +251,10 @@ export interface MessageFacts {
   readonly encryptionKeys?: readonly unknown[] | undefined;
   /** Set for a control message of geo-replication, which is confirmed with -1:-1 and never stored. */
   readonly markerType?: number | undefined;
+  /** Set if the message has an idempotency key. */
+  readonly idempotencyDigest?: string | undefined;
+  /** The topic refuses the message unless deduplication is enabled. */
+  readonly needsDeduplication?: boolean | undefined;
 }
 
 /** Implemented by the session; called from the event loop, never from inside `publish`. */

@@ -67,6 +67,11 @@ export function refuseUser(caller: Client, feature: string): void {
   if (refusal !== undefined) throw refusal;
 }
 
+/** The user whose producer has this name, or '' for all other roles. */
+export function producerNameOwner(name: string): string {
+  return /^user\/[^/]*\//.exec(name)?.[0] ?? '';
+}
+
 /** Each user has producer names of its own, so that it cannot take another producer's name or sequence ids. */
 export function ownProducerName<T extends string | undefined>({ role, user }: Client, name: T): T | string {
   if (user === undefined || name === undefined) return name;

@@ -129,8 +129,11 @@ const schemaVersion: Kind<Uint8Array> = {
   },
 };
 
-/** Transaction ids mean nothing in another cluster, and brokers store no markers. */
-type Exported = Exclude<keyof MessageMetadata, 'transactionMostBits' | 'transactionLeastBits' | 'markerType'>;
+/** Transaction ids mean nothing in another cluster, brokers store no markers, and an import is not deduplicated. */
+type Exported = Exclude<
+  keyof MessageMetadata,
+  'transactionMostBits' | 'transactionLeastBits' | 'markerType' | 'idempotencyDigest' | 'needsDeduplication'
+>;
 
 /** A new field of the metadata does not compile until it has a row. */
 const fields: { readonly [F in Exported]: readonly [name: string, kind: Kind<Readonly<NonNullable<MessageMetadata[F]>>>] } = {

@@ -167,7 +167,7 @@ async function checkNotTaken(clock: Clock, target: Topic, { topicName, subscript
   if (defaultDeadLetterTopic(source, other) === name) throw topicErrors.DEAD_LETTERS_TAKEN(name, other, partitionedTopicOf(source).full);
 }
 
-/** A letter keeps all of its metadata, except for its delivery delay, its transaction, a marker type, a chunk's uuid and its cluster. */
+/** A letter keeps all of its metadata, except for its delivery delay, its transaction, its idempotency key, a marker type, a chunk's uuid and its cluster. */
 function encoded(producer: TopicProducer, letter: Letter, sender: Sender, publishTimeMs: number): EncodedMessage {
   const { metadata, payload } = letter.message;
   const { deliverAtMs: _, highestSequenceId: __, transactionMostBits: _most, transactionLeastBits: _least, markerType: _marker, ...kept } = metadata;
@@ -175,6 +175,7 @@ function encoded(producer: TopicProducer, letter: Letter, sender: Sender, publis
   // Replicators skip entries with `replicatedFrom`, and the letter must also reach the original message's cluster.
   if (kept.replicatedFrom !== undefined && kept.replicateTo.length > 0) kept.replicateTo = [...new Set([...kept.replicateTo, kept.replicatedFrom])];
   delete kept.replicatedFrom;
+  delete kept.idempotencyDigest;
   const properties = markedProperties(letter, sender).filter(({ key }) => key !== sourcePositionKey);
   const facts = { ...kept, properties, producerName: producer.producerName, sequenceId: producer.nextSequenceId(), publishTimeMs };
   return { entry: encodeMessage({ metadata: facts, payload }), facts };

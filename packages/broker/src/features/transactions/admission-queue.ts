@@ -18,7 +18,7 @@ export interface QueuedProducer {
   append(entry: Uint8Array): void;
 }
 
-/** A producer's publishes that wait for their transaction's coordinator or for an inspection, and all later ones. Keeps entries and responses in order. */
+/** A producer's publishes that wait for their transaction, an inspection or idempotency keys, and all later ones. Keeps entries and responses in order. */
 export class AdmissionQueue {
   readonly #producer: QueuedProducer;
   readonly #waiting = new Queue<Waiting>();

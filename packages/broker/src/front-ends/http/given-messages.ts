@@ -3,6 +3,7 @@ import { DaybookError } from '@daybook/runtime';
 import { inSlices, mapInSteps } from '@daybook/runtime/internal';
 import { parseOffsetTime } from '../../common/codecs/iso-time.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
+import { idempotencyDigest, routingKeyOf } from '../../common/contract/idempotency.js';
 import type { Schema, StoredSchema } from '../../common/contract/schemas.js';
 import type { Caller, Topic } from '../../common/contract/topic.js';
 import type { Work } from '../../common/contract/work.js';
@@ -14,7 +15,10 @@ import { versionOfClientSchema } from '../shared/client-schema.js';
 import type { JsonSchema } from './route.js';
 
 /** Without what its producer says. */
-export type Publishable = Omit<OutgoingMessage, 'sequenceId' | 'publishTimeMs'> & { readonly ownSequenceId: bigint | undefined };
+export type Publishable = Omit<OutgoingMessage, 'sequenceId' | 'publishTimeMs'> & {
+  readonly ownSequenceId: bigint | undefined;
+  readonly idempotencyKey: string | undefined;
+};
 
 const text = (name: string): JsonSchema => ({ type: ['string', 'null'], description: `${name} must be a string` });
 /** These list the types that are refused, because the validator has no type that matches a bigint. */
@@ -53,6 +57,7 @@ export const givenMessages: JsonSchema = {
           },
           eventTime: number('eventTime'),
           sequenceId: number('sequenceId'),
+          idempotencyKey: text('idempotencyKey'),
           deliverAt: number('deliverAt'),
           deliverAfterMs: number('deliverAfterMs'),
           replicationClusters: { type: ['array', 'null'], items: { type: 'string' }, description: 'replicationClusters must be an array of strings' },
@@ -72,6 +77,7 @@ export interface GivenMessage {
   /** ms since 1970, or a time with its offset. */
   readonly eventTime?: Numeric;
   readonly sequenceId?: Numeric;
+  readonly idempotencyKey?: string | null;
   readonly deliverAt?: Numeric;
   readonly deliverAfterMs?: Numeric;
   readonly replicationClusters?: readonly string[] | null;
@@ -85,6 +91,11 @@ export interface GivenMessages {
   readonly valueSchema?: string | null;
   readonly schemaVersion?: Numeric;
   readonly messages: readonly GivenMessage[];
+}
+
+/** The text that chooses a message's partition or segment, if it has one. */
+export function routingKeyOfGiven({ key, idempotencyKey }: GivenMessage, caller: Caller): string | undefined {
+  return routingKeyOf({ partitionKey: key?.toString(), idempotencyDigest: idempotencyKey ? idempotencyDigest(caller, idempotencyKey) : undefined });
 }
 
 /** Turns numbers and booleans in payloads, keys and properties into strings, spelled as in `source`: 1.50 stays "1.50". */
@@ -173,6 +184,7 @@ export async function readMessages(work: Work, schema: StoredSchema, messages: r
         deliverAtMs: deliverAtOf(given, work.clock.wallMs()),
         replicateTo: given.disableReplication ? ['__local__'] : (given.replicationClusters ?? undefined),
         ownSequenceId: wholeNumber(given.sequenceId),
+        idempotencyKey: given.idempotencyKey ?? undefined,
         schemaVersion,
       };
     } catch (error) {

@@ -1,5 +1,7 @@
 import { MessageEncoder, type Position, parseJson, parseTopicName, type TopicName } from '@daybook/proto';
+import { withIdempotencyDigest } from '@daybook/proto/internal';
 import { DaybookError } from '@daybook/runtime';
+import { idempotencyDigest, idempotencyKeyFault } from '../../common/contract/idempotency.js';
 import { type EncodedMessage, publishAll } from '../../common/contract/publish-all.js';
 import type { Caller, Topic, TopicProducer } from '../../common/contract/topic.js';
 import type { RoutingParts } from '../routing/local-owner.js';
@@ -8,6 +10,7 @@ import { type GivenMessages, type Publishable, readMessages, schemaFor } from '.
 
 export interface PublishResult {
   readonly messageId?: string;
+  readonly duplicate?: true;
   readonly errorCode: number;
   readonly errorMsg?: string;
   readonly schemaVersion: number;
@@ -53,21 +56,26 @@ export class MessagePublisher {
         schemaVersion = schema.version;
         return readMessages({ clock, owner: topic.name.tenant }, schema, body.messages);
       },
-      encode: (message, producer) => (message instanceof Error ? message : this.#encode(message, producer)),
+      encode: (message, producer) => (message instanceof Error ? message : this.#encode(message, producer, caller)),
     });
     for (const outcome of outcomes)
       if (outcome instanceof Error) broker.gate.audit.refused({ caller, action: 'POST', target: { topic: topic.name.full } }, outcome);
     return { messagePublishResults: outcomes.map((outcome) => resultOf(outcome, topic.name, schemaVersion)), schemaVersion };
   }
 
-  #encode(message: Publishable, producer: TopicProducer): EncodedMessage | Error {
+  #encode(message: Publishable, producer: TopicProducer, caller: Caller): EncodedMessage | Error {
     const { broker, clock } = this.#parts;
     const { producerName } = producer;
     const publishTimeMs = clock.wallMs();
     const unsupported = (message.deliverAtMs ?? 0) > publishTimeMs ? broker.features.refusal('delayedDelivery') : undefined;
     if (unsupported !== undefined) return unsupported;
     const facts = { ...message, producerName, sequenceId: producer.nextSequenceId(message.ownSequenceId), publishTimeMs, partitionKey: message.key };
-    return { entry: new MessageEncoder(producerName).encodeShared(facts), facts };
+    const entry = new MessageEncoder(producerName).encodeShared(facts);
+    if (message.idempotencyKey === undefined) return { entry, facts };
+    const fault = idempotencyKeyFault(message.idempotencyKey) ?? broker.features.refusal('idempotencyKeys');
+    if (fault !== undefined) return fault;
+    const digest = idempotencyDigest(caller, message.idempotencyKey);
+    return { entry: withIdempotencyDigest(entry, digest), facts: { ...facts, idempotencyDigest: digest } };
   }
 
   async #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
@@ -87,7 +95,10 @@ export class MessagePublisher {
 }
 
 function resultOf(published: Position | Error, { partition = -1 }: TopicName, schemaVersion: number): PublishResult {
-  if (!(published instanceof Error)) return { messageId: `${published.ledgerId}:${published.entryId}:${partition}`, errorCode: 0, schemaVersion };
+  if (!(published instanceof Error)) {
+    const { ledgerId, entryId } = published;
+    return { messageId: `${ledgerId}:${entryId}:${partition}`, ...(entryId < 0 && { duplicate: true }), errorCode: 0, schemaVersion };
+  }
   const isLater = !(published instanceof DaybookError) || published.retry === 'later';
   return {
     errorCode: isLater ? 1 : 2,

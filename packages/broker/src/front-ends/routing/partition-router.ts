@@ -1,6 +1,7 @@
 import { javaStringHash, mixed, murmur3 } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
 import type { Growth, PartitionedTopic } from '../../common/contract/broker.js';
+import { routingKeyOf } from '../../common/contract/idempotency.js';
 
 export interface RoutingParameters {
   readonly producerName: string | undefined;
@@ -10,6 +11,7 @@ export interface RoutingParameters {
 
 export interface RoutedMessage {
   readonly partitionKey?: string | undefined;
+  readonly idempotencyDigest?: string | undefined;
   /** Undefined: one more than that of the message before. */
   readonly ownSequenceId?: bigint | undefined;
 }
@@ -46,12 +48,13 @@ export class PartitionRouter {
   routeList(messages: readonly RoutedMessage[], partitions: number): number[] {
     const { isRoundRobin } = this.#parameters;
     let sequenceId: bigint | undefined;
-    const indexes = messages.map(({ partitionKey, ownSequenceId }) => {
+    const indexes = messages.map((message) => {
+      const { ownSequenceId } = message;
       sequenceId = ownSequenceId ?? (sequenceId === undefined ? undefined : sequenceId + 1n);
       if (isRoundRobin && sequenceId !== undefined && (ownSequenceId !== undefined || sequenceId < clockSequenceIdMin)) {
         this.#next = mixed(Number(BigInt.asUintN(32, sequenceId)));
       }
-      return this.#indexOf(partitionKey, sequenceId, partitions);
+      return this.#indexOf(routingKeyOf(message), sequenceId, partitions);
     });
     if (isRoundRobin) this.#next++;
     return indexes;

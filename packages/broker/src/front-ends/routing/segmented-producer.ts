@@ -3,6 +3,7 @@ import { type EntryId, type LedgerId, MessageEncoder, noEntry, partitionOf } fro
 import { DaybookError, forEachOf, type Random, type Timer } from '@daybook/runtime';
 import { factsIn } from '../../common/contract/call-forms.js';
 import { topicErrors } from '../../common/contract/errors.js';
+import { routingKeyOf } from '../../common/contract/idempotency.js';
 import { activeSegments, isConverting } from '../../common/contract/segment-layout.js';
 import type { MessageFacts } from '../../common/contract/topic.js';
 import { LocalProducer } from './local-producer.js';
@@ -148,14 +149,15 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
   #route(entry: Uint8Array, facts: MessageFacts, publish: Publish<Tag>): void {
     if (this.#isClosed) return;
     const router = this.#router;
-    const hash = router.hashOf(facts.partitionKey, facts.sequenceId);
+    const hash = router.hashOf(routingKeyOf(facts), facts.sequenceId);
     const segmentId = router.segmentIdOf(hash);
-    if (router.isInSealedSegment(hash, facts.partitionKey, facts.highestSequenceId ?? facts.sequenceId))
+    const hasIdempotencyKey = facts.idempotencyDigest !== undefined;
+    if (!hasIdempotencyKey && router.isInSealedSegment(hash, facts.partitionKey, facts.highestSequenceId ?? facts.sequenceId))
       return void this.#client.stored(publish.tag, -1 as LedgerId, noEntry, segmentId);
     const member = this.#members.get(segmentId) as Member<Tag>;
     const { producer } = member.producer.partition(0);
     // A segment of this broker refuses during the call, so the common case needs no copy.
-    const isAnsweredLate = !(producer instanceof LocalProducer) || facts.transactionMostBits !== undefined;
+    const isAnsweredLate = !(producer instanceof LocalProducer) || facts.transactionMostBits !== undefined || hasIdempotencyKey;
     publish.entry = isAnsweredLate ? Buffer.from(entry) : entry;
     member.inFlightCount++;
     producer.publish(entry, facts, publish, publish.bytes);

@@ -37,6 +37,10 @@ export class PublishRequest implements MessageFacts, OutgoingMessage {
   deliverAtMs: number | undefined = undefined;
 
   transaction: TransactionId | undefined = undefined;
+  idempotencyKey: string | undefined = undefined;
+  /** The session derives it from the key. */
+  idempotencyDigest: string | undefined = undefined;
+  needsDeduplication = false;
 
   get key(): string | undefined {
     return this.partitionKey;
@@ -53,6 +57,8 @@ export class PublishRequest implements MessageFacts, OutgoingMessage {
     this.eventTimeMs = undefined;
     this.deliverAtMs = undefined;
     this.transaction = undefined;
+    this.idempotencyKey = undefined;
+    this.idempotencyDigest = undefined;
   }
 }
 

@@ -35,6 +35,7 @@ function mayShareEntry(before: PublishRequest, next: PublishRequest): boolean {
   return (
     isSameSchema(before, next) &&
     before.transaction === next.transaction &&
+    before.needsDeduplication === next.needsDeduplication &&
     before.partitionKey === next.partitionKey &&
     next.sequenceId > before.sequenceId &&
     fitsBatch(before) &&
@@ -47,6 +48,6 @@ function isSameSchema({ schemaVersion: one }: PublishRequest, { schemaVersion: o
 }
 
 /** What a batch says once for all its messages, or cannot say. */
-function fitsBatch({ deliverAtMs, replicateTo, eventTimeMs = 0 }: PublishRequest): boolean {
-  return deliverAtMs === undefined && (replicateTo === undefined || replicateTo.length === 0) && eventTimeMs >= 0;
+function fitsBatch({ deliverAtMs, replicateTo, eventTimeMs = 0, idempotencyKey }: PublishRequest): boolean {
+  return deliverAtMs === undefined && idempotencyKey === undefined && (replicateTo === undefined || replicateTo.length === 0) && eventTimeMs >= 0;
 }

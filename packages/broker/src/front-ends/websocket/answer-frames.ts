@@ -30,11 +30,14 @@ function jsonContext(context: string): string {
 /** In the answer to a single message Pulsar has these two, whatever happened; among the answers to a list they would be a third of the bytes. */
 const constantMembers = ',"errorCode":0,"schemaVersion":0}';
 
+const duplicateMember = ',"duplicate":true';
+
 /** The answer to a stored message; `partition` is -1 for none. */
 export function storedAnswer(ledgerId: LedgerId, entryId: EntryId, partition: number, context: string | undefined): string {
   const id = messageIdText(ledgerId, entryId, partition, -1, 0);
-  if (context === undefined) return `{"result":"ok","messageId":"${id}"${constantMembers}`;
-  return `{"result":"ok","messageId":"${id}","context":${jsonContext(context)}${constantMembers}`;
+  const end = entryId < 0 ? duplicateMember + constantMembers : constantMembers;
+  if (context === undefined) return `{"result":"ok","messageId":"${id}"${end}`;
+  return `{"result":"ok","messageId":"${id}","context":${jsonContext(context)}${end}`;
 }
 
 export function errorAnswer(refusal: PublishRefusal): string {
@@ -42,10 +45,9 @@ export function errorAnswer(refusal: PublishRefusal): string {
 }
 
 /** The same for a message of a list. */
-export function listedStoredAnswer(messageId: string, context: string | undefined): string {
-  return context === undefined
-    ? `{"result":"ok","messageId":"${messageId}"}`
-    : `{"result":"ok","messageId":"${messageId}","context":${jsonContext(context)}}`;
+export function listedStoredAnswer(messageId: string, context: string | undefined, isDuplicate = false): string {
+  const echoed = context === undefined ? '' : `,"context":${jsonContext(context)}`;
+  return `{"result":"ok","messageId":"${messageId}"${echoed}${isDuplicate ? duplicateMember : ''}}`;
 }
 
 /** For `count` consecutive messages of a list, whose ids differ from the first only in the batch index. */

@@ -96,16 +96,19 @@ function listOf(json: Buffer): unknown[] | string {
 function messageOf(members: object, payload: Uint8Array, nowMs: number, exactMembers: () => LiteralJson): ListedMessage {
   let key: string | undefined;
   let sequenceId: number | undefined;
+  let needsDeduplication = false;
   let isPlain = true;
   for (const name in members) {
     if (name === 'key') key = (members as { key: string }).key;
     else if (name === 'sequenceId') sequenceId = (members as { sequenceId: number }).sequenceId;
+    else if (name === 'needsDeduplication' && (members as Record<string, unknown>)[name] === true) needsDeduplication = true;
     else if (name !== 'size') isPlain = false;
   }
   const isNumbered = sequenceId === undefined || Number.isSafeInteger(sequenceId);
   if (isPlain && isNumbered && (key === undefined || (typeof key === 'string' && key.length < 256))) {
     const message = new PublishRequest();
     message.partitionKey = key;
+    message.needsDeduplication = needsDeduplication;
     if (sequenceId !== undefined) message.ownSequenceId = BigInt(sequenceId);
     message.payload = payload;
     return message;

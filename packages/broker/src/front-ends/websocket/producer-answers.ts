@@ -45,8 +45,13 @@ export class ListAnswer {
     }
     for (const [index, place] of places.entries()) {
       const id = messageIdText(ledgerId, entryId, partition, isBatch ? index : -1, isBatch ? places.length : 0);
-      this.#answer(place, listedStoredAnswer(id, this.#contexts[place]));
+      this.#answer(place, listedStoredAnswer(id, this.#contexts[place], entryId < 0));
     }
+  }
+
+  /** The message was stored from an earlier connection, which lost its receipt. */
+  found(place: number, messageId: string): void {
+    this.#answer(place, listedStoredAnswer(messageId, this.#contexts[place]));
   }
 
   failed(places: readonly number[], text: string): void {

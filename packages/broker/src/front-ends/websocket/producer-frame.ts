@@ -107,6 +107,7 @@ export function readListedMessage(
     fill(members, payload, nowMs, request);
     // In Pulsar's own frames these two mean nothing.
     request.ownSequenceId = long(members, 'sequenceId');
+    request.needsDeduplication = bool(members, 'needsDeduplication');
     const schemaVersion = long(members, 'schemaVersion');
     if (schemaVersion !== undefined) request.schemaVersion = schemaVersionBytes(schemaVersion);
     return request;
@@ -173,6 +174,7 @@ function fill(members: Map<string, LiteralJson>, payload: LiteralJson | Buffer |
   const properties = propertiesOf(members.get('properties'));
   request.partitionKey = scalarText(members, 'key');
   request.transaction = scalarText(members, 'txnId');
+  request.idempotencyKey = scalarText(members, 'idempotencyKey');
   request.replicateTo = replicateToOf(members.get('replicationClusters'));
   const eventTime = scalarText(members, 'eventTime');
   const deliverAtMs = long(members, 'deliverAt') ?? 0n;

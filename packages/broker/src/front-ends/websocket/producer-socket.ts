@@ -1,6 +1,9 @@
 import { type EntryId, encodeSharedBatch, encodeSharedPlainBatch, inTransaction, type LedgerId, plainBatchBytesMax } from '@daybook/proto';
+import { needingDeduplication, withIdempotencyDigest } from '@daybook/proto/internal';
 import { factsIn } from '../../common/contract/call-forms.js';
 import { topicErrors } from '../../common/contract/errors.js';
+import { idempotencyDigest, idempotencyKeyFault, routingKeyOf } from '../../common/contract/idempotency.js';
+import type { Resends } from '../../common/contract/resends.js';
 import { transactionIdFault, transactionIdParts } from '../../common/contract/transactions.js';
 import { PartitionRouter } from '../routing/partition-router.js';
 import { type Partition, type ProducerClient, RoutedProducer } from '../routing/routed-producer.js';
@@ -17,6 +20,7 @@ import { isMessageList, type ListedMessage, readBinaryList, readTextList } from 
 import { type PlainList, scanPlainList } from './plain-list.js';
 import { type Echo, ListAnswer, ProducerAnswers } from './producer-answers.js';
 import { contextAtEnd, type PublishRefusal, readProducerFrame } from './producer-frame.js';
+import { findResent } from './resent-messages.js';
 import { closeWith, type SessionParts, sendNotice } from './session-parts.js';
 import type { ProducerParameters } from './session-request.js';
 import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.js';
@@ -44,6 +48,11 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   /** Only for a partitioned topic. */
   readonly #router: PartitionRouter | undefined;
   #isAtListsLimit = false;
+  /** Set until the stored ones among the client's resends are known. No frame is read before. */
+  #resends: Omit<Resends, 'producerName'> | undefined;
+  #isSearching = false;
+  /** The message ids of those stored ones, by sequence id, until the client has resent them. */
+  #resent: { readonly ids: ReadonlyMap<number, string>; readonly lastSequenceId: number } | undefined;
 
   constructor(options: ProducerSocketOptions) {
     const { session, parameters, spread, random } = options;
@@ -55,6 +64,10 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     const isScalable = spread?.isScalable === true;
     this.#producer = isScalable ? new SegmentedProducer(options, request, this, parameters) : new RoutedProducer(options, request, this);
     this.#router = spread && !isScalable ? new PartitionRouter(parameters, random, spread.topics) : undefined;
+    if (parameters.resends !== undefined && options.topic.domain === 'persistent' && options.broker.features.supports('resendSearch')) {
+      const { ageMs, ...sequenceIds } = parameters.resends;
+      this.#resends = { ...sequenceIds, sinceMs: options.clock.wallMs() - ageMs };
+    }
   }
 
   async open(how: Opening): Promise<string | undefined> {
@@ -66,9 +79,27 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   /** At a bound the socket is not read until there is room again. */
   get isReady(): boolean {
     this.#isAtListsLimit = this.#answers.listsCount >= listsMax;
-    if (!this.#isAtListsLimit && this.#producer.isReady) return true;
+    if (!this.#isAtListsLimit && this.#producer.isReady) {
+      if (this.#resends === undefined) return true;
+      if (!this.#isSearching) void this.#search(this.#resends);
+    }
     this.#session.hold(holds.topic);
     return false;
+  }
+
+  /** The producer is attached, so its earlier connection has ended at every owner. */
+  async #search(resends: Omit<Resends, 'producerName'>): Promise<void> {
+    const { broker, topic } = this.#options;
+    const { producerName } = this.#producer.partition(0).producer;
+    this.#isSearching = true;
+    try {
+      const ids = await findResent(broker, topic, { ...resends, producerName });
+      if (ids.size > 0) this.#resent = { ids, lastSequenceId: resends.lastSequenceId };
+    } catch (error) {
+      return this.ended({ kind: 'serviceRestart', reason: `Reconnect and resend unconfirmed messages: ${(error as Error).message}` });
+    }
+    this.#resends = undefined;
+    this.resume();
   }
 
   resume(): void {
@@ -84,7 +115,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   }
 
   binaryMessage(data: Buffer): void {
-    const plain = scanPlainList(data);
+    const plain = this.#resent === undefined ? scanPlainList(data) : undefined;
     if (plain === undefined || !this.#publishPlain(plain)) this.#publishList(readBinaryList(data, this.#options.clock.wallMs()));
   }
 
@@ -137,7 +168,8 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   }
 
   #publishOne(message: PublishRequest, nowMs: number): PublishRefusal | undefined {
-    const partition = this.#producer.partition(this.#router?.route(message.partitionKey, this.#producer.partitionsCount) ?? 0);
+    this.#digestKey(message);
+    const partition = this.#producer.partition(this.#router?.route(routingKeyOf(message), this.#producer.partitionsCount) ?? 0);
     const fault = this.#faultOf(message);
     if (fault !== undefined) return fault;
     this.#complete(message, partition, undefined, nowMs);
@@ -177,16 +209,27 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
       this.#options.parameters.hasBatchReceipts,
     );
     this.#answers.begin(answer);
+    for (const message of list) if (message instanceof PublishRequest) this.#digestKey(message);
     const indexes = this.#router?.routeList(
       list.map((message) => ('code' in message ? {} : message)),
       this.#producer.partitionsCount,
     );
-    if (indexes?.some((index) => index !== indexes[0])) numberAll(list);
+    const resent = this.#resent;
+    if (resent !== undefined || indexes?.some((index) => index !== indexes[0])) numberAll(list);
     const shares = new Map<number, PublishRequest[]>();
     for (const [place, message] of list.entries()) {
       if (!(message instanceof PublishRequest)) {
         answer.refuse(place, message);
         continue;
+      }
+      if (resent !== undefined) {
+        const sequenceId = Number(message.ownSequenceId);
+        const messageId = resent.ids.get(sequenceId);
+        if (sequenceId >= resent.lastSequenceId) this.#resent = undefined;
+        if (messageId !== undefined) {
+          answer.found(place, messageId);
+          continue;
+        }
       }
       message.place = place;
       const index = indexes?.[place] ?? 0;
@@ -222,11 +265,20 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   #publishListed(messages: readonly PublishRequest[], partition: Partition<Echo>, answer: ListAnswer): void {
     const first = messages[0] as PublishRequest;
     const isBatch = messages.length > 1;
-    const entry = isBatch ? withTransaction(encodeSharedBatch(first.producerName, messages), first) : this.#encode(first, partition);
-    const { producerName, sequenceId, publishTimeMs, partitionKey, schemaVersion } = first;
+    const entry = isBatch ? withExtraFields(encodeSharedBatch(first.producerName, messages), first) : this.#encode(first, partition);
+    const { producerName, sequenceId, publishTimeMs, partitionKey, schemaVersion, needsDeduplication } = first;
     const highestSequenceId = messages.at(-1)?.sequenceId;
     const facts = isBatch
-      ? { producerName, sequenceId, highestSequenceId, publishTimeMs, partitionKey, schemaVersion, messagesInBatch: messages.length }
+      ? {
+          producerName,
+          sequenceId,
+          highestSequenceId,
+          publishTimeMs,
+          partitionKey,
+          schemaVersion,
+          needsDeduplication,
+          messagesInBatch: messages.length,
+        }
       : first;
     partition.producer.publish(
       entry,
@@ -234,6 +286,10 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
       { list: answer, places: messages.map(({ place }) => place) },
       entry.length,
     );
+  }
+
+  #digestKey(message: PublishRequest): void {
+    if (message.idempotencyKey !== undefined) message.idempotencyDigest = idempotencyDigest(this.#session.caller, message.idempotencyKey);
   }
 
   /** Fills in the fields that the session supplies. */
@@ -247,7 +303,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
 
   #encode(message: PublishRequest, { encoder }: Partition<Echo>): Buffer {
     const { encryptionKeys } = this.#options.parameters;
-    return withTransaction(encryptionKeys === undefined ? encoder.encodeShared(message) : encryptedEntry(message, encryptionKeys), message);
+    return withExtraFields(encryptionKeys === undefined ? encoder.encodeShared(message) : encryptedEntry(message, encryptionKeys), message);
   }
 
   /** Why this broker cannot encode or forward the message. The topic checks it against its policies. */
@@ -269,8 +325,10 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     broker.gate.audit.refused({ caller: this.#session.caller, action: 'send', target: { topic: topic.full } }, error);
   }
 
-  #unsupported({ deliverAtMs, transaction }: PublishRequest): Error | undefined {
+  #unsupported({ deliverAtMs, transaction, idempotencyKey }: PublishRequest): Error | undefined {
     const { broker, clock, parameters } = this.#options;
+    const keyFault = idempotencyKey === undefined ? undefined : (idempotencyKeyFault(idempotencyKey) ?? broker.features.refusal('idempotencyKeys'));
+    if (keyFault !== undefined) return keyFault;
     if (transaction !== undefined) return transactionIdFault(transaction) ?? broker.features.refusal('transactions');
     const delayRefusal = deliverAtMs !== undefined && deliverAtMs > clock.wallMs() ? broker.features.refusal('delayedDelivery') : undefined;
     return delayRefusal ?? (parameters.encryptionKeys === undefined ? undefined : broker.features.refusal('encryption'));
@@ -295,6 +353,9 @@ function frameTooLarge({ bytes, end, isText }: TooLargeMessage, { messageBytesMa
   return { refusal: { code: 8, text, context: contextAtEnd(end) }, isList: !isText || end.toString('latin1').trimEnd().endsWith(']') };
 }
 
-function withTransaction(entry: Buffer, { transaction }: PublishRequest): Buffer {
+/** Adds the metadata that the encoders do not write, because few messages have it. */
+function withExtraFields(entry: Buffer, { transaction, idempotencyDigest, needsDeduplication }: PublishRequest): Buffer {
+  if (idempotencyDigest !== undefined) entry = withIdempotencyDigest(entry, idempotencyDigest);
+  if (needsDeduplication) entry = needingDeduplication(entry);
   return transaction === undefined ? entry : inTransaction(entry, transactionIdParts(transaction));
 }

@@ -44,6 +44,8 @@ export interface ProducerParameters {
   hasBatchReceipts?: boolean;
   /** The client is told the cluster's identity. */
   isClusterTold?: boolean;
+  /** The messages that the client has sent before, and how long ago it sent the first. */
+  resends?: { readonly firstSequenceId: number; readonly lastSequenceId: number; readonly ageMs: number };
   /** How a message's key chooses its partition. */
   hashingScheme: 'JavaStringHash' | 'Murmur3_32Hash';
   /** Messages without a key go to each partition in turn, else all to one. */
@@ -204,9 +206,20 @@ function producerParameters(query: Query): ProducerParameters {
     schemaVersion: query.has('schemaVersion') ? schemaVersionBytes(long(query, 'schemaVersion')) : undefined,
     ...(bool(query, 'batchReceipts') && { hasBatchReceipts: true }),
     ...(bool(query, 'tellCluster') && { isClusterTold: true }),
+    ...(query.has('resends') && { resends: resendsIn(query.get('resends') as string, producerName) }),
     hashingScheme,
     isRoundRobin: routing === 'RoundRobinPartition',
   };
+}
+
+/** Bounds the message ids that a session keeps for its resends. */
+const resendsMax = 100_000;
+
+function resendsIn(text: string, producerName: string | undefined): NonNullable<ProducerParameters['resends']> {
+  const [firstSequenceId = -1, last = -1, ageMs = -1] = /^\d+\.\d+\.\d+$/.test(text) ? text.split('.').map(Number) : [];
+  if (!producerName || ageMs < 0 || last < firstSequenceId || !Number.isSafeInteger(last) || !Number.isSafeInteger(ageMs))
+    throw new InvalidParameter('resends must be FIRST.LAST.AGE (two ascending sequence ids and milliseconds), and requires a producerName');
+  return { firstSequenceId, lastSequenceId: Math.min(last, firstSequenceId + resendsMax - 1), ageMs };
 }
 
 function topicEpochs(query: Query, accessMode: AccessMode): TopicEpochs {

@@ -289,6 +289,7 @@ export class TopicWorld {
       clock: this.clock,
       random: this.queue.random.fork('topic'),
       limits: this.limits,
+      idempotencyWindowMs: 60 * 60 * 1000,
       producerInactiveMs: 6 * 60 * 60 * 1000,
       logger: silentLogger,
       memory: new FairBudget(this.clock, 64 * 1024 * 1024),

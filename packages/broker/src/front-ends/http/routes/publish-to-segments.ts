@@ -2,8 +2,9 @@ import { partitionOf, type TopicName } from '@daybook/proto';
 import { topicErrors } from '../../../common/contract/errors.js';
 import type { Layout } from '../../../common/contract/scalable-topics.js';
 import { isConverting } from '../../../common/contract/segment-layout.js';
+import type { Caller } from '../../../common/contract/topic.js';
 import { SegmentRouter } from '../../routing/segment-router.js';
-import type { GivenMessage, GivenMessages } from '../given-messages.js';
+import { type GivenMessage, type GivenMessages, routingKeyOfGiven } from '../given-messages.js';
 import type { PublishAnswer, PublishResult } from '../message-publisher.js';
 import { patienceMs, type RouteContext } from './route-context.js';
 
@@ -16,7 +17,7 @@ const retryMs = 10;
 /** Publishes each message to the segment of its key. Those that a sealed segment refuses go to its children, in their order. */
 export async function publishToSegments(
   { broker, clock, publishPart }: Parts,
-  { name, layout: first, turn }: { name: TopicName; layout: Layout; turn: number },
+  { name, layout: first, turn, caller }: { name: TopicName; layout: Layout; turn: number; caller: Caller },
   body: GivenMessages,
 ): Promise<PublishAnswer> {
   const router = new SegmentRouter(
@@ -32,7 +33,7 @@ export async function publishToSegments(
     sequenceId = /^\d+$/.test(String(given.sequenceId)) ? BigInt(String(given.sequenceId)) : sequenceId === undefined ? undefined : sequenceId + 1n;
     // A message without a sequence id follows the one before it, which may go to another segment.
     const message: GivenMessage = given.sequenceId == null && sequenceId !== undefined ? { ...given, sequenceId } : given;
-    return { place, message, sequenceId, hash: router.hashOf(given.key?.toString(), sequenceId) };
+    return { place, message, sequenceId, hash: router.hashOf(routingKeyOfGiven(given, caller), sequenceId) };
   });
   let errorMsg = 'a split or merge has not finished: send it again';
   const deadlineMs = clock.monoMs() + patienceMs;
@@ -46,8 +47,12 @@ export async function publishToSegments(
     const parts = new Map<number, typeof waiting>();
     for (const one of isConverting(layout) ? [] : waiting) {
       const segmentId = router.segmentIdOf(one.hash);
-      if (one.sequenceId !== undefined && router.isInSealedSegment(one.hash, one.message.key?.toString(), one.sequenceId))
-        results[one.place] = { messageId: `-1:-1:${segmentId}`, errorCode: 0, schemaVersion };
+      if (
+        one.sequenceId !== undefined &&
+        !one.message.idempotencyKey &&
+        router.isInSealedSegment(one.hash, one.message.key?.toString(), one.sequenceId)
+      )
+        results[one.place] = { messageId: `-1:-1:${segmentId}`, duplicate: true, errorCode: 0, schemaVersion };
       else if (parts.get(segmentId)?.push(one) === undefined) parts.set(segmentId, [one]);
     }
     const publishing = Array.from(parts, async ([segmentId, part]) => {

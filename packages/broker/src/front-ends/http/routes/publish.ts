@@ -9,7 +9,7 @@ import { atOwner } from '../../shared/locate-topic.js';
 import { layoutForClient, refuseOnScalable } from '../../shared/scalable-for-client.js';
 import { type Answer, jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
-import { type GivenMessage, type GivenMessages, givenMessages, withScalarsAsText } from '../given-messages.js';
+import { type GivenMessage, type GivenMessages, givenMessages, routingKeyOfGiven, withScalarsAsText } from '../given-messages.js';
 import { jsonBodyText } from '../json-body.js';
 import type { PublishAnswer, PublishResult } from '../message-publisher.js';
 import { type JsonSchema, type Routes, tells } from '../route.js';
@@ -27,6 +27,7 @@ const results: JsonSchema = {
         type: 'object',
         properties: {
           messageId: { type: 'string', description: 'ledger:entry:partition; missing when the message is not stored' },
+          duplicate: { type: 'boolean', description: 'true: the message was stored before, and was dropped now' },
           errorCode: { type: 'integer', description: '0: stored; 1: outcome unknown, retry; 2: refused' },
           errorMsg: { type: 'string' },
           schemaVersion: { type: 'integer' },
@@ -97,7 +98,7 @@ class Publisher {
     const layout = await layoutForClient(broker, name, call.caller);
     if (layout !== undefined) {
       const publishPart = (segment: TopicName, part: GivenMessages) => this.#publishPart(call, segment, part);
-      return jsonAnswer(await publishToSegments({ ...this.#context, publishPart }, { name, layout, turn: this.#next++ }, body));
+      return jsonAnswer(await publishToSegments({ ...this.#context, publishPart }, { name, layout, turn: this.#next++, caller: call.caller }, body));
     }
     const { length: partitions } = await partitionsOf(this.#context, name);
     if (partitions > 0) return this.#spread(call, { name, partitions }, body);
@@ -124,8 +125,12 @@ class Publisher {
       isRoundRobin: true,
     } as const;
     const router = new PartitionRouter(parameters, { u32: () => 0 }, (await broker.partitionedTopics.find(name)) ?? {});
-    for (const [place, { key, sequenceId }] of body.messages.entries()) {
-      const routed = { partitionKey: key?.toString(), ownSequenceId: /^\d+$/.test(String(sequenceId)) ? BigInt(String(sequenceId)) : undefined };
+    for (const [place, message] of body.messages.entries()) {
+      const { sequenceId } = message;
+      const routed = {
+        partitionKey: routingKeyOfGiven(message, call.caller),
+        ownSequenceId: /^\d+$/.test(String(sequenceId)) ? BigInt(String(sequenceId)) : undefined,
+      };
       const index =
         (routed.partitionKey ?? routed.ownSequenceId) === undefined
           ? this.#next++ % partitions
