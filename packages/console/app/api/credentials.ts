@@ -82,5 +82,7 @@ export async function signOut(): Promise<void> {
     await openId()
       .then(({ revoke }) => revoke(before))
       .catch(() => undefined);
+  // The address names what the user was looking at.
+  history.replaceState(null, '', location.pathname);
   location.reload();
 }

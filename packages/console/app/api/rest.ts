@@ -24,6 +24,8 @@ export interface CallOptions {
 
 /** Calls the REST API of the broker that this page came from. `null`: it had nothing to say. */
 export async function call<T = null>(path: string, { method = 'GET', body, signal }: CallOptions = {}): Promise<T> {
+  // A browser resolves these as parts of the path, which would then name the parent.
+  if (/\/\.\.?([/?]|$)/.test(path)) throw new CallFailed(400, 'The console cannot address the names "." and "..": use the REST API');
   const shown = await currentToken();
   const headers = {
     ...(shown !== undefined && { authorization: `Bearer ${shown}` }),
@@ -32,6 +34,7 @@ export async function call<T = null>(path: string, { method = 'GET', body, signa
   const response = await fetch(brokerUrl(path), {
     method,
     headers,
+    cache: 'no-store',
     signal: signal ?? null,
     ...(body !== undefined && { body: JSON.stringify(body) }),
   }).catch((error: unknown) => {

@@ -94,6 +94,14 @@ function grantPath(namespace: string, { topic, role }: Omit<Grant, 'actions'>): 
   return topic === undefined ? namespacePath(namespace, 'permissions', role) : adminPath(topic, 'permissions', role);
 }
 
+async function storedActions(namespace: string, { topic, role }: Grant): Promise<string[] | undefined> {
+  type ByRole = Record<string, string[]>;
+  const { auth_policies: grants } = await call<{ auth_policies: { namespace_auth: ByRole; destination_auth: Record<string, ByRole> } }>(
+    namespacePath(namespace),
+  );
+  return (topic === undefined ? grants.namespace_auth : grants.destination_auth[topic])?.[role]?.toSorted();
+}
+
 function GrantDialog({ namespace, topic, before }: { namespace: string; topic: string | undefined; before?: Grant }) {
   const asksForTopic = topic === undefined && before === undefined;
   return (
@@ -103,6 +111,7 @@ function GrantDialog({ namespace, topic, before }: { namespace: string; topic: s
       title={`Grant permissions ${topic === undefined ? `in ${namespace}` : `on ${partsOf(topic).name}`}`}
       description={<p>This replaces the role's earlier grant at the same level.</p>}
       submit="Save"
+      edits={before && { shown: before.actions.toSorted(), read: () => storedActions(namespace, before) }}
       act={async (fields) => {
         const role = before?.role ?? String(fields.get('role')).trim();
         const actions = fields.getAll('actions');

@@ -45,7 +45,8 @@ export function PolicyTable({ path, readPath = path, level }: PolicyTableProps) 
       ? [
           {
             name: 'Change',
-            cell: (policy: ExplainedPolicy) => (isSuperuser || !policy.isPlacement) && <PolicyDialog path={path} policy={policy} level={level} />,
+            cell: (policy: ExplainedPolicy) =>
+              (isSuperuser || !policy.isPlacement) && <PolicyDialog path={path} readPath={readPath} policy={policy} level={level} />,
           },
         ]
       : []),

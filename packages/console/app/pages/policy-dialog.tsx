@@ -1,15 +1,18 @@
 import type { ExplainedPolicy } from '../../src/answers.js';
+import { lossWarning } from '../../src/policy-loss.js';
 import { refresh } from '../api/queries.js';
 import { call } from '../api/rest.js';
 import { Field, FormDialog } from '../ui/form-dialog.js';
 
 interface PolicyDialogProps {
   path: string;
+  /** The namespace, topic or partition that `policy` was read from. */
+  readPath: string;
   policy: ExplainedPolicy;
   level: 'namespace' | 'topic';
 }
 
-export function PolicyDialog({ path, policy, level }: PolicyDialogProps) {
+export function PolicyDialog({ path, readPath, policy, level }: PolicyDialogProps) {
   const { name, accepts = '' } = policy;
   const own = policy[level];
   const begin = own ?? policy.value;
@@ -21,13 +24,14 @@ export function PolicyDialog({ path, policy, level }: PolicyDialogProps) {
       title={name}
       description={<Levels policy={policy} level={level} />}
       submit="Save"
-      act={async (fields) => {
-        if (fields.has('unset')) await call(`${path}/${name}`, { method: 'DELETE' });
-        else
-          await call(`${path}/${name}`, {
-            method: 'POST',
-            body: parts === undefined ? jsonOf(fields.get('value'), accepts) : valuesOf(fields, parts),
-          });
+      edits={{ shown: policy, read: async () => (await call<ExplainedPolicy[]>(`${readPath}/policies/explain`)).find((one) => one.name === name) }}
+      act={async (fields, _closed, confirm) => {
+        const isUnset = fields.has('unset');
+        const body = isUnset ? undefined : parts === undefined ? jsonOf(fields.get('value'), accepts) : valuesOf(fields, parts, begin);
+        const after = body ?? (level === 'topic' ? policy.namespace : undefined) ?? policy.broker;
+        const warning = lossWarning({ name, before: policy.value, after, isFromBroker: policy.from === 'broker' });
+        if (warning !== undefined) confirm(`${warning} That cannot be undone.`);
+        await call(`${path}/${name}`, isUnset ? { method: 'DELETE' } : { method: 'POST', body });
         await refresh();
         return `${name} is saved and in effect.`;
       }}
@@ -52,7 +56,7 @@ export function PolicyDialog({ path, policy, level }: PolicyDialogProps) {
   );
 }
 
-function Levels({ policy, level }: Omit<PolicyDialogProps, 'path'>) {
+function Levels({ policy, level }: Pick<PolicyDialogProps, 'policy' | 'level'>) {
   const levels = level === 'topic' ? (['topic', 'namespace', 'broker'] as const) : (['namespace', 'broker'] as const);
   return (
     <dl className="facts">
@@ -99,6 +103,7 @@ function ValueInput({ name, value, accepts }: { name: string; value: unknown; ac
 /** Numbers, flags, lists and objects as JSON has them; all else is a text. */
 function jsonOf(given: FormDataEntryValue | null, accepts: string): unknown {
   const text = String(given).trim();
+  if (text === '') throw new Error('Enter a value.');
   if (accepts.startsWith('one of') || accepts === 'a text') return text;
   try {
     return JSON.parse(text);
@@ -108,7 +113,11 @@ function jsonOf(given: FormDataEntryValue | null, accepts: string): unknown {
   }
 }
 
-function valuesOf(fields: FormData, parts: readonly string[]): Record<string, unknown> {
+/** An omitted part would get a default, so only one that had no value may stay empty. */
+function valuesOf(fields: FormData, parts: readonly string[], shown: unknown): Record<string, unknown> {
   const given = parts.filter((part) => String(fields.get(part)).trim() !== '');
+  const hadValue = (part: string): boolean => ((shown as Record<string, unknown> | undefined)?.[part] ?? null) !== null;
+  const emptied = parts.filter((part) => !given.includes(part) && (given.length === 0 || hadValue(part)));
+  if (emptied.length > 0) throw new Error(`Enter a value for ${emptied.join(' and ')}.`);
   return Object.fromEntries(given.map((part) => [part, jsonOf(fields.get(part), '')]));
 }

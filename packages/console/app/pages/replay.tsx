@@ -13,7 +13,7 @@ interface ReplayDialogProps {
   from?: string;
 }
 
-/** A subscription goes back, or ahead, and gets everything from there on. */
+/** A subscription gets everything from a position on again. */
 export function ReplayDialog({ topic, subscriptions, from }: ReplayDialogProps) {
   const [place, setPlace] = useState(from === undefined ? 'time' : 'message');
   const [only] = subscriptions.length === 1 ? subscriptions : [];
@@ -21,18 +21,21 @@ export function ReplayDialog({ topic, subscriptions, from }: ReplayDialogProps) 
     <FormDialog
       opener={from === undefined ? 'Replay' : 'Replay from here'}
       title={only === undefined ? 'Replay' : `Replay to ${only}`}
-      description={<p>All messages from this position are redelivered, including acknowledged ones. Consumers stay connected.</p>}
+      description={
+        <p>All messages from this position are redelivered, including acknowledged ones. An older backlog is kept. Consumers stay connected.</p>
+      }
       submit="Replay"
       act={async (fields) => {
         const subscription = String(fields.get('subscription') ?? only);
-        const path = (name: string, ...below: string[]) => adminPath(name, 'subscription', subscription, 'resetcursor', ...below);
-        if (place === 'time') await call(path(topic, String(new Date(String(fields.get('time'))).getTime())), { method: 'POST' });
-        else {
-          const position = place === 'oldest' ? undefined : positionIn(String(fields.get('position')));
-          for (const name of await physicalTopics(topic, position)) await call(path(name), { method: 'POST', body: position ?? 'earliest' });
-        }
+        const replay = (name: string, query: string) =>
+          call(`${adminPath(name, 'subscription', subscription, 'replay')}?${query}`, { method: 'POST' });
+        if (place === 'message') {
+          const position = positionIn(String(fields.get('position')));
+          for (const name of await physicalTopics(topic, position))
+            await replay(name, `messageId=${position.ledgerId}:${Math.max(0, position.entryId)}`);
+        } else await replay(topic, `timestamp=${place === 'time' ? pastTimeMs(String(fields.get('time'))) : 0}`);
         await refresh();
-        return `${subscription} was reset to this position.`;
+        return `${subscription} gets the stored messages from this position again.`;
       }}
     >
       {only === undefined && (
@@ -66,6 +69,12 @@ export function ReplayDialog({ topic, subscriptions, from }: ReplayDialogProps) 
       )}
     </FormDialog>
   );
+}
+
+function pastTimeMs(text: string): number {
+  const timeMs = new Date(text).getTime();
+  if (timeMs > Date.now()) throw new Error('This time is in the future. To skip messages, use "Clear backlog".');
+  return Math.max(0, timeMs);
 }
 
 export function messageIdIn(text: string): AnyMessageId {

@@ -3,7 +3,6 @@ import { type FormEvent, type ReactElement, useState } from 'react';
 import type { Provider } from '../../src/open-id.js';
 import { brokerUrl } from '../api/broker-url.js';
 import { hasCredentials, keepToken, signIn } from '../api/credentials.js';
-import { refresh } from '../api/queries.js';
 import { call } from '../api/rest.js';
 import { Failure } from '../ui/parts.js';
 
@@ -23,9 +22,15 @@ export function SignIn({ refusal, signInFailure }: SignInProps): ReactElement {
   const [failure, setFailure] = useState(signInFailure);
   const submit = (event: FormEvent<HTMLFormElement>): void => {
     event.preventDefault();
-    setFailure(null);
-    keepToken(String(new FormData(event.currentTarget).get('token')).trim());
-    void refresh();
+    const token = String(new FormData(event.currentTarget).get('token')).trim();
+    // A browser refuses to send other characters in a header.
+    if (!/^[!-~]+$/.test(token)) {
+      setFailure(new Error('This is not a token: it has spaces or special characters.'));
+      return;
+    }
+    keepToken(token);
+    // The page may still hold the data of a user whose token has expired.
+    location.reload();
   };
   if (!isFetched) return <main className="alone" aria-busy />;
   return (

@@ -174,7 +174,7 @@ function SubscriptionActs({ topic, name, backlog }: { topic: string; name: strin
       <FormDialog
         opener="Delete"
         title={`Delete the subscription ${name}?`}
-        description={<p>Its position in the topic is lost. Messages kept only for this subscription may be deleted.</p>}
+        description={<p>Its position in the topic is lost, and with it a backlog of {plural(backlog, 'message')}.</p>}
         submit="Delete permanently"
         isDangerous
         act={async (fields) => {

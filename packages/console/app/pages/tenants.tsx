@@ -166,6 +166,7 @@ function Admins({ tenant, mayEdit }: { tenant: string; mayEdit: boolean }) {
     <FormDialog
       opener="Edit admins"
       title={`Admins of ${tenant}`}
+      edits={{ shown: data, read: () => call(tenantPath(tenant)) }}
       submit="Save"
       act={async (fields) => {
         await call(tenantPath(tenant), { method: 'POST', body: { ...data, adminRoles: rolesIn(fields) } });

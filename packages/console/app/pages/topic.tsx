@@ -1,7 +1,7 @@
 import { Tabs } from '@base-ui/react/tabs';
 import type { TopicRights, TopicStats } from '../../src/answers.js';
 import { useDeadLetters } from '../api/dead-letters.js';
-import { refresh, useExplanation, useTopicRights, useTopicStats } from '../api/queries.js';
+import { refresh, useExplanation, useLive, useTopicRights, useTopicStats } from '../api/queries.js';
 import { adminPath, call, partsOf } from '../api/rest.js';
 import { FormDialog } from '../ui/form-dialog.js';
 import { bytes, count, duration, plural, rate } from '../ui/format.js';
@@ -148,13 +148,24 @@ function Publishing({ topic }: { topic: string }) {
   );
 }
 
+function Unconsumed({ topic }: { topic: string }) {
+  const { data, error } = useLive<{ count: number }>(adminPath(topic, 'unconsumed'));
+  if (data !== undefined) return <p>It has {plural(data.count, 'unconsumed message')}.</p>;
+  return <p>{error === null ? 'Counting its unconsumed messages…' : 'Its unconsumed messages cannot be counted.'}</p>;
+}
+
 function DeleteTopic({ topic }: { topic: string }) {
   if (!useMayChange()) return null;
   return (
     <FormDialog
       opener="Delete"
       title={`Delete ${partsOf(topic).name}?`}
-      description={<p>All its messages and subscriptions are deleted. This cannot be undone.</p>}
+      description={
+        <>
+          <p>All its messages and subscriptions are deleted. This cannot be undone.</p>
+          {topic.startsWith('non-persistent:') || <Unconsumed topic={topic} />}
+        </>
+      }
       submit="Delete permanently"
       isDangerous
       act={async (fields) => {

@@ -1,5 +1,6 @@
 import { Dialog } from '@base-ui/react/dialog';
 import { type FormEvent, type ReactNode, useRef, useState } from 'react';
+import { refresh } from '../api/queries.js';
 import { Failure } from './parts.js';
 import { say } from './toasts.js';
 
@@ -13,23 +14,43 @@ interface FormDialogProps {
   submit: string;
   isDangerous?: boolean;
   children?: ReactNode;
-  /** Resolves to what to say when it is done. `closed` aborts if the user closes the dialog before. */
-  act(fields: FormData, closed: AbortSignal): Promise<string>;
+  /** The stored value that the form shows. A save is refused if `read` returns another one than the dialog was opened with. */
+  edits?: { shown: unknown; read(): Promise<unknown> } | undefined;
+  /**
+   * Resolves to what to say when it is done. `closed` aborts if the user closes the dialog before. `confirm` ends the attempt with a
+   * warning, and returns only when the user submits the same fields again.
+   */
+  act(fields: FormData, closed: AbortSignal, confirm: (warning: string) => void): Promise<string>;
+}
+
+class Unconfirmed extends Error {}
+
+async function checkUnchanged(openedWith: string | undefined, read: () => Promise<unknown>): Promise<void> {
+  if (JSON.stringify(await read()) === openedWith) return;
+  await refresh();
+  throw new Error('This has been changed elsewhere, so nothing was saved. Close the dialog and open it again.');
 }
 
 /** Everything that changes something: says what, asks what it needs, stays open with the reason when it fails. */
-export function FormDialog({ opener, openerClass = '', title, description, submit, isDangerous = false, children, act }: FormDialogProps) {
+export function FormDialog({ opener, openerClass = '', title, description, submit, isDangerous = false, children, edits, act }: FormDialogProps) {
   const [isOpen, setOpen] = useState(false);
   const [isRunning, setRunning] = useState(false);
   const [error, setError] = useState<Error | null>(null);
   const running = useRef<AbortController>(undefined);
+  const openedWith = useRef<string>(undefined);
+  const isWarned = error instanceof Unconfirmed;
+  const confirm = (warning: string): void => {
+    if (!isWarned || error.message !== warning) throw new Unconfirmed(warning);
+  };
   const run = async (event: FormEvent<HTMLFormElement>) => {
     event.preventDefault();
+    const fields = new FormData(event.currentTarget);
     setRunning(true);
     setError(null);
     running.current = new AbortController();
     try {
-      say(await act(new FormData(event.currentTarget), running.current.signal));
+      if (edits !== undefined) await checkUnchanged(openedWith.current, edits.read);
+      say(await act(fields, running.current.signal, confirm));
       setOpen(false);
     } catch (failure) {
       setError(failure as Error);
@@ -38,6 +59,7 @@ export function FormDialog({ opener, openerClass = '', title, description, submi
   };
   const changed = (open: boolean) => {
     running.current?.abort();
+    openedWith.current = JSON.stringify(edits?.shown);
     setError(null);
     setOpen(open);
   };
@@ -47,15 +69,15 @@ export function FormDialog({ opener, openerClass = '', title, description, submi
       <Dialog.Portal>
         <Dialog.Backdrop className="backdrop" />
         <Dialog.Popup className="dialog">
-          <form onSubmit={(event) => void run(event)}>
+          <form onSubmit={(event) => void run(event)} onChange={() => isWarned && setError(null)}>
             <Dialog.Title>{title}</Dialog.Title>
             {description !== undefined && <Dialog.Description render={<div />}>{description}</Dialog.Description>}
             {children}
             <Failure error={error} />
             <footer>
               <Dialog.Close className="button">Cancel</Dialog.Close>
-              <button type="submit" className={`button ${isDangerous ? 'danger' : 'primary'}`} disabled={isRunning}>
-                {submit}
+              <button type="submit" className={`button ${isDangerous || isWarned ? 'danger' : 'primary'}`} disabled={isRunning}>
+                {isWarned ? `${submit} anyway` : submit}
               </button>
             </footer>
           </form>
