@@ -3,7 +3,8 @@ import { topicPath } from '@daybook/client';
 import { parseTopicName } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { ignoring } from '../backup/broker-calls.js';
-import { discardCopy, isInUse, isOnlyCopy, loadStatusesOf, recordTakeover } from './discard.js';
+import { withBrokerDefaults } from './broker-defaults.js';
+import { discardCopy, isInUse, isOnlyCopy, loadStatusesOf, recordTakeover, wasRemovedAfterCutOver } from './discard.js';
 import { type CopyParts, LogCopy } from './log-copy.js';
 import { noPolicies, PolicyRevisions } from './policy-revisions.js';
 import type { Request } from './record.js';
@@ -150,7 +151,8 @@ export class Definitions {
     });
     // After the cut-over, the target's users decide.
     const copies = [...this.copies.values()].filter((copy) => copy.namespace === namespace);
-    if (copies.length === 0 || copies.some(({ isOpen }) => !isOpen))
+    const hasCutOver = copies.length > 0 || [...topics.keys()].some((topic) => survey.removed.has(topic));
+    if (!hasCutOver || copies.some(({ isOpen }) => !isOpen))
       survey.tasks.push({ owner: namespace, steps: await this.#namespaceSteps(survey, namespace, wanted, present) });
   }
 
@@ -164,10 +166,12 @@ export class Definitions {
       if (own === undefined) steps.push(this.#create(group, limits ?? {}));
     }
     const settingsOf = (policies: Json, cluster: string): Settings =>
-      namespaceSettings(namespace, policies, cluster, (topic) => this.#selection.has(topic));
+      namespaceSettings(namespace, policies, cluster, (topic) => this.#selection.has(topic) && !survey.removed.has(wholeName(topic)));
+    const { policies, leftOut } = withBrokerDefaults({ source, target }, wanted);
+    survey.leftOut.push(...leftOut.map((line) => `${namespace}: ${line}`));
     return [
       ...steps,
-      ...this.#merge(survey, ['namespace', namespace], settingsOf(wanted, source.cluster), present && settingsOf(present, target.cluster)),
+      ...this.#merge(survey, ['namespace', namespace], settingsOf(policies, source.cluster), present && settingsOf(present, target.cluster)),
     ];
   }
 
@@ -192,6 +196,12 @@ export class Definitions {
     survey.deletions.push({ owner: topic, steps: [() => discardCopy(this.#parts.sides, topic, partitions), forget] });
   }
 
+  #leaveRemoved(survey: Survey, topic: string): void {
+    survey.removed.add(topic);
+    survey.kept.push(`${topic}: it was deleted on Daybook after its cut-over, and is not copied again`);
+    for (const log of this.copies.keys()) if (wholeName(log) === topic) this.copies.delete(log);
+  }
+
   async #surveyTopic(survey: Survey, surveyed: SurveyedTopic): Promise<void> {
     const { topic, partitions, existing } = surveyed;
     const { sides } = this.#parts;
@@ -199,6 +209,7 @@ export class Definitions {
     const isMarked = survey.marked.has(namespaceName);
     this.#applied.delete(topic);
     const statuses = await loadStatusesOf(sides, topic, existing);
+    if (!this.#overwrites && (await wasRemovedAfterCutOver(sides, logsOf(topic, partitions), statuses))) return this.#leaveRemoved(survey, topic);
     const copies = logsOf(topic, partitions).map((log) => this.copies.get(log) ?? new LogCopy(this.#parts, log, statuses.get(log), isMarked));
     const isOpen = copies.length > 0 && copies.every((copy) => copy.isOpen);
     const schemas = isOpen ? { missing: [], conflict: undefined } : await compareSchemas(sides, topic);

@@ -7,7 +7,7 @@ import { schemaRequests } from './schemas.js';
 import { logsOf } from './selection.js';
 import { settingRequests } from './settings.js';
 import type { Sides } from './sides.js';
-import { statsOf, subscriptionsIn } from './source-log.js';
+import { createdMsOf, statsOf, storedLog, subscriptionsIn } from './source-log.js';
 
 /* Deleting an unfinished copy leaves the target as it was before the migration. */
 
@@ -28,6 +28,19 @@ export function isOnlyCopy(sides: Sides, topic: string, statuses: ReadonlyMap<st
   const isCreated = isBegun === true && own === undefined && statuses.size > 0 && !statuses.has(topic);
   const all = [...statuses.values()];
   return !all.some((status) => isInUse(sides, status)) && (isCreated || all.some((status) => isUnfinishedCopy(sides, status)));
+}
+
+/** Whether the target's users have deleted a topic that a cut-over had opened. Another topic of that name on the source is a new one. */
+export async function wasRemovedAfterCutOver(
+  sides: Sides,
+  logs: readonly string[],
+  statuses: ReadonlyMap<string, LoadStatus | undefined>,
+): Promise<boolean> {
+  const opened = logs.find((log) => sides.record.get('log', log).end !== undefined);
+  // An import replaces the id of the last load.
+  if (opened === undefined || [...statuses.values()].some((status) => status?.id !== undefined)) return false;
+  const { createdMs } = sides.record.get('log', opened);
+  return createdMs === undefined || (createdMsOf(await storedLog(sides.source.calls, opened)) ?? createdMs) === createdMs;
 }
 
 /** By topic or partition. */

@@ -477,3 +477,15 @@ t.test('the command uses tokens and TLS, and prints neither secrets nor control 
   t.match(output, /Verified: 2 messages/);
   t.notOk([token, '\u001b', '\nConflicts'].some((text) => (output + errors).includes(text)));
 });
+
+t.test('a topic is deleted on Daybook after its cut-over → a later run copies it only with --overwrite', async (t) => {
+  const { from, to, migrate } = await setUp(t);
+  await from.calls.json('PUT', `${topics}/parts/partitions`, 2);
+  for (const topic of ['plain', 'parts-partition-1']) await from.publish(topic, numbered(0, 2));
+  await migrate({ cutOver: true });
+  for (const path of ['plain', 'parts/partitions']) await to.calls.json('DELETE', `${topics}/${path}`);
+  t.match(await migrate({ cutOver: true }), /plain: it was deleted on Daybook/);
+  t.same(await to.calls.json('GET', topics), []);
+  await migrate({ cutOver: true, overwrite: true });
+  t.same(await to.read(2, 'plain'), ['0', '1']);
+});

@@ -2,6 +2,7 @@ import { brokerSettingNames } from '@daybook/broker/policies';
 import { forEachOf } from '@daybook/runtime';
 import { printable } from '@daybook/runtime/text';
 import { bytesText } from '../shell/output.js';
+import { carriedSettings, isOff, storageSettings } from './broker-defaults.js';
 import type { LogCopy } from './log-copy.js';
 import type { Redirect } from './redirect.js';
 import { requestsAtOnceMax, Selection } from './selection.js';
@@ -25,16 +26,13 @@ export const counted = (count: number, one: string, many = `${one}s`): string =>
 
 export const countedLogs = (count: number): string => counted(count, 'topic or partition', 'topics and partitions');
 
-/** They describe the storage, which differs anyway. */
-const storageSettings = /^managedLedger/;
 const extensionSettings: readonly string[] = ['brokerInterceptors', 'entryFilterNames', 'messagingProtocols', 'brokerEntryPayloadProcessors'];
-const isOff = (value: string): boolean => /^(-?0(\.0)?|-1(\.0)?|false|null|\[]|)$/.test(value);
 
-/** The defaults of policies, which hold for every namespace without its own. */
+/** The defaults of policies that no namespace can take over. */
 function brokerDifferences({ source, target }: Sides): string[] {
   return brokerSettingNames.flatMap((name) => {
     const [wanted, present] = [source.config[name], target.config[name]].map((value) => (value === undefined ? undefined : String(value)));
-    if (!wanted || present === undefined || storageSettings.test(name) || name === 'subscriptionTypesEnabled') return [];
+    if (!wanted || present === undefined || storageSettings.test(name) || carriedSettings.has(name)) return [];
     return wanted === present || (isOff(wanted) && isOff(present)) ? [] : [`${name} is ${wanted} on Pulsar, and ${present} on Daybook`];
   });
 }

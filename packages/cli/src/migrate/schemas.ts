@@ -10,14 +10,25 @@ type Version = Omit<StoredSchema, 'timestampMs'> & { readonly timestamp: number 
 /** Schemas belong to the name, in either domain. */
 const namePath = (topic: string): string => topicPath(topic).replace(/^[^/]*\//, '');
 
-async function versionsOf(calls: BrokerCalls, topic: string): Promise<readonly Version[]> {
-  const found = await calls.json<{ getSchemaResponses?: Version[] }>('GET', `schemas/${namePath(topic)}/schemas`).catch(ignoring(404));
+async function versionsAt(calls: BrokerCalls, path: string): Promise<readonly Version[]> {
+  const found = await calls.json<{ getSchemaResponses?: Version[] }>('GET', `schemas/${path}/schemas`).catch(ignoring(404));
   return found?.getSchemaResponses ?? [];
+}
+
+/** Pulsar's schema routes decode a topic's name twice, so they read its `+` as a space, and its `%` as an escape. */
+async function versionsOf({ calls, isDaybook }: Side, topic: string): Promise<readonly Version[]> {
+  const path = namePath(topic);
+  if (isDaybook || !/[+%]/.test(topic)) return versionsAt(calls, path);
+  const registered = await versionsAt(calls, path.replace(/[^/]*$/, encodeURIComponent));
+  if (registered.length > 0 || topic.includes('%')) return registered;
+  // An upload over REST is stored under the name with a space, which may be that of another topic.
+  const other = await calls.json('GET', `${topicPath(topic.replaceAll('+', ' '))}/partitions`).catch(ignoring(404));
+  return other === undefined ? versionsAt(calls, path) : [];
 }
 
 /** The versions that the target lacks, and why it cannot take them. Entries name their version, so the numbers must stay. */
 export async function compareSchemas({ source, target }: Sides, topic: string): Promise<{ missing: Version[]; conflict: string | undefined }> {
-  const [wanted, present] = await Promise.all([versionsOf(source.calls, topic), versionsOf(target.calls, topic)]);
+  const [wanted, present] = await Promise.all([versionsOf(source, topic), versionsOf(target, topic)]);
   const byNumber = new Map(wanted.map((one) => [one.version, one]));
   const differs = ({ version, type, data }: Version): boolean => {
     const original = byNumber.get(version);
@@ -37,8 +48,8 @@ function adoption(topic: string, { version, type, data, properties, timestamp }:
 }
 
 /** The requests that give a topic on Daybook these schemas. */
-export async function schemaRequests({ calls }: Side, topic: string): Promise<Request[]> {
-  return (await versionsOf(calls, topic)).map((version) => adoption(topic, version));
+export async function schemaRequests(side: Side, topic: string): Promise<Request[]> {
+  return (await versionsOf(side, topic)).map((version) => adoption(topic, version));
 }
 
 export async function copySchemas(sides: Sides, topic: string): Promise<void> {

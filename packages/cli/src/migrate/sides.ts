@@ -18,6 +18,7 @@ export interface Side {
   readonly calls: BrokerCalls;
   readonly url: string;
   readonly cluster: string;
+  readonly isDaybook: boolean;
   /** Distinguishes clusters of one name. */
   readonly identity: string;
   readonly urls: ClusterUrls;
@@ -120,7 +121,7 @@ async function sideOf(name: 'Pulsar' | 'Daybook', options: NamedCallOptions): Pr
   if (typeof cluster !== 'string') throw cliErrors.NOT_DONE(`${options.url} does not tell its cluster's name: is it ${name} in a current release?`);
   const listed = await calls.json<ClusterUrls>('GET', `clusters/${pathOf(cluster)}`).catch(ignoring(404));
   const identity = daybook?.clusterId ?? `${cluster} ${listed?.serviceUrl ?? listed?.serviceUrlTls}`;
-  return { calls, url: options.url, cluster, identity, urls: { ...daybook?.urls, ...listed }, config };
+  return { calls, url: options.url, cluster, isDaybook: daybook !== undefined, identity, urls: { ...daybook?.urls, ...listed }, config };
 }
 
 export async function connectSides(options: SideOptions, warn: (text: string) => void): Promise<Sides> {

@@ -12,6 +12,8 @@ export class Survey {
   readonly topics = new Map<string, number>();
   /** Namespaces that the source has marked as migrated. */
   readonly marked = new Set<string>();
+  /** Topics that were deleted on the target after their cut-over. */
+  readonly removed = new Set<string>();
   settingsCount = 0;
   schemasCount = 0;
   /** Lines for the plan: changes to what the target has, values that it keeps, what it cannot take over, and what prevents the copy. */
