@@ -9,6 +9,7 @@ import { cliErrors } from '../errors.js';
 import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.js';
 import { type ExportedSchema, type ExportFile, entryOf, readExport } from './export-file.js';
 import { logsOf, partitionsCountOf, persistentTopic, schemasOf, schemasPath } from './export-topic.js';
+import { importIdFor, importPrefix } from './import-attempt.js';
 import { PayloadSchemas } from './import-payloads.js';
 import { segmentNames, type TargetSegments, targetSegments } from './import-segments.js';
 import { ImportSurvey } from './import-survey.js';
@@ -36,8 +37,6 @@ interface Plan {
   readonly versions: ReadonlyMap<number, Buffer>;
 }
 
-const importPrefix = 'import-';
-
 /** Returns the number of messages; undefined if this file was already imported. Continues an interrupted import. */
 export async function importTopic(parts: ImportParts): Promise<number | undefined> {
   const { calls, progress } = parts;
@@ -46,12 +45,13 @@ export async function importTopic(parts: ImportParts): Promise<number | undefine
   const payloads = new PayloadSchemas();
   for (const schema of (await schemasOf(calls, name).catch(ignoring(404))) ?? []) await payloads.add(schema, true);
   const survey = await surveyFile(parts, payloads);
-  const id = importPrefix + survey.hash;
-  const segments = existingPartitions === 'scalable' ? await targetSegments(calls, name, id) : undefined;
   const { partitions = 0, routesByKey = true } = existingPartitions === 'scalable' ? {} : await prepareTopic(parts, name, existingPartitions, survey);
-  const topics = segments?.topics ?? logsOf(name, partitions);
-  if (await isImported(parts, topics, id)) return undefined;
-  await isImported(parts, segments?.sealed ?? [], id);
+  const logs = existingPartitions === 'scalable' ? await segmentNames(calls, name) : logsOf(name, partitions);
+  const id = await importIdFor(calls, { topic: name.full, logs }, survey.hash);
+  if (id === undefined) return undefined;
+  const segments = existingPartitions === 'scalable' ? await targetSegments(calls, name, id) : undefined;
+  const topics = segments?.topics ?? logs;
+  await checkTargets(parts, [...topics, ...(segments?.sealed ?? [])], id);
   const versions = await registerSchemas(calls, name, survey.schemas);
   const loads: [string, LoadStatus][] = [];
   try {
@@ -112,17 +112,14 @@ async function prepareTopic(
 }
 
 /** Throws if a partition cannot take the import. */
-async function isImported({ calls, append }: ImportParts, topics: readonly string[], importId: string): Promise<boolean> {
-  let isDone = true;
+async function checkTargets({ calls, append }: ImportParts, topics: readonly string[], importId: string): Promise<void> {
   for (const topic of topics) {
     const { id, isLoading, entriesCount, hasMessages = entriesCount > 0 } = await calls.onTopic<LoadStatus>('GET', topic, 'load');
-    isDone &&= id === importId && !isLoading;
     if (id === importId) continue;
     if (isLoading)
       throw cliErrors.NOT_DONE(`${topic} has an unfinished restore or import of another file: finish it, or end an import with --cancel`);
     if (hasMessages && !append) throw cliErrors.NOT_DONE(`${topic} already has messages: add --append, or import into a new topic`);
   }
-  return isDone;
 }
 
 /** Maps the file's schema versions to those of the topic. */

@@ -194,3 +194,16 @@ t.test("a filtered export's keys go where producers will send them", async (t) =
   const chosen = await imported(lines({ partition: 0, key: 'k', text: 'a' }, { partition: 1, key: 'k', text: 'b' }));
   t.match(chosen, { partitions: 2, warnings: /other partitions/, messages: [{ partition: 0 }, { partition: 1 }] });
 });
+
+t.test('a file is imported again → skipped only while the topic has lost nothing', async (t) => {
+  const content = lines({ text: 'a' }, { text: 'b' }, { text: 'c' });
+  await admin.put(`${topics}/again/partitions`, 2);
+  t.equal((await imported(content, 'again')).count, 3);
+  await admin.post(`${topics}/again/partitions`, 3);
+  t.match(await imported(content, 'again'), { count: undefined, messages: { length: 3 } });
+  await admin.delete(`${topics}/again-partition-0/truncate`);
+  await t.rejects(imported(content, 'again'), /messages have been removed from the topic since/);
+  await admin.delete(`${topics}/again/truncate`);
+  t.match(await imported(content, 'again'), { count: 3, messages: { length: 3 } });
+  t.match(await imported(content, 'again'), { count: undefined, messages: { length: 3 } });
+});
