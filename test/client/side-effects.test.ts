@@ -119,3 +119,18 @@ t.test('an id of another topic, or no id → refused by every request that moves
   await admin.post(`${subscription}/resetcursor`, { ...own, entryId: 3 });
   t.equal(await backlog(), 0, 'the entry after the last one is valid');
 });
+
+t.test('a schema is deleted with force → its number is used again only if no message can name it', async (t) => {
+  const { admin, publish } = await subscribed(t, 'partitioned');
+  const path = 'schemas/public/default/t/schema';
+  const replaced = async (type: string): Promise<number> => {
+    await admin.delete(`${path}?force=true`);
+    await admin.post(path, { type });
+    return (await admin.get(path)).version;
+  };
+  await admin.post(path, { type: 'INT32' });
+  t.equal(await replaced('STRING'), 0);
+  await publish(['0']);
+  t.equal(await replaced('INT64'), 2);
+  t.equal(await statusOf(admin.get(`${path}/0`)), 404);
+});

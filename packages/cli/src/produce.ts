@@ -5,6 +5,7 @@ import { type ConnectionOptions, clientOf, untilConnected, withConnection } from
 import { inputLines } from './input-lines.js';
 import { property } from './option-values.js';
 import { storeAll } from './store-all.js';
+import { topicEncoding } from './topic-encoding.js';
 
 interface ProduceOptions extends ConnectionOptions {
   message?: string[];
@@ -47,12 +48,15 @@ function contentsOf(files: readonly string[]): Iterable<Buffer> {
 async function produce(topic: string, options: ProduceOptions): Promise<void> {
   const given = options.file === undefined ? options.message?.map((text) => Buffer.from(text)) : contentsOf(options.file);
   const client = clientOf(options);
-  const producer = client.producer(topic);
-  const store = async (payload: Buffer): Promise<void> => {
-    const id = await producer.send(payload, { ...(options.key === undefined ? {} : { key: options.key }), properties: options.property });
-    if (!options.quiet) process.stdout.write(`${id}\n`);
-  };
   try {
+    const encoding = await topicEncoding(client.admin, topic, { isFiles: options.file !== undefined, key: options.key });
+    const producer = client.producer(topic, encoding && { schemaVersion: encoding.schemaVersion });
+    const print = (id: string): void => void (options.quiet || process.stdout.write(`${id}\n`));
+    // An invalid value throws at once, so that no later one is sent.
+    const store = (input: Buffer): Promise<void> =>
+      producer
+        .send(encoding?.encode(input) ?? input, { ...(options.key === undefined ? {} : { key: options.key }), properties: options.property })
+        .then(print);
     await untilConnected(producer);
     await storeAll(given ?? inputLines(), {
       store,

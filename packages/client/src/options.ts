@@ -18,6 +18,7 @@ const client: Kinds<ClientOptions> = {
 };
 const producer: Kinds<ProducerOptions & { schema: unknown }> = {
   schema: 'schema',
+  schemaVersion: 0,
   name: 'string',
   accessMode: ['Shared', 'Exclusive', 'WaitForExclusive', 'ExclusiveWithFencing'],
   routing: ['RoundRobinPartition', 'SinglePartition'],

@@ -83,6 +83,7 @@ export class Producer<T = Payload> {
     this.#isBatching = options.isBatching ?? true;
     this.#queueBytesMax = options.queueBytesMax ?? queueBytesDefault;
     this.#schema = options.schema;
+    this.#schemaVersion = options.schemaVersion;
     const parameters = {
       producerName: this.name,
       accessMode: options.accessMode,

@@ -141,6 +141,8 @@ export interface ProducerOptions {
    * producers. Default: a generated name.
    */
   name?: string;
+  /** The version of the topic's schema with which the program has encoded its payloads. */
+  schemaVersion?: number;
   /**
    * - `Shared` (default): other producers may publish too.
    * - `Exclusive`: sole producer; refused while others are connected.

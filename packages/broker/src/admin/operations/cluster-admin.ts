@@ -1,4 +1,4 @@
-import type { Position, TopicName } from '@daybook/proto';
+import { type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Admin, Deletion, NewPartitionedTopic } from '../../common/contract/admin.js';
 import type { Action } from '../../common/contract/admin-calls.js';
 import type { PartitionedTopic } from '../../common/contract/broker.js';
@@ -12,6 +12,7 @@ import { expireSubscriptions } from './expire-subscriptions.js';
 import { namespaceTag, requireTags, topicTag } from './incarnation-tags.js';
 import { checkRequest } from './loss-checks.js';
 import { Operations } from './operations.js';
+import { isAlreadyDone } from './outcomes.js';
 
 /** The entry point of administration, which any broker serves for any topic. */
 export class ClusterAdmin implements Admin {
@@ -98,6 +99,16 @@ export class ClusterAdmin implements Admin {
 
   namespaceTag(namespaceName: string): Promise<string> {
     return namespaceTag(this.#parts, namespaceName);
+  }
+
+  async mayHaveMessages(given: TopicName): Promise<boolean> {
+    const { cluster, partitionedTopics } = this.#parts.broker;
+    const name = partitionedTopicOf(given);
+    const topic = await partitionedTopics.find(name);
+    // The check of a termination changes nothing, and returns the last position.
+    const action = { kind: 'terminate' } as const;
+    const outcomes = await cluster.atEach(topic ? partitionRefs(name, topic) : [{ name }]).call('check', () => ({ action }));
+    return outcomes.some((one) => ('error' in one ? !isAlreadyDone(one.error) : (one.result?.[1] ?? 0) >= 0));
   }
 
   liveTopics(namespaceName: string, requester: Requester = {}): Promise<string[]> {

@@ -5,7 +5,7 @@ import { formDecode, partitionedTopicOf, type TopicName, topicNameOf } from '@da
 import { type Clock, forEachOf } from '@daybook/runtime';
 import { inOneSlice, OneAtATime, RecentValues } from '@daybook/runtime/internal';
 import { quotaErrors } from '../../common/contract/quotas.js';
-import type { Schema, SchemaStrategy, Schemas, StoredSchema } from '../../common/contract/schemas.js';
+import type { Schema, SchemaDeletion, SchemaStrategy, Schemas, StoredSchema } from '../../common/contract/schemas.js';
 import type { Work } from '../../common/contract/work.js';
 import { schemaErrors } from '../../common/schemas/errors.js';
 import { inWorker, inWorkerIfLarge } from '../../common/workers/in-worker.js';
@@ -113,17 +113,22 @@ export class StoredSchemas implements Schemas {
     return this.#check(topic, schema, async (_, known) => known?.version);
   }
 
-  async delete(topic: TopicName, { force }: { readonly force: boolean }): Promise<number | undefined> {
+  async delete(topic: TopicName, { force, keepsNumbers = false }: SchemaDeletion): Promise<number | undefined> {
     for (;;) {
-      const last = (await this.#numbers(topic)).at(-1);
+      const numbers = await this.#numbers(topic);
+      const last = numbers.at(-1);
       if (last === undefined) return undefined;
-      if (force) {
+      if (force && !keepsNumbers) {
         await this.forget(topic);
         return last;
       }
-      if ((await this.#read(topic, last))?.isDeleted) return undefined;
+      const isDeleted = (await this.#read(topic, last))?.isDeleted === true;
       const record = { type: 'NONE', data: '', properties: {}, timestamp: this.#clock.wallMs(), isDeleted: true };
-      if (await this.#write(topic, last + 1, record)) return last + 1;
+      if (!isDeleted && !(await this.#write(topic, last + 1, record))) continue;
+      if (!force) return isDeleted ? undefined : last + 1;
+      // The record of the deletion stays, and the next version follows it.
+      for (const version of isDeleted ? numbers.slice(0, -1) : numbers) await deleteKey(this.#store, pathOf(topic, version));
+      return last;
     }
   }
 
@@ -239,7 +244,8 @@ export class StoredSchemas implements Schemas {
   }
 
   async #write(topic: TopicName, version: number, record: VersionRecord): Promise<boolean> {
-    if (version >= versionsMax) throw schemaErrors.TOO_MANY_VERSIONS(versionsMax);
+    if (!record.isDeleted && version >= versionsMax && (await this.#numbers(topic)).length >= versionsMax)
+      throw schemaErrors.TOO_MANY_VERSIONS(versionsMax);
     return createRecord(this.#store, pathOf(topic, version), record);
   }
 }

@@ -48,6 +48,8 @@ export interface Admin {
   /** Identifies the present incarnation of a topic, or of one of its subscriptions. */
   topicTag(name: TopicName, subscription: string | undefined, requester?: Requester): Promise<string>;
   namespaceTag(namespaceName: string): Promise<string>;
+  /** False only if the topic is missing, or none of its partitions has ever stored a message. */
+  mayHaveMessages(name: TopicName): Promise<boolean>;
   /** The full names of a namespace's non-persistent topics, sorted. */
   liveTopics(namespaceName: string, requester?: Requester): Promise<string[]>;
 }

@@ -19,6 +19,12 @@ export interface StoredSchema extends Schema {
 /** Which changes of a schema are allowed: readers with the new one read older messages (`BACKWARD`), the other way round, or both; of all versions (`_TRANSITIVE`) or the last one. */
 export type SchemaStrategy = 'ALWAYS_INCOMPATIBLE' | 'ALWAYS_COMPATIBLE' | `${'BACKWARD' | 'FORWARD' | 'FULL'}${'' | '_TRANSITIVE'}`;
 
+export interface SchemaDeletion {
+  readonly force: boolean;
+  /** A forced deletion leaves the numbers in use, because stored messages name them. */
+  readonly keepsNumbers?: boolean;
+}
+
 /** Schemas of topics, whether there is such a topic or not; partitions share theirs. Any broker can answer. Errors: `schemaErrors`. */
 export interface Schemas {
   /** The newest one, or that version; undefined when there is none, or it was deleted. */
@@ -35,8 +41,8 @@ export interface Schemas {
   readerObjection(topic: TopicName, schema: Schema, strategy: SchemaStrategy): Promise<string | undefined>;
   versionOf(topic: TopicName, schema: Schema): Promise<number | undefined>;
   /** The topic has no schema any more; older versions can still be found by their number, unless forced. Resolves with the version that says so; undefined when there was none. */
-  delete(topic: TopicName, options: { readonly force: boolean }): Promise<number | undefined>;
-  /** Calls `changed` after versions were added or removed. A forced deletion frees their numbers for other schemas. */
+  delete(topic: TopicName, options: SchemaDeletion): Promise<number | undefined>;
+  /** Calls `changed` after versions were added or removed. A forced deletion can free their numbers for other schemas. */
   watch(topic: TopicName, changed: () => void): Watch;
 }
 

@@ -99,7 +99,7 @@ export function partsOf({ data, properties }: Schema): Readonly<Record<'key' | '
 }
 
 /** Early Pulsar clients describe JSON messages in JSON Schema. Undefined for an Avro definition. */
-function jsonSchemaIn({ type, data }: Schema): { readonly id?: unknown } | undefined {
+export function jsonSchemaIn({ type, data }: Schema): { readonly id?: unknown } | undefined {
   if (type !== 'JSON') return undefined;
   try {
     const root = objectIn(data, 'a JSON Schema');

@@ -2,7 +2,8 @@ import { DaybookError } from '@daybook/runtime';
 import type { Schema } from '../contract/schemas.js';
 import { parseAvro } from './avro/definition.js';
 import { encodeAvro } from './avro/encoding.js';
-import { partsOf } from './compatibility.js';
+import { checkPlainJson } from './avro/plain-json.js';
+import { jsonSchemaIn, partsOf } from './compatibility.js';
 import { schemaErrors } from './errors.js';
 import { encodeInlinePair, isInline } from './inline-pair.js';
 
@@ -54,7 +55,15 @@ export async function messageEncoderOf(schema: Schema): Promise<MessageEncoder> 
   };
 }
 
-async function encoderOf({ type, data }: Schema): Promise<ValueEncoder> {
+async function encoderOf(schema: Schema): Promise<ValueEncoder> {
+  const { type, data } = schema;
+  if (type === 'JSON' && data !== '' && jsonSchemaIn(schema) === undefined) {
+    const avro = parseAvro(data);
+    return checked(type, (text) => {
+      checkPlainJson(avro, text);
+      return asText(text);
+    });
+  }
   if (type === 'AVRO') {
     const avro = parseAvro(data);
     return checked(type, (text) => encodeAvro(avro, text));

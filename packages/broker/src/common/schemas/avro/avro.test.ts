@@ -28,7 +28,7 @@ const samples: readonly (readonly [definition: string, value: string])[] = [
   ['{"type":"fixed","name":"F","size":1}', '"a"'],
   ['{"type":"enum","name":"E","symbols":["A","B"]}', '"B"'],
   ['{"type":"enum","name":"G","aliases":["E"],"symbols":["A"],"default":"A"}', '"A"'],
-  [record(''), '{"extra":1}'],
+  [record(''), '{}'],
   [field('"int"', ',"default":7'), '{}'],
   [record('{"name":"g","aliases":["f"],"type":"long"}'), '{"g":1}'],
   [record('{"name":"next","type":["null","Trip"],"default":null}', ',"namespace":"a.b"'), '{"next":{"a.b.Trip":{}}}'],

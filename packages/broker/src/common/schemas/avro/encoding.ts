@@ -108,6 +108,8 @@ class Encoder {
 
   #record({ fields }: AvroTypeOf<'record'>, json: LiteralJson, path: string): void {
     if (!(json instanceof Map)) mismatch(path, 'an object');
+    // A misspelt field would be dropped, and the real one would get its default.
+    if (this.#defaultDepth === 0) checkFieldNames(fields, json, path);
     for (const field of fields) {
       const given = json.get(field.name);
       if (given === undefined) this.defaultOf(field, `${path}.${field.name}`);
@@ -156,6 +158,13 @@ class Encoder {
     this.#buffer.set(bytes, this.#length);
     this.#length = end;
   }
+}
+
+function checkFieldNames(fields: readonly AvroField[], json: ReadonlyMap<string, LiteralJson>, path: string): void {
+  if (fields.filter(({ name }) => json.has(name)).length === json.size) return;
+  const names = new Set(fields.map(({ name }) => name));
+  const unknown = [...json.keys()].find((name) => !names.has(name)) ?? '';
+  throw new Mismatch(`${path}.${unknown.slice(0, 60)} is not a field of the schema, which has ${[...names].join(', ').slice(0, 300)}`);
 }
 
 function integerOf(json: LiteralJson, kind: 'int' | 'long', path: string): bigint {

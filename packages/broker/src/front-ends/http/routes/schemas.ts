@@ -133,7 +133,8 @@ function addChanges(routes: Routes, context: RouteContext): void {
       'topic admin',
       tells("Deletes a topic's schema; with force, also its older versions", versionSchema, { querystring: force, isDestructive: true }),
       async (call) => {
-        const version = await schemas.delete(call.topic(), { force: call.flag('force') });
+        const keepsNumbers = call.flag('force') && (await context.broker.admin.mayHaveMessages(call.topic()));
+        const version = await schemas.delete(call.topic(), { force: call.flag('force'), keepsNumbers });
         if (version === undefined) throw schemaErrors.NOT_FOUND();
         return jsonAnswer({ version });
       },
