@@ -31,7 +31,7 @@ t.test("a topic's messages in the console", { skip: withoutChromium, timeout: 20
     await page.getByRole('dialog').getByLabel('Subscription').selectOption({ label: 'billing\\u202e' });
     t.notMatch(await shown(), /\p{Bidi_Control}/u);
     await page.getByRole('dialog').getByRole('button', { name: 'Replay' }).click();
-    await page.getByText('billing\\u202e was reset').waitFor();
+    await page.getByText('billing\\u202e gets the stored messages').waitFor();
     t.match(await backlogs(topic), { audit: { msgBacklog: 2 }, [subscription]: { msgBacklog: 1 } });
     await page.getByRole('link', { name: 'Subscriptions' }).click();
     await page.getByRole('row', { name: /billing\\u202e/ }).waitFor();
@@ -80,7 +80,7 @@ t.test("a topic's messages in the console", { skip: withoutChromium, timeout: 20
     await page.getByRole('dialog').locator('select').selectOption('message');
     await page.getByRole('dialog').locator('input').fill(base64);
     await page.getByRole('dialog').getByRole('button', { name: 'Replay' }).click();
-    await page.getByText('was reset').waitFor();
+    await page.getByText('gets the stored messages').waitFor();
     t.match(await backlogs('ids-partition-1'), { s: { msgBacklog: 2 } });
   });
 

@@ -120,7 +120,7 @@ t.test('the console in a browser', { skip: withoutChromium, timeout: 400_000 }, 
     await warehouse.getByRole('button', { name: 'Replay' }).click();
     await dialog.getByLabel('From').selectOption('the oldest stored message');
     await dialog.getByRole('button', { name: 'Replay' }).click();
-    await page.getByText('was reset to this position').waitFor();
+    await page.getByText('gets the stored messages').waitFor();
     t.ok(Number(await backlogOf(ordersTopic, 'warehouse')) >= skipped + 120);
 
     await page.getByRole('tab', { name: 'Policies' }).click();
