@@ -100,6 +100,9 @@ async function define(pulsar: Server): Promise<void> {
   await call(pulsar, 'PUT', `${topics}/orders/partitions`, 2);
   for (const topic of ['prices', 'jobs']) await call(pulsar, 'PUT', `${topics}/${topic}`, { team: topic });
   await call(pulsar, 'POST', `${topics}/jobs/deduplicationEnabled`, true);
+  // Pulsar decodes this route twice, so the schema is stored where a client would register it.
+  await call(pulsar, 'PUT', `${topics}/a%2Bb`);
+  await call(pulsar, 'POST', 'schemas/shop/live/a%252Bb/schema', { type: 'STRING', schema: '', properties: {} });
   await call(pulsar, 'POST', `${topics}/prices/retention`, { retentionTimeInMinutes: 0, retentionSizeInMB: 0 });
 }
 
@@ -208,6 +211,8 @@ try {
   const late = await call<object>(daybook, 'GET', `${topics}/late-partition-1/subscriptions`);
   const copied = [late, await call(daybook, 'GET', `${topics}/jobs/properties`), await call(daybook, 'GET', `${topics}/jobs/deduplicationEnabled`)];
   check(JSON.stringify(copied) === '[["new"],{"team":"jobs"},true]', `subscriptions, properties and policies: ${JSON.stringify(copied)}`);
+  const { type } = await call<{ type: string }>(daybook, 'GET', 'schemas/shop/live/a%2Bb/schema');
+  check(type === 'STRING', 'a topic with a plus sign in its name keeps its schema');
   const running = clients;
   await until('the clients end', limitMs, () => !running.isRunning);
   for (const [, word, text = ''] of clients.output.matchAll(/^(ok|FAILED) (.*)/gm)) check(word === 'ok', text);

@@ -56,7 +56,11 @@ for (const type of ['Exclusive', 'Failover', 'Shared', 'Key_Shared'] as const) {
     t.same(await from('earliest'), names('m', 6));
     t.same(await from({ position: positions[2]!, isInclusive: true }), names('m', 4, 2));
     t.same(await from({ position: positions[2]!, isInclusive: false }), names('m', 3, 3));
-    t.same(await from({ position: { ...positions[2]!, entryId: 99 as never }, isInclusive: true }), names('m', 3, 3), 'beyond the end of its ledger');
+    t.same(
+      await from({ position: { ...positions[2]!, entryId: (positions[2]!.entryId + 1) as never }, isInclusive: true }),
+      names('m', 3, 3),
+      'after the end of its ledger',
+    );
     for (const [ms, first] of [
       [-1, 0],
       [100, 1],

@@ -23,6 +23,7 @@ t.test("a topic's messages in the console", { skip: withoutChromium, timeout: 20
     const [topic, subscription] = ['names\u2067', 'billing\u202e'];
     for (const name of ['audit', subscription]) await subscribe(topic, name);
     await publish(pathOf(topic), [{ payload: 'first' }, { payload: '{"a":"\u202e"}', key: '\u202b', properties: { '\u061c': '\u200f' } }]);
+    await rest(base, 'POST', `/admin/v2/${pathOf(topic)}/subscription/${encodeURIComponent(subscription)}/skip_all`);
     const { page } = await look(t, browser);
     const shown = async (): Promise<string> => `${await page.title()} ${await page.locator('body').textContent()}`;
     await open(page, topic);
@@ -59,6 +60,7 @@ t.test("a topic's messages in the console", { skip: withoutChromium, timeout: 20
     await rest(base, 'PUT', `/admin/v2/${pathOf('ids')}/partitions`, '2');
     await subscribe('ids', 's');
     const [, restId] = await publish(`${pathOf('ids')}/partitions/1`, [{ payload: 'a' }, { payload: 'b' }, { payload: 'c' }]);
+    await rest(base, 'POST', `/admin/v2/${pathOf('ids')}/subscription/s/skip_all`);
     const [ledger, entry] = restId.split(':').map(Number);
     const base64 = messageIdText(ledger, entry, 1, -1, 0);
     const { page } = await look(t, browser);

@@ -131,6 +131,7 @@ t.test('the console in a browser', { skip: withoutChromium, timeout: 400_000 }, 
     await dialog.getByLabel('Value').fill('3600');
     t.same(await violations(page), []);
     await page.getByRole('button', { name: 'Save' }).click();
+    await page.getByRole('button', { name: 'Save anyway' }).click();
     await page.getByRole('row', { name: /^messageTTL 3600 this topic/ }).waitFor();
     t.same(complaints, []);
   });
