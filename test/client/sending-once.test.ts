@@ -113,7 +113,7 @@ t.test("one user's key does not pre-empt that of another user or role; single fr
   for (const client of [...users.map((token) => clientOf(token)), root])
     t.type(await client.producer('t').send('x', { idempotencyKey: 'k' }), 'string');
   const socket = await TestClient.open(near.base, `producer/${topics}/t?token=${await tokenOf('root')}`);
-  t.teardown(() => socket.close());
+  t.teardown(() => socket.socket.terminate());
   socket.send({ payload: 'eA==', idempotencyKey: 'k' });
   t.match(await socket.take(1), [{ result: 'ok', duplicate: true }]);
 });
