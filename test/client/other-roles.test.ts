@@ -30,6 +30,7 @@ for (const shape of ['plain', 'partitioned', 'scalable']) {
       for (const change of [clear, ...others]) t.equal(await statusOf(reports.admin.post(`${pathOf(name)}/${change}`)), 403, `${name}: ${change}`);
       await t.rejects(reports.admin.delete(pathOf(name)), { status: 403, message: /only other roles than "reports"/ });
     }
+    t.equal(await statusOf(reports.admin.post(`${topics}/missing/subscription/s/skip_all`)), 404);
     const second = await reports.consumer('t', 'consumed');
     t.same(textsOf(await take(1, second)), ['order'], 'a second role may consume');
     await second.close();

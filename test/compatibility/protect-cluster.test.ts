@@ -3,20 +3,21 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Client } from '@daybook/client';
-import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
 import { Load } from './load.js';
-import { startCluster } from './mixed-cluster.js';
-import { currentRoot, scratchFolder } from './releases.js';
+import { clusterTestOptions, startCluster } from './mixed-cluster.js';
+import { buildRelease, currentRoot, releases, scratchFolder } from './releases.js';
 
 function daybook(words: string[], env = {}) {
   return promisify(execFile)(process.execPath, [join(currentRoot, 'packages/cli/bin/daybook.js'), ...words], { env, timeout: 60_000 });
 }
 
-t.setTimeout(300_000);
+const latest = releases.at(-1) as string;
+
+t.setTimeout(400_000);
 t.test(
-  'an open cluster gets credentials under load → no publish fails, and strangers are refused',
-  { skip: withoutZooKeeper, timeout: 300_000 },
+  'an open cluster of the latest release gets credentials in an upgrade under load → no publish fails, and strangers are refused',
+  clusterTestOptions(latest),
   async (t) => {
     const folder = scratchFolder();
     const [secret, credentials] = ['cluster.secret', 'metadata.credentials'].map((name) => join(folder, name));
@@ -25,7 +26,7 @@ t.test(
     await daybook(['tokens', 'init-cluster', '--folder', folder]);
     t.equal(readFileSync(secret, 'utf8'), first, 'a second run keeps the files');
 
-    const { metadata, bookies, brokers } = await startCluster(t, currentRoot);
+    const { metadata, bookies, brokers } = await startCluster(t, await buildRelease(latest));
     const client = new Client({ url: brokers.map(({ url }) => url), timeoutMs: 90_000 });
     t.teardown(() => client.close({ timeoutMs: 1 }));
     const load = new Load(client, { topic: 'orders' });
@@ -40,5 +41,6 @@ t.test(
 
     await t.rejects(daybook(['shell', 'bookieinfo'], { DAYBOOK_METADATA: metadata }), { stderr: /requires the cluster's credentials/ });
     await t.rejects(daybook(['shell', 'bookieinfo'], withCredentials), { stderr: /requires the cluster secret/ });
+    t.equal((await fetch(`${bookies[0].url}/api/v1/ledger/list`)).status, 401);
   },
 );

@@ -37,7 +37,10 @@ t.test('more connections than an address may have → each refused with the reas
   t.match(await rest(far.base, 'GET', topics, undefined, { headers: forged }), refusal, 'who only says to be a broker');
 
   t.match(await rest(far.base, 'GET', '/healthz'), { status: 200 });
-  t.match((await rest(far.base, 'GET', '/metrics')).text, /daybook_connections 2\n[\s\S]*daybook_connections_refused_total 7\n/);
+  t.match(
+    (await rest(far.base, 'GET', '/metrics', undefined, { headers })).text,
+    /daybook_connections 2\n[\s\S]*daybook_connections_refused_total 7\n/,
+  );
   t.match(await rest(near.base, 'GET', `${topics}/t/stats`, undefined, { headers }), { status: 200 });
   const through = await TestClient.open(near.base, producer, headers);
   for (const client of [first, second, through]) {
