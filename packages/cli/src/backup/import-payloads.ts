@@ -90,8 +90,9 @@ export class PayloadSchemas {
     } catch (error) {
       fault = (error as Error).message;
     }
-    if (codec?.isEncoded(payload) ?? !isJsonObject(payload)) return message;
-    if (named !== undefined && !isExported) throw new LineFault(fault);
+    // Binary values can look like text, but a JSON value has no other form.
+    if (schema.type !== 'JSON' && (codec?.isEncoded(payload) ?? !isJsonObject(payload))) return message;
+    if ((named !== undefined || isJsonObject(payload)) && !isExported) throw new LineFault(fault);
     note('schema', `consumers with schema version ${schema.version} cannot decode this message: ${fault}`);
     return message;
   }

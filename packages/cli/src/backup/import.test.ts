@@ -163,6 +163,7 @@ t.test('text is encoded with the schema of the file or the topic', async (t) => 
   await admin.post('schemas/public/default/typed/schema', { type: 'AVRO', schema: data });
   const typed = await imported(lines({ text: '{"id":7}' }, { text: 'untyped' }), 'typed');
   t.match(typed, { warnings: /line 2: .*cannot decode/, messages: [{ schemaVersion: 0, text: '\x0e' }, { schemaVersion: undefined }] });
+  await t.rejects(imported(lines(avro, { text: { ID: 7 } })), { message: /line 2: .*value.ID is not a field/ });
   const numbers = await imported(lines(schema('INT32'), { schemaVersion: 3, text: '1234' }, { id: '1:0', schemaVersion: 3, text: '1234' }));
   t.match(numbers.messages, [{ base64: 'AAAE0g==' }, { text: '1234' }]);
   const edited = await imported(lines(avro, { id: '1:0', schemaVersion: 3, text: '{"id":7}' }));
