@@ -84,7 +84,8 @@ for (const shape of ['plain', 'partitioned', 'scalable']) {
       t.equal(await statusOf(admin.call('DELETE', `/admin/v2/${path}`, { ifConsumed: true })), 400);
     }
     t.equal(await statusOf(admin.post(`${subscription}/skip_all?count=1`)), 400);
-    t.equal(await statusOf(admin.post(`${topics}/t/retention`, {})), 400);
+    for (const body of [{}, undefined]) t.equal(await statusOf(admin.post(`${topics}/t/retention`, body)), 400);
+    t.equal(await statusOf(admin.call('POST', `/admin/v2/${namespace}/clearBacklog/`)), 400);
     if (shape === 'partitioned') t.equal(await statusOf(admin.delete(`${topics}/t-partition-1?force=true`)), 409);
     t.same(await consume(client, 2, () => true), numbers(2));
     await until(async () => (await backlog()) === 0);

@@ -282,7 +282,6 @@ export const policyTable: readonly Policy[] = [
     field: 'retention_policies',
     kind: { ...checkedBy('{retentionTimeInMinutes, retentionSizeInMB}', checkedRetention), fields: ['retentionTimeInMinutes', 'retentionSizeInMB'] },
     setting: { retentionTimeInMinutes: 'defaultRetentionTimeInMinutes', retentionSizeInMB: 'defaultRetentionSizeInMB' },
-    whenEmpty: null,
     isObeyed: true,
   },
   {

@@ -21,6 +21,8 @@ export function withStrictRequests(routes: Routes): Routes {
 }
 
 function checkCall(call: Call, { querystring, body }: RouteSchema): void {
+  // The router ignores an empty name, as from an unset shell variable, so the request would reach the parent.
+  if (/\/v2\/[^?]*\/(\/|\?|$)/.test(call.url)) throw refusal('the path has an empty part');
   const known = querystring?.properties ?? {};
   const names = Object.keys(known);
   for (const [name, value = ''] of Object.entries(call.query)) {
