@@ -16,7 +16,7 @@ import type { ScrubReport, ScrubStatus } from './storage/scrubber.js';
 
 /** Presence in the cluster, as made by {@link BookieMetadata.register}. */
 export interface Registration {
-  setWritable(isWritable: boolean): Promise<void>;
+  setWritable(isWritable: boolean, isNearlyFull?: boolean): Promise<void>;
   close(): Promise<void>;
 }
 

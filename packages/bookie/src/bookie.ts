@@ -204,7 +204,11 @@ class RunningBookie implements Bookie {
     const rollCall = this.#rollbackWatch?.hasProgressKey && { supportsRollCall: true };
     await this.#presence.register({ bookieId, incarnation, isWritable: !this.isReadOnly, ...rollCall, ...at });
     // It may have changed meanwhile.
-    this.#presence.tell(!this.isReadOnly);
+    this.#tellPresence();
+  }
+
+  #tellPresence(): void {
+    this.#presence.tell(!this.isReadOnly, this.#parts?.disks.isNearlyFull === true);
   }
 
   async flush(): Promise<void> {
@@ -316,6 +320,7 @@ class RunningBookie implements Bookie {
     if (parts === undefined) return;
     const { directories } = parts.disks;
     parts.readOnly.noteDisks(directories);
+    this.#tellPresence();
     if (this.#state === 'running' && directories.some(({ level, isLedgers }) => level === 'full' && isLedgers)) parts.garbageCollector.hurry();
   }
 
@@ -325,7 +330,7 @@ class RunningBookie implements Bookie {
     const { isReadOnly, reasons } = parts.readOnly;
     this.#logger.warn({ isReadOnly, reasons }, isReadOnly ? 'the bookie is no longer writable' : 'the bookie is writable again');
     if (isReadOnly) parts.appends.refuseHeld('READ_ONLY');
-    this.#presence.tell(!isReadOnly);
+    this.#tellPresence();
   }
 
   #makeBypass(limits: BypassLimits | undefined, { storage, journals, disks }: Pick<Parts, 'storage' | 'journals' | 'disks'>): JournalBypass {

@@ -16,7 +16,7 @@ export class Presence {
   readonly #options: PresenceOptions;
   #registration: Registration | undefined;
   #departure: { stop(): void } | undefined;
-  #told = false;
+  #told = { isWritable: false, isNearlyFull: false };
   /** Counts the questions about the departure: the answer to an earlier one may come later, and is old then. */
   #asked = 0;
   #isClosed = false;
@@ -48,7 +48,7 @@ export class Presence {
   async register(bookie: RegisteredBookie): Promise<void> {
     if (this.#metadata === undefined) return;
     this.#registration = await this.#metadata.register(bookie);
-    this.#told = bookie.isWritable;
+    this.#told = { isWritable: bookie.isWritable, isNearlyFull: false };
     // In this order: who deletes a cookie looks for a registration afterwards, so that one of the two notices the other.
     if ((await this.#metadata.cookies.read(bookie.bookieId)) !== undefined) return;
     throw bookieErrors.COOKIE_REFUSED(
@@ -58,10 +58,10 @@ export class Presence {
   }
 
   /** Others learn of it later than the bookie itself: until then they are refused, or do not choose it. Nothing before it is registered. */
-  tell(isWritable: boolean): void {
-    if (this.#registration === undefined || this.#told === isWritable) return;
-    this.#told = isWritable;
-    this.#registration.setWritable(isWritable).catch((error: unknown) => {
+  tell(isWritable: boolean, isNearlyFull: boolean): void {
+    if (this.#registration === undefined || (this.#told.isWritable === isWritable && this.#told.isNearlyFull === isNearlyFull)) return;
+    this.#told = { isWritable, isNearlyFull };
+    this.#registration.setWritable(isWritable, isNearlyFull).catch((error: unknown) => {
       if (!this.#isClosed) this.#options.logger.error({ error, isWritable }, 'cannot register whether this bookie is writable');
     });
   }

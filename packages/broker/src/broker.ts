@@ -72,7 +72,7 @@ import { Housekeeping } from './housekeeping.js';
 import { brokerLimits } from './limits.js';
 import { newLoadBalance } from './new-load-balance.js';
 import { openTier } from './open-tier.js';
-import { isOutOfSpace } from './storage/chain/next-ledger.js';
+import { isOutOfSpace } from './storage/chain/space.js';
 import type { ManagedLedgers } from './storage/managed-ledger-api.js';
 import { createManagedLedgers } from './storage/managed-ledgers.js';
 import type { ObjectStore } from './storage/offload/objects/object-store.js';

@@ -13,6 +13,8 @@ export interface RegisteredBookie {
   /** Identity of its disks, new whenever they are formatted: another incarnation under the same id is another bookie. */
   incarnation: string;
   isWritable: boolean;
+  /** All of its ledger directories are above the warning threshold. This has a key of its own. */
+  isNearlyFull?: boolean;
   /** Its gRPC service takes only encrypted connections, from who has a certificate of the cluster. */
   isEncrypted?: boolean;
   /** A bookie of Apache BookKeeper: `address` speaks only its protocol, and `isEncrypted` means that it offers TLS. */

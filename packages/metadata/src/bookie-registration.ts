@@ -18,7 +18,7 @@ export interface BookieRegistration {
   /** False between a lost session and the new registration. */
   readonly isRegistered: boolean;
   /** Resolves when everybody can see it; goes on trying while the store is away. */
-  setWritable(isWritable: boolean): Promise<void>;
+  setWritable(isWritable: boolean, isNearlyFull?: boolean): Promise<void>;
   /** Removes the key (or leaves that to the end of the session when the store is away). */
   close(): Promise<void>;
 }
@@ -37,22 +37,21 @@ const retryMs = 500;
 
 class StoredRegistration implements BookieRegistration {
   readonly #store: MetadataStore;
-  readonly #bookie: RegisteredBookie;
+  #bookie: RegisteredBookie;
   readonly #options: RegistrationOptions;
   readonly #stop = new AbortController();
-  #isWritable: boolean;
   #isRegistered = false;
   /** One change of the keys at a time. */
   #last: Promise<unknown> = Promise.resolve();
   #session: Watch | undefined;
   #key: Watch | undefined;
   #wasLost = false;
+  #wasNearlyFull = false;
 
   constructor(store: MetadataStore, bookie: RegisteredBookie, options: RegistrationOptions) {
     this.#store = store;
     this.#bookie = bookie;
     this.#options = options;
-    this.#isWritable = bookie.isWritable;
   }
 
   get isRegistered(): boolean {
@@ -78,8 +77,8 @@ class StoredRegistration implements BookieRegistration {
     }
   }
 
-  setWritable(isWritable: boolean): Promise<void> {
-    this.#isWritable = isWritable;
+  setWritable(isWritable: boolean, isNearlyFull = false): Promise<void> {
+    this.#bookie = { ...this.#bookie, isWritable, isNearlyFull };
     return this.#inTurn(() => this.#applyWithPatience());
   }
 
@@ -134,12 +133,17 @@ class StoredRegistration implements BookieRegistration {
     this.#key = watchOwnKey(this.#store, wanted, () => this.#registerAgain('registered again after the registration was deleted'));
     await deleteOwnKey(this.#store, other);
     this.#isRegistered = true;
+    const nearlyFull = paths.nearlyFullBookie(this.#bookie.bookieId);
+    if (this.#bookie.isNearlyFull) {
+      this.#wasNearlyFull = true;
+      await this.#put(nearlyFull);
+    } else if (this.#wasNearlyFull) await deleteOwnKey(this.#store, nearlyFull);
   }
 
   #paths(): [wanted: string, other: string] {
     const { bookieId } = this.#bookie;
     const both: [string, string] = [paths.availableBookie(bookieId), paths.readOnlyBookie(bookieId)];
-    return this.#isWritable ? both : [both[1], both[0]];
+    return this.#bookie.isWritable ? both : [both[1], both[0]];
   }
 
   async #put(path: string): Promise<void> {

@@ -38,6 +38,7 @@ export async function createBookieRegistry(store: MetadataStore, options: Bookie
 
 /** Between a failed reading, or an empty one, and the next. */
 const readAgainMs = 1_000;
+const listPaths = [paths.availableBookies, paths.readOnlyBookies, paths.cookies, paths.nearlyFullBookies];
 
 class StoredBookieRegistry implements BookieRegistry {
   readonly #store: MetadataStore;
@@ -62,7 +63,7 @@ class StoredBookieRegistry implements BookieRegistry {
   async start(): Promise<void> {
     const changed = () => void this.#refresh();
     this.#state = 'reading';
-    for (const path of [paths.availableBookies, paths.readOnlyBookies, paths.cookies]) this.#watches.push(this.#store.watch(path, changed));
+    for (const path of listPaths) this.#watches.push(this.#store.watch(path, changed));
     try {
       this.#take(await this.#read());
     } catch (error) {
@@ -151,14 +152,12 @@ class StoredBookieRegistry implements BookieRegistry {
   }
 
   async #read(): Promise<RegisteredBookie[]> {
-    const { availableBookies, readOnlyBookies, cookies } = paths;
-    const lists = [availableBookies, readOnlyBookies, cookies].map((path) => this.#store.children(path));
-    const [available = [], readOnly = [], joined = []] = await Promise.all(lists);
+    const [available = [], readOnly = [], joined = [], nearlyFull = []] = await Promise.all(listPaths.map((path) => this.#store.children(path)));
     this.#joined = joined.flatMap((name) => asBookieId(name) ?? []);
     const readOnlyIds = new Set(readOnly);
     const ids = new Set([...available.filter((name) => name !== 'readonly'), ...readOnly]);
     const found = await Promise.all([...ids].sort().map((id) => this.#readOne(id, !readOnlyIds.has(id))));
-    return found.filter((bookie) => bookie !== undefined);
+    return found.flatMap((bookie) => (bookie && nearlyFull.includes(bookie.bookieId) ? { ...bookie, isNearlyFull: true } : (bookie ?? [])));
   }
 
   async #readOne(id: string, isWritable: boolean): Promise<RegisteredBookie | undefined> {

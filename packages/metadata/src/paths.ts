@@ -52,6 +52,8 @@ export const paths = {
   /** Old ledgers move to bookies that have less. */
   rebalancing: '/daybook/rebalancing',
   /** Zones of bookies, crowded bookies and misplaced ledgers. */
+  nearlyFullBookies: '/daybook/nearly-full-bookies',
+  nearlyFullBookie: (id: BookieId) => `/daybook/nearly-full-bookies/${namePart(id)}`,
   placementFacts: '/daybook/placement',
   bookieScaling: '/daybook/bookie-scaling',
   /** By which brokers know each other. */

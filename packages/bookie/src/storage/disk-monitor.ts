@@ -87,6 +87,10 @@ export class DiskMonitor {
     return this.#watched.some(({ level }) => level === 'full');
   }
 
+  get isNearlyFull(): boolean {
+    return this.#watched.every(({ level, isLedgers }) => !isLedgers || level !== 'ok');
+  }
+
   async close(): Promise<void> {
     this.stop();
     await this.#checking;

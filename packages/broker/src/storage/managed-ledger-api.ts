@@ -104,7 +104,7 @@ export interface ManagedLedgers {
   backlogs(name: string): Promise<CursorBacklog[]>;
   /** The same with the pending dead letters and the log's properties. */
   inspect(name: string): Promise<StoredLog>;
-  /** While no bookie has space: names of logs whose entries were all acknowledged, or that have no cursor; of those that nobody has open here. */
+  /** While the bookies are nearly full: the logs that are not open here, and whose oldest ledger no cursor needs. */
   consumed(options: ManagedLedgerOptions, stop: AbortSignal): AsyncIterable<string>;
   /** Names of logs that somebody began to delete. Those that nobody is at any more {@link finishDeletion} ends. */
   deletions(): Promise<string[]>;
@@ -224,12 +224,12 @@ export interface ManagedLedger {
   readonly cursors: ReadonlyMap<string, Cursor>;
   /** After a failure, the cursor is gone until the log is opened again, unless `keepsOnFailure` is set. */
   deleteCursor(name: string, options?: { keepsOnFailure?: boolean }): Promise<void>;
-  /** Ledgers with anything after this position are kept, whoever has passed them; undefined: the cursors alone decide. */
-  keepAfter: Position | undefined;
+  /** Ledgers with anything after this position are kept, whoever has passed them; undefined: the cursors alone decide. Each trim calls a function. */
+  keepAfter: Position | ((isSpaceShort: boolean) => Position | undefined) | undefined;
   /** Drops whole ledgers that every durable cursor has passed, and {@link keepAfter} unless `isForced`. Also runs by itself. */
-  trim(options?: { readonly isForced: boolean }): Promise<void>;
+  trim(options?: TrimOptions): Promise<void>;
   /** If no entry is needed any more, drops all of them now instead of after the next rollover. */
-  trimIfConsumed(): Promise<void>;
+  trimIfConsumed(options?: Pick<TrimOptions, 'isSpaceShort'>): Promise<void>;
   /** Texts kept with the log's record. */
   readonly properties: ReadonlyMap<string, string>;
   /** Durable when it resolves. Rejects with `MANAGED_LEDGER_PROPERTIES_TOO_LARGE`, `MANAGED_LEDGER_FENCED`, `MANAGED_LEDGER_CLOSED`. */
@@ -366,6 +366,12 @@ export interface StoredLog {
   readonly deadLetters: CursorBacklog | undefined;
   /** Undefined without entries. */
   readonly space: StoredSpace | undefined;
+}
+
+export interface TrimOptions {
+  readonly isForced?: boolean;
+  /** A quota is nearly reached. The log sees for itself whether the bookies are nearly full. */
+  readonly isSpaceShort?: boolean;
 }
 
 export interface StoredSpace {

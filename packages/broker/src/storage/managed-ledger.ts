@@ -6,7 +6,8 @@ import { PayloadQueue } from './append/payload-queue.js';
 import { RestoredLedgers } from './append/restored-ledgers.js';
 import type { ChainLedger, LedgerChain } from './chain/ledger-chain.js';
 import { type LedgerList, propertiesOf, withProperties } from './chain/ledger-list.js';
-import { dropLedgers, isOutOfSpace, type OwnedLog } from './chain/next-ledger.js';
+import { dropLedgers, type OwnedLog } from './chain/next-ledger.js';
+import { isLowOnSpace, isOutOfSpace } from './chain/space.js';
 import { Cursors, type LogCursor } from './cursors/cursors.js';
 import type { EntryFacts } from './entry-stamp.js';
 import { managedLedgerErrors } from './errors.js';
@@ -19,6 +20,7 @@ import type {
   ManagedLedgers,
   SideLogs,
   StoredEntry,
+  TrimOptions,
 } from './managed-ledger-api.js';
 import { LogOffload } from './offload/log-offload.js';
 import { LogReads } from './read/log-reads.js';
@@ -42,7 +44,7 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   readonly list: LedgerList;
   readonly offload: LogOffload;
   readonly meter = new StorageMeter();
-  keepAfter: Position | undefined;
+  keepAfter: ManagedLedger['keepAfter'];
   readonly #context: LogContext;
   readonly #queue = new PayloadQueue();
   readonly #appender: Appender;
@@ -258,10 +260,10 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     return last;
   }
 
-  async trim({ isForced = false } = {}): Promise<void> {
+  async trim(options: TrimOptions = {}): Promise<void> {
     this.#assertOpen();
     await this.#trimming;
-    this.#trimming ??= this.#trim(isForced).finally(() => {
+    this.#trimming ??= this.#trim(options).finally(() => {
       this.#trimming = undefined;
     });
     await this.#trimming;
@@ -271,8 +273,8 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     return this.#trimming?.catch(() => undefined);
   }
 
-  async trimIfConsumed(): Promise<void> {
-    if (this.#isConsumed()) await (this.terminatedAt === undefined ? this.#giveSpaceBack() : this.trim());
+  async trimIfConsumed(options: TrimOptions = {}): Promise<void> {
+    if (this.#isConsumed(options)) await (this.terminatedAt === undefined ? this.#giveSpaceBack(options) : this.trim(options));
   }
 
   internalStats(): ManagedLedgerStats {
@@ -315,9 +317,9 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     if (this.#ending !== undefined) return;
     this.#appender.tick(nowMs);
     this.offload.tick(nowMs);
-    if (nowMs >= this.#spaceNotBeforeMs && isOutOfSpace(this.options, this.#context.registry) && this.#isConsumed()) {
+    if (nowMs >= this.#spaceNotBeforeMs && isOutOfSpace(this.options, this.#context.registry) && this.#isConsumed({})) {
       this.#spaceNotBeforeMs = nowMs + this.#context.settings.rollRetryDelayMs;
-      this.#context.background(this.#giveSpaceBack().catch((error: Error) => this.#trimFailed(error)));
+      this.#context.background(this.#giveSpaceBack({}).catch((error: Error) => this.#trimFailed(error)));
     }
     if (nowMs >= this.#nextTrimMs && this.chain.length > 1 && this.#trimming === undefined) {
       this.#context.background(this.trim().catch((error: Error) => this.#trimFailed(error)));
@@ -362,11 +364,9 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     }
   }
 
-  async #trim(isForced: boolean): Promise<void> {
+  async #trim(options: TrimOptions): Promise<void> {
     this.#nextTrimMs = this.#context.clock.monoMs() + this.#context.settings.trimDelayMs;
-    const marks = this.#cursors.heldPositions();
-    if (this.keepAfter !== undefined && !isForced) marks.push(this.keepAfter);
-    const count = this.chain.trimmableCount(marks);
+    const count = this.chain.trimmableCount(this.#heldPositions(options));
     if (count === 0 || this.#restorer !== undefined) return;
     const ledgers = this.chain.ledgers().map(({ ledgerId }) => ledgerId);
     const gone = ledgers.slice(0, count).map((ledgerId) => this.chain.storageId(ledgerId));
@@ -382,17 +382,23 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
     dropLedgers(this.#context, this.name, gone);
   }
 
+  /** Trimming keeps the entries after each of these. */
+  #heldPositions({ isForced, isSpaceShort }: TrimOptions): Position[] {
+    const { keepAfter, options } = this;
+    const kept = typeof keepAfter === 'function' ? keepAfter(isSpaceShort || isLowOnSpace(options, this.#context.registry)) : keepAfter;
+    return this.#cursors.heldPositions().concat(isForced ? [] : (kept ?? []));
+  }
+
   /** Nobody needs any entry that is there. */
-  #isConsumed(): boolean {
+  #isConsumed(options: TrimOptions): boolean {
     const { entriesCount, lastConfirmed } = this.chain;
-    if (this.keepAfter !== undefined && comparePositions(this.keepAfter, lastConfirmed) < 0) return false;
-    return entriesCount > 0 && this.#cursors.heldPositions().every((heldAfter) => comparePositions(heldAfter, lastConfirmed) >= 0);
+    return entriesCount > 0 && this.#heldPositions(options).every((heldAfter) => comparePositions(heldAfter, lastConfirmed) >= 0);
   }
 
   /** Space is short, so the current ledger does not wait until it has its full size or age. */
-  async #giveSpaceBack(): Promise<void> {
+  async #giveSpaceBack(options: TrimOptions): Promise<void> {
     if (this.chain.last.entries > 0) await this.#appender.roll('space');
-    await this.trim();
+    await this.trim(options);
   }
 
   #trimFailed(error: Error): void {

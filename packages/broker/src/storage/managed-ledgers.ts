@@ -6,9 +6,10 @@ import { type Clock, DaybookError, type Logger, type Random, TaskSet, type Timer
 import { AppendBudget } from './append/append-budget.js';
 import { type ChainLedger, LedgerChain } from './chain/ledger-chain.js';
 import { chainLedger, isUnfinished, LedgerList, logNames, propertiesOf, withEnd, without, withProperties } from './chain/ledger-list.js';
-import { checkNotSwept, createLedger, discardLedger, dropLedgers, isOutOfSpace, recoveredEnd } from './chain/next-ledger.js';
+import { checkNotSwept, createLedger, discardLedger, dropLedgers, recoveredEnd } from './chain/next-ledger.js';
+import { isLowOnSpace, isOutOfSpace } from './chain/space.js';
 import { CursorRecord, cursorsOf } from './cursors/cursor-record.js';
-import { backlogOf, backlogsOf, contentsOf, inspectLog, isConsumed, storedBytesOf } from './cursors/stored-backlogs.js';
+import { backlogOf, backlogsOf, contentsOf, inspectLog, storedBytesOf } from './cursors/stored-backlogs.js';
 import { managedLedgerErrors } from './errors.js';
 import { type LogKeeper, OpenManagedLedger } from './managed-ledger.js';
 import type { CursorBacklog, LogDescription, ManagedLedger, ManagedLedgerOptions, ManagedLedgers, StoredLog } from './managed-ledger-api.js';
@@ -175,8 +176,10 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
   }
 
   async *consumed(options: ManagedLedgerOptions, stop: AbortSignal): AsyncGenerator<string> {
-    if (!isOutOfSpace(options, this.#context.registry)) return;
-    for await (const name of this.names(stop)) if (!this.#logs.has(name) && (await isConsumed(this.#context, name))) yield name;
+    const { registry } = this.#context;
+    if (!isOutOfSpace(options, registry) && !isLowOnSpace(options, registry)) return;
+    for await (const name of this.names(stop))
+      if (!this.#logs.has(name) && (await this.inspect(name)).space?.acknowledgedStoredMs !== undefined) yield name;
   }
 
   async deletions(): Promise<string[]> {

@@ -4,6 +4,7 @@ import type { AgeLimits } from '../cluster/policies/ageing.js';
 import { DueTimer } from '../features/subscriptions/due-timer.js';
 import { lastLedgerStoredBefore, lastStoredBefore, storedAtMs } from '../features/subscriptions/entry-times.js';
 import type { Cursor, ManagedLedger } from '../storage/managed-ledger-api.js';
+import { keptByDefault, promptMs, recordWaiting } from './default-retention.js';
 import { lastLedgerBeyond } from './entry-sizes.js';
 
 /** Between two looks. */
@@ -72,7 +73,9 @@ export class Ageing {
       limits = this.#limits;
       if (limits === undefined || this.#isClosed) break;
       try {
-        nextMs = Math.min(await this.#expire(limits), this.#retain(limits));
+        const expiryMs = await this.#expire(limits);
+        const retentionMs = limits.retention.isDefault ? await this.#retainByDefault(limits) : this.#retain(limits);
+        nextMs = Math.min(limits.ttlMs === undefined ? expiryMs : Math.min(expiryMs, pauseMaxMs), retentionMs);
         await this.#trimCurrentLedger(limits);
       } catch (error) {
         if (!this.#isClosed) logger.warn({ topic: topicName, error }, 'cannot check the age of messages: expiry is postponed');
@@ -82,7 +85,7 @@ export class Ageing {
     } while (limits !== this.#limits);
     this.#running = undefined;
     if (this.#isClosed || nextMs === undefined || nextMs === Number.POSITIVE_INFINITY) return;
-    this.#timer.arm(clock.monoMs() + Math.min(Math.max(nextMs, pauseMinMs), pauseMaxMs));
+    this.#timer.arm(clock.monoMs() + Math.max(nextMs, pauseMinMs));
   }
 
   /** Returns after how long something may expire next. */
@@ -108,6 +111,14 @@ export class Ageing {
     const ageMs = Math.max(retention.ageMs || (ttlMs ?? Number.POSITIVE_INFINITY), pauseMaxMs);
     if (log.entriesCount === 0 || ageMs === Number.POSITIVE_INFINITY || this.#isClosed) return;
     if (log.countBetween(lastLedgerStoredBefore(log, clock.wallMs() - ageMs), log.lastConfirmed) === 0) await log.trimIfConsumed();
+  }
+
+  /** Returns when to check again. Each trim finds the boundary anew, because subscriptions and free space change meanwhile. */
+  async #retainByDefault(limits: AgeLimits): Promise<number> {
+    const { clock, log } = this.#parts;
+    await recordWaiting(log, limits.retention, clock.wallMs());
+    if (limits === this.#limits) log.keepAfter = (isSpaceShort) => keptByDefault(log, limits.retention, clock.wallMs(), isSpaceShort);
+    return promptMs;
   }
 
   /** Returns when to check again. */

@@ -6,6 +6,7 @@ import type { RevisedPolicies } from '../cluster/policies/topic-policies.js';
 import { publishTimeOf } from '../features/subscriptions/entry-times.js';
 import { userMark } from '../features/subscriptions/subscription-id.js';
 import type { CursorBacklog, ManagedLedgers, StoredSpace } from '../storage/managed-ledger-api.js';
+import { waitedUntilMs } from './default-retention.js';
 import { policiesKey } from './log-properties.js';
 import { storedIn } from './own-policies.js';
 
@@ -34,6 +35,8 @@ export interface IdleTopic {
   /** The topic-level policies, if any are set. */
   readonly policies?: RevisedPolicies | undefined;
   readonly space?: StoredSpace | undefined;
+  /** The latest time at which a message of the oldest ledger is recorded as unconsumed. */
+  readonly waitedUntilMs?: number | undefined;
   /** The last read failed, so this is an earlier state or none. */
   readonly isStale?: true;
 }
@@ -246,10 +249,16 @@ export class IdleBacklogs {
       for (const cursor of log.subscriptions) subscriptions.push(await measure(cursor, known.get(cursor.name)));
       const deadLetters = log.deadLetters?.backlog ? await measure(log.deadLetters, before?.deadLetters) : undefined;
       const policies = log.properties.has(policiesKey) ? storedIn(log.properties) : undefined;
-      counts.set(
-        name.full,
-        subscriptions.length > 0 || log.space !== undefined ? { name, subscriptions, deadLetters, policies, space: log.space } : undefined,
-      );
+      const { space } = log;
+      const topic = {
+        name,
+        subscriptions,
+        deadLetters,
+        policies,
+        space,
+        waitedUntilMs: space && waitedUntilMs(log.properties, space.oldestLedgerId),
+      };
+      counts.set(name.full, subscriptions.length > 0 || space !== undefined ? topic : undefined);
     } catch (error) {
       this.#unknown.set(name.full, name);
       counts.set(name.full, { name, subscriptions: [], ...before, isStale: true });

@@ -18,6 +18,8 @@ export const createdKey = '#created';
 export const incarnationKey = '#incarnation';
 /** Leases that stop trimming, as JSON. */
 export const holdsKey = '#holds';
+/** Until when old messages were unconsumed, as JSON. The default retention counts from then. */
+export const waitedKey = '#waited';
 /** Set while a restore or import writes to the topic. */
 export const loadingKey = '#loading';
 /** The id of the last finished restore or import. */
@@ -34,6 +36,7 @@ const internalKeys: readonly string[] = [
   transactionsKey,
   coordinatorEpochKey,
   holdsKey,
+  waitedKey,
   loadingKey,
   loadedKey,
   deletedSubscriptionsKey,

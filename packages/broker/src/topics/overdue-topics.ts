@@ -34,12 +34,15 @@ export async function overdueTopics(broker: PolicySources, topics: readonly Idle
   return overdue;
 }
 
-function isOverdue({ subscriptions, deadLetters, space }: IdleTopic, policies: Readonly<Policies>, nowMs: number): boolean {
+function isOverdue({ subscriptions, deadLetters, space, waitedUntilMs = 0 }: IdleTopic, policies: Readonly<Policies>, nowMs: number): boolean {
   const { ttlMs = Number.POSITIVE_INFINITY, retention } = ageLimits(policies);
   const { bytes: backlogBytesMax, bytesAction } = backlogLimits(policies);
   const backlogs = deadLetters === undefined ? subscriptions : [...subscriptions, deadLetters];
   if (backlogs.some(({ oldestMs }) => oldestMs !== undefined && oldestMs + ttlMs <= nowMs)) return true;
   if (bytesAction === 'consumer_backlog_eviction' && subscriptions.some(({ bytes }) => bytes > backlogBytesMax)) return true;
   const { acknowledgedStoredMs, bytes = 0 } = space ?? {};
-  return acknowledgedStoredMs !== undefined && (acknowledgedStoredMs + retention.ageMs < nowMs || bytes > retention.bytes);
+  if (acknowledgedStoredMs === undefined) return false;
+  if (!retention.isDefault) return acknowledgedStoredMs + retention.ageMs < nowMs || bytes > retention.bytes;
+  const consumedBytes = bytes - subscriptions.reduce((most, one) => Math.max(most, one.bytes), 0);
+  return subscriptions.length > 0 && (Math.max(acknowledgedStoredMs, waitedUntilMs) + retention.ageMs < nowMs || consumedBytes > retention.bytes);
 }

@@ -1,6 +1,7 @@
 import type { Position, TopicName } from '@daybook/proto';
 import { forEachOf, type Timer } from '@daybook/runtime';
 import { takeTurn, within } from '@daybook/runtime/internal';
+import { isUsersTopic } from '../cluster/ownership/lookup.js';
 import { isSubscriptionCreated } from '../cluster/policies/auto-creation.js';
 import type { DeletionRules } from '../cluster/policies/deletion-rules.js';
 import { deletionRules } from '../cluster/policies/deletion-rules.js';
@@ -221,14 +222,19 @@ export class PersistentTopic implements Topic {
     for (const feature of this.features) feature.evict?.(upTo);
   }
 
-  /** Trims the current ledger too, once every subscription has acknowledged it. Without a subscription, connected readers count instead. */
-  async freeAcknowledged(): Promise<void> {
+  /**
+   * Frees what the default retention keeps, because a quota is nearly reached. Once it is reached, this trims the current ledger too if every
+   * subscription has acknowledged it. Without a subscription, connected readers count instead.
+   */
+  async freeAcknowledged({ isReached }: { isReached: boolean }): Promise<void> {
+    if (this.isLoading) return;
+    await this.checkAges();
+    await this.#log.trim({ isSpaceShort: true });
     const durable = this.backlogCursors();
     const cursors = durable.length > 0 ? durable : this.subscriptions.list().map(({ cursor }) => cursor);
-    if (this.isLoading || cursors.some(({ backlog }) => backlog > 0)) return;
-    await this.checkAges();
+    if (!isReached || cursors.some(({ backlog }) => backlog > 0)) return;
     if (snapshotCursors.some((name) => this.#log.cursors.get(name)?.backlog)) await this.publishing.takeSnapshots();
-    await this.#log.trimIfConsumed();
+    await this.#log.trimIfConsumed({ isSpaceShort: true });
   }
 
   /** For a topic that stays loaded only for this: does now what eviction, expiry and trimming would do within a while. */
@@ -271,6 +277,8 @@ export class PersistentTopic implements Topic {
       isOutdated: this.#ownPolicies.isOutdated || isOutdated(this.#namespacePolicies) || isOutdated(this.#host.brokerPolicies),
       own: this.policies,
       isHeld: this.isHeld,
+      hasMessages: this.meteredBytes > 0,
+      isInternal: !isUsersTopic(this.name),
       isDeadLetterTopic: this.deadLetters.isExemptFromExpiry,
       awaitsCompactionCursor: isCompacted && this.compaction.cursor === undefined,
       hasLastingState: isCompacted || hasGrants || this.properties.size > 0 || hasWork || this.#log.terminatedAt !== undefined,

@@ -263,7 +263,8 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   }
 
   get #hasRetention(): boolean {
-    return ageLimits(this.#topic.effectivePolicies ?? {}).retention.ageMs > 0;
+    const { ageMs, isDefault } = ageLimits(this.#topic.effectivePolicies ?? {}).retention;
+    return ageMs > 0 && !isDefault;
   }
 
   left(producer: Producer): void {

@@ -12,6 +12,7 @@ import type { TopicName } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import type { ClockSkew } from '../../cluster/ownership/clock-skew.js';
+import { isUsersTopic } from '../../cluster/ownership/lookup.js';
 import { readRecord } from '../../cluster/policies/records.js';
 import type { TenantAccount } from '../../cluster/quotas/tenant-account.js';
 import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.js';
@@ -22,7 +23,7 @@ import { PersistentTopic } from '../../topics/persistent-topic.js';
 import type { ServedTopic } from '../../topics/topics.js';
 import type { BackupHistory } from '../backup/backup-history.js';
 import { Refreshed } from './refreshed.js';
-import { isUsersTopic, sliceOwner, TopicSurvey, type TopicSurveyParts } from './topic-survey.js';
+import { sliceOwner, TopicSurvey, type TopicSurveyParts } from './topic-survey.js';
 import { TopicWatch } from './topic-watch.js';
 import { TrafficHistory } from './traffic-history.js';
 

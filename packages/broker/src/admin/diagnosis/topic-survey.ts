@@ -1,13 +1,12 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { type Clock, forEachOf } from '@daybook/runtime';
 import { eachInSteps, inSlices, takeTurn, within } from '@daybook/runtime/internal';
-import { heartbeatBroker } from '../../cluster/ownership/lookup.js';
+import { isUsersTopic } from '../../cluster/ownership/lookup.js';
 import { backlogLimits } from '../../cluster/policies/backlog-quota.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
 import { effectivePolicies } from '../../cluster/policies/policy-table.js';
 import { noPolicies, partitionPolicies, type RevisedPolicies } from '../../cluster/policies/topic-policies.js';
 import type { Survey, SurveyRequest, TopicCondition } from '../../common/contract/diagnosis.js';
-import { isCoordinatorTopic } from '../../common/contract/transactions.js';
 import { type Cursor, deadLetterCursor, isBrokersCursor } from '../../storage/managed-ledger-api.js';
 import { ageExcess, sizeExcess } from '../../topics/backlog-quota.js';
 import { type IdleTopic, totalBacklog } from '../../topics/idle-backlogs.js';
@@ -33,10 +32,6 @@ export const sliceOwner = 'diagnosis';
 const refiningMaxMs = 250;
 const metadataMaxMs = 1000;
 const readAtOnceMax = 16;
-
-export function isUsersTopic(name: TopicName): boolean {
-  return name.tenant !== 'pulsar' || (heartbeatBroker(name) === undefined && !isCoordinatorTopic(name));
-}
 
 /** Describes this broker's topics: the loaded ones from memory, the others from `IdleBacklogs`. */
 export class TopicSurvey {

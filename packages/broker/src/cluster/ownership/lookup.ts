@@ -1,5 +1,6 @@
 import { mixed, type TopicName, topicNameOf } from '@daybook/proto';
 import { crc32 } from '@daybook/runtime';
+import { isCoordinatorTopic } from '../../common/contract/transactions.js';
 
 const encoder = new TextEncoder();
 
@@ -24,6 +25,11 @@ export function chooseBroker(brokerIds: readonly string[], bundle: string): stri
 /** Each broker alone serves `pulsar/<broker id>`, which needs no namespace record. The name omits the brackets of an IPv6 address. */
 export function healthCheckTopic(brokerId: string): TopicName {
   return topicNameOf('persistent', 'pulsar', brokerId.replace(/[[\]]/g, ''), 'healthcheck');
+}
+
+/** False for the topics of health checks and transaction coordinators. */
+export function isUsersTopic(name: TopicName): boolean {
+  return name.tenant !== 'pulsar' || (heartbeatBroker(name) === undefined && !isCoordinatorTopic(name));
 }
 
 /** The broker whose health-check namespace contains this topic. */

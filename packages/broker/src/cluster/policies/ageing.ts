@@ -7,7 +7,12 @@ export interface AgeLimits {
   /** Unacknowledged messages older than this are passed; undefined: never. */
   readonly ttlMs: number | undefined;
   /** Acknowledged messages stay as long as both hold; infinite ones always do. */
-  readonly retention: { readonly ageMs: number; readonly bytes: number };
+  readonly retention: {
+    readonly ageMs: number;
+    readonly bytes: number;
+    /** Nobody has configured a retention, so the limits apply to consumed messages only, and give way when space is short. */
+    readonly isDefault?: boolean;
+  };
 }
 
 const minuteMs = 60_000;
@@ -18,6 +23,16 @@ export interface RetentionPolicies {
   retentionSizeInMB: number;
 }
 
+/** Applies where no topic, namespace or broker has a retention. An explicit retention with the same limits is another object. */
+export const defaultRetention: Readonly<RetentionPolicies> = Object.freeze({ retentionTimeInMinutes: 7 * 24 * 60, retentionSizeInMB: 1024 });
+
+/** The retention of a broker's settings. If only one is set, the other sets no limit. */
+export function brokerRetention({ retentionTimeInMinutes: minutes, retentionSizeInMB: megabytes }: Partial<RetentionPolicies>): RetentionPolicies {
+  if (minutes === undefined && megabytes === undefined) return defaultRetention;
+  const unset = (minutes ?? megabytes) === 0 ? 0 : -1;
+  return { retentionTimeInMinutes: minutes ?? unset, retentionSizeInMB: megabytes ?? unset };
+}
+
 /** Of stored policies: they were checked when they were written. */
 export function ageLimits(policies: Readonly<Record<string, unknown>>): AgeLimits {
   const ttlS = Number(policies.message_ttl_in_seconds ?? 0);
@@ -25,13 +40,14 @@ export function ageLimits(policies: Readonly<Record<string, unknown>>): AgeLimit
   const { ageMs, ageAction } = backlogLimits(policies);
   const quotaMs = ageAction === 'consumer_backlog_eviction' ? ageMs : Number.POSITIVE_INFINITY;
   const ttlMs = Math.min(ttlS > 0 ? ttlS * 1000 : Number.POSITIVE_INFINITY, quotaMs);
-  const stored = policies.retention_policies as RetentionPolicies | null | undefined;
-  const { retentionTimeInMinutes: minutes, retentionSizeInMB: megabytes } = stored ?? { retentionTimeInMinutes: 0, retentionSizeInMB: 0 };
+  const stored = (policies.retention_policies ?? defaultRetention) as RetentionPolicies;
+  const { retentionTimeInMinutes: minutes, retentionSizeInMB: megabytes } = stored;
   return {
     ttlMs: ttlMs === Number.POSITIVE_INFINITY ? undefined : ttlMs,
     retention: {
       ageMs: minutes < 0 ? Number.POSITIVE_INFINITY : minutes * minuteMs,
       bytes: megabytes < 0 ? Number.POSITIVE_INFINITY : megabytes * mebibyte,
+      isDefault: stored === defaultRetention,
     },
   };
 }

@@ -20,6 +20,9 @@ export interface DeletionFacts {
   readonly isHeld?: boolean;
   /** The topic has properties, grants, compacted data, pending dead letters, a replication backlog or a termination mark. */
   readonly hasLastingState: boolean;
+  readonly hasMessages?: boolean;
+  /** The topic holds a broker's health checks or a coordinator's log, which nobody reads later. */
+  readonly isInternal?: boolean;
 }
 
 /** What the broker may delete without being asked. Infinite durations mean never. */
@@ -49,18 +52,20 @@ export function deletionRules(facts: DeletionFacts): DeletionRules {
   if (facts.isOutdated) return { ...keepEverything, backlog: backlogLimits(withoutInheritedExpiry(effective, {})) };
   const own = resolvedPolicies(facts.own);
   const policies = facts.isDeadLetterTopic ? withoutInheritedExpiry(effective, own) : effective;
-  const { ttlMs, retention } = ageLimits(policies);
+  const { ttlMs, retention: wanted } = ageLimits(policies);
+  const retention = wanted.isDefault && facts.isInternal ? { ageMs: 0, bytes: 0 } : wanted;
   const { deleteWhileInactive, inactiveTopicDeleteMode, maxInactiveDurationSeconds } = policies.inactive_topic_policies as Policies;
   // A user who sets only this policy on a topic asks for its deletion.
   const hasOwnPolicies = Object.keys(own).some((field) => field !== 'inactive_topic_policies');
   const isKept = deleteWhileInactive !== true || facts.hasLastingState || facts.isHeld || facts.awaitsCompactionCursor || hasOwnPolicies;
+  // An explicit retention keeps no message after a whole retention period without publishes.
+  const retainingMs = retention.isDefault ? (facts.hasMessages ? never : 0) : retention.ageMs;
   return {
     ttlMs,
     retention: facts.isHeld || facts.awaitsCompactionCursor ? keepEverything.retention : retention,
     backlog: backlogLimits(policies),
     unusedSubscriptionMaxMs: Math.max(0, Number(policies.subscription_expiration_time_minutes ?? 0)) * 60_000 || never,
-    // After a whole retention period without publishes, no message is retained any longer.
-    inactiveTopicMaxMs: isKept ? never : Math.max(Number(maxInactiveDurationSeconds) * 1000, retention.ageMs),
+    inactiveTopicMaxMs: isKept ? never : Math.max(Number(maxInactiveDurationSeconds) * 1000, retainingMs),
     isCaughtUpInactive: inactiveTopicDeleteMode === 'delete_when_subscriptions_caught_up',
   };
 }

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { defaultRetention } from './ageing.js';
 import { effectivePolicies, type PolicyLevels, policyTable, settingNamesOf, wordOfNamespace } from './policy-table.js';
 import { resolvedPolicies } from './topic-policies.js';
 
@@ -37,7 +38,7 @@ export function explainPolicies(levels: PolicyLevels, level: 'namespace' | 'topi
     const says = {
       topic: word(ofTopic[policy.field]),
       namespace: word(wordOfNamespace(policy, levels.namespace)),
-      broker: levels.broker[policy.field],
+      broker: levels.broker[policy.field] === defaultRetention ? undefined : levels.broker[policy.field],
     };
     const from = (['topic', 'namespace', 'broker'] as const).find((each) => says[each] !== undefined);
     const value = effective[policy.field] ?? policy.default;

@@ -1,6 +1,6 @@
 import { unquotedScalar } from '@daybook/runtime/text';
 import type { BrokerConfig } from '../../common/config/config.js';
-import { checkedRetention, checkedTtl } from './ageing.js';
+import { brokerRetention, checkedRetention, checkedTtl, type RetentionPolicies } from './ageing.js';
 import { checkedQuotas } from './backlog-quota.js';
 import { directoryErrors } from './errors.js';
 import { offloadPolicyFields, withoutSecrets } from './offload.js';
@@ -518,6 +518,7 @@ function combined({ broker, namespace, topic }: PolicyLevels): Readonly<Policies
 export function brokerPolicies(config: BrokerConfig): Readonly<Policies> {
   const policies: Policies = {};
   for (const { field, setting } of policyTable) if (setting !== undefined) policies[field] = settingValue(setting, config);
+  policies.retention_policies = brokerRetention(policies.retention_policies as Partial<RetentionPolicies>);
   return policies;
 }
 

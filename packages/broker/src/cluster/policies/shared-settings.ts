@@ -41,7 +41,8 @@ export class StoredSettings implements SharedSettings {
 
   constructor(parts: SharedSettingsParts) {
     this.#parts = parts;
-    this.initial = Object.fromEntries(this.names.map((name) => [name, String(parts.config[name as keyof BrokerConfig])]));
+    const given = this.names.filter((name) => parts.config[name as keyof BrokerConfig] !== undefined);
+    this.initial = Object.fromEntries(given.map((name) => [name, String(parts.config[name as keyof BrokerConfig])]));
     this.#policies = brokerPolicies(parts.config);
     this.#watch = parts.store.watch(paths.brokerSettings, () => this.#wake());
   }

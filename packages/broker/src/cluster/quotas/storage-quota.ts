@@ -15,6 +15,8 @@ export interface StorageLimit {
 
 /** Of the quota. A message that cannot become a dead letter is never acknowledged, and would keep its whole ledger. */
 const deadLetterAllowance = 0.1;
+/** With less of the quota left, the default retention gives way. */
+const lowRoomShare = 0.1;
 const surveyMs = 15_000;
 /** The interval while the quota is reached, and the shortest one. */
 const urgentSurveyMs = 1000;
@@ -29,6 +31,7 @@ export class StorageQuota {
   readonly #wakeUp: WakeUp;
   readonly #firstSurvey: Promise<void>;
   #roomBytes = 0;
+  #lowRoomBytes = 0;
   #heldBytes = 0;
 
   constructor(parts: StoredBytesParts, tenant: string, limit: StorageLimit) {
@@ -56,15 +59,17 @@ export class StorageQuota {
   }
 
   stored(entryBytes: number): void {
-    const hadRoom = this.#roomBytes > 0;
+    const before = this.#roomBytes;
     this.#roomBytes -= entryBytes + blankStamp.length;
-    if (hadRoom && this.#roomBytes <= 0) this.measure();
+    if (before > 0 && this.#roomBytes <= 0) this.measure();
+    else if (before > this.#lowRoomBytes && this.#roomBytes <= this.#lowRoomBytes) this.#wakeUp.call();
   }
 
   /** Returns this broker's part of the tenant's bytes. */
   measure(): number {
     const bytes = this.bytes.measure();
     this.#roomBytes = this.#limit.quotaBytes() - this.#limit.othersBytes() - bytes;
+    this.#lowRoomBytes = this.#limit.quotaBytes() * lowRoomShare;
     this.#heldBytes = this.#roomBytes > 0 ? 0 : this.#limit.heldBytes();
     if (this.#roomBytes <= 0) this.#wakeUp.call();
     return bytes;
@@ -98,7 +103,7 @@ export class StorageQuota {
       const startMs = clock.monoMs();
       // The survey comes first, so that no topic is loaded that has moved to another broker.
       await this.#survey();
-      if (this.#roomBytes <= 0) await this.bytes.reclaim();
+      if (this.#roomBytes <= this.#lowRoomBytes) await this.bytes.reclaim(this.#roomBytes > 0 ? 'nearly reached' : 'reached');
       tookMs = Math.min(clock.monoMs() - startMs, surveyMs);
     }
   }

@@ -11,17 +11,19 @@ export interface StoredBytesParts {
   readonly logger: Pick<Logger, 'info'>;
   readonly stop: AbortSignal;
   readonly counts: StoredCounts;
-  readonly ledgers: Pick<ManagedLedgers, 'storedBytes' | 'backlogs'>;
+  readonly ledgers: Pick<ManagedLedgers, 'storedBytes' | 'inspect'>;
   readonly ownership: Pick<Ownership, 'own'>;
   topics(): MeteredTopics;
 }
+
+export type QuotaState = 'nearly reached' | 'reached';
 
 interface Size {
   readonly name: TopicName;
   readonly bytes: number;
   readonly atMs: number;
-  /** {@link StoredBytes.reclaim} has checked the topic since it was unloaded. */
-  isChecked?: boolean;
+  /** {@link StoredBytes.reclaim} has checked the topic in this state of the quota since it was unloaded. */
+  checkedWhen?: QuotaState;
 }
 
 const readsAtOnceMax = 4;
@@ -70,31 +72,32 @@ export class StoredBytes {
     for (const [full, size] of others) if (this.#sizes.get(full) === size) this.#sizes.delete(full);
   }
 
-  /** Frees acknowledged messages now. Otherwise they would count until their ledger rolls over, or their topic is loaded. */
-  async reclaim(): Promise<void> {
+  /** Frees acknowledged messages now. Otherwise they would count until their retention ends, their ledger rolls over, or their topic is loaded. */
+  async reclaim(state: QuotaState): Promise<void> {
     const { stop, logger } = this.#parts;
     for (const size of [...this.#sizes.values()]) {
-      if (stop.aborted || size.bytes === 0 || size.isChecked) continue;
-      await this.#reclaim(size).catch((error: unknown) => logger.info({ topic: size.name.full, error }, 'cannot free acknowledged messages yet'));
+      if (stop.aborted || size.bytes === 0 || size.checkedWhen === state) continue;
+      await this.#reclaim(size, state).catch((error: unknown) =>
+        logger.info({ topic: size.name.full, error }, 'cannot free acknowledged messages yet'),
+      );
     }
   }
 
-  async #reclaim(size: Size): Promise<void> {
+  async #reclaim(size: Size, state: QuotaState): Promise<void> {
     const { ledgers, clock } = this.#parts;
     const topics = this.#parts.topics();
     const { name } = size;
     const wasLoaded = topics.isLoaded(name);
     if (!wasLoaded) {
-      size.isChecked = true;
-      const backlogs = await ledgers.backlogs(managedLedgerName(name));
-      if (backlogs.some(({ backlog }) => backlog > 0)) return;
+      size.checkedWhen = state;
+      if ((await ledgers.inspect(managedLedgerName(name))).space?.acknowledgedStoredMs === undefined) return;
     }
     const topic = await topics.load(name, { create: false });
-    await inOneSlice(clock, this.#tenant, () => topic.freeAcknowledged?.());
+    await inOneSlice(clock, this.#tenant, () => topic.freeAcknowledged?.({ isReached: state === 'reached' }));
     if (wasLoaded || topic.connectionsCount > 0) return;
     await topics.unload(name);
     const after = this.#sizes.get(name.full);
-    if (after !== undefined) after.isChecked = true;
+    if (after !== undefined) after.checkedWhen = state;
   }
 
   /** A size that cannot be read stays as it was until the next survey. */

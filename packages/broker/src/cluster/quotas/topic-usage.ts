@@ -12,7 +12,7 @@ export interface MeteredTopic {
   /** It keeps messages for a remote cluster that is over a quota. */
   readonly isHeldByRemoteQuota?: boolean;
   listSubscriptions(): readonly { readonly traffic: Traffic; readonly cursor?: { readonly isDurable: boolean } }[];
-  freeAcknowledged?(): Promise<void>;
+  freeAcknowledged?(quota: { isReached: boolean }): Promise<void>;
 }
 
 export interface MeteredTopics {

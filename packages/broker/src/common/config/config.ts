@@ -74,7 +74,12 @@ const policySettings = {
   ),
   brokerDeduplicationEnabled: z.boolean().default(false).describe('Enable deduplication: a message resent with the same sequence id is stored once.'),
   ttlDurationDefaultInSeconds: limit().describe('Message TTL: unacknowledged messages older than this expire; 0: never.'),
-  defaultRetentionTimeInMinutes: z.int().min(-1).default(0).describe('Retention time for acknowledged messages; -1: no limit.'),
+  defaultRetentionTimeInMinutes: z
+    .int()
+    .min(-1)
+    .optional()
+    .describe('Retention time for acknowledged messages; -1: no limit. Either retention setting replaces the [default retention](retention.md).'),
+  defaultRetentionSizeInMB: z.int().min(-1).optional().describe('Retention size for acknowledged messages, in MiB per partition; -1: no limit.'),
   forceDeleteNamespaceAllowed: z.boolean().default(false).describe('Allow deleting a namespace together with its topics (`?force=true`).'),
   forceDeleteTenantAllowed: z
     .boolean()
@@ -98,8 +103,7 @@ const policySettings = {
     .describe('When a topic is inactive: with no producers and no subscriptions, or with no clients and no backlog.'),
   brokerDeleteInactiveTopicsMaxInactiveDurationSeconds: count()
     .default(60)
-    .describe('Inactive time before a topic is deleted. Retained messages are also kept for their retention time.'),
-  defaultRetentionSizeInMB: z.int().min(-1).default(0).describe('Retention size for acknowledged messages, in MiB per topic; -1: no limit.'),
+    .describe('Inactive time before a topic is deleted. A topic is kept while it retains messages.'),
 };
 
 /** The settings of a broker. Names and meaning are Pulsar's; the command line adds where to listen and where the metadata is. */

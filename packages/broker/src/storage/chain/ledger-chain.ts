@@ -131,8 +131,7 @@ export class LedgerChain {
   }
 
   /**
-   * How many of the first ledgers nobody needs: closed, and passed by every durable cursor. Without a cursor all but the last go: what nobody subscribed to
-   * is kept by retention alone.
+   * How many of the first ledgers nobody needs: closed, and passed by every durable cursor. Without a mark, all but the last go.
    */
   trimmableCount(marks: readonly Position[]): number {
     let count = 0;

@@ -1,5 +1,4 @@
 import { bookieGroupsEntry, bookieGroupsOf, type CreateLedgerOptions, type LedgerReader, type LedgerWriter, ledgerErrors } from '@daybook/ledger';
-import type { BookieRegistry } from '@daybook/metadata';
 import type { EntryId, LedgerId, LedgerMetadata } from '@daybook/proto';
 import { errorCode, forEachOf, retry } from '@daybook/runtime';
 import { type EntryStamp, stampIn } from '../entry-stamp.js';
@@ -146,12 +145,6 @@ function areSame(one: LedgerPlace, other: LedgerPlace): boolean {
 function placeOptions({ ensembleSize, writeQuorumSize, ackQuorumSize, bookieGroups }: LedgerPlace) {
   const customMetadata = new Map<string, Uint8Array>(bookieGroups === undefined ? [] : [bookieGroupsEntry(bookieGroups)]);
   return { ensembleSize, writeQuorumSize, ackQuorumSize, customMetadata } satisfies Partial<CreateLedgerOptions>;
-}
-
-/** Bookies are up, but too few of them take entries, most likely as their disks are full. */
-export function isOutOfSpace({ ackQuorumSize }: Pick<ManagedLedgerOptions, 'ackQuorumSize'>, registry: BookieRegistry): boolean {
-  const bookies = registry.list();
-  return bookies.length >= ackQuorumSize && bookies.filter(({ isWritable }) => isWritable).length < ackQuorumSize;
 }
 
 /* Ledgers of logs and of their cursors: made, ended, deleted. */

@@ -84,12 +84,6 @@ async function readCursors(
   return backlogs;
 }
 
-/** True if the log has entries, and no cursor needs any of them. */
-export async function isConsumed(context: LogContext, name: string): Promise<boolean> {
-  const list = await LedgerList.read(context, name);
-  return list.exists && (await chainOf(context, list)).entriesCount > 0 && (await backlogOf(context, name)) === 0;
-}
-
 export async function contentsOf(context: LogContext, name: string): Promise<{ hasEntries: boolean; wasTrimmed: boolean }> {
   const list = await LedgerList.read(context, name);
   return {
