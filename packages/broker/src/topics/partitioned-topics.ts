@@ -17,7 +17,6 @@ import type { Policies } from '../cluster/policies/namespace-policies.js';
 import { isOutdated } from '../cluster/policies/outdated.js';
 import { changeRecord, createRecord, readRecord } from '../cluster/policies/records.js';
 import { noPolicies, type RevisedPolicies, revised } from '../cluster/policies/topic-policies.js';
-import { KeyedSlots } from '../cluster/quotas/keyed-slots.js';
 import type { DeletePartition, LastSequenceIds, PartitionedTopic, PartitionedTopics } from '../common/contract/broker.js';
 import type { TopicRef } from '../common/contract/calls.js';
 import { topicErrors } from '../common/contract/errors.js';
@@ -27,6 +26,7 @@ import { type DeletedKeys, type Layout, scalableErrors } from '../common/contrac
 import type { Caller } from '../common/contract/topic.js';
 import { partitionsMax, type TopicGroup } from '../common/contract/topic-groups.js';
 import { isCoordinatorTopic, transactionErrors } from '../common/contract/transactions.js';
+import { KeyedSlots } from '../common/workers/keyed-slots.js';
 import { copiedPolicies, describePartitions } from './new-partitions.js';
 import type { SharedPolicies } from './own-policies.js';
 import { type GrowthParts, PartitionGrowth } from './partition-growth.js';

@@ -6,7 +6,6 @@ import { heartbeatBroker } from '../cluster/ownership/lookup.js';
 import { cuttingOverKey } from '../cluster/policies/auto-creation.js';
 import { LiveRecords } from '../cluster/policies/live-records.js';
 import { MessageRate } from '../cluster/policies/message-rate.js';
-import { KeyedSlots } from '../cluster/quotas/keyed-slots.js';
 import type { TopicDeletion } from '../common/contract/admin.js';
 import { attemptEach } from '../common/contract/attempt-each.js';
 import type { Topics } from '../common/contract/broker.js';
@@ -20,6 +19,7 @@ import { isCoordinatorTopic, transactionErrors } from '../common/contract/transa
 import { allOf } from '../common/contract/watches.js';
 import type { Work } from '../common/contract/work.js';
 import { hasDeadLetterName, possibleSourcesOf } from '../common/payloads/letter-format.js';
+import { KeyedSlots } from '../common/workers/keyed-slots.js';
 import { ClusterDeadLetterPublisher, LocalDeadLetterPublisher } from '../features/dead-letters/dead-letter-publisher.js';
 import { holdDeadLetters } from '../features/dead-letters/dead-letter-topic.js';
 import type { RecoveredParticipant } from '../features/transactions/participant-recovery.js';

@@ -11,6 +11,8 @@ export interface BundleName {
 interface LeaseParts {
   readonly store: MetadataStore;
   readonly random: Random;
+  /** A persistent key stays after a crash, until the bundle's next owner revokes it. */
+  readonly isEphemeral: boolean;
   /** Whether this broker still uses the lease with this key. */
   isInUse(key: string): boolean;
   /** The store has refused a write, because the key is gone. */
@@ -18,7 +20,7 @@ interface LeaseParts {
 }
 
 /**
- * The right to change the metadata of a bundle's topics. It is an ephemeral key with a name that is never used again, and the
+ * The right to change the metadata of a bundle's topics. It is a key with a name that is never used again, and the
  * store checks with each write that the key exists. The next owner deletes it, so a former owner cannot write even before
  * it learns of its loss.
  */
@@ -49,7 +51,7 @@ export class Lease {
   static async acquire(parts: LeaseParts, name: BundleName): Promise<Lease> {
     const { store, isInUse } = parts;
     const lease = new Lease(parts, name);
-    await store.put(lease.key, new Uint8Array(0), 'absent', { ephemeral: true });
+    await store.put(lease.key, new Uint8Array(0), 'absent', { ephemeral: parts.isEphemeral });
     const parent = paths.leases(name.namespaceName);
     const keys = (await store.children(parent)).filter((other) => overlap(name.range, other)).map((other) => `${parent}/${other}`);
     // Under the new lease, so that a claim that has itself been overtaken leaves the winner alone.

@@ -1,25 +1,21 @@
-import { deleteOwnKey, type MetadataStore, metadataErrors, paths, type Watch, watchOwnKey } from '@daybook/metadata';
+import { metadataErrors, paths, type Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
-import type { Clock, Logger, Random } from '@daybook/runtime';
+import type { Logger, Random } from '@daybook/runtime';
 import type { Owner } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { managedLedgerErrors } from '../../storage/errors.js';
 import { type Bundles, bundleOf, bundleRanges, bundlesOf, evenBundles } from '../policies/bundles.js';
 import type { Policies } from '../policies/namespace-policies.js';
-import { claimEphemeral } from './claim-ephemeral.js';
+import { BundleKeys, type BundleKeysParts, holderOf } from './bundle-keys.js';
 import { type BundleName, Lease } from './lease.js';
 import { chooseBroker, heartbeatBroker } from './lookup.js';
 
-export interface OwnershipParts {
-  store: MetadataStore;
-  clock: Clock;
+export interface OwnershipParts extends BundleKeysParts {
   random: Random;
-  brokerId: string;
   logger: Logger;
   /** What a namespace without a record (or bundles in it) has. */
   bundlesCountDefault: number;
   policies: (namespaceName: string) => Promise<Policies | undefined>;
-  liveBrokers: () => Promise<readonly string[]>;
   /** Whether a broker has announced its shutdown. It then gets no bundle that another one can take. */
   isEnding?: (brokerId: string) => Promise<boolean>;
   /** Which of these brokers may serve a namespace. */
@@ -40,11 +36,12 @@ const namespacesMax = 10_000;
 const whole = evenBundles(1);
 
 /**
- * Which topics this broker serves: those whose bundle key it holds. The key is ephemeral, so it ends with the metadata session; then everything is given up
+ * Which topics this broker serves: those whose bundle key it holds. When the metadata session ends, everything is given up
  * at once ({@link forgetAll}), and whoever claims next fences the logs. Who holds a key is read, never remembered, except for our own.
  */
 export class Ownership {
   readonly #parts: OwnershipParts;
+  readonly #keys: BundleKeys;
   /** By key path. */
   readonly #bundles = new Map<string, BundleState>();
   /** On the keys of those that are owned. */
@@ -57,6 +54,7 @@ export class Ownership {
 
   constructor(parts: OwnershipParts) {
     this.#parts = parts;
+    this.#keys = new BundleKeys(parts);
   }
 
   /** The bundle a topic falls into, by what is known of its namespace. */
@@ -237,6 +235,7 @@ export class Ownership {
   /** The session is lost, or the broker is cut off. */
   forgetAll(): void {
     this.#epoch++;
+    if (this.#parts.store.session === 'lost') this.#keys.sessionLost();
     for (const state of this.#bundles.values()) if (state.at !== 'claiming') void state.lease.end();
     this.#bundles.clear();
     for (const watch of this.#watches.values()) watch.stop();
@@ -255,12 +254,13 @@ export class Ownership {
     const epoch = this.#epoch;
     let lease: Lease;
     try {
-      const other = await this.#putKey(path);
-      if (other !== undefined && (await this.#isAbandoned(other))) throw topicErrors.UNAVAILABLE(name.full, 'its bundle is being taken over');
+      const other = await this.#keys.claim(path);
+      if (other !== undefined && (await this.#keys.isAbandoned(other))) throw topicErrors.UNAVAILABLE(name.full, 'its bundle is being taken over');
       if (epoch !== this.#epoch) throw topicErrors.UNAVAILABLE(name.full, 'the metadata session was lost');
       if (other !== undefined) throw topicErrors.OWNED_ELSEWHERE(name.full, holderOf(other) ?? '(unknown)');
       const isInUse = (key: string): boolean => [...this.#bundles.values()].some((state) => state.at !== 'claiming' && state.lease.key === key);
-      lease = await Lease.acquire({ ...this.#parts, isInUse, onRevoked: (revoked) => this.#lose(revoked) }, bundleNameOf(path));
+      const isEphemeral = this.#keys.isEphemeral(path);
+      lease = await Lease.acquire({ ...this.#parts, isEphemeral, isInUse, onRevoked: (revoked) => this.#lose(revoked) }, bundleNameOf(path));
     } catch (error) {
       this.#settle(path, epoch, undefined);
       if (!metadataErrors.UNAVAILABLE.is(error) && !managedLedgerErrors.FENCED.is(error)) throw error;
@@ -283,25 +283,13 @@ export class Ownership {
     void this.release(lease.bundle);
   }
 
-  /** The record of another broker when that has the key. */
-  #putKey(path: string): Promise<Buffer | undefined> {
-    const { store, clock, brokerId } = this.#parts;
-    const record = { nativeUrl: null, httpUrl: `http://${brokerId}`, disabled: false, advertisedListeners: {} };
-    return claimEphemeral(store, path, record, { clock, isAbandoned: (value) => this.#isAbandoned(value) });
-  }
-
-  async #isAbandoned(record: Buffer): Promise<boolean> {
-    const holder = holderOf(record);
-    return holder === this.#parts.brokerId || (holder !== undefined && !(await this.#parts.liveBrokers()).includes(holder));
-  }
-
   /** Somebody has removed the key of a bundle that we serve: it is put again, unless another broker was faster. */
   async #keyRemoved(lease: Lease): Promise<void> {
     const { logger } = this.#parts;
     const path = lease.bundle;
     if (!this.holds(lease)) return;
     try {
-      const other = await this.#putKey(path);
+      const other = await this.#keys.claim(path);
       logger.warn({ bundle: path, owner: other && holderOf(other) }, 'the ownership key of a bundle that this broker serves was deleted');
       // Another broker may have come and gone meanwhile.
       if (other !== undefined || (await this.#parts.store.get(lease.key)) === undefined) this.#lose(lease);
@@ -312,10 +300,9 @@ export class Ownership {
   }
 
   async #release(lease: Lease): Promise<void> {
-    const { store, logger } = this.#parts;
-    await deleteOwnKey(store, lease.bundle);
+    await this.#keys.release(lease.bundle);
     await lease.end();
-    logger.info({ bundle: lease.bundle }, 'released a bundle');
+    this.#parts.logger.info({ bundle: lease.bundle }, 'released a bundle');
   }
 
   #settle(path: string, epoch: number, state: BundleState | undefined): void {
@@ -327,7 +314,7 @@ export class Ownership {
     if (state?.at === 'owned')
       this.#watches.set(
         path,
-        watchOwnKey(this.#parts.store, path, () => void this.#keyRemoved(state.lease)),
+        this.#keys.watch(path, () => void this.#keyRemoved(state.lease)),
       );
   }
 }
@@ -336,15 +323,4 @@ export class Ownership {
 function bundleNameOf(path: string): BundleName {
   const [tenant, namespace, range = ''] = path.split('/').slice(-3).map(decodeURIComponent);
   return { namespaceName: `${tenant}/${namespace}`, range };
-}
-
-/** The broker id in an ownership record. */
-function holderOf(value: Buffer): string | undefined {
-  try {
-    const record: unknown = JSON.parse(value.toString('utf8'));
-    const url = typeof record === 'object' && record !== null && 'httpUrl' in record ? record.httpUrl : undefined;
-    return typeof url === 'string' ? url.replace(/^https?:\/\//, '') : undefined;
-  } catch {
-    return undefined;
-  }
 }

@@ -4,7 +4,11 @@ import { takeTurn } from '@daybook/runtime/internal';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Demand } from '../../common/contract/quotas.js';
 import { claimEphemeral } from '../ownership/claim-ephemeral.js';
+import { EphemeralBudget } from '../ownership/ephemeral-budget.js';
 import { encodeRecord, readRecord } from '../policies/records.js';
+
+/** Of the paths of the counts that one broker has stored. */
+const rememberedBytesMax = 64 * 1024;
 
 export interface CountLimitsParts {
   readonly store: MetadataStore;
@@ -55,6 +59,7 @@ const reuseMaxMs = 10_000;
  */
 export class CountLimits {
   readonly #parts: CountLimitsParts;
+  readonly #remembered = new EphemeralBudget(rememberedBytesMax);
   readonly #queues = new Map<string, Set<Request>>();
 
   constructor(parts: CountLimitsParts) {
@@ -138,6 +143,12 @@ export class CountLimits {
     const { store } = this.#parts;
     const path = paths.record(paths.limitCounts, key);
     const version = (await store.get(path))?.version;
+    while (version === undefined && !this.#remembered.admit(path)) {
+      // Without its record, a limit is counted again.
+      const oldest = this.#remembered.oldest as string;
+      await deleteOwnKey(store, oldest);
+      this.#remembered.release(oldest);
+    }
     await store.put(path, encodeRecord({ ...usage, revision }), version ?? 'absent', { ephemeral: version === undefined }).catch((error: unknown) => {
       // The session that created the record has just ended.
       if (!metadataErrors.BAD_VERSION.is(error)) throw error;
