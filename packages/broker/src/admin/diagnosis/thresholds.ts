@@ -14,6 +14,9 @@ export const thresholds = {
   /** Applies only while a consumer of the dead-letter topic is connected. */
   deadLettersMs: 60_000,
   diskUsedShare: 0.9,
+  /** Of a topic without subscriptions and retention. The share is of the free space of the fullest bookie. */
+  unsubscribedBytes: 1024 ** 3,
+  unsubscribedShareOfFree: 0.1,
   backupMs: 26 * 3_600_000,
 } as const;
 

@@ -2,9 +2,10 @@ import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { type Clock, forEachOf } from '@daybook/runtime';
 import { eachInSteps, inSlices, takeTurn, within } from '@daybook/runtime/internal';
 import { isUsersTopic } from '../../cluster/ownership/lookup.js';
+import { defaultRetention } from '../../cluster/policies/ageing.js';
 import { backlogLimits } from '../../cluster/policies/backlog-quota.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { effectivePolicies } from '../../cluster/policies/policy-table.js';
+import { effectivePolicies, type PolicyLevels } from '../../cluster/policies/policy-table.js';
 import { noPolicies, partitionPolicies, type RevisedPolicies } from '../../cluster/policies/topic-policies.js';
 import type { Survey, SurveyRequest, TopicCondition } from '../../common/contract/diagnosis.js';
 import { type Cursor, deadLetterCursor, isBrokersCursor } from '../../storage/managed-ledger-api.js';
@@ -13,6 +14,7 @@ import { type IdleTopic, totalBacklog } from '../../topics/idle-backlogs.js';
 import type { StoredPartitions } from '../../topics/partitioned-topics.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
 import type { ServedTopics } from '../../topics/topics.js';
+import { firstOf } from './findings.js';
 import { Refreshed } from './refreshed.js';
 import { hasPrivateSubscriptions, slowestOf, type TopicWatch } from './topic-watch.js';
 
@@ -32,6 +34,7 @@ export const sliceOwner = 'diagnosis';
 const refiningMaxMs = 250;
 const metadataMaxMs = 1000;
 const readAtOnceMax = 16;
+const unsubscribedMax = 1000;
 
 /** Describes this broker's topics: the loaded ones from memory, the others from `IdleBacklogs`. */
 export class TopicSurvey {
@@ -56,8 +59,14 @@ export class TopicSurvey {
     const { clock, topics } = this.#parts;
     const isWanted = ({ name }: { name: TopicName }): boolean => isUsersTopic(name) && request.maySee(name);
     const [isCurrent, agesMs] = await Promise.all([this.#isCurrent(), this.#readAges(isWanted)]);
-    const survey: Survey = { subscriptions: [], conditions: [], gaps: isCurrent ? [] : ['its unloaded topics have not all been read yet'] };
+    const survey: Survey = {
+      subscriptions: [],
+      conditions: [],
+      unsubscribed: [],
+      gaps: isCurrent ? [] : ['its unloaded topics have not all been read yet'],
+    };
     const backlogged: IdleTopic[] = [];
+    const unsubscribed: IdleTopic[] = [];
     let staleCount = 0;
     const add = (topic: PersistentTopic | IdleTopic): void => {
       // A topic may have closed since the list was taken.
@@ -67,6 +76,7 @@ export class TopicSurvey {
         this.#addIdle(topic, survey, request);
         if (topic.isStale) staleCount++;
         if (totalBacklog(topic.subscriptions) > 0) backlogged.push(topic);
+        else if (topic.subscriptions.length === 0 && topic.space !== undefined) unsubscribed.push(topic);
       }
     };
     await inSlices(clock, sliceOwner, eachInSteps([...topics.loaded(), ...topics.idleBacklogs.topics()], 100, add));
@@ -74,8 +84,16 @@ export class TopicSurvey {
     const privateTopics = new Set<string>();
     const excesses = await within(clock, metadataMaxMs, this.#idleExcesses(backlogged, privateTopics)).catch(() => undefined);
     if (excesses === undefined) survey.gaps.push('the backlog quotas of its unloaded topics cannot be read');
+    const growing = await within(clock, metadataMaxMs, this.#idleUnsubscribed(unsubscribed)).catch(() => undefined);
+    if (growing === undefined) survey.gaps.push('the retention of its unloaded topics cannot be read');
+    const largest = firstOf(survey.unsubscribed.concat(growing ?? []), unsubscribedMax, (a, b) => b.bytes - a.bytes);
     const subscriptions = survey.subscriptions.map((one) => (privateTopics.has(one.topic) ? { ...one, unattendedMs: undefined } : one));
-    return { ...survey, subscriptions, conditions: survey.conditions.concat(excesses ?? []) };
+    return {
+      ...survey,
+      subscriptions,
+      conditions: survey.conditions.concat(excesses ?? []),
+      unsubscribed: await inSlices(clock, sliceOwner, largest),
+    };
   }
 
   /** Whether the unloaded topics are known. They change hands whenever a broker comes or goes. */
@@ -125,6 +143,8 @@ export class TopicSurvey {
       if (request.purpose === 'problems' && surveyed.backlog === 0) continue;
       survey.subscriptions.push(surveyed.ageMs === undefined && agesMs.has(cursor) ? { ...surveyed, ageMs: agesMs.get(cursor) } : surveyed);
     }
+    if (topic.storageBytes > 0 && topic.awaitsSubscription && topic.effectivePolicies?.retention_policies === defaultRetention)
+      survey.unsubscribed.push({ topic: topic.name.full, bytes: topic.storageBytes });
     survey.conditions.push(
       ...this.#watch.conditions(topic),
       ...this.#watch.replicators(topic, request.isSuperuser === true),
@@ -154,8 +174,8 @@ export class TopicSurvey {
     survey.conditions.push({ kind: 'dead-letters', topic: name.full, forMs, count: deadLetters.backlog, isBeingHandled: false });
   }
 
-  /** The backlog quotas that would stop the next producer of an unloaded topic. Also collects the topics with private subscriptions. */
-  async #idleExcesses(backlogged: readonly IdleTopic[], privateTopics: Set<string>): Promise<TopicCondition[]> {
+  /** Reads the policies of unloaded topics. */
+  async #policiesOf(topics: readonly IdleTopic[]): Promise<(topic: IdleTopic) => PolicyLevels> {
     const { clock, partitioned, policies, brokerPolicies } = this.#parts;
     const ofNamespaces = new Map<string, Readonly<Policies>>();
     const ofPartitioned = new Map<string, RevisedPolicies>();
@@ -165,7 +185,7 @@ export class TopicSurvey {
       namespaceNames.add(name.namespaceName);
       if (name.partition !== undefined) partitions.set(partitionedTopicOf(name).full, name);
     };
-    await inSlices(clock, sliceOwner, eachInSteps(backlogged, 200, collect));
+    await inSlices(clock, sliceOwner, eachInSteps(topics, 200, collect));
     await forEachOf(namespaceNames, readAtOnceMax, async (name) => {
       await takeTurn(clock, sliceOwner, 0.02);
       ofNamespaces.set(name, (await policies(name)) ?? {});
@@ -175,15 +195,40 @@ export class TopicSurvey {
       // The topic may have been deleted since.
       ofPartitioned.set(full, (await partitioned.sharedPoliciesOf(partition).catch(() => undefined))?.initial ?? noPolicies);
     });
+    return ({ name, policies: own = noPolicies }) => ({
+      broker: brokerPolicies(),
+      namespace: ofNamespaces.get(name.namespaceName) ?? {},
+      topic: partitionPolicies(own, ofPartitioned.get(partitionedTopicOf(name).full) ?? noPolicies),
+    });
+  }
+
+  /** Of the largest unloaded topics without subscriptions, those that have no retention. */
+  async #idleUnsubscribed(topics: readonly IdleTopic[]): Promise<Survey['unsubscribed']> {
+    const bytesOf = ({ space }: IdleTopic): number => space?.bytes ?? 0;
+    const largest = await inSlices(
+      this.#parts.clock,
+      sliceOwner,
+      firstOf(topics, unsubscribedMax, (a, b) => bytesOf(b) - bytesOf(a)),
+    );
+    const policiesOf = await this.#policiesOf(largest);
+    const growing = largest.filter((topic) => effectivePolicies(policiesOf(topic)).retention_policies === defaultRetention);
+    return growing.map((topic) => ({ topic: topic.name.full, bytes: bytesOf(topic) }));
+  }
+
+  /** The backlog quotas that would stop the next producer of an unloaded topic. Also collects the topics with private subscriptions. */
+  async #idleExcesses(backlogged: readonly IdleTopic[], privateTopics: Set<string>): Promise<TopicCondition[]> {
+    const { clock } = this.#parts;
+    const policiesOf = await this.#policiesOf(backlogged);
     const found: TopicCondition[] = [];
-    const check = ({ name, subscriptions, policies: own = noPolicies }: IdleTopic): void => {
-      if (hasPrivateSubscriptions(ofNamespaces.get(name.namespaceName))) privateTopics.add(name.full);
-      const topic = partitionPolicies(own, ofPartitioned.get(partitionedTopicOf(name).full) ?? noPolicies);
-      const limits = backlogLimits(effectivePolicies({ broker: brokerPolicies(), namespace: ofNamespaces.get(name.namespaceName) ?? {}, topic }));
+    const check = (idle: IdleTopic): void => {
+      const { name, subscriptions } = idle;
+      const levels = policiesOf(idle);
+      if (hasPrivateSubscriptions(levels.namespace)) privateTopics.add(name.full);
+      const limits = backlogLimits(effectivePolicies(levels));
       const { name: slowest, bytes = 0, oldestMs } = slowestOf(subscriptions) ?? {};
       const excess = (bytes >= limits.bytes ? sizeExcess(limits, bytes) : undefined) ?? ageExcess(limits, this.#ageOf(oldestMs) ?? 0);
       if (excess !== undefined)
-        found.push({ kind: 'backlog-quota', topic: name.full, forMs: null, excess, retention: topic.retention_policies, slowest });
+        found.push({ kind: 'backlog-quota', topic: name.full, forMs: null, excess, retention: levels.topic.retention_policies, slowest });
     };
     await inSlices(clock, sliceOwner, eachInSteps(backlogged, 100, check));
     return found;

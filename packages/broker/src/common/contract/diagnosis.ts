@@ -34,6 +34,7 @@ export const problemKinds = [
   'dead-letters',
   'growing-backlog',
   'no-consumers',
+  'no-subscriptions',
   'mixed-versions',
 ] as const;
 export type ProblemKind = (typeof problemKinds)[number];
@@ -135,6 +136,8 @@ export interface SurveyedReplicator {
 export interface Survey {
   readonly subscriptions: SurveyedSubscription[];
   readonly conditions: TopicCondition[];
+  /** The largest topics that keep every message, because they have neither a subscription nor a retention. */
+  readonly unsubscribed: { readonly topic: string; readonly bytes: number }[];
   /** What it does not cover. */
   readonly gaps: string[];
 }

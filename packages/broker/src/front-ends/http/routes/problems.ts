@@ -6,7 +6,8 @@ import { scalingFindings, zoneFindings } from '../../../admin/diagnosis/placemen
 import { lasting } from '../../../admin/diagnosis/thresholds.js';
 import { type Judging, surveyFindings, tenantQuotaFinding, transactionFinding } from '../../../admin/diagnosis/topic-findings.js';
 import { sliceOwner } from '../../../admin/diagnosis/topic-survey.js';
-import { type ProblemReport, problemKinds, problemsPath, severities } from '../../../common/contract/diagnosis.js';
+import { unsubscribedFindings } from '../../../admin/diagnosis/unsubscribed-findings.js';
+import { type ProblemReport, problemKinds, problemsPath, type Survey, severities } from '../../../common/contract/diagnosis.js';
 import { Refused } from '../../shared/error-mapping.js';
 import type { Call } from '../call.js';
 import { type JsonSchema, names, object, query, type Routes, tells, text } from '../route.js';
@@ -27,6 +28,9 @@ interface Checked {
   readonly findings: readonly Finding[];
   readonly incomplete: readonly string[];
   readonly scaling?: ProblemReport['scaling'];
+  readonly surveys?: readonly Survey[];
+  /** Of the fullest bookie. */
+  readonly freeBytes?: number;
 }
 
 const problem: JsonSchema = {
@@ -92,7 +96,8 @@ async function diagnose(context: RouteContext, call: Call): Promise<ProblemRepor
     attempt('tenant quotas', checkTenants(context, judging)),
     ...(viewer.isSuperuser ? [attempt('bookies, backups, clocks and versions', checkMembers(context))] : []),
   ]);
-  const findings = sources.flatMap((source) => source.findings);
+  const unsubscribed = unsubscribedFindings(sources[0].surveys ?? [], sources.at(-1)?.freeBytes);
+  const findings = sources.flatMap((source) => source.findings).concat(unsubscribed);
   const worst = await inSlices(clock, sliceOwner, firstOf(findings, countMax, worstFirst));
   const atMs = Math.round(clock.wallMs());
   const problems: ProblemReport['problems'][number][] = [];
@@ -120,7 +125,7 @@ async function checkTopics(context: RouteContext, call: Call, judging: Judging):
     findings.push(...silent.map(({ brokerId, why }) => unavailableBroker(brokerId, why)));
     if (isMetadataSilent) findings.push(unavailableMetadata());
   }
-  return { findings, incomplete };
+  return { findings, incomplete, surveys };
 }
 
 /** The coordinators know every open transaction, whether its topics are loaded or not. */
@@ -161,6 +166,7 @@ async function checkMembers({ broker, clock }: RouteContext): Promise<Checked> {
       ...memberFindings(facts, { brokerId: broker.brokerId, nowMs, metadataUrl }),
     ],
     scaling: facts.scaling,
+    freeBytes: Math.min(...storage.bookies.flatMap(({ freeBytes }) => freeBytes ?? [])),
     incomplete: storage.bookies.filter(isSilent).map(({ bookieId }) => `bookie ${bookieId}: it has not reported its disks`),
   };
 }

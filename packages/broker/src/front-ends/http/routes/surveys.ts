@@ -79,9 +79,9 @@ async function surveyOf({ forwarder, clock }: RouteContext, { headers, identity 
   }
 }
 
-function* encoded({ subscriptions, conditions, gaps }: Survey): Generator<void, Buffer> {
+function* encoded({ subscriptions, conditions, unsubscribed, gaps }: Survey): Generator<void, Buffer> {
   const lines = [Buffer.from(JSON.stringify({ gaps }))];
-  for (const [field, items] of Object.entries({ subscriptions, conditions })) {
+  for (const [field, items] of Object.entries({ subscriptions, conditions, unsubscribed })) {
     for (let from = 0; from < items.length; from += itemsPerLine) {
       lines.push(Buffer.from(`\n${JSON.stringify({ [field]: items.slice(from, from + itemsPerLine) })}`));
       yield;
@@ -91,11 +91,12 @@ function* encoded({ subscriptions, conditions, gaps }: Survey): Generator<void, 
 }
 
 function* decoded(text: string): Generator<void, Survey> {
-  const survey: Survey = { subscriptions: [], conditions: [], gaps: [] };
+  const survey: Survey = { subscriptions: [], conditions: [], unsubscribed: [], gaps: [] };
   for (const line of text.split('\n')) {
-    const { subscriptions = [], conditions = [], gaps = [] } = JSON.parse(line) as Partial<Survey>;
+    const { subscriptions = [], conditions = [], unsubscribed = [], gaps = [] } = JSON.parse(line) as Partial<Survey>;
     survey.subscriptions.push(...subscriptions);
     survey.conditions.push(...conditions);
+    survey.unsubscribed.push(...unsubscribed);
     survey.gaps.push(...gaps);
     yield;
   }

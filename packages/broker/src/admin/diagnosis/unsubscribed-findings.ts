@@ -1,0 +1,26 @@
+import { bytesText } from '@daybook/runtime/internal';
+import type { Survey } from '../../common/contract/diagnosis.js';
+import { finding } from './cluster-findings.js';
+import { commandLine, type Finding, short } from './findings.js';
+import { wholeTopic } from './subscription-list.js';
+import { thresholds } from './thresholds.js';
+
+const findingsMax = 10;
+
+/** The largest topics that grow without a limit. The less space is free, the sooner a topic is named. */
+export function unsubscribedFindings(surveys: readonly Survey[], freeBytes: number = Number.POSITIVE_INFINITY): Finding[] {
+  const sizes = new Map<string, number>();
+  for (const { topic, bytes } of surveys.flatMap(({ unsubscribed }) => unsubscribed))
+    sizes.set(wholeTopic(topic), (sizes.get(wholeTopic(topic)) ?? 0) + bytes);
+  const bytesMin = Math.min(thresholds.unsubscribedBytes, thresholds.unsubscribedShareOfFree * freeBytes);
+  const largest = [...sizes].filter(([, bytes]) => bytes >= bytesMin).sort((a, b) => b[1] - a[1]);
+  return largest.slice(0, findingsMax).map(([topic, bytes]) =>
+    finding('no-subscriptions', 'warning', null, {
+      subject: { topic },
+      summary: `${short(topic)} has no subscription, and has grown to ${bytesText(bytes)}`,
+      cause: 'a topic without a subscription or a retention keeps every message, and a full disk refuses all producers',
+      remedy: 'consume the topic, set a retention, or delete the topic',
+      command: commandLine('admin topics show', short(topic)),
+    }),
+  );
+}
