@@ -124,15 +124,20 @@ t.test('a partition has had its step, and reloads while the operation is unfinis
   }
 });
 
-t.test('a partition is unavailable for long → waiting requests are refused, truncation works, and the operation is abandoned', async (t) => {
-  const world = new ClusterWorld();
-  const { owner, other } = await world.complete(started(world));
-  const repair = failSteps(owner);
-  const skips = Array.from({ length: 20 }, () => other.broker.admin.apply(name, { kind: 'skip', subscription: 's' }).catch(({ code }) => code));
-  t.same(new Set(await world.queue.complete(Promise.all(skips), { withinMs: 60_000 })), new Set(['TOPIC_UNAVAILABLE']));
-  await world.complete(other.broker.admin.apply(name, { kind: 'truncate' }));
-  await world.settle(3_700_000);
-  t.equal((await owner.partitionedTopics.find(name)).operationId, undefined);
-  t.match(world.warnings.at(-1).text, /abandoned an unfinished operation/);
-  repair();
-});
+t.test(
+  'a partition is unavailable for long → waiting requests are refused, truncation works, and the operation is completed in the end',
+  async (t) => {
+    const world = new ClusterWorld();
+    const { owner, other } = await world.complete(started(world));
+    const repair = failSteps(owner);
+    const skips = Array.from({ length: 20 }, () => other.broker.admin.apply(name, { kind: 'skip', subscription: 's' }).catch(({ code }) => code));
+    t.same(new Set(await world.queue.complete(Promise.all(skips), { withinMs: 60_000 })), new Set(['TOPIC_UNAVAILABLE']));
+    await world.complete(other.broker.admin.apply(name, { kind: 'truncate' }));
+    await world.settle(3_700_000);
+    t.type((await owner.partitionedTopics.find(name)).operationId, 'string');
+    repair();
+    await world.settle(60_000);
+    t.equal((await owner.partitionedTopics.find(name)).operationId, undefined);
+    t.notOk(world.warnings.some(({ text }) => text.includes('abandoned')));
+  },
+);

@@ -33,8 +33,6 @@ const unusedPlanMaxMs = 600_000;
 const attemptsMax = 20;
 /** A request that waits for longer than this behind others is refused, because its client may have given up. */
 const beginMaxMs = 20_000;
-/** An older plan is abandoned: nobody expects it any more. */
-const planAgeMaxMs = 3_600_000;
 
 /**
  * Runs actions on all partitions or segments of a topic. Every partition is checked first. The plan is then stored, and the topic's
@@ -148,7 +146,7 @@ export class Operations {
   async #resume(name: TopicName, id: string): Promise<void> {
     const { broker, clock, logger } = this.#parts;
     const plan = await this.#planOf(id);
-    if (plan === undefined || !broker.features.supports('adminCalls') || clock.wallMs() - plan.createdMs > ageMaxMsOf(plan)) {
+    if (plan === undefined || !broker.features.supports('adminCalls') || isStaleExpiry(plan, clock.wallMs())) {
       if (plan !== undefined) logger.warn({ topic: name.full, action: plan.action }, 'abandoned an unfinished operation: repeat the request');
       return broker.partitionedTopics.endOperation(name, id);
     }
@@ -199,9 +197,9 @@ function unfinishedIn({ operationId, layout, isDeleting }: PartitionedTopic): st
   return isDeleting || isGrowth(operationId) ? undefined : (operationId ?? (layout?.pending && layout.epoch));
 }
 
-/** An inactive subscription may be in use again soon. */
-function ageMaxMsOf({ action }: Plan): number {
-  return action.kind === 'unsubscribe' && action.isExpiry ? beginMaxMs : planAgeMaxMs;
+/** An inactive subscription may be in use again soon. If it is not, the next check for inactive ones deletes the rest. */
+function isStaleExpiry({ action, createdMs }: Plan, nowMs: number): boolean {
+  return action.kind === 'unsubscribe' && action.isExpiry === true && nowMs - createdMs > beginMaxMs;
 }
 
 function mayPass(error: unknown): boolean {
