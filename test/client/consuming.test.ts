@@ -26,6 +26,7 @@ t.test('for await → each message until the consumer is closed; what was not ac
   const { client } = await started(t);
   await client.producer('t').sendAll(['0', '1', '2', '3']);
   const consumer = client.consumer('t', 's', { start: 'earliest' });
+  await consumer.ready();
   const late = client.consumer('t', 'late');
   await late.ready();
   const seen = [];
@@ -39,7 +40,7 @@ t.test('for await → each message until the consumer is closed; what was not ac
   t.same(seen, ['0', '1', '2', '3']);
   t.equal(await consumer.receive(), undefined);
   t.same(await take(1, client.consumer('t', 's')), ['2']);
-  t.equal(await late.receive({ timeoutMs: 50 }), undefined, 'a new subscription begins with the next message');
+  t.equal(await late.receive({ timeoutMs: 50 }), undefined, 'a further subscription begins with the next message');
 });
 
 t.test('run → so many at once; a failure gives the message back, later to the dead letters; closing waits for the work', async (t) => {

@@ -72,7 +72,7 @@ t.test('pending dead letters → released by an acknowledgement, not by a subscr
   const { client, admin, read } = await twoBrokers(t);
   await client.producer('t').sendAll(numbers(3));
   await failAll(client, 3);
-  await admin.put(`${dlq}/subscription/late`);
+  await admin.put(`${dlq}/subscription/late`, 'latest');
   await admin.post(`${dlq}/subscription/late/skip_all`);
   await admin.put(`${dlq}/unload`);
   await admin.post(`${dlq}/trim`);

@@ -103,7 +103,7 @@ t.test('an exclusive producer misses the epoch of an added partition → it does
 t.test('a topic is created while a pattern consumer is disconnected → its messages are delivered', async (t) => {
   const { client, proxied, duringOutage } = await setUp(t);
   await client.producer('shop-a').send('before the subscription');
-  const consumer = proxied.consumer({ pattern: 'persistent://public/default/shop-.*' }, 's');
+  const consumer = proxied.consumer({ pattern: 'persistent://public/default/shop-.*' }, 's', { start: 'latest' });
   await consumer.ready();
   await duringOutage(() => client.producer('shop-b').send('b'));
   t.same(textsOf(await take(1, consumer)), ['b']);

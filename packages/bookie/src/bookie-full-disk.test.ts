@@ -300,18 +300,25 @@ t.test('registration: follows the disk both ways, and is right from the first mo
   const clock = new SimClock(sim.queue, { name: 'others' });
   const registry = await sim.queue.complete(createBookieRegistry(tree.openSession({ clock }), { clock }));
   const seen: (boolean | undefined)[] = [];
-  registry.onChange(() => seen.push(registry.list()[0]?.isWritable));
+  registry.onChange(() => {
+    const isWritable = registry.list()[0]?.isWritable;
+    if (seen.length === 0 || seen.at(-1) !== isWritable) seen.push(isWritable);
+  });
   await sim.start();
   const register = () => sim.queue.complete((sim.bookie as Bookie).register({ address: '127.0.0.1:1', httpAddress: '' }));
   await register();
   await sim.queue.runFor(5000);
   t.strictSame(seen, [true]);
+  sim.disk.setCapacityBytes(Math.ceil((await used(sim)) / 0.92));
+  await sim.queue.runFor(15_000);
+  t.match(registry.list(), [{ isWritable: true, isNearlyFull: true }]);
   sim.disk.setCapacityBytes(await used(sim));
   await sim.queue.runFor(5000);
   t.strictSame(seen, [true, false]);
   sim.disk.setCapacityBytes(roomy);
   await sim.queue.runFor(5000);
   t.strictSame(seen, [true, false, true], 'never gone in between');
+  t.equal(registry.list()[0].isNearlyFull, undefined);
   await sim.close();
   await sim.queue.runFor(20_000);
   sim.stoppedDisk();

@@ -3,6 +3,7 @@ import type { Clock, Logger } from '@daybook/runtime';
 import type { ClusterAdmin } from './admin/operations/cluster-admin.js';
 import { balanceTickMs, type LoadBalance } from './cluster/ownership/load-balance.js';
 import type { StoredDirectory } from './cluster/policies/directory.js';
+import { attemptEach } from './common/contract/attempt-each.js';
 import type { ManagedLedgers } from './storage/managed-ledger-api.js';
 import { HealthCheckCleanup } from './topics/health-check-cleanup.js';
 import type { IdleTopics } from './topics/idle-topics.js';
@@ -70,9 +71,10 @@ export class Housekeeping {
     };
     const expiry: Chore = { name: 'unused subscriptions', isLeaders: false, everyRounds: 1, dueRound: 1, run: () => admin.expireSubscriptions() };
     const space: Chore = { name: 'expiry of idle topics', isLeaders: false, everyRounds: 1, dueRound: 1, run: (stop) => idle.expire(stop) };
+    const retention: Chore = { name: 'default retention', isLeaders: false, everyRounds: 1, dueRound: 1, run: (stop) => this.#checkRetention(stop) };
     const objects: Chore = { name: 'unlisted objects', isLeaders: true, everyRounds: 5, dueRound: 0, run: () => ledgers.removeUnlistedObjects() };
     const placement: Chore = { name: 'load balancing', isLeaders: false, everyRounds: 1, dueRound: 0, run: () => balance.tick(parts.isLeader()) };
-    const loops = [chores, [unfinished], [expiry], [space], [objects]].map((loop) => this.#run(loop, roundMs));
+    const loops = [chores, [unfinished], [expiry], [space], [retention], [objects]].map((loop) => this.#run(loop, roundMs));
     this.#running = Promise.all([...loops, this.#run([placement], balanceTickMs)]).then(() => undefined);
   }
 
@@ -97,6 +99,14 @@ export class Housekeeping {
       }
       await clock.sleep(pauseMs, signal);
     }
+  }
+
+  /** A timer for each topic would keep an idle broker busy. */
+  async #checkRetention(stop: AbortSignal): Promise<void> {
+    const due = [...this.#parts.topics.loaded()].filter(({ isRetentionDue }) => isRetentionDue);
+    await attemptEach(due, async (topic) => {
+      if (!stop.aborted && topic.state === 'open') await topic.checkAges();
+    });
   }
 
   /** With the brokers that are up changes which of them answers for a topic. */

@@ -9,7 +9,7 @@ import { physicalTopics } from './partitions.js';
 interface ConsumeOptions extends ConnectionOptions {
   subscription: string;
   type: NonNullable<ConsumerOptions['type']>;
-  position: 'latest' | 'earliest';
+  position?: 'latest' | 'earliest';
   count?: number;
   json?: boolean;
 }
@@ -21,10 +21,9 @@ export function command(): Command {
     .requiredOption('-s, --subscription <name>', 'subscription name; created if it does not exist')
     .addOption(new Option('-t, --type <type>', 'subscription type').choices(['Exclusive', 'Failover', 'Shared', 'Key_Shared']).default('Exclusive'))
     .addOption(
-      new Option('-p, --position <position>', 'initial position of a new subscription')
+      new Option('-p, --position <position>', "initial position of a new subscription (default: Earliest for a topic's first, otherwise Latest)")
         .choices(['Latest', 'Earliest'])
-        .argParser(position)
-        .default('latest'),
+        .argParser(position),
     )
     .option('-n, --count <count>', 'exit after this many messages', wholeNumber(1))
     .option('--json', 'print one JSON object per line, with ID, key, properties and times; payloads that are not UTF-8 are base64')
@@ -53,14 +52,14 @@ async function consume(topic: string, options: ConsumeOptions): Promise<void> {
       if (kind !== 'failed') isLost = kind === 'lost';
     },
   });
-  const isBehind = options.position === 'latest' && (await beginsBehindMessages(client, topic, options.subscription));
+  const isBehind = options.position !== 'earliest' && (await beginsBehindMessages(client, topic, options));
   if (isBehind)
     process.stderr.write(
       `${printable(options.subscription)} is new and starts at the next message. To read existing messages, use a new subscription with -p Earliest\n`,
     );
   const consumer = client.consumer(topic, options.subscription, {
     type: options.type,
-    start: options.position,
+    ...(options.position && { start: options.position }),
     prefetchCount: Math.min(options.count ?? 1_000, 1_000),
   });
   const stop = (): void => void consumer.close();
@@ -85,11 +84,11 @@ function print(text: Buffer | string): Promise<boolean> {
 }
 
 /** A subscription that is made now, on a topic that has messages. */
-async function beginsBehindMessages({ admin }: Client, topic: string, subscription: string): Promise<boolean> {
+async function beginsBehindMessages({ admin }: Client, topic: string, { subscription, position }: ConsumeOptions): Promise<boolean> {
   try {
     const path = topicPath(topic);
     const names = (await admin.get(`${path}/subscriptions`)) as readonly string[];
-    if (names.includes(subscription)) return false;
+    if (names.includes(subscription) || (position === undefined && names.length === 0)) return false;
     for (const name of await physicalTopics(admin, topic)) {
       if (((await admin.get(`${topicPath(name)}/lastMessageId`)) as { entryId: number }).entryId >= 0) return true;
     }

@@ -142,7 +142,7 @@ function translateTarget(target: ConsumerTarget): ConsumerTarget {
   const given: ConsumerOptions = target.options;
   const options = translate('consumer', given, consumerKinds, {
     type: given.subscriptionType,
-    start: given.subscriptionInitialPosition === 'Earliest' ? 'earliest' : undefined,
+    start: given.subscriptionInitialPosition && (given.subscriptionInitialPosition === 'Earliest' ? 'earliest' : 'latest'),
     ackTimeoutMs: given.ackTimeoutMillis || undefined,
     retryDelayMs: given.negativeAckRedeliveryDelay,
     retryDelayMaxMs: given.negativeAckRedeliveryDelay,

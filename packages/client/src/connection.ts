@@ -222,6 +222,7 @@ export class Connection {
   #received(data: string | Uint8Array, url: string): void {
     const isReader = this.#user.receiver?.position !== undefined;
     if (isReader && this.#socket === undefined) return;
+    if (data === gapNotice) return void this.#tell('gap', url);
     const notice = originNoticeIn(data);
     if (notice === undefined) return void this.#user.message(data);
     this.#origins.add(notice.origin);
@@ -287,6 +288,7 @@ export class Connection {
 }
 
 const normalEnd = 1000;
+const gapNotice = '{"gap":true}';
 /** The broker that says this works. Another one may be the lost broker, which would cost a whole timeout. */
 const ownerLost = 'serves the topic is unavailable';
 /** Pulsar's text for an exclusive producer that another has replaced. */

@@ -89,7 +89,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     const isDurable = options.isDurable !== false;
     const parameters = {
       ...{ binary: true, pullMode: true, subscriptionType: options.type, consumerName: options.name, ackTimeoutMillis: options.ackTimeoutMs },
-      subscriptionInitialPosition: options.start === 'earliest' ? 'Earliest' : 'Latest',
+      subscriptionInitialPosition: options.start && (options.start === 'earliest' ? 'Earliest' : 'Latest'),
       subscriptionMode: isDurable ? 'Durable' : 'NonDurable',
       resetNotices: true,
       redeliveryNotices: true,

@@ -37,10 +37,10 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
     this.#place = new ReadingPlace(startAfter);
     const owner: MessageOwner = { topic: fullTopicName(topic), schema, ...withoutSubscription };
     brokers.receiving.add(this);
-    const parameters = { binary: true, receiverQueueSize: prefetchCount, readCompacted: isCompacted, filter };
+    const parameters = { binary: true, receiverQueueSize: prefetchCount, readCompacted: isCompacted, filter, gapNotices: true };
     this.#connection = new Connection(brokers, {
       name: `reader of ${topic}`,
-      path: () => `/ws/v2/reader/${path}${queryText({ ...parameters, tellStart: !this.#place.isKnown })}`,
+      path: () => `/ws/v2/reader/${path}${queryText({ ...parameters, tellStart: !this.#place.isFixed })}`,
       receiver: {
         position: () => `${this.#place}`,
         forgetIds: () => {

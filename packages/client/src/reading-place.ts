@@ -1,6 +1,7 @@
 /** How far a topic was read, so that the next connection goes on there. */
 export class ReadingPlace {
   #start: string;
+  #wasTold = false;
   /** The last ids, by partition. */
   readonly #last = new Map<number, string>();
 
@@ -14,10 +15,16 @@ export class ReadingPlace {
     return this.#start !== 'latest';
   }
 
+  /** False while it means the oldest stored message, which would hide that messages were deleted between two connections. */
+  get isFixed(): boolean {
+    return this.isKnown && (this.#wasTold || this.#start !== 'earliest');
+  }
+
   /** What a broker says of it: a place for all, then an id for each partition that has another. */
   began(place: string): void {
     const [start = '', ...ids] = place.split(',');
     this.#start = start;
+    this.#wasTold = true;
     for (const id of ids) if (!this.#last.has(partitionIn(id))) this.passed(id);
   }
 

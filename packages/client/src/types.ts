@@ -89,9 +89,10 @@ export interface ConnectionEvent {
    * - `failed`: a connection attempt failed and will be retried.
    * - `reset`: the address leads to another cluster, or a topic or subscription was recreated. Earlier message ids are
    *   no longer valid, and messages may repeat.
+   * - `gap`: messages were deleted before a reader received them. It continues with the oldest stored message.
    * - `ended`: the broker refused permanently; all further calls fail.
    */
-  kind: 'connected' | 'lost' | 'failed' | 'reset' | 'ended';
+  kind: 'connected' | 'lost' | 'failed' | 'reset' | 'gap' | 'ended';
   /** The connection's owner, such as `producer of orders`. */
   of: string;
   /** The broker's address. */
@@ -203,7 +204,7 @@ export interface ConsumerOptions<T = unknown> {
    * - `Key_Shared`: like `Shared`, but messages with the same key stay in order.
    */
   type?: 'Exclusive' | 'Failover' | 'Shared' | 'Key_Shared';
-  /** Initial position of a new subscription: the next published message (default), or the oldest stored one. */
+  /** Initial position of a new subscription: the next published message, or the oldest stored one. By default, only a topic's first starts at the oldest. */
   start?: 'latest' | 'earliest';
   /**
    * If false, the subscription is kept in memory and removed when its last consumer disconnects. A reconnect then begins

@@ -45,6 +45,7 @@ export const featureLevels = {
   lossChecks: 6,
   idempotencyKeys: 6,
   resendSearch: 6,
+  unusedTimes: 6,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

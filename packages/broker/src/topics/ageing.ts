@@ -29,6 +29,7 @@ export class Ageing {
   #limits: AgeLimits | undefined;
   #running: Promise<void> | undefined;
   #isClosed = false;
+  #recordedAtMs = 0;
 
   constructor(parts: AgeingParts) {
     this.#parts = parts;
@@ -48,6 +49,11 @@ export class Ageing {
   /** Checks now instead of at the next interval. */
   refresh(): void {
     this.#start();
+  }
+
+  /** Whether the default retention applies, and is due for a check. */
+  get isDue(): boolean {
+    return this.#limits?.retention.isDefault === true && this.#parts.clock.wallMs() - this.#recordedAtMs >= promptMs;
   }
 
   /** The check in progress, if there is one. It never rejects. */
@@ -113,12 +119,13 @@ export class Ageing {
     if (log.countBetween(lastLedgerStoredBefore(log, clock.wallMs() - ageMs), log.lastConfirmed) === 0) await log.trimIfConsumed();
   }
 
-  /** Returns when to check again. Each trim finds the boundary anew, because subscriptions and free space change meanwhile. */
+  /** It needs no timer, because housekeeping calls {@link refresh}. Each trim finds the boundary anew, because subscriptions and free space change meanwhile. */
   async #retainByDefault(limits: AgeLimits): Promise<number> {
     const { clock, log } = this.#parts;
+    this.#recordedAtMs = clock.wallMs();
     await recordWaiting(log, limits.retention, clock.wallMs());
     if (limits === this.#limits) log.keepAfter = (isSpaceShort) => keptByDefault(log, limits.retention, clock.wallMs(), isSpaceShort);
-    return promptMs;
+    return Number.POSITIVE_INFINITY;
   }
 
   /** Returns when to check again. */

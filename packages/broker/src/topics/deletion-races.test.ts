@@ -14,7 +14,7 @@ const unavailable = () => Promise.reject(metadataErrors.UNAVAILABLE('test'));
 
 async function started(t) {
   const { a } = await testClusters(t, ['a']);
-  await a.admin('DELETE', 'namespaces/geo/shop/retention');
+  await a.admin('POST', 'namespaces/geo/shop/retention', { retentionTimeInMinutes: 0, retentionSizeInMB: 0 });
   return a;
 }
 

@@ -168,6 +168,14 @@ export class PersistentTopic implements Topic {
     return this.subscriptions.names;
   }
 
+  get awaitsSubscription(): boolean {
+    return !this.subscriptions.hasDurable;
+  }
+
+  get beforeFirst(): Position {
+    return this.#log.beforeFirst;
+  }
+
   get lastPosition(): Position {
     return this.#log.lastConfirmed;
   }
@@ -393,6 +401,10 @@ export class PersistentTopic implements Topic {
     if (this.#ageing.running !== undefined) await within(this.#host.clock, expiryWaitMaxMs, this.#ageing.running).catch(() => {});
   }
 
+  get isRetentionDue(): boolean {
+    return this.#ageing.isDue && this.#log.entriesCount > 0;
+  }
+
   /** Brings expiry and the retention boundary up to date. */
   checkAges(): Promise<void> {
     this.#ageing.refresh();
@@ -537,6 +549,7 @@ export class PersistentTopic implements Topic {
     if (this.#state === 'open') {
       this.#state = 'closing';
       await this.publishing.drain();
+      if (this.#state === 'closing') this.subscriptions.storeUnusedTimes(this.deletionRules, 0);
       this.#end('unloaded', this.#unavailable());
     }
     await this.#closeFeatures();

@@ -26,6 +26,14 @@ export function startInView(log: ManagedLedger, initial: InitialPosition): Posit
   return mark.ledgerId < 0 || mark.entryId < -1 ? beforeAll : mark;
 }
 
+/** Whether a message after this start has been trimmed. */
+export function startsInTrimmed(log: ManagedLedger, initial: InitialPosition): boolean {
+  if (typeof initial === 'string') return false;
+  const { position, isInclusive } = initial;
+  const { batchIndexes: [index] = [], batchSize = 0 } = position;
+  return precedesTrimmed(log, isInclusive || (index !== undefined && index !== batchSize - 1) ? justBefore(position) : position);
+}
+
 /** The cursor after it was set to {@link startOf} this. Where that is within a batch, the messages before it count as acknowledged. */
 export function begun(cursor: Cursor, initial: InitialPosition): Cursor {
   if (typeof initial !== 'object') return cursor;

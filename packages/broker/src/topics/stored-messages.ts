@@ -208,7 +208,8 @@ export class StoredMessages implements TopicStorage {
     await Promise.allSettled([rolled]);
     for (const feature of features) await feature.truncate?.(log.lastConfirmed);
     await publishing.takeSnapshots();
-    for (const subscription of subscriptions.list()) await subscription.skip('all');
+    // A reader holds nothing back, and is told of the gap when it finds its messages gone.
+    for (const subscription of subscriptions.list()) if (subscription.cursor.isDurable) await subscription.skip('all');
     await log.trim({ isForced: true });
     await rolled;
     this.#host.logger.info({ topic: name.full, caller: caller.address }, 'topic truncated on request');

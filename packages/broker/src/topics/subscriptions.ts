@@ -28,6 +28,7 @@ import { subscriptionIdOf, userMark, withNewSubscriptionId } from '../features/s
 import type { DispatchLimits, OpenTransactions, SubscriptionHost } from '../features/subscriptions/subscription-parts.js';
 import { recordRole, withRole } from '../features/subscriptions/subscription-roles.js';
 import { TailFeed } from '../features/subscriptions/tail-feed.js';
+import { storedUnusedMs, storeUnusedMs } from '../features/subscriptions/unused-time.js';
 import { baselineOf, migrateViewPosition, startingAt, withBaseline } from '../features/subscriptions/view-position.js';
 import { ParticipantState } from '../features/transactions/participant-state.js';
 import { isSubscriptionCursor } from '../storage/cursor-kinds.js';
@@ -37,7 +38,7 @@ import { admitConsumer, admitSubscription, SubscribeRate } from './admission.js'
 import { checkOwnId } from './foreign-ids.js';
 import type { GroupRate } from './group-rates.js';
 import type { SiblingFilters } from './sibling-filters.js';
-import { begun, replayFrom, resolvedStart, startInView, startOf } from './start-position.js';
+import { begun, replayFrom, resolvedStart, startInView, startOf, startsInTrimmed } from './start-position.js';
 import { Tombstones } from './tombstones.js';
 import { admitUserSubscription } from './user-limits.js';
 
@@ -180,6 +181,11 @@ export class Subscriptions implements SubscriptionHost {
     return limit && new MessageRate(clock, level, limit, () => this.#inflow.rate(clock.monoMs()));
   }
 
+  get hasDurable(): boolean {
+    for (const { cursor } of this.#byName.values()) if (cursor.isDurable) return true;
+    return false;
+  }
+
   durableCursors(): Cursor[] {
     return this.list().flatMap(({ cursor }) => (cursor.isDurable ? [cursor] : []));
   }
@@ -236,7 +242,12 @@ export class Subscriptions implements SubscriptionHost {
 
   async subscribe(options: SubscribeOptions, session: ConsumerSession): Promise<Consumer> {
     this.#subscribeRate.count(this.#host.clock, this.limits, options);
-    const join = (): Promise<Consumer> => this.#subscribe(options, session);
+    const join = async (): Promise<Consumer> => {
+      const consumer = await this.#subscribe(options, session);
+      const isInView = readsView(options) && this.compactedView !== undefined;
+      if (!options.isDurable && !isInView && startsInTrimmed(this.#log, options.initial)) session.missed?.();
+      return consumer;
+    };
     // A reader's subscription ends with an unload.
     return options.isAdmitted && !options.isDurable ? join() : this.#withinQuota(options.subscription, join);
   }
@@ -271,7 +282,8 @@ export class Subscriptions implements SubscriptionHost {
 
   /** Creates a consumer's subscription, at once unless it is durable. */
   #createFor(options: SubscribeOptions, isFiltered: boolean): Promise<void> | undefined {
-    const { subscription: name, initial, caller } = options;
+    const { subscription: name, caller } = options;
+    const initial = options.isStartUnnamed && options.isDurable && !this.hasDurable ? 'earliest' : options.initial;
     if (this.#tombstones.has(name)) throw topicErrors.RECENTLY_DELETED(`subscription ${name} of ${this.#topic.full}`);
     admitConsumer(this.#topic, this, options, undefined);
     admitUserSubscription(this.#topic, callerIn(options), name, () => new Set([...this.#byName.keys(), ...(this.#busy?.keys() ?? [])]));
@@ -389,6 +401,13 @@ export class Subscriptions implements SubscriptionHost {
     for (const subscription of this.list()) subscription.close(reason);
   }
 
+  /** Stores for how long each subscription has been unused, if the stored time lags by this share of the expiry time. */
+  storeUnusedTimes({ unusedSubscriptionMaxMs: maxMs }: DeletionRules, share: number): void {
+    if (maxMs === Number.POSITIVE_INFINITY || !this.#log.mayWrite('unusedTimes')) return;
+    for (const { cursor, unusedMs } of this.#byName.values())
+      if (cursor.isDurable && unusedMs - storedUnusedMs(cursor) > share * maxMs) storeUnusedMs(cursor, unusedMs);
+  }
+
   /** Deletes the durable subscriptions that have been inactive for longer than the policies allow. */
   async removeUnused(rules: DeletionRules): Promise<void> {
     await attemptEach(this.list(), async (subscription) => {
@@ -408,6 +427,7 @@ export class Subscriptions implements SubscriptionHost {
       cursor.setProperties(new Map(cursor.properties).set(userMark, 1n));
     recordRole(cursor, options.caller?.role);
     if (cursor.properties.has(awaitsFilterKey)) cursor.setProperties(new Map([...cursor.properties].filter(([key]) => key !== awaitsFilterKey)));
+    storeUnusedMs(cursor, 0);
     return subscription.addConsumer(options, session);
   }
 

@@ -259,10 +259,11 @@ export const groups: Readonly<Record<string, { description: string; calls: reado
       {
         name: 'create',
         arguments: ['<topic>', '<subscription>', '[position]'],
-        description: 'create a subscription at `latest` (default), `earliest` or a message id',
+        description:
+          "create a subscription at `latest`, `earliest` or a message id; by default at `latest`, or at `earliest` if it is the topic's first",
         method: 'PUT',
         path: (t, s) => `${topic(t ?? '')}/subscription/${encode(s ?? '')}`,
-        body: (_t, _s, position = 'latest') => (/^(earliest|latest)$/i.test(position) ? position.toLowerCase() : position),
+        body: (_t, _s, position) => (position !== undefined && /^(earliest|latest)$/i.test(position) ? position.toLowerCase() : position),
       },
       {
         name: 'replay',

@@ -26,7 +26,7 @@ export interface DeclaredTopic {
   readonly grants: Section<readonly string[]>;
   readonly schema: Declared<Schema> | undefined;
   /** The position at which each is created. */
-  readonly subscriptions: Section<string>;
+  readonly subscriptions: Section<string | undefined>;
 }
 
 export interface DeclaredNamespace {
@@ -134,7 +134,7 @@ function topicOf(given: Value): DeclaredTopic {
       entry.checked(() => checkSubscriptionName(name));
       if (isBrokersCursor(name)) entry.fail('this name belongs to the brokers');
       const position = entry.entries(['position']).get('position');
-      return position === undefined ? 'latest' : oneOf(position, ['earliest', 'latest']);
+      return position && oneOf(position, ['earliest', 'latest']);
     }),
   };
 }

@@ -145,7 +145,9 @@ function planSubscriptions(draft: Draft, owner: Owner, { subscriptions, shape }:
   const present: TopicState['subscriptions'] = owner.state?.subscriptions ?? new Map();
   const pathOf = (name: string): string => `${owner.path}/subscription/${encodeURIComponent(name)}`;
   const added = [...entriesOf(subscriptions)].filter(([name]) => !present.has(name));
-  for (const [index, [name, { line, value: position }]] of added.entries()) {
+  for (const [index, [name, { line, value }]] of added.entries()) {
+    // The steps run in any order, so all subscriptions that a topic gets together count as its first.
+    const position = value ?? (present.size === 0 ? 'earliest' : 'latest');
     const subject = `subscription ${name} of ${owner.name}`;
     draft.check(line, subject, () => checkNewSubscriptionName(name));
     if (countMax > 0 && present.size + index >= countMax) draft.refuse(line, `${subject} exceeds maxSubscriptionsPerTopic, which is ${countMax}`);

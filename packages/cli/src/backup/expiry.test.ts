@@ -8,7 +8,7 @@ import { takeBackup } from './take-backup.js';
 import { namespace, silent, topics } from './testing/site.js';
 
 async function start(t) {
-  const daybook = await startDaybook();
+  const daybook = await startDaybook({ settings: { defaultRetentionTimeInMinutes: 0 } });
   t.teardown(() => daybook.close());
   const calls = new BrokerCalls({ url: daybook.url, retryFor: 10 });
   const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"messages":[{"payload":"x"}]}' };

@@ -363,7 +363,7 @@ export interface AdminCalls {
     /** Returns the rates and backlogs of a tenant's topics */
     "tenants/{tenant}/topics": { query: "filter" | "mergePartitions" | "max"; body: undefined; answer: Record<string, unknown> };
     /** Lists the cluster's problems that the caller may see, worst first, with causes and remedies */
-    "broker-stats/cluster/problems": { query: "max" | "minAgeSeconds"; body: undefined; answer: { atMs: number; scope: "cluster" | "permitted"; problems: ({ kind: "metadata-rollback" | "metadata-unavailable" | "broker-unavailable" | "bookie-down" | "disk-full" | "failing-writes" | "replication-stopped" | "stuck-migration" | "tenant-quota" | "backlog-quota" | "blocking-transaction" | "stalled-subscription" | "under-replicated" | "blocked-decommission" | "blocked-scaling" | "shared-zone" | "failing-offload" | "stale-backup" | "clock-skew" | "replication-lag" | "unanswered-snapshots" | "dead-letters" | "growing-backlog" | "no-consumers" | "mixed-versions"; severity: "critical" | "warning" | "info"; subject: Record<string, unknown>; summary: string; cause: string; since: number | null; remedy: Record<string, unknown> })[]; omittedCount: number; incomplete: string[]; scaling?: Record<string, unknown> } };
+    "broker-stats/cluster/problems": { query: "max" | "minAgeSeconds"; body: undefined; answer: { atMs: number; scope: "cluster" | "permitted"; problems: ({ kind: "metadata-rollback" | "metadata-unavailable" | "broker-unavailable" | "bookie-down" | "disk-full" | "failing-writes" | "replication-stopped" | "stuck-migration" | "tenant-quota" | "backlog-quota" | "blocking-transaction" | "stalled-subscription" | "under-replicated" | "blocked-decommission" | "blocked-scaling" | "shared-zone" | "failing-offload" | "stale-backup" | "clock-skew" | "replication-lag" | "unanswered-snapshots" | "dead-letters" | "growing-backlog" | "no-consumers" | "no-subscriptions" | "mixed-versions"; severity: "critical" | "warning" | "info"; subject: Record<string, unknown>; summary: string; cause: string; since: number | null; remedy: Record<string, unknown> })[]; omittedCount: number; incomplete: string[]; scaling?: Record<string, unknown> } };
     /** Lists the subscriptions that the caller may see, with backlog, age and time to drain */
     "broker-stats/cluster/subscriptions": { query: "sort" | "reverse" | "filter" | "max"; body: undefined; answer: Record<string, unknown> };
     /** Returns the last hour of the cluster's rates and backlog */
@@ -408,7 +408,7 @@ export interface AdminCalls {
     "namespaces/{tenant}/{namespace}/{policy}": { query: "messageTTL"; body: unknown; answer: undefined };
     /** Sets a policy */
     "persistent/{tenant}/{namespace}/{topic}/{policy}": { query: "messageTTL" | "isGlobal" | "updateLocalTopicOnly"; body: unknown; answer: undefined };
-    /** Creates a subscription at the end of the topic, or at the position in the body */
+    /** Creates a subscription at the position in the body; by default at the end, or at the beginning if it is the first */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}": { query: "replicated"; body: string | null | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null } | undefined; answer: undefined };
     /** Returns the backlog size in bytes after a message */
     "persistent/{tenant}/{namespace}/{topic}/backlogSize": { query: never; body: string | null | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null } | undefined; answer: number };
@@ -420,7 +420,7 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/partitions": { query: "createLocalTopicOnly"; body: number | { partitions?: number; properties?: Record<string, string> | null }; answer: undefined };
     /** Creates a scalable topic */
     "scalable/{tenant}/{namespace}/{topic}": { query: "numInitialSegments"; body: Record<string, string | number | boolean> | null | undefined; answer: undefined };
-    /** Creates a subscription at the start of the active segments */
+    /** Creates a subscription at the start of the active segments, or of all segments if it is the first */
     "scalable/{tenant}/{namespace}/{topic}/subscriptions/{subscription}": { query: "type"; body: undefined; answer: undefined };
     /** Creates a topic */
     "persistent/{tenant}/{namespace}/{topic}": { query: never; body: Record<string, string | number | boolean> | null | undefined; answer: undefined };

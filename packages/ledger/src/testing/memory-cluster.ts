@@ -53,9 +53,9 @@ export class MemoryCluster {
     return bookie;
   }
 
-  register(name: string, { isWritable = true }: { isWritable?: boolean } = {}): void {
+  register(name: string, { isWritable = true, ...room }: { isWritable?: boolean; isNearlyFull?: boolean } = {}): void {
     const { bookieId, incarnation } = this.bookie(name);
-    this.registry.register({ bookieId, incarnation, address: `${name}:3181`, httpAddress: '', isWritable });
+    this.registry.register({ bookieId, incarnation, address: `${name}:3181`, httpAddress: '', isWritable, ...room });
   }
 
   /** kill -9: connections break, and with them (sooner or later) the registration. */

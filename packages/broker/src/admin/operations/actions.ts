@@ -84,7 +84,8 @@ export async function applyAction(topic: Topic, action: Action, caller: Caller, 
   };
   switch (action.kind) {
     case 'subscribe': {
-      const { subscription, initial, isReplicated, properties } = action;
+      const { subscription, isReplicated, properties } = action;
+      const initial = action.isStartUnnamed && topic.awaitsSubscription ? 'earliest' : action.initial;
       const isLate = initial === 'latest' && position !== undefined && comparePositions(position, topic.lastPosition) < 0;
       await topic.createSubscription(subscription, (isLate && afterMark) || initial, caller).catch(unlessDone);
       if (isReplicated || properties)

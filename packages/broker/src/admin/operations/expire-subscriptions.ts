@@ -5,12 +5,16 @@ import { topicErrors } from '../../common/contract/errors.js';
 import { hasExpired } from '../../topics/subscriptions.js';
 import type { AdminParts } from './admin-parts.js';
 
+/** A crash forgets at most this share of the expiry time. */
+const crashLossShare = 1 / 16;
+
 /** Deletes the inactive subscriptions of the loaded topics. One on several partitions or segments expires on all of them or none. */
 export async function expireSubscriptions({ broker, logger }: AdminParts, admin: Pick<Admin, 'apply'>): Promise<void> {
   const isTopicWide = broker.features.supports('topicWideDecisions');
   const candidates = new Map<string, { readonly name: TopicName; readonly subscription: string }>();
   await attemptEach(broker.topics.loaded(), async (topic) => {
     const { subscriptions, deletionRules } = topic;
+    subscriptions.storeUnusedTimes(deletionRules, crashLossShare);
     const name = partitionedTopicOf(topic.name);
     // A segment has no consumer while its ancestors are being read, so it never decides alone.
     if (topic.name.partition === undefined || (!isTopicWide && !topic.isSegment)) return subscriptions.removeUnused(deletionRules);

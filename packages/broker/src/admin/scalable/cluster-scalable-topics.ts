@@ -19,7 +19,7 @@ import type {
   SpreadOptions,
 } from '../../common/contract/scalable-topics.js';
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
-import { begun, completed, migratingLayout, newLayout } from '../../common/contract/segment-layout.js';
+import { activeSegments, begun, completed, migratingLayout, newLayout } from '../../common/contract/segment-layout.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
 import { isCoordinatorTopic } from '../../common/contract/transactions.js';
@@ -106,6 +106,13 @@ export class ClusterScalableTopics implements ScalableTopics {
     return (await this.#parts.broker.partitionedTopics.recordsIn(namespaceName, 'persistent')).flatMap(({ name, topic }) =>
       matches(topic) ? name : [],
     );
+  }
+
+  async isFirstSubscription(name: TopicName, subscription: string): Promise<boolean> {
+    const { layout, incarnation } = await this.find({ name });
+    const { segmentId } = activeSegments(layout)[0] as Layout['segments'][number];
+    const { subscriptions } = await this.call(partitionOf(name, segmentId), 'inspect', {}, incarnation);
+    return subscriptions.every((one) => one.name === subscription);
   }
 
   /** A parent that is sealed meanwhile does not pass the subscription on, so this goes on until no new segment appears. */

@@ -11,6 +11,8 @@ export type Action =
       readonly kind: 'subscribe';
       readonly subscription: string;
       readonly initial: InitialPosition;
+      /** See `SubscribeOptions`. */
+      readonly isStartUnnamed?: boolean;
       readonly isReplicated: boolean;
       readonly properties: Properties | undefined;
     }

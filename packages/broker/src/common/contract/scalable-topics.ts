@@ -147,6 +147,8 @@ export interface ScalableTopics {
    * segments. Segments that are newer than `asOf` start at their earliest message. The caller checks the tenant's quota.
    */
   createSubscription(name: TopicName, subscription: string, start: 'earliest' | 'active' | 'latest', how?: SpreadOptions): Promise<void>;
+  /** Whether the topic has no durable subscription other than this one. */
+  isFirstSubscription(name: TopicName, subscription: string): Promise<boolean>;
   /** Resolves with the layout after the change. If it rejects after the change was stored, the change is completed later. */
   change(name: TopicName, change: LayoutChange, caller?: Caller): Promise<Layout>;
   call<N extends keyof SegmentCalls>(

@@ -49,6 +49,10 @@ export interface TopicAdministration {
   readonly subscriptionNames: readonly string[];
   /** `TOPIC_SUBSCRIPTION_EXISTS`. */
   createSubscription(name: string, initial: InitialPosition, caller?: Caller): Promise<void>;
+  /** The topic stores messages, and has no durable subscription yet. */
+  readonly awaitsSubscription?: boolean;
+  /** The position before the first stored message. */
+  readonly beforeFirst?: Position;
   /** `TOPIC_SUBSCRIPTION_NOT_FOUND`; `TOPIC_SUBSCRIPTION_IN_USE` unless forced (then its sessions end with `subscription-deleted`). */
   deleteSubscription(name: string, force: boolean, caller?: Caller): Promise<void>;
   /** Acknowledges one message, so many of the first that are unacknowledged, or all, also what cannot be read. `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
@@ -330,6 +334,8 @@ export interface SubscribeOptions extends SessionOrigin {
   isDurable: boolean;
   /** Only for a new subscription. */
   initial: InitialPosition;
+  /** The caller has named no position, so the topic's first durable subscription starts at the earliest message instead. */
+  isStartUnnamed?: boolean | undefined;
   /** Undefined: the broker makes one. */
   consumerName: string | undefined;
   priorityLevel: number;
@@ -355,6 +361,8 @@ export interface SubscribeOptions extends SessionOrigin {
   needsDeletions?: boolean | undefined;
   /** A compacted reader that starts at a message may be reconnecting, and gets the tombstones after it, unless it has sought there. */
   hasSought?: boolean | undefined;
+  /** For routing: the client is told when it has missed messages, so `earliest` is resolved to a position as `latest` is. */
+  hasGapNotices?: boolean | undefined;
   /** The session reassembles chunked messages, so only the last chunk takes a slot or permit. */
   joinsChunks?: boolean | undefined;
   /**
@@ -386,6 +394,8 @@ export interface ConsumerSession {
   readonly isWritable: boolean;
   /** `outrun`: messages that a reader of a compacted topic has not got were removed. It has to begin again, as it may have missed that a key was deleted. */
   ended(reason: EndReason | 'outrun'): void;
+  /** Messages were deleted before this non-durable subscription received them. It continues after them. */
+  missed?(): void;
   /** Failover: whether this consumer is the active one; on joining and on each change. */
   activeChanged?(isActive: boolean): void;
   /** The subscription was moved by a seek or reset. `heldCount`: the unacknowledged messages that this session had. */

@@ -233,7 +233,7 @@ async function withHistory(t: Test) {
 
 t.test('a new subscription at the end of a busy topic starts there in the standby too', async (t) => {
   const { a, b } = await withHistory(t);
-  await a.admin('PUT', subscriptionPath);
+  await a.admin('PUT', subscriptionPath, 'latest');
   await b.publish('orders', 'from b');
   await a.publish('orders', 'from a');
   await a.admin('POST', status, true);

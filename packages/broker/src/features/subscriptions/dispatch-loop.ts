@@ -255,6 +255,7 @@ export class DispatchLoop implements TailReader {
       { topic: topicName, subscription: this.#parts.name, missedCount: count },
       'messages were removed before a reader received them: it continues after them',
     );
+    for (const { session } of this.#consumers) session.missed?.();
     this.#outrun();
   }
 

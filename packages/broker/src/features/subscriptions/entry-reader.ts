@@ -154,6 +154,7 @@ export class EntryReader {
   /** Reads up to `roomCount` new entries, or waits for the next append and then wakes. Only when {@link canRead}. */
   readNew(roomCount: number): void {
     if (this.isFollowing) return;
+    this.#passRemoved();
     if (this.compacted?.covers(this.position)) this.#read(this.position, Math.min(roomCount, this.#entriesMax), undefined);
     else if (!this.#passAcknowledged()) this.#parts.wake();
     else if (comparePositions(this.position, this.#parts.log.lastConfirmed) >= 0) this.#watchAppends(this.position);
@@ -198,13 +199,19 @@ export class EntryReader {
     this.stopWaiting();
   }
 
+  #passRemoved(): void {
+    const { removedCount } = this;
+    if (removedCount === 0) return;
+    this.#ordinal += removedCount;
+    this.#parts.missed(removedCount);
+  }
+
   /** False when there may be more of them. */
   #passAcknowledged(): boolean {
     const { log, isAcknowledged } = this.#parts;
     for (let passed = 0; passed < passedAtOnceMax; passed++) {
       const next = log.next(this.position);
       if (comparePositions(this.position, log.lastConfirmed) >= 0 || !isAcknowledged(next)) return true;
-      if (passed === 0 && this.removedCount > 0) this.#parts.missed(this.removedCount);
       this.position = next;
       this.#ordinal = log.ordinal(next);
     }

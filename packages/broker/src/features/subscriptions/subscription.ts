@@ -35,6 +35,7 @@ import type { SubscriptionParts } from './subscription-parts.js';
 import type { Throttle } from './throttle.js';
 import { TrimmedAcks } from './trimmed-acks.js';
 import { Undeliverable } from './undeliverable.js';
+import { storedUnusedMs, storeUnusedMs } from './unused-time.js';
 import { baselineOf } from './view-position.js';
 
 /**
@@ -77,7 +78,7 @@ export class Subscription implements ConsumerOwner {
     this.settlement = new Settlement(parts, this.#books, this);
     this.#deliveries = new Deliveries(parts, this.#books, this.settlement);
 
-    this.#unusedSinceMs = parts.clock.monoMs();
+    this.#unusedSinceMs = parts.clock.monoMs() - storedUnusedMs(parts.cursor);
     this.#loop = new DispatchLoop(parts, this.#books, this.#deliveries, this.settlement, this);
     this.throttle = this.#loop.throttle;
   }
@@ -304,6 +305,7 @@ export class Subscription implements ConsumerOwner {
   /** Acknowledges what was consumed in another cluster. */
   follow(upTo: Position): void {
     this.#unusedSinceMs = this.#parts.clock.monoMs();
+    storeUnusedMs(this.cursor, 0);
     const count = comparePositions(upTo, this.cursor.markDelete) > 0 && this.replicationRole.accepts(upTo) ? this.#passUpTo(upTo) : 0;
     if (count === 0) return;
     this.replicationRole.resign();

@@ -17,6 +17,7 @@ export interface RouteParent {
   originTold(origin: string, isChanged: boolean): void;
   repositioned(start: InitialPosition): void;
   prefetchExpired(position: Position): void;
+  missed(): void;
   attached(consumer: PartitionConsumer): void;
   deliver(route: ConsumerRoute, deliveries: readonly Delivery[]): void;
   discard(route: ConsumerRoute, isReset: boolean): void;
@@ -105,6 +106,10 @@ export class ConsumerRoute implements Route, ConsumerListener, WindowHolder {
     if (last === undefined) return;
     if (!this.#isDurable) this.#lastDelivered = last.entry.position;
     this.#parent.deliver(this, deliveries);
+  }
+
+  missed(): void {
+    this.#parent.missed();
   }
 
   prefetchExpired(position: Position): void {

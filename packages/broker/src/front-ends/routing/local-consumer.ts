@@ -61,8 +61,7 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   async join(options: SubscribeOptions): Promise<void> {
     // Nothing says which of this topic's messages a client from another origin has seen.
     const wanted = this.#origin?.isForeign ? 'earliest' : options.initial;
-    // "Latest" is fixed now. Resolving it again after a move would skip what was published in between.
-    const initial = !options.isDurable && wanted === 'latest' ? this.#current : wanted;
+    const initial = options.isDurable ? wanted : this.#fixed(wanted, options);
     this.#listener.starting(initial);
     this.#consumer = await this.#topic.subscribe({ ...options, initial }, this);
     if (this.#isEnded) return;
@@ -77,6 +76,10 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   deliver(deliveries: readonly Delivery[]): void {
     this.#tellOrigin(false);
     this.#listener.deliver(deliveries);
+  }
+
+  missed(): void {
+    this.#listener.missed();
   }
 
   prefetchExpired(position: Position): void {
@@ -144,6 +147,13 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
 
   close(how?: { readonly isClean: boolean }): void {
     this.#consumer.close(how);
+  }
+
+  /** After a move, `latest` would skip what was published in between, and `earliest` would hide what was trimmed. */
+  #fixed(start: InitialPosition, { hasGapNotices, isCompacted }: SubscribeOptions): InitialPosition {
+    if (start === 'latest') return this.#current;
+    const position = start === 'earliest' && hasGapNotices && !isCompacted ? this.#topic.beforeFirst : undefined;
+    return position === undefined ? start : { position, isInclusive: false };
   }
 
   get #readableEnd(): Position {

@@ -218,7 +218,7 @@ async function publishEach(producer: TestClient, ...texts: string[]) {
 
 t.test('peer: a prefetched message of a batch times out → it goes only to another consumer, as a first delivery', async (t) => {
   const { open, stats } = await twoBrokers(t, 'peer');
-  const path = `consumer/${topic}/s?subscriptionType=Shared`;
+  const path = `consumer/${topic}/s?subscriptionType=Shared&subscriptionInitialPosition=Latest`;
   const producer = await open(`producer/${topic}`);
   await publishEach(producer, 'before the subscription');
   const idle = await open(`${path}&pullMode=true&ackTimeoutMillis=1000`);

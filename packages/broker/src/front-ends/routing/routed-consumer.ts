@@ -7,7 +7,7 @@ import type { Delivery, InitialPosition, SeekTarget, SubscribeOptions, Undeliver
 import type { TransactionId } from '../../common/contract/transactions.js';
 import { transactionErrors } from '../../common/contract/transactions.js';
 import { refuseUser } from '../../common/contract/users.js';
-import { positionText } from '../../storage/managed-ledger-api.js';
+import { beforeAll, positionText } from '../../storage/managed-ledger-api.js';
 import type { ClientMessageId } from '../shared/message-id-text.js';
 import type { ClientOrigins } from './client-origins.js';
 import { ConsumedTopics } from './consumed-topics.js';
@@ -58,6 +58,8 @@ export interface ConsumerClient {
   /** A seek or reset has moved a non-durable subscription to `start`. */
   repositioned?(start: InitialPosition): void;
   prefetchExpired?(position: Position): void;
+  /** See `ConsumerSession`. */
+  missed?(): void;
   /** {@link RoutedConsumer.isReady} may have turned true. */
   resume(): void;
   ended(ending: Ending): void;
@@ -99,8 +101,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
       const segments = this.#topics?.segmentsOf(topic);
       // A segment joins again after a seek on this connection, which is no change of origin.
       if (isLate && segments !== undefined) options.origins?.forget(topic);
-      const initial = isLate || options.origins?.isNewPartition(topic) ? 'earliest' : options.subscribe.initial;
-      const route = new ConsumerRoute(topic, options.partitionStarts?.get(topic.partition ?? -1) ?? initial, this);
+      const route = new ConsumerRoute(topic, this.#startIn(topic, isLate), this);
       for (const { id, isCumulative } of segments?.takeEarlyAcks(topic) ?? []) route[isCumulative ? 'acknowledgeUpTo' : 'acknowledge']([id]);
       return route;
     };
@@ -120,6 +121,15 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     });
   }
 
+  #startIn(topic: TopicName, isLate: boolean): InitialPosition {
+    const { subscribe, origins, partitionStarts } = this.#options;
+    const isFromStart = isLate || origins?.isNewPartition(topic) || this.#topics?.segmentsOf(topic)?.isFirstSubscription;
+    const start = partitionStarts?.get(topic.partition ?? -1) ?? (isFromStart ? 'earliest' : subscribe.initial);
+    // The partition is younger than the reader, which has therefore missed whatever was trimmed from it.
+    const isDueAll = start === 'earliest' && subscribe.hasGapNotices && !subscribe.isCompacted && (isLate || Boolean(partitionStarts?.size));
+    return isDueAll ? { position: beforeAll, isInclusive: false } : start;
+  }
+
   #asSegmentConsumer(): SegmentConsumer {
     const { subscribe, isReader = false, partitionStarts } = this.#options;
     const ask = async (route: ConsumerRoute, question: Question): Promise<boolean> => (await route.consumer?.query(question)) === true;
@@ -127,6 +137,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
       ...subscribe,
       isReader,
       startedIds: [...(partitionStarts?.keys() ?? [])],
+      missed: () => this.missed(),
       attached: () => this.#routes.all.map(({ topic }) => topic),
       confirms: ({ full }, question) => {
         const route = this.#routeTo(full);
@@ -367,6 +378,10 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   repositioned(start: InitialPosition): void {
     this.#client.repositioned?.(start);
+  }
+
+  missed(): void {
+    if (this.#options.subscribe.hasGapNotices) this.#client.missed?.();
   }
 
   prefetchExpired(position: Position): void {

@@ -9,10 +9,13 @@ import type { RoutingParts } from './local-owner.js';
 import type { Question } from './topic-owner.js';
 
 /** Who reads the segments. */
-export interface SegmentConsumer extends Pick<SubscribeOptions, 'subscription' | 'type' | 'isDurable' | 'initial' | 'isCompacted'> {
+export interface SegmentConsumer
+  extends Pick<SubscribeOptions, 'subscription' | 'type' | 'isDurable' | 'initial' | 'isStartUnnamed' | 'isCompacted'> {
   readonly isReader: boolean;
   /** The segments in which a reader that reconnects has a position. */
   readonly startedIds: readonly number[];
+  /** A segment that the reader may not have finished has been deleted. */
+  missed(): void;
   /** The topics that it has routes to. */
   attached(): readonly TopicName[];
   /** Undefined without a route to the segment. */
@@ -43,6 +46,8 @@ export class SegmentSet {
   readonly name: TopicName;
   /** Somebody else is deleting the subscription. Attaching to a further segment would create it again there. */
   isFrozen = false;
+  /** The consumer has named no position, and creates the topic's first subscription. All segments start at their earliest message. */
+  isFirstSubscription = false;
   readonly #parts: RoutingParts;
   readonly #consumer: SegmentConsumer;
   readonly #isLate: boolean;
@@ -87,8 +92,8 @@ export class SegmentSet {
 
   /** Call it once the consumer has been admitted to the first segments: the others must keep their messages for it too. */
   async spreadSubscription(): Promise<void> {
-    const { subscription, isDurable, initial, isCompacted } = this.#consumer;
-    const start = initial === 'latest' && !this.#isLate ? 'latest' : 'earliest';
+    const { subscription, isDurable, isCompacted } = this.#consumer;
+    const start = this.#startsAtEnd ? 'latest' : 'earliest';
     if (isDurable && !this.#isSpread)
       await this.#parts.broker.scalableTopics.createSubscription(this.name, subscription, start, { asOf: this.#first?.layout, isCompacted });
     this.#isSpread = true;
@@ -167,6 +172,10 @@ export class SegmentSet {
     this.#timer?.cancel();
   }
 
+  get #startsAtEnd(): boolean {
+    return this.#consumer.initial === 'latest' && !this.#isLate && !this.isFirstSubscription;
+  }
+
   get #isOrdered(): boolean {
     return !this.#consumer.isDurable || this.#consumer.type !== 'Shared';
   }
@@ -184,7 +193,7 @@ export class SegmentSet {
       if (topic === undefined || layout === undefined || topic.incarnation !== (this.#first ?? topic).incarnation)
         throw topicErrors.NOT_FOUND(this.name.full);
       if (this.#first === undefined && !this.#isLate) await this.#checkExclusive(layout);
-      if (this.#first === undefined) this.#begin(layout, topic.incarnation);
+      if (this.#first === undefined) await this.#begin(layout, topic.incarnation);
       if (this.#isLate) await this.spreadSubscription();
       const mustWait = this.#consumer.isDurable && layout.segments.some(({ state }) => state === 'SEALED') && clock.monoMs() < deadlineMs;
       if (mustWait && topic.operationId !== undefined) continue;
@@ -213,15 +222,20 @@ export class SegmentSet {
   }
 
   /** A reader has finished the ancestors of every segment that it has begun, and needs all of their descendants. */
-  #begin(layout: Layout, incarnation: string): void {
-    const { initial, startedIds } = this.#consumer;
+  async #begin(layout: Layout, incarnation: string): Promise<void> {
+    const { subscription, isStartUnnamed, isDurable, startedIds } = this.#consumer;
+    if (isStartUnnamed && isDurable) this.isFirstSubscription = await this.#parts.broker.scalableTopics.isFirstSubscription(this.name, subscription);
     this.#first = { layout, incarnation };
     if (this.#isLate) return;
     const following = descendantsOf(layout, startedIds);
     const isSkipped = ({ segmentId, state }: Layout['segments'][number]): boolean =>
-      initial === 'latest' && state === 'SEALED' && !following.has(segmentId) && !startedIds.includes(segmentId);
+      this.#startsAtEnd && state === 'SEALED' && !following.has(segmentId) && !startedIds.includes(segmentId);
     const skipped = layout.segments.filter(isSkipped).map(({ segmentId }) => segmentId);
     this.#drained = new Set([...skipped, ...ancestorsOf(layout, [...startedIds, ...skipped])]);
+    const ids = new Set(layout.segments.map(({ segmentId }) => segmentId));
+    const isUnbegunRoot = ({ segmentId, parentIds }: Layout['segments'][number]): boolean =>
+      !parentIds.some((id) => ids.has(id)) && !startedIds.includes(segmentId) && !this.#drained.has(segmentId);
+    if (startedIds.some((id) => !ids.has(id)) && layout.segments.some(isUnbegunRoot)) this.#consumer.missed();
   }
 
   async #progressIn(layout: Layout): Promise<{ passed: Set<number>; drained: Set<number> }> {

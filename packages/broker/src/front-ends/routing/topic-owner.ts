@@ -99,6 +99,7 @@ export interface ConsumerListener {
   deliver(deliveries: readonly Delivery[]): void;
   /** On the owner: see `ConsumerSession`. */
   prefetchExpired(position: Position): void;
+  missed(): void;
   /** The owner has taken this message back instead, along with any leading chunks that were delivered. */
   expired(delivery: Delivery): void;
   /** Deliveries that have not reached the client are obsolete. `isReset`: because of a seek, not a move of the topic. */

@@ -115,6 +115,8 @@ export function attachedNotice(isReset: boolean): string {
   return `{"attached":true,"isReset":${isReset}}`;
 }
 
+export const gapNotice: string = '{"gap":true}';
+
 export function resetNotice(topic: TopicName, kind: 'reset' | 'redelivering' = 'reset'): string {
   return `{"${kind}":{"topic":${jsonText(partitionedTopicOf(topic).full)},"partition":${topic.partition ?? -1}}}`;
 }

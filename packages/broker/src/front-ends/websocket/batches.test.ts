@@ -130,7 +130,7 @@ t.test('readers and seek: an id within a batch → the messages behind it, or fr
   const read = async (id: string | undefined) => TestClient.open(base, `reader/${topic}?messageId=${encodeURIComponent(id as string)}`);
   t.same((await (await read(one?.messageId)).take(2)).map(textOf), ['2', '3']);
   t.same((await (await read(two?.messageId)).take(1)).map(textOf), ['3']);
-  const consumer = await TestClient.open(base, `consumer/${topic}/s`);
+  const consumer = await TestClient.open(base, `consumer/${topic}/s?subscriptionInitialPosition=Latest`);
   consumer.send({ type: 'seek', messageId: one?.messageId });
   t.match(await consumer.take(4), [{ payload: base64('1') }, { payload: base64('2') }, { payload: base64('3') }, { seek: 'done' }]);
 });

@@ -8,7 +8,7 @@ import type { Ending, Question } from '../routing/topic-owner.js';
 import { closeCodes } from '../shared/close-codes.js';
 import { Refused } from '../shared/error-mapping.js';
 import { startText } from '../shared/message-id-text.js';
-import { attachedNotice, caughtUpAnswer, endOfTopicAnswer, originNotice, resetNotice, seekAnswer, startAnswer } from './answer-frames.js';
+import { attachedNotice, caughtUpAnswer, endOfTopicAnswer, gapNotice, originNotice, resetNotice, seekAnswer, startAnswer } from './answer-frames.js';
 import { type Command, scanAcknowledgement } from './command-frame.js';
 import { DeliveryQueue, type DeliveryQueueParts } from './delivery-queue.js';
 import { DeliveryWriter } from './delivery-writer.js';
@@ -117,6 +117,10 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
     // Partitions that are added later are read from their beginning.
     const all = this.#options.spread === undefined ? places : ['earliest', ...places.filter((place) => place !== 'earliest')];
     this.#session.send(startAnswer(all.join(',')));
+  }
+
+  missed(): void {
+    this.#session.send(gapNotice);
   }
 
   originTold(origin: string, isChanged: boolean): void {

@@ -59,6 +59,8 @@ export interface ConsumerParameters {
   type: SubscriptionType;
   isDurable: boolean;
   initial: InitialPosition;
+  isStartUnnamed?: boolean;
+  hasGapNotices?: boolean;
   consumerName: string | undefined;
   priorityLevel: number;
   keyRanges?: readonly KeyRange[] | undefined;
@@ -258,6 +260,7 @@ function consumerParameters(query: Query, source: Source): ConsumerParameters {
     type,
     isDurable,
     initial: position === 'Earliest' ? 'earliest' : 'latest',
+    isStartUnnamed: !query.has('subscriptionInitialPosition'),
     consumerName,
     priorityLevel,
     keyRanges: keyRanges(query, type),
@@ -332,6 +335,7 @@ function readerParameters(query: Query): ConsumerParameters {
     keyRanges: keyRanges(query, 'Exclusive'),
     ...filterIn(query),
     isStartTold: bool(query, 'tellStart'),
+    hasGapNotices: bool(query, 'gapNotices'),
     isCompacted: bool(query, 'readCompacted'),
     needsDeletions: bool(query, 'deletions'),
   };

@@ -33,6 +33,8 @@ export interface TestBroker {
   crash(): void;
 }
 
+const noRetention = { defaultRetentionTimeInMinutes: 0, defaultRetentionSizeInMB: 0 } as const;
+
 /** Brokers over real managed ledgers, with bookies and metadata in memory, on simulated time. */
 export class ClusterWorld {
   readonly queue: EventQueue;
@@ -50,6 +52,8 @@ export class ClusterWorld {
   bucket: MemoryObjectStore | undefined;
   /** How the brokers that start from now on reach other clusters. */
   remoteLink: RemoteLink | ((clock: SimClock) => RemoteLink) | undefined;
+  /** Otherwise brokers retain nothing unless their settings say so, which makes every run trim. */
+  hasDefaultRetention = false;
   /** Settings of the brokers that start from now on. */
   config: Partial<BrokerConfig> = {};
   /** Holds back a call between brokers. It is delivered afterwards, even if its sender has given up. */
@@ -93,7 +97,7 @@ export class ClusterWorld {
       ...parts,
       objectStore: this.#bucketClient(clock),
       remoteLink: typeof this.remoteLink === 'function' ? this.remoteLink(clock) : this.remoteLink,
-      config: brokerConfigSchema.parse({ ...this.config, ...config }),
+      config: brokerConfigSchema.parse({ ...(!this.hasDefaultRetention && noRetention), ...this.config, ...config }),
       brokerId,
       version: '0.0.0',
     });
@@ -186,7 +190,7 @@ export class ClusterWorld {
   setDisksFull(isFull: boolean): void {
     for (const bookie of this.bookies.bookies.values()) {
       bookie.isFull = isFull;
-      this.bookies.register(bookie.bookieId, { isWritable: !isFull });
+      this.bookies.register(bookie.bookieId, { isWritable: !isFull, isNearlyFull: isFull });
     }
   }
 

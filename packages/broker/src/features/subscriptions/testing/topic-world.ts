@@ -223,7 +223,7 @@ export class TopicWorld {
     this.bookies = new MemoryCluster({ clock: new SimClock(this.queue), random: this.queue.random.fork('bookies') });
     this.limits = { ...testLimits, ...limits };
     this.#brokerPolicies = {
-      ...brokerPolicies(brokerConfigSchema.parse({})),
+      ...brokerPolicies(brokerConfigSchema.parse({ defaultRetentionTimeInMinutes: 0 })),
       max_unacked_messages_per_consumer: unackedPerConsumerMax,
       max_unacked_messages_per_subscription: unackedPerSubscriptionMax,
     };

@@ -150,7 +150,7 @@ function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
     await broker.scalableTopics.layoutOf(call.topic('topic'));
     return applyTo(context, call, action);
   };
-  const creation = does('Creates a subscription at the start of the active segments', {
+  const creation = does('Creates a subscription at the start of the active segments, or of all segments if it is the first', {
     querystring: query({ type: text }),
   });
   routes
@@ -158,7 +158,8 @@ function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
       if (!['STREAM', 'QUEUE', undefined].includes(call.query.type)) throw new Refused(412, 'type must be STREAM or QUEUE');
       const name = call.topic('topic');
       const partitions = activeSegments(await broker.scalableTopics.layoutOf(name)).map(({ segmentId: id }) => partitionOf(name, id));
-      const create = () => broker.scalableTopics.createSubscription(name, call.subscription(), 'active');
+      const start = (await broker.scalableTopics.isFirstSubscription(name, call.subscription())) ? 'earliest' : 'active';
+      const create = () => broker.scalableTopics.createSubscription(name, call.subscription(), start);
       await broker.quotas.admitToPartitions({ name, partitions }, call.subscription(), create);
       return noContent;
     })

@@ -38,7 +38,7 @@ export function addSubscriptionRoutes(routes: Routes, context: RouteContext): vo
       'PUT',
       one,
       'consumer',
-      does('Creates a subscription at the end of the topic, or at the position in the body', {
+      does('Creates a subscription at the position in the body; by default at the end, or at the beginning if it is the first', {
         querystring: { type: 'object', properties: { replicated: flag } },
         body: startSchema,
       }),
@@ -212,6 +212,7 @@ function createSubscription(call: Call, context: RouteContext): Promise<Answer> 
     kind: 'subscribe',
     subscription,
     initial: initialPosition(body),
+    isStartUnnamed: body === undefined || body === null || (isJsonObject(body) && body.ledgerId === undefined),
     isReplicated: call.flag('replicated'),
     properties,
   });

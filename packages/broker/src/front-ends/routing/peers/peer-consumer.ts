@@ -31,6 +31,7 @@ export class PeerConsumer implements PartitionConsumer {
       },
       deliver: (deliveries, entries) => this.#received(deliveries, entries),
       prefetchExpired: (position) => this.#prefetch.expire(position),
+      missed: () => listener.missed(),
       discard: (isReset) => {
         this.#prefetch.discard(isReset === true);
         this.writable();

@@ -64,6 +64,7 @@ export interface PeerMessages {
   consumerAttached(body: null): void;
   /** Never sent by brokers of release 0.3.0, which ignore `isPrefetching`. */
   prefetchExpired(position: Position): void;
+  missed(body: null): void;
   /** With one entry per delivery. */
   deliver(deliveries: readonly WireDelivery[]): void;
   /** Null from brokers of release 0.3.0. */

@@ -82,6 +82,10 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
     return 0;
   }
 
+  missed(): void {
+    this.#channel.send('missed', null);
+  }
+
   prefetchExpired(position: Position): void {
     this.#channel.send('prefetchExpired', position);
   }
