@@ -291,6 +291,7 @@ t.test('read-only by hand → not undone by disks nor by a restart, only by hand
 t.test('registration: follows the disk both ways, and is right from the first moment', async (t) => {
   const tree = new MemoryTree();
   const sim = make({
+    config: { diskUsageWarnThreshold: 0.001 },
     limits: { diskReserveBytes: 0 },
     metadata: ({ clock }) => {
       const store = tree.openSession({ clock });
@@ -309,7 +310,7 @@ t.test('registration: follows the disk both ways, and is right from the first mo
   await register();
   await sim.queue.runFor(5000);
   t.strictSame(seen, [true]);
-  sim.disk.setCapacityBytes(Math.ceil((await used(sim)) / 0.92));
+  sim.disk.setCapacityBytes((await used(sim)) * 100);
   await sim.queue.runFor(15_000);
   t.match(registry.list(), [{ isWritable: true, isNearlyFull: true }]);
   sim.disk.setCapacityBytes(await used(sim));

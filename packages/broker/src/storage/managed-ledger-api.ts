@@ -389,6 +389,9 @@ export interface CursorBacklog {
   readonly markDelete: Position;
   /** The bytes after its mark. */
   readonly bytes: number;
+  /** The share of the entries after its mark that are unacknowledged. */
+  readonly share: number;
+  readonly notes: ReadonlyMap<string, string>;
   readonly properties: ReadonlyMap<string, bigint>;
   countMessages(): Promise<number>;
   /** Reads the first unacknowledged entry; undefined without a backlog. */

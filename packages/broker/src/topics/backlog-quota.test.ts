@@ -179,3 +179,26 @@ t.test('backlog quota: many small consumed entries → do not hide a backlog of 
   for (let count = 0; count < 20; count++) await world.publish('x'.repeat(2000));
   t.ok(backlogOf(world) <= 5, `${backlogOf(world)}`);
 });
+
+for (const policy of ['producer_exception', 'consumer_backlog_eviction']) {
+  t.test(`backlog quota: ${policy} → only the messages that a filter accepts count for its subscription`, async (t) => {
+    const world = await TopicWorld.open();
+    world.setPolicies(bySize(5000, policy));
+    for (const key of ['quiet', 'busy']) (await world.consumer({ subscription: key, filter: `key = '${key}'` })).consumer.close();
+    const publish = async (key, count) => {
+      for (let i = 0; i < count; i++) {
+        await world.publishMessages({ text: 'x'.repeat(100), key });
+        await world.advance(200);
+      }
+    };
+    const stats = () => world.topic.stats().subscriptions;
+    await publish('quiet', 1);
+    await publish('other', 100);
+    t.match(stats().quiet, { msgBacklog: 1 });
+    t.ok(stats().quiet.backlogSize < 500);
+    if (policy === 'producer_exception') return t.rejects(publish('busy', 100), { code: 'TOPIC_PRODUCER_OVER_QUOTA' });
+    await publish('busy', 100);
+    t.equal(stats().quiet.msgBacklog, 1);
+    t.ok(stats().busy.msgBacklog > 15 && stats().busy.backlogSize <= 5000, JSON.stringify(stats().busy));
+  });
+}

@@ -2,6 +2,7 @@ import { comparePositions, type Position } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import type { BacklogLimits } from '../cluster/policies/backlog-quota.js';
 import type { Excess } from '../common/contract/explanation.js';
+import { backlogBytesOf, backlogShare, type CursorChoice, isFiltered } from '../features/subscriptions/backlog-size.js';
 import { DueTimer } from '../features/subscriptions/due-timer.js';
 import { blankStamp } from '../storage/entry-stamp.js';
 import type { Cursor, ManagedLedger } from '../storage/managed-ledger-api.js';
@@ -23,8 +24,8 @@ export interface BacklogQuotaParts {
   readonly agePauseMs: number;
   /** Of durable subscriptions. */
   cursors(): readonly Cursor[];
-  /** Every subscription passes what is up to here. */
-  evict(upTo: Position): void;
+  /** The chosen subscriptions pass what is up to here. */
+  evict(upTo: Position, isChosen: CursorChoice): void;
   /** Producers go on. */
   lifted(): void;
 }
@@ -79,7 +80,7 @@ export class BacklogQuota {
   get backlogBytes(): number {
     const { log, cursors } = this.#parts;
     const all = cursors();
-    return all.length === 0 ? 0 : log.pendingBytes + Math.max(...all.map(({ markDelete }) => log.bytesAfter(markDelete)));
+    return all.length === 0 ? 0 : log.pendingBytes + Math.max(...all.map((cursor) => backlogBytesOf(log, cursor)));
   }
 
   /** Before each publish: {@link excess} is true then. */
@@ -118,28 +119,41 @@ export class BacklogQuota {
   async #verifySize(): Promise<void> {
     const { clock, logger, log, cursors } = this.#parts;
     const { bytes, bytesAction } = this.limits;
-    const [slowest] = Array.from(cursors(), ({ markDelete }) => markDelete).sort(comparePositions);
-    if (slowest === undefined || clock.monoMs() < this.#nextVerificationMs) return;
+    const all = cursors();
+    if (all.length === 0 || clock.monoMs() < this.#nextVerificationMs) return;
     this.#nextVerificationMs = Number.POSITIVE_INFINITY;
     const evicts = bytesAction === 'consumer_backlog_eviction';
+    const isPlain: CursorChoice = (cursor) => !isFiltered(cursor);
     try {
-      const storedBytes = await log.measureBytesAfter(slowest);
-      if (evicts && storedBytes > 0 && storedBytes + log.pendingBytes >= bytes)
-        this.#evict(await lastEntryBeyond(log, slowest, Math.max(0, Math.floor(bytes * leftByEviction) - log.pendingBytes)));
+      const [slowest] = all.filter(isPlain).sort((a, b) => comparePositions(a.markDelete, b.markDelete));
+      if (slowest !== undefined) await this.#verify(slowest, isPlain);
+      // Each filter leaves a backlog of another size.
+      for (const cursor of all)
+        if (isFiltered(cursor) && backlogBytesOf(log, cursor) + log.pendingBytes >= bytes) await this.#verify(cursor, (one) => one === cursor);
       this.#nextVerificationMs = 0;
     } catch (error) {
       if (!this.#hasLogged && !this.#isClosed) logger.info({ log: log.name, error }, 'cannot read the exact backlog size from the bookies');
       this.#hasLogged = true;
       // The sizes of whole ledgers are known without reads.
-      if (evicts) this.#evict(lastLedgerBeyond(log, bytes));
+      if (evicts) this.#evict(lastLedgerBeyond(log, bytes), isPlain);
       this.#nextVerificationMs = clock.monoMs() + readRetryMs;
     }
     if (!this.#isClosed) this.#measure();
   }
 
-  #evict(upTo: Position): void {
+  async #verify(cursor: Cursor, isEvicted: CursorChoice): Promise<void> {
+    const { log } = this.#parts;
+    const { bytes, bytesAction } = this.limits;
+    const [from, share] = [cursor.markDelete, backlogShare(log, cursor)];
+    const storedBytes = share * (await log.measureBytesAfter(from));
+    if (bytesAction !== 'consumer_backlog_eviction' || storedBytes === 0 || storedBytes + log.pendingBytes < bytes) return;
+    const leftBytes = Math.max(0, Math.floor(bytes * leftByEviction) - log.pendingBytes);
+    this.#evict(await lastEntryBeyond(log, from, Math.floor(leftBytes / share)), isEvicted);
+  }
+
+  #evict(upTo: Position, isChosen: CursorChoice): void {
     const { log, evict } = this.#parts;
-    if (!this.#isClosed && comparePositions(upTo, log.beforeFirst) > 0) evict(upTo);
+    if (!this.#isClosed && comparePositions(upTo, log.beforeFirst) > 0) evict(upTo, isChosen);
   }
 
   async #look(): Promise<void> {

@@ -3,6 +3,7 @@ import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import type { Ownership } from '../cluster/ownership/ownership.js';
 import type { RevisedPolicies } from '../cluster/policies/topic-policies.js';
+import { isFiltered } from '../features/subscriptions/backlog-size.js';
 import { publishTimeOf } from '../features/subscriptions/entry-times.js';
 import { userMark } from '../features/subscriptions/subscription-id.js';
 import type { CursorBacklog, ManagedLedgers, StoredSpace } from '../storage/managed-ledger-api.js';
@@ -237,7 +238,7 @@ export class IdleBacklogs {
         name: cursor.name,
         backlog: await cursor.countMessages(),
         entriesCount,
-        bytes,
+        bytes: isFiltered(cursor) ? Math.round(bytes * cursor.share) : bytes,
         oldestMs,
         ...(properties.has(userMark) && { isOfUser: true }),
       };

@@ -14,6 +14,7 @@ import type { Inflow } from '../common/contract/traffic.js';
 import type { Compaction } from '../features/compaction/compaction.js';
 import { replicatorReading } from '../features/replication/replicator-status.js';
 import type { TopicReplication } from '../features/replication/topic-replication.js';
+import { backlogBytesOf } from '../features/subscriptions/backlog-size.js';
 import type { Subscription } from '../features/subscriptions/subscription.js';
 import { subscriptionStats } from '../features/subscriptions/subscription-stats.js';
 import { type Cursor, compactionCursor, type ManagedLedger } from '../storage/managed-ledger-api.js';
@@ -49,7 +50,7 @@ export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, {
   for (const subscription of topic.subscriptions.list()) {
     const times = topic.oldest.known(subscription.cursor);
     const stats = subscriptionStats(subscription, monoMs, {
-      backlogBytes: log.bytesAfter(subscription.cursor.markDelete),
+      backlogBytes: backlogBytesOf(log, subscription.cursor),
       earliestMs: times?.publishTimeMs,
     });
     // Defined, not assigned: `__proto__` is a legal subscription name.
@@ -64,7 +65,7 @@ export function persistentTopicStats(topic: MeasuredTopic, log: ManagedLedger, {
       oldest = { name: subscription.name, times };
   }
   for (const cursor of topic.replication?.cursors ?? []) {
-    backlogBytes = Math.max(backlogBytes, log.bytesAfter(cursor.markDelete));
+    backlogBytes = Math.max(backlogBytes, backlogBytesOf(log, cursor));
     const times = cursor.backlog > 0 ? topic.oldest.known(cursor) : undefined;
     if (times !== undefined && times.storedAtMs < (oldest?.times.storedAtMs ?? Number.POSITIVE_INFINITY)) oldest = { name: cursor.name, times };
   }

@@ -41,6 +41,7 @@ import { Compaction, compactionWantedKey } from '../features/compaction/compacti
 import { DeadLetterTopic } from '../features/dead-letters/dead-letter-topic.js';
 import { type ReplicationHost, remoteClustersOf } from '../features/replication/replication-host.js';
 import { TopicReplication } from '../features/replication/topic-replication.js';
+import type { CursorChoice } from '../features/subscriptions/backlog-size.js';
 import { EntryDelivery } from '../features/subscriptions/consumer.js';
 import { reasonsOf } from '../features/subscriptions/reasons.js';
 import type { Subscription } from '../features/subscriptions/subscription.js';
@@ -224,10 +225,10 @@ export class PersistentTopic implements Topic {
     return this.replication?.cursorsLimitingRemotes(quotaBytes) ?? this.subscriptions.durableCursors();
   }
 
-  /** Expires every backlog up to here. */
-  evict(upTo: Position): void {
-    this.subscriptions.evict(upTo);
-    for (const feature of this.features) feature.evict?.(upTo);
+  /** Expires the chosen backlogs up to here. Features have no filters, so they follow the subscriptions without one. */
+  evict(upTo: Position, isChosen: CursorChoice = () => true): void {
+    this.subscriptions.evict(upTo, isChosen);
+    if (isChosen({ notes: new Map() })) for (const feature of this.features) feature.evict?.(upTo);
   }
 
   /**

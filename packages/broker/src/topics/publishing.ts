@@ -22,6 +22,7 @@ import { hasDeadLetterName } from '../common/payloads/letter-format.js';
 import type { DeadLetterTopic } from '../features/dead-letters/dead-letter-topic.js';
 import { isReplicated, vouched } from '../features/replication/inbound/source-position.js';
 import { SourcePositions } from '../features/replication/inbound/source-positions.js';
+import type { CursorChoice } from '../features/subscriptions/backlog-size.js';
 import { fingerprintOf } from '../features/transactions/participant-state.js';
 import type { TopicParticipant } from '../features/transactions/topic-participant.js';
 import {
@@ -71,7 +72,7 @@ export interface PublishedTopic {
   readonly effectivePolicies: Readonly<Policies> | undefined;
   backlogCursors(): readonly Cursor[];
   cursorsLimitingRemotes(quotaBytes: number): readonly Cursor[];
-  evict(upTo: Position): void;
+  evict(upTo: Position, isChosen: CursorChoice): void;
   assertOpen(): void;
   lose(error: Error): void;
 }
@@ -197,7 +198,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
       log: this.#log,
       oldest: this.#topic.oldest,
       agePauseMs: this.#host.limits.quotaCheckMs,
-      evict: (upTo) => this.#topic.evict(upTo),
+      evict: (upTo, isChosen) => this.#topic.evict(upTo, isChosen),
       cursors: () => this.#topic.backlogCursors(),
       cursorsLimitingRemotes: (quotaBytes) => this.#topic.cursorsLimitingRemotes(quotaBytes),
       publish: (held) => this.#publishHeld(held),

@@ -18,6 +18,7 @@ import type { Inflow } from '../common/contract/traffic.js';
 import type { MessageFilter } from '../common/filters/message-filter.js';
 import type { Compaction } from '../features/compaction/compaction.js';
 import { deletedGeneration, recordDeletion } from '../features/replication/deleted-subscriptions.js';
+import type { CursorChoice } from '../features/subscriptions/backlog-size.js';
 import type { CompactedView } from '../features/subscriptions/compacted-view.js';
 import { type Consumer, readsView } from '../features/subscriptions/consumer.js';
 import { awaitsFilterKey, checkFilterChange, type FilterChange, storeNotes } from '../features/subscriptions/filter-changes.js';
@@ -196,10 +197,10 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   /** Expires everything up to here, for durable subscriptions. */
-  evict(upTo: Position): void {
+  evict(upTo: Position, isChosen: CursorChoice): void {
     for (const subscription of this.#byName.values()) {
       const { cursor } = subscription;
-      if (!cursor.isDurable || comparePositions(cursor.markDelete, upTo) >= 0) continue;
+      if (!cursor.isDurable || comparePositions(cursor.markDelete, upTo) >= 0 || !isChosen(cursor)) continue;
       if (subscription.isLoadingView) {
         cursor.releasedUpTo = upTo;
         continue;

@@ -25,7 +25,7 @@ async function setUp(t) {
 
 /** Leaves several pages of messages in the compacted view, and none in the log. */
 async function fillView(here) {
-  await here.admin.post(`namespaces/${namespace}/retention`, { retentionTimeInMinutes: 0, retentionSizeInMB: 0 });
+  await here.admin.post(`${namespace}/retention`, { retentionTimeInMinutes: 0, retentionSizeInMB: 0 });
   const entries = [...'abcde'].map((partitionKey) => entry(partitionKey.repeat(2 ** 20), { partitionKey }));
   await here.publish('a', entries);
   await here.admin.put(`${route}/compaction`);

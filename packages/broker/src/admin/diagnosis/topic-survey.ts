@@ -79,7 +79,7 @@ export class TopicSurvey {
         else if (topic.subscriptions.length === 0 && topic.space !== undefined) unsubscribed.push(topic);
       }
     };
-    await inSlices(clock, sliceOwner, eachInSteps([...topics.loaded(), ...topics.idleBacklogs.topics()], 100, add));
+    await inSlices(clock, sliceOwner, eachInSteps([...topics.loaded(), ...topics.idleBacklogs.all()], 100, add));
     if (staleCount > 0) survey.gaps.push(`${staleCount} of its unloaded topics cannot be read`);
     const privateTopics = new Set<string>();
     const excesses = await within(clock, metadataMaxMs, this.#idleExcesses(backlogged, privateTopics)).catch(() => undefined);

@@ -1,6 +1,7 @@
 import type { Clock } from '@daybook/runtime';
 import type { SurveyedSubscription, TopicCondition } from '../../common/contract/diagnosis.js';
 import { causeForTenants } from '../../features/replication/replicator-status.js';
+import { backlogBytesOf } from '../../features/subscriptions/backlog-size.js';
 import type { Obstacle } from '../../features/subscriptions/explain.js';
 import { reasonsOf } from '../../features/subscriptions/reasons.js';
 import type { Subscription } from '../../features/subscriptions/subscription.js';
@@ -110,7 +111,7 @@ export class TopicWatch {
       this.#heldForMs(onsets, key, value !== undefined),
     );
     if (excess !== undefined) {
-      const sizes = topic.backlogCursors().map((cursor) => ({ name: cursor.name, bytes: log.bytesAfter(cursor.markDelete) }));
+      const sizes = topic.backlogCursors().map((cursor) => ({ name: cursor.name, bytes: backlogBytesOf(log, cursor) }));
       const slowest = slowestOf(sizes)?.name;
       const slowestRemote = [...(topic.replication?.replicators.values() ?? [])].find(({ cursor }) => cursor.name === slowest)?.remoteCluster;
       found.push({

@@ -316,3 +316,37 @@ for (const method of ['put', 'get']) {
     await t.resolves(world.queue.complete(other.ownership.claim(name)));
   });
 }
+
+t.test('ownership: more bundles than a session may hold as ephemeral keys → the rest are persistent, and change hands alike', async (t) => {
+  const world = new World();
+  const start = (brokerId) => {
+    const store = world.tree.openSession({ clock: world.clock });
+    const parts = { clock: world.clock, liveBrokers: async () => world.live, ephemeralBytesMax: 500 };
+    return { store, ownership: ownershipOf(brokerId, store, parts) };
+  };
+  const topics = Array.from({ length: 100 }, (_, index) => parseTopicName(`public/n${index}/t`));
+  const claimAll = ({ ownership }) => world.queue.complete(Promise.all(topics.map((topic) => ownership.claim(topic))));
+  const keysOf = async ({ store }, leases) => {
+    const found = await Promise.all(leases.flatMap(({ bundle, key }) => [store.get(bundle), store.get(key)]));
+    return { all: found.filter(Boolean).length, ephemeral: found.filter((one) => one?.ownEphemeral).length };
+  };
+  world.live = ['a:1', 'b:1'];
+  const [a, b] = [start('a:1'), start('b:1')];
+  const ofA = await claimAll(a);
+  t.same(await keysOf(a, ofA), { all: 200, ephemeral: 22 });
+  await t.rejects(b.ownership.claim(topics[99]), { code: 'TOPIC_OWNED_ELSEWHERE' });
+
+  await a.store.close();
+  world.live = ['b:1'];
+  t.equal((await b.ownership.owner(topics[99])).brokerId, 'b:1');
+  const ofB = await claimAll(b);
+  t.equal(await b.store.get(ofA[99].key), undefined, 'the old lease is revoked');
+  t.same(await keysOf(b, ofB), { all: 200, ephemeral: 22 });
+
+  await b.store.close();
+  const restarted = start('b:1');
+  const leases = await claimAll(restarted);
+  t.equal(await restarted.store.get(ofB[99].key), undefined);
+  await restarted.ownership.releaseAll();
+  t.same(await keysOf(restarted, leases), { all: 0, ephemeral: 0 });
+});

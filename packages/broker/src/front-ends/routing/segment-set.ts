@@ -234,7 +234,7 @@ export class SegmentSet {
     this.#drained = new Set([...skipped, ...ancestorsOf(layout, [...startedIds, ...skipped])]);
     const ids = new Set(layout.segments.map(({ segmentId }) => segmentId));
     const isUnbegunRoot = ({ segmentId, parentIds }: Layout['segments'][number]): boolean =>
-      !parentIds.some((id) => ids.has(id)) && !startedIds.includes(segmentId) && !this.#drained.has(segmentId);
+      parentIds.length === 0 && !startedIds.includes(segmentId) && !this.#drained.has(segmentId);
     if (startedIds.some((id) => !ids.has(id)) && layout.segments.some(isUnbegunRoot)) this.#consumer.missed();
   }
 

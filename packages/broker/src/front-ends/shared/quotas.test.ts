@@ -68,7 +68,7 @@ t.test('explain over REST → reasons with codes, numbers and the way out; 404 f
   const p = await TestClient.open(base, 'producer/persistent/public/default/t');
   p.send({ payload: 'AAAA' });
   await p.take(1);
-  await rest(base, 'PUT', `${topic}/subscription/late`, 'latest');
+  await rest(base, 'PUT', `${topic}/subscription/late`, '"latest"');
   t.match(await explain(`${topic}/subscription/late`), {
     status: 200,
     json: { broker: broker.brokerId, subscription: 'late', backlog: 0, reasons: [{ code: 'began-at-end', earlierCount: 1, wayOut: /resetcursor/ }] },

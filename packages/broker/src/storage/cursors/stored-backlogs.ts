@@ -72,6 +72,8 @@ async function readCursors(
       backlog,
       markDelete: acks.mark,
       bytes: chain.bytesAfter(acks.mark),
+      share: backlog / Math.max(1, chain.countBetween(acks.mark, chain.lastConfirmed)),
+      notes: new Map(record.info.cursorProperties.map(({ key, value }) => [key, value])),
       properties,
       async countMessages() {
         // An offloaded ledger cannot be read here, so its part stays an estimate.

@@ -258,3 +258,30 @@ t.test(
     );
   },
 );
+
+t.test('topics without a subscription or retention → the large ones are named, loaded or not, and sooner when space is short', async (t) => {
+  const { first, second, troubles } = await twoBrokers(t);
+  const path = (name) => `persistent/shop/live/${name}`;
+  await troubles.call('PUT', `${path('divided')}/partitions`, 4);
+  for (const name of ['loaded', 'unloaded', 'retained', 'small']) await troubles.call('PUT', path(name));
+  await troubles.call('PUT', `${path('consumed')}/subscription/s`);
+  await troubles.call('POST', `${path('retained')}/retention`, { retentionTimeInMinutes: -1, retentionSizeInMB: -1 });
+  for (const name of ['divided', 'loaded', 'unloaded', 'retained', 'consumed', 'small']) {
+    const messages = Array.from({ length: name === 'small' ? 1 : 20 }, (_, key) => ({ key: `${key}`, payload: 'x'.repeat(1000) }));
+    await troubles.call('POST', `/topics/${path(name)}`, { messages });
+  }
+  await troubles.call('PUT', `${path('unloaded')}/unload`);
+  const named = async () => (await troubles.report()).problems.flatMap(({ kind, subject }) => (kind === 'no-subscriptions' ? subject.topic : []));
+  t.same(await named(), []);
+  for (const { broker } of [first, second]) {
+    const storage = broker.storage.bind(broker);
+    broker.storage = async (waitMs) => {
+      const state = await storage(waitMs);
+      return { ...state, bookies: state.bookies.map((bookie) => ({ ...bookie, totalBytes: 500_000, freeBytes: 150_000 })) };
+    };
+  }
+  t.same(
+    (await named()).sort(),
+    ['divided', 'loaded', 'unloaded'].map((name) => `persistent://shop/live/${name}`),
+  );
+});
