@@ -1,4 +1,4 @@
-import { TestClient, tokenOf } from '@daybook/broker/front-end/testing';
+import { rest, TestClient, tokenOf } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
@@ -34,8 +34,8 @@ async function start(t, shape = shapes.plain) {
     for (const index of [0, 1]) await cluster.kill(index);
   };
   const post = async (...messages) => {
-    const request = { method: 'POST', headers: { 'content-type': 'application/json', connection: 'close' }, body: JSON.stringify({ messages }) };
-    return (await (await fetch(`${cluster.urls[1]}/topics/${topics}/t`, request)).json()).messagePublishResults;
+    const options = { headers: { connection: 'close' } };
+    return (await rest(cluster.brokers[1].base, 'POST', `/topics/${topics}/t`, JSON.stringify({ messages }), options)).json.messagePublishResults;
   };
   return { cluster, client, admin: client.admin, proxy, proxied, read, killBoth, post };
 }

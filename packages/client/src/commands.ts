@@ -8,11 +8,13 @@ export interface CommandResponse {
   readonly txnId: string;
   /** The cluster in which a transaction was begun. Brokers of 0.4.0 or older do not tell. */
   readonly cluster?: string;
+  /** Set if a failed message stays with the consumer. */
+  readonly retry?: { readonly delayMs: number };
   readonly status?: number;
   readonly errorMsg?: string;
 }
 
-/** Transaction commands on one connection that wait for their responses. */
+/** Commands on one connection that wait for their responses. */
 export class Commands {
   readonly #connection: Connection;
   readonly #waiting = new Map<string, { resolve(response: CommandResponse): void; reject(error: Error): void }>();

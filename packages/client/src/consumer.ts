@@ -57,6 +57,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   readonly #options: ConsumerOptions;
   /** Messages that somebody works on: they are not taken twice when they come again meanwhile, and `close` waits for them. */
   readonly #inWork = new Map<string | Settled, ReceivedMessage>();
+  /** Those of them that came again, with the number of that connection. */
+  readonly #arrivedAgain = new WeakMap<Settled, number>();
   /** Messages of non-persistent topics all have the same id. */
   readonly #hasOwnIds: boolean;
   /** False: the broker limits unacknowledged messages instead of waiting for permits. */
@@ -78,6 +80,8 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     const { retryDelayMs = 1_000, deadLetters } = options;
     checkOptions('consumer', options);
     if (deadLetters !== undefined) checkOptions('deadLetters', { ...deadLetters, maxRetries: deadLetters.maxRetries ?? 0 });
+    if (given.topic.startsWith('non-persistent') && (deadLetters ?? options.ackTimeoutMs) !== undefined)
+      throw badArgument('deadLetters and ackTimeoutMs have no effect on a non-persistent topic, which never redelivers');
     this.subscription = given.subscription;
     this.#topic = given.topic;
     this.#resets = new Resets(given.topic === '');
@@ -247,8 +251,19 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     const taken = this.#inbox.take(options, claim);
     this.#ask();
     const message = await taken;
+    if (message?.isEarly && ['Exclusive', 'Failover'].includes(this.#options.type ?? 'Exclusive')) throw this.#refuseDelayed(message);
     if (message !== undefined && !message.owner.isForeign?.()) this.#noteTaken(message.id);
     return message;
+  }
+
+  /** The consumer ends, because holding the message back would stall the later ones, or expose it to `ackUpToHere`. */
+  #refuseDelayed({ id, topic }: ReceivedMessage): ClientError {
+    const error = badArgument(
+      `message ${id} of ${topic} has a delay, which Exclusive and Failover consumers cannot wait for: use the type Shared or Key_Shared`,
+    );
+    this.#inbox.end(error);
+    void this.close();
+    return error;
   }
 
   #noteTaken(id: string): void {
@@ -320,7 +335,9 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   #arrived(messages: readonly ReceivedMessage[], frameBytes: number): void {
     for (const message of messages) {
       this.#permits.used(frameBytes / messages.length);
-      if (!this.#inWork.has(this.#keyOf(message))) this.#inbox.put(message);
+      const inWork = this.#inWork.get(this.#keyOf(message));
+      if (inWork === undefined) this.#inbox.put(message);
+      else this.#arrivedAgain.set(inWork, this.#connectionsCount);
     }
     this.#ask();
   }
@@ -404,11 +421,31 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         if (isStale(message)) return void this.#done(message);
         // In the order of the calls.
         this.#acknowledgements.flush();
+        const command = { type: 'negativeAcknowledge', messageId: message.id, delayMs };
+        const isHeld = (this.#arrivedAgain.get(message) ?? connectionsCount) === this.#connectionsCount;
+        if (isHeld && message instanceof ReceivedMessage && this.#keepsOrderOf(message)) this.#retry(message, command);
         // Without a connection it comes again anyway.
-        this.#connection.socket?.send(JSON.stringify({ type: 'negativeAcknowledge', messageId: message.id, delayMs }));
+        else this.#connection.socket?.send(JSON.stringify(command));
         this.#settled(message);
       },
     };
+  }
+
+  #keepsOrderOf({ key }: ReceivedMessage): boolean {
+    return key !== undefined && this.#options.type !== 'Shared' && this.#hasOwnIds && this.#connection.socket !== undefined;
+  }
+
+  /** The broker counts the failure, and decides on the delay or a dead letter. An older one does not respond, and redelivers the message. */
+  #retry(message: ReceivedMessage, command: { type: string }): void {
+    const confirmed = this.#commands.send({ ...command, isKept: true }, this.#brokers.timeoutMs).then(
+      ({ retry }) => retry?.delayMs,
+      (error: ClientError) => {
+        // The broker may or may not hold the message for this consumer. A new connection starts from what is unacknowledged.
+        if (error.code === 'TIMEOUT') this.#connection.socket?.close();
+        return undefined;
+      },
+    );
+    this.#inbox.retry(message.again(this.#owner), confirmed);
   }
 
   #keyOf(message: Settled): string | Settled {

@@ -1,4 +1,5 @@
 import type { ClientError } from './errors.js';
+import { KeyRetries } from './key-retries.js';
 import type { ReceivedMessage } from './message.js';
 import { afterLimit } from './time-limit.js';
 import type { CallOptions } from './types.js';
@@ -16,6 +17,10 @@ interface Taker {
 
 /** Messages that arrived and were not taken yet, and calls that wait for one. */
 export class Inbox {
+  readonly #retries = new KeyRetries((messages) => {
+    this.#messages.splice(this.#head, 0, ...messages);
+    this.#serve();
+  });
   /** The slots before `#head` are empty. `shift` would move all messages of a large array each time. */
   #messages: (ReceivedMessage | undefined)[] = [];
   #head = 0;
@@ -34,9 +39,16 @@ export class Inbox {
 
   put(message: ReceivedMessage): void {
     if (this.#end !== undefined) return;
-    const taker = this.#isPaused ? undefined : this.#takers.find(({ claim }) => claim(message));
+    const isBlocked = this.#retries.blocks(message);
+    if (isBlocked && this.#retries.replace(message)) return;
+    const taker = this.#isPaused || isBlocked ? undefined : this.#takers.find(({ claim }) => claim(message));
     if (taker === undefined) this.#messages.push(message);
     else taker.take(message);
+  }
+
+  /** The message is taken again before any other of its key. See {@link KeyRetries.add}. */
+  retry(message: ReceivedMessage, confirmed: Promise<number | undefined>): void {
+    if (this.#end === undefined) this.#retries.add(message, confirmed);
   }
 
   /** The next message; undefined when none came in time, or none will. */
@@ -67,6 +79,11 @@ export class Inbox {
 
   resume(): void {
     this.#isPaused = false;
+    this.#serve();
+  }
+
+  #serve(): void {
+    if (this.#isPaused) return;
     for (const taker of [...this.#takers]) {
       const message = this.#remove(taker.claim);
       if (message !== undefined) taker.take(message);
@@ -76,7 +93,8 @@ export class Inbox {
   #remove(claim: Claim): ReceivedMessage | undefined {
     const messages = this.#messages;
     let index = this.#head;
-    while (index < messages.length && !claim(messages[index] as ReceivedMessage)) index++;
+    const isFree = (message: ReceivedMessage): boolean => !this.#retries.blocks(message) && claim(message);
+    while (index < messages.length && !isFree(messages[index] as ReceivedMessage)) index++;
     const message = messages[index];
     if (message === undefined) return undefined;
     for (; index > this.#head; index--) messages[index] = messages[index - 1];
@@ -90,13 +108,13 @@ export class Inbox {
 
   /** Forgets what was not taken: it comes again. */
   clear(): void {
-    this.#messages = [];
-    this.#head = 0;
+    this.discard(() => true);
   }
 
   discard(matches: (message: ReceivedMessage) => boolean): void {
     this.#messages = this.#messages.filter((message) => message !== undefined && !matches(message));
     this.#head = 0;
+    this.#retries.discard(matches);
   }
 
   /** Calls that wait now fail; later ones wait again. */

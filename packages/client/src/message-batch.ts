@@ -160,6 +160,7 @@ export function membersOf(options: TaggedSendOptions): string {
   for (const [name, value] of Object.entries(properties ?? {})) {
     if (typeof value !== 'string') throw badArgument(`property ${name} must be a string: put structured data in the payload`);
   }
+  if (deliverAfterMs !== undefined && deliverAt !== undefined) throw badArgument('a message takes either deliverAfterMs or deliverAt');
   checkDate('eventTime', eventTime);
   checkDate('deliverAt', deliverAt);
   if (Number.isNaN(deliverAfterMs)) throw badArgument('deliverAfterMs must be a number of milliseconds, not NaN');

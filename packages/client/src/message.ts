@@ -38,6 +38,8 @@ export interface Listed {
   eventTime?: string;
   redeliveryCount?: number;
   schemaVersion?: number;
+  /** Its delivery time has not come. */
+  isEarly?: boolean;
 }
 
 const decoder = new TextDecoder();
@@ -121,6 +123,16 @@ export class ReceivedMessage implements ConsumerMessage {
   /** @internal */
   get owner(): MessageOwner {
     return this.#owner;
+  }
+
+  /** @internal */
+  get isEarly(): boolean {
+    return this.#listed.isEarly === true;
+  }
+
+  /** @internal The same message, for its next attempt. */
+  again(owner: MessageOwner): ReceivedMessage {
+    return new ReceivedMessage({ ...this.#listed, redeliveryCount: this.redeliveryCount + 1 }, this.payload, owner);
   }
 
   /** @internal Acknowledges the message in a transaction. */

@@ -1,5 +1,5 @@
 import { badArgument } from './errors.js';
-import type { ClientOptions, ConsumerOptions, ProducerOptions, ReaderOptions, RunOptions, TableViewOptions } from './types.js';
+import type { ClientOptions, ConsumerOptions, ProducerOptions, ReaderOptions, RunOptions, SendOptions, TableViewOptions } from './types.js';
 
 /** One of these words, a whole number from this one on, or what `typeof` says; texts are not empty. */
 type Kind = readonly string[] | number | 'string' | 'boolean' | 'function' | 'object' | 'schema' | 'text' | 'any';
@@ -42,12 +42,29 @@ const deadLetters: Kinds<NonNullable<ConsumerOptions['deadLetters']>> = { maxRet
 const reader: Kinds<ReaderOptions> = { schema: 'schema', startAfter: 'string', isCompacted: 'boolean', prefetchCount: 0, filter: 'text' };
 const tableView: Kinds<TableViewOptions> = { schema: 'schema' };
 const run: Kinds<RunOptions> = { concurrency: 1, onError: 'function' };
+/** `membersOf` checks the values, which it has to look at anyway. */
+const send: Kinds<SendOptions> = {
+  key: 'any',
+  properties: 'any',
+  eventTime: 'any',
+  deliverAfterMs: 'any',
+  deliverAt: 'any',
+  idempotencyKey: 'any',
+  sequenceId: 'any',
+  timeoutMs: 'any',
+  signal: 'any',
+};
 
 const kindsOf = { client, producer, consumer, deadLetters, reader, tableView, run, transaction: { timeoutMs: 1 } };
 
 /** For programs without types, where an option with a wrong name or value would be as if it was not there. */
 export function checkOptions(of: keyof typeof kindsOf, options: object): void {
   checkAgainst(kindsOf[of], of, options);
+}
+
+/** It runs for every message, so it allocates nothing unless a name is wrong. Transactions add `txnId`. */
+export function checkSendOptions(options: object): void {
+  for (const name in options) if (!(name in send) && name !== 'txnId') checkAgainst(send, 'send', { [name]: undefined });
 }
 
 export function checkAgainst(kinds: Readonly<Record<string, Kind>>, of: string, options: object): void {

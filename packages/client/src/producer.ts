@@ -5,7 +5,7 @@ import { endOfTurn } from './end-of-turn.js';
 import { badArgument, ClientError } from './errors.js';
 import type { TaggedSendOptions } from './message-batch.js';
 import { type Answer, bytesOf, bytesWith, failureOf, jsonBytesOf, MessageBatch, membersOf, rejectSender, type Sender } from './message-batch.js';
-import { checkOptions } from './options.js';
+import { checkOptions, checkSendOptions } from './options.js';
 import { schemaVersionOf } from './schema-version.js';
 import { SequenceIds } from './sequence-ids.js';
 import { refusesBinaryFrames, TextPublisher } from './text-frames.js';
@@ -241,6 +241,9 @@ export class Producer<T = Payload> {
   #add(payload: Uint8Array, options: SendOptions, sender: Sender): void {
     if (this.#end !== undefined) throw this.#end;
     if (this.#isClosing) throw new ClientError('CLOSED', `the producer of ${this.topic} is closing and accepts no more messages`);
+    checkSendOptions(options);
+    if ((options.deliverAfterMs ?? options.deliverAt) !== undefined && this.topic.startsWith('non-persistent://'))
+      throw badArgument('a non-persistent topic cannot delay messages');
     const members = membersOf(options);
     const bytes = bytesWith(payload, members);
     if (this.#queuedBytes > 0 && this.#queuedBytes + bytes > this.#queueBytesMax) {

@@ -171,9 +171,9 @@ export interface SendOptions extends CallOptions {
   properties?: Readonly<Record<string, string>>;
   /** The application-defined time of the event. */
   eventTime?: Date;
-  /** Delivery delay, on `Shared` and `Key_Shared` subscriptions. */
+  /** Delivery delay. It needs `Shared` or `Key_Shared` consumers: the other types fail at a message that is not due. */
   deliverAfterMs?: number;
-  /** Delivery time, on `Shared` and `Key_Shared` subscriptions. */
+  /** Delivery time, instead of `deliverAfterMs`. */
   deliverAt?: Date;
   /**
    * Identifies the message in 1 to 256 characters. The broker drops a message whose key it has stored for the same role within its
@@ -298,7 +298,10 @@ export interface ConsumerMessage<T = unknown> extends Message<T> {
   ack(): void;
   /** Cumulatively acknowledges this message and all that came before it from its topic, in any partition. For `Exclusive` and `Failover` subscriptions. */
   ackUpToHere(): void;
-  /** Negatively acknowledges the message. It is redelivered after `delayMs`, or the consumer's `retryDelayMs`. */
+  /**
+   * Negatively acknowledges the message. It is redelivered after `delayMs`, or the consumer's `retryDelayMs`. Except on `Shared`
+   * subscriptions, later messages with its key wait for it.
+   */
   nack(options?: { delayMs?: number }): void;
 }
 

@@ -46,6 +46,7 @@ export const featureLevels = {
   idempotencyKeys: 6,
   resendSearch: 6,
   unusedTimes: 6,
+  orderedRetries: 6,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

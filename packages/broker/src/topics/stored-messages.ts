@@ -23,7 +23,7 @@ import { indexesExcept } from '../features/subscriptions/split-batches.js';
 import type { Subscription } from '../features/subscriptions/subscription.js';
 import { filterIn } from '../features/subscriptions/subscription-filter.js';
 import { isSubscriptionCursor } from '../storage/cursor-kinds.js';
-import type { ManagedLedger } from '../storage/managed-ledger-api.js';
+import type { ManagedLedger, StoredEntry } from '../storage/managed-ledger-api.js';
 import { deadLetterCursor } from '../storage/managed-ledger-api.js';
 import type { Offload, OffloadRequest } from '../storage/offload/offload-api.js';
 import { isAborted, isPassed, lastReadable, lastStable } from '../storage/visibility.js';
@@ -49,6 +49,9 @@ interface StoredTopic {
   checkAges(): Promise<void>;
   read(position: Position): Promise<ReadEntry | undefined>;
 }
+
+/** Bounds the reads for the id of the last message. */
+const redrivenSkippedMax = 10_000;
 
 /** As in Pulsar: more takes too long for a call. */
 const analyzedEntriesMax = 10_000;
@@ -141,11 +144,22 @@ export class StoredMessages implements TopicStorage {
     const view = isCompacted ? compaction.view : undefined;
     const isInView = view !== undefined && (log.entriesCount === 0 || !isAfter(lastReadable(log), view.upTo));
     const compacted = isInView ? await compaction.withView((current) => current.lastLiveEntry()) : undefined;
-    const entry = isInView ? compacted?.entry : await log.readOne(lastReadable(log));
+    const entry = isInView ? compacted?.entry : await this.#lastForEverybody();
     if (entry === undefined) return undefined;
     const size = new EntryDelivery(entry).message?.metadata.messagesInBatch ?? 0;
     const hidden = compacted === undefined ? [] : [...compacted.droppedIndexes, ...compacted.tombstoneIndexes];
     return { ...entry.position, batchIndex: indexesExcept(size, hidden).at(-1) ?? -1 };
+  }
+
+  /** A reader would wait in vain for a message that was redriven for one subscription. */
+  async #lastForEverybody(): Promise<StoredEntry | undefined> {
+    const log = this.#log;
+    let entry = await log.readOne(lastReadable(log));
+    for (let left = redrivenSkippedMax; entry !== undefined && left > 0; left--) {
+      if (new EntryDelivery(entry).message?.metadata.onlyForSubscription === undefined) break;
+      entry = await log.readOne(log.previous(entry.position));
+    }
+    return entry;
   }
 
   async examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined> {

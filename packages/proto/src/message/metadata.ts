@@ -59,6 +59,8 @@ export interface MessageMetadata {
   idempotencyDigest?: string;
   /** The program has chosen the sequence id, and relies on deduplication. */
   needsDeduplication?: boolean;
+  /** Of a redriven message. Every other subscription and reader skips it. */
+  onlyForSubscription?: string;
 }
 
 /** Reads a MessageMetadata of message.proto. */
@@ -197,6 +199,9 @@ function readChunkField(metadata: MessageMetadata, reader: WireReader): void {
       break;
     case 1002:
       metadata.needsDeduplication = reader.bool();
+      break;
+    case 1003:
+      metadata.onlyForSubscription = reader.string();
       break;
     default:
       reader.skip();

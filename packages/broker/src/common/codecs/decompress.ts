@@ -11,6 +11,7 @@ export const plainBytesMax = 64 * 1024 * 1024;
 export type Codec = Exclude<Compression, 'NONE'>;
 
 let zstd: ZSTDDecoder | undefined;
+let zstdLoading: Promise<void> | undefined;
 
 /** Each stops decoding as soon as the output exceeds `size`, and then throws or returns another length. */
 const codecs: Readonly<Record<Codec, (payload: Buffer, size: number) => Uint8Array | undefined>> = {
@@ -34,9 +35,12 @@ export function isLoaded(codec: Codec): boolean {
 
 export async function loadCodec(codec: Codec): Promise<void> {
   if (isLoaded(codec)) return;
-  const decoder = new (await import('zstddec')).ZSTDDecoder();
-  await decoder.init();
-  zstd = decoder;
+  zstdLoading ??= import('zstddec').then(async ({ ZSTDDecoder }) => {
+    const decoder = new ZSTDDecoder();
+    await decoder.init();
+    zstd = decoder;
+  });
+  await zstdLoading;
 }
 
 /** Undefined unless the broker can decompress the payload: encrypted messages and single chunks stay as they are. */

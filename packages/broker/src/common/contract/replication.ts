@@ -26,6 +26,8 @@ export interface Replicator {
   readonly incarnation: string;
   /** The remote cluster has confirmed every entry up to here that it will ever get. */
   readonly confirmedUpTo: Position;
+  /** No entry up to `startedAfter` was sent, and no entry after `withheldUpTo` was kept from the remote by its `replicateTo`. */
+  readonly unsent: { readonly startedAfter: Position; readonly withheldUpTo: Position };
   /**
    * Sends a marker once {@link confirmedUpTo} has reached `after`. Resolves with true on its receipt, and with false if the replicator
    * is or becomes disconnected first. Never rejects. The caller limits how many markers wait.

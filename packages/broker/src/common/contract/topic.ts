@@ -423,6 +423,20 @@ export interface Delivery extends ReadEntry {
   readonly messagesCount: number;
   /** The indexes of a batch that are not part of this delivery: acknowledged, or delivered separately. */
   readonly acknowledgedIndexes: readonly number[];
+  /** Set for a batch that a filter has thinned, if the subscription is durable and has a consumer of the binary protocol. */
+  readonly condensed?: CondensedBatch | undefined;
+}
+
+/** A batch of only the messages that match a filter. `indexes` are their places in the stored batch. */
+export interface CondensedBatch {
+  readonly payload: Buffer;
+  readonly indexes: readonly number[];
+}
+
+/** The next attempt at a failed message that stays with its consumer. */
+export interface NextAttempt {
+  readonly delayMs: number;
+  readonly redeliveryCount: number;
 }
 
 /** Messages of one entry: all of them, or those of a batch with these indexes. */
@@ -447,6 +461,7 @@ export interface TopicConsumer {
   readonly consumerName: string;
   /** Everything up to here is acknowledged. */
   readonly markDelete: Position;
+  readonly isFiltered?: boolean;
   /** A hint that a permit would bring a message. */
   readonly hasBacklog?: boolean | undefined;
   /** Credit flow: `count` more messages may come; kept for messages to come. */
@@ -463,6 +478,11 @@ export interface TopicConsumer {
    * messages of a batch stay with their consumer.
    */
   negativeAcknowledge(ids: MessageIds | readonly MessageIds[] | 'all', delayMs?: number): void;
+  /**
+   * Counts a failure of a message that the client retries itself, to keep its key's order. Undefined if the client must not: the consumer
+   * does not hold the message, or it goes to the dead-letter topic now.
+   */
+  retry?(id: MessageIds, delayMs?: number): NextAttempt | undefined;
   /** Resolves when all acknowledgements so far survive a failover. Absent where nothing is stored. */
   persistAcknowledgements?(): Promise<void>;
   /** Shows the message in `explain` and the metrics, and frees its slots. */

@@ -167,6 +167,7 @@ const fields: { readonly [F in Exported]: readonly [name: string, kind: Kind<Rea
   uuid: ['uuid', text],
   chunkId: ['chunkId', int32],
   chunksCount: ['chunks', int32],
+  onlyForSubscription: ['onlyForSubscription', text],
   totalChunkBytes: ['totalChunkSize', int32],
 };
 const byName = new Map(Object.entries(fields).map(([field, [name, kind]]) => [name, { field: field as Exported, kind: kind as Kind<unknown> }]));

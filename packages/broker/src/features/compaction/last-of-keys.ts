@@ -145,6 +145,8 @@ class Numbering {
   ): Promise<{ message: StoredMessage | undefined; isReadable: boolean }> {
     this.entriesCount++;
     const { message } = new EntryDelivery(entry);
+    // A redriven message repeats an old value.
+    if (message?.metadata.onlyForSubscription !== undefined) return { message, isReadable: true };
     const isSingle = message !== undefined && message.metadata.messagesInBatch === undefined;
     if (isSingle) visit(this.#single(message));
     if (message === undefined || !isPlainBatch(message)) return { message, isReadable: isSingle };

@@ -82,6 +82,7 @@ export class LocalDeadLetterPublisher implements DeadLetterPublisher {
     const isDeadLetter = sender.subscription !== undefined;
     const topic = await this.#parts.load(target, { create: isDeadLetter });
     if (this.#parts.isAuthorizing) await checkNotTaken(this.#parts.clock, topic, sender);
+    if (!isDeadLetter) checkSubscriptionsExist(topic, letters);
     const encodeAll = (producer: TopicProducer): EncodedMessage[] =>
       letters.map((letter) => encoded(producer, letter, sender, this.#parts.clock.wallMs()));
     // Only the log's own timeout applies: a retry searches the topic, and must find every letter that will ever arrive.
@@ -167,6 +168,12 @@ async function checkNotTaken(clock: Clock, target: Topic, { topicName, subscript
   if (defaultDeadLetterTopic(source, other) === name) throw topicErrors.DEAD_LETTERS_TAKEN(name, other, partitionedTopicOf(source).full);
 }
 
+/** A redriven message that no subscription gets would be lost. */
+function checkSubscriptionsExist({ name, subscriptionNames }: Topic, letters: readonly Letter[]): void {
+  const missing = letters.map(({ message }) => originSubscriptionOf(message)).find((one) => one !== undefined && !subscriptionNames.includes(one));
+  if (missing !== undefined) throw topicErrors.MESSAGE_INVALID(`its subscription ${missing} no longer exists on ${name.full}: create it again`);
+}
+
 /** A letter keeps all of its metadata, except for its delivery delay, its transaction, its idempotency key, a marker type, a chunk's uuid and its cluster. */
 function encoded(producer: TopicProducer, letter: Letter, sender: Sender, publishTimeMs: number): EncodedMessage {
   const { metadata, payload } = letter.message;
@@ -176,6 +183,9 @@ function encoded(producer: TopicProducer, letter: Letter, sender: Sender, publis
   if (kept.replicatedFrom !== undefined && kept.replicateTo.length > 0) kept.replicateTo = [...new Set([...kept.replicateTo, kept.replicatedFrom])];
   delete kept.replicatedFrom;
   delete kept.idempotencyDigest;
+  delete kept.onlyForSubscription;
+  const failed = sender.subscription === undefined ? originSubscriptionOf(letter.message) : undefined;
+  if (failed !== undefined) kept.onlyForSubscription = failed;
   const properties = markedProperties(letter, sender).filter(({ key }) => key !== sourcePositionKey);
   const facts = { ...kept, properties, producerName: producer.producerName, sequenceId: producer.nextSequenceId(), publishTimeMs };
   return { entry: encodeMessage({ metadata: facts, payload }), facts };

@@ -97,7 +97,7 @@ t.test('two subscriptions have the same default dead-letter topic → neither wr
 
 t.test('a redrive meets a letter that the topic refuses → skips only that one, and repeats none', async (t) => {
   const { admin, load, deadLetter } = await started(t);
-  await admin('PUT', `${topics}/source`);
+  await admin('PUT', `${topics}/source/subscription/s`);
   await admin('POST', `${topics}/source/maxMessageSize`, 10);
   for (const bytes of [1, 11, 1]) await deadLetter('source-s-DLQ', 'source', 's', bytes);
   await admin('POST', `${topics}/source-s-DLQ/redrive`);

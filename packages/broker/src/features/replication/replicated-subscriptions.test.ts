@@ -264,3 +264,19 @@ t.test('a subscription that is created again at the end of a standby skips nothi
   await exchangeUpdates(b, a);
   t.equal(await backlogIn(a), 3);
 });
+
+t.test('messages from before replication began, or only for their own cluster → a remote position does not pass them', async (t) => {
+  const { a, b } = await testClusters(t, ['a', 'b'], () => ({ config: { replicatedSubscriptionsSnapshotFrequencyMillis: 20 } }));
+  await a.admin('PUT', 'persistent/geo/shop/orders/subscription/s');
+  await a.publish('orders', 'old');
+  await b.replicateTo('a');
+  await a.replicateTo('b');
+  await a.admin('POST', status, true);
+  await publishStep(a, a, ['first']);
+  await a.publish('orders', { payload: 'local', replicateTo: ['__local__'] });
+  await publishStep(b, a, ['second']);
+  await hasBacklog(b, 2);
+  (await consumerOn(b, 2)).ack('first', 'second');
+  await hasBacklog(a, 2);
+  t.same((await consumerOn(a, 2)).texts, ['old', 'local']);
+});

@@ -7,8 +7,9 @@ import type { Marker, MarkerListener } from '../../common/contract/replication.j
 import { beforeAll } from '../../storage/managed-ledger-api.js';
 import { isReplicated } from '../subscriptions/replication-role.js';
 import type { Subscription } from '../subscriptions/subscription.js';
+import { RemoteProgress } from './remote-progress.js';
 import { unansweredSnapshots } from './replicator-status.js';
-import { followIntoGap, type GapParts } from './snapshot-gap.js';
+import type { GapParts } from './snapshot-gap.js';
 import { type SnapshotParts, SnapshotTaker } from './snapshot-taker.js';
 import { StoredSnapshots, type StoredSnapshotsParts } from './stored-snapshots.js';
 import { UpdateSender } from './update-sender.js';
@@ -39,6 +40,7 @@ export class ReplicatedSubscriptions implements MarkerListener {
   readonly #parts: ReplicatedSubscriptionsParts;
   readonly #taker: SnapshotTaker;
   readonly #senders = new WeakMap<Subscription, UpdateSender>();
+  readonly #progress = new WeakMap<Subscription, RemoteProgress>();
   readonly #searches = new Map<Subscription, () => Promise<void>>();
   /** The clusters that have responded since their replicator connected. The others may be dropping markers. */
   readonly #responding = new Set<string>();
@@ -161,12 +163,20 @@ export class ReplicatedSubscriptions implements MarkerListener {
     const isIgnored = start !== undefined && !replicationRole.isCopyOf(generation);
     if (isIgnored || (own.position.ledgerId < 0 && (start ?? next) === undefined))
       return this.#senders.get(subscription)?.repeatPosition(remoteCluster);
-    subscription.follow(positionOf(target));
-    if (next !== undefined) await this.#followIntoGap(subscription, () => followIntoGap(this.#parts, subscription, positionOf(next), unconsumed));
+    const remote = this.#parts.replicators.get(remoteCluster);
+    if (remote === undefined) return;
+    const progress = this.#progress.get(subscription) ?? new RemoteProgress(this.#parts, subscription);
+    this.#progress.set(subscription, progress);
+    // A new subscription is due no earlier message, replicated or not.
+    if (start !== undefined) subscription.follow(positionOf(start));
+    await this.#searchInTurn(subscription, async () => {
+      await progress.follow(remote, positionOf(target));
+      if (next !== undefined) await progress.followIntoGap(remote, positionOf(next), unconsumed);
+    });
   }
 
   /** Runs one search at a time for each subscription. Of those that arrive meanwhile, only the newest runs. */
-  async #followIntoGap(subscription: Subscription, search: () => Promise<void>): Promise<void> {
+  async #searchInTurn(subscription: Subscription, search: () => Promise<void>): Promise<void> {
     const isRunning = this.#searches.has(subscription);
     this.#searches.set(subscription, search);
     if (isRunning) return;

@@ -1,6 +1,6 @@
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
-import { replicatorPrefix } from '../../common/contract/replication.js';
+import { type Replicator, replicatorPrefix } from '../../common/contract/replication.js';
 import { incarnationKey } from '../../storage/cursor-kinds.js';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.js';
 
@@ -10,12 +10,40 @@ const sentLedgerKey = 'daybook.sentLedger';
 /** The last entry that the remote refused. */
 const refusedLedgerKey = 'daybook.refusedLedger';
 const refusedEntryKey = 'daybook.refusedEntry';
+/** Positions: see `Replicator.unsent`. */
+const startKeys = ['daybook.startLedger', 'daybook.startEntry'] as const;
+const withheldKeys = ['daybook.withheldLedger', 'daybook.withheldEntry'] as const;
 
 /** Creates a replicator's cursor. If a subscription from an earlier release has its name, a `+` is appended, which no cluster name has. */
 export function openReplicatorCursor(log: ManagedLedger, cluster: string, start: Position): Promise<Cursor> {
   let name = replicatorPrefix + cluster;
   while (log.cursors.get(name)?.properties.has(incarnationKey) === false) name += '+';
-  return log.openCursor(name, start, new Map([[incarnationKey, 0n]]));
+  return log.openCursor(name, start, new Map([[incarnationKey, 0n], ...asProperties(startKeys, start)]));
+}
+
+export function excludesCluster(replicateTo: readonly string[], cluster: string): boolean {
+  return replicateTo.length > 0 && !replicateTo.includes(cluster);
+}
+
+/** Call before the cursor passes the entry, so that both are stored together. */
+export function noteWithheld(cursor: Cursor, position: Position): void {
+  if (comparePositions(position, positionIn(cursor, withheldKeys)) > 0)
+    cursor.setProperties(new Map([...cursor.properties, ...asProperties(withheldKeys, position)]));
+}
+
+export function unsentOf(cursor: Cursor): Replicator['unsent'] {
+  return { startedAfter: positionIn(cursor, startKeys), withheldUpTo: positionIn(cursor, withheldKeys) };
+}
+
+function asProperties([ledgerKey, entryKey]: readonly [string, string], { ledgerId, entryId }: Position): [string, bigint][] {
+  return [
+    [ledgerKey, BigInt(ledgerId)],
+    [entryKey, BigInt(entryId)],
+  ];
+}
+
+function positionIn({ properties }: Cursor, [ledgerKey, entryKey]: readonly [string, string]): Position {
+  return { ledgerId: Number(properties.get(ledgerKey) ?? 0), entryId: Number(properties.get(entryKey) ?? -1) } as Position;
 }
 
 export function clusterOfCursor(name: string): string {

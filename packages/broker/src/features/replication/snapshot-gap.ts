@@ -2,9 +2,8 @@ import { comparePositions, decodeMessage, type EntryId, type LedgerId, type Posi
 import type { ClusterPosition } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
-import { beforeAll, type ManagedLedger, precedesTrimmed, type StoredEntry } from '../../storage/managed-ledger-api.js';
+import { beforeAll, type ManagedLedger, type StoredEntry } from '../../storage/managed-ledger-api.js';
 import { entriesOf } from '../../storage/read/entries-of.js';
-import type { Subscription } from '../subscriptions/subscription.js';
 import { sourcePositionOf } from './inbound/source-position.js';
 import { type Snapshot, snapshotsMax } from './snapshot-history.js';
 
@@ -78,29 +77,15 @@ export class SnapshotGap {
   }
 }
 
-/** Moves a subscription towards `upTo`, and stops before the first entry that the remote subscription may not have consumed. */
-export async function followIntoGap(
-  parts: GapParts,
-  subscription: Subscription,
-  upTo: Position,
-  unconsumed: readonly ClusterPosition[],
-): Promise<void> {
-  const { cursor, replicationRole } = subscription;
-  // A compacted view has entries that the log no longer shows.
-  if (!replicationRole.accepts(upTo) || precedesTrimmed(parts.log, cursor.markDelete)) return;
-  const limits = new Map(unconsumed.map(({ cluster, position }) => [cluster, position as Position]));
-  for await (const { position, origin, source } of originsOf(parts, cursor.markDelete, upTo)) {
-    const isConsumed = source !== beforeAll && comparePositions(source, limits.get(origin) ?? beforeAll) < 0;
-    if (!isConsumed || subscription.isClosed || subscription.hasPassed(upTo)) return;
-    subscription.follow(position);
-  }
+export interface OriginatedEntry {
+  readonly position: Position;
+  /** The cluster that it was published to, and its position there: `beforeAll` if that is unknown. */
+  readonly origin: string;
+  readonly source: Position;
+  readonly replicateTo: readonly string[];
 }
 
-async function* originsOf(
-  parts: GapParts,
-  after: Position,
-  upTo: Position,
-): AsyncGenerator<{ position: Position; origin: string; source: Position }> {
+export async function* originsOf(parts: GapParts, after: Position, upTo: Position): AsyncGenerator<OriginatedEntry> {
   let count = 0;
   for await (const entry of entriesOf(parts.log, after, upTo)) {
     if (++count % entriesPerTurn === 0) await takeTurn(parts.clock, parts.tenant, 1);
@@ -108,14 +93,14 @@ async function* originsOf(
   }
 }
 
-/** The cluster that an entry was published to, and its position there: `beforeAll` if that is unknown. */
-function originOf({ position, payload }: StoredEntry, clusterName: string): { origin: string; source: Position } {
+function originOf({ position, payload }: StoredEntry, clusterName: string): Omit<OriginatedEntry, 'position'> {
   // A restore leaves empty entries in the place of aborted ones.
   const metadata = payload.length === 0 ? undefined : decodeMessage(payload).metadata;
-  if (metadata?.replicatedFrom === undefined) return { origin: clusterName, source: position };
+  if (metadata?.replicatedFrom === undefined) return { origin: clusterName, source: position, replicateTo: metadata?.replicateTo ?? [] };
   const ids = sourcePositionOf(metadata);
   return {
     origin: metadata.replicatedFrom,
+    replicateTo: metadata.replicateTo,
     source: ids === undefined ? beforeAll : ({ ledgerId: Number(ids[0]), entryId: Number(ids[1]) } as Position),
   };
 }

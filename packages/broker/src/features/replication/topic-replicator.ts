@@ -14,7 +14,7 @@ import { LetterFilter } from './letter-filter.js';
 import { OutboundSession, type SentEntry, type SessionOwner } from './outbound-session.js';
 import { isQuotaRefusal, serverErrorOf } from './remote/errors.js';
 import type { ReplicationHost } from './replication-host.js';
-import { clusterOfCursor, Incarnation } from './replicator-cursor.js';
+import { clusterOfCursor, excludesCluster, Incarnation, noteWithheld, unsentOf } from './replicator-cursor.js';
 
 export interface ReplicatorParts {
   readonly host: ReplicationHost;
@@ -100,6 +100,10 @@ export class TopicReplicator implements Replicator, SessionOwner {
   get isHeldByQuota(): boolean {
     if (this.#heldUpTo === undefined) return false;
     return isQuotaRefusal(this.connectionTrouble?.error) || this.#parts.log.countBetween(this.cursor.markDelete, this.#heldUpTo) > 0;
+  }
+
+  get unsent(): Replicator['unsent'] {
+    return unsentOf(this.cursor);
   }
 
   get confirmedUpTo(): Position {
@@ -362,7 +366,8 @@ export class TopicReplicator implements Replicator, SessionOwner {
     if (isAborted(log, position) || this.cursor.isAcknowledged(position)) return this.#skip(position);
     const message = messageIn(entry);
     const { markerType, replicatedFrom, replicateTo, schemaVersion, messagesInBatch: messagesCount = 1, chunksCount = 0 } = message.metadata;
-    const isForOthers = replicateTo.length > 0 && !replicateTo.includes(this.remoteCluster);
+    const isForOthers = excludesCluster(replicateTo, this.remoteCluster);
+    if (isForOthers && (markerType ?? replicatedFrom) === undefined) noteWithheld(this.cursor, position);
     if (markerType !== undefined || replicatedFrom !== undefined || isForOthers) return this.#skip(position);
     const mayCross = letters.mayCross(position, message);
     if (mayCross !== true) return mayCross || this.#skip(position);

@@ -1,12 +1,13 @@
 import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
 import type { MessageRef } from '../../common/contract/dead-letters.js';
-import type { Delivery, MessageIds } from '../../common/contract/topic.js';
+import type { Delivery, MessageIds, NextAttempt } from '../../common/contract/topic.js';
 import { isLeadingChunk } from '../../common/payloads/chunks.js';
 import type { BatchPart } from '../../storage/cursors/batch-acks.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 import type { ChunkGroup } from './chunk-groups.js';
 import type { Consumer } from './consumer.js';
+import { CutConnections } from './cut-connections.js';
 import type { Dispatcher } from './dispatcher.js';
 import { earliest } from './due-timer.js';
 import type { Handout } from './pending-acks.js';
@@ -262,7 +263,38 @@ export class Books {
 
   /** Everything that the consumer holds becomes ready. Only a failure raises the redelivery count. */
   takeBack(consumer: Consumer, { isFailure }: { isFailure: boolean }): void {
-    for (const level of this.#levels) level.takeBack(consumer, isFailure);
+    const wasAlone = consumer.heldCount <= 1 || consumer.isolation === 'holds-suspect';
+    for (const level of this.#levels) level.takeBack(consumer, { isFailure, wasAlone });
+  }
+
+  get hasCuts(): boolean {
+    return this.#levels.some(({ cuts }) => cuts?.isEmpty === false);
+  }
+
+  /** Whether the message, or any that is ready in this entry, may have killed its consumers. */
+  isSuspect(position: Position, { deadLetters }: Consumer, index?: number): boolean {
+    if (deadLetters === undefined || !this.hasCuts) return false;
+    const { maxRedeliverCount } = deadLetters;
+    const split = this.#split;
+    if (!split?.batches.has(position)) return this.#entries.cuts?.isSuspect(position, maxRedeliverCount) === true;
+    const indexes = index === undefined ? split.readyIndexes(position) : [index];
+    return indexes.some((one) => split.messages.cuts?.isSuspect(messageKey(position, one), maxRedeliverCount));
+  }
+
+  /** See `TopicConsumer.retry`. */
+  retry(id: MessageIds, consumer: Consumer, nowMs: number, askedMs: number | undefined): NextAttempt | undefined {
+    const position: Position = { ledgerId: id.ledgerId, entryId: id.entryId };
+    const index = id.batchIndexes?.[0];
+    if (index !== undefined) this.#splitHeld(position);
+    const isSplit = index !== undefined && this.#split?.batches.get(position)?.open.has(index);
+    const retry = isSplit
+      ? this.#split?.messages.retry(messageKey(position, index), consumer, askedMs)
+      : this.#entries.retry(position, consumer, askedMs);
+    if (retry === undefined || consumer.ackTimeoutMs === 0) return retry;
+    // Later messages of the key wait in the client, which is not their fault.
+    consumer.retriesUntilMs = Math.max(consumer.retriesUntilMs, nowMs + retry.delayMs);
+    for (const { pending } of this.#levels) pending.postpone(consumer, consumer.retriesUntilMs + consumer.ackTimeoutMs);
+    return retry;
   }
 
   /** The consumer has left. Its negatively acknowledged messages keep their delay. */
@@ -288,10 +320,11 @@ export class Books {
     this.#entries.forget(position);
   }
 
-  /** Everything up to and including `mark`. */
-  forgetUpTo(mark: Position | undefined): void {
+  /** Everything up to and including `mark`, or only what follows `after`. */
+  forgetUpTo(mark: Position | undefined, after?: Position): void {
     const positions: Position[] = [];
     const visit = (position: Position) => {
+      if (after !== undefined && comparePositions(position, after) <= 0) return;
       if (mark === undefined || comparePositions(position, mark) <= 0) positions.push(position);
     };
     this.pending.forEach(visit);
@@ -325,7 +358,12 @@ export class Books {
   /** Returns the indexes of the unacknowledged messages. */
   #splitUp(position: Position, size: number): number[] {
     const indexes = indexesExcept(size, this.#cursor.acknowledgedPart(position, size));
-    this.#splitBatches().add(position, { size, open: new Set(indexes) }, this.redelivery.countOf(position));
+    const split = this.#splitBatches();
+    split.add(position, { size, open: new Set(indexes) }, this.redelivery.countOf(position));
+    if (this.#entries.cuts !== undefined) {
+      split.messages.cuts ??= new CutConnections();
+      this.#entries.cuts.handOver(position, split.messages.cuts, () => indexes.map((index) => messageKey(position, index)));
+    }
     return indexes;
   }
 

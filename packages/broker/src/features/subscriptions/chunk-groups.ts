@@ -7,6 +7,8 @@ import { type Cursor, positionText } from '../../storage/managed-ledger-api.js';
 export const chunksMax = 100_000;
 /** Finding the oldest key of a Map with many deletions is slow, so eviction runs once for this many chunks. */
 const evictionInterval = 1000;
+/** A message whose next chunk has not been stored within this time is taken for abandoned by its producer. */
+const abandonedAfterMs = 60 * 60 * 1000;
 
 export interface ChunkGroup {
   /** In order. It includes the chunks of abandoned attempts with the same uuid. */
@@ -20,6 +22,9 @@ export class ChunkGroups {
   /** By uuid, oldest first. */
   readonly #incomplete = new Map<string, Map<string, Position>>();
   #incompleteCount = 0;
+  /** When the newest chunk of each of them was stored. */
+  readonly #storedMs = new WeakMap<object, number>();
+  #reachedMs = 0;
   #addedCount = 0;
   /** By the position of each chunk, oldest first. */
   readonly #complete = new Map<string, ChunkGroup>();
@@ -41,12 +46,28 @@ export class ChunkGroups {
     if (isLeading) {
       this.#incomplete.set(key, chunks.set(positionText(position), position));
       this.#incompleteCount += chunks.size;
+      this.#storedMs.set(chunks, this.#reachedMs);
       return undefined;
     }
     const leading = [...(known?.leading ?? []), ...chunks.values()].filter((chunk) => comparePositions(chunk, position) < 0);
     const group = { leading: leading.sort(comparePositions), last: position };
     for (const chunk of [...leading, position]) this.#complete.set(positionText(chunk), group);
     return group;
+  }
+
+  /** The subscription has read an entry of this time. */
+  reached(storedAtMs: number): void {
+    this.#reachedMs = Math.max(this.#reachedMs, storedAtMs);
+  }
+
+  /** The unacknowledged chunks before this position whose messages end after it, in order. */
+  unfinishedAt(position: Position): Position[] {
+    this.#evict();
+    const incomplete = [...this.#incomplete.values()].filter((chunks) => this.#reachedMs - (this.#storedMs.get(chunks) ?? 0) < abandonedAfterMs);
+    const later = [...new Set(this.#complete.values())].filter(({ last }) => comparePositions(last, position) > 0);
+    return [...incomplete.flatMap((chunks) => [...chunks.values()]), ...later.flatMap(({ leading }) => leading)]
+      .filter((chunk) => comparePositions(chunk, position) <= 0 && !this.#cursor.isAcknowledged(chunk))
+      .sort(comparePositions);
   }
 
   /** Lets {@link expand} apply to the chunk's group again, and returns that group. */

@@ -156,3 +156,34 @@ t.test('the type changes to Shared, and a returned message becomes due between t
   await world.advance(3000);
   t.same(shared.texts, [...'abc']);
 });
+
+for (const when of ['before the last chunk is stored', 'after it is delivered', 'before anything is read']) {
+  t.test(`a message between two chunks is acknowledged cumulatively ${when} → the chunks stay`, async (t) => {
+    const world = await TopicWorld.open();
+    const [first, last] = chunks('one', ['a0', 'a1']);
+    const plain = (text) => encodeMessage({ metadata, payload: Buffer.from(text) });
+    const positions = await world.publishEntries(plain('before'), first, plain('between'), plain('acknowledged'));
+    if (when !== 'before the last chunk is stored') await world.publishEntries(last);
+    const session = await world.consumer({ type: 'Exclusive', flow: { kind: 'credit' } });
+    if (when !== 'before anything is read') session.consumer.permit(10);
+    await world.settle();
+    session.consumer.acknowledge(positions[3], { isCumulative: true });
+    await world.complete(session.consumer.persistAcknowledgements());
+    session.consumer.close();
+    if (when === 'before the last chunk is stored') await world.publishEntries(last);
+    const next = await world.consumer({ type: 'Exclusive' });
+    await world.settle();
+    t.same(next.texts, ['a0', 'a1']);
+  });
+}
+
+t.test('a producer abandons a chunked message → cumulative acknowledgements cover its chunks an hour later', async (t) => {
+  const world = await TopicWorld.open();
+  const session = await world.consumer({ type: 'Exclusive' });
+  await world.publishEntries(...chunks('one', ['a0'], 2));
+  for (const backlog of [1, 0]) {
+    session.consumer.acknowledge(await world.publishMessages({ text: 'later' }), { isCumulative: true });
+    t.equal(world.topic.stats().subscriptions.s.msgBacklog, backlog);
+    await world.advance(61 * 60_000);
+  }
+});

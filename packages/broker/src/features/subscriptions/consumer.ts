@@ -6,17 +6,20 @@ import { topicErrors } from '../../common/contract/errors.js';
 import type { ResizableWindow } from '../../common/contract/resizable-window.js';
 import type {
   Caller,
+  CondensedBatch,
   ConsumerSession,
   Delivery,
   EndReason,
   KeyRange,
   MessageIds,
+  NextAttempt,
   SeekTarget,
   SubscribeOptions,
   TopicConsumer,
   UndeliverableReport,
 } from '../../common/contract/topic.js';
 import { Traffic } from '../../common/contract/traffic.js';
+import type { MessageFilter } from '../../common/filters/message-filter.js';
 import type { Cursor, StoredEntry } from '../../storage/managed-ledger-api.js';
 import { DecodedEntry, messageIn } from './decoded-entry.js';
 import type { Handout } from './pending-acks.js';
@@ -25,7 +28,10 @@ import { Permits } from './permits.js';
 /** What a consumer asks of the subscription it belongs to. */
 export interface ConsumerOwner {
   readonly cursor: Cursor;
+  readonly filter: MessageFilter | undefined;
   readonly unackedPerConsumerMax: number;
+  /** Some message was held on a connection that was cut. */
+  readonly hasCuts: boolean;
   /** The consumer may have room now. */
   wake(): void;
   permitted(consumer: Consumer): void;
@@ -34,6 +40,7 @@ export interface ConsumerOwner {
   seek(to: SeekTarget): Promise<void>;
   seekWholeMessage(to: SeekTarget): Promise<void>;
   negativeAcknowledge(consumer: Consumer, ids: readonly MessageIds[] | 'all', delayMs: number | undefined): void;
+  retry(consumer: Consumer, id: MessageIds, delayMs: number | undefined): NextAttempt | undefined;
   unsubscribe(consumer: Consumer): Promise<void>;
   /** The topic was terminated, and nobody else has what this consumer could still get. */
   isAtEnd(consumer: Consumer): boolean;
@@ -70,6 +77,10 @@ export class EntryDelivery implements Delivery {
 
   get encodings(): string[] | undefined {
     return this.entry instanceof DecodedEntry ? this.entry.encodings : undefined;
+  }
+
+  get condensed(): CondensedBatch | undefined {
+    return this.entry instanceof DecodedEntry ? this.entry.condensed : undefined;
   }
 
   get message(): StoredMessage | undefined {
@@ -111,6 +122,10 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   hasUntracked = false;
   /** Entries outside its key ranges that were passed over. */
   filteredCount = 0;
+  /** Set while it gets nothing more, so that a message which may kill its consumer is handled alone. */
+  isolation: 'drains' | 'holds-suspect' | undefined;
+  /** Acknowledgement timeouts start no earlier than its last retry. */
+  retriesUntilMs = 0;
   /** Without an acknowledgement timeout, all its messages are booked here. */
   standingHandout: Handout<Consumer> | undefined;
   /** Messages taken in this turn, and where they are booked. */
@@ -158,7 +173,7 @@ export class Consumer implements TopicConsumer, ResizableWindow {
 
   /** How many messages it may get right now. */
   get roomCount(): number {
-    if (this.#isClosed || !this.session.isWritable) return 0;
+    if (this.#isClosed || !this.session.isWritable || (this.isolation !== undefined && this.#owner.hasCuts)) return 0;
     return Math.max(0, Math.min(this.permits.available, this.unackedMax - this.heldCount));
   }
 
@@ -169,6 +184,10 @@ export class Consumer implements TopicConsumer, ResizableWindow {
 
   get hasBacklog(): boolean {
     return this.heldCount < this.unackedMax && this.#owner.hasBacklogFor(this);
+  }
+
+  get isFiltered(): boolean {
+    return this.#owner.filter !== undefined;
   }
 
   get markDelete(): Position {
@@ -193,6 +212,7 @@ export class Consumer implements TopicConsumer, ResizableWindow {
   /** Messages it held are no longer its own. */
   release(count: number): void {
     this.heldCount -= count;
+    if (this.heldCount === 0) this.isolation = undefined;
     this.permits.release(count);
   }
 
@@ -228,6 +248,10 @@ export class Consumer implements TopicConsumer, ResizableWindow {
 
   negativeAcknowledge(ids: MessageIds | readonly MessageIds[] | 'all', delayMs?: number): void {
     if (!this.#isClosed) this.#owner.negativeAcknowledge(this, ids === 'all' ? ids : idList(ids), delayMs);
+  }
+
+  retry(id: MessageIds, delayMs?: number): NextAttempt | undefined {
+    return this.#isClosed ? undefined : this.#owner.retry(this, id, delayMs);
   }
 
   async persistAcknowledgements(): Promise<void> {

@@ -1,10 +1,11 @@
 import { batchIn, comparePositions, type Position, parseTopicName } from '@daybook/proto';
 import { codecOf, isPlainBatch } from '../../common/codecs/decompress.js';
 import type { MessageRef } from '../../common/contract/dead-letters.js';
-import type { Delivery } from '../../common/contract/topic.js';
+import type { Delivery, MessageFacts } from '../../common/contract/topic.js';
 import { isLeadingChunk } from '../../common/payloads/chunks.js';
 import { idsOf } from '../../common/payloads/letter-format.js';
 import { isSmall } from '../../common/payloads/unpack.js';
+import type { StoredEntry } from '../../storage/managed-ledger-api.js';
 import type { Books } from './books.js';
 import { type ChunkGroup, ChunkGroups, chunksMax } from './chunk-groups.js';
 import { type Consumer, EntryDelivery } from './consumer.js';
@@ -68,17 +69,17 @@ export class Deliveries {
       // All were acknowledged while the size of the batch was unknown.
       if (delivery.messagesCount <= 0) return void this.#settlement.settle(position);
       if (this.#books.waitForLetters(position, size)) return;
-      if (this.#books.isSplit(position) || this.#isReserved(position) || needsSplitting(delivery, consumer))
+      if (
+        this.#books.isSplit(position) ||
+        this.#isReserved(position) ||
+        needsSplitting(delivery, consumer, this.#books.isSuspect(position, consumer))
+      )
         return void this.#giveMessages(consumer, delivery, size, touched);
     }
     if (this.#isReserved(position)) return void this.#books.park(position);
     const isLeading = message !== undefined && isLeadingChunk(message.metadata);
-    let group: ChunkGroup | undefined;
-    if (message?.metadata.chunkId !== undefined) {
-      this.chunks ??= new ChunkGroups(this.#parts.cursor);
-      group = this.chunks.add(position, message.metadata);
-      if (group !== undefined && this.#divertChunks(group, consumer)) return;
-    } else if (message !== undefined && this.#divert(position, delivery.redeliveryCount, consumer, isPlainBatch(message) ? size : undefined)) return;
+    const group = message && this.note(entry, message.metadata);
+    if (this.#divertEntry(delivery, group, consumer)) return;
     this.messagesPerEntry += (delivery.messagesCount - this.messagesPerEntry) / 16;
     if (consumer.joinsChunks && isLeading) delivery.messagesCount = 0;
     const turn = turnOf(consumer, touched);
@@ -90,9 +91,25 @@ export class Deliveries {
     }
     // The ack timeout starts when the message is complete.
     if (isLeading) return void this.#books.give(delivery, this.#books.pending.open(consumer, undefined));
+    if (this.#books.isSuspect(position, consumer)) consumer.isolation = 'holds-suspect';
     turn.handout ??= this.#handoutFor(consumer);
     this.#books.give(delivery, turn.handout);
     if (group !== undefined) this.#books.alignChunks(group);
+  }
+
+  /** Tracks chunked messages. Returns the group of a chunk whose message is complete. */
+  note({ position, stamp }: StoredEntry, facts: MessageFacts): ChunkGroup | undefined {
+    if (facts.chunkId !== undefined) this.chunks ??= new ChunkGroups(this.#parts.cursor);
+    this.chunks?.reached(stamp?.storedAtMs ?? facts.publishTimeMs);
+    return facts.chunkId === undefined ? undefined : this.chunks?.add(position, facts);
+  }
+
+  /** True if the entry has to wait until the consumer holds nothing else. The consumer then gets nothing more. */
+  awaitsIdleConsumer({ entry, message }: EntryDelivery, consumer: Consumer): boolean {
+    if (consumer.heldCount === 0 || !this.#books.isSuspect(entry.position, consumer)) return false;
+    if (message !== undefined && isLeadingChunk(message.metadata)) return false;
+    consumer.isolation ??= 'drains';
+    return true;
   }
 
   /** How many new entries may be read under {@link unackedMax}. Incomplete messages cannot be acknowledged, so they alone do not stop reading. */
@@ -121,7 +138,10 @@ export class Deliveries {
         !this.#isReserved(position, index) && !this.#divert({ ...position, batch: { index, size } }, redeliveryCount, consumer),
     );
     const runs: { redeliveryCount: number; indexes: number[] }[] = [];
-    for (const { index, redeliveryCount } of wanted.slice(0, consumer.batchRoomCount)) {
+    const suspectAt = wanted.findIndex(({ index }) => this.#books.isSuspect(position, consumer, index));
+    if (suspectAt === 0) consumer.isolation = 'holds-suspect';
+    const countMax = Math.min(consumer.batchRoomCount, suspectAt < 0 ? wanted.length : Math.max(1, suspectAt));
+    for (const { index, redeliveryCount } of wanted.slice(0, countMax)) {
       const last = runs.at(-1);
       if (last?.redeliveryCount === redeliveryCount) last.indexes.push(index);
       else runs.push({ redeliveryCount, indexes: [index] });
@@ -136,6 +156,12 @@ export class Deliveries {
       const part = { redeliveryCount, messagesCount: indexes.length, acknowledgedIndexes: indexesExcept(size, indexes) };
       turnOf(consumer, touched).deliveries.push(Object.assign(new EntryDelivery(entry), part));
     }
+  }
+
+  #divertEntry({ entry, message, redeliveryCount }: EntryDelivery, group: ChunkGroup | undefined, consumer: Consumer): boolean {
+    if (message === undefined) return false;
+    if (message.metadata.chunkId !== undefined) return group !== undefined && this.#divertChunks(group, consumer);
+    return this.#divert(entry.position, redeliveryCount, consumer, isPlainBatch(message) ? message.metadata.messagesInBatch : undefined);
   }
 
   /** Sends the message to the dead-letter topic if it is over the consumer's limit; true if so. */
@@ -172,8 +198,8 @@ export class Deliveries {
     return handout;
   }
 
-  #deadlineMs({ ackTimeoutMs }: Consumer): number | undefined {
-    return ackTimeoutMs > 0 ? this.#parts.clock.monoMs() + ackTimeoutMs : undefined;
+  #deadlineMs({ ackTimeoutMs, retriesUntilMs }: Consumer): number | undefined {
+    return ackTimeoutMs > 0 ? Math.max(this.#parts.clock.monoMs(), retriesUntilMs) + ackTimeoutMs : undefined;
   }
 
   #deadLetters(): DeadLetters {
@@ -191,9 +217,13 @@ export class Deliveries {
 }
 
 /** Dispatch does not decompress, so a compressed batch counts as readable. */
-function needsSplitting({ message, redeliveryCount, messagesCount }: Delivery, { deadLetters, batchRoomCount }: Consumer): boolean {
+function needsSplitting(
+  { message, redeliveryCount, messagesCount }: Delivery,
+  { deadLetters, batchRoomCount }: Consumer,
+  isSuspect: boolean,
+): boolean {
   const isOverLimit = redeliveryCount > (deadLetters?.maxRedeliverCount ?? Number.POSITIVE_INFINITY);
-  if (!(isOverLimit || messagesCount > batchRoomCount) || message === undefined || !isPlainBatch(message)) return false;
+  if (!(isOverLimit || messagesCount > (isSuspect ? 1 : batchRoomCount)) || message === undefined || !isPlainBatch(message)) return false;
   if ((message.metadata.messagesInBatch ?? 0) > splitMessagesMax) return false;
   return codecOf(message.metadata) !== undefined || !isSmall(message) || batchIn(message) !== undefined;
 }

@@ -18,7 +18,7 @@ import { EntryReader } from './entry-reader.js';
 import { isInKeyRanges } from './key-shared.js';
 import type { RedeliveryRun } from './ready-messages.js';
 import { missingOf } from './redelivery.js';
-import { ScreenedEntry, screen, verdictOn } from './screening.js';
+import { type Redaction, ScreenedEntry, screen, verdictOn } from './screening.js';
 import type { Settlement } from './settlement.js';
 import { splitMessagesMax } from './split-batches.js';
 import { type SubscriptionParts, workOf } from './subscription-parts.js';
@@ -121,9 +121,13 @@ export class DispatchLoop implements TailReader {
   /** The new filter is applied to all unacknowledged entries. */
   set filter(filter: MessageFilter | undefined) {
     this.#filter = filter;
-    this.reader.prepare = filter && ((entries) => screen(workOf(this.#parts), filter, entries, true));
+    this.reader.prepare = filter && ((entries) => screen(workOf(this.#parts), filter, entries, this.#redaction));
     this.delayed.clear();
     this.rewind();
+  }
+
+  get #redaction(): Redaction {
+    return this.isDurable && this.#consumers.some(({ caller }) => caller.protocol === 'binary') ? 'condense' : 'empty';
   }
 
   /** @internal For the feed, as are the four below. */
@@ -348,7 +352,7 @@ export class DispatchLoop implements TailReader {
       const isKnown = isSecondTime && this.#books.has(entry.position);
       if (!isKnown && !isPassed(this.#parts.log, this.#parts.cursor, entry.position) && this.#passesFilter(entry)) {
         const delivery = new EntryDelivery(entry);
-        if (!this.#isDelayed(delivery, this.reader.position)) {
+        if (!this.#passIfForOthers(delivery) && !this.#isDelayed(delivery, this.reader.position)) {
           const consumer = this.#consumerFor(delivery);
           if (consumer === undefined) break;
           if (consumer === 'later') this.#books.redelivery.putAside(entry.position);
@@ -377,6 +381,7 @@ export class DispatchLoop implements TailReader {
         continue;
       }
       const delivery = new EntryDelivery(entry);
+      if (this.#passIfForOthers(delivery)) continue;
       // Consumers of another type may have had it before.
       if (!this.#books.isSplit(entry.position) && this.#isDelayed(delivery, undefined)) {
         this.#books.redelivery.take(entry.position);
@@ -401,8 +406,17 @@ export class DispatchLoop implements TailReader {
     return verdict !== 'unreadable' && verdict !== 'none' && !cursor.isAcknowledged(entry.position);
   }
 
+  /** A redriven message is only for the subscription that failed on it. */
+  #passIfForOthers({ entry, message }: EntryDelivery): boolean {
+    const onlyFor = message?.metadata.onlyForSubscription;
+    if (onlyFor === undefined || onlyFor === this.#parts.name) return false;
+    this.#settlement.pass({ position: entry.position, message }, 'none');
+    return true;
+  }
+
   #consumerFor(delivery: EntryDelivery): Consumer | 'later' | undefined {
-    return this.#deliveries.awaitsEarlierChunks(delivery) ? undefined : this.#dispatcher?.next(delivery);
+    const consumer = this.#deliveries.awaitsEarlierChunks(delivery) ? undefined : this.#dispatcher?.next(delivery);
+    return typeof consumer === 'object' && this.#deliveries.awaitsIdleConsumer(delivery, consumer) ? undefined : consumer;
   }
 
   /** An entry outside the key ranges of an Exclusive consumer stays in a durable backlog for the next consumer. */

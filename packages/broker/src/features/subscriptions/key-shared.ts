@@ -1,9 +1,11 @@
-import { type MessageMetadata, murmur3, type Position } from '@daybook/proto';
+import { batchIn, murmur3, type Position, type SingleMessageMetadata, type StoredMessage } from '@daybook/proto';
 import { wholeMurmur3 } from '@daybook/proto/internal';
 import { partitionPoint } from '@daybook/runtime/internal';
+import { codecOf, decompress, isLoaded, isPlainBatch, loadCodec } from '../../common/codecs/decompress.js';
 import { keyRangesConflict, topicErrors } from '../../common/contract/errors.js';
 import type { KeyRange, MessageFacts, ReadEntry } from '../../common/contract/topic.js';
 import { chunkedMessageKey, isLeadingChunk } from '../../common/payloads/chunks.js';
+import { isSmall } from '../../common/payloads/unpack.js';
 import type { Consumer } from './consumer.js';
 import type { Dispatcher } from './dispatcher.js';
 import { KeySlots, type KeyWait } from './key-slots.js';
@@ -68,9 +70,17 @@ export class KeySharedDispatcher implements Dispatcher {
   }
 
   next(message: ReadEntry): Consumer | 'later' | undefined {
-    if (this.consumers.length === 0) return undefined;
-    const owner = this.ready.next(message.entry.position, this.#buckets === undefined ? slotOf(message) : bucketOf(message, this.#buckets));
+    if (this.consumers.length === 0 || awaitsCodec(message)) return undefined;
+    const owner = this.ready.next(message.entry.position, this.#buckets === undefined ? this.#slotFor(message) : bucketOf(message, this.#buckets));
     return owner !== undefined && owner.roomCount > 0 ? owner : 'later';
+  }
+
+  /** Consumers that choose their ranges, or need no order, get a batch by the key of its entry, as in Pulsar. */
+  #slotFor(read: ReadEntry): number {
+    const followsInnerKeys = this.ready.keepsOrder && this.consumers[0]?.keyRanges === undefined && !this.ready.knows(read.entry.position);
+    const slots = followsInnerKeys && read.message?.metadata.messagesInBatch !== undefined ? slotsInBatch(read.message) : [];
+    if (slots.length > 1) this.ready.join(slots);
+    return slots[0] ?? slotOf(read);
   }
 
   gave(position: Position, consumer: Consumer, facts?: MessageFacts): void {
@@ -96,7 +106,35 @@ export function slotOf({ message, entry }: ReadEntry): number {
   // What cannot be read as a message goes to anybody.
   if (message === undefined) return 1 + (entry.position.entryId % (slotsCount - 1));
   const { producerName, sequenceId } = message.metadata;
-  return murmur3(keyOf(message.metadata) ?? Buffer.from(`${producerName}-${sequenceId}`)) % slotsCount || 1;
+  return slotOfKey(keyOf(message.metadata) ?? Buffer.from(`${producerName}-${sequenceId}`));
+}
+
+function slotOfKey(key: Uint8Array): number {
+  return murmur3(key) % slotsCount || 1;
+}
+
+/** True for the first batches of a codec that the process still has to load. They are read again. */
+function awaitsCodec({ message }: ReadEntry): boolean {
+  const codec = message?.metadata.messagesInBatch === undefined ? undefined : codecOf(message.metadata);
+  if (codec === undefined || isLoaded(codec)) return false;
+  void loadCodec(codec);
+  return true;
+}
+
+/** The slots of a batch's keys. Empty if it has none, or cannot be read without delaying others. */
+function slotsInBatch(message: StoredMessage): number[] {
+  const codec = codecOf(message.metadata);
+  if (!isPlainBatch(message) || !isSmall(message)) return [];
+  const payload = codec === undefined ? message.payload : decompress(codec, message.payload, message.metadata.uncompressedBytes ?? 0);
+  const slots = new Set<number>();
+  let previous: SingleMessageMetadata | undefined;
+  for (const { metadata } of (payload && batchIn({ metadata: message.metadata, payload })) ?? []) {
+    const isRepeat = (metadata.orderingKey ?? previous?.orderingKey) === undefined && metadata.partitionKey === previous?.partitionKey;
+    const key = isRepeat ? undefined : keyOf(metadata);
+    if (key !== undefined) slots.add(slotOfKey(key));
+    previous = metadata;
+  }
+  return [...slots];
 }
 
 /** The index of an entry's bucket. Without a stated hash or a key, it is the first. */
@@ -106,6 +144,6 @@ function bucketOf({ message }: ReadEntry, buckets: readonly KeyRange[]): number 
   return partitionPoint(0, buckets.length, (index) => (buckets[index] as KeyRange).last < hash);
 }
 
-function keyOf({ orderingKey, partitionKey, isPartitionKeyBase64 }: MessageMetadata): Uint8Array | undefined {
+function keyOf({ orderingKey, partitionKey, isPartitionKeyBase64 }: SingleMessageMetadata): Uint8Array | undefined {
   return orderingKey ?? (partitionKey === undefined ? undefined : Buffer.from(partitionKey, isPartitionKeyBase64 ? 'base64' : 'utf8'));
 }

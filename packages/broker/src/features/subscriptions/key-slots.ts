@@ -40,10 +40,14 @@ export interface KeyWait<H> {
 /** A message this close behind one that is wanted is read along with it. */
 const gapMax = 16;
 const slotsComparedMax = 64;
+/** No key hashes to it. */
+const jointSlot = 0;
 
 /**
  * Keeps the messages of a key in order. A slot belongs to one consumer; when it gets another one, that one waits until the former has settled what it holds.
  * A message that cannot go out is put aside with its slot, so that those behind it can pass. Pure bookkeeping.
+ *
+ * A batch with several keys goes to one consumer, so their slots join one slot until all of its messages are acknowledged.
  */
 export class KeySlots<H extends Holder> implements ReadyMessages {
   /** False: a slot's new owner does not wait for the former one. */
@@ -57,6 +61,10 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
   readonly #offers = new Map<H, Set<Slot<H>>>();
   /** Ready before it was known which slot they are of: they have to be read first. */
   readonly #unsorted = new ReadyQueue();
+  /** The slots whose new messages go to the joint slot. */
+  readonly #joined = new Set<number>();
+  /** Those of them with earlier messages that the joint slot may have to wait for. */
+  readonly #joining = new Set<Slot<H>>();
   #assignment = 0;
 
   constructor(ownerOf: (slot: number) => H | undefined, nowMs: () => number) {
@@ -92,9 +100,24 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
     for (const position of queued) this.add(position);
   }
 
+  knows(position: Position): boolean {
+    return this.#known.has(position);
+  }
+
+  /** A batch has keys of all these slots. {@link next} has to follow. */
+  join(slotNumbers: Iterable<number>): void {
+    for (const number of slotNumbers) {
+      const slot = this.#joined.has(number) ? undefined : this.#slots.get(number);
+      this.#joined.add(number);
+      if (slot === undefined) continue;
+      this.#joining.add(slot);
+      this.#reassignOne(slot);
+    }
+  }
+
   /** Who may have this message now; undefined while it has to wait. */
   next(position: Position, slotNumber: number): H | undefined {
-    const slot = this.#known.get(position) ?? this.#learn(position, slotNumber);
+    const slot = this.#known.get(position) ?? this.#learn(position, this.#joined.has(slotNumber) ? jointSlot : slotNumber);
     const first = this.#firstOf(slot);
     if (first !== undefined && comparePositions(first, position) < 0) return undefined;
     return this.#isFree(slot) ? this.#owner(slot) : undefined;
@@ -107,6 +130,7 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
     slot.heldCount++;
     if (chunk?.isLeading) slot.incomplete = (slot.incomplete ?? new Map<string, Position>()).set(chunk.uuid, position);
     else if (chunk !== undefined && slot.incomplete?.delete(chunk.uuid)) this.#offer(slot);
+    this.#offerJointAfter(slot);
   }
 
   /** Its holder has it no longer, whatever the reason. */
@@ -115,6 +139,7 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
     for (const [uuid, last] of slot.incomplete ?? []) if (comparePositions(last, position) === 0) slot.incomplete?.delete(uuid);
     if (--slot.heldCount === 0) slot.holder = undefined;
     if (slot.heldCount === 0 || slot.incomplete?.size === 0) this.#offer(slot);
+    this.#offerJointAfter(slot);
   }
 
   add(position: Position): void {
@@ -147,6 +172,25 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
     if (slot === undefined) return;
     if (--slot.knownCount === 0) this.#slots.delete(slot.number);
     else this.#offer(slot);
+    this.#offerJointAfter(slot);
+    if (slot.knownCount === 0 && slot.number === jointSlot) this.#separate();
+  }
+
+  #offerJointAfter(slot: Slot<H>): void {
+    const joint = this.#joining.has(slot) ? this.#slots.get(jointSlot) : undefined;
+    if (joint !== undefined) this.#offer(joint);
+  }
+
+  #separate(): void {
+    const slots = [...this.#joined].flatMap((number) => this.#slots.get(number) ?? []);
+    this.#joined.clear();
+    this.#joining.clear();
+    for (const slot of slots) this.#reassignOne(slot);
+  }
+
+  #reassignOne(slot: Slot<H>): void {
+    slot.assignment = -1;
+    this.#offer(slot);
   }
 
   forEach(visit: (position: Position) => void): void {
@@ -175,7 +219,7 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
     for (const slot of this.#slots.values()) {
       if (slot.queuedCount === 0) continue;
       const owner = this.#owner(slot);
-      const holder = this.#isFree(slot) ? owner : slot.holder;
+      const holder = this.#isFree(slot) ? owner : (slot.number === jointSlot && this.#awaitedBy(slot)?.holder) || slot.holder;
       if (holder === undefined || (holder === owner && owner.roomCount > 0)) continue;
       const wait = waits.get(holder);
       if (wait === undefined) waits.set(holder, { messagesCount: slot.queuedCount, sinceMs: slot.waitingSinceMs });
@@ -220,7 +264,7 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
   #owner(slot: Slot<H>): H | undefined {
     if (slot.incomplete !== undefined && slot.incomplete.size > 0) return slot.holder;
     if (slot.assignment !== this.#assignment) {
-      slot.owner = this.#ownerOf(slot.number);
+      slot.owner = this.#ownerOf(this.#joined.has(slot.number) ? jointSlot : slot.number);
       slot.assignment = this.#assignment;
     }
     return slot.owner;
@@ -228,7 +272,17 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
 
   /** Its owner may have a message, room or not. */
   #isFree(slot: Slot<H>): boolean {
+    if (slot.number === jointSlot && this.#awaitedBy(slot) !== undefined) return false;
     return slot.heldCount === 0 || !this.keepsOrder || slot.holder === this.#owner(slot);
+  }
+
+  /** A joined slot whose earlier messages are still to be delivered, or are with another consumer. */
+  #awaitedBy(joint: Slot<H>): Slot<H> | undefined {
+    for (const slot of this.#joining) {
+      if (slot.queuedCount > 0 || (slot.heldCount > 0 && slot.holder !== this.#owner(joint))) return slot;
+      if (slot.knownCount === 0) this.#joining.delete(slot);
+    }
+    return undefined;
   }
 
   #offer(slot: Slot<H>): void {

@@ -121,9 +121,14 @@ export class PendingAcks<Holder> {
   renew(holder: Holder, deadlineMs: number): void {
     const handouts = this.#deadlines.get(holder)?.handouts ?? [];
     for (const handout of handouts.slice(handouts.findLastIndex(({ isRenewed }) => isRenewed) + 1)) {
-      handout.deadlineMs = deadlineMs;
+      handout.deadlineMs = Math.max(handout.deadlineMs ?? 0, deadlineMs);
       handout.isRenewed = true;
     }
+  }
+
+  /** None of the holder's messages times out before then. */
+  postpone(holder: Holder, deadlineMs: number): void {
+    for (const handout of this.#deadlines.get(holder)?.handouts ?? []) handout.deadlineMs = Math.max(handout.deadlineMs ?? 0, deadlineMs);
   }
 
   /** Takes back what passed its deadline; `timedOut` is called per message and must not call back into this. */

@@ -68,7 +68,6 @@ export class Redelivery<Owner> {
     this.#ready = ready;
   }
 
-  /** A message of a split batch starts with the count of its batch, and a chunk takes that of its message. */
   setCount(position: Position, count: number): void {
     this.#counts.set(position, count);
   }

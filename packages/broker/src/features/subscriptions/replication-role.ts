@@ -67,6 +67,11 @@ export class ReplicationRole {
     if (this.#isConsumed) this.acknowledged();
   }
 
+  /** A remote cluster's update has created the subscription. */
+  get isCopy(): boolean {
+    return this.#cursor.properties.has(copyOfKey);
+  }
+
   isCopyOf(generation: number): boolean {
     return this.#cursor.properties.get(copyOfKey) === BigInt(generation);
   }

@@ -8,9 +8,13 @@ import { type MessageFilter, Subject } from '../../common/filters/message-filter
 import { eachMessage, readUnpacked } from '../../common/payloads/unpack.js';
 import type { StoredEntry } from '../../storage/managed-ledger-api.js';
 import { DecodedEntry } from './decoded-entry.js';
+import { indexesExcept } from './split-batches.js';
 
 /** What a filter makes of an entry. A list has the indexes of a batch that do not match, while others do. */
 export type Verdict = 'all' | 'none' | 'unreadable' | readonly number[];
+
+/** What leaves the broker of a batch that matches in part: nothing, the batch with the other messages emptied, or also one without them. */
+export type Redaction = false | 'empty' | 'condense';
 
 /** Bounds what compressed batches grow to in one read. */
 const screenedBytesMax = 4 * 1024 * 1024;
@@ -34,20 +38,20 @@ export function verdictOn(filter: MessageFilter, entry: DecodedEntry): Verdict |
   return filter.matches(entry.subject) ? 'all' : 'none';
 }
 
-/** Judges the first entries, at least one. With `redacts`, it empties the messages of a batch that must not leave the broker. */
-export async function screen(work: Work, filter: MessageFilter, entries: readonly StoredEntry[], redacts: boolean): Promise<ScreenedEntry[]> {
+/** Judges the first entries, at least one. */
+export async function screen(work: Work, filter: MessageFilter, entries: readonly StoredEntry[], redacts: Redaction): Promise<ScreenedEntry[]> {
   const screened: ScreenedEntry[] = [];
   for (let bytes = 0; screened.length < entries.length && bytes < screenedBytesMax; ) {
     const entry = new DecodedEntry(entries[screened.length] as StoredEntry);
     const verdict = verdictOn(filter, entry);
     const one = verdict === undefined ? await screenBatch(work, filter, entry, redacts) : new ScreenedEntry(entry, verdict);
     screened.push(one);
-    bytes += one.payload.length;
+    bytes += one.payload.length + (one.condensed?.payload.length ?? 0);
   }
   return screened;
 }
 
-async function screenBatch(work: Work, filter: MessageFilter, entry: DecodedEntry, redacts: boolean): Promise<ScreenedEntry> {
+async function screenBatch(work: Work, filter: MessageFilter, entry: DecodedEntry, redacts: Redaction): Promise<ScreenedEntry> {
   const stored = entry.message as StoredMessage;
   const hidden: number[] = [];
   let first = undefined as BatchedMessage | undefined;
@@ -69,11 +73,17 @@ async function screenBatch(work: Work, filter: MessageFilter, entry: DecodedEntr
   });
   if (parts === undefined || first === undefined) return new ScreenedEntry(entry, parts === undefined ? 'unreadable' : 'none');
   if (parts.length === 0) return new ScreenedEntry(entry, hidden.length === 0 ? 'all' : hidden);
-  return new ScreenedEntry({ position: entry.position, payload: await redacted(stored, first, Buffer.concat(parts)) }, hidden);
+  const screened = new ScreenedEntry({ position: entry.position, payload: await redacted(stored, first, parts) }, hidden);
+  if (redacts === 'condense') {
+    const matching = parts.filter((part) => part !== emptiedMessage);
+    screened.condensed = { payload: await redacted(stored, first, matching), indexes: indexesExcept(parts.length, hidden) };
+  }
+  return screened;
 }
 
 /** Clients copy the key and properties of a batch's first message to its entry, so those are replaced too. */
-async function redacted({ metadata }: StoredMessage, { metadata: first }: BatchedMessage, plain: Buffer): Promise<Buffer> {
+async function redacted({ metadata }: StoredMessage, { metadata: first }: BatchedMessage, parts: readonly Buffer[]): Promise<Buffer> {
+  const plain = Buffer.concat(parts);
   const { partitionKey, isPartitionKeyBase64, isNullPartitionKey, orderingKey, eventTimeMs, ...shared } = metadata;
   const keys = {
     ...(partitionKey !== undefined && first.partitionKey !== undefined && { partitionKey: first.partitionKey }),
@@ -82,7 +92,14 @@ async function redacted({ metadata }: StoredMessage, { metadata: first }: Batche
   };
   const isCompressed = codecOf(metadata) !== undefined && plain.length > uncompressedBytesMax;
   return encodeMessage({
-    metadata: { ...shared, ...keys, properties: [], compression: isCompressed ? 'ZLIB' : 'NONE', uncompressedBytes: plain.length },
+    metadata: {
+      ...shared,
+      ...keys,
+      messagesInBatch: parts.length,
+      properties: [],
+      compression: isCompressed ? 'ZLIB' : 'NONE',
+      uncompressedBytes: plain.length,
+    },
     payload: isCompressed ? await promisify(deflate)(plain) : plain,
   });
 }

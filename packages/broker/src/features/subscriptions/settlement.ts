@@ -46,17 +46,20 @@ export class Settlement {
     return count;
   }
 
-  /** The same for a message and everything before it. */
-  settleUpTo(id: MessageIds): number {
+  /** The same for a message and everything before it, or only for what follows `from`. */
+  settleUpTo(id: MessageIds, from?: Position): number {
     const { log, cursor } = this.#parts;
-    const { backlog, markDelete: after } = cursor;
+    const { backlog, markDelete } = cursor;
+    const after = from !== undefined && comparePositions(log.next(markDelete), from) <= 0 ? from : undefined;
     const mark: Position = id.batchIndexes === undefined ? { ledgerId: id.ledgerId, entryId: id.entryId } : justBefore(id);
     endFilterTrial(cursor);
-    this.#books.forgetUpTo(mark);
-    cursor.acknowledgeUpTo(mark);
+    this.#books.forgetUpTo(mark, after);
+    if (after === undefined) cursor.acknowledgeUpTo(mark);
+    else cursor.acknowledgeUnread(after, mark);
     const count = backlog - cursor.backlog;
     const deadLetters = this.#deadLetters;
-    if (deadLetters !== undefined && count > 0) acknowledgeRange(log, deadLetters, { after, upTo: cursor.markDelete });
+    if (deadLetters !== undefined && count > 0)
+      acknowledgeRange(log, deadLetters, after === undefined ? { after: markDelete, upTo: cursor.markDelete } : { after, upTo: mark });
     this.#owner.settled();
     return id.batchIndexes === undefined
       ? count
@@ -64,7 +67,7 @@ export class Settlement {
   }
 
   /** Acknowledges what a filter rejects of an entry. No consumer has processed those messages, so no dead letter is released. */
-  pass({ position, message }: DecodedEntry, verdict: Verdict): void {
+  pass({ position, message }: Pick<DecodedEntry, 'position' | 'message'>, verdict: Verdict): void {
     const { cursor } = this.#parts;
     if (verdict === 'all' || verdict === 'unreadable') return;
     if (verdict === 'none') cursor.acknowledge(position);

@@ -5,6 +5,7 @@ import type {
   ConsumerSession,
   EndReason,
   MessageIds,
+  NextAttempt,
   SeekTarget,
   SkipTarget,
   SubscribeOptions,
@@ -35,6 +36,7 @@ import type { SubscriptionParts } from './subscription-parts.js';
 import type { Throttle } from './throttle.js';
 import { TrimmedAcks } from './trimmed-acks.js';
 import { Undeliverable } from './undeliverable.js';
+import { UnreadCumulativeAcks } from './unread-cumulative-acks.js';
 import { storedUnusedMs, storeUnusedMs } from './unused-time.js';
 import { baselineOf } from './view-position.js';
 
@@ -60,7 +62,8 @@ export class Subscription implements ConsumerOwner {
   readonly #books: Books;
   readonly #deliveries: Deliveries;
   readonly #loop: DispatchLoop;
-  /** Both are created on first use. */
+  /** These are created on first use. */
+  #unreadAcks: UnreadCumulativeAcks | undefined;
   #undeliverable: Undeliverable | undefined;
   #trimmedAcks: TrimmedAcks | undefined;
   #unusedSinceMs: number;
@@ -115,6 +118,10 @@ export class Subscription implements ConsumerOwner {
     let count = 0;
     for (const consumer of this.consumers) count += consumer.heldCount + consumer.waitingCount;
     return count;
+  }
+
+  get hasCuts(): boolean {
+    return this.#books.hasCuts;
   }
 
   get missedCount(): number {
@@ -232,8 +239,21 @@ export class Subscription implements ConsumerOwner {
   /** Everything up to and including this message. An id that is none here has no effect. */
   acknowledgeUpTo(consumer: Consumer, position: MessageIds): void {
     if (this.#isClosed || !this.#isOwn(position)) return;
-    const count = this.#passUpTo(position);
-    if (count > 0) this.#countAcknowledged(count, [consumer.traffic, this.traffic]);
+    const apply = (): void => {
+      const count = this.#passDelivered(position);
+      if (count > 0) this.#countAcknowledged(count, [consumer.traffic, this.traffic]);
+    };
+    if (!this.cursor.isDurable || !UnreadCumulativeAcks.mayHaveChunks(this.#parts, this.#loop.reader.position, position)) return void apply();
+    this.#unreadAcks ??= new UnreadCumulativeAcks(this.#parts, this.#deliveries);
+    this.#unreadAcks.add(position, apply);
+  }
+
+  /** A consumer's cumulative acknowledgement. It spares the chunks of messages that end later, which the application has not seen. */
+  #passDelivered(id: MessageIds): number {
+    const spared = (this.cursor.isDurable && this.#deliveries.chunks?.unfinishedAt(id)) || [];
+    let count = 0;
+    for (const [index, chunk] of spared.entries()) count += this.#passUpTo(this.#parts.log.previous(chunk), spared[index - 1]);
+    return count + this.#passUpTo(id, spared.at(-1));
   }
 
   #isOwn(position: Position): boolean {
@@ -248,6 +268,7 @@ export class Subscription implements ConsumerOwner {
     const { properties, isDurable } = this.cursor;
     if (isDurable && !properties.has(storesAllBatchesKey)) this.cursor.setProperties(new Map(properties).set(storesAllBatchesKey, 1n));
     await this.#trimmedAcks?.applied();
+    if (this.#unreadAcks !== undefined) await this.#unreadAcks.applied;
     await this.cursor.flush();
   }
 
@@ -259,7 +280,7 @@ export class Subscription implements ConsumerOwner {
     let count = 0;
     for (const { message, isCumulative } of acks) {
       if (!isCumulative) count += this.#settle(message);
-      else if (this.#isOwn(message)) count += this.#passUpTo(message);
+      else if (this.#isOwn(message)) count += this.#passDelivered(message);
     }
     this.#countAcknowledged(count, [this.traffic]);
     if (this.#trimmedAcks !== undefined) await this.#trimmedAcks.applied();
@@ -302,11 +323,11 @@ export class Subscription implements ConsumerOwner {
     return this.#replicationRole;
   }
 
-  /** Acknowledges what was consumed in another cluster. */
-  follow(upTo: Position): void {
+  /** Acknowledges what was consumed in another cluster: everything up to here, or only what follows `after`. */
+  follow(upTo: Position, after = this.cursor.markDelete): void {
     this.#unusedSinceMs = this.#parts.clock.monoMs();
     storeUnusedMs(this.cursor, 0);
-    const count = comparePositions(upTo, this.cursor.markDelete) > 0 && this.replicationRole.accepts(upTo) ? this.#passUpTo(upTo) : 0;
+    const count = comparePositions(upTo, after) > 0 && !this.#isClosed && this.replicationRole.accepts(upTo) ? this.#passUpTo(upTo, after) : 0;
     if (count === 0) return;
     this.replicationRole.resign();
     this.#loop.recountDelayed(count);
@@ -330,6 +351,7 @@ export class Subscription implements ConsumerOwner {
     this.#loop.delayed.clear();
     this.#deliveries.deadLetters?.forget();
     this.#trimmedAcks?.clear();
+    this.#unreadAcks?.clear();
     const from = this.cursor.markDelete;
     this.replicationRole.resign();
     const isDurable = move(this.cursor, isReplay);
@@ -378,6 +400,17 @@ export class Subscription implements ConsumerOwner {
     else this.#books.giveBackAll(consumer, nowMs, askedMs);
     this.#loop.arm();
     this.wake();
+  }
+
+  retry(consumer: Consumer, id: MessageIds, askedMs: number | undefined): NextAttempt | undefined {
+    if (this.#isClosed) return undefined;
+    this.#track(id);
+    const retry = this.#books.retry(id, consumer, this.#parts.clock.monoMs(), askedMs);
+    // After its last attempt, the message is ready for the dead-letter topic, which takes all of its chunks.
+    if (retry === undefined && this.#books.redelivery.isReady(id))
+      for (const chunk of this.withChunks([id], 'nack').slice(0, -1)) this.#books.giveBack(chunk, consumer, 0, 0);
+    this.wake();
+    return retry;
   }
 
   async unsubscribe(consumer: Consumer): Promise<void> {
@@ -521,8 +554,8 @@ export class Subscription implements ConsumerOwner {
   }
 
   /** Returns how many messages of these were unacknowledged. */
-  #passUpTo(id: MessageIds): number {
-    const count = this.settlement.settleUpTo(id);
+  #passUpTo(id: MessageIds, after?: Position): number {
+    const count = this.settlement.settleUpTo(id, after);
     if (comparePositions(this.#loop.reader.position, this.cursor.markDelete) < 0) this.#loop.readAgainFrom(this.cursor.markDelete);
 
     if (count > 0) this.lastMarkDeleteAdvancedMs = this.#parts.clock.wallMs();
@@ -534,6 +567,7 @@ export class Subscription implements ConsumerOwner {
     this.#loop.close();
     this.#sweep?.close();
     this.#trimmedAcks?.clear();
+    this.#unreadAcks?.clear();
     this.#deliveries.deadLetters?.close();
   }
 }

@@ -1,5 +1,7 @@
 import type { Position } from '@daybook/proto';
+import type { NextAttempt } from '../../common/contract/topic.js';
 import type { Consumer } from './consumer.js';
+import { CutConnections } from './cut-connections.js';
 import { PendingAcks } from './pending-acks.js';
 import { Redelivery } from './redelivery.js';
 
@@ -10,6 +12,8 @@ const redeliveryTickMs = 20;
 export class Unacked {
   readonly pending = new PendingAcks<Consumer>();
   readonly redelivery = new Redelivery<Consumer>(redeliveryTickMs);
+  /** Created for the first cut connection of a consumer with a dead-letter policy. */
+  cuts: CutConnections | undefined;
   readonly #released: (position: Position, holder: Consumer) => void;
   readonly #entryOf: (position: Position) => Position;
 
@@ -38,12 +42,28 @@ export class Unacked {
   }
 
   /** Everything that the consumer holds becomes ready. Only a failure raises the redelivery count. */
-  takeBack(consumer: Consumer, isFailure: boolean): void {
+  takeBack(consumer: Consumer, { isFailure, wasAlone }: { isFailure: boolean; wasAlone: boolean }): void {
+    const { redelivery } = this;
     for (const position of this.pending.removeAllOf(consumer)) {
       this.#released(position, consumer);
-      if (isFailure) this.redelivery.returnNow(position);
-      else this.redelivery.putAside(position);
+      if (isFailure) redelivery.setCount(position, redelivery.countOf(position) + this.#failuresOfCut(position, consumer, wasAlone));
+      redelivery.putAside(position);
     }
+  }
+
+  #failuresOfCut(position: Position, { deadLetters }: Consumer, wasAlone: boolean): number {
+    if (deadLetters === undefined) return 1;
+    this.cuts ??= new CutConnections();
+    return this.cuts.add(position, wasAlone);
+  }
+
+  /** Counts a failure of a message that stays with the consumer. Undefined if that does not hold it, or the message has had its last attempt. */
+  retry(position: Position, consumer: Consumer, askedMs: number | undefined): NextAttempt | undefined {
+    if (this.pending.holderOf(position) !== consumer) return undefined;
+    const count = this.redelivery.countOf(position);
+    if (count >= (consumer.deadLetters?.maxRedeliverCount ?? Number.POSITIVE_INFINITY)) return void this.returnNow(position);
+    this.redelivery.setCount(position, count + 1);
+    return { redeliveryCount: count + 1, delayMs: askedMs ?? consumer.negativeAckDelayMs(count) };
   }
 
   /** Makes positions ready whose redelivery delay or acknowledgement timeout has passed. */
@@ -61,6 +81,7 @@ export class Unacked {
 
   forget(position: Position): void {
     this.#release(position);
+    this.cuts?.forget(position);
     if (this.redelivery.isTracking) {
       const owner = this.redelivery.forget(position);
       if (owner !== undefined) owner.waitingCount--;

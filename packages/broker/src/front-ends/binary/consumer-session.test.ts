@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { encodeMessage, joinBatch } from '@daybook/proto';
+import { batchIn, decodeMessage, encodeMessage, joinBatch } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { frontEndUnderTest, rest, TestClient } from '../shared/testing/front-end-under-test.js';
@@ -215,4 +215,22 @@ t.test('one oversized ack set → is refused, and later commands on the connecti
   const client = await subscribe();
   t.match((await ack(client, { ...ids[0], ackSet: Array(62_501).fill(1n) })).command, { error: 'NotAllowedError', message: /at most 4000000/ });
   t.equal((await flow(client)).command.ackSet, undefined);
+});
+
+t.test('a filter rejects part of a batch → the client gets only the rest, and its indexes are translated', async (t) => {
+  const messages = [...'xaxbc'].map((text) => ({ metadata: { properties: [], partitionKey: text }, payload: Buffer.from(text) }));
+  const { ids, subscribe, get } = await started(t, encodeMessage({ metadata: { ...metadata, messagesInBatch: 5 }, payload: joinBatch(messages) }));
+  const filtered = { subscriptionProperties: [{ key: 'daybook.filter', value: "key != 'x'" }], subscription: 'filtered' };
+  const backlog = async () => (await get('/stats')).subscriptions.filtered.backlogMessages;
+  const first = await subscribe(filtered);
+  const delivered = await flow(first);
+  t.same([batchIn(decodeMessage(delivered.payload)).map(({ payload }) => String(payload)), delivered.command.ackSet], [[...'abc'], undefined]);
+  await ack(first, { ...ids[0], ackSet: ackSetOf(3, (index) => index !== 1) });
+  await first.ask('CLOSE_CONSUMER', { consumerId: 1n, requestId: 3n });
+  const second = await subscribe(filtered);
+  await ack(second, { ...ids[0], ackSet: ackSetOf(3, (index) => index === 0) });
+  t.equal(await backlog(), 2, 'indexes from another connection are dropped');
+  t.same((await flow(second)).command.ackSet, [0b101n]);
+  await ack(second, ids[0]);
+  t.equal(await backlog(), 0);
 });

@@ -23,6 +23,7 @@ import { filterProperty } from '../../common/filters/message-filter.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
 import type { ConnectionUse } from '../shared/client-connections.js';
 import { AccumulatedAcks } from './accumulated-acks.js';
+import { CondensedBatches } from './condensed-batches.js';
 import { acknowledgedBy, ackSetOf, bitsCountOf, entryPositionOf, startAt, withAllIndexes } from './message-ids.js';
 import type { Peer } from './peer.js';
 import { auditRefusal, authorized, callerWith, evictDeadHolders, holdPlace, noRequest, recordOf, sendMigrated, watchPermission } from './peer.js';
@@ -58,6 +59,8 @@ export class BinaryConsumer implements ConsumerSession {
   #isActive: boolean | undefined;
   #epoch: bigint | undefined;
   #accumulated: AccumulatedAcks | undefined;
+  /** Set on a durable subscription with a filter. A change of the filter ends the session. */
+  #condensed: CondensedBatches | undefined;
   /** As the client numbers it, which compares it as a part of message ids. A segment has none. */
   #partition = -1;
   /** On a segment: the message of its last cumulative acknowledgement. */
@@ -116,6 +119,7 @@ export class BinaryConsumer implements ConsumerSession {
       throw error;
     }
     this.#attached = { topic, consumer };
+    if (options.isDurable && consumer.isFiltered) this.#condensed = new CondensedBatches();
     this.#watches.push(watchPermission(peer, 'consumer', target, () => this.ended()));
     if (subType === 'Exclusive') this.#watches.push(holdPlace(peer, place));
     peer.send('SUCCESS', command);
@@ -161,7 +165,8 @@ export class BinaryConsumer implements ConsumerSession {
     const tenant = this.#attached?.topic.name.tenant;
     if (tenant !== undefined) this.#peer.socket.chargeTo(tenant);
     const consumerEpoch = this.#isOrdered ? this.#epoch : undefined;
-    for (const delivery of deliveries) {
+    for (const stored of deliveries) {
+      const delivery = this.#condensed?.condense(stored) ?? stored;
       const { position, payload } = delivery.entry;
       const messageId = { ledgerId: position.ledgerId, entryId: position.entryId, partition };
       const redeliveryCount = this.#isOrdered ? undefined : delivery.redeliveryCount || undefined;
@@ -191,7 +196,7 @@ export class BinaryConsumer implements ConsumerSession {
     if (isCumulative && !this.#isOrdered) return { error: 'NotAllowedError', message: topicErrors.CUMULATIVE_REFUSED().message };
     if (validationError !== undefined)
       consumer.reportUndeliverable?.({ positions: ids.slice(0, 1), cause: `the client discarded it with ${validationError}`, isSkipped: true });
-    consumer.acknowledge(ids, { isCumulative });
+    consumer.acknowledge(this.#condensed === undefined ? ids : ids.flatMap((id) => this.#condensed?.stored(id) ?? []), { isCumulative });
     if (requestId === undefined) return undefined;
     return consumer.persistAcknowledgements?.().then(
       () => undefined,
@@ -210,12 +215,12 @@ export class BinaryConsumer implements ConsumerSession {
       refuseUser(caller, 'transactions');
       const named = await this.#withAllIndexes(ids);
       // A stream consumer acknowledges its position in every segment, also in those where it has not moved.
-      if (isRepeat && named.every((one) => this.#isAcknowledged(one))) return undefined;
+      if (isRepeat && named.every((one) => this.#isAcknowledged(this.#storedIds(id, one)))) return undefined;
       await parts.broker.transactions.call(this.#ready().topic.name, 'acknowledge', {
         id,
         role: identity.role,
         subscription: this.#command.subscription,
-        ids: accumulates ? await this.#newlyAcknowledged(id, named) : named,
+        ids: (accumulates ? await this.#newlyAcknowledged(id, named) : named).map((one) => this.#storedIds(id, one)),
         isCumulative,
       });
       return undefined;
@@ -223,6 +228,17 @@ export class BinaryConsumer implements ConsumerSession {
       auditRefusal(this.#peer, 'acknowledge', error, { topic: this.#command.topic, subscription: this.#command.subscription });
       return failureOf(error, parts.logger);
     }
+  }
+
+  #storedIds(transaction: TransactionId, id: MessageIds): MessageIds {
+    const stored = this.#condensed === undefined ? id : this.#condensed.stored(id);
+    if (stored === undefined) throw transactionErrors.CONFLICT(transaction, positionText(id), 'it was not delivered on this connection');
+    return stored;
+  }
+
+  /** The size of a batch as the client has got it. */
+  async #batchSizeOf(id: MessageIds): Promise<number | undefined> {
+    return this.#condensed?.sizeOf(id) ?? (await this.#ready().topic.read(id))?.message?.metadata.messagesInBatch;
   }
 
   #isAcknowledged({ batchIndexes, batchSize = 0, ...position }: MessageIds): boolean {
@@ -235,8 +251,8 @@ export class BinaryConsumer implements ConsumerSession {
   async #withAllIndexes(ids: readonly MessageIds[]): Promise<MessageIds[]> {
     const named: MessageIds[] = [];
     for (const id of ids) {
-      const stored = id.restFrom === undefined || id.batchSize ? undefined : await this.#ready().topic.read(id);
-      named.push(withAllIndexes(id, stored?.message?.metadata.messagesInBatch ?? Math.min(id.batchSize ?? 0, batchMessagesMax)));
+      const size = id.restFrom === undefined || id.batchSize ? undefined : await this.#batchSizeOf(id);
+      named.push(withAllIndexes(id, size ?? Math.min(id.batchSize ?? 0, batchMessagesMax)));
     }
     return named;
   }
@@ -245,7 +261,7 @@ export class BinaryConsumer implements ConsumerSession {
     this.#accumulated ??= new AccumulatedAcks();
     const own: MessageIds[] = [];
     for (const id of ids) {
-      const batchSize = (await this.#ready().topic.read(id))?.message?.metadata.messagesInBatch ?? 1;
+      const batchSize = (await this.#batchSizeOf(id)) ?? 1;
       const index = this.#accumulated.added(id, batchSize);
       if (index === undefined) throw transactionErrors.CONFLICT(transaction, positionText(id), ambiguousAck);
       own.push(batchSize === 1 ? id : { ...id, batchSize, batchIndexes: [index] });

@@ -53,11 +53,11 @@ t.test("a compressed batch with others' messages → no byte of them reaches the
   const { command, payload } = await alice.ask('FLOW', { consumerId: 1n, messagePermits: 10 });
   const message = decodeMessage(payload);
   const plain = message.metadata.compression === 'ZLIB' ? inflateSync(message.payload) : message.payload;
-  t.match(command, { messageId: { entryId: 2 }, ackSet: [2n] });
+  t.match(command, { messageId: { entryId: 2 } });
   t.notMatch(Buffer.concat([payload, plain]).toString('latin1'), /bob/);
   t.same(
     batchIn({ ...message, payload: plain }).map((one) => `${one.payload}`),
-    ['', 'for alice', ''],
+    ['for alice'],
   );
 });
 

@@ -9,6 +9,7 @@ import type {
   EndReason,
   InitialPosition,
   MessageIds,
+  NextAttempt,
   SeekTarget,
   SubscribeOptions,
   Topic,
@@ -114,6 +115,10 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
 
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number): void {
     this.#consumer.negativeAcknowledge(ids, delayMs);
+  }
+
+  retry(id: MessageIds, delayMs?: number): NextAttempt | undefined {
+    return this.#consumer.retry?.(id, delayMs);
   }
 
   reportUndeliverable(report: UndeliverableReport): void {

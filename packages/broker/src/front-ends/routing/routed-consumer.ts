@@ -3,7 +3,7 @@ import { within } from '@daybook/runtime/internal';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { MemoryAccount } from '../../common/contract/fair-budget.js';
 import { evictionReasons } from '../../common/contract/message-memory.js';
-import type { Delivery, InitialPosition, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../common/contract/topic.js';
+import type { Delivery, InitialPosition, NextAttempt, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../common/contract/topic.js';
 import type { TransactionId } from '../../common/contract/transactions.js';
 import { transactionErrors } from '../../common/contract/transactions.js';
 import { refuseUser } from '../../common/contract/users.js';
@@ -246,6 +246,14 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   negativeAcknowledge(ids: readonly ClientMessageId[], delayMs?: number): void {
     this.#settle(ids, (route, own) => route.negativeAcknowledge(own, delayMs));
+  }
+
+  /** See `TopicConsumer.retry`. While an owner may not know it, it is a negative acknowledgement. */
+  async retry(id: ClientMessageId, delayMs?: number): Promise<NextAttempt | undefined> {
+    if (!this.#options.broker.features.supports('orderedRetries')) return void this.negativeAcknowledge([id], delayMs);
+    const route = this.#sources === undefined ? this.#routes.all[0] : this.#sources.sourceOf(id);
+    if (route === undefined) return void this.negativeAcknowledge([id], delayMs);
+    return route.call((consumer) => consumer.retry?.(id, delayMs));
   }
 
   /** For a single topic only. */

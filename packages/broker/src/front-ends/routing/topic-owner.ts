@@ -4,6 +4,7 @@ import type {
   InitialPosition,
   MessageFacts,
   MessageIds,
+  NextAttempt,
   ProducerOptions,
   SeekTarget,
   SubscribeOptions,
@@ -74,6 +75,8 @@ export interface PartitionConsumer
   extends Pick<TopicConsumer, 'hasBacklog' | 'permit' | 'writable' | 'reportUndeliverable' | 'unsubscribe' | 'close'> {
   acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void;
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number): void;
+  /** See `TopicConsumer.retry`. Absent for owners of old releases. */
+  retry?(id: MessageIds, delayMs?: number): NextAttempt | undefined | Promise<NextAttempt | undefined>;
   /** Resolves with the new mark-delete position, if the owner reports it. */
   seek(to: SeekTarget): Promise<Position | undefined>;
   /** Undefined, or absent, where the window cannot be resized. */

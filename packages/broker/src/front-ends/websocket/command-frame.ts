@@ -9,6 +9,7 @@ export type Command =
   | { kind: 'acknowledge' | 'acknowledge-up-to'; ids: readonly ClientMessageId[]; isPartitionOnly?: boolean }
   /** Without a delay: that of the consumer. */
   | { kind: 'negative-acknowledge'; ids: readonly ClientMessageId[]; delayMs?: number }
+  | { kind: 'retry'; ids: readonly ClientMessageId[]; delayMs?: number; context: string }
   | {
       kind: 'acknowledge-in-transaction';
       id: string;
@@ -88,7 +89,7 @@ function consumerCommand(members: Map<string, LiteralJson>): Command {
     case 'isEndOfTopic':
       return { kind: 'is-end-of-topic' };
     case 'negativeAcknowledge':
-      return negativeAcknowledgement(members);
+      return members.get('isKept') === true ? retry(members) : negativeAcknowledgement(members);
     case 'acknowledgeCumulative':
       return acknowledgement('acknowledge-up-to', members);
     case 'seek':
@@ -144,6 +145,16 @@ function negativeAcknowledgement(members: Map<string, LiteralJson>): Command {
   if (command.kind !== 'negative-acknowledge' || delay === null) return command;
   const delayMs = delay instanceof NumberText ? Number(delay.text) : -1;
   return delayMs >= 0 && delayMs <= Number.MAX_SAFE_INTEGER ? { ...command, delayMs } : malformed('delayMs must be a number of milliseconds');
+}
+
+/** A negative acknowledgement of one message that the client keeps. */
+function retry(members: Map<string, LiteralJson>): Command {
+  const command = negativeAcknowledgement(members);
+  const context = members.get('context');
+  if (command.kind === 'malformed') return command;
+  if (command.kind !== 'negative-acknowledge' || command.ids.length > 1 || typeof context !== 'string')
+    return malformed('isKept requires one messageId and a context');
+  return { ...command, kind: 'retry', context };
 }
 
 /** To a message, or to a time in ms since 1970 or as the frames have it. */

@@ -7,6 +7,7 @@ import type { Opening } from '../routing/routes.js';
 import type { Ending, Question } from '../routing/topic-owner.js';
 import { closeCodes } from '../shared/close-codes.js';
 import { Refused } from '../shared/error-mapping.js';
+import type { ClientMessageId } from '../shared/message-id-text.js';
 import { startText } from '../shared/message-id-text.js';
 import { attachedNotice, caughtUpAnswer, endOfTopicAnswer, gapNotice, originNotice, resetNotice, seekAnswer, startAnswer } from './answer-frames.js';
 import { type Command, scanAcknowledgement } from './command-frame.js';
@@ -163,6 +164,10 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
         break;
       case 'negative-acknowledge':
         consumer.negativeAcknowledge(command.ids, command.delayMs);
+        break;
+      case 'retry':
+        this.#responder ??= new Responder(this.#options);
+        void this.#responder.run(command.context, async () => ({ retry: await consumer.retry(command.ids[0] as ClientMessageId, command.delayMs) }));
         break;
       case 'seek':
         consumer.seek(command.to, command.topic).then(

@@ -1,4 +1,5 @@
 import { type BatchedMessage, type MessageMetadata, messageIdText, partitionedTopicOf, type StoredMessage, type TopicName } from '@daybook/proto';
+import type { Clock } from '@daybook/runtime';
 import type { Delivery, MessageIds } from '../../common/contract/topic.js';
 import type { Batch } from '../../common/payloads/unpack.js';
 import { type DeliveredMessage, deliveryText, jsonText } from './answer-frames.js';
@@ -21,6 +22,7 @@ const bytesPerValue = 512;
 /** Turns deliveries into frames: a text frame for each message, or binary ones with many. */
 export class DeliveryWriter {
   readonly #session: ClientSession;
+  readonly #clock: Clock;
   readonly #isBinary: boolean;
   readonly #isTopicNamed: boolean;
   /** The topic of the last delivery. */
@@ -32,7 +34,8 @@ export class DeliveryWriter {
   #membersCount = 0;
   #payloads = '';
 
-  constructor(session: ClientSession, { isBinary, isTopicNamed }: { isBinary: boolean; isTopicNamed: boolean }) {
+  constructor(session: ClientSession, { clock, isBinary, isTopicNamed }: { clock: Clock; isBinary: boolean; isTopicNamed: boolean }) {
+    this.#clock = clock;
     this.#session = session;
     this.#isTopicNamed = isTopicNamed;
     this.#isBinary = isBinary;
@@ -105,9 +108,11 @@ export class DeliveryWriter {
   }
 
   #add(message: DeliveredMessage, payload: Buffer, { encodings, redeliveryCount }: Delivery, index: number): void {
+    const { deliverAtMs } = message.metadata;
+    const isEarly = this.#isBinary && deliverAtMs !== undefined && deliverAtMs > this.#clock.wallMs();
     const text = deliveryText(
       message,
-      `${this.#isBinary ? `"size":${payload.length}` : `"payload":"${payload.toString('base64')}"`}${this.#topicMember}`,
+      `${this.#isBinary ? `"size":${payload.length}` : `"payload":"${payload.toString('base64')}"`}${this.#topicMember}${isEarly ? ',"isEarly":true' : ''}`,
     );
     const octets = this.#isBinary ? payload.toString('latin1') : '';
     if (encodings !== undefined && redeliveryCount === 0 && payload.length <= frameBytes && index < frameMessages) {

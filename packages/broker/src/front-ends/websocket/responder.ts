@@ -8,7 +8,7 @@ import type { ClientSession } from './session-socket.js';
 
 const runningMax = 1000;
 
-/** Runs a socket's transaction commands, each of which gets one response, in any order. */
+/** Runs a socket's commands for transactions and retries, each of which gets one response, in any order. */
 export class Responder {
   readonly #session: ClientSession;
   readonly #logger: Pick<Logger, 'error'>;

@@ -1,5 +1,5 @@
 import type { Position } from '@daybook/proto';
-import type { Flow, MessageIds, SeekTarget, UndeliverableReport } from '../../../common/contract/topic.js';
+import type { Flow, MessageIds, NextAttempt, SeekTarget, UndeliverableReport } from '../../../common/contract/topic.js';
 import { EntryDelivery } from '../../../features/subscriptions/consumer.js';
 import { Prefetch } from '../prefetch.js';
 import type { ConsumerListener, PartitionConsumer, Question } from '../topic-owner.js';
@@ -61,6 +61,10 @@ export class PeerConsumer implements PartitionConsumer {
 
   negativeAcknowledge(ids: readonly MessageIds[], delayMs?: number): void {
     this.#inOrder().send('negativeAcknowledge', { ids: ids.map(toWireId), delayMs });
+  }
+
+  async retry(id: MessageIds, delayMs?: number): Promise<NextAttempt | undefined> {
+    return (await this.#inOrder().call('retry', { id: toWireId(id), delayMs })) ?? undefined;
   }
 
   reportUndeliverable(report: UndeliverableReport): void {

@@ -4,7 +4,15 @@ import type { CallRequest } from '../../../common/contract/calls.js';
 import type { GroupRequest } from '../../../common/contract/consumer-groups.js';
 import type { MessageRef, Sender } from '../../../common/contract/dead-letters.js';
 import type { SegmentRequest } from '../../../common/contract/scalable-topics.js';
-import type { Caller, InitialPosition, MessageIds, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../../common/contract/topic.js';
+import type {
+  Caller,
+  InitialPosition,
+  MessageIds,
+  NextAttempt,
+  SeekTarget,
+  SubscribeOptions,
+  UndeliverableReport,
+} from '../../../common/contract/topic.js';
 import type { TransactionRequest } from '../../../common/contract/transactions.js';
 import type { Turn } from '../../shared/earlier-sessions.js';
 import { Refused } from '../../shared/error-mapping.js';
@@ -46,6 +54,8 @@ export interface PeerMessages {
   acknowledge(ids: readonly WireId[]): void;
   acknowledgeUpTo(ids: readonly WireId[]): void;
   negativeAcknowledge(body: { ids: readonly WireId[]; delayMs: number | undefined }): void;
+  /** From feature level 6 on. */
+  retry(body: { id: WireId; delayMs: number | undefined }): NextAttempt | null;
   undeliverable(report: UndeliverableReport): void;
   seek(to: SeekTarget): Position | null;
   query(question: Question): boolean;

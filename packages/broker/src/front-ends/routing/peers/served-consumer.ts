@@ -31,6 +31,7 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
     acknowledge: (ids) => this.#consumer.acknowledge(ids.map(fromWireId)),
     acknowledgeUpTo: (ids) => this.#consumer.acknowledge(ids.map(fromWireId), { isCumulative: true }),
     negativeAcknowledge: ({ ids, delayMs }) => this.#consumer.negativeAcknowledge(ids.map(fromWireId), delayMs),
+    retry: async ({ id, delayMs }) => (await this.#consumer.retry(fromWireId(id), delayMs)) ?? null,
     undeliverable: (report) => this.#consumer.reportUndeliverable(report),
     seek: async (to) => (await this.#consumer.seek(to)) ?? null,
     resizeWindow: async (size) => (await this.#consumer.resizeWindow(size)) ?? null,
