@@ -1,4 +1,4 @@
-import { Client, ClientError } from '@daybook/client';
+import { Client } from '@daybook/client';
 import { below } from '@daybook/runtime';
 import { SimRandom } from '@daybook/runtime/sim';
 import { until } from '@daybook/runtime/testing';
@@ -46,7 +46,8 @@ class Run {
 
   /** A careless request may be refused, or be carried out without a loss. */
   attempt(method, target, body) {
-    return this.admin.call(method, target, body).catch((error) => (error instanceof ClientError ? undefined : Promise.reject(error)));
+    const unlessRefused = (error) => ([400, 405, 409, 412].includes(error.status) ? undefined : Promise.reject(error));
+    return this.admin.call(method, `/admin/v2/${target}`, body).catch(unlessRefused);
   }
 
   async publish() {
@@ -123,7 +124,7 @@ class Run {
   /** The first call may still take a connection to the stopped broker. */
   async restart() {
     await this.daybook.restart();
-    await until(() => this.attempt('GET', 'clusters'));
+    await until(() => this.admin.get('clusters').catch(() => false));
   }
 
   async passDays() {
