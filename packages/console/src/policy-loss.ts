@@ -5,16 +5,17 @@ export interface PolicyChange {
   /** The values in effect. */
   readonly before: unknown;
   readonly after: unknown;
-  /** Neither the topic nor its namespace sets the policy now. */
-  readonly isFromBroker: boolean;
+  /** No level sets the policy now. */
+  readonly isDefault: boolean;
 }
 
 const never = Number.POSITIVE_INFINITY;
+const defaultRetention = { retentionTimeInMinutes: 7 * 24 * 60, retentionSizeInMB: 1024 };
 const fieldsOf = (value: unknown): Fields => (value ?? {}) as Fields;
 /** For a limit that 0 switches off. */
 const limitOf = (value: unknown): number => (Number(value) > 0 ? Number(value) : never);
 
-function retentionLimits(value: unknown): number[] {
+function retentionLimits(value: unknown = defaultRetention): number[] {
   const { retentionTimeInMinutes, retentionSizeInMB } = fieldsOf(value);
   return [retentionTimeInMinutes, retentionSizeInMB].map((limit) => (limit === -1 ? never : Number(limit ?? 0)));
 }
@@ -44,11 +45,10 @@ const rules: Readonly<Record<string, readonly [limits: (value: unknown) => numbe
 };
 
 /** Says how the change of a policy deletes messages; undefined if it does not. */
-export function lossWarning({ name, before, after, isFromBroker }: PolicyChange): string | undefined {
+export function lossWarning({ name, before, after, isDefault }: PolicyChange): string | undefined {
   const [limitsOf, warning] = rules[name] ?? [];
   if (limitsOf === undefined) return undefined;
   // The default retention has limits too, but it keeps all messages of a topic without subscriptions.
-  const mayKeepAll = name === 'retention' && isFromBroker && !limitsOf(before).includes(0);
-  const old = mayKeepAll ? [never, never] : limitsOf(before);
+  const old = name === 'retention' && isDefault ? [never, never] : limitsOf(before);
   return limitsOf(after).some((limit, index) => limit < (old[index] as number)) ? warning : undefined;
 }

@@ -335,3 +335,14 @@ t.test('a listing that fails or is no list → an error, never an empty state', 
   for (status of [500, 404, 200])
     await t.rejects(planOf({ tenants: { blind: { namespaces: {} } } }, options), status === 200 ? /not a list/ : new RegExp(`${status}`));
 });
+
+t.test('a limited retention replaces the default one → a loss, unless no topic can lack a subscription', async (t) => {
+  const file = inTenant('first');
+  await apply(file({}));
+  t.equal(await errorsOf(file({ policies: retention(60) })), '');
+  await apply(file({ topics: { unread: {}, read: { subscriptions: { s: {} } } } }));
+  const month = { policies: retention(43_200) };
+  for (const namespace of [month, { topics: { unread: month } }]) t.match(await errorsOf(file(namespace)), /limits the unconsumed messages/);
+  for (const namespace of [{ policies: retention(-1) }, { topics: { read: month } }]) t.equal(await errorsOf(file(namespace)), '');
+  t.match(await errorsOf(file({ topics: { read: { policies: retention(60) } } })), /shortens retention/);
+});

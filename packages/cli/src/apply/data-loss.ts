@@ -42,6 +42,13 @@ export function lossOf(slot: Slot, { before, after }: Record<'before' | 'after',
   return undefined;
 }
 
+/** The default retention keeps all messages of a topic without subscriptions, and an explicit one only those within its limits. */
+export function defaultRetentionLossOf({ policy: { field } }: Slot, { before, after }: Record<'before' | 'after', PolicyLevels>): string | undefined {
+  if (field !== 'retention_policies' || effectivePolicies(before)[field] !== undefined) return undefined;
+  const limits = Object.values(effectivePolicies(after)[field] ?? {});
+  return limits.some((limit) => limit !== -1) ? 'limits the unconsumed messages that a topic without subscriptions keeps' : undefined;
+}
+
 /** For a policy whose present value is unknown: how it could discard messages sooner than a value that keeps everything. */
 export function possibleLossOf(slot: Slot, after: PolicyLevels): string | undefined {
   const keepsAll = { retention_policies: { retentionTimeInMinutes: -1, retentionSizeInMB: -1 } };

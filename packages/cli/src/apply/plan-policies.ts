@@ -1,7 +1,7 @@
 import { checkAllowedClusters, checkQuotaBelowRetention, checkReplicationClusters, globalKey } from '@daybook/broker/internal';
 import type { PolicyLevels } from '@daybook/broker/policies';
 import type { TopicState } from './cluster-state.js';
-import { lossOf, possibleLossOf } from './data-loss.js';
+import { defaultRetentionLossOf, lossOf, possibleLossOf } from './data-loss.js';
 import type { Section } from './declaration.js';
 import { type Change, type Draft, type Phase, setOrRemove, withChanges } from './draft.js';
 import { type Json, type Level, meansUnset, type PolicyValues, type Slot, slots, storedPolicies } from './policy-slots.js';
@@ -12,7 +12,7 @@ export interface Owner {
   readonly name: string;
   readonly path: string;
   /** Undefined if it is new, and so has no messages to lose. */
-  readonly state: (Pick<TopicState, 'policies'> & Partial<TopicState>) | undefined;
+  readonly state: (Pick<TopicState, 'policies'> & Partial<TopicState> & { readonly topicsCount?: number }) | undefined;
 }
 
 /** Policies by stored field, now and when the plan has run. */
@@ -49,12 +49,18 @@ export function planPolicies(draft: Draft, owner: Owner, section: Section<unknow
     if (slot.policy.field === 'max_message_size' && Number(change.after) > bytesMax)
       draft.refuse(change.line, `${subject} must not exceed the broker's, ${bytesMax} bytes`);
     if (owner.state === undefined) continue;
-    const loss = isUneven(change)
-      ? possibleLossOf(slot, levels('after'))
-      : lossOf(slot, { before: levels('before'), after: levels('after') }, owner.state.hasDeadLetters === true);
+    const transition = { before: levels('before'), after: levels('after') };
+    const loss = isUneven(change) ? possibleLossOf(slot, transition.after) : lossTo(owner.state, slot, transition);
     if (loss !== undefined) draft.losesData(change.line, `${change.after === undefined ? 'removing ' : ''}${subject} ${loss}`);
   }
   return own;
+}
+
+function lossTo(state: NonNullable<Owner['state']>, slot: Slot, levels: Record<keyof Transition, PolicyLevels>): string | undefined {
+  // Setting the first retention of a namespace without topics deletes nothing.
+  if (state.topicsCount === 0 && slot.policy.field === 'retention_policies' && !state.policies.has('retention')) return undefined;
+  const hasSubscriptions = Boolean(state.subscriptions?.size);
+  return lossOf(slot, levels, state.hasDeadLetters === true) ?? (hasSubscriptions ? undefined : defaultRetentionLossOf(slot, levels));
 }
 
 /** A topic's clusters are checked against its namespace's, so they follow them. */

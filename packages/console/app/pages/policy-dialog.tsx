@@ -29,7 +29,7 @@ export function PolicyDialog({ path, readPath, policy, level }: PolicyDialogProp
         const isUnset = fields.has('unset');
         const body = isUnset ? undefined : parts === undefined ? jsonOf(fields.get('value'), accepts) : valuesOf(fields, parts, begin);
         const after = body ?? (level === 'topic' ? policy.namespace : undefined) ?? policy.broker;
-        const warning = lossWarning({ name, before: policy.value, after, isFromBroker: policy.from === 'broker' });
+        const warning = lossWarning({ name, before: policy.value, after, isDefault: policy.from === undefined });
         if (warning !== undefined) confirm(`${warning} That cannot be undone.`);
         await call(`${path}/${name}`, isUnset ? { method: 'DELETE' } : { method: 'POST', body });
         await refresh();

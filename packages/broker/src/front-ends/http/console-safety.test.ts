@@ -10,7 +10,7 @@ const topicPage = (name: string, tab = '') => `topic/${encodeURIComponent(`persi
 t.setTimeout(300_000);
 
 t.test("the console's dialogs lose and expose nothing", { skip: withoutChromium, timeout: 300_000 }, async (t) => {
-  const { other, call } = await twoBrokers(t, { defaultRetentionTimeInMinutes: 10_080, defaultRetentionSizeInMB: 1024 });
+  const { other, call } = await twoBrokers(t);
   const { page } = await look(t, await launchBrowser(t));
   const dialog = page.getByRole('dialog');
   const go = (path: string) => page.goto(`http://${other.base}/console#/${path}`);
