@@ -353,7 +353,7 @@ t.test('a late message is reported even after the target has trimmed beyond it',
   await from.publish('orders', numbered(0, 1));
   await migrate({ cutOver: true });
   await to.publish('orders', [entry('new')]);
-  await to.calls.json('DELETE', `${namespace}/retention`);
+  await to.calls.json('POST', `${namespace}/retention`, { retentionTimeInMinutes: 0, retentionSizeInMB: 0 });
   await to.calls.onTopic('DELETE', 'orders', 'holds/loaded');
   await to.moveAndTrim('orders');
   t.match(await migrate({ once: true }), /Not verified: 1 entry that Daybook has deleted/);
