@@ -52,8 +52,7 @@ const before: Readonly<Record<string, string>> = {
     'daybook cluster --bookies 3 --brokers 1 --port 9080 --data ./cluster; export DAYBOOK_URL=http://127.0.0.1:9080 DAYBOOK_METADATA=zk://zookeeper-1',
   'docs/failures.md': ':',
   'docs/retention.md': 'daybook standalone; daybook produce greetings -m x',
-  'docs/tenants.md': 'daybook standalone',
-  'docs/limits.md': 'daybook standalone; daybook produce orders -m x; daybook admin subscriptions create orders billing',
+  'docs/monitoring.md': 'daybook standalone; daybook produce orders -m x; daybook admin subscriptions create orders billing',
 };
 
 /** What stands for something of the reader's. */

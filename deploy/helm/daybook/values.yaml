@@ -137,7 +137,7 @@ apply:
   prune: false
   allowDataLoss: false
 
-# Moves closed ledgers to an S3 bucket: see docs/tiered-storage.md. Setting a bucket enables it.
+# Moves closed ledgers to an S3 bucket: see docs/retention.md#tiered-storage. Setting a bucket enables it.
 tieredStorage:
   bucket: ""
   region: ""

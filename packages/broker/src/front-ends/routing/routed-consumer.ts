@@ -269,6 +269,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
     const entries = route?.withChunks(positions) ?? positions;
     route?.consumer?.reportUndeliverable?.({ positions: entries, cause, isSkipped: !subscribe.isDurable });
     if (!subscribe.isDurable) route?.acknowledge(entries);
+    this.missed();
     // The client will not use the permits that the message has taken.
     clock.endOfTurn(() => this.permit(permitsCount));
   }
