@@ -31,6 +31,9 @@ const pulsarSettings = [
   'activeConsumerFailoverDelayTimeMillis=0',
 ];
 
+/** Pulsar's stock retention, so that trimming is compared under the same policy. */
+const daybookSettings = ['brokerServicePort=0', 'defaultRetentionTimeInMinutes=0', 'defaultRetentionSizeInMB=0'];
+
 interface Case {
   name: string;
   program: Program;
@@ -103,7 +106,7 @@ const counts = { same: 0, deliberate: 0, intermittent: 0, inconclusive: 0, diffe
 // Compiling blocks the event loop, so it precedes all HTTP requests: an idle connection would close unnoticed.
 const interpreter = new Interpreter(Number(options.jobs));
 const folder = temporaryFolder();
-const words = ['standalone', '--port', '0', '--data', folder.path, '--set', 'brokerServicePort=0'];
+const words = ['standalone', '--port', '0', '--data', folder.path, ...daybookSettings.flatMap((setting) => ['--set', setting])];
 const server = options.daybook === undefined ? new DaybookProcess(words) : new ChildProgram(options.daybook, words);
 const needsPulsar = options.pulsar === undefined && cases.some(({ recorded }) => recorded === undefined);
 const ownPulsar = needsPulsar ? await startPulsar(pulsarSettings) : undefined;

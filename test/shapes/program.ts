@@ -77,8 +77,10 @@ export function generate(seed: number): Program {
     op: rarely(12, 'kill') ?? oneOf('split', 'split', 'split', 'merge', 'merge', 'convert', 'unload', 'offload', 'trim'),
     pick: pick(),
   });
-  const message = (): Publish => ({ key: oneOf(...keys), kind: rarely(5, 'tombstone', 'tombstone', 'delayed') });
-  const type = (): SubscriptionType => oneOf('Exclusive', 'Failover', 'Shared', 'Key_Shared');
+  // A delayed message ends an Exclusive or Failover consumer of the client library.
+  const hasDelays = seed % 3 === 0;
+  const message = (): Publish => ({ key: oneOf(...keys), kind: rarely(5, 'tombstone', 'tombstone', hasDelays ? 'delayed' : undefined) });
+  const type = (): SubscriptionType => (hasDelays ? oneOf('Shared', 'Key_Shared') : oneOf('Exclusive', 'Failover', 'Shared', 'Key_Shared'));
   const always: [weight: number, make: () => Step][] = [
     [
       10,

@@ -60,7 +60,8 @@ export class Subject {
     await this.rest('PUT', `tenants/${this.tenant}`, { allowedClusters: await this.rest('GET', 'clusters') });
     await this.rest('PUT', namespace);
     const retentionTimeInMinutes = retention === 'limited' ? limitSeconds / 60 : -1;
-    if (retention) await this.rest('POST', `${namespace}/retention`, { retentionTimeInMinutes, retentionSizeInMB: -1 });
+    const limits = retention ? { retentionTimeInMinutes, retentionSizeInMB: -1 } : { retentionTimeInMinutes: 0, retentionSizeInMB: 0 };
+    await this.rest('POST', `${namespace}/retention`, limits);
     if (expiry === 'ttl') await this.rest('POST', `${namespace}/messageTTL`, limitSeconds);
     const quota = { limitTime: limitSeconds - 60, policy: 'consumer_backlog_eviction' };
     if (expiry === 'backlogQuota') await this.rest('POST', `${namespace}/backlogQuota?backlogQuotaType=message_age`, quota);
