@@ -63,6 +63,7 @@ export class Definitions {
     const present = new Set(survey.namespaces);
     const vanished = record.names('namespace').filter((name) => !present.has(name) && this.#selection.touches(name));
     for (const namespace of [...present, ...vanished]) await survey.isolating(namespace, () => this.#surveyNamespace(survey, namespace, isThorough));
+    for (const [tenant, namespaces] of survey.tenants) this.#leaveRemovedTenant(survey, tenant, namespaces);
     return survey;
   }
 
@@ -124,6 +125,25 @@ export class Definitions {
     const steps = present === undefined ? [this.#create(path, { adminRoles: [], allowedClusters })] : [];
     steps.push(...this.#merge(survey, ['tenant', tenant], settingsOf(wanted), present && settingsOf(present)));
     survey.tasks.push({ owner: tenant, steps });
+    if (present === undefined && this.#staysRemoved('tenant', tenant)) survey.removed.add(tenant);
+  }
+
+  /** For something that the target lacks. */
+  #staysRemoved(kind: 'tenant' | 'namespace' | 'topic', name: string): boolean {
+    return !this.#overwrites && this.#parts.sides.record.get(kind, name).isHandedOver === true;
+  }
+
+  async #topicStaysRemoved({ topic, partitions, existing }: SurveyedTopic, statuses: Statuses): Promise<boolean> {
+    if (existing === undefined && this.#staysRemoved('topic', topic)) return true;
+    return !this.#overwrites && wasRemovedAfterCutOver(this.#parts.sides, logsOf(topic, partitions), statuses);
+  }
+
+  /** A deleted tenant is created again only for a namespace that is. */
+  #leaveRemovedTenant(survey: Survey, tenant: string, namespaces: readonly string[]): void {
+    if (!survey.removed.delete(tenant) || !namespaces.every((namespace) => survey.removed.has(namespace))) return;
+    const index = survey.tasks.findIndex(({ owner }) => owner === tenant);
+    survey.tasks.splice(index, 1);
+    this.#leaveRemoved(survey, tenant);
   }
 
   async #surveyNamespace(survey: Survey, namespace: string, isThorough: boolean): Promise<void> {
@@ -150,9 +170,11 @@ export class Definitions {
         await survey.isolating(topic, () => this.#surveyTopic(survey, { topic, partitions, existing: existing.get(topic), revision }));
     });
     // After the cut-over, the target's users decide.
+    const hasNewTopic = [...topics.keys()].some((topic) => !survey.removed.has(topic));
+    if (present === undefined && !hasNewTopic && this.#staysRemoved('namespace', namespace)) return this.#leaveRemoved(survey, namespace);
     const copies = [...this.copies.values()].filter((copy) => copy.namespace === namespace);
     const hasCutOver = copies.length > 0 || [...topics.keys()].some((topic) => survey.removed.has(topic));
-    if (!hasCutOver || copies.some(({ isOpen }) => !isOpen))
+    if (!hasCutOver || (present === undefined && hasNewTopic) || copies.some(({ isOpen }) => !isOpen))
       survey.tasks.push({ owner: namespace, steps: await this.#namespaceSteps(survey, namespace, wanted, present) });
   }
 
@@ -196,10 +218,10 @@ export class Definitions {
     survey.deletions.push({ owner: topic, steps: [() => discardCopy(this.#parts.sides, topic, partitions), forget] });
   }
 
-  #leaveRemoved(survey: Survey, topic: string): void {
-    survey.removed.add(topic);
-    survey.kept.push(`${topic}: it was deleted on Daybook after its cut-over, and is not copied again`);
-    for (const log of this.copies.keys()) if (wholeName(log) === topic) this.copies.delete(log);
+  #leaveRemoved(survey: Survey, name: string): void {
+    survey.removed.add(name);
+    survey.kept.push(`${name}: it was deleted on Daybook after its cut-over, and is not copied again`);
+    for (const log of this.copies.keys()) if (wholeName(log) === name) this.copies.delete(log);
   }
 
   async #surveyTopic(survey: Survey, surveyed: SurveyedTopic): Promise<void> {
@@ -209,7 +231,7 @@ export class Definitions {
     const isMarked = survey.marked.has(namespaceName);
     this.#applied.delete(topic);
     const statuses = await loadStatusesOf(sides, topic, existing);
-    if (!this.#overwrites && (await wasRemovedAfterCutOver(sides, logsOf(topic, partitions), statuses))) return this.#leaveRemoved(survey, topic);
+    if (await this.#topicStaysRemoved(surveyed, statuses)) return this.#leaveRemoved(survey, topic);
     const copies = logsOf(topic, partitions).map((log) => this.copies.get(log) ?? new LogCopy(this.#parts, log, statuses.get(log), isMarked));
     const isOpen = copies.length > 0 && copies.every((copy) => copy.isOpen);
     const schemas = isOpen ? { missing: [], conflict: undefined } : await compareSchemas(sides, topic);

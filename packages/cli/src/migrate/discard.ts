@@ -8,6 +8,7 @@ import { logsOf } from './selection.js';
 import { settingRequests } from './settings.js';
 import type { Sides } from './sides.js';
 import { createdMsOf, statsOf, storedLog, subscriptionsIn } from './source-log.js';
+import type { Survey } from './survey.js';
 
 /* Deleting an unfinished copy leaves the target as it was before the migration. */
 
@@ -41,6 +42,14 @@ export async function wasRemovedAfterCutOver(
   if (opened === undefined || [...statuses.values()].some((status) => status?.id !== undefined)) return false;
   const { createdMs } = sides.record.get('log', opened);
   return createdMs === undefined || (createdMsOf(await storedLog(sides.source.calls, opened)) ?? createdMs) === createdMs;
+}
+
+/** Lets later runs tell that users have deleted what has no log: tenants, namespaces and non-persistent topics. */
+export async function recordHandOver({ record }: Sides, { tenants, namespaces, topics }: Survey): Promise<void> {
+  const part = { isHandedOver: true } as const;
+  for (const tenant of tenants.keys()) await record.set('tenant', tenant, part);
+  for (const namespace of namespaces) await record.set('namespace', namespace, part);
+  for (const [topic, partitions] of topics) if (logsOf(topic, partitions).length === 0) await record.set('topic', topic, part);
 }
 
 /** By topic or partition. */

@@ -489,3 +489,23 @@ t.test('a topic is deleted on Daybook after its cut-over → a later run copies 
   await migrate({ cutOver: true, overwrite: true });
   t.same(await to.read(2, 'plain'), ['0', '1']);
 });
+
+t.test('a tenant and a non-persistent topic are deleted after the cut-over → they return only for a new topic, or with --overwrite', async (t) => {
+  const { from, to, migrate } = await setUp(t);
+  const live = 'non-persistent/public/default';
+  const allowedClusters = await from.calls.json('GET', 'clusters');
+  for (const tenant of ['empty', 'shop']) await from.calls.json('PUT', `tenants/${tenant}`, { allowedClusters });
+  await from.calls.json('PUT', 'namespaces/shop/ns');
+  await from.calls.json('PUT', `${live}/live/partitions`, 2);
+  await migrate({ cutOver: true });
+  for (const path of [`${live}/live/partitions`, 'namespaces/shop/ns', 'tenants/shop', 'tenants/empty']) await to.calls.json('DELETE', path);
+  const present = async () => [...(await to.calls.json('GET', 'tenants')), ...(await to.calls.json('GET', `${live}/partitioned`))];
+  const before = await present();
+  t.match(await migrate({ cutOver: true }), /empty: it was deleted on Daybook/);
+  t.same(await present(), before);
+  await from.calls.json('PUT', 'persistent/shop/ns/new');
+  await migrate({ cutOver: true });
+  t.same(await to.calls.json('GET', 'persistent/shop/ns'), ['persistent://shop/ns/new']);
+  await migrate({ cutOver: true, overwrite: true });
+  t.equal((await present()).length, before.length + 3);
+});

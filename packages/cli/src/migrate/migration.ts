@@ -5,6 +5,7 @@ import type { Progress } from '../backup/progress.js';
 import { cliErrors } from '../errors.js';
 import { Attempts } from './attempts.js';
 import { Definitions } from './definitions.js';
+import { recordHandOver } from './discard.js';
 import { HandOver } from './hand-over.js';
 import type { LogCopy } from './log-copy.js';
 import { counted } from './plan.js';
@@ -152,6 +153,7 @@ export class Migration {
       if (redirect.isBegun(namespace)) await redirect.allowCreation(namespace);
       await sides.record.set('namespace', namespace, { isCuttingOver: undefined, isMarked: undefined });
     }
+    if (this.#survey !== undefined) await recordHandOver(sides, this.#survey);
   }
 
   /** The copies that have not failed for good. */

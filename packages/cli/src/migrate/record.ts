@@ -41,6 +41,8 @@ interface SourcePart {
 interface SettingsPart {
   /** Digests of the settings that came from the source. These follow its changes. */
   readonly applied?: readonly string[];
+  /** The target had it when a cut-over was completed, so its absence means that a user has deleted it. Persistent topics have `end` instead. */
+  readonly isHandedOver?: true;
 }
 
 interface NamespacePart extends SettingsPart {

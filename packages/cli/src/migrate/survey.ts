@@ -12,7 +12,7 @@ export class Survey {
   readonly topics = new Map<string, number>();
   /** Namespaces that the source has marked as migrated. */
   readonly marked = new Set<string>();
-  /** Topics that were deleted on the target after their cut-over. */
+  /** Tenants, namespaces and topics that were deleted on the target after their cut-over. */
   readonly removed = new Set<string>();
   settingsCount = 0;
   schemasCount = 0;
