@@ -1,6 +1,8 @@
-import type { Client } from '@daybook/client';
+import { once } from 'node:events';
+import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
+import { WebSocket } from 'ws';
 import { namespace, numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
 import { statusOf } from './users.js';
 
@@ -134,4 +136,26 @@ t.test('a schema is deleted with force → its number is used again only if no m
   await publish(['0']);
   t.equal(await replaced('INT64'), 2);
   t.equal(await statusOf(admin.get(`${path}/0`)), 404);
+});
+
+t.test("a reader starts at another topic's id → refused, or told of a gap and started at the oldest message", async (t) => {
+  const { client, first, second, moveTo } = await twoBrokers(t);
+  await moveTo(second);
+  const own = await client.producer('t').send('a');
+  await client.producer('t').send('b');
+  const foreign = await client.producer('other').send('c');
+  const events: string[] = [];
+  const told = new Client({ url: `http://${first.base}`, onConnection: ({ kind }) => events.push(kind) });
+  try {
+    t.same(textsOf(await take(1, told.reader('t', { startAfter: own }))), ['b']);
+    t.notOk(events.includes('gap'));
+    t.same(textsOf(await take(2, told.reader('t', { startAfter: foreign }))), ['a', 'b']);
+    t.ok(events.includes('gap'));
+  } finally {
+    await told.close();
+  }
+  const socket = new WebSocket(`ws://${first.base}/ws/v2/reader/${topics}/t?messageId=${encodeURIComponent(foreign)}`);
+  const [, response] = await once(socket, 'unexpected-response');
+  response.destroy();
+  t.equal(response.statusCode, 409);
 });

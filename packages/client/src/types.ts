@@ -89,7 +89,7 @@ export interface ConnectionEvent {
    * - `failed`: a connection attempt failed and will be retried.
    * - `reset`: the address leads to another cluster, or a topic or subscription was recreated. Earlier message ids are
    *   no longer valid, and messages may repeat.
-   * - `gap`: messages were deleted before a reader received them. It continues with the oldest stored message.
+   * - `gap`: messages were deleted before a reader received them, or its start id is not this topic's. It continues with the oldest stored message.
    * - `ended`: the broker refused permanently; all further calls fail.
    */
   kind: 'connected' | 'lost' | 'failed' | 'reset' | 'gap' | 'ended';

@@ -28,7 +28,7 @@ import { deadLetterCursor } from '../storage/managed-ledger-api.js';
 import type { Offload, OffloadRequest } from '../storage/offload/offload-api.js';
 import { isAborted, isPassed, lastReadable, lastStable } from '../storage/visibility.js';
 import type { DeduplicationLog } from './deduplication-log.js';
-import { checkOwnId } from './foreign-ids.js';
+import { checkOwnId, isOwnId } from './foreign-ids.js';
 import { resolvedStart, startOf, withBatchSize } from './start-position.js';
 import type { Subscriptions } from './subscriptions.js';
 import type { TopicHost } from './topic-host.js';
@@ -82,6 +82,11 @@ export class StoredMessages implements TopicStorage {
     const cursors = [...this.#log.cursors.values()].filter((cursor) => isSubscriptionCursor(cursor) || cursor.name === deadLetterCursor);
     if (cursors.length === 0) return this.#log.entriesCount;
     return cursors.reduce((max, { backlog, backlogMessages }) => Math.max(max, backlog, backlogMessages), 0);
+  }
+
+  /** The start of a ledger passes, because empty ledgers are dropped. */
+  isForeignId(id: Position): boolean {
+    return id.entryId >= 0 && !isOwnId(this.#log, id);
   }
 
   async replay(subscription: string, to: SeekTarget, caller: Caller): Promise<void> {

@@ -102,6 +102,8 @@ export interface TopicAdministration {
 export interface TopicStorage {
   /** The largest backlog, or the pending dead letters. With neither subscriptions nor dead letters, all entries are unconsumed. */
   unconsumedCount(): number;
+  /** Whether the topic cannot have issued this id. */
+  isForeignId(id: Position): boolean;
   /** Delivers the messages from the target on again, and skips none before it. */
   replay(subscription: string, to: SeekTarget, caller: Caller): Promise<void>;
   readonly offload: Pick<Offload, 'isEnabled' | 'status'>;

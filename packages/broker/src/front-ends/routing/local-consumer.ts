@@ -1,6 +1,7 @@
 import type { Position, TopicName } from '@daybook/proto';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import { callerIn } from '../../common/contract/call-forms.js';
+import { topicErrors } from '../../common/contract/errors.js';
 import type { ResizableWindow } from '../../common/contract/resizable-window.js';
 import type {
   Caller,
@@ -16,6 +17,7 @@ import type {
   TopicConsumer,
   UndeliverableReport,
 } from '../../common/contract/topic.js';
+import { positionText } from '../../storage/managed-ledger-api.js';
 import type { TopicOrigin } from './topic-origin.js';
 import {
   type ConsumerListener,
@@ -60,12 +62,14 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
   }
 
   async join(options: SubscribeOptions): Promise<void> {
+    const isStartUnknown = !this.#origin?.isForeign && this.#checkStart(options);
     // Nothing says which of this topic's messages a client from another origin has seen.
-    const wanted = this.#origin?.isForeign ? 'earliest' : options.initial;
+    const wanted = this.#origin?.isForeign || isStartUnknown ? 'earliest' : options.initial;
     const initial = options.isDurable ? wanted : this.#fixed(wanted, options);
     this.#listener.starting(initial);
     this.#consumer = await this.#topic.subscribe({ ...options, initial }, this);
     if (this.#isEnded) return;
+    if (isStartUnknown) this.missed();
     this.#tellOrigin(false);
     this.#listener.attached(this, this.#consumer.consumerName);
   }
@@ -152,6 +156,17 @@ export class LocalConsumer implements PartitionConsumer, ConsumerSession {
 
   close(how?: { readonly isClean: boolean }): void {
     this.#consumer.close(how);
+  }
+
+  /**
+   * Returns whether a WebSocket reader starts at an id that is not this topic's, which would skip messages. Throws if the reader cannot be
+   * told. Pulsar's own clients make up ids, so the binary protocol accepts any.
+   */
+  #checkStart({ initial, isDurable, isAdmitted, hasGapNotices }: SubscribeOptions): boolean {
+    if (isDurable || isAdmitted || this.#caller.protocol !== 'websocket' || typeof initial !== 'object') return false;
+    if (this.#topic.name.domain !== 'persistent' || !this.#topic.storage.isForeignId(initial.position)) return false;
+    if (hasGapNotices) return true;
+    throw topicErrors.FOREIGN_MESSAGE_ID(positionText(initial.position), this.#topic.name.full);
   }
 
   /** After a move, `latest` would skip what was published in between, and `earliest` would hide what was trimmed. */
