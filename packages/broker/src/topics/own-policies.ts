@@ -13,6 +13,8 @@ export interface SharedPolicies {
   readonly initial: RevisedPolicies;
   /** The current one, if the topic is scalable. */
   readonly layout?: Layout | undefined;
+  /** The operation that is checking whether the topic can be deleted. No producer is admitted meanwhile. */
+  readonly pendingDeletionId?: string | undefined;
   /** Those of the keys that have an older value in an ancestor or a former partition. */
   olderValuesAmong?(keys: DeletedKeys): Promise<ReadonlySet<string>>;
   /** The idempotency keys of a segment's ancestors. */

@@ -3,6 +3,9 @@ import type { Policies } from '../cluster/policies/namespace-policies.js';
 import type { Growth, PartitionedTopic } from '../common/contract/broker.js';
 import type { Layout } from '../common/contract/scalable-topics.js';
 
+/** Starts the id of an operation that deletes a topic if it is consumed. Persisted. */
+export const deletionPrefix = 'deletion-';
+
 export function topicOfRecord(record: Readonly<Record<string, unknown>>): PartitionedTopic {
   const { partitions, deleted, properties, growths, policies, layout, operation, growthFence, hasGrown } = record;
   return {

@@ -30,7 +30,7 @@ import { KeyedSlots } from '../common/workers/keyed-slots.js';
 import { copiedPolicies, describePartitions } from './new-partitions.js';
 import type { SharedPolicies } from './own-policies.js';
 import { type GrowthParts, PartitionGrowth } from './partition-growth.js';
-import { isUnchanged, topicOfRecord } from './partition-record.js';
+import { deletionPrefix, isUnchanged, topicOfRecord } from './partition-record.js';
 import type { Tombstones } from './tombstones.js';
 
 export interface StoredPartitionsParts extends GrowthParts {
@@ -142,7 +142,10 @@ export class StoredPartitions implements PartitionedTopics {
   /** Deletes the plan first. For a growth, that refuses its further writes. */
   async endOperation(name: TopicName, id: string): Promise<void> {
     await deleteKey(this.#parts.store, paths.operation(id));
-    await changeRecord(this.#parts.store, paths.partitionedTopic(name), ({ operation, ...record }) => (operation === id ? record : undefined));
+    await changeRecord(this.#parts.store, paths.partitionedTopic(name), ({ operation, ...record }) =>
+      // The partitions of a deleted topic must not admit producers again.
+      operation === id && !(record.deleted && id.startsWith(deletionPrefix)) ? record : undefined,
+    );
   }
 
   /**
@@ -213,17 +216,23 @@ export class StoredPartitions implements PartitionedTopics {
     const name = partitionedTopicOf(partition);
     const found = await readRecord(this.#parts.store, paths.partitionedTopic(name));
     if (found === undefined || found.record.deleted === true) throw topicErrors.NOT_FOUND(partition.full);
-    let { layout } = topicOfRecord(found.record);
+    let { layout, operationId, growthFence = 0 } = topicOfRecord(found.record);
     return {
       initial: policiesOfRecord(found.record),
       get layout() {
         return layout;
+      },
+      get pendingDeletionId() {
+        return operationId?.startsWith(deletionPrefix) ? operationId : undefined;
       },
       olderValuesAmong: async (keys) => (await this.#parts.olderValuesAmong?.(partition, keys)) ?? new Set(),
       inheritedKeys: this.#parts.inheritedKeys?.bind(undefined, partition),
       follow: (listener) =>
         this.#followed.follow(name.full, (record) => {
           layout = (record.layout as Layout | undefined) ?? layout;
+          // The followed record may be older than the one read above. Each operation raises the fence.
+          if (Number(record.growthFence ?? -1) >= growthFence)
+            [operationId, growthFence] = [record.operation as string | undefined, Number(record.growthFence)];
           // A partition that outlives its topic's record keeps the last policies.
           if (record.partitions !== undefined) listener(policiesOfRecord(record), isOutdated(record));
           if (record.layout !== undefined || record.operation !== undefined) this.#parts.saw?.(name, topicOfRecord(record));
@@ -233,7 +242,7 @@ export class StoredPartitions implements PartitionedTopics {
 
   delete(
     name: TopicName,
-    { force, incarnation }: { force: boolean; incarnation?: string | undefined },
+    { force, incarnation, operationId }: { force: boolean; incarnation?: string | undefined; operationId?: string },
     deletePartition: DeletePartition,
     caller?: Caller,
   ): Promise<void> {
@@ -242,9 +251,11 @@ export class StoredPartitions implements PartitionedTopics {
       const { tombstones, logger } = this.#parts;
       // A note for housekeeping first; with the mark nobody finds the topic any more. Whatever stops this then, somebody goes on.
       await store.put(paths.deletedLog(managedLedgerName(name)), new Uint8Array(0), 'any');
-      const isMarked = await changeRecord(store, paths.partitionedTopic(name), (record) =>
-        incarnationOf(record) === (incarnation ?? incarnationOf(record)) ? { ...record, deleted: true } : undefined,
-      );
+      const isMarked = await changeRecord(store, paths.partitionedTopic(name), (record) => {
+        if (incarnationOf(record) !== (incarnation ?? incarnationOf(record))) return undefined;
+        if (operationId !== undefined && record.operation !== operationId) throw topicErrors.UNAVAILABLE(name.full, 'its deletion was interrupted');
+        return { ...record, deleted: true };
+      });
       if (!isMarked) throw topicErrors.NOT_FOUND(name.full);
       if (force) tombstones.add(name.full);
       await this.#deleteMarked(name, deletePartition, store);

@@ -36,9 +36,10 @@ import { admitProducer } from './admission.js';
 import { AppendRuns } from './append-runs.js';
 import { DeduplicationLog } from './deduplication-log.js';
 import { ExclusiveAccess } from './exclusive-access.js';
-import { IdempotencyKeys, type IdempotencyKeysParts } from './idempotency-keys.js';
+import { IdempotencyKeys } from './idempotency-keys.js';
 import { epochKey } from './log-properties.js';
 import type { OldestMessages } from './oldest-messages.js';
+import type { SharedPolicies } from './own-policies.js';
 import type { ProducerOwner } from './producers.js';
 import { type Producer, Producers } from './producers.js';
 import type { HeldPublish } from './publish-control.js';
@@ -91,14 +92,14 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   #sources: SourcePositions | undefined;
   /** Undefined unless the topic has had an idempotency key. */
   #keys: IdempotencyKeys | undefined;
-  readonly #inheritedKeys: IdempotencyKeysParts['inherited'];
+  readonly #shared: SharedPolicies | undefined;
   #resendSearch: ResendSearch | undefined;
   #control: PublishControl | undefined;
   #terminating: Promise<Position> | undefined;
   #whenAnswered: (() => void)[] | undefined;
 
-  constructor(host: TopicHost, topic: PublishedTopic, log: ManagedLedger, inheritedKeys?: IdempotencyKeysParts['inherited']) {
-    this.#inheritedKeys = inheritedKeys;
+  constructor(host: TopicHost, topic: PublishedTopic, log: ManagedLedger, shared?: SharedPolicies) {
+    this.#shared = shared;
     this.#host = host;
     this.#topic = topic;
     this.#log = log;
@@ -127,7 +128,8 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   #openKeys(): IdempotencyKeys {
     const { clock, logger, idempotencyWindowMs: windowMs } = this.#host;
-    this.#keys ??= new IdempotencyKeys({ clock, logger, topicName: this.#topic.name.full, log: this.#log, windowMs, inherited: this.#inheritedKeys });
+    const inherited = this.#shared?.inheritedKeys;
+    this.#keys ??= new IdempotencyKeys({ clock, logger, topicName: this.#topic.name.full, log: this.#log, windowMs, inherited });
     return this.#keys;
   }
 
@@ -168,6 +170,10 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
   /** Stores the deduplication state, so that the log can be trimmed up to its end. */
   async takeSnapshots(): Promise<void> {
     await Promise.all([this.deduplication.release(), this.#sources?.release(), this.#keys?.release()]);
+  }
+
+  get pendingDeletionId(): string | undefined {
+    return this.#shared?.pendingDeletionId;
   }
 
   get control(): PublishControl | undefined {
@@ -227,7 +233,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     const isChecked = hasDeadLetterName(name) && options.forwards !== 'restore';
     const mayBeDeadLetters = isChecked && (role === undefined || (await this.#host.mayBeDeadLetters?.(name, role)) !== false);
     const join = (topicEpoch: number | undefined): Producer => {
-      this.#topic.assertOpen();
+      this.#assertAdmitting();
       const producer = this.producers.add(this, options, session, topicEpoch, this.#topic.isSegment);
       if (isChecked) producer.mayBeDeadLetters = mayBeDeadLetters;
       return producer;
@@ -242,8 +248,13 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     return join(undefined);
   }
 
-  #admitProducer(options: ProducerOptions): void {
+  #assertAdmitting(): void {
     this.#topic.assertOpen();
+    if (this.pendingDeletionId !== undefined) throw topicErrors.UNAVAILABLE(this.#topic.name.full, 'its deletion has been requested');
+  }
+
+  #admitProducer(options: ProducerOptions): void {
+    this.#assertAdmitting();
     this.#assertNotTerminated();
     admitProducer(this.producers, options);
     if (options.isForMarkers) return;

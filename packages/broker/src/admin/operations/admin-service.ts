@@ -10,6 +10,7 @@ import type { Cursor } from '../../storage/managed-ledger-api.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
 import { applyAction, applyStep, checkAction } from './actions.js';
 import { type AdminParts, callerOf } from './admin-parts.js';
+import { deleteIfConsumed, prepareDeletion } from './consumed-deletion.js';
 import { deletePartitionedHere } from './deletions.js';
 import { checkTag } from './incarnation-tags.js';
 import { checkConsumed, checkLoss } from './loss-checks.js';
@@ -68,7 +69,11 @@ export class AdminService {
         return topics.delete(ref.name, { force, incarnation: ref.incarnation, check: ifConsumed ? checkConsumed : undefined }, caller);
       },
       storedSends: async (resends) => ((await topics.loadExisting(ref)) as PersistentTopic).publishing.storedSends(resends),
-      deletePartitioned: ({ force }) => deletePartitionedHere(this.#parts, ref, force, requester),
+      prepareDeletion: (deletion) => prepareDeletion(this.#parts, ref, deletion, requester),
+      deletePartitioned: ({ force, ifConsumed }) =>
+        ifConsumed
+          ? this.#turns.run(ref.name.full, () => deleteIfConsumed(this.#parts, ref, force, requester))
+          : deletePartitionedHere(this.#parts, ref, force, requester),
     };
   }
 

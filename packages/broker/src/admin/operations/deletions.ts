@@ -41,7 +41,8 @@ export async function deletePartitioned(
   const counts = resultsOf(await cluster.atEach(checked, requester).call('connectionsCount', () => ({ ifConsumed })));
   const count = counts.reduce((sum, one) => sum + one, 0);
   if (count > 0 && !force) throw topicErrors.IN_USE(count);
-  await cluster.at({ name, incarnation: topic.incarnation }, requester).call('topic', 'deletePartitioned', { force });
+  const isConditional = ifConsumed && name.domain === 'persistent' && !topic.isDeleting;
+  await cluster.at({ name, incarnation: topic.incarnation }, requester).call('topic', 'deletePartitioned', { force, ifConsumed: isConditional });
 }
 
 /** At the owner of the topic's name. */

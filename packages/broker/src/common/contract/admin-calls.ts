@@ -82,7 +82,9 @@ export interface TopicCalls {
   /** Deletes a plain topic or one partition. */
   delete(body: { readonly force: boolean; readonly ifConsumed?: boolean | undefined }): Promise<void>;
   /** Called on the topic itself, whose owner then refuses automatic creation for a while. */
-  deletePartitioned(body: { readonly force: boolean }): Promise<void>;
+  deletePartitioned(body: { readonly force: boolean; readonly ifConsumed?: boolean | undefined }): Promise<void>;
+  /** Rejects if a partition has unconsumed messages, or could confirm one during this operation. Needs feature level 6. */
+  prepareDeletion(body: { readonly operationId: string; readonly force: boolean }): Promise<void>;
 }
 
 /** A namespace, or one of its bundles. */

@@ -30,7 +30,7 @@ export function requesterOf(
   return { caller, callOlder, isForwarded: through !== undefined };
 }
 
-function topicCalls(send: Send): ByRest<Omit<TopicCalls, 'storedSends'>> {
+function topicCalls(send: Send): ByRest<Omit<TopicCalls, 'storedSends' | 'prepareDeletion'>> {
   return {
     async check({ action }) {
       if (action.kind !== 'unsubscribe' || action.isForced) return null;
