@@ -93,14 +93,6 @@ t.test('rolling upgrade from the latest release under load, with a rollback → 
   await t.test('administration through the old broker', (t) => administer(t, second.url, 'old', brokerIds));
   // With this name, the upgraded broker owns the topic's name and the old one a partition.
   await t.test('administration that the old broker forwards', (t) => administer(t, second.url, 'old10', brokerIds));
-  await t.test('what an old broker would not enforce is refused', async (t) => {
-    const { admin } = new Client({ url: first.url });
-    const refusal = { message: /level 5/ };
-    await t.rejects(admin.post('namespaces/public/default/stampSender', true), refusal);
-    await t.rejects(admin.post('namespaces/public/default/subscriptionAuthMode', 'Private'), refusal);
-    await t.rejects(admin.put('namespaces/public/guarded', { stamp_sender: true }), refusal);
-    await t.rejects(admin.put('namespaces/public/guarded', { subscription_auth_mode: 'Private' }), refusal);
-  });
   await step('the second broker is upgraded', second.restart(currentRoot));
   await first.untilFeatureLevel(ownFeatureLevel);
   await t.test('administration after the upgrade', (t) => administer(t, first.url, 'upgraded', brokerIds));

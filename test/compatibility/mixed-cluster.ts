@@ -50,25 +50,27 @@ export function clusterTestOptions(release: string): { timeout: number; skip: st
   return { timeout: 400_000, skip: withoutZooKeeper || missingHistory(release) };
 }
 
-/** Starts ZooKeeper, three bookies with autorecovery and two brokers, all from the checkout at `root`. */
-export async function startCluster(t: { teardown(task: () => Promise<void>): void }, root: string): Promise<MixedCluster> {
-  const zooKeeper = await ZooKeeperServer.start();
-  const bookies: Member[] = [];
-  const brokers: Member[] = [];
-  t.teardown(async () => {
-    await Promise.all([...brokers, ...bookies].map((member) => member.kill()));
-    await zooKeeper.stop();
-  });
-  const folder = scratchFolder();
-  const metadata = `zk://${zooKeeper.address}/daybook`;
+/** Three bookies with autorecovery and two brokers, none of which runs yet. The bookies' data is below `folder`. */
+export async function planCluster(metadata: string, folder: string): Promise<MixedCluster> {
   const common = ['--metadata', metadata, '--host', '127.0.0.1'];
+  const bookies: Member[] = [];
   for (const id of ['bookie-1', 'bookie-2', 'bookie-3']) {
     const [port, httpPort] = await Promise.all([freePort(), freePort()]);
     const own = ['--bookie-id', id, '--data', join(folder, id), '--port', `${port}`, '--http-port', `${httpPort}`];
     bookies.push(new Member(httpPort, ['bookie', ...common, ...own, '--set', 'autoRecoveryDaemonEnabled=true']));
   }
-  await Promise.all(bookies.map((member) => member.restart(root)));
-  for (const port of await Promise.all([freePort(), freePort()])) brokers.push(new Member(port, ['broker', ...common, '--port', `${port}`]));
-  await Promise.all(brokers.map((member) => member.restart(root)));
-  return { metadata, bookies, brokers };
+  const ports = await Promise.all([freePort(), freePort()]);
+  return { metadata, bookies, brokers: ports.map((port) => new Member(port, ['broker', ...common, '--port', `${port}`])) };
+}
+
+/** Starts ZooKeeper and a whole cluster from the checkout at `root`. */
+export async function startCluster(t: { teardown(task: () => Promise<void>): void }, root: string): Promise<MixedCluster> {
+  const zooKeeper = await ZooKeeperServer.start();
+  const cluster = await planCluster(`zk://${zooKeeper.address}/daybook`, scratchFolder());
+  t.teardown(async () => {
+    await Promise.all([...cluster.brokers, ...cluster.bookies].map((member) => member.kill()));
+    await zooKeeper.stop();
+  });
+  for (const members of [cluster.bookies, cluster.brokers]) await Promise.all(members.map((member) => member.restart(root)));
+  return cluster;
 }

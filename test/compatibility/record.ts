@@ -1,14 +1,19 @@
 // Records what a release promises. See docs/internals/stored-formats.md.
 //   node test/dist/compatibility/record.js surface [CHECKOUT]   adds the surface of a built checkout to the snapshot
-//   node test/dist/compatibility/record.js data VERSION         stores a data folder that this release has written
-//   node test/dist/compatibility/record.js backup CHECKOUT      stores backups and an export that a built checkout has written
+//   node test/dist/compatibility/record.js data VERSION         stores a standalone data folder that this release has written
+//   node test/dist/compatibility/record.js cluster VERSION      stores the metadata and the bookies' folders of a cluster
+//   node test/dist/compatibility/record.js backup VERSION       stores backups and an export
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Client } from '@daybook/client';
-import { buildRelease, currentRoot, fixtures, scratchFolder, startStandalone } from './releases.js';
+import { ZooKeeperServer } from '@daybook/metadata/testing';
+import { readContents } from './contents.js';
+import { clusterIn, type Deployment, standaloneIn } from './deployment.js';
+import { dumpMetadata } from './metadata-dump.js';
+import { buildRelease, currentRoot, fixtures, pack, scratchFolder } from './releases.js';
 import { recordBackup } from './sample-backup.js';
-import { readContents, writeSampleData } from './sample-data.js';
+import { writeSampleData } from './sample-data.js';
 import { formatSurface, parseSurface, surfaceOf, union } from './surface.js';
 
 async function recordSurface(root: string): Promise<void> {
@@ -16,20 +21,48 @@ async function recordSurface(root: string): Promise<void> {
   writeFileSync(file, formatSurface(union([...parseSurface(readFileSync(file, 'utf8')), ...(await surfaceOf(root))])));
 }
 
-async function recordData(release: string): Promise<void> {
+async function installRelease(release: string): Promise<string> {
   const root = await buildRelease(release);
   // A release may need packages that this checkout has dropped.
   execFileSync('npm', ['install', '--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: root, timeout: 600_000 });
-  const data = scratchFolder();
-  await writeSampleData(release, root, data);
-  execFileSync('tar', ['-czf', join(fixtures, `${release}.tar.gz`), '-C', data, '.']);
-  const { url, program } = await startStandalone(root, data);
-  writeFileSync(join(fixtures, `${release}.json`), `${JSON.stringify(await readContents(new Client(url)), undefined, 2)}\n`);
-  await program.kill9();
+  return root;
+}
+
+async function recordContents(name: string, root: string, deployment: Deployment): Promise<void> {
+  const client = new Client(await deployment.start(root));
+  writeFileSync(join(fixtures, `${name}.json`), `${JSON.stringify(await readContents(client), undefined, 2)}\n`);
+  await client.close();
+  await deployment.kill();
+}
+
+async function recordData(release: string): Promise<void> {
+  const root = await installRelease(release);
+  const folder = scratchFolder();
+  const deployment = standaloneIn(folder, release);
+  await writeSampleData(release, root, deployment);
+  pack(release, folder);
+  await recordContents(release, root, deployment);
+}
+
+async function recordCluster(release: string): Promise<void> {
+  const root = await installRelease(release);
+  const folder = scratchFolder();
+  const zooKeeper = await ZooKeeperServer.start();
+  try {
+    const metadata = `zk://${zooKeeper.address}/daybook`;
+    const deployment = await clusterIn(folder, release, metadata);
+    await writeSampleData(release, root, deployment);
+    await dumpMetadata(metadata, folder);
+    pack(`cluster-${release}`, folder);
+    await recordContents(`cluster-${release}`, root, deployment);
+  } finally {
+    await zooKeeper.stop();
+  }
 }
 
 const [what, argument] = process.argv.slice(2);
 if (what === 'surface') await recordSurface(resolve(argument ?? currentRoot));
 else if (what === 'data' && argument !== undefined) await recordData(argument);
-else if (what === 'backup' && argument !== undefined) await recordBackup(resolve(argument));
-else throw new Error('usage: record.js surface [CHECKOUT] | data VERSION | backup CHECKOUT');
+else if (what === 'cluster' && argument !== undefined) await recordCluster(argument);
+else if (what === 'backup' && argument !== undefined) await recordBackup(argument, await installRelease(argument));
+else throw new Error('usage: record.js surface [CHECKOUT] | data VERSION | cluster VERSION | backup VERSION');

@@ -1,12 +1,19 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { freePort } from '@daybook/runtime/testing';
 import { build } from 'esbuild';
 import { ChildProgram, isHealthy, temporaryFolder, until } from '../chaos/processes.js';
 
-const commits: Readonly<Record<string, string>> = { '0.1.0': 'c878d18', '0.2.0': '5c16728', '0.3.0': '6913115', '0.4.0': 'c7ed560' };
+const commits: Readonly<Record<string, string>> = {
+  '0.1.0': 'c878d18',
+  '0.2.0': '5c16728',
+  '0.3.0': '6913115',
+  '0.4.0': 'c7ed560',
+  '0.5.0': 'dadb368',
+};
 /** The released versions, oldest first. */
 export const releases: readonly string[] = Object.keys(commits);
 export const currentRoot: string = fileURLToPath(new URL('../../../', import.meta.url));
@@ -16,6 +23,10 @@ export function commitOf(release: string): string {
   const commit = commits[release];
   if (commit === undefined) throw new Error(`There is no release ${release}. Releases: ${releases.join(', ')}`);
   return commit;
+}
+
+export function isAtLeast(release: string, oldest: string): boolean {
+  return releases.indexOf(release) >= releases.indexOf(oldest);
 }
 
 /** The reason to skip a test that runs a release, or false. */
@@ -58,6 +69,11 @@ export function runDaybook(root: string, words: readonly string[]): ChildProgram
   return new ChildProgram(process.execPath, [join(root, 'packages/cli/bin/daybook.js'), ...words]);
 }
 
+/** Runs the `daybook` command of the checkout at `root` to its end. */
+export async function daybookOf(root: string, ...words: string[]): Promise<string> {
+  return (await promisify(execFile)(process.execPath, [join(root, 'packages/cli/bin/daybook.js'), ...words], { timeout: 60_000 })).stdout;
+}
+
 export async function untilStarted(program: ChildProgram, isReady: () => Promise<boolean>): Promise<void> {
   await until('the process is ready', 90_000, () => {
     if (!program.isRunning) throw new Error(`the process exited: ${program.output}`);
@@ -65,10 +81,25 @@ export async function untilStarted(program: ChildProgram, isReady: () => Promise
   });
 }
 
-export async function startStandalone(root: string, data: string = scratchFolder()): Promise<{ url: string; program: ChildProgram }> {
+/** Extracts an archive of `fixtures` into a new folder. */
+export function unpack(name: string): string {
+  const folder = scratchFolder();
+  execFileSync('tar', ['-xzf', join(fixtures, `${name}.tar.gz`), '-C', folder]);
+  return folder;
+}
+
+export function pack(name: string, folder: string): void {
+  execFileSync('tar', ['-czf', join(fixtures, `${name}.tar.gz`), '--owner=0', '--group=0', '-C', folder, '.']);
+}
+
+export async function startStandalone(
+  root: string,
+  data: string = scratchFolder(),
+  ...more: string[]
+): Promise<{ url: string; program: ChildProgram }> {
   const port = await freePort();
   const url = `http://127.0.0.1:${port}`;
-  const program = runDaybook(root, ['standalone', '--port', String(port), '--data', data]);
+  const program = runDaybook(root, ['standalone', '--port', String(port), '--data', data, ...more]);
   await untilStarted(program, () => isHealthy(url));
   return { url, program };
 }

@@ -1,28 +1,10 @@
-import { execFile, execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
-import { deflateSync } from 'node:zlib';
 import { Client } from '@daybook/client';
-import { joinBatch } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
-import { fixtures, scratchFolder, startStandalone } from './releases.js';
-import { fill, readContents, writeLevelTwoFormats } from './sample-data.js';
-
-/** Has `backups`, `orders.jsonl` and `contents.json`. */
-export const backupFixture: string = join(fixtures, 'backup-0.3.0.tar.gz');
-
-/** Runs the `daybook` command of the checkout at `root` to its end. */
-export async function daybookOf(root: string, ...words: string[]): Promise<string> {
-  return (await promisify(execFile)(process.execPath, [join(root, 'packages/cli/bin/daybook.js'), ...words], { timeout: 60_000 })).stdout;
-}
-
-function batchesAndChunks(): string {
-  const plain = joinBatch(['x', 'y', 'z'].map((text) => ({ payload: Buffer.from(text), metadata: { properties: [], partitionKey: text } })));
-  const batch = { compression: 'ZLIB', uncompressedSize: plain.length, batchSize: 3, base64: deflateSync(plain).toString('base64') };
-  const chunks = [0, 1].map((chunkId) => ({ uuid: 'u', chunkId, chunks: 2, totalChunkSize: 8, uncompressedSize: 8, key: 'large', text: 'half' }));
-  return [batch, ...chunks, batch].map((line) => `${JSON.stringify(line)}\n`).join('');
-}
+import { readContents } from './contents.js';
+import { daybookOf, isAtLeast, pack, scratchFolder, startStandalone } from './releases.js';
+import { fill, importBatchesAndChunks, writeLevelFiveFormats, writeLevelFourFormats, writeLevelTwoFormats } from './sample-data.js';
 
 async function writeTransactions(client: Client): Promise<void> {
   await fill(client, 'shop/eu/transfers');
@@ -49,8 +31,8 @@ async function writeTrimmedTable(client: Client): Promise<void> {
   await admin.post(`${table}/trim`);
 }
 
-/** A full and an incremental backup, an export, and what the release returned from the same data. */
-export async function recordBackup(root: string): Promise<void> {
+/** Stores a full and an incremental backup in `backups`, the export `orders.jsonl`, and what the release returned as `contents.json`. */
+export async function recordBackup(release: string, root: string): Promise<void> {
   const folder = scratchFolder();
   const { url, program } = await startStandalone(root);
   const client = new Client(url);
@@ -62,15 +44,15 @@ export async function recordBackup(root: string): Promise<void> {
     await writeLevelTwoFormats(client);
     await fill(client, 'shop/eu/orders');
     await run('backup', join(folder, 'backups'));
-    const lines = join(scratchFolder(), 'lines.jsonl');
-    writeFileSync(lines, batchesAndChunks());
-    await run('import', 'shop/eu/orders', lines, '--append');
+    await importBatchesAndChunks(root, url, 'shop/eu/orders');
     await writeTransactions(client);
     await writeTrimmedTable(client);
+    if (isAtLeast(release, '0.4.0')) await writeLevelFourFormats(client);
+    if (isAtLeast(release, '0.5.0')) await writeLevelFiveFormats(client);
     await run('backup', join(folder, 'backups'));
     await run('export', 'shop/eu/orders', join(folder, 'orders.jsonl'));
     writeFileSync(join(folder, 'contents.json'), JSON.stringify(await readContents(client)));
-    execFileSync('tar', ['-czf', backupFixture, '--owner=0', '--group=0', '-C', folder, '.']);
+    pack(`backup-${release}`, folder);
   } finally {
     await client.close();
     await program.kill9();

@@ -1,10 +1,20 @@
-import { Client, type Consumer, type ConsumerMessage, topicPath } from '@daybook/client';
+import { generateKeyPairSync } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { deflateSync } from 'node:zlib';
+import { Client, type Consumer, type ConsumerMessage } from '@daybook/client';
+import { joinBatch } from '@daybook/proto';
 import { pause, until } from '../chaos/processes.js';
-import { releases, startStandalone } from './releases.js';
+import type { Deployment } from './deployment.js';
+import { daybookOf, isAtLeast, scratchFolder } from './releases.js';
 
 export const longName: string = 'n'.repeat(1_100);
-const scalableTopic = 'topic://shop/eu/events';
-const scalablePath = 'scalable/shop/eu/events';
+export const scalableTopic: string = 'topic://shop/eu/events';
+export const scalablePath: string = 'scalable/shop/eu/events';
+export const endedScalableTopic: string = 'topic://shop/eu/ended-events';
+export const endedScalablePath: string = 'scalable/shop/eu/ended-events';
+/** Keeps a fixture from ageing. */
+const unlimitedRetention = { retentionTimeInMinutes: -1, retentionSizeInMB: -1 };
 
 async function take(consumer: Consumer, count: number): Promise<ConsumerMessage[]> {
   const messages: ConsumerMessage[] = [];
@@ -37,7 +47,7 @@ async function writeUnusualNames(client: Client): Promise<void> {
 
 export async function writeLevelTwoFormats(client: Client): Promise<void> {
   const { admin } = client;
-  await admin.post('namespaces/shop/eu/retention', { retentionTimeInMinutes: -1, retentionSizeInMB: -1 });
+  await admin.post('namespaces/shop/eu/retention', unlimitedRetention);
   await admin.post('namespaces/shop/eu/deduplication', true);
   await admin.post('namespaces/shop/eu/permissions/clerk', ['consume']);
   await admin.put('persistent/shop/eu/parted/partitions', 2);
@@ -70,13 +80,14 @@ async function writeLevelThreeFormats(client: Client): Promise<void> {
 }
 
 /** A split scalable topic, a replicator with a backlog, tenant quotas and a partitioned topic's policy. Every entry has a stamp. */
-async function writeLevelFourFormats(client: Client): Promise<void> {
+export async function writeLevelFourFormats(client: Client): Promise<void> {
   const { admin } = client;
   await admin.put('tenants/shop/quotas', { maxTopics: 1000, maxStoredBytes: 1e9 });
   await admin.post('persistent/shop/eu/parted/maxProducers', 8);
   await admin.put('clusters/far', {});
   await admin.post('tenants/shop', { adminRoles: ['owner'], allowedClusters: ['standalone', 'far'] });
   await admin.put('namespaces/shop/world', { replication_clusters: ['standalone', 'far'] });
+  await admin.post('namespaces/shop/world/retention', unlimitedRetention);
   await admin.put('persistent/shop/world/replicated/subscription/billing?replicated=true');
   await fill(client, 'shop/world/replicated');
   await admin.put(`${scalablePath}?numInitialSegments=1`);
@@ -86,96 +97,76 @@ async function writeLevelFourFormats(client: Client): Promise<void> {
   await client.producer(scalableTopic).send('in a child', { key: 'a' });
 }
 
+/** An issuer, grants in shards, the policies for user tokens, a filter and a terminated scalable topic. Every record has an incarnation. */
+export async function writeLevelFiveFormats(client: Client): Promise<void> {
+  const { admin } = client;
+  const publicKey = generateKeyPairSync('ed25519').publicKey.export({ type: 'spki', format: 'pem' });
+  await admin.put('tenants/shop/issuers/web', { publicKey });
+  await admin.put('namespaces/shop/users');
+  await admin.post('namespaces/shop/users/retention', unlimitedRetention);
+  await admin.post('namespaces/shop/users/stampSender', true);
+  await admin.post('namespaces/shop/users/subscriptionAuthMode', 'Private');
+  for (const topic of ['inbox', 'crowded']) await fill(client, `shop/users/${topic}`);
+  await admin.post('persistent/shop/users/inbox/permissions/alice', ['consume']);
+  // A namespace moves its topic grants to shards when they exceed 128 KiB.
+  for (let index = 0; index < 140; index++) await admin.post(`persistent/shop/users/crowded/permissions/${'r'.repeat(1_000)}${index}`, ['produce']);
+  await admin.post('persistent/shop/users/inbox/permissions/bob', ['produce']);
+  await (await client.consumer('shop/eu/parcels', 'a-only', { filter: "key = 'a'" })).close();
+  await fill(client, 'shop/eu/parcels');
+  await admin.put(`${endedScalablePath}?numInitialSegments=2`);
+  await fill(client, endedScalableTopic);
+  await admin.post('persistent/shop/eu/ended-events/terminate');
+}
+
+function batchesAndChunks(): string {
+  const plain = joinBatch(['x', 'y', 'z'].map((text) => ({ payload: Buffer.from(text), metadata: { properties: [], partitionKey: text } })));
+  const batch = { compression: 'ZLIB', uncompressedSize: plain.length, batchSize: 3, base64: deflateSync(plain).toString('base64') };
+  const chunks = [0, 1].map((chunkId) => ({ uuid: 'u', chunkId, chunks: 2, totalChunkSize: 8, uncompressedSize: 8, key: 'large', text: 'half' }));
+  return [batch, ...chunks, batch].map((line) => `${JSON.stringify(line)}\n`).join('');
+}
+
+/** Appends a compressed batch, a message in two chunks and another compressed batch. */
+export async function importBatchesAndChunks(root: string, url: string, topic: string): Promise<void> {
+  const lines = join(scratchFolder(), 'lines.jsonl');
+  writeFileSync(lines, batchesAndChunks());
+  await daybookOf(root, 'import', topic, lines, '--append', '--url', url);
+}
+
+/** A topic whose first ledgers exist only in the offload folder. */
+async function writeOffloadedLedgers(client: Client, root: string, url: string): Promise<void> {
+  await fill(client, 'shop/eu/archive');
+  await importBatchesAndChunks(root, url, 'shop/eu/archive');
+  await daybookOf(root, 'admin', 'topics', 'offload', 'shop/eu/archive', '--url', url);
+  await until('the bookie copies are deleted', 90_000, async () => {
+    const { ledgers } = (await client.admin.get('persistent/shop/eu/archive/internalStats')) as { ledgers: Record<string, unknown>[] };
+    return ledgers.some((ledger) => ledger.offloaded) && ledgers.every((ledger) => !ledger.offloaded || ledger.bookkeeperDeleted);
+  });
+  await client.producer('shop/eu/archive').send('on the bookies');
+}
+
 /** Runs a release twice: a graceful shutdown leaves entry logs and a checkpoint, and a crash leaves a journal to replay. */
-export async function writeSampleData(release: string, root: string, data: string): Promise<void> {
-  const first = await startStandalone(root, data);
-  let client = new Client(first.url);
+export async function writeSampleData(release: string, root: string, deployment: Deployment): Promise<void> {
+  const url = await deployment.start(root);
+  let client = new Client(url);
   await client.admin.put('tenants/shop', { adminRoles: ['owner'], allowedClusters: ['standalone'] });
   await client.admin.put('namespaces/shop/eu');
   await client.admin.put('persistent/shop/eu/orders', { team: 'sales' });
   await fill(client, 'shop/eu/orders');
   await (release === '0.1.0' ? writeUnusualNames(client) : writeLevelTwoFormats(client));
-  if (releases.indexOf(release) >= 2) await writeLevelThreeFormats(client);
-  if (releases.indexOf(release) >= 3) await writeLevelFourFormats(client);
+  if (isAtLeast(release, '0.3.0')) {
+    await writeLevelThreeFormats(client);
+    await importBatchesAndChunks(root, url, 'shop/eu/orders');
+    await writeOffloadedLedgers(client, root, url);
+  }
+  if (isAtLeast(release, '0.4.0')) await writeLevelFourFormats(client);
+  if (isAtLeast(release, '0.5.0')) await writeLevelFiveFormats(client);
   await client.close();
-  await first.program.stop();
-  const second = await startStandalone(root, data);
-  client = new Client(second.url);
+  await deployment.stop();
+  client = new Client(await deployment.start(root));
   await fill(client, 'shop/eu/ünï cödé');
   await client.producer('shop/eu/orders').send('only in the journal');
   await client.close();
   // Acknowledgements are durable within a second.
   await pause(1_000);
-  await second.program.kill9();
-}
-
-/** What a release returned from its own data: REST responses by path, and the messages of each source. */
-export interface Contents {
-  readonly responses: Record<string, unknown>;
-  readonly sources: Source[];
-  readonly replicationBacklog?: unknown;
-}
-
-/** Without a subscription, the source is a reader of the compacted topic. */
-export interface Source {
-  readonly topic: string;
-  readonly subscription: string | undefined;
-  readonly messages: string[];
-}
-
-/** Reads until the source is quiet, but waits patiently for as many messages as it is known to have. */
-export async function readSource(client: Client, { topic, subscription, messages: known }: Source, quietMs: number): Promise<string[]> {
-  const receiver = await (subscription === undefined
-    ? client.reader(topic, { startAfter: 'earliest', isCompacted: true })
-    : client.consumer(topic, subscription, { type: 'Shared' }));
-  const messages: string[] = [];
-  for (;;) {
-    const message = await receiver.receive(messages.length < known.length ? {} : { timeoutMs: quietMs });
-    if (message === undefined) break;
-    const { id, payload, key, properties, publishTime, eventTime } = message;
-    messages.push([id, Buffer.from(payload).toString('hex'), key, Object.entries(properties), +publishTime, eventTime?.getTime()].join('|'));
-  }
-  await receiver.close();
-  return messages;
-}
-
-/** The entries that the replicator of the sample data has yet to send. Undefined for a release without replication. */
-export async function replicationBacklog(client: Client, responses: Contents['responses']): Promise<unknown> {
-  if (!('namespaces/shop/world/replication' in responses)) return undefined;
-  const { replication } = (await client.admin.get('persistent/shop/world/replicated/stats')) as {
-    replication: Record<string, { replicationBacklog: number }>;
-  };
-  return replication.far?.replicationBacklog;
-}
-
-export async function readContents(client: Client): Promise<Contents> {
-  const responses: Record<string, unknown> = {};
-  const sources: Source[] = [];
-  const get = async (path: string): Promise<string[]> => {
-    responses[path] = await client.admin.get(path);
-    return responses[path] as string[];
-  };
-  for (const tenant of await get('tenants')) await get(`tenants/${tenant}`);
-  for (const namespace of await get('namespaces/shop')) {
-    for (const policy of ['retention', 'deduplication', 'permissions']) await get(`namespaces/${namespace}/${policy}`);
-    await get(`persistent/${namespace}/partitioned`);
-    for (const topic of await get(`persistent/${namespace}`)) {
-      if (topic.endsWith('/orders')) await get(`${topicPath(topic)}/properties`);
-      if (topic.endsWith('/prices')) await Promise.all([get('schemas/shop/eu/prices/schema'), get(`${topicPath(topic)}/maxProducers`)]);
-      for (const subscription of [undefined, ...(await get(`${topicPath(topic)}/subscriptions`))])
-        sources.push({ topic, subscription, messages: [] });
-    }
-  }
-  // Only level 4 has this namespace.
-  if ((responses['namespaces/shop'] as string[]).includes('shop/world')) {
-    for (const path of ['tenants/shop/quotas', 'persistent/shop/eu/parted/maxProducers', 'namespaces/shop/world/replication', scalablePath])
-      await get(path);
-    await get('persistent/shop/world/replicated/subscription/billing/replicatedSubscriptionStatus');
-    sources.push({ topic: scalableTopic, subscription: 'billing', messages: [] });
-  }
-  return {
-    responses,
-    replicationBacklog: await replicationBacklog(client, responses),
-    sources: await Promise.all(sources.map(async (source) => ({ ...source, messages: await readSource(client, source, 3_000) }))),
-  };
+  await deployment.kill();
 }

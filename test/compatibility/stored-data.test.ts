@@ -1,40 +1,72 @@
-import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, topicPath } from '@daybook/client';
-import t from 'tap';
-import { currentRoot, fixtures, releases, scratchFolder, startStandalone } from './releases.js';
-import { type Contents, longName, readSource, replicationBacklog } from './sample-data.js';
+import { ZooKeeperServer } from '@daybook/metadata/testing';
+import { withoutZooKeeper } from '@daybook/runtime/testing';
+import t, { type Test } from 'tap';
+import { type Contents, checkContents } from './contents.js';
+import { clusterIn, type Deployment, standaloneIn } from './deployment.js';
+import { loadMetadata } from './metadata-dump.js';
+import { currentRoot, fixtures, releases, unpack } from './releases.js';
+import { longName } from './sample-data.js';
 
-for (const release of releases) {
-  t.test(`a data folder of ${release} → returns what that release returned, and stays usable`, async (t) => {
-    const data = scratchFolder();
-    execFileSync('tar', ['-xzf', join(fixtures, `${release}.tar.gz`), '-C', data]);
-    const { responses, sources, replicationBacklog: backlog } = JSON.parse(readFileSync(join(fixtures, `${release}.json`), 'utf8')) as Contents;
-    const { url, program } = await startStandalone(currentRoot, data);
-    const client = new Client(url);
-    t.teardown(() => client.close().then(() => program.kill9()));
-    for (const [path, response] of Object.entries(responses)) t.strictSame(await client.admin.get(path), response, path.slice(0, 80));
-    t.equal(await replicationBacklog(client, responses), backlog, 'the replication backlog');
-    const compare = async (source) => {
-      // A Shared subscription reads the segments of a scalable topic in any order.
-      const ordered = (messages) => (source.topic.startsWith('topic://') ? [...messages].sort() : messages);
-      t.same(ordered(await readSource(client, source, 300)), ordered(source.messages), source.topic.slice(0, 80));
-    };
-    await Promise.all(sources.map(compare));
-
-    for (const path of ['namespaces/shop/', 'persistent/shop/eu/', 'persistent/shop/eu/orders/subscription/']) {
-      await t.rejects(client.admin.put(`${path}new${longName}`), { status: 412, message: /1024 bytes/ }, `a new long name in ${path}`);
-    }
-    await t.rejects(client.producer(`new${longName}`).ready(), { status: 400, message: /1024 bytes/ });
-    await t.rejects(client.consumer('shop/eu/orders', `new${longName}`).ready(), { status: 400, message: /1024 bytes/ });
-    await t.rejects(client.admin.put(`persistent/shop/eu/${'!'.repeat(6_000)}`), { status: 412, message: /bytes/ });
-
-    // A segment takes messages only through its topic.
-    for (const topic of new Set(sources.map((source) => source.topic).filter((name) => !name.includes('/events-partition-')))) {
-      const sending = client.producer(topic).send('after the upgrade');
-      await (topic.endsWith('/ended') ? t.rejects(sending, /terminated/i) : t.resolves(sending));
-      if (topic.includes(longName)) await t.resolves(client.admin.delete(`${topicPath(topic)}?force=true`));
-    }
-  });
+async function checkNewNames(t: Test, client: Client): Promise<void> {
+  for (const path of ['namespaces/shop/', 'persistent/shop/eu/', 'persistent/shop/eu/orders/subscription/']) {
+    await t.rejects(client.admin.put(`${path}new${longName}`), { status: 412, message: /1024 bytes/ }, `a new long name in ${path}`);
+  }
+  await t.rejects(client.producer(`new${longName}`).ready(), { status: 400, message: /1024 bytes/ });
+  await t.rejects(client.consumer('shop/eu/orders', `new${longName}`).ready(), { status: 400, message: /1024 bytes/ });
+  await t.rejects(client.admin.put(`persistent/shop/eu/${'!'.repeat(6_000)}`), { status: 412, message: /bytes/ });
 }
+
+async function checkTerminated(t: Test, url: string, topic: string): Promise<void> {
+  // The refusal has the status 503, which a client retries until this timeout.
+  const client = new Client({ url, connectTimeoutMs: 1 });
+  await t.rejects(client.producer(topic).send('too late'), /terminated/i, topic);
+  await client.close({ timeoutMs: 1 });
+}
+
+async function checkUsable(t: Test, client: Client, topic: string): Promise<void> {
+  const text = 'after the upgrade';
+  const consumer = await client.consumer(topic, 'upgraded', { type: 'Shared', start: 'latest' });
+  await client.producer(topic).send(text);
+  const message = await consumer.receive();
+  t.equal(message?.text, text, topic.slice(0, 80));
+  message?.ack();
+  await consumer.close();
+  if (topic.includes(longName)) await t.resolves(client.admin.delete(`${topicPath(topic)}?force=true`));
+}
+
+async function checkFixture(t: Test, name: string, deployment: Deployment): Promise<void> {
+  const contents = JSON.parse(readFileSync(join(fixtures, `${name}.json`), 'utf8')) as Contents;
+  t.teardown(() => deployment.kill());
+  const url = await deployment.start(currentRoot);
+  const client = new Client(url);
+  t.teardown(() => client.close({ timeoutMs: 1 }));
+  await checkContents(t, client, contents);
+  await checkNewNames(t, client);
+  // A segment takes messages only through its topic.
+  const topics = new Set(contents.sources.map(({ topic }) => topic).filter((topic) => !topic.includes('events-partition-')));
+  await Promise.all([...topics].map((topic) => (topic.includes('/ended') ? checkTerminated(t, url, topic) : checkUsable(t, client, topic))));
+}
+
+t.setTimeout(400_000);
+for (const release of releases) {
+  t.test(`a data folder of ${release} → returns what that release returned, and stays usable`, { timeout: 120_000 }, (t) =>
+    checkFixture(t, release, standaloneIn(unpack(release), release)),
+  );
+}
+
+t.test('stopped clusters', { timeout: 400_000, skip: withoutZooKeeper }, async (t) => {
+  const zooKeeper = await ZooKeeperServer.start();
+  t.teardown(() => zooKeeper.stop());
+  for (const release of releases) {
+    await t.test(`a cluster of ${release} → returns what that release returned, and stays usable`, { timeout: 120_000 }, async (t) => {
+      const name = `cluster-${release}`;
+      const folder = unpack(name);
+      const metadata = `zk://${zooKeeper.address}/${name}`;
+      await loadMetadata(metadata, folder);
+      await checkFixture(t, name, await clusterIn(folder, release, metadata));
+    });
+  }
+});

@@ -1,0 +1,55 @@
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ChildProgram } from '../chaos/processes.js';
+import { type Member, planCluster } from './mixed-cluster.js';
+import { isAtLeast, startStandalone } from './releases.js';
+
+/** The processes that serve the data in one folder. */
+export interface Deployment {
+  /** Starts them from the checkout at `root`, and returns the broker's URL. */
+  start(root: string): Promise<string>;
+  stop(): Promise<void>;
+  kill(): Promise<void>;
+}
+
+function offloadSettings(folder: string, release: string): string[] {
+  if (!isAtLeast(release, '0.3.0')) return [];
+  const target = join(folder, 'offloaded');
+  mkdirSync(target, { recursive: true });
+  const settings = ['managedLedgerOffloadDriver=filesystem', `fileSystemURI=${target}`, 'managedLedgerOffloadDeletionLagMs=0'];
+  return settings.flatMap((setting) => ['--set', setting]);
+}
+
+/** `release` is the one that writes or wrote the data. */
+export function standaloneIn(folder: string, release: string): Deployment {
+  let running: ChildProgram | undefined;
+  return {
+    async start(root) {
+      const { url, program } = await startStandalone(root, folder, ...offloadSettings(folder, release));
+      running = program;
+      return url;
+    },
+    stop: async () => running?.stop(),
+    kill: async () => running?.kill9(),
+  };
+}
+
+/** Three bookies and one broker. */
+export async function clusterIn(folder: string, release: string, metadata: string): Promise<Deployment> {
+  const { bookies, brokers } = await planCluster(metadata, folder);
+  const broker = brokers[0] as Member;
+  return {
+    async start(root) {
+      await Promise.all(bookies.map((bookie) => bookie.restart(root)));
+      await broker.restart(root, ...offloadSettings(folder, release));
+      return broker.url;
+    },
+    async stop() {
+      await broker.stop();
+      await Promise.all(bookies.map((bookie) => bookie.stop()));
+    },
+    async kill() {
+      await Promise.all([broker, ...bookies].map((member) => member.kill()));
+    },
+  };
+}
