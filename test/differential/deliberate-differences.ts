@@ -348,6 +348,18 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
     daybook: 'Refuses',
     reason: 'Old keys would become unreadable.',
   },
+  {
+    situation: 'No retention is configured',
+    pulsar: 'Deletes the messages that no subscription needs',
+    daybook: 'Applies its [default retention](retention.md)',
+    reason: 'A message must not be deleted before anyone could read it.',
+  },
+  {
+    situation: 'A seek, or the start of a WebSocket reader, names an id that the topic cannot have issued',
+    pulsar: 'Goes to the nearest position',
+    daybook: 'Refuses',
+    reason: "Another topic's id must not skip messages.",
+  },
 ];
 
 /** Replaces the table that follows the marker in docs/pulsar-clients.md. */

@@ -84,9 +84,10 @@ export class StoredMessages implements TopicStorage {
     return cursors.reduce((max, { backlog, backlogMessages }) => Math.max(max, backlog, backlogMessages), 0);
   }
 
-  /** The start of a ledger passes, because empty ledgers are dropped. */
+  /** The start of a ledger passes, because empty ledgers are dropped. So does any id while there has been no message to skip. */
   isForeignId(id: Position): boolean {
-    return id.entryId >= 0 && !isOwnId(this.#log, id);
+    const hasHadMessages = this.#log.entriesCount > 0 || this.#log.lastTrimmed !== undefined;
+    return hasHadMessages && id.entryId >= 0 && !isOwnId(this.#log, id);
   }
 
   async replay(subscription: string, to: SeekTarget, caller: Caller): Promise<void> {
