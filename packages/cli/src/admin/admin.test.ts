@@ -40,7 +40,7 @@ const calls: readonly (readonly [words: string, request: string, body?: unknown]
   ['topics internal-stats orders', 'GET /admin/v2/persistent/public/default/orders/internalStats'],
   ['topics unload orders', 'PUT /admin/v2/persistent/public/default/orders/unload'],
   ['subscriptions list orders', 'GET /admin/v2/persistent/public/default/orders/subscriptions'],
-  ['subscriptions create orders a/b', 'PUT /admin/v2/persistent/public/default/orders/subscription/a%2Fb', 'latest'],
+  ['subscriptions create orders a/b', 'PUT /admin/v2/persistent/public/default/orders/subscription/a%2Fb'],
   ['subscriptions create orders s earliest', 'PUT /admin/v2/persistent/public/default/orders/subscription/s', 'earliest'],
   ['subscriptions set-replicated orders s true', 'POST /admin/v2/persistent/public/default/orders/subscription/s/replicatedSubscriptionStatus', true],
   ['subscriptions replay orders s earliest', 'POST /admin/v2/persistent/public/default/orders/subscription/s/replay?timestamp=0'],

@@ -10,7 +10,7 @@ import { importTopic } from './import-topic.js';
 import { Repository } from './repository.js';
 import { restoreBackup, verifyBackup } from './restore-backup.js';
 import { takeBackup } from './take-backup.js';
-import { entry, namespace, openTransaction, silent, site, topics } from './testing/site.js';
+import { entry, openTransaction, silent, site, topics } from './testing/site.js';
 
 const route = `${topics}/a`;
 const scope = { namespace: 'public/default', topic: 'persistent://public/default/a' };
@@ -25,7 +25,6 @@ async function setUp(t) {
 
 /** Leaves several pages of messages in the compacted view, and none in the log. */
 async function fillView(here) {
-  await here.admin.post(`${namespace}/retention`, { retentionTimeInMinutes: 0, retentionSizeInMB: 0 });
   const entries = [...'abcde'].map((partitionKey) => entry(partitionKey.repeat(2 ** 20), { partitionKey }));
   await here.publish('a', entries);
   await here.admin.put(`${route}/compaction`);

@@ -157,13 +157,13 @@ t.test('a non-persistent topic says that it is not replicated', async (t) => {
   t.equal(topic.explain().publishing.at(-1).code, 'not-replicated');
 });
 
-t.test('a forced deletion gives a version number to another schema → the remote gets that schema', async (t) => {
+t.test('a schema follows a forced deletion → the remote gets it under a version of its own', async (t) => {
   const { a, b } = await testClusters(t, ['a', 'b']);
   await b.admin('PUT', 'namespaces/geo/shop/schemaCompatibilityStrategy', 'ALWAYS_COMPATIBLE');
   await a.replicateTo('b');
-  for (const type of ['INT32', 'STRING']) {
+  for (const [version, type] of ['INT32', 'STRING'].entries()) {
     await a.admin('POST', 'schemas/geo/shop/typed/schema', { type });
-    await a.publish('typed', { payload: 'text', schemaVersion: schemaVersionBytes(0n) });
+    await a.publish('typed', { payload: 'text', schemaVersion: schemaVersionBytes(BigInt(version)) });
     await a.reaches('typed', 'b');
     await a.admin('DELETE', 'schemas/geo/shop/typed/schema?force=true');
   }

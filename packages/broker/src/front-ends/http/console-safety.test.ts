@@ -12,7 +12,7 @@ t.setTimeout(300_000);
 t.test("the console's dialogs lose and expose nothing", { skip: withoutChromium, timeout: 300_000 }, async (t) => {
   const { other, call } = await twoBrokers(t);
   const { page } = await look(t, await launchBrowser(t));
-  const dialog = page.getByRole('dialog');
+  const dialog = page.locator('[role=dialog]:not(.toast)');
   const go = (path: string) => page.goto(`http://${other.base}/console#/${path}`);
   const press = (name: string, inside = page) => inside.getByRole('button', { name, exact: true }).first().click();
   const cancel = () => press('Cancel').then(() => dialog.waitFor({ state: 'detached' }));

@@ -81,10 +81,12 @@ function clusterWithStoredIds(t: { teardown(end: () => unknown): void }): TestCl
 /** A cluster of two brokers in memory. */
 export async function site(
   t: { teardown(end: () => unknown): void },
-  config: Partial<BrokerConfig> = {},
+  settings: Partial<BrokerConfig> = {},
   token?: string,
   options: UnderTestOptions = {},
 ) {
+  // Without a retention, tests can trim what they have consumed.
+  const config = { defaultRetentionTimeInMinutes: 0, defaultRetentionSizeInMB: 0, ...settings };
   const first = await frontEndUnderTest(t, { ...options, config, cluster: clusterWithStoredIds(t) });
   const second = await frontEndUnderTest(t, { ...options, config, cluster: first.cluster });
   const connection = { url: `http://${first.base}`, ...(token && { token }) };
