@@ -5,15 +5,12 @@
 const broker = (...ends) => new RegExp(`^packages/broker/dist/(.*/)?(${ends.join('|')})\\.test\\.`);
 
 /** Tests that break whole clusters. They run one at a time. */
-const chaos = [
-  /^test\/dist\/chaos\/(?!tcp-proxy|losses)/,
-  /^test\/dist\/compatibility\/(first-release|latest-release|protect-cluster|rolling-upgrade)\./,
-];
+const chaos = [/^test\/dist\/chaos\/(?!tcp-proxy|losses)/, /^test\/dist\/compatibility\/(latest-release|protect-cluster)\./];
 
 /** Tests that take too long for every change: chaos runs, disaster recovery, older upgrades, tests of the test tools and the console's longest tours. */
 const long = [
   /^test\/dist\/chaos\/((broker|client|geo|ledger)-chaos|kill-bookie|lose-(bookie|cluster)|network-faults)\b/,
-  /^test\/dist\/compatibility\/(first-release|protect-cluster|rolling-upgrade)\./,
+  /^test\/dist\/compatibility\/protect-cluster\./,
   /^test\/dist\/(sim\/sim|bench\/(bare-pulsar|bench)|docs\/testing-page)\./,
   broker('console-(operations|problems)', 'simulation'),
   /^packages\/cli\/dist\/older-metadata\./,

@@ -60,7 +60,7 @@ const brokerFolders = Object.entries({
   features: ['subscriptions', 'compaction', 'transactions', 'dead-letters', 'replication'],
   topics: [''],
   admin: ['scalable', 'replication', 'backup', 'bookies', 'diagnosis', 'reconcile', 'scan', 'operations'],
-  'front-ends': ['shared', 'routing', 'compatibility', 'binary', 'http', 'websocket'],
+  'front-ends': ['shared', 'routing', 'binary', 'http', 'websocket'],
 }).flatMap(([layer, parts]) => parts.map((part) => join('packages/broker/src', layer, part, '/')));
 const protocols = brokerFolders.slice(-3);
 
@@ -115,7 +115,7 @@ t.test('packages: nobody reaches past the exports of another', async (t) => {
 
 /** Where each library may be imported (decision 0002); tests and their helpers may use them too. */
 const edges: readonly (readonly [library: RegExp, allowed: RegExp])[] = [
-  [/^ws$/, /^packages\/(client\/src\/|broker\/src\/front-ends\/compatibility\/legacy-socket\.ts$)/],
+  [/^ws$/, /^packages\/client\/src\//],
   [/^(fastify|@fastify\/.*)$/, /^packages\/broker\/src\/front-ends\/http\//],
   [/^@grpc\/grpc-js$/, /^packages\/(ledger\/src\/grpc-bookie|bookie\/src\/server\/grpc-server)\.ts$/],
   [/^node-zookeeper-client$/, /^packages\/metadata\/src\/zookeeper-[^/]*\.ts$/],

@@ -12,7 +12,7 @@ import {
   updateBookieRacks,
   type Watch,
 } from '@daybook/metadata';
-import { inOneSession } from '@daybook/metadata/internal';
+import { checkNoOldMembers, type Features, inOneSession } from '@daybook/metadata/internal';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import { topicNameOfManagedLedger } from '@daybook/proto';
 import type { Clock, DaybookError, Logger, Metrics, Random } from '@daybook/runtime';
@@ -66,7 +66,6 @@ import { topicErrors } from './common/contract/errors.js';
 import { MessageMemory } from './common/contract/message-memory.js';
 import { connectCluster } from './connect-cluster.js';
 import { ClusterTransactions } from './features/transactions/cluster-transactions.js';
-import { probeFeatureLevel } from './front-ends/compatibility/probe-feature-level.js';
 import { encryptedToBrokers } from './front-ends/shared/broker-connections.js';
 import { Housekeeping } from './housekeeping.js';
 import { brokerLimits } from './limits.js';
@@ -151,7 +150,7 @@ class RunningBroker implements Broker {
   readonly brokerId: string;
   readonly clusterName: string;
   readonly version: string;
-  readonly features: ClusterFeatures;
+  readonly features: ClusterFeatures & Features;
   readonly settings: StoredSettings;
   readonly metadataStoreUrl: string;
   readonly cluster: Cluster;
@@ -209,12 +208,12 @@ class RunningBroker implements Broker {
     this.racks = { read: () => readBookieRacks(store), update: (change) => updateBookieRacks(store, change) };
     this.schemas = new StoredSchemas(store, clock, (tenant, write) => this.quotas.admitSchemaVersion(tenant, write));
     this.directory = this.#newDirectory();
-    this.gate = new BrokerGate({ ...this.#parts, audit: this.#audit, directory: this.directory, features: () => this.features });
+    this.gate = new BrokerGate({ ...this.#parts, audit: this.#audit, directory: this.directory });
     const policies = (namespaceName: string) => this.directory.storedPolicies(namespaceName);
     this.#liveBrokers = new LiveBrokers(store, brokerId, clock);
     const tlsPortOf = (otherId: string) => this.#liveBrokers.tlsPortOf(otherId);
     this.toBrokers = parts.brokerTls === undefined ? {} : encryptedToBrokers({ ...parts.brokerTls, logger, tlsPortOf });
-    this.features = new ClusterFeatures({ ...this.#parts, probe: (otherId) => probeFeatureLevel(otherId, this.toBrokers) });
+    this.features = new ClusterFeatures(this.#parts);
     this.#isolation = new Isolation(this.directory.isolationRules(config.clusterName), clock);
     this.#ownership = this.#newOwnership();
     this.#membership = this.#newMembership();
@@ -226,7 +225,7 @@ class RunningBroker implements Broker {
     const forget = this.#forget.bind(this);
     const ledgerOptions = parts.hasOneBookie ? () => limits.ledgers : ledgerOptionsBy(limits.ledgers);
     this.partitionedTopics = new StoredPartitions({
-      ...{ store, clock, random, features: this.features, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
+      ...{ store, clock, random, forget, ledgers: this.#managedLedgers, ledgerOptions, policies, tombstones, logger },
       admit: (...creation) => this.topics.admit(...creation),
       accountOf: (tenant) => this.quotas.account(tenant),
       ...segmentAncestry(this),
@@ -239,7 +238,7 @@ class RunningBroker implements Broker {
     this.transactions = new ClusterTransactions(shared);
     this.topics = new ServedTopics({
       ...{ transactions: this.transactions, replication: this.replication, partitioned: this.partitionedTopics, schemas: this.schemas },
-      ...{ cluster: this.cluster, features: this.features, tombstones, counts, countLimits: this.#countLimits, quotas: this.quotas },
+      ...{ cluster: this.cluster, tombstones, counts, countLimits: this.#countLimits, quotas: this.quotas },
       audit: this.#audit,
       consumesIn: (namespaceName, role) => this.gate.consumesIn(namespaceName, role),
       ...{ brokerId, clock, random, logger, store, forget },
@@ -295,8 +294,8 @@ class RunningBroker implements Broker {
       clusterName: config.clusterName,
       bundlesCount,
       topics,
-      newIncarnation: () => newIncarnation({ features: this.features, random: this.#parts.random }),
-      newShardsId: () => (this.features.supports('grantShards') ? Buffer.from(this.#parts.random.bytes(8)).toString('hex') : undefined),
+      newIncarnation: () => newIncarnation(this.#parts),
+      newShardsId: () => Buffer.from(this.#parts.random.bytes(8)).toString('hex'),
       admit: (tenant, create) => this.quotas.admitToDirectory(tenant, create),
     });
   }
@@ -349,8 +348,7 @@ class RunningBroker implements Broker {
       bundlesCountDefault: this.#parts.config.defaultNumberOfNamespaceBundles,
       policies: (namespaceName) => this.directory.storedPolicies(namespaceName),
       liveBrokers: () => this.#liveBrokers.list(),
-      // An older broker would keep sending clients to the one that is shutting down.
-      isEnding: async (brokerId) => this.features.supports('adminCalls') && this.#liveBrokers.isEnding(brokerId),
+      isEnding: (brokerId) => this.#liveBrokers.isEnding(brokerId),
       allowed: (namespaceName, brokerIds) => this.#isolation.allowed(namespaceName, brokerIds),
       placeOf: async (bundle) => (await this.directory.bundlePlaces.get(bundle))?.brokerId as string | undefined,
       refusal: () => this.cutOff,
@@ -447,7 +445,7 @@ class RunningBroker implements Broker {
   async drain(): Promise<void> {
     const { store, clock, logger } = this.#parts;
     await this.announceEnd();
-    if (store.session !== 'connected' || !this.features.supports('adminCalls')) return;
+    if (store.session !== 'connected') return;
     const handOver = async (): Promise<void> =>
       (await this.#liveBrokers.hasSuccessor()) ? this.topics.handover.drain(this.#stop.signal) : undefined;
     await within(clock, drainMaxMs, handOver()).catch((error: unknown) => logger.info({ error }, 'could not hand over every bundle'));
@@ -455,7 +453,7 @@ class RunningBroker implements Broker {
 
   async start(): Promise<void> {
     const { store, config, logger } = this.#parts;
-    await checkMinimumLevel(store);
+    await Promise.all([checkMinimumLevel(store), checkNoOldMembers(store, { isBroker: true })]);
     await bootstrap(store, {
       clusterName: config.clusterName,
       bundlesCount: config.defaultNumberOfNamespaceBundles,

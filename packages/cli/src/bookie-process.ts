@@ -5,7 +5,7 @@ import { type BookieServer, startBookieServer } from '@daybook/bookie/grpc';
 import type { ConnectBookie } from '@daybook/ledger';
 import { RepairRequests } from '@daybook/ledger/repair';
 import { Departures, type MetadataStore, paths } from '@daybook/metadata';
-import { keepZoneRecorded } from '@daybook/metadata/internal';
+import { checkNoOldMembers, keepZoneRecorded } from '@daybook/metadata/internal';
 import { ledgerId } from '@daybook/proto';
 import type { DeepReadonly, Lifecycle, Logger } from '@daybook/runtime';
 import type { z } from 'zod';
@@ -71,6 +71,7 @@ async function start(config: Config, parts: NodeParts, lifecycle: Lifecycle): Pr
     await servers.grpc?.close();
     await servers.http?.close();
   });
+  await checkNoOldMembers(store, { isBroker: false });
   const metadata = bookieMetadata(store, { clock, random, logger, onFailure: onFatal });
   const own = folders(config);
   let opened: Bookie | undefined;

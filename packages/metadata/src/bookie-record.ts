@@ -1,5 +1,5 @@
 import { type BookieEndpoint, type BookieId, decodeBookieServiceInfo, encodeBookieServiceInfo } from '@daybook/proto';
-import { ownFeatureLevel, unadvertisedLevelMax } from './feature-levels.js';
+import { ownFeatureLevel } from './feature-levels.js';
 
 /** A bookie that is up, as it registered itself. */
 export interface RegisteredBookie {
@@ -65,8 +65,8 @@ export function decodeBookieRecord(bookieId: BookieId, bytes: Uint8Array, isWrit
   const isEncrypted = endpoints.some(({ id, extensions }) => id === grpcEndpoint.id && extensions.includes(tlsExtension));
   const ip = properties.get(ipProperty);
   const at = { address: address(grpcEndpoint.id), ...(ip !== undefined && { ip }), httpAddress: address(httpEndpoint.id) };
-  // Levels 1 and 2 need the same from a bookie.
-  const featureLevel = Number(properties.get(featureLevelProperty)) || unadvertisedLevelMax;
+  // Releases before 0.3.0 advertise no level.
+  const featureLevel = Number(properties.get(featureLevelProperty)) || 2;
   return { bookieId, ...at, incarnation, isWritable, ...(isEncrypted && { isEncrypted }), ...(featureLevel !== ownFeatureLevel && { featureLevel }) };
 }
 

@@ -32,6 +32,11 @@ export const clusterErrors = defineErrors('CLUSTER', {
     text: (layout: string) =>
       `the cluster uses an unsupported ledger layout (${layout}); Daybook supports HierarchicalLedgerManagerFactory:1. Choose another metadata path`,
   },
+  MEMBER_TOO_OLD: {
+    retry: 'never',
+    text: (member: string, oldest: string) =>
+      `${member} runs a release before ${oldest}, which cannot run beside this one. Stop all brokers and bookies and start them with this release, or upgrade them to ${oldest} first`,
+  },
   RELEASE_TOO_OLD: {
     retry: 'never',
     text: (reason: string, needed: string, own: number) =>

@@ -25,7 +25,7 @@ export {
 } from './departures.js';
 export { type EmbeddedOptions, EmbeddedStore, openEmbeddedStore } from './embedded-store.js';
 export { clusterErrors, metadataErrors } from './errors.js';
-export { type Feature, featureLevels, ownFeatureLevel, unadvertisedLevelMax } from './feature-levels.js';
+export { type Feature, ownFeatureLevel } from './feature-levels.js';
 export { type ElectionOptions, type ElectionState, LeaderElection } from './leader-election.js';
 export { blockOfLedgerId, LedgerIds } from './ledger-ids.js';
 export { createLedgerRecords, type LedgerRecords, type VersionedLedger } from './ledger-records.js';

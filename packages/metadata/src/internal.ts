@@ -4,6 +4,7 @@ export { type BookieScaling, isScalingStale, readBookieScaling, type ScalingDeci
 export { deleteEmptyKey } from './delete-key.js';
 export type { Features } from './feature-levels.js';
 export { advanceLedgerIds, blockStartOf, counterPathOf, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';
+export { checkNoOldMembers } from './old-members.js';
 export { inOneSession, onOneConnection, sessionView, withWrites } from './one-connection.js';
 export { keepZoneRecorded, locationOfZone, type PlacementFacts, readPlacementFacts, recordZone, updatePlacementFacts } from './placement-facts.js';
 export { rebalanceRateDefault } from './rebalancing.js';

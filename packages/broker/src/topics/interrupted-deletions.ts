@@ -1,6 +1,5 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
-import type { Features } from '@daybook/metadata/internal';
-import { managedLedgerName, type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
+import { type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import type { Ownership } from '../cluster/ownership/ownership.js';
 import { attemptEach } from '../common/contract/attempt-each.js';
@@ -13,7 +12,6 @@ import { PersistentTopic } from './persistent-topic.js';
 interface DeletionParts {
   logger: Logger;
   store: MetadataStore;
-  features: Features;
   cluster: Cluster;
   ledgers: ManagedLedgers;
   ownership: Ownership;
@@ -74,9 +72,8 @@ export class InterruptedDeletions {
 
   /** Below feature level 5, only a client's request reaches another broker. If that still serves the partition, it loses it. */
   readonly #deletePartition: DeletePartition = async (name, { incarnation }) => {
-    const { cluster, features, ledgers } = this.#parts;
+    const { cluster } = this.#parts;
     if (this.#topics.entryOf(name) !== undefined) await this.#topics.delete(name, incarnation);
-    else if (features.supports('adminCalls')) await cluster.at({ name, incarnation }).call('topic', 'delete', { force: true });
-    else await ledgers.delete(managedLedgerName(name));
+    else await cluster.at({ name, incarnation }).call('topic', 'delete', { force: true });
   };
 }

@@ -25,8 +25,6 @@ export interface NewPartitions {
   readonly options: ManagedLedgerOptions;
   /** Refuses writes once this growth has been overtaken. Undefined below feature level 5. */
   readonly store: MetadataStore | undefined;
-  /** The policies in the topic's record. Undefined if only its partitions have them. */
-  readonly sharedPolicies: Readonly<Policies> | undefined;
   /** The copied subscriptions count against the tenant's quota. */
   readonly account?: TenantAccount | undefined;
 }
@@ -50,24 +48,22 @@ export function copiedPolicies(logs: Logs): Policies {
 }
 
 /**
- * Gives new partitions the state of their topic before any client can see them: subscriptions, compaction, termination
- * and policies. Safe to repeat after an interruption.
+ * Gives new partitions the state of their topic before any client can see them: subscriptions, compaction and
+ * termination. Safe to repeat after an interruption.
  */
 export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPartitions): Promise<void> {
-  const { name, from, to, options, sharedPolicies, account } = growth;
+  const { name, from, to, options, account } = growth;
   const logs = await describePartitions(ledgers, name, account === undefined ? from : to);
   const existing = logs.slice(0, from);
-  // Release 0.3.0 reads policies only from the partitions, and would delete messages by the namespace's.
-  const copies = sharedPolicies ?? copiedPolicies(existing);
-  if (existing.every((log) => log === undefined) && Object.keys(copies).length === 0) return;
-  const properties = new Map([[policiesKey, JSON.stringify(copies)]]);
+  if (existing.every((log) => log === undefined)) return;
+  const properties = new Map([[policiesKey, '{}']]);
   if (existing.some((log) => log?.properties.has(compactionKey) || log?.properties.has(compactionWantedKey))) properties.set(compactionWantedKey, '');
   const deleted = existing.map((log) => log?.properties.get(deletedSubscriptionsKey)).find((text) => text !== undefined);
   if (deleted !== undefined) properties.set(deletedSubscriptionsKey, deleted);
   const subscriptions = topicWideSubscriptions(existing);
   const replicated = await replicatedSubscriptions(ledgers, name, existing);
   const isTerminated = existing.every((log) => log?.isTerminated);
-  const inherits = subscriptions.size > 0 || isTerminated || properties.size > 1 || Object.keys(copies).length > 0;
+  const inherits = subscriptions.size > 0 || isTerminated || properties.size > 1;
   const prepareOne = async (index: number): Promise<void> => {
     const logName = managedLedgerName(partitionOf(name, index));
     // An interrupted attempt may have left a log with outdated policies.
@@ -81,7 +77,7 @@ export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPart
         for (const [key, value] of properties) all.set(key, value);
       });
       // An interrupted attempt may have copied a subscription that has been deleted since.
-      for (const cursor of growth.store === undefined ? [] : [...log.cursors.values()])
+      for (const cursor of [...log.cursors.values()])
         if (isSubscriptionCursor(cursor) && !subscriptions.has(cursor.name)) await log.deleteCursor(cursor.name);
       for (const [subscription, notes] of subscriptions) {
         const cursor = await log.openCursor(subscription, log.beforeFirst, replicated.get(subscription));

@@ -1,5 +1,4 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
-import type { Features } from '@daybook/metadata/internal';
 import type { TopicName } from '@daybook/proto';
 import { type Clock, type Logger, type Random, uuid } from '@daybook/runtime';
 import { leasedStore } from '../cluster/ownership/lease.js';
@@ -25,7 +24,6 @@ interface PlannedGrowth {
   readonly name: TopicName;
   readonly topic: PartitionedTopic;
   readonly partitions: number;
-  readonly sharedPolicies: Readonly<Policies> | undefined;
   readonly lastSequenceIds: LastSequenceIds | undefined;
 }
 
@@ -37,7 +35,6 @@ export interface GrowthParts {
   readonly store: MetadataStore;
   readonly clock: Clock;
   readonly random: Random;
-  readonly features: Features;
   readonly ledgers: ManagedLedgers;
   readonly ledgerOptions: (policies: Readonly<Policies>) => ManagedLedgerOptions;
   readonly logger: Pick<Logger, 'info'>;
@@ -81,14 +78,13 @@ export class PartitionGrowth {
    * an empty key, which every write requires and which the next operation deletes.
    */
   async #tryGrow({ name, incarnation }: TopicRef, partitions: number, lastSequenceIds: LastSequenceIds | undefined): Promise<boolean> {
-    const { store, features, random } = this.#parts;
-    const sharedPolicies = await this.#topics.migratePolicies(name);
+    const { store, random } = this.#parts;
+    await this.#topics.migratePolicies(name);
     const topic = checkGrowable(name, await this.#topics.find(name));
     if (topic.incarnation !== incarnation) throw topicErrors.NOT_FOUND(name.full);
     if (topic.partitions >= partitions) return true;
-    const growth = { name, topic, partitions, sharedPolicies, lastSequenceIds };
+    const growth = { name, topic, partitions, lastSequenceIds };
     if (isGrowth(topic.operationId)) await this.#topics.endOperation(name, topic.operationId as string);
-    if (!features.supports('adminCalls')) return topic.operationId === undefined && this.#addPartitions(growth, undefined);
     const operationId = `${growthPrefix}${uuid(random)}`;
     const lease = paths.operation(operationId);
     await store.put(lease, new Uint8Array(0), 'absent', { ephemeral: true });
@@ -105,10 +101,7 @@ export class PartitionGrowth {
     }
   }
 
-  async #addPartitions(
-    { name, topic, partitions, sharedPolicies, lastSequenceIds }: PlannedGrowth,
-    leased: MetadataStore | undefined,
-  ): Promise<boolean> {
+  async #addPartitions({ name, topic, partitions, lastSequenceIds }: PlannedGrowth, leased: MetadataStore): Promise<boolean> {
     const { store, ledgers, ledgerOptions, policies } = this.#parts;
     await preparePartitions(ledgers, {
       name,
@@ -117,7 +110,6 @@ export class PartitionGrowth {
       currentCount: async () => (await this.#topics.find(name))?.partitions ?? 0,
       options: ledgerOptions((await policies(name.namespaceName)) ?? {}),
       store: leased,
-      sharedPolicies,
       account: this.#parts.accountOf(name.tenant),
     });
     const growths = withGrowth(topic.growths ?? [], topic.partitions, (await lastSequenceIds?.()) ?? new Map());

@@ -91,7 +91,7 @@ export class StoredPartitions implements PartitionedTopics {
         ...newIncarnation(this.#parts),
         ...(layout !== undefined && { layout }),
         ...(properties.size > 0 && { properties: Object.fromEntries(properties) }),
-        ...(name.domain === 'persistent' && this.#parts.features.supports('sharedTopicPolicies') && { policies: {} }),
+        ...(name.domain === 'persistent' && { policies: {} }),
       };
       // A client that creates the topic automatically must learn that it exists, also at a limit.
       const isCreated = await this.#parts
@@ -189,10 +189,10 @@ export class StoredPartitions implements PartitionedTopics {
   }
 
   async migratePolicies(name: TopicName): Promise<Readonly<Policies> | undefined> {
-    const { store, ledgers, features } = this.#parts;
+    const { store, ledgers } = this.#parts;
     const topic = await this.find(name);
     if (topic === undefined || topic.isDeleting || name.domain !== 'persistent') return undefined;
-    if (topic.policies !== undefined || !features.supports('sharedTopicPolicies')) return topic.policies;
+    if (topic.policies !== undefined) return topic.policies;
     // The copies stay on the partitions as exceptions of revision 0, so no partition's policies change.
     let policies = copiedPolicies(await describePartitions(ledgers, name, topic.partitions));
     await changeRecord(store, paths.partitionedTopic(name), (record) => {

@@ -372,7 +372,7 @@ export class PersistentTopic implements Topic {
 
   #replicate(namespace: Readonly<Policies>, effective: Readonly<Policies>, ttlMs: number | undefined): void {
     const host = this.#host.replication;
-    if (host === undefined || isCoordinatorTopic(this.name) || (this.isSegment && !this.#log.mayWrite('topicWideDecisions'))) return;
+    if (host === undefined || isCoordinatorTopic(this.name)) return;
     const isRestoring = this.isLoading && !isImporting(this.#log.properties);
     const remotes = isRestoring ? undefined : remoteClustersOf(host.clusterName, namespace, effective);
     if (remotes?.length && this.replication === undefined) this.#addReplication(host);

@@ -1,5 +1,4 @@
 import type { MetadataStore } from '@daybook/metadata';
-import type { Features } from '@daybook/metadata/internal';
 import type { TopicName } from '@daybook/proto';
 import type { Clock, Logger, Random } from '@daybook/runtime';
 import type { Ownership } from '../cluster/ownership/ownership.js';
@@ -21,7 +20,6 @@ export interface ServedTopicsParts extends CreationParts {
   random: Random;
   logger: Logger;
   store: MetadataStore;
-  features: Features;
   cluster: Cluster;
   ledgers: ManagedLedgers;
   ledgerOptions: TopicHost['ledgerOptions'];

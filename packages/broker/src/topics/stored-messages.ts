@@ -21,7 +21,6 @@ import { storeNotes } from '../features/subscriptions/filter-changes.js';
 import { isReplicated, replicatedMark } from '../features/subscriptions/replication-role.js';
 import { indexesExcept } from '../features/subscriptions/split-batches.js';
 import type { Subscription } from '../features/subscriptions/subscription.js';
-import { filterIn } from '../features/subscriptions/subscription-filter.js';
 import { isSubscriptionCursor } from '../storage/cursor-kinds.js';
 import type { ManagedLedger, StoredEntry } from '../storage/managed-ledger-api.js';
 import { deadLetterCursor } from '../storage/managed-ledger-api.js';
@@ -37,7 +36,7 @@ import type { TopicTransactions } from './topic-transactions.js';
 interface StoredTopic {
   readonly isLoading: boolean;
   readonly name: TopicName;
-  readonly subscriptions: Pick<Subscriptions, 'get' | 'list' | 'checkFiltersSupported' | 'applyFilters'>;
+  readonly subscriptions: Pick<Subscriptions, 'get' | 'list' | 'applyFilters'>;
   readonly compaction: Compaction;
   readonly transactions: TopicTransactions;
   readonly publishing: { readonly deduplication: DeduplicationLog; takeSnapshots(): Promise<void> };
@@ -267,7 +266,6 @@ export class StoredMessages implements TopicStorage {
   async setNotes(subscription: string, notes: Partial<SubscriptionNotes>): Promise<void> {
     const found = this.#topic.subscriptions.get(subscription);
     const { cursor, replicationRole } = found;
-    if (notes.properties !== undefined && filterIn(notes.properties) !== undefined) this.#topic.subscriptions.checkFiltersSupported();
     if (!cursor.isDurable) throw topicErrors.UNSUPPORTED('Storing properties on a non-durable subscription');
     if (notes.isReplicated === false) cursor.setProperties(new Map(cursor.properties).set(replicatedMark, 0n));
     // The time exceeds generations that this cluster has never seen.

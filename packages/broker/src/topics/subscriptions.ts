@@ -268,7 +268,6 @@ export class Subscriptions implements SubscriptionHost {
       const busy = this.#busy?.get(name);
       if (busy !== undefined) await busy;
       else if (existing === undefined) {
-        if (typeof wanted === 'object') this.checkFiltersSupported();
         // A reader's subscription is created and joined in one step, as nothing else would end it.
         const creating = this.#createFor(options, typeof wanted === 'object');
         if (creating !== undefined) await creating;
@@ -447,7 +446,6 @@ export class Subscriptions implements SubscriptionHost {
       subscription.setFilter(filter);
       return this.#attach(subscription, options, session);
     }
-    this.checkFiltersSupported();
     return this.#whileBusy(name, async () => {
       const change = { filter, imposed: imposedFilter(this.#topic, options) };
       const isImposed = filter?.text === change.imposed?.text;
@@ -464,10 +462,6 @@ export class Subscriptions implements SubscriptionHost {
   /** Rejects with `TOPIC_FILTER_DISCARDS`. */
   checkFilterChange(name: string, change: FilterChange): Promise<void> {
     return checkFilterChange({ clock: this.#host.clock, owner: this.#topic.tenant }, this.#log, this.get(name), change);
-  }
-
-  checkFiltersSupported(): void {
-    if (!this.#log.mayWrite('filters')) throw topicErrors.FILTER_INVALID('filters need feature level 5: finish the rolling upgrade first');
   }
 
   #admit(subscription: Subscription, options: SubscribeOptions): void {
@@ -487,8 +481,7 @@ export class Subscriptions implements SubscriptionHost {
   async #open(name: string, initial: InitialPosition, { mark, properties }: CursorStart): Promise<void> {
     this.#openingCount++;
     try {
-      const needsId = this.#log.mayWrite('incarnations');
-      const cursor = await this.#log.openCursor(name, mark, needsId ? withNewSubscriptionId(properties, this.#host.random) : properties);
+      const cursor = await this.#log.openCursor(name, mark, withNewSubscriptionId(properties, this.#host.random));
       this.#assertOpen();
       this.#add(begun(cursor, initial), initial);
     } finally {

@@ -7,13 +7,12 @@ import type { ServedTopicsParts } from './served-topics-parts.js';
 
 /* A partition has the incarnation of its topic. That of a plain topic is among its log's properties. */
 
-type Parts = Pick<ServedTopicsParts, 'clock' | 'features' | 'ledgers' | 'partitioned' | 'random'>;
+type Parts = Pick<ServedTopicsParts, 'clock' | 'ledgers' | 'partitioned' | 'random'>;
 
 /** The properties of a log that may be new. */
 export function withIdentity(parts: Parts, name: TopicName, properties: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const all = new Map(properties).set(createdKey, String(parts.clock.wallMs()));
-  const { incarnation } = name.partition === undefined ? newIncarnation(parts) : {};
-  return incarnation === undefined ? all : all.set(incarnationKey, incarnation);
+  return name.partition === undefined ? all.set(incarnationKey, newIncarnation(parts).incarnation) : all;
 }
 
 /** Names the topic that exists now, or rejects with `TOPIC_NOT_FOUND`. A plain non-persistent topic has no incarnation. */

@@ -79,7 +79,6 @@ export class ClusterBackups implements Backups {
   }
 
   async beginRestore(id: string, request: RestoreRequest): Promise<RestorePlan> {
-    if (request.topics !== undefined) this.#checkKeepsIds();
     return prepareTarget(this.#parts, id, request, request.clusterId === (await this.history.clusterId()));
   }
 
@@ -88,7 +87,6 @@ export class ClusterBackups implements Backups {
   }
 
   async skipLedgerIds(sourceNextId: number): Promise<void> {
-    this.#checkKeepsIds();
     await skipSourceIds(this.#parts, sourceNextId, false);
   }
 
@@ -125,7 +123,6 @@ export class ClusterBackups implements Backups {
 
   beginTopicRestore(name: TopicName, id: string, { properties, lastTrimmed }: RestoredTopic): Promise<LoadStatus> {
     return this.#exclusively(name, async () => {
-      this.#checkKeepsIds();
       const { log, isLoading } = await this.#begin(name, { id, keepsIds: true }, properties);
       if (isLoading && !markOf(log)?.keepsIds)
         throw backupErrors.LOAD_CONFLICT(name.full, 'an older release began its restore: delete it and run the command again');
@@ -193,11 +190,6 @@ export class ClusterBackups implements Backups {
       await hideFromDeduplication(topic.log, mark.earlierCount ?? topic.log.entriesCount);
       await this.#reopen(topic, undefined);
     });
-  }
-
-  #checkKeepsIds(): void {
-    const refusal = this.#parts.broker.features.refusal('restoredIds');
-    if (refusal !== undefined) throw refusal;
   }
 
   /** Closes the topic to clients, unless this load has begun already. */

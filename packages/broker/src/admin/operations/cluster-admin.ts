@@ -27,12 +27,10 @@ export class ClusterAdmin implements Admin {
   async apply(name: TopicName, action: Action, requester: Requester = {}): Promise<(Position | null)[]> {
     const { cluster, partitionedTopics, quotas, topics } = this.#parts.broker;
     checkRequest(this.#parts, action);
-    if (action.kind === 'unsubscribe' && action.tag !== undefined) requireTags(this.#parts, name);
+    if (action.kind === 'unsubscribe' && action.tag !== undefined) requireTags(name);
     const plain = action.kind === 'subscribe' ? Promise.resolve({ name }) : topics.refTo(name);
     const [topic] = await Promise.all([name.partition === undefined ? partitionedTopics.find(name) : undefined, plain.catch(() => {})]);
     if (topic?.isDeleting === false) {
-      const refusal = action.kind === 'terminate' && topic.layout ? this.#parts.broker.features.refusal('topicWideDecisions') : undefined;
-      if (refusal !== undefined) throw refusal;
       const run = (): Promise<(Position | null)[]> => this.operations.run(name, topic, action, requester);
       if (action.kind !== 'subscribe') return run();
       return quotas.admitToPartitions({ name, partitions: partitionRefs(name, topic).map((one) => one.name) }, action.subscription, run);

@@ -19,7 +19,7 @@ const deletedAtOnceMax = 16;
 
 export async function deleteTopic(parts: AdminParts, name: TopicName, { force, tag, ifConsumed }: Deletion, requester: Requester): Promise<void> {
   if (ifConsumed) requireLossChecks(parts);
-  if (tag !== undefined) requireTags(parts, name);
+  if (tag !== undefined) requireTags(name);
   const topic = await parts.broker.topics.refTo(name);
   checkTag(tag, `Topic ${name.full}`, topic);
   await parts.broker.cluster.at(topic, requester).call('topic', 'delete', { force, ifConsumed });
@@ -33,7 +33,7 @@ export async function deletePartitioned(
 ): Promise<void> {
   const { cluster, partitionedTopics } = parts.broker;
   if (ifConsumed) requireLossChecks(parts);
-  if (tag !== undefined) requireTags(parts, name);
+  if (tag !== undefined) requireTags(name);
   const topic = await partitionedTopics.find(name);
   if (topic === undefined) throw topicErrors.NOT_FOUND(name.full);
   checkTag(tag, `Topic ${name.full}`, topic);
@@ -51,13 +51,12 @@ export function deletePartitionedHere(parts: AdminParts, { name, incarnation }: 
 }
 
 export function partitionDeleter(parts: AdminParts, requester: Requester): DeletePartition {
-  return (name, scope) => forceDelete(parts, { name, incarnation: scope.incarnation }, 'delete', inSession(requester, scope));
+  return (name, scope) => forceDelete(parts, { name, incarnation: scope.incarnation }, 'delete', requester);
 }
 
 export function deleteNamespace(parts: AdminParts, namespaceName: string, { force, tag }: Deletion, requester: Requester): Promise<void> {
   const { broker } = parts;
   return broker.inOneSession(async (scope) => {
-    if (tag !== undefined) requireTags(parts);
     const incarnation = await broker.directory.incarnationOf(namespaceName);
     if (incarnation === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND();
     checkTag(tag, `Namespace ${namespaceName}`, { incarnation });
@@ -98,7 +97,7 @@ async function emptyAndDelete(
   const remove = async (topic: TopicRef, call: 'delete' | 'deletePartitioned'): Promise<void> => {
     if ((await directory.incarnationOf(namespaceName)) !== incarnation) throw directoryErrors.NAMESPACE_NOT_FOUND();
     checkSession(scope);
-    await forceDelete(parts, topic, call, inSession(requester, scope));
+    await forceDelete(parts, topic, call, requester);
   };
   for (let round = 1; ; round++) {
     for (const domain of ['persistent', 'non-persistent'] as const)
@@ -119,15 +118,8 @@ function forceDelete({ broker }: AdminParts, topic: TopicRef, call: 'delete' | '
   return broker.cluster.at(topic, requester).call('topic', call, { force: true }).catch(unlessMissing);
 }
 
-/** An older broker responds with a status instead of a code. */
 function unlessMissing(error: unknown): void {
-  if (errorCode(error) !== topicErrors.NOT_FOUND.code && (error as { status?: number }).status !== 404) throw error;
-}
-
-/** Below feature level 5 there are no incarnations. The name may then be in use again once this broker has lost its session. */
-function inSession(requester: Requester, scope: SessionScope): Requester {
-  const { callOlder } = requester;
-  return { caller: requester.caller, callOlder: callOlder && (async (...call) => checkSession(scope) ?? callOlder(...call)) };
+  if (errorCode(error) !== topicErrors.NOT_FOUND.code) throw error;
 }
 
 function checkSession({ session }: SessionScope): undefined {

@@ -10,15 +10,14 @@ const crashLossShare = 1 / 16;
 
 /** Deletes the inactive subscriptions of the loaded topics. One on several partitions or segments expires on all of them or none. */
 export async function expireSubscriptions({ broker, logger }: AdminParts, admin: Pick<Admin, 'apply'>): Promise<void> {
-  const isTopicWide = broker.features.supports('topicWideDecisions');
   const candidates = new Map<string, { readonly name: TopicName; readonly subscription: string }>();
   await attemptEach(broker.topics.loaded(), async (topic) => {
     const { subscriptions, deletionRules } = topic;
     subscriptions.storeUnusedTimes(deletionRules, crashLossShare);
     const name = partitionedTopicOf(topic.name);
-    // A segment has no consumer while its ancestors are being read, so it never decides alone.
-    if (topic.name.partition === undefined || (!isTopicWide && !topic.isSegment)) return subscriptions.removeUnused(deletionRules);
-    for (const one of isTopicWide ? subscriptions.list() : [])
+    // A partition never decides alone. A segment, for one, has no consumer while its ancestors are being read.
+    if (topic.name.partition === undefined) return subscriptions.removeUnused(deletionRules);
+    for (const one of subscriptions.list())
       if (hasExpired(one, deletionRules)) candidates.set(JSON.stringify([name.full, one.name]), { name, subscription: one.name });
   });
   await attemptEach(candidates.values(), async ({ name, subscription }) => {

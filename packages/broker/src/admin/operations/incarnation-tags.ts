@@ -28,17 +28,14 @@ export function checkTag(tag: string | undefined, name: string, owner: Pick<Topi
   if (tag !== tagOf(owner, marks.slice(0, partitionsCount))) throw topicErrors.OTHER_INCARNATION(name);
 }
 
-/** Throws where tags are unsupported: below feature level 5, on a non-persistent topic and on a single partition. */
-export function requireTags({ broker }: AdminParts, name?: TopicName): void {
-  const refusal = broker.features.refusal('incarnations');
-  if (refusal !== undefined) throw refusal;
-  if (name?.domain === 'non-persistent') throw topicErrors.NOT_PERSISTENT('Naming an incarnation');
+/** Throws where tags are unsupported: on a non-persistent topic and on a single partition. */
+export function requireTags(name: TopicName): void {
+  if (name.domain === 'non-persistent') throw topicErrors.NOT_PERSISTENT('Naming an incarnation');
   // A partition keeps its topic's id when it is deleted and used again.
-  if (name?.partition !== undefined) throw topicErrors.UNSUPPORTED('Naming an incarnation on a single partition');
+  if (name.partition !== undefined) throw topicErrors.UNSUPPORTED('Naming an incarnation on a single partition');
 }
 
 export async function namespaceTag(parts: AdminParts, namespaceName: string): Promise<string> {
-  requireTags(parts);
   const incarnation = await parts.broker.directory.incarnationOf(namespaceName);
   if (incarnation === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND();
   return tagOf({ incarnation });
@@ -47,7 +44,7 @@ export async function namespaceTag(parts: AdminParts, namespaceName: string): Pr
 /** Returns the tag of a topic of any shape, or of one of its subscriptions. */
 export async function topicTag(parts: AdminParts, name: TopicName, subscription: string | undefined, requester: Requester): Promise<string> {
   const { cluster, partitionedTopics, topics } = parts.broker;
-  requireTags(parts, name);
+  requireTags(name);
   const found = await partitionedTopics.find(name);
   const partitioned = found?.isDeleting === false ? found : undefined;
   const topic = partitioned ?? (await topics.refTo(name));

@@ -113,13 +113,8 @@ export class Operations {
     const partitions = partitionRefs(name, topic);
     const checks = settled(await broker.cluster.atEach(partitions, requester).call('check', () => ({ action })));
     if (action.kind === 'unsubscribe' && action.tag !== undefined) {
-      requireTags(this.#parts, name);
+      requireTags(name);
       checkTag(action.tag, `Subscription ${action.subscription}`, topic, checks);
-    }
-    if (!broker.features.supports('adminCalls') || checks.includes(null)) {
-      // An older broker has joined, and would delete the subscription without asking for how long it was inactive.
-      if (action.kind === 'unsubscribe' && action.isExpiry) throw topicErrors.SUBSCRIPTION_IN_USE();
-      return this.#runUnstored(name, topic, action, requester);
     }
     const marks = Object.fromEntries(partitions.flatMap(({ name: { partition } }, at) => (checks[at] ? [[partition, checks[at]]] : [])));
     const plan: Plan = { topic: name.full, action, marks, createdMs: clock.wallMs() };
@@ -131,7 +126,7 @@ export class Operations {
     return undefined;
   }
 
-  /** An interrupted request has to be repeated. All run like this below feature level 5. */
+  /** An interrupted request has to be repeated. */
   async #runUnstored(name: TopicName, topic: PartitionedTopic, action: Action, requester: Requester): Promise<Results> {
     const { cluster, partitionedTopics } = this.#parts.broker;
     const partitions = partitionRefs(name, topic);
@@ -146,7 +141,7 @@ export class Operations {
   async #resume(name: TopicName, id: string): Promise<void> {
     const { broker, clock, logger } = this.#parts;
     const plan = await this.#planOf(id);
-    if (plan === undefined || !broker.features.supports('adminCalls') || isStaleExpiry(plan, clock.wallMs())) {
+    if (plan === undefined || isStaleExpiry(plan, clock.wallMs())) {
       if (plan !== undefined) logger.warn({ topic: name.full, action: plan.action }, 'abandoned an unfinished operation: repeat the request');
       return broker.partitionedTopics.endOperation(name, id);
     }

@@ -1,5 +1,4 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
-import type { Features } from '@daybook/metadata/internal';
 import { managedLedgerName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import { type Clock, forEachOf, type Logger, type Random } from '@daybook/runtime';
 import { backoffMs, WakeUp } from '@daybook/runtime/internal';
@@ -40,7 +39,6 @@ export interface ReplicationParts {
 }
 
 export interface ReplicatingBroker {
-  readonly features: Features;
   readonly directory: StoredDirectory;
   readonly schemas: Schemas;
   readonly partitionedTopics: StoredPartitions;

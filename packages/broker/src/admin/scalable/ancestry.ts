@@ -12,7 +12,7 @@ interface Ancestry {
 }
 
 /** What a segment or partition asks the logs that had its keys before it. */
-export function segmentAncestry(broker: Pick<BrokerApi, 'partitionedTopics' | 'scalableTopics' | 'features'>): Ancestry {
+export function segmentAncestry(broker: Pick<BrokerApi, 'partitionedTopics' | 'scalableTopics'>): Ancestry {
   return {
     inheritedKeys: (segment) => inheritedKeys(broker, segment),
     olderValuesAmong: (partition, keys) => olderValuesAmong(broker, partition, keys),

@@ -36,7 +36,7 @@ export interface ScalableTopicsParts {
   readonly stop: AbortSignal;
   readonly config: BrokerConfig;
   readonly store: MetadataStore;
-  readonly broker: Pick<BrokerApi, 'features' | 'directory' | 'owner'> & {
+  readonly broker: Pick<BrokerApi, 'directory' | 'owner'> & {
     readonly partitionedTopics: StoredPartitions;
     readonly topics: Pick<ServedTopics, 'loadExisting' | 'admit' | 'delete'>;
   };
@@ -80,10 +80,8 @@ export class ClusterScalableTopics implements ScalableTopics {
   }
 
   async #checkMayScale(name: TopicName, change: 'creation' | 'conversion'): Promise<void> {
-    const { features, directory } = this.#parts.broker;
+    const { directory } = this.#parts.broker;
     const isReplicated = (await directory.remoteClustersOf(name)).length > 0;
-    const refusal = features.refusal(isReplicated ? 'topicWideDecisions' : 'scalableTopics');
-    if (refusal !== undefined) throw refusal;
     if (isReplicated && change === 'conversion')
       throw scalableErrors.NOT_APPLICABLE('A conversion during geo-replication, which would leave the remote clusters with partitions,', name.full);
   }

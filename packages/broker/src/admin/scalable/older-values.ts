@@ -9,7 +9,7 @@ const keyBytesPerQuestion = 1024 * 1024;
 
 /** Those of a partition's or segment's deleted keys that may have an older value elsewhere. If that cannot be found out, all of them. */
 export async function olderValuesAmong(
-  { partitionedTopics, scalableTopics, features }: Pick<BrokerApi, 'partitionedTopics' | 'scalableTopics' | 'features'>,
+  { partitionedTopics, scalableTopics }: Pick<BrokerApi, 'partitionedTopics' | 'scalableTopics'>,
   partition: TopicName,
   keys: DeletedKeys,
 ): Promise<ReadonlySet<string>> {
@@ -19,7 +19,7 @@ export async function olderValuesAmong(
   if (others.length === 0) return new Set();
   const all = new Set(keys.map(([key]) => key));
   const pages = pagesOf(keys);
-  if (!features.supports('topicWideDecisions') || others.length * pages.length > questionsMax) return all;
+  if (others.length * pages.length > questionsMax) return all;
   const found = new Set<string>();
   try {
     for (const { index, isAncestor } of others)

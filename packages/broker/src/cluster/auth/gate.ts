@@ -1,6 +1,5 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { MetadataStore, Watch } from '@daybook/metadata';
-import type { Features } from '@daybook/metadata/internal';
 import type { Clock, Counter, Logger, Metrics, Random } from '@daybook/runtime';
 import { checkMetricsSettings, multiRolesProvider, protectsMetrics, signInSettings } from '../../common/config/auth-settings.js';
 import type { BrokerConfig } from '../../common/config/config.js';
@@ -28,7 +27,6 @@ import { type SlotKind, UserSlots } from './user-slots.js';
 export interface GateParts {
   readonly config: BrokerConfig;
   readonly directory: Pick<Directory, 'tenant' | 'namespace' | 'withTopicGrants'>;
-  features?(): Features;
   readonly store: MetadataStore;
   readonly clock: Clock;
   readonly random: Random;
@@ -142,8 +140,6 @@ export class BrokerGate implements Gate {
     if (BrokerTokens.isOne(token)) return this.#brokerTokens.read(token);
     const identity = await readToken(token, await this.#optionsFor(token, options));
     if (this.#isRevoked(identity)) throw refusalOfRole(authErrors.REFUSED(revoked), identity.role);
-    const upgradePending = identity.user && this.#parts.features?.().refusal('userTokens');
-    if (upgradePending !== undefined) throw upgradePending;
     return identity;
   }
 

@@ -13,8 +13,8 @@ export interface ClusterCallsParts {
   readonly store: Pick<MetadataStore, 'session'>;
   readonly broker: Pick<BrokerApi, 'brokerId' | 'liveBrokers' | 'owner'>;
   /** Rejects with `TOPIC_UNAVAILABLE` if the request was not sent, and with status 503 if its outcome is unknown. */
-  send(brokerId: string, request: CallRequest, requester: Requester): Promise<unknown>;
-  serve(request: CallRequest, requester: Requester): Promise<unknown>;
+  send(brokerId: string, request: CallRequest): Promise<unknown>;
+  serve(request: CallRequest): Promise<unknown>;
 }
 
 /** How long a call waits for a topic that is changing owners. */
@@ -36,7 +36,7 @@ export class ClusterCalls implements Cluster {
   }
 
   at(topic: TopicRef, requester: Requester = {}): ReturnType<Cluster['at']> {
-    return { call: (service, name, body) => this.#atOwner(topic, { service, name: name as string, body }, requester, { isWhole: true }) as never };
+    return { call: (service, name, body) => this.#atOwner(topic, { service, name: name as string, body }, requester, {}) as never };
   }
 
   atEach(partitions: readonly TopicRef[], requester: Requester = {}): ReturnType<Cluster['atEach']> {
@@ -61,14 +61,14 @@ export class ClusterCalls implements Cluster {
   everywhere(requester: Requester = {}, options?: { readonly timeoutMs: number }): ReturnType<Cluster['everywhere']> {
     const { broker, clock } = this.#parts;
     const callAt = async (brokerId: string, request: CallRequest): Promise<Outcome<never> & { brokerId: string }> => {
-      const call = this.#deliver({ brokerId, isSelf: brokerId === broker.brokerId }, request, requester);
+      const call = this.#deliver({ brokerId, isSelf: brokerId === broker.brokerId }, request);
       return { brokerId, ...(await outcomeOf(options ? within(clock, options.timeoutMs, call, () => new Error('no response in time')) : call)) };
     };
     return {
       call: async (name, body) => {
         const request = { service: 'broker', name, body, topic: '', caller: requester.caller } as const;
         for (let count = 1; ; count++) {
-          const brokerIds = new Set([broker.brokerId, ...(requester.isForwarded ? [] : await broker.liveBrokers())]);
+          const brokerIds = new Set([broker.brokerId, ...(await broker.liveBrokers())]);
           const outcomes = await Promise.all(Array.from(brokerIds, (brokerId) => callAt(brokerId, request)));
           const failed = outcomes.filter((outcome) => 'error' in outcome);
           if (failed.length === 0 || count === broadcastsMax) return outcomes;
@@ -79,15 +79,15 @@ export class ClusterCalls implements Cluster {
     };
   }
 
-  serve(request: CallRequest, requester: Requester = { caller: request.caller }): Promise<unknown> {
-    return this.#parts.serve(request, requester);
+  serve(request: CallRequest): Promise<unknown> {
+    return this.#parts.serve(request);
   }
 
   async #atOwner(
     topic: TopicRef,
     call: Pick<CallRequest, 'service' | 'name' | 'body'>,
     requester: Requester,
-    { isPatient = true, isWhole = false },
+    { isPatient = true },
   ): Promise<unknown> {
     const { clock, stop } = this.#parts;
     const { service, name, body } = call;
@@ -97,14 +97,7 @@ export class ClusterCalls implements Cluster {
     for (let attempt = 0; ; attempt++) {
       const delayMs = backoffMs(attempt, 20, 1000);
       try {
-        const owner = await this.#ownerOf(topic.name);
-        // Two brokers that disagree about the owner must not pass a REST request back and forth.
-        const notAgain = (): Promise<never> => Promise.reject(topicErrors.OWNED_ELSEWHERE(topic.name.full, owner.brokerId));
-        return await this.#deliver(
-          owner,
-          request,
-          isWhole && requester.isForwarded && !owner.isSelf ? { ...requester, callOlder: notAgain } : requester,
-        );
+        return await this.#deliver(await this.#ownerOf(topic.name), request);
       } catch (error) {
         if (!mayRetry(error) || stop.aborted || clock.monoMs() + delayMs > deadlineMs) throw error;
       }
@@ -112,8 +105,8 @@ export class ClusterCalls implements Cluster {
     }
   }
 
-  async #deliver({ isSelf, brokerId }: Owner, request: CallRequest, requester: Requester): Promise<unknown> {
-    return isSelf ? this.serve(request, requester) : this.#parts.send(brokerId, request, requester);
+  async #deliver({ isSelf, brokerId }: Owner, request: CallRequest): Promise<unknown> {
+    return isSelf ? this.serve(request) : this.#parts.send(brokerId, request);
   }
 
   /** Falls back to the last known owner while the metadata store is slow or unreachable. A former owner only refuses the call. */

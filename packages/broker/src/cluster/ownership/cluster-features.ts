@@ -1,13 +1,4 @@
-import {
-  type BookieRegistry,
-  type Feature,
-  featureLevels,
-  type MetadataStore,
-  ownFeatureLevel,
-  paths,
-  unadvertisedLevelMax,
-  type Watch,
-} from '@daybook/metadata';
+import { type BookieRegistry, type Feature, type MetadataStore, ownFeatureLevel, paths, type Watch } from '@daybook/metadata';
 import type { Features } from '@daybook/metadata/internal';
 import type { Clock, Logger, Metrics, Timer } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.js';
@@ -19,8 +10,6 @@ export interface ClusterFeaturesParts {
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info' | 'debug'>;
   readonly metrics?: Metrics;
-  /** Finds the level of a broker that advertises none. */
-  probe(brokerId: string): Promise<number | 'not listening' | 'unknown'>;
 }
 
 const retryMs = 500;
@@ -58,12 +47,12 @@ export class ClusterFeatures implements Features {
     return this.#lowest.level;
   }
 
-  supports(feature: Feature): boolean {
-    return this.level >= featureLevels[feature];
+  supports(): boolean {
+    return this.level >= ownFeatureLevel;
   }
 
   refusal(feature: Feature): Error | undefined {
-    return this.supports(feature) ? undefined : topicErrors.UPGRADE_PENDING(feature, featureLevels[feature], this.#lowest.member, this.level);
+    return this.supports() ? undefined : topicErrors.UPGRADE_PENDING(feature, ownFeatureLevel, this.#lowest.member, this.level);
   }
 
   close(): void {
@@ -81,14 +70,10 @@ export class ClusterFeatures implements Features {
         if (!this.#isClosed) await this.#read();
       } catch (error) {
         this.#parts.logger.debug({ error }, 'cannot read the feature levels of the brokers');
-        this.#retryLater();
+        this.#retry?.cancel();
+        if (!this.#isClosed) this.#retry = this.#parts.clock.after(retryMs, () => this.#queueRead());
       }
     });
-  }
-
-  #retryLater(): void {
-    this.#retry?.cancel();
-    if (!this.#isClosed) this.#retry = this.#parts.clock.after(retryMs, () => this.#queueRead());
   }
 
   async #read(): Promise<void> {
@@ -99,14 +84,7 @@ export class ClusterFeatures implements Features {
 
   async #levelOf(brokerId: string): Promise<number> {
     const found = await readRecord(this.#parts.store, paths.broker(brokerId));
-    if (found === undefined) return ownFeatureLevel;
-    if (typeof found.record.featureLevel === 'number') return found.record.featureLevel;
-    const probed = await this.#parts.probe(brokerId);
-    if (typeof probed === 'number') return probed;
-    this.#retryLater();
-    // A crashed broker stays registered for a while. It serves nothing, so it must not disable features that are in use.
-    const assumed = probed === 'not listening' ? unadvertisedLevelMax : featureLevels.messages;
-    return Math.min(unadvertisedLevelMax, this.#brokerLevels.get(brokerId) ?? assumed);
+    return found === undefined ? ownFeatureLevel : Number(found.record.featureLevel ?? 0);
   }
 
   #update(): void {

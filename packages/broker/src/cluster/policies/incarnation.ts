@@ -1,5 +1,5 @@
 import { type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
-import { type Features, withWrites } from '@daybook/metadata/internal';
+import { withWrites } from '@daybook/metadata/internal';
 import { type Random, uuid } from '@daybook/runtime';
 
 /*
@@ -9,9 +9,9 @@ import { type Random, uuid } from '@daybook/runtime';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The field to add to a new record. There is none below feature level 5. */
-export function newIncarnation({ features, random }: { features: Pick<Features, 'supports'>; random: Random }): { incarnation?: string } {
-  return features.supports('incarnations') ? { incarnation: uuid(random) } : {};
+/** The field to add to a new record. */
+export function newIncarnation({ random }: { random: Random }): { incarnation: string } {
+  return { incarnation: uuid(random) };
 }
 
 /** Empty for a record that was created without one. */

@@ -25,7 +25,7 @@ import { UsageReports, type UsageReportsParts } from './usage-reports.js';
 
 export interface TenantQuotasParts extends Omit<TenantAccountParts, 'reports'>, UsageReportsParts {
   readonly store: MetadataStore;
-  readonly broker: Pick<BrokerApi, 'directory' | 'features' | 'partitionedTopics' | 'settings' | 'transactions'>;
+  readonly broker: Pick<BrokerApi, 'directory' | 'partitionedTopics' | 'settings' | 'transactions'>;
   /** The tenant's topics must apply its quotas again. */
   changed(tenant: string): void;
 }
@@ -99,13 +99,11 @@ export class TenantQuotas implements Quotas {
   }
 
   async set(tenant: string, quotas: QuotaValues): Promise<void> {
-    const { store, clock, broker } = this.#parts;
+    const { store, clock } = this.#parts;
     await this.#requireTenant(tenant);
     if (Object.keys(quotas).length === 0) await deleteKey(store, paths.tenantQuota(tenant));
     else {
       if (tenant === coordinatorsTopic.tenant) throw directoryErrors.INVALID(`The tenant ${tenant} holds the brokers' own topics: it has no quotas`);
-      const refusal = broker.features.refusal('tenantQuotas');
-      if (refusal !== undefined) throw refusal;
       const changedAtMs = Math.max(Math.floor(clock.wallMs()), ((await this.#read(tenant))?.changedAtMs ?? 0) + 1);
       await store.put(paths.tenantQuota(tenant), encodeRecord({ ...valuesIn(quotas), changedAtMs }), 'any');
     }

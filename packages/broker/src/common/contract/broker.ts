@@ -107,7 +107,7 @@ export interface PeerServices {
   callTransactions(brokerId: string, request: TransactionRequest): Promise<unknown>;
   callSegment(brokerId: string, request: SegmentRequest | GroupRequest): Promise<unknown>;
   /** Carries the services `topic` and `broker`. */
-  callAdmin?(brokerId: string, request: CallRequest): Promise<unknown>;
+  callAdmin(brokerId: string, request: CallRequest): Promise<unknown>;
   /** Without these, the broker detects no partitions and no clock skew. */
   readonly probes?: BrokerProbes;
   /** Closes every client connection, so that the clients move to another broker. */

@@ -35,10 +35,6 @@ export interface CallRequest {
 /** On whose behalf a call is made. Front ends check permissions first. */
 export interface Requester {
   readonly caller?: Caller | undefined;
-  /** Carries `topic` and `broker` calls below feature level 5, with the caller's credentials. */
-  readonly callOlder?: ((brokerId: string, request: CallRequest) => Promise<unknown>) | undefined;
-  /** Another broker has forwarded the request, to the topic's owner or to all brokers. */
-  readonly isForwarded?: boolean;
 }
 
 export type Outcome<T> = { readonly result: T } | { readonly error: unknown };
@@ -73,7 +69,7 @@ export interface Cluster {
     ): Promise<(Outcome<ResultOf<BrokerCalls[N]>> & { readonly brokerId: string })[]>;
   };
   /** The receiving end. */
-  serve(request: CallRequest, requester?: Requester): Promise<unknown>;
+  serve(request: CallRequest): Promise<unknown>;
 }
 
 /** Throws the first error. */

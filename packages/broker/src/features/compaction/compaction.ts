@@ -266,8 +266,7 @@ export class Compaction implements TopicFeature {
 
   /** A tombstone stays until its grace period is over and no subscription needs it. */
   #tombstonesKept(upTo: Position): Pick<ViewRecord, 'tombstonesAfter' | 'grace'> {
-    const { clock, log } = this.#parts;
-    if (!log.mayWrite('compactedTombstones')) return {};
+    const { clock } = this.#parts;
     const keptAfter = this.#view?.tombstonesAfter ?? beforeAll;
     const renewed = { upTo, sinceMs: clock.wallMs() };
     const { grace = renewed } = this.last ?? {};

@@ -243,7 +243,7 @@ export class TopicReplication implements TopicFeature {
     // The record goes when the last replicator does.
     this.#isRegistered &&= this.isActive;
     if (!this.#isRegistered && this.isActive) return this.#register();
-    for (const [cluster, start] of this.#starts) return this.#create(cluster, start, postponed);
+    for (const [cluster, start] of this.#starts) return this.#create(cluster, start);
     const { remotes } = this.#policies;
     if (remotes === undefined || this.#topic.isLoading) return undefined;
     for (const [cluster, replicator] of this.#replicators)
@@ -256,10 +256,9 @@ export class TopicReplication implements TopicFeature {
     this.#isRegistered = true;
   }
 
-  /** Earlier releases stored lists without acting on them, so a list may name a forbidden cluster, or predate an upgrade. */
-  async #create(cluster: string, start: Position, postponed: Set<string>): Promise<void> {
-    if (!this.#log.mayWrite('geoReplication')) postponed.add(cluster);
-    else if (await this.#host.isAllowed(this.#topic.name.tenant, cluster)) {
+  /** Earlier releases stored lists without acting on them, so a list may name a forbidden cluster. */
+  async #create(cluster: string, start: Position): Promise<void> {
+    if (await this.#host.isAllowed(this.#topic.name.tenant, cluster)) {
       this.#add(await openReplicatorCursor(this.#log, cluster, start));
       this.#host.logger.info({ topic: this.#topic.name.full, cluster }, 'replicator created');
     }

@@ -4,7 +4,7 @@ import { beforeAll, justBefore, keepsTrimmedKey, precedesTrimmed, type StoredEnt
 import type { CompactedView, ViewPage } from './compacted-view.js';
 import { EntryDelivery } from './consumer.js';
 import type { SubscriptionParts } from './subscription-parts.js';
-import { baselineOf, notePassedTrimmed, withBaseline } from './view-position.js';
+import { baselineOf, withBaseline } from './view-position.js';
 
 type ReadLimits = { entriesMax: number; bytesMax: number };
 
@@ -82,14 +82,13 @@ export class CompactedReads {
 
   /** Moves the mark over the gaps that it has reached. */
   advance(): void {
-    const { log, cursor } = this.#parts;
+    const { cursor } = this.#parts;
     for (let gap = this.#gaps[this.#head]; gap !== undefined && comparePositions(cursor.markDelete, gap.after) >= 0; gap = this.#gaps[++this.#head])
       cursor.acknowledgeUpTo(gap.upTo);
     if (this.#head * 2 > this.#gaps.length) {
       this.#gaps = this.#gaps.slice(this.#head);
       this.#head = 0;
     }
-    notePassedTrimmed(log, cursor);
   }
 
   close(): void {

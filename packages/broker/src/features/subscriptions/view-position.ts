@@ -6,7 +6,7 @@ import { beforeAll, type Cursor, keepsTrimmedKey, type ManagedLedger, precedesTr
 /** Its *baseline*: it cannot have seen a key that was deleted up to this position, so it gets only later tombstones. */
 const baselineLedgerKey = 'daybook.baselineLedger';
 const baselineEntryKey = 'daybook.baselineEntry';
-/** Makes a broker of 0.3.0 deliver the view again. That release has no positions in trimmed ledgers. */
+/** Releases 0.3.0 to 0.5.0 set this while a cursor had not finished the view. */
 const owesViewKey = 'daybook.readsCompacted';
 const viewKeys = [keepsTrimmedKey, owesViewKey, baselineLedgerKey, baselineEntryKey];
 
@@ -25,7 +25,7 @@ export function withBaseline(properties: Properties, { ledgerId, entryId }: Posi
 /** The properties of a cursor that starts afresh at `mark`. */
 export function startingAt(log: ManagedLedger, mark: Position, properties: Properties = new Map()): Map<string, bigint> {
   const fresh = new Map([...properties].filter(([key]) => !viewKeys.includes(key)));
-  return precedesTrimmed(log, mark) ? fresh.set(keepsTrimmedKey, 1n).set(owesViewKey, 1n) : fresh;
+  return precedesTrimmed(log, mark) ? fresh.set(keepsTrimmedKey, 1n) : fresh;
 }
 
 /** The compacted view has entries for it that the log has lost, and which its backlog therefore does not count. */
@@ -38,16 +38,12 @@ export function leaveView(cursor: Cursor): void {
   if (cursor.properties.has(keepsTrimmedKey)) cursor.setProperties(new Map([...cursor.properties].filter(([key]) => !viewKeys.includes(key))));
 }
 
-/** Call after the mark has moved. */
-export function notePassedTrimmed(log: ManagedLedger, cursor: Cursor): void {
-  if (cursor.properties.has(owesViewKey) && !precedesTrimmed(log, cursor.markDelete))
-    cursor.setProperties(new Map([...cursor.properties].filter(([key]) => key !== owesViewKey)));
-}
-
 /** Migrates a cursor that 0.3.0 left before the end of the view: it starts again at the beginning, as it did there. */
 export function migrateViewPosition(log: ManagedLedger, cursor: Cursor): void {
   const { properties, markDelete } = cursor;
-  if (properties.get(owesViewKey) !== 1n || precedesTrimmed(log, markDelete) || comparePositions(markDelete, log.beforeFirst) > 0) return;
+  if (properties.get(owesViewKey) !== 1n) return;
+  cursor.setProperties(new Map([...properties].filter(([key]) => key !== owesViewKey)));
+  if (precedesTrimmed(log, markDelete) || comparePositions(markDelete, log.beforeFirst) > 0) return;
   cursor.setProperties(startingAt(log, beforeAll, properties));
   // A failure closes the log, and its next owner repeats this.
   if (cursor.properties.has(keepsTrimmedKey)) cursor.reset(beforeAll).catch(() => undefined);

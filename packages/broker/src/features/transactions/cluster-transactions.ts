@@ -19,7 +19,7 @@ import type { CoordinatorRules } from './coordinator-state.js';
 
 export interface ClusterTransactionsParts {
   readonly config: BrokerConfig;
-  readonly broker: Pick<BrokerApi, 'cluster' | 'features' | 'partitionedTopics' | 'topics'> & { readonly quotas: Pick<TenantQuotas, 'account'> };
+  readonly broker: Pick<BrokerApi, 'cluster' | 'partitionedTopics' | 'topics'> & { readonly quotas: Pick<TenantQuotas, 'account'> };
 }
 
 /** Every persistent topic is one. */
@@ -79,8 +79,6 @@ export class ClusterTransactions implements Transactions {
   }
 
   #checkEnabled(): void {
-    const { config, broker } = this.#parts;
-    const refusal = config.transactionCoordinatorEnabled ? broker.features.refusal('transactions') : transactionErrors.DISABLED();
-    if (refusal !== undefined) throw refusal;
+    if (!this.#parts.config.transactionCoordinatorEnabled) throw transactionErrors.DISABLED();
   }
 }

@@ -42,8 +42,6 @@ export class GroupMember extends PushedSession {
     const target = await authorized(peer, 'consumer', text, subscription);
     refuseUser(peer.caller, 'a consumer group');
     const name = target.topic;
-    const upgradePending = peer.parts.broker.features.refusal('scalableTopics');
-    if (upgradePending !== undefined) throw upgradePending;
     // An ordinary topic is created when the consumer attaches to it.
     this.#isPlain = (await topicWithLayout(peer, name, !name.isScalable)) === undefined;
     const place = JSON.stringify(['group', name.full, subscription, consumerName]);

@@ -96,8 +96,6 @@ export class BinaryProducer implements ProducerSession {
     this.#watches.push(peer.parts.broker.gate.occupy(peer.identity, 'sessions'));
     this.use = { kind: 'producer', topic: target.topic.full, name: command.producerName };
     this.#followsLayout = followsLayout(target.topic, command.metadata);
-    const upgradePending = peer.parts.broker.features.refusal('binaryProtocol');
-    if (upgradePending !== undefined) throw upgradePending;
     const source = target.topic.domain === 'persistent' ? claimedSource(command.producerName) : undefined;
     const isReplicator = source !== undefined && (await admitsReplicator(peer, command.producerName ?? '', source));
     const { producer, schemaVersion } = await this.#create(command, target, isReplicator ? source : undefined);

@@ -5,7 +5,6 @@ import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import { splitNamespaceName } from '../../cluster/policies/names.js';
 import { sortedNames, type TopicGroup } from '../../common/contract/topic-groups.js';
 import type { Work } from '../../common/contract/work.js';
-import { requesterOf } from '../compatibility/rest-calls.js';
 import { lookUpTopics } from '../shared/lookups.js';
 import { matchingTopics } from '../shared/topic-pattern.js';
 import type { Peer } from './peer.js';
@@ -42,11 +41,7 @@ async function withTopics(
   const { broker } = peer.parts;
   const { tenant } = splitNamespaceName(namespace);
   await broker.gate.check('namespace consumer', peer.identity, () => ({ tenant, namespaceName: namespace }));
-  const nonPersistent = async (): Promise<string[]> => {
-    const token = await broker.gate.brokerToken();
-    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
-    return broker.admin.liveTopics(namespace, requesterOf(peer.parts, { headers, identity: null }));
-  };
+  const nonPersistent = (): Promise<string[]> => broker.admin.liveTopics(namespace, {});
   await lookUpTopics(broker, { namespaceName: namespace, mode }, nonPersistent, async (all, work) =>
     inSlices(work.clock, work.owner, respond(all, await filtered(work, all, topicsPattern))),
   );

@@ -67,8 +67,6 @@ export class MessagePublisher {
     const { broker, clock } = this.#parts;
     const { producerName } = producer;
     const publishTimeMs = clock.wallMs();
-    const unsupported = (message.deliverAtMs ?? 0) > publishTimeMs ? broker.features.refusal('delayedDelivery') : undefined;
-    if (unsupported !== undefined) return unsupported;
     const facts = { ...message, producerName, sequenceId: producer.nextSequenceId(message.ownSequenceId), publishTimeMs, partitionKey: message.key };
     const entry = new MessageEncoder(producerName).encodeShared(facts);
     if (message.idempotencyKey === undefined) return { entry, facts };

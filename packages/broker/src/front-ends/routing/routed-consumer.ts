@@ -152,13 +152,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent {
 
   /** See {@link Routes.open}. */
   async open(how: Opening): Promise<string | undefined> {
-    const { broker, subscribe } = this.#options;
-    // An owner of an older release would ignore the ranges, or the filter.
-    const hasRanges = subscribe.type === 'Exclusive' && subscribe.keyRanges !== undefined;
-    const refusal =
-      (hasRanges ? broker.features.refusal('exclusiveKeyRanges') : undefined) ?? (subscribe.filter ? broker.features.refusal('filters') : undefined);
     try {
-      if (refusal !== undefined) throw refusal;
       const elsewhere = await this.#routes.open(how);
       for (const segments of this.#topics?.scalable ?? []) await segments.spreadSubscription();
       return elsewhere;

@@ -275,7 +275,6 @@ export class SegmentSet {
   }
 
   async #hasPassed(segmentId: number): Promise<boolean> {
-    const question = this.#parts.broker.features.supports('topicWideDecisions') ? 'hasReceivedAll' : 'isEndOfTopic';
-    return this.#passed.has(segmentId) || (await this.#consumer.confirms(partitionOf(this.name, segmentId), question)) === true;
+    return this.#passed.has(segmentId) || (await this.#consumer.confirms(partitionOf(this.name, segmentId), 'hasReceivedAll')) === true;
   }
 }

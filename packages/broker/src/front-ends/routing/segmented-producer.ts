@@ -81,8 +81,6 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
 
   async open(how: Opening): Promise<undefined> {
     const { broker, topic, clock } = this.#options;
-    const refusal = (this.#request.accessMode ?? 'Shared') === 'Shared' ? undefined : broker.features.refusal('topicWideDecisions');
-    if (refusal !== undefined) throw refusal;
     this.#watch = broker.partitionedTopics.watch(topic, () => this.#changed());
     try {
       // Such a client waits with an open socket.

@@ -61,9 +61,8 @@ export class SubscriptionCommands {
     if (topics === undefined || !this.#subscribe.isDurable) return { wholes: [], routes };
     const wholes = new Map(topics.scalable.map(({ name }) => [name.full, name]));
     const isPartOfWhole = (topic: TopicName): boolean => topic.partition !== undefined && topic.domain === 'persistent' && !topics.isNamed(topic);
-    if (this.#broker.features.supports('topicWideDecisions'))
-      for (const name of routes.flatMap(({ topic }) => (isPartOfWhole(topic) ? partitionedTopicOf(topic) : [])))
-        if (!wholes.has(name.full)) wholes.set(name.full, name);
+    for (const name of routes.flatMap(({ topic }) => (isPartOfWhole(topic) ? partitionedTopicOf(topic) : [])))
+      if (!wholes.has(name.full)) wholes.set(name.full, name);
     return { wholes: [...wholes.values()], routes: routes.filter(({ topic }) => !wholes.has(partitionedTopicOf(topic).full)) };
   }
 
@@ -81,9 +80,7 @@ export class SubscriptionCommands {
   }
 
   async #apply(name: TopicName, actionOf: () => Promise<Action>): Promise<void> {
-    const { features, gate, admin } = this.#broker;
-    const refusal = features.refusal('topicWideDecisions');
-    if (refusal !== undefined) throw refusal;
+    const { gate, admin } = this.#broker;
     const [action, caller] = [await actionOf(), callerIn(this.#subscribe)];
     const target = { topic: name.full, subscription: this.#subscribe.subscription };
     await gate.audit.change({ caller, action: action.kind, target }, admin.apply(name, action, { caller }));

@@ -64,7 +64,7 @@ export class OwnerDead extends Refused {
 }
 
 /** The other broker has answered the request for a tunnel with an HTTP status. */
-export class TunnelDeclined extends Refused {
+class TunnelDeclined extends Refused {
   constructor(brokerId: string, status: number | undefined) {
     const hint = status === 403 ? ": check that the brokers' clocks agree" : '';
     super(503, `broker ${brokerId}, which serves the topic, declined the connection with status ${status}${hint}`);

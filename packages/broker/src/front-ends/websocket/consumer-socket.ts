@@ -15,7 +15,7 @@ import { DeliveryQueue, type DeliveryQueueParts } from './delivery-queue.js';
 import { DeliveryWriter } from './delivery-writer.js';
 import { holds } from './holds.js';
 import { Responder } from './responder.js';
-import { closeWith, type SessionParts, sendNotice } from './session-parts.js';
+import { closeWith, type SessionParts } from './session-parts.js';
 import type { ClientSession, SessionHandler } from './session-socket.js';
 
 const foreignId = 'the message id is from another cluster, or from an earlier topic or subscription of this name';
@@ -133,8 +133,8 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   }
 
   discard(from: TopicName, isReset: boolean): number {
-    if (isReset && this.#options.hasResetNotices) sendNotice(this.#options, resetNotice(from));
-    if (!isReset && this.#options.hasRedeliveryNotices && this.#options.spread) sendNotice(this.#options, resetNotice(from, 'redelivering'));
+    if (isReset && this.#options.hasResetNotices) this.#options.session.send(resetNotice(from));
+    if (!isReset && this.#options.hasRedeliveryNotices && this.#options.spread) this.#options.session.send(resetNotice(from, 'redelivering'));
     return this.#unsent.discard(from);
   }
 

@@ -19,7 +19,7 @@ export interface GuestPassParts {
   readonly logger: Pick<Logger, 'error'>;
   readonly identity: Identity;
   /** A new token is good; the frame is the one that it came in. */
-  renewed(identity: Identity, token: string, frame: Buffer): void;
+  renewed(identity: Identity): void;
 }
 
 /** By what right a client's socket is open. When its token expires or is revoked the socket ends, unless the client has shown another one before. */
@@ -50,7 +50,7 @@ export class GuestPass {
       this.#watch.stop();
       this.#watch = this.#watchOver(identity);
       session.send(renewed);
-      this.#parts.renewed(identity, token, frame);
+      this.#parts.renewed(identity);
     } catch (error) {
       gate.audit.refused({ caller: session.caller, action: 'authenticate' }, error);
       const isExpected = statusOf(error) !== undefined;

@@ -21,7 +21,7 @@ import { type PlainList, scanPlainList } from './plain-list.js';
 import { type Echo, ListAnswer, ProducerAnswers } from './producer-answers.js';
 import { contextAtEnd, type PublishRefusal, readProducerFrame } from './producer-frame.js';
 import { findResent } from './resent-messages.js';
-import { closeWith, type SessionParts, sendNotice } from './session-parts.js';
+import { closeWith, type SessionParts } from './session-parts.js';
 import type { ProducerParameters } from './session-request.js';
 import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.js';
 import { topicEpochsText } from './topic-epochs.js';
@@ -72,7 +72,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
 
   async open(how: Opening): Promise<string | undefined> {
     const { parameters, broker } = this.#options;
-    if (parameters.isClusterTold) sendNotice(this.#options, `{"cluster":"${await clusterIdentity(broker)}"}`);
+    if (parameters.isClusterTold) this.#options.session.send(`{"cluster":"${await clusterIdentity(broker)}"}`);
     return this.#producer.open(how);
   }
 
@@ -111,7 +111,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   }
 
   attached(epochs: readonly (number | undefined)[]): void {
-    if (this.#options.parameters.topicEpochs !== undefined) sendNotice(this.#options, `{"topicEpochs":"${topicEpochsText(epochs)}"}`);
+    if (this.#options.parameters.topicEpochs !== undefined) this.#options.session.send(`{"topicEpochs":"${topicEpochsText(epochs)}"}`);
   }
 
   binaryMessage(data: Buffer): void {
@@ -256,9 +256,9 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   }
 
   #batchBytesMax({ producer }: Partition<Echo>): number {
-    const { parameters, broker, limits } = this.#options;
+    const { parameters, limits } = this.#options;
     // Clients encrypt message by message.
-    const mayBatch = parameters.encryptionKeys === undefined && broker.features.supports('batches');
+    const mayBatch = parameters.encryptionKeys === undefined;
     return mayBatch ? Math.min(limits.messageBytesMax, producer.batchBytesMax) : 0;
   }
 
@@ -325,13 +325,11 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     broker.gate.audit.refused({ caller: this.#session.caller, action: 'send', target: { topic: topic.full } }, error);
   }
 
-  #unsupported({ deliverAtMs, transaction, idempotencyKey }: PublishRequest): Error | undefined {
-    const { broker, clock, parameters } = this.#options;
+  #unsupported({ transaction, idempotencyKey }: PublishRequest): Error | undefined {
+    const { broker } = this.#options;
     const keyFault = idempotencyKey === undefined ? undefined : (idempotencyKeyFault(idempotencyKey) ?? broker.features.refusal('idempotencyKeys'));
     if (keyFault !== undefined) return keyFault;
-    if (transaction !== undefined) return transactionIdFault(transaction) ?? broker.features.refusal('transactions');
-    const delayRefusal = deliverAtMs !== undefined && deliverAtMs > clock.wallMs() ? broker.features.refusal('delayedDelivery') : undefined;
-    return delayRefusal ?? (parameters.encryptionKeys === undefined ? undefined : broker.features.refusal('encryption'));
+    return transaction === undefined ? undefined : transactionIdFault(transaction);
   }
 }
 

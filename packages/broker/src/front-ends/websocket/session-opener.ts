@@ -6,14 +6,11 @@ import type { BrokerApi } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Identity } from '../../common/contract/gate.js';
 import { quotaErrors } from '../../common/contract/quotas.js';
-import type { Caller } from '../../common/contract/topic.js';
 import { ownProducerName } from '../../common/contract/users.js';
-import type { LegacySocket } from '../compatibility/legacy-socket.js';
 import { ClientOrigins } from '../routing/client-origins.js';
 import { PeerOwner } from '../routing/peers/peer-owner.js';
 import type { Peers } from '../routing/peers/peers.js';
 import type { Opening } from '../routing/routes.js';
-import type { TopicOwner } from '../routing/topic-owner.js';
 import { topicSetOf } from '../routing/topic-sets.js';
 import type { ConnectionUse } from '../shared/client-connections.js';
 import { withoutQuery } from '../shared/credentials.js';
@@ -45,13 +42,6 @@ export interface SessionOpenerParts {
   readonly earlier: EarlierSessions;
 }
 
-/** How brokers of an older release are reached for one client. */
-export interface LegacyAccess {
-  /** By which they know the client. */
-  token(): Promise<string | undefined>;
-  sockets?: Set<LegacySocket>;
-}
-
 /** An authenticated client that asks for a producer, consumer or reader: with a WebSocket of its own, or on a channel. */
 export interface Applicant<S extends ClientSession> extends Departure {
   readonly url: string;
@@ -59,7 +49,6 @@ export interface Applicant<S extends ClientSession> extends Departure {
   /** Another broker has checked the request and forwards it. */
   readonly isFromBroker: boolean;
   readonly tracksOrigins: boolean;
-  readonly legacy?: LegacyAccess;
   sessionFor(tenant: string | undefined): S;
   /** Hands the whole connection to the owner of a plain topic. Without it, this broker attaches the client there. */
   forward?(brokerId: string, topic: string): Promise<void>;
@@ -150,7 +139,7 @@ export class SessionOpener {
     for (const name of Array.isArray(asked.several) ? asked.several : []) if (name.isScalable) await layoutForClient(broker, name, caller);
     const topics = await topicSetOf(broker, { ...asked, deadLetterTopic });
     const isRouted = topics !== undefined || applicant.forward === undefined;
-    const ownerAt = isRouted ? this.#owners(turn, applicant.legacy && { asked, caller, access: applicant.legacy }) : undefined;
+    const ownerAt = isRouted ? async (brokerId: string) => new PeerOwner(await this.#parts.peers.connectionTo(brokerId), turn) : undefined;
     const parts = { broker, clock, random, logger, limits, session, topic: asked.topic, ownerAt, spread: topics && { topics, isScalable } };
     const opening = { create: true, patienceMs: limits.handshakeMs, isOver: () => applicant.hasLeft() };
     // A plain topic may need forwarding before the upgrade. It has no use for the positions of many partitions anyway.
@@ -178,21 +167,6 @@ export class SessionOpener {
       return handler;
     };
     return new ResumingSocket({ session: parts.session, attach, refusalOf: (error) => this.refusalOf(error, url) });
-  }
-
-  #owners(
-    turn: Turn | undefined,
-    legacy?: { asked: SessionRequest; caller: Caller; access: LegacyAccess },
-  ): (brokerId: string) => Promise<TopicOwner> {
-    return async (brokerId) => {
-      const connection = await this.#parts.peers.connectionTo(brokerId);
-      if (connection !== undefined) return new PeerOwner(connection, turn);
-      if (legacy === undefined) throw new Refused(503, `broker ${brokerId}, which serves the topic, is of an older release`);
-      const { LegacyOwner } = await import('../compatibility/legacy-owner.js');
-      const { asked, caller, access } = legacy;
-      access.sockets ??= new Set();
-      return new LegacyOwner({ ...this.#parts, caller, sockets: access.sockets, token: () => access.token() }, asked, brokerId);
-    };
   }
 
   #handlerOf(parts: SessionParts, { asked, hasOrigins }: Omit<Attachment, 'turn'>): ProducerSocket | ConsumerSocket {

@@ -15,8 +15,3 @@ export interface SessionParts extends RoutesOptions {
 export function closeWith(session: ClientSession, { kind, reason }: Ending): void {
   session.close(closeCodes[kind === 'moved' ? 'serviceRestart' : kind], reason);
 }
-
-/** Sends an unsolicited frame, unless an older broker may be in between, which would mistake it for a receipt or message. */
-export function sendNotice({ broker, session }: SessionParts, notice: string): void {
-  if (broker.features.supports('webSocketNotices')) session.send(notice);
-}

@@ -4,7 +4,7 @@ import type { Watch } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
 import type { Audit } from '../../common/contract/audit.js';
-import type { Gate, Identity } from '../../common/contract/gate.js';
+import type { Identity } from '../../common/contract/gate.js';
 import type { MessageMemory } from '../../common/contract/message-memory.js';
 import type { Caller } from '../../common/contract/topic.js';
 import type { Access } from '../shared/access.js';
@@ -22,7 +22,7 @@ import { acceptUpgrade, handshakeCpuMs, handshakeFault, handshakeOwner, originsP
 import { KeepAlive } from './keep-alive.js';
 import type { WebSocketLimits } from './limits.js';
 import { type MultiplexParts, MultiplexSocket, multiplexPath } from './multiplex-socket.js';
-import { type LegacyAccess, type OpenedSession, SessionOpener, type SessionOpenerParts } from './session-opener.js';
+import { type OpenedSession, SessionOpener, type SessionOpenerParts } from './session-opener.js';
 import { SessionRights } from './session-rights.js';
 import { type SessionHandler, type SessionHost, SessionSocket } from './session-socket.js';
 
@@ -46,7 +46,7 @@ interface Carried {
   readonly handler: SessionHandler;
   readonly turn?: Turn | undefined;
   uses(): Iterable<ConnectionUse>;
-  renewed(identity: Identity, token: string, frame: Buffer): void;
+  renewed(identity: Identity): void;
   stop?(): void;
 }
 
@@ -138,8 +138,6 @@ export class WebSocketFrontEnd implements SessionHost {
 
   #acceptChannels(upgrade: Upgrade): void {
     const { socket, identity, caller } = upgrade;
-    // On this status, clients open a socket for each session.
-    if (!this.#options.broker.features.supports('multiplexing')) throw new Refused(404, 'Not Found: multiplexing needs feature level 5');
     const session = new SessionSocket(this, socket, caller);
     this.#open(upgrade, session, carriedChannels(new MultiplexSocket(this.#multiplexParts, session, identity)), undefined);
   }
@@ -147,10 +145,9 @@ export class WebSocketFrontEnd implements SessionHost {
   async #acceptSession(upgrade: Upgrade): Promise<void> {
     const { request, socket, head, identity, caller } = upgrade;
     const { broker, forwarder, limits } = this.#options;
-    const { token, brokerToken } = credentialsOf(request);
-    const legacy = legacyAccess(broker.gate, identity, token);
+    const { brokerToken } = credentialsOf(request);
     await this.#opener.open({
-      ...{ url: request.url ?? '', identity, legacy, tracksOrigins: tracksOrigins(request), isFromBroker: await broker.gate.isBroker(brokerToken) },
+      ...{ url: request.url ?? '', identity, tracksOrigins: tracksOrigins(request), isFromBroker: await broker.gate.isBroker(brokerToken) },
       sessionFor: (tenant) => new SessionSocket(this, socket, caller, tenant),
       hasLeft: () => !socket.readable || this.#isClosing,
       onLeft: (left) => {
@@ -162,7 +159,7 @@ export class WebSocketFrontEnd implements SessionHost {
         await forwarder.upgrade(request, socket, head, { brokerId, waitMaxMs: limits.handshakeMs, identity, caller });
       },
       opened: (session, opened) => {
-        const carried = carriedSession(opened, new SessionRights(broker.gate, session, identity, opened.rules), legacy);
+        const carried = carriedSession(opened, new SessionRights(broker.gate, session, identity, opened.rules));
         this.#open(upgrade, session, carried, opened.hasOrigins ? originsProtocol : undefined);
       },
     });
@@ -207,18 +204,8 @@ export class WebSocketFrontEnd implements SessionHost {
 
 const shuttingDown = 'the broker is shutting down';
 
-/** Older brokers know a client by its token, or by one of ours if it has shown a certificate. */
-function legacyAccess(gate: Gate, identity: Identity, token: string | undefined): LegacyAccess {
-  return { token: async () => (identity.isByCertificate ? gate.brokerToken(identity) : token) };
-}
-
-function carriedSession({ handler, turn, uses }: OpenedSession, rights: SessionRights, legacy: LegacyAccess): Carried {
-  const renewed: Carried['renewed'] = (identity, token, frame) => {
-    legacy.token = async () => token;
-    for (const onward of legacy.sockets ?? []) onward.send(frame, { binary: false });
-    rights.renewed(identity);
-  };
-  return { handler, turn, uses: () => uses, renewed, stop: () => rights.stop() };
+function carriedSession({ handler, turn, uses }: OpenedSession, rights: SessionRights): Carried {
+  return { handler, turn, uses: () => uses, renewed: (identity) => rights.renewed(identity), stop: () => rights.stop() };
 }
 
 function carriedChannels(handler: MultiplexSocket): Carried {

@@ -96,9 +96,8 @@ export class Appender implements RoomWaiter {
     if (this.#fencedWith !== undefined) throw this.#fencedWith;
     if (this.#state === 'closing' || this.#state === 'closed') throw managedLedgerErrors.CLOSED(this.#log.name);
     if (payload.length > entryPayloadBytesMax) throw ledgerErrors.TOO_LARGE(payload.length, entryPayloadBytesMax);
-    const { cache, budget, features, clock } = this.#context;
-    const isStamped =
-      facts !== undefined && payload.length + blankStamp.length <= entryPayloadBytesMax && features?.supports('brokerEntryMetadata') !== false;
+    const { cache, budget, clock } = this.#context;
+    const isStamped = facts !== undefined && payload.length + blankStamp.length <= entryPayloadBytesMax;
     const bytes = payload.length + (isStamped ? blankStamp.length : 0);
     const stamp = facts?.storedAtMs === undefined ? blankStamp : stampOfTime(facts.storedAtMs);
     const slab = cache.copy(payload, isStamped ? stamp : undefined);

@@ -15,7 +15,7 @@ import { managedLedgerErrors } from '../errors.js';
 import { type LogContext, retryDelay } from '../settings.js';
 import type { ChainLedger } from './ledger-chain.js';
 
-type ListContext = Pick<LogContext, 'store' | 'clock' | 'random' | 'settings' | 'features'>;
+type ListContext = Pick<LogContext, 'store' | 'clock' | 'random' | 'settings'>;
 
 /**
  * The record of a log's ledgers. Its version is the ownership: whoever wrote last owns the log, and everybody else finds out at their next write, which
@@ -147,8 +147,7 @@ export class LedgerList {
 
   async #write(changed: ManagedLedgerInfo, stop: AbortSignal): Promise<ManagedLedgerInfo> {
     const path = paths.managedLedger(this.name);
-    const maySplit = this.#context.features?.supports('splitLedgerLists') ?? true;
-    const { info, moved } = lightened(changed, maySplit ? this.#context.settings.ledgersPerRecord : Number.POSITIVE_INFINITY);
+    const { info, moved } = lightened(changed, this.#context.settings.ledgersPerRecord);
     const value = encodeManagedLedgerInfo(info);
     const delay = retryDelay(this.#context);
     let isUnknown = false;

@@ -138,9 +138,9 @@ export class LogOffload implements Offload {
     return this.#records?.completeOf(this.#log.chain.storageId(ledgerId));
   }
 
-  /** Undefined while nothing may move. An older broker could not read the objects. */
+  /** Undefined while nothing may move. */
   get #activeOwner(): OffloadOwner | undefined {
-    return this.#isClosed || this.#context.features?.supports('offload') === false ? undefined : this.#owner;
+    return this.#isClosed ? undefined : this.#owner;
   }
 
   /** The oldest of the newest ledgers that fit in `bytesMax`. The current ledger always stays. */

@@ -6,16 +6,15 @@ import type { Identity } from '../../../common/contract/gate.js';
 import { rolesOf } from '../../../common/contract/gate.js';
 import { claimedSource } from './source-position.js';
 
-type Authority = Pick<BrokerApi, 'clusterName' | 'directory' | 'features' | 'gate'>;
+type Authority = Pick<BrokerApi, 'clusterName' | 'directory' | 'gate'>;
 
 /** Starts the refusal of a replicator that has reached another cluster than it means. The sender recognises it. */
 export const wrongClusterText = 'Wrong cluster';
 
 /** Undefined if a client may act as the replicator of a cluster: that is registered, and the client is a superuser or has one of its `replicatorRoles`. */
 export async function whyNotReplicator(broker: Authority, identity: Identity, cluster: string): Promise<string | undefined> {
-  const { clusterName, directory, features, gate } = broker;
+  const { clusterName, directory, gate } = broker;
   if (cluster === clusterName) return 'its cluster has the same clusterName as this one';
-  if (!features.supports('geoReplication')) return 'this cluster has not reached feature level 4';
   const record = isAddressableName(cluster) ? await directory.cluster(cluster) : undefined;
   if (record === undefined) return 'its cluster is not registered here under that name';
   const roles = identity.user === undefined ? rolesOf(identity) : [];

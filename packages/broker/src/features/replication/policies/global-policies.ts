@@ -25,7 +25,7 @@ export interface GlobalPoliciesParts {
   readonly random: Random;
   readonly logger: Logger;
   readonly store: MetadataStore;
-  readonly broker: Pick<BrokerApi, 'clusterName' | 'directory' | 'features' | 'partitionedTopics' | 'topics'>;
+  readonly broker: Pick<BrokerApi, 'clusterName' | 'directory' | 'partitionedTopics' | 'topics'>;
   readonly ownership: Pick<Ownership, 'isOwn'>;
   readonly remoteTopics: RemoteTopics;
   readonly stop: AbortSignal;
@@ -89,11 +89,10 @@ export class GlobalPolicies implements GlobalPolicyChanges {
   }
 
   async #queue(cluster: string, name: TopicName, key: string, value: unknown): Promise<void> {
-    const { store, random, broker } = this.#parts;
+    const { store, random } = this.#parts;
     const path = pathOf(cluster, name, key);
     const record = value === undefined ? {} : { value };
-    while (!(await changeRecord(store, path, () => record)))
-      if (await createRecord(store, path, { ...record, ...newIncarnation({ random, features: broker.features }) })) break;
+    while (!(await changeRecord(store, path, () => record))) if (await createRecord(store, path, { ...record, ...newIncarnation({ random }) })) break;
     this.#wakeUp.call();
   }
 

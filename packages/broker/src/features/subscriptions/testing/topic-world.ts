@@ -1,5 +1,5 @@
 import { MemoryCluster } from '@daybook/ledger/testing';
-import { type Feature, featureLevels, MemoryTree } from '@daybook/metadata';
+import { MemoryTree } from '@daybook/metadata';
 import { decodeMessage, MessageEncoder, managedLedgerName, type OutgoingMessage, type Position, type TopicName } from '@daybook/proto';
 import { silentLogger, type Timer } from '@daybook/runtime';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
@@ -207,8 +207,6 @@ export class TopicWorld {
   /** Reads fail with it. */
   readError: Error | undefined;
   lost: Error | undefined;
-  /** The cluster has a member of 0.3.0. */
-  isMixed = false;
   readonly #tree = new MemoryTree();
   #logs: ManagedLedgers;
   #policies: Policies = {};
@@ -244,8 +242,7 @@ export class TopicWorld {
     const settings = { appendBytesMax, appendWaitMaxMs: 5_000 };
     const store = this.#tree.openSession({ clock });
     const random = this.queue.random.fork('logs');
-    const features = { supports: (feature: Feature): boolean => !this.isMixed || featureLevels[feature] <= 3 };
-    return createManagedLedgers({ clock, random, store, registry, ledgers: this.bookies.connect().client, logger: silentLogger, settings, features });
+    return createManagedLedgers({ clock, random, store, registry, ledgers: this.bookies.connect().client, logger: silentLogger, settings });
   }
 
   /** Opens the topic (again). */

@@ -1,7 +1,6 @@
 import type { Metrics } from '@daybook/runtime';
 import { type DescribedRoute, noting } from '../api-document.js';
 import { withStrictRequests } from '../destructive-routes.js';
-import { withFeatureGates } from '../feature-gates.js';
 import type { Routes } from '../route.js';
 import { addAntiAffinity } from './anti-affinity.js';
 import { addApiRoutes } from './api.js';
@@ -21,7 +20,6 @@ import { addIncarnationRoutes } from './incarnations.js';
 import { addIssuerRoutes } from './issuers.js';
 import { addLookupRoutes } from './lookup.js';
 import { addNamespaceRoutes } from './namespaces.js';
-import { addOlderBrokerRoutes } from './older-brokers.js';
 import { addPartitionedTopicRoutes } from './partitioned-topics.js';
 import { addPeekRoutes } from './peek.js';
 import { addPermissionRoutes } from './permissions.js';
@@ -48,7 +46,7 @@ import { addUnconsumedRoute } from './unconsumed.js';
 /** Everything that REST answers. */
 export function addRoutes(server: Routes, context: RouteContext, metrics: Metrics | undefined): void {
   const shown: DescribedRoute[] = [];
-  const routes = noting(guardingSubscriptions(withFeatureGates(withStrictRequests(server), context.broker), context), shown);
+  const routes = noting(guardingSubscriptions(withStrictRequests(server), context), shown);
   addClusterRoutes(routes, context);
   addClusterMigrationRoutes(routes, context);
   addTenantRoutes(routes, context);
@@ -59,7 +57,6 @@ export function addRoutes(server: Routes, context: RouteContext, metrics: Metric
   addPermissionRoutes(routes, context);
   addResourceGroupOfNamespace(routes, context);
   addPolicySourceRoutes(routes, context);
-  addOlderBrokerRoutes(routes, context);
   addPolicyRoutes(routes, context);
   addExplainRoutes(routes, context);
   addSubscriptionRoutes(routes, context);

@@ -98,8 +98,6 @@ export function addBackupRoutes(routes: Routes, context: RouteContext): void {
   const add = (method: string, path: string, rule: Rule, act: (call: Call) => Promise<Answer>): void => {
     const bodyBytesMax = rule === 'superuser' ? stateBytesMax : entriesBytesMax;
     routes.add(method, `${root}/${path}`, rule, { summary: 'Backup protocol', hide: true, response: {}, bodyBytesMax }, (call) => {
-      const refusal = broker.features.refusal('backups');
-      if (refusal !== undefined) throw refusal;
       return act(call);
     });
   };

@@ -5,7 +5,6 @@ import { type Bundles, bundleOf, bundlesOf, checkBundle, splitBundle } from '../
 import type { BrokerCalls } from '../../../common/contract/admin-calls.js';
 import { type BodyOf, resultsOf } from '../../../common/contract/calls.js';
 import type { Identity } from '../../../common/contract/gate.js';
-import { requesterOf } from '../../compatibility/rest-calls.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { forwardedHeader } from '../../shared/forward.js';
 import { requireSuperuser } from '../admit.js';
@@ -99,7 +98,7 @@ async function existing(context: RouteContext, call: Call, bundle: string | unde
 }
 
 async function onEveryBroker<N extends keyof BrokerCalls>(context: RouteContext, call: Call, name: N, body: BodyOf<BrokerCalls[N]>): Promise<Answer> {
-  resultsOf(await context.broker.cluster.everywhere(requesterOf(context, call)).call(name, body));
+  resultsOf(await context.broker.cluster.everywhere(call).call(name, body));
   return noContent;
 }
 

@@ -1,5 +1,4 @@
 import { checkAllowedClusters, checkReplicationClusters } from '../../../cluster/policies/namespace-policies.js';
-import type { BrokerApi } from '../../../common/contract/broker.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { refuseOnScalable } from '../../shared/scalable-for-client.js';
 import { type Answer, emptyAnswer } from '../answer.js';
@@ -26,13 +25,6 @@ export function addClusterListRoutes(routes: Routes, context: RouteContext): voi
   const replicationClusters = async (call: Call): Promise<string[]> => {
     const clusters = await givenClusters(context, call);
     checkReplicationClusters(clusters, clusterName);
-    requireReplicationSupport(broker, clusters);
-    const refusal = clusters.length > 1 ? broker.features.refusal('topicWideDecisions') : undefined;
-    const hasScalableTopic = async (): Promise<boolean> =>
-      call.parameter('topic') === ''
-        ? (await broker.scalableTopics.list(call.namespaceName())).length > 0
-        : (await broker.partitionedTopics.find(call.topic()))?.layout !== undefined;
-    if (refusal !== undefined && (await hasScalableTopic())) throw refusal;
     if (clusters.length > 1 && call.parameter('topic') !== '' && call.topic().partition !== undefined)
       await refuseOnScalable(broker, call.topic(), 'Replicating one segment');
     return clusters;
@@ -59,12 +51,6 @@ export function addClusterListRoutes(routes: Routes, context: RouteContext): voi
       await set(call, 'allowed_clusters', await givenClusters(context, call));
       return emptyAnswer;
     });
-}
-
-/** An older broker would not replicate the topics that it serves. */
-export function requireReplicationSupport({ features, clusterName }: BrokerApi, clusters: unknown): void {
-  const refusal = Array.isArray(clusters) && clusters.some((cluster) => cluster !== clusterName) ? features.refusal('geoReplication') : undefined;
-  if (refusal !== undefined) throw refusal;
 }
 
 /** The clusters in the body, which must exist and be allowed for the tenant. */

@@ -16,7 +16,7 @@ const targetSchema: JsonSchema = {
 
 /** Sends clients to another cluster: docs/geo-replication.md. */
 export function addClusterMigrationRoutes(routes: Routes, { broker }: RouteContext): void {
-  const { settings, directory, features, clusterName } = broker;
+  const { settings, directory, clusterName } = broker;
   const isLocal = async (call: Call): Promise<boolean> => {
     if ((await directory.cluster(call.parameter('cluster'))) === undefined) throw new Refused(404, 'Cluster does not exist');
     return call.parameter('cluster') === clusterName;
@@ -39,8 +39,6 @@ export function addClusterMigrationRoutes(routes: Routes, { broker }: RouteConte
         const isCleared = !migrated && Object.keys(target).length === 0;
         if (!isCleared && (target.brokerServiceUrl ?? target.brokerServiceUrlTls) === undefined)
           throw new Refused(400, 'A migration needs the brokerServiceUrl or brokerServiceUrlTls of the new cluster');
-        const refusal = isCleared ? undefined : features.refusal('geoReplication');
-        if (refusal !== undefined) throw refusal;
         await settings.setMigration(isCleared ? undefined : { migrated, migratedClusterUrl: target });
         return noContent;
       },

@@ -1,5 +1,4 @@
 import type { Deletion } from '../../../common/contract/admin.js';
-import { requesterOf } from '../../compatibility/rest-calls.js';
 import { jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { flag, type JsonSchema, query, type RouteSchema, type Routes, tells, text } from '../route.js';
@@ -27,6 +26,6 @@ export function addIncarnationRoutes(routes: Routes, context: RouteContext): voi
       jsonAnswer({ incarnation: await admin.topicTag(call.topic(), undefined) }),
     )
     .add('GET', `${topic}/subscription/:subscription/incarnation`, 'consumer', schemaFor('subscription'), async (call) =>
-      jsonAnswer({ incarnation: await admin.topicTag(call.topic(), call.subscription(), requesterOf(context, call)) }),
+      jsonAnswer({ incarnation: await admin.topicTag(call.topic(), call.subscription(), call) }),
     );
 }

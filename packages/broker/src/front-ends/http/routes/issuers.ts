@@ -16,7 +16,7 @@ const keySchema: JsonSchema = {
 };
 
 /** The keys that sign user tokens for one tenant. */
-export function addIssuerRoutes(routes: Routes, { broker: { directory, features } }: RouteContext): void {
+export function addIssuerRoutes(routes: Routes, { broker: { directory } }: RouteContext): void {
   const listing = tells("Returns the public keys of a tenant's token issuers, by name", { type: 'object', additionalProperties: text });
   routes
     .add('GET', root, 'tenant admin', listing, async (call) => {
@@ -25,8 +25,6 @@ export function addIssuerRoutes(routes: Routes, { broker: { directory, features 
       return jsonAnswer(tenant.issuers ?? {});
     })
     .add('PUT', `${root}/:issuer`, 'tenant admin', does('Adds an issuer of user tokens to a tenant', { body: keySchema }), async (call) => {
-      const upgradePending = features.refusal('userTokens');
-      if (upgradePending !== undefined) throw upgradePending;
       const name = call.parameter('issuer');
       if (!/^[\w-]{1,64}$/.test(name)) throw new Refused(400, "An issuer's name has 1 to 64 letters, digits, - or _");
       const pem = pemOf(call.json<{ publicKey: string }>()?.publicKey ?? '');

@@ -1,16 +1,14 @@
 import { passes } from '../../../cluster/auth/passes.js';
 import { directoryErrors } from '../../../cluster/policies/errors.js';
 import { policyTable } from '../../../cluster/policies/policy-table.js';
-import { requesterOf } from '../../compatibility/rest-calls.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { lookUpTopics } from '../../shared/lookups.js';
 import { requireSuperuser } from '../admit.js';
 import type { Answer } from '../answer.js';
 import { jsonAnswer, noContent, textAnswer } from '../answer.js';
 import type { Call } from '../call.js';
-import { requirePolicySupport } from '../feature-gates.js';
 import { discards, does, type JsonSchema, names, notYet, object, oneOf, plainText, type Routes, tells, text } from '../route.js';
-import { addClusterListRoutes, requireReplicationSupport } from './cluster-lists.js';
+import { addClusterListRoutes } from './cluster-lists.js';
 import { deletionOf, namespaceDeletionQuery } from './incarnations.js';
 import { checkForceAllowed, type RouteContext, requireNamespace } from './route-context.js';
 import { namesAnswer } from './topic-names.js';
@@ -58,7 +56,7 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
         const name = call.namespaceName();
         if ((await directory.namespace(name)) === undefined) throw new Refused(404, `Namespace ${name} does not exist.`);
         if (call.flag('force')) await checkForceAllowed(context, 'Namespace');
-        await broker.admin.deleteNamespace(name, deletionOf(call), requesterOf(context, call));
+        await broker.admin.deleteNamespace(name, deletionOf(call), call);
         return noContent;
       },
     )
@@ -72,12 +70,7 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
       async (call) => {
         const name = call.namespaceName();
         await requireNamespace(broker, name);
-        return lookUpTopics(
-          broker,
-          { namespaceName: name, mode: call.query.mode },
-          () => broker.admin.liveTopics(name, requesterOf(context, call)),
-          namesAnswer,
-        );
+        return lookUpTopics(broker, { namespaceName: name, mode: call.query.mode }, () => broker.admin.liveTopics(name, call), namesAnswer);
       },
     )
     .add('GET', `${one}/bundles`, 'namespace user', tells("Returns a namespace's bundles", object('boundaries, numBundles')), async (call) =>
@@ -143,8 +136,6 @@ async function createNamespace(call: Call, { broker }: RouteContext): Promise<An
   const asked = call.json<Record<string, unknown>>() ?? {};
   if (policyTable.some(({ isPlacement, field }) => isPlacement && (asked[field] ?? null) !== null))
     await requireSuperuser(broker.gate, call.identity);
-  requireReplicationSupport(broker, asked.replication_clusters);
-  requirePolicySupport(broker, asked);
   const isSuperuser = call.identity === null || (await passes(broker.gate, 'superuser', call.identity, {}));
   await directory.createNamespace(name, asked, { inheritsGroup: !isSuperuser });
   return noContent;

@@ -38,8 +38,6 @@ export function addOffloadRoutes(routes: Routes, context: RouteContext): void {
       return onTopic(context, call, call.topic(), async ({ storage }) => {
         if (storage.offload.isEnabled) {
           if (!Number.isInteger(request.before)) throw new Refused(400, 'messageId needs a whole number as its ledgerId');
-          const refusal = context.broker.features.refusal('offload');
-          if (refusal !== undefined) throw refusal;
         }
         await storage.startOffload(request, call.caller);
         return noContent;

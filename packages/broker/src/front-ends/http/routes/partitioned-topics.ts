@@ -2,7 +2,6 @@ import { hasPartitionMark, type TopicName } from '@daybook/proto';
 import { inSlices, mapInSteps } from '@daybook/runtime/internal';
 import { isSystemTopic } from '../../../cluster/policies/names.js';
 import { topicErrors } from '../../../common/contract/errors.js';
-import { requesterOf } from '../../compatibility/rest-calls.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { checkClassicTopic, lookUpPartitions } from '../../shared/lookups.js';
 import { type Answer, jsonAnswer, noContent, Unreadable } from '../answer.js';
@@ -75,7 +74,7 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
         const name = call.topic();
         const { partitions } = asked(call);
         return onOwner(context, call, name, async () => {
-          await broker.admin.grow(name, partitions, requesterOf(context, call));
+          await broker.admin.grow(name, partitions, call);
           if (!call.flag('updateLocalTopicOnly')) await context.broker.replication.remoteTopics.spread(name);
           return noContent;
         });
@@ -106,7 +105,7 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
 async function terminatePartitioned(call: Call, context: RouteContext): Promise<Answer> {
   const refusal = 'Termination of a non-partitioned topic is not allowed using partitioned-terminate, please use terminate commands';
   if ((await partitionsOf(context, call.topic())).length === 0) throw new Refused(405, refusal);
-  const positions = await context.broker.admin.apply(call.topic(), { kind: 'terminate' }, requesterOf(context, call));
+  const positions = await context.broker.admin.apply(call.topic(), { kind: 'terminate' }, call);
   const partitions = await partitionsOf(context, call.topic());
   return jsonAnswer(Object.fromEntries(positions.map((position, at) => [partitions[at]?.partition ?? at, lastMessageId(position)])));
 }
@@ -193,7 +192,7 @@ async function createPartitioned(call: Call, context: RouteContext): Promise<Ans
   if (hasPartitionMark(name.local)) throw new Refused(412, "Partitioned Topic Name should not contain '-partition-'");
   if (isSystemTopic(name)) throw topicErrors.EXISTS();
   return onOwner(context, call, name, async () => {
-    await context.broker.admin.createPartitioned(name, topic, requesterOf(context, call));
+    await context.broker.admin.createPartitioned(name, topic, call);
     if (!call.flag('createLocalTopicOnly')) await context.broker.replication.remoteTopics.spread(name);
     return noContent;
   });
@@ -208,7 +207,7 @@ export async function deletePartitioned(call: Call, context: RouteContext): Prom
     throw new Refused(409, `${name.full} is a non-partitioned topic. Instead of calling delete-partitioned-topic please call delete.`);
   }
   if (!force && (await partitionsOf(context, name)).length > 0) await requireUnreplicated(broker, name);
-  await broker.admin.deletePartitioned(name, deletionOf(call), requesterOf(context, call)).catch((error: unknown) => {
+  await broker.admin.deletePartitioned(name, deletionOf(call), call).catch((error: unknown) => {
     throw topicErrors.IN_USE.is(error) ? new Refused(412, 'Topic has active producers/subscriptions') : error;
   });
   return noContent;

@@ -1,7 +1,6 @@
 import { partitionOf, stringifyJson, type TopicName } from '@daybook/proto';
 import { isChangingHands, topicErrors } from '../../../common/contract/errors.js';
 import { ownProducerName } from '../../../common/contract/users.js';
-import { publishAtLegacyOwner } from '../../compatibility/legacy-rest.js';
 import { PartitionRouter } from '../../routing/partition-router.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { OwnerDead } from '../../shared/forward.js';
@@ -163,10 +162,12 @@ class Publisher {
 
   /** The owner encodes the messages, because it has the topic's schema policies. */
   async #publishAtPeer(brokerId: string, call: Call, partition: TopicName, body: GivenMessages): Promise<PublishAnswer> {
-    const { peers, forwarder } = this.#context;
-    const json = Buffer.from(stringifyJson(body));
-    if ((await peers.connectionTo(brokerId)) !== undefined)
-      return (await peers.call(brokerId, 'publishRest', { topic: partition.full, caller: call.caller }, { attachments: [json] })) as PublishAnswer;
-    return (await publishAtLegacyOwner(forwarder, brokerId, call, partition, json)) as PublishAnswer;
+    const attachments = [Buffer.from(stringifyJson(body))];
+    return (await this.#context.peers.call(
+      brokerId,
+      'publishRest',
+      { topic: partition.full, caller: call.caller },
+      { attachments },
+    )) as PublishAnswer;
   }
 }

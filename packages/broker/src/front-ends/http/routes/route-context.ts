@@ -5,7 +5,6 @@ import type { BrokerApi } from '../../../common/contract/broker.js';
 import { isChangingHands, topicErrors } from '../../../common/contract/errors.js';
 import type { Topic } from '../../../common/contract/topic.js';
 import { partitionIndexes } from '../../../common/contract/topic-groups.js';
-import { requesterOf } from '../../compatibility/rest-calls.js';
 import type { Peers } from '../../routing/peers/peers.js';
 import type { ClientConnections } from '../../shared/client-connections.js';
 import { Refused } from '../../shared/error-mapping.js';
@@ -45,7 +44,7 @@ export function onOwner(context: RouteContext, call: ForwardedCall, name: TopicN
 
 /** Applies an action to the call's topic, whatever its shape. */
 export async function applyTo(context: RouteContext, call: Call, action: Action): Promise<Answer> {
-  await context.broker.admin.apply(call.topic(), action, requesterOf(context, call));
+  await context.broker.admin.apply(call.topic(), action, call);
   return noContent;
 }
 

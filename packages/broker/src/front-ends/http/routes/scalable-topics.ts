@@ -8,7 +8,6 @@ import type { Layout, LayoutChange } from '../../../common/contract/scalable-top
 import { managedKey } from '../../../common/contract/scalable-topics.js';
 import { activeSegments, bucketSplits, isConverting, segmentOf } from '../../../common/contract/segment-layout.js';
 import type { TopicStats } from '../../../common/contract/topic-stats.js';
-import { requesterOf } from '../../compatibility/rest-calls.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { type Answer, jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
@@ -42,11 +41,7 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
       if (isSystemTopic(name)) throw topicErrors.SYSTEM_TOPIC(name.full);
       const segmentsCount = wholeNumber('numInitialSegments', call.query.numInitialSegments ?? '1');
       return onOwner(context, call, name, async () => {
-        await broker.admin.createPartitioned(
-          { ...name, isScalable: true },
-          { partitions: segmentsCount, properties: propertiesOf(call) },
-          requesterOf(context, call),
-        );
+        await broker.admin.createPartitioned({ ...name, isScalable: true }, { partitions: segmentsCount, properties: propertiesOf(call) }, call);
         await broker.replication.remoteTopics.spread(name);
         return noContent;
       });

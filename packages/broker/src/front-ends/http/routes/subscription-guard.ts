@@ -4,7 +4,6 @@ import { authErrors } from '../../../common/contract/auth-errors.js';
 import type { Outcome, TopicRef } from '../../../common/contract/calls.js';
 import { topicErrors } from '../../../common/contract/errors.js';
 import { rolesOf } from '../../../common/contract/gate.js';
-import { requesterOf } from '../../compatibility/rest-calls.js';
 import type { Call } from '../call.js';
 import type { Handler, Routes } from '../route.js';
 import { partitionsOf, type RouteContext } from './route-context.js';
@@ -32,7 +31,7 @@ function recordingCreator(context: RouteContext, create: Handler): Handler {
     const [role] = await restrictedRoles(context, call);
     if (role === undefined || answer.status >= 300) return answer;
     // The subscription exists whatever the outcome is, and the role's first consumer records it again.
-    const owners = context.broker.cluster.atEach(await partsOf(context, call), requesterOf(context, call));
+    const owners = context.broker.cluster.atEach(await partsOf(context, call), call);
     await owners.call('recordUse', () => ({ subscription: call.subscription(), role }));
     return answer;
   };
@@ -59,7 +58,7 @@ async function isOfOthers(context: RouteContext, call: Call, roles: readonly str
   const subscription = call.subscription();
   const granted = new Grants((await directory.namespace(call.topic().namespaceName)) ?? {}).rolesOfSubscription(subscription);
   if (roles.some((role) => granted.includes(role))) return false;
-  const owners = cluster.atEach(await partsOf(context, call), requesterOf(context, call));
+  const owners = cluster.atEach(await partsOf(context, call), call);
   const uses = (await owners.call('isUsedBy', () => ({ subscription, roles }))).map(useIn);
   return uses.includes(false) && !uses.includes(true);
 }

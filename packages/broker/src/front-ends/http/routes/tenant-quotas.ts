@@ -1,6 +1,5 @@
 import { resultsOf } from '../../../common/contract/calls.js';
 import { type QuotaValues, quotaNames, quotaUnits, sumOfUsage } from '../../../common/contract/quotas.js';
-import { requesterOf } from '../../compatibility/rest-calls.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
@@ -52,15 +51,10 @@ function givenQuotas(call: Call): QuotaValues {
 
 async function usageOf(context: RouteContext, call: Call): Promise<Record<string, { used: number; limit: number }>> {
   const { broker } = context;
-  const { quotas, settings, features } = broker;
+  const { quotas, settings } = broker;
   const tenant = call.tenant();
   const limits = { maxNamespaces: await settings.limit('maxNamespacesPerTenant'), ...(await quotas.get(tenant)) };
-  const refusal = features.refusal('tenantQuotas');
-  if (refusal !== undefined) throw refusal;
-  const [stored, ofBrokers] = await Promise.all([
-    quotas.storedUsage(tenant),
-    broker.cluster.everywhere(requesterOf(context, call)).call('usage', { tenant }),
-  ]);
+  const [stored, ofBrokers] = await Promise.all([quotas.storedUsage(tenant), broker.cluster.everywhere(call).call('usage', { tenant })]);
   const used = sumOfUsage([stored, ...resultsOf(ofBrokers)]);
   return Object.fromEntries(quotaNames.map((name) => [name, { used: used[name], limit: limits[name] ?? 0 }]));
 }

@@ -1,6 +1,5 @@
 import { checkClustersExist } from '../../../cluster/policies/directory.js';
 import type { TenantInfo } from '../../../common/contract/broker.js';
-import { requesterOf } from '../../compatibility/rest-calls.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
@@ -57,7 +56,7 @@ export function addTenantRoutes(routes: Routes, context: RouteContext): void {
         if ((await directory.tenant(name)) === undefined) throw new Refused(404, "Tenant doesn't exist");
         if (call.flag('force')) await checkForceAllowed(context, 'Tenant');
         if (call.flag('force') && (await directory.namespaces(name)).length > 0) await checkForceAllowed(context, 'Namespace');
-        await (call.flag('force') ? context.broker.admin.deleteTenant(name, requesterOf(context, call)) : directory.deleteTenant(name));
+        await (call.flag('force') ? context.broker.admin.deleteTenant(name, call) : directory.deleteTenant(name));
         return noContent;
       },
     );

@@ -2,7 +2,6 @@ import { within } from '@daybook/runtime/internal';
 import type { Policies } from '../../../cluster/policies/namespace-policies.js';
 import { globalKey, policyScopes, resolvedPolicies, withPolicy } from '../../../cluster/policies/topic-policies.js';
 import type { Topic } from '../../../common/contract/topic.js';
-import { requesterOf } from '../../compatibility/rest-calls.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { type Answer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
@@ -51,13 +50,9 @@ async function storeTopicPolicy(context: RouteContext, call: Call, change: Polic
   if (!/^(true|false)$/i.test(call.query.isGlobal ?? 'false')) throw new Refused(400, 'isGlobal must be true or false');
   const key = isGlobal ? globalKey(change.key) : change.key;
   const check = (after: Readonly<Policies>): void => change.check?.(policyScopes(after)[isGlobal ? 'global' : 'local']);
-  const refusal = isGlobal ? broker.features.refusal('sharedTopicPolicies') : undefined;
-  if (refusal !== undefined) throw refusal;
   if (name.domain === 'persistent' && (await partitionsOf(context, name)).length > 0) {
     await broker.partitionedTopics.setPolicy(name, key, value, check);
-    // Older brokers read only the copies on the partitions.
-    if (broker.features.supports('sharedTopicPolicies'))
-      return atMost(context, broker.cluster.everywhere(requesterOf(context, call)).call('refreshPolicies', { topic: name.full }));
+    return atMost(context, broker.cluster.everywhere(call).call('refreshPolicies', { topic: name.full }));
   }
   return onTopic(context, call, name, async (topic) => {
     if (topic.name.partition !== undefined) await atMost(context, broker.partitionedTopics.refreshPolicies(name));

@@ -3,7 +3,6 @@ import { bundlesOf, checkBundle } from '../../../cluster/policies/bundles.js';
 import { isSystemTopic } from '../../../cluster/policies/names.js';
 import { topicErrors } from '../../../common/contract/errors.js';
 import type { Topic } from '../../../common/contract/topic.js';
-import { requesterOf } from '../../compatibility/rest-calls.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { refuseOnScalable } from '../../shared/scalable-for-client.js';
 import { type Answer, jsonAnswer, noContent, notSupported } from '../answer.js';
@@ -39,7 +38,7 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
         await refuseOnScalable(broker, name, 'Deleting one segment');
         await refuseOnePartition(context, name);
         if (!call.flag('force') && (await broker.topics.exists(name))) await requireUnreplicated(broker, name);
-        await broker.admin.deleteTopic(name, deletionOf(call), requesterOf(context, call));
+        await broker.admin.deleteTopic(name, deletionOf(call), call);
         return noContent;
       },
     )
@@ -85,7 +84,7 @@ function addTopicLists(routes: Routes, context: RouteContext): void {
     await requireNamespace(broker, name);
     const isWanted = bundle === undefined ? undefined : (topic: TopicName) => broker.bundleOf(topic) === bundle;
     if (call.domain === 'persistent') return broker.topics.withGroups(name, (groups, work) => namesAnswer(groups, work, isWanted));
-    return jsonAnswer((await broker.admin.liveTopics(name, requesterOf(context, call))).filter((full) => isWanted?.(parseTopicName(full)) ?? true));
+    return jsonAnswer((await broker.admin.liveTopics(name, call)).filter((full) => isWanted?.(parseTopicName(full)) ?? true));
   };
   const all = tells("Lists the full names of a namespace's topics", names, { querystring: query({ bundle: text }) });
   routes
@@ -109,7 +108,7 @@ function addTopicActs(routes: Routes, context: RouteContext): void {
       if (name.partition !== undefined) await refuseOnScalable(broker, name, 'Terminating one segment');
       const divided = name.partition === undefined ? await broker.partitionedTopics.find(name) : undefined;
       if (divided?.isDeleting === false && divided.layout === undefined) throw new Refused(405, 'Termination of a partitioned topic is not allowed');
-      const last = (await broker.admin.apply(name, { kind: 'terminate' }, requesterOf(context, call))).at(-1);
+      const last = (await broker.admin.apply(name, { kind: 'terminate' }, call)).at(-1);
       return jsonAnswer(lastMessageId(last));
     })
     .add('PUT', `${one}/compaction`, 'topic admin', does('Starts compaction, which lets readers fetch only the latest message of each key'), (call) =>

@@ -1,5 +1,5 @@
 import { Refused } from '../../shared/error-mapping.js';
-import { type Forwarder, TunnelDeclined } from '../../shared/forward.js';
+import type { Forwarder } from '../../shared/forward.js';
 import type { RoutingParts } from '../local-owner.js';
 import { type CallOptions, PeerConnection } from './peer-connection.js';
 import { type Body, type MessageName, peerPath, type Result, serviceChannel } from './peer-messages.js';
@@ -10,7 +10,7 @@ const callTimeoutMs = 60_000;
 export class Peers {
   readonly #parts: RoutingParts;
   readonly #forwarder: Pick<Forwarder, 'tunnel'>;
-  readonly #connecting = new Map<string, Promise<PeerConnection | undefined>>();
+  readonly #connecting = new Map<string, Promise<PeerConnection>>();
   readonly #connections = new Map<string, PeerConnection>();
   #isClosed = false;
 
@@ -19,8 +19,8 @@ export class Peers {
     this.#forwarder = forwarder;
   }
 
-  /** Undefined if the broker declines, as older releases do. Rejects with status 503 if it cannot be reached. */
-  async connectionTo(brokerId: string): Promise<PeerConnection | undefined> {
+  /** Rejects with status 503 if the broker cannot be reached, or declines. */
+  async connectionTo(brokerId: string): Promise<PeerConnection> {
     const known = this.#connections.get(brokerId) ?? this.#connecting.get(brokerId);
     if (known !== undefined) return known;
     const connecting = this.#connect(brokerId).finally(() => this.#connecting.delete(brokerId));
@@ -31,7 +31,6 @@ export class Peers {
   /** Calls one of the services of another broker's `PeerServer`. */
   async call<N extends MessageName>(brokerId: string, name: N, body: Body<N>, options?: CallOptions): Promise<Result<N>> {
     const connection = await this.connectionTo(brokerId);
-    if (connection === undefined) throw new Refused(503, `broker ${brokerId} accepts no peer connections: finish the rolling upgrade`);
     return connection.call(serviceChannel, name, body, { timeoutMs: callTimeoutMs, ...options });
   }
 
@@ -40,11 +39,8 @@ export class Peers {
     await Promise.all(Array.from(this.#connections.values(), (connection) => connection.close(0)));
   }
 
-  async #connect(brokerId: string): Promise<PeerConnection | undefined> {
-    const socket = await this.#forwarder.tunnel(peerPath, brokerId).catch((error: unknown) => {
-      if (!(error instanceof TunnelDeclined)) throw error;
-    });
-    if (socket === undefined) return undefined;
+  async #connect(brokerId: string): Promise<PeerConnection> {
+    const socket = await this.#forwarder.tunnel(peerPath, brokerId);
     if (this.#isClosed) {
       socket.destroy();
       throw new Refused(503, 'the broker is shutting down');
