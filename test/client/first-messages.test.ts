@@ -106,20 +106,32 @@ for (const [name, shape] of Object.entries(shapes)) {
   });
 }
 
-t.test('a segment is pruned before an offline reader has finished it → a gap event', async (t) => {
-  const { admin, second, send, proxied, events, offline, truncate } = await setUp(t, shapes.scalable);
-  const reader = proxied.reader('t');
-  await reader.ready();
-  await offline(async () => {
-    await send(['missed']);
-    await shapes.scalable.grow(admin);
-    await truncate();
-    const name = parseTopicName('t');
-    const { incarnation } = await second.broker.partitionedTopics.find(name);
-    const withoutRoot = (layout) => ({ ...layout, segments: layout.segments.slice(1).map((child) => ({ ...child, parentIds: [] })) });
-    await second.broker.partitionedTopics.changeLayout({ name, incarnation }, withoutRoot);
-    await send(['after']);
+// Without a segment that the reader knows, nothing shows that the topic is still the same.
+for (const [count, kind] of [
+  [2, 'gap'],
+  [1, 'reset'],
+]) {
+  t.test(`one of ${count} segments is pruned before an offline reader has finished it → a ${kind} event`, async (t) => {
+    const { admin, second, send, proxied, events, offline, truncate } = await setUp(t, {
+      create: (admin) => admin.put(`${scalable}?numInitialSegments=${count}`),
+    });
+    const reader = proxied.reader('t');
+    await reader.ready();
+    await offline(async () => {
+      await send(['missed']);
+      await shapes.scalable.grow(admin);
+      await truncate();
+      const name = parseTopicName('t');
+      const { incarnation } = await second.broker.partitionedTopics.find(name);
+      const withoutRoot = (layout) => ({
+        ...layout,
+        prunedIds: [0],
+        segments: layout.segments.slice(1).map((child) => ({ ...child, parentIds: [] })),
+      });
+      await second.broker.partitionedTopics.changeLayout({ name, incarnation }, withoutRoot);
+      await send(['after']);
+    });
+    t.same(await sorted(1, reader), ['after']);
+    t.ok(events.includes(kind), events.join());
   });
-  t.same(await sorted(1, reader), ['after']);
-  t.ok(events.includes('gap'));
-});
+}

@@ -3,7 +3,6 @@ import { partitionOf } from '@daybook/proto';
 import t from 'tap';
 import { ClusterWorld, topicName } from '../cluster/ownership/testing/cluster-world.js';
 import { testCaller } from '../features/subscriptions/testing/topic-world.js';
-import { policiesIn } from './log-properties.js';
 
 t.test('new partitions → get a log only if they inherit something', async (t) => {
   const world = new ClusterWorld();
@@ -20,16 +19,4 @@ t.test('new partitions → get a log only if they inherit something', async (t) 
   await world.complete(partitionedTopics.grow(name, 140, testCaller));
   t.equal(await logsCount(), 41);
   await t.rejects(world.complete((await load(139)).createSubscription('s', 'earliest')), /already exists/);
-});
-
-t.test("new partitions → have a copy of their topic's policies for release 0.3.0, which later changes override", async (t) => {
-  const world = new ClusterWorld();
-  const { partitionedTopics, topics } = (await world.broker('a:8080')).broker;
-  const name = topicName('public/default/wide');
-  await world.complete(partitionedTopics.create(name, 1, new Map(), testCaller));
-  await world.complete(partitionedTopics.setPolicy(name, 'message_ttl_in_seconds', 60));
-  await world.complete(partitionedTopics.grow(name, 2, testCaller));
-  await world.complete(partitionedTopics.setPolicy(name, 'message_ttl_in_seconds', undefined));
-  const { log, policies } = await world.complete(topics.load(partitionOf(name, 1), { create: true }));
-  t.same([policiesIn(log.properties), policies], [{ message_ttl_in_seconds: 60 }, {}]);
 });

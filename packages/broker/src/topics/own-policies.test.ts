@@ -1,6 +1,5 @@
 import { paths } from '@daybook/metadata';
 import { parseTopicName } from '@daybook/proto';
-import { RealClock } from '@daybook/runtime/real';
 import t from 'tap';
 import { readRecord } from '../cluster/policies/records.js';
 import { frontEndUnderTest, rest, TestClient, TestCluster } from '../front-ends/shared/testing/front-end-under-test.js';
@@ -8,23 +7,14 @@ import { frontEndUnderTest, rest, TestClient, TestCluster } from '../front-ends/
 const topics = '/admin/v2/persistent/public/default';
 const forever = { retentionTimeInMinutes: -1, retentionSizeInMB: -1 };
 
-/** Two brokers that own half of the namespace each. With `isMixed`, the cluster is at level 3 until `upgrade` is called. */
-async function twoBrokers(test: Parameters<typeof frontEndUnderTest>[0], { isMixed = false } = {}) {
+/** Two brokers that own half of the namespace each. */
+async function twoBrokers(test: Parameters<typeof frontEndUnderTest>[0]) {
   const cluster = new TestCluster();
   const brokers = [await frontEndUnderTest(test, { cluster }), await frontEndUnderTest(test, { cluster })] as const;
   const [{ base, store }] = brokers;
   const bundles = ['0x00000000_0x40000000', '0x40000000_0x80000000', '0x80000000_0xc0000000', '0xc0000000_0xffffffff'];
   for (const [index, bundle] of bundles.entries())
     await rest(base, 'PUT', `/admin/v2/namespaces/public/default/${bundle}/unload?destinationBroker=${brokers[index % 2]?.broker.brokerId}`);
-  const setLevel = async (featureLevel: number): Promise<void> => {
-    const path = paths.broker(brokers[0].broker.brokerId);
-    await store.put(path, Buffer.from(JSON.stringify({ ...(await readRecord(store, path))?.record, featureLevel })), 'any');
-    // Registrations are read again when one is added or removed.
-    await store.put(paths.broker('127.0.0.1:1'), Buffer.from('{"featureLevel":4}'), 'absent');
-    await store.delete(paths.broker('127.0.0.1:1'), 'any');
-    for (let turn = 0; turn < 200 && brokers.some(({ broker }) => broker.features.level !== featureLevel); turn++) await new RealClock().sleep(5);
-  };
-  if (isMixed) await setLevel(3);
   const call = async (method: string, path: string, body?: unknown): Promise<unknown> => {
     const { status, json } = await rest(base, method, `${topics}/${path}`, body === undefined ? undefined : JSON.stringify(body));
     if (status >= 300) throw new Error(`${method} ${path}: ${status} ${JSON.stringify(json)}`);
@@ -33,7 +23,7 @@ async function twoBrokers(test: Parameters<typeof frontEndUnderTest>[0], { isMix
   const ofPartitions = (count: number, policy: string) =>
     Promise.all(Array.from({ length: count }, (_, index) => call('GET', `t-partition-${index}/${policy}`)));
   const record = async () => (await readRecord(store, paths.partitionedTopic(parseTopicName('t'))))?.record;
-  return { brokers, base, call, ofPartitions, record, upgrade: () => setLevel(4) };
+  return { brokers, base, call, ofPartitions, record, store };
 }
 
 t.test('a policy of a partitioned topic → one write, no partition loaded; it survives the deletion of partition 0 and growth', async (t) => {
@@ -107,14 +97,12 @@ for (const [step, method, path, body] of [
   ['the topic grows', 'POST', 't/partitions', 4],
   ['another policy is set', 'POST', 't/maxConsumers', 4],
 ] as const) {
-  t.test(`policies stored on the partitions in a mixed cluster, then ${step} after the upgrade → moved to the record`, async (t) => {
-    const { call, ofPartitions, record, upgrade } = await twoBrokers(t, { isMixed: true });
-    await call('PUT', 't/partitions', 2);
-    await call('POST', 't/retention', forever);
+  t.test(`policies that release 0.3.0 stored on the partitions, then ${step} → moved to the record`, async (t) => {
+    const { call, ofPartitions, record, store } = await twoBrokers(t);
+    await store.put(paths.partitionedTopic(parseTopicName('t')), Buffer.from('{"partitions":3,"deleted":false}'), 'absent');
+    for (const index of [0, 1, 2]) await call('POST', `t-partition-${index}/retention`, forever);
     await call('POST', 't-partition-1/messageTTL', 5);
-    await call('POST', 't/partitions', 3);
-    t.strictSame(await record(), { partitions: 3, deleted: false, hasGrown: true });
-    await upgrade();
+    t.notOk((await record()).policies);
     await call(method, path, body);
     t.match(await record(), { policies: { retention_policies: forever } });
     await call('POST', 't/partitions', 4);

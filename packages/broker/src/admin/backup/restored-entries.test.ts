@@ -1,4 +1,3 @@
-import { paths } from '@daybook/metadata';
 import { encodeMessage } from '@daybook/proto';
 import t from 'tap';
 import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.js';
@@ -102,13 +101,4 @@ t.test('a restore refuses positions that descend or lie beyond the ids it has sk
     const page = { reached: origin, entries: texts.map(entryAt) };
     await t.rejects(world.complete(backups.restoreEntries(name, 'one', page, false)), { code: 'BACKUP_INVALID' });
   }
-});
-
-t.test('a restore that keeps ids is refused, with nothing written, while an older broker runs', async (t) => {
-  const world = new ClusterWorld();
-  const { broker, store } = await world.broker('first:8080');
-  await world.complete(store.put(paths.broker('old:8080'), Buffer.from('{"featureLevel":3}'), 'absent'));
-  await world.settle();
-  await t.rejects(world.complete(restore(broker)), { code: 'TOPIC_UPGRADE_PENDING' });
-  t.equal(await world.complete(store.get(paths.restore)), undefined);
 });

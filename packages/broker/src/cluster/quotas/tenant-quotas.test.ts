@@ -1,4 +1,3 @@
-import { paths } from '@daybook/metadata';
 import { MessageEncoder, partitionOf } from '@daybook/proto';
 import { Metrics } from '@daybook/runtime';
 import t from 'tap';
@@ -327,13 +326,6 @@ t.test('dead letters may exceed maxStoredBytes by a tenth, and compacted message
   t.throws(() => numbers(20).map(() => letters.publish(kilobyte)), { code: full });
   await world.settle();
   t.equal(letters.positions.length, 5);
-});
-
-t.test('quotas are refused while a broker of an older release would ignore them', async (t) => {
-  const { world, run, any, running } = await setUp({});
-  await run(running[0].store.put(paths.broker('old:8080'), Buffer.from('{"featureLevel":3}'), 'absent', { ephemeral: true }));
-  await world.settle();
-  await t.rejects(run(any().quotas.set('acme', { maxTopics: 1 })), { code: 'TOPIC_UPGRADE_PENDING' });
 });
 
 t.test('the restore of a namespace brings the quotas of a tenant that it creates, and no others', async (t) => {

@@ -77,36 +77,6 @@ t.test('compaction by a threshold → nothing is trimmed before the first run, a
 });
 
 t.test(
-  'compaction in a mixed cluster: a reader that is behind what another run has seen → has to begin again, as no tombstone is kept',
-  async (t) => {
-    const one = { kind: 'window', size: 1 } as const;
-    const world = await TopicWorld.open();
-    world.isMixed = true;
-    await publish(world, ['a', 'a1'], ['b', 'b1']);
-    const early = await reader(world, { flow: one });
-    await compact(world);
-    const [slow, quick] = [await reader(world, { flow: one }), await reader(world)];
-    await world.advance(10);
-    await publish(world, ['a', ''], ['c', 'c1']);
-    await world.advance(10);
-    await compact(world);
-    slow.ack('a1');
-    await world.advance(10);
-    t.same(
-      [slow, quick, early].map(({ ended_ }) => ended_),
-      ['outrun', undefined, undefined],
-    );
-    // It reads the topic itself, which is there until nobody needs it.
-    await world.complete(world.log.roll());
-    await world.complete(world.log.trim());
-    early.consumer.acknowledge(early.deliveries.map(({ entry }) => entry.position));
-    await publish(world, ['d', 'd1']);
-    await world.advance(10);
-    t.equal(early.ended_, 'outrun');
-  },
-);
-
-t.test(
   'compaction: a reader that needs deletions goes on behind a message → gets everything since, or has to begin again where some is gone',
   async (t) => {
     const world = await TopicWorld.open();

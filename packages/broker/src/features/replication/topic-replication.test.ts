@@ -161,8 +161,9 @@ t.test('a schema follows a forced deletion → the remote gets it under a versio
   const { a, b } = await testClusters(t, ['a', 'b']);
   await b.admin('PUT', 'namespaces/geo/shop/schemaCompatibilityStrategy', 'ALWAYS_COMPATIBLE');
   await a.replicateTo('b');
-  for (const [version, type] of ['INT32', 'STRING'].entries()) {
+  for (const type of ['INT32', 'STRING']) {
     await a.admin('POST', 'schemas/geo/shop/typed/schema', { type });
+    const { version } = await a.admin('GET', 'schemas/geo/shop/typed/schema');
     await a.publish('typed', { payload: 'text', schemaVersion: schemaVersionBytes(BigInt(version)) });
     await a.reaches('typed', 'b');
     await a.admin('DELETE', 'schemas/geo/shop/typed/schema?force=true');

@@ -17,10 +17,22 @@ const textsOf = async (world, options = {}) => {
   return session.texts;
 };
 
-/** In a mixed cluster entries have no stamps, as with an older release. */
-async function opened(isMixed) {
+/** Releases before 0.4.0 stored entries without stamps, as an append without facts does. */
+async function opened(t, isUnstamped) {
   const world = await TopicWorld.open();
-  world.isMixed = isMixed;
+  const publish = world.publishMessages.bind(world);
+  if (isUnstamped) {
+    // Their ledgers have no record of the latest publish time either.
+    const { add } = LedgerStamp.prototype;
+    t.capture(LedgerStamp.prototype, 'add', function (entry, count, _, nowMs) {
+      add.call(this, entry, count, Number.MAX_SAFE_INTEGER, nowMs);
+    });
+    world.publishMessages = (...messages) => {
+      const { log } = world;
+      log.append = (payload) => Object.getPrototypeOf(log).append.call(log, payload);
+      return publish(...messages);
+    };
+  }
   await world.advance(3 * day);
   const at = (text, skewMs) => world.publishMessages({ text, publishTimeMs: world.clock.wallMs() + skewMs });
   return { world, at };
@@ -34,11 +46,11 @@ t.test("a stamp → is Pulsar's broker entry metadata, with fixed bytes", async 
   t.same(stampIn(entry), { storedAtMs: 1_700_000_000_000, messagesCount: 300, publishTimeMaxMs: 2 ** 49 - 1, hasChunks: false });
 });
 
-for (const isMixed of [false, true]) {
-  const kind = isMixed ? 'without stamps' : 'with stamps';
+for (const isUnstamped of [false, true]) {
+  const kind = isUnstamped ? 'without stamps' : 'with stamps';
 
   t.test(`${kind}: retention and TTL → follow the broker's clock, whatever producers claim`, async (t) => {
-    const { world, at } = await opened(isMixed);
+    const { world, at } = await opened(t, isUnstamped);
     const retention_policies = { retentionTimeInMinutes: 60, retentionSizeInMB: -1 };
     world.setPolicies({ retention_policies, message_ttl_in_seconds: 1800 });
     await world.complete(world.topic.createSubscription('s', 'earliest'));
@@ -60,7 +72,7 @@ for (const isMixed of [false, true]) {
   });
 
   t.test(`${kind}: a seek by time → starts at the first message published then or later, in any order of times`, async (t) => {
-    const { world } = await opened(isMixed);
+    const { world } = await opened(t, isUnstamped);
     await world.complete(world.topic.createSubscription('s', 'earliest'));
     const random = world.queue.random.fork('test');
     const times = [];
@@ -81,7 +93,7 @@ for (const isMixed of [false, true]) {
 }
 
 t.test('a TTL → expires each message of an open ledger at its own time; the backlog age is the broker’s too', async (t) => {
-  const { world, at } = await opened(false);
+  const { world, at } = await opened(t, false);
   world.setPolicies({ message_ttl_in_seconds: 10 });
   await world.complete(world.topic.createSubscription('s', 'earliest'));
   await at('first', day);

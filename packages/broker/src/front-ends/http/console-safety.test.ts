@@ -82,7 +82,7 @@ t.test("the console's dialogs lose and expose nothing", { skip: withoutChromium,
     await call('DELETE', 'namespaces/acme/shop/permissions/till');
     await dialog.locator('button[type=submit]').click();
     await page.getByRole('row').filter({ hasText: 'till' }).waitFor({ state: 'detached' });
-    await page.locator('[role=dialog]').waitFor({ state: 'detached' });
+    await dialog.waitFor({ state: 'detached' });
     t.same(await read('namespaces/acme/shop/permissions'), {});
   });
 

@@ -16,8 +16,8 @@ const textOf = ({ payload }: Record<string, unknown>) => Buffer.from(String(payl
 const [key, otherKey] = ['b', 'a'];
 const messages = (...texts: string[]) => texts.map((text) => ({ payload: base64(text), key }));
 
-/** Clients connect to `near`, and `far` owns both partitions. A legacy owner does not know the peer path. */
-async function twoBrokers(t: Test, transport: string, config: Partial<BrokerConfig> = {}) {
+/** Clients connect to `near`, and `far` owns both partitions. */
+async function twoBrokers(t: Test, config: Partial<BrokerConfig> = {}) {
   const far = await frontEndUnderTest(t, { config });
   const headers = await as('root');
   const admin = async (method: string, path: string, body?: unknown) => {
@@ -29,122 +29,111 @@ async function twoBrokers(t: Test, transport: string, config: Partial<BrokerConf
   await admin('PUT', `${topic}/partitions`, 2);
   await Promise.all([stats(0), stats(1)]);
   const near = await frontEndUnderTest(t, { config, cluster: far.cluster });
-  const { features } = near.broker;
-  const supports = features.supports.bind(features);
-  // A cluster with such an owner is below this level.
-  if (transport === 'legacy') features.supports = (feature) => feature !== 'topicWideDecisions' && supports(feature);
   const sockets: Socket[] = [];
-  far.frontEnd.server.prependListener('upgrade', (request, socket: Socket) => {
-    if (transport === 'legacy' && request.url === peerPath) request.url = '/ws/unknown';
-    else sockets.push(socket);
-  });
+  far.frontEnd.server.prependListener('upgrade', (_, socket: Socket) => sockets.push(socket));
   const open = async (path: string, role = 'root') => TestClient.open(near.base, path, await as(role));
   return { near, far, admin, stats, open, sockets };
 }
 
-for (const transport of ['peer', 'legacy']) {
-  t.test(`${transport}: messages with all kinds of metadata → delivered exactly as the owner delivers them`, async (t) => {
-    const { far, near, open, sockets } = await twoBrokers(t, transport);
-    const remote = await open(`consumer/${topic}/remote?topicNames=true`);
-    const producer = await open(`producer/${topic}?schemaVersion=3`);
-    t.equal(sockets.length, transport === 'peer' ? 1 : 4, 'connections between the brokers');
-    const local = await TestClient.open(far.base, `consumer/${topic}/local?topicNames=true`);
-    const rich = { payload: base64('x'), key, properties: { ü: '"' }, eventTime: '1969-01-31T12:00:00Z' };
-    producer.send({ ...rich, context: 'c' });
-    t.match(await producer.take(1), [{ result: 'ok', context: 'c' }]);
-    const keys = { k: { keyValue: base64('wrapped'), metadata: { v: '1' } } };
-    const secret = await open(`producer/${topic}?encryptionKeys=${encodeURIComponent(base64(JSON.stringify(keys)))}`);
-    secret.send({ payload: base64('y'), key, encryptionParam: base64('iv'), compressionType: 'ZLIB', uncompressedMessageSize: 9 });
-    await secret.take(1);
-    (await TestClient.open(far.base, `producer/${topic}`)).send(messages('in', 'a', 'batch'));
-    const frames = await remote.take(5);
-    t.strictSame(frames, await local.take(5));
-    t.match(frames, [{ ...rich, schemaVersion: 3 }, { encryptionContext: { keys, param: base64('iv'), uncompressedMessageSize: 9 } }]);
-    remote.send({ type: 'negativeAcknowledge', messageId: frames[3]?.messageId, delayMs: 0 });
-    t.match(await remote.take(1), [{ payload: base64('a'), redeliveryCount: 1 }]);
-    t.same([near.errors, far.errors], [[], []]);
-  });
+t.test('messages with all kinds of metadata → delivered exactly as the owner delivers them', async (t) => {
+  const { far, near, open, sockets } = await twoBrokers(t);
+  const remote = await open(`consumer/${topic}/remote?topicNames=true`);
+  const producer = await open(`producer/${topic}?schemaVersion=3`);
+  t.equal(sockets.length, 1, 'connections between the brokers');
+  const local = await TestClient.open(far.base, `consumer/${topic}/local?topicNames=true`);
+  const rich = { payload: base64('x'), key, properties: { ü: '"' }, eventTime: '1969-01-31T12:00:00Z' };
+  producer.send({ ...rich, context: 'c' });
+  t.match(await producer.take(1), [{ result: 'ok', context: 'c' }]);
+  const keys = { k: { keyValue: base64('wrapped'), metadata: { v: '1' } } };
+  const secret = await open(`producer/${topic}?encryptionKeys=${encodeURIComponent(base64(JSON.stringify(keys)))}`);
+  secret.send({ payload: base64('y'), key, encryptionParam: base64('iv'), compressionType: 'ZLIB', uncompressedMessageSize: 9 });
+  await secret.take(1);
+  (await TestClient.open(far.base, `producer/${topic}`)).send(messages('in', 'a', 'batch'));
+  const frames = await remote.take(5);
+  t.strictSame(frames, await local.take(5));
+  t.match(frames, [{ ...rich, schemaVersion: 3 }, { encryptionContext: { keys, param: base64('iv'), uncompressedMessageSize: 9 } }]);
+  remote.send({ type: 'negativeAcknowledge', messageId: frames[3]?.messageId, delayMs: 0 });
+  t.match(await remote.take(1), [{ payload: base64('a'), redeliveryCount: 1 }]);
+  t.same([near.errors, far.errors], [[], []]);
+});
 
-  t.test(`${transport}: a resent list and an oversized message → each message has its own outcome`, async (t) => {
-    const { admin, open, stats } = await twoBrokers(t, transport, { brokerDeduplicationEnabled: true });
-    await admin('POST', `${topic}/maxMessageSize`, 500);
-    const publish = async (list: object[]) => {
-      const producer = await open(`producer/${topic}?producerName=p`);
-      producer.send(list);
-      const [answers] = (await producer.take(1)) as unknown as { messageId?: string }[][];
-      producer.socket.close();
-      await until(async () => (await stats(0)).publishers.length + (await stats(1)).publishers.length === 0);
-      return answers?.map(({ messageId }) =>
-        messageId === undefined ? 'refused' : decodeMessageIdText(messageId).ledgerId < 0 ? 'duplicate' : 'new',
-      );
-    };
-    const numbered = messages('0', '1', '2', 'x'.repeat(501), '4').map((message, sequenceId) => ({ ...message, sequenceId }));
-    t.same(await publish(numbered.slice(0, 2)), ['new', 'new']);
-    t.same(await publish(numbered), ['duplicate', 'duplicate', 'new', 'refused', 'new']);
-    t.same(await publish(messages('5')), ['new'], 'without ids the sequence continues');
-  });
+t.test('a resent list and an oversized message → each message has its own outcome', async (t) => {
+  const { admin, open, stats } = await twoBrokers(t, { brokerDeduplicationEnabled: true });
+  await admin('POST', `${topic}/maxMessageSize`, 500);
+  const publish = async (list: object[]) => {
+    const producer = await open(`producer/${topic}?producerName=p`);
+    producer.send(list);
+    const [answers] = (await producer.take(1)) as unknown as { messageId?: string }[][];
+    producer.socket.close();
+    await until(async () => (await stats(0)).publishers.length + (await stats(1)).publishers.length === 0);
+    return answers?.map(({ messageId }) => (messageId === undefined ? 'refused' : decodeMessageIdText(messageId).ledgerId < 0 ? 'duplicate' : 'new'));
+  };
+  const numbered = messages('0', '1', '2', 'x'.repeat(501), '4').map((message, sequenceId) => ({ ...message, sequenceId }));
+  t.same(await publish(numbered.slice(0, 2)), ['new', 'new']);
+  t.same(await publish(numbered), ['duplicate', 'duplicate', 'new', 'refused', 'new']);
+  t.same(await publish(messages('5')), ['new'], 'without ids the sequence continues');
+});
 
-  t.test(`${transport}: pull mode, cumulative acknowledgement, seek and unsubscribe → they reach the owner`, async (t) => {
-    const { open, stats } = await twoBrokers(t, transport);
-    const consumer = await open(`consumer/${topic}/s?pullMode=true`);
-    await t.rejects(open(`consumer/${topic}/s`), { status: 409 });
-    (await open(`producer/${topic}`)).send(messages('0', '1', '2'));
-    const pull = (permitMessages: number) => {
-      consumer.send({ type: 'permit', permitMessages });
-      return consumer.take(permitMessages);
-    };
-    const [, second] = await pull(2);
-    await consumer.settled();
-    t.same(consumer.frames, [], 'the rest of the batch waits');
-    consumer.send({ type: 'acknowledgeCumulative', messageId: (await pull(1))[0]?.messageId });
-    await until(async () => (await stats()).subscriptions.s?.msgBacklog === 0);
-    consumer.send({ type: 'seek', messageId: second?.messageId });
-    t.same(await consumer.take(1), [{ seek: 'done' }]);
-    t.same((await pull(2)).map(textOf), ['1', '2']);
-    consumer.send({ type: 'unsubscribe' });
-    t.match(await consumer.end(), { code: 4405 });
-    t.same([(await stats(0)).subscriptions, (await stats(1)).subscriptions], [{}, {}]);
-  });
+t.test('pull mode, cumulative acknowledgement, seek and unsubscribe → they reach the owner', async (t) => {
+  const { open, stats } = await twoBrokers(t);
+  const consumer = await open(`consumer/${topic}/s?pullMode=true`);
+  await t.rejects(open(`consumer/${topic}/s`), { status: 409 });
+  (await open(`producer/${topic}`)).send(messages('0', '1', '2'));
+  const pull = (permitMessages: number) => {
+    consumer.send({ type: 'permit', permitMessages });
+    return consumer.take(permitMessages);
+  };
+  const [, second] = await pull(2);
+  await consumer.settled();
+  t.same(consumer.frames, [], 'the rest of the batch waits');
+  consumer.send({ type: 'acknowledgeCumulative', messageId: (await pull(1))[0]?.messageId });
+  await until(async () => (await stats()).subscriptions.s?.msgBacklog === 0);
+  consumer.send({ type: 'seek', messageId: second?.messageId });
+  t.same(await consumer.take(1), [{ seek: 'done' }]);
+  t.same((await pull(2)).map(textOf), ['1', '2']);
+  consumer.send({ type: 'unsubscribe' });
+  t.match(await consumer.end(), { code: 4405 });
+  t.same([(await stats(0)).subscriptions, (await stats(1)).subscriptions], [{}, {}]);
+});
 
-  t.test(`${transport}: the connection between the brokers breaks → a reader continues; a producer in doubt is closed`, async (t) => {
-    const { near, open, sockets, stats } = await twoBrokers(t, transport);
-    const reader = await open(`reader/${topic}`);
-    const producer = await open(`producer/${topic}`);
-    producer.send(messages('before'));
-    await reader.take(1);
-    near.cluster.stall();
-    producer.send(messages('in doubt'));
-    await producer.settled();
-    await reader.settled();
-    for (const socket of sockets) socket.destroy();
-    t.match(await producer.end(), { code: 1012 });
-    near.cluster.resume();
-    const body = JSON.stringify({ messages: [{ payload: 'by REST', key }] });
-    t.match((await rest(near.base, 'POST', `/topics/${topic}`, body)).json, { messagePublishResults: [{ errorCode: 0, messageId: /:0$/ }] });
-    const texts = (await reader.take((await stats()).msgInCounter - 1)).map(textOf);
-    t.same(
-      texts.filter((text) => text !== 'in doubt'),
-      ['by REST'],
-    );
-  });
+t.test('the connection between the brokers breaks → a reader continues; a producer in doubt is closed', async (t) => {
+  const { near, open, sockets, stats } = await twoBrokers(t);
+  const reader = await open(`reader/${topic}`);
+  const producer = await open(`producer/${topic}`);
+  producer.send(messages('before'));
+  await reader.take(1);
+  near.cluster.stall();
+  producer.send(messages('in doubt'));
+  await producer.settled();
+  await reader.settled();
+  for (const socket of sockets) socket.destroy();
+  t.match(await producer.end(), { code: 1012 });
+  near.cluster.resume();
+  const body = JSON.stringify({ messages: [{ payload: 'by REST', key }] });
+  t.match((await rest(near.base, 'POST', `/topics/${topic}`, body)).json, { messagePublishResults: [{ errorCode: 0, messageId: /:0$/ }] });
+  const texts = (await reader.take((await stats()).msgInCounter - 1)).map(textOf);
+  t.same(
+    texts.filter((text) => text !== 'in doubt'),
+    ['by REST'],
+  );
+});
 
-  t.test(`${transport}: authentication → the client's own permissions and address count, until they are revoked`, async (t) => {
-    const { far, admin, open, stats } = await twoBrokers(t, transport, { ...withTokens, authorizationEnabled: true });
-    const headers = { ...upgradeHeaders, ...(await as('root')), 'x-daybook-forwarded': far.base };
-    if (transport === 'peer') t.equal((await rest(far.base, 'GET', peerPath, undefined, { headers })).status, 403, 'a client is no peer');
-    await admin('POST', `${namespace}/permissions/ann`, ['consume']);
-    await t.rejects(open(`producer/${topic}`, 'ann'), { status: 403 });
-    const consumer = await open(`consumer/${topic}/s`, 'ann');
-    const { localPort } = (consumer.socket as unknown as { _socket: Socket })._socket;
-    t.match((await stats()).subscriptions.s?.consumers, [{ address: `/127.0.0.1:${localPort}` }]);
-    await admin('DELETE', `${namespace}/permissions/ann`);
-    t.match(await consumer.end(), { code: 1008 });
-    await until(async () => (await stats()).subscriptions.s?.consumers.length === 0);
-  });
-}
+t.test("authentication → the client's own permissions and address count, until they are revoked", async (t) => {
+  const { far, admin, open, stats } = await twoBrokers(t, { ...withTokens, authorizationEnabled: true });
+  const headers = { ...upgradeHeaders, ...(await as('root')), 'x-daybook-forwarded': far.base };
+  t.equal((await rest(far.base, 'GET', peerPath, undefined, { headers })).status, 403, 'a client is no peer');
+  await admin('POST', `${namespace}/permissions/ann`, ['consume']);
+  await t.rejects(open(`producer/${topic}`, 'ann'), { status: 403 });
+  const consumer = await open(`consumer/${topic}/s`, 'ann');
+  const { localPort } = (consumer.socket as unknown as { _socket: Socket })._socket;
+  t.match((await stats()).subscriptions.s?.consumers, [{ address: `/127.0.0.1:${localPort}` }]);
+  await admin('DELETE', `${namespace}/permissions/ann`);
+  t.match(await consumer.end(), { code: 1008 });
+  await until(async () => (await stats()).subscriptions.s?.consumers.length === 0);
+});
 
 t.test('peer: a throttled partition and a client that does not read → others on the connection continue', async (t) => {
-  const { admin, open, stats } = await twoBrokers(t, 'peer');
+  const { admin, open, stats } = await twoBrokers(t);
   await admin('POST', `${topic}-partition-0/publishRate`, { publishThrottlingRateInMsg: 1, publishThrottlingRateInByte: -1 });
   const [stalled, reading] = [await open(`consumer/${topic}/stalled`), await open(`consumer/${topic}/reading`)];
   stalled.socket.pause();
@@ -166,7 +155,7 @@ t.test('peer: a throttled partition and a client that does not read → others o
 });
 
 t.test('peer: access modes, send timeouts and reconnecting clients → as on a local topic', async (t) => {
-  const { far, open } = await twoBrokers(t, 'peer');
+  const { far, open } = await twoBrokers(t);
   const first = await open(`producer/${topic}?accessMode=Exclusive&sendTimeoutMillis=50`);
   const waiting = await open(`producer/${topic}?accessMode=WaitForExclusive`);
   waiting.send({ payload: '' });
@@ -187,7 +176,7 @@ t.test('peer: access modes, send timeouts and reconnecting clients → as on a l
 });
 
 t.test('one busy partition → it borrows the window of the idle one, which gets it back; the total holds', async (t) => {
-  const { open, stats } = await twoBrokers(t, 'peer');
+  const { open, stats } = await twoBrokers(t);
   const producer = await open(`producer/${topic}`);
   const consumer = await open(`consumer/${topic}/s?receiverQueueSize=32&subscriptionType=Shared`);
   const acknowledge = (frames: Record<string, unknown>[]) => consumer.send({ messageIds: frames.map(({ messageId }) => messageId) });
@@ -217,7 +206,7 @@ async function publishEach(producer: TestClient, ...texts: string[]) {
 }
 
 t.test('peer: a prefetched message of a batch times out → it goes only to another consumer, as a first delivery', async (t) => {
-  const { open, stats } = await twoBrokers(t, 'peer');
+  const { open, stats } = await twoBrokers(t);
   const path = `consumer/${topic}/s?subscriptionType=Shared&subscriptionInitialPosition=Latest`;
   const producer = await open(`producer/${topic}`);
   await publishEach(producer, 'before the subscription');
@@ -232,7 +221,7 @@ t.test('peer: a prefetched message of a batch times out → it goes only to anot
 });
 
 t.test('peer: a permit follows a seek → no message is skipped', async (t) => {
-  const { open, stats } = await twoBrokers(t, 'peer');
+  const { open, stats } = await twoBrokers(t);
   const consumer = await open(`consumer/${topic}/s?pullMode=true`);
   const producer = await open(`producer/${topic}`);
   for (const batch of [messages('0', '1', '2'), messages('3')]) producer.send(batch);
@@ -244,7 +233,7 @@ t.test('peer: a permit follows a seek → no message is skipped', async (t) => {
 });
 
 t.test('peer: a non-durable subscription is reset, and the connection breaks → it resumes at the new position', async (t) => {
-  const { admin, open, sockets } = await twoBrokers(t, 'peer');
+  const { admin, open, sockets } = await twoBrokers(t);
   await admin('PUT', `${topic}/subscription/keep`);
   const consumer = await open(`consumer/${topic}/s?pullMode=true&subscriptionMode=NonDurable`);
   await publishEach(await open(`producer/${topic}`), '0', '1', '2');
@@ -259,7 +248,7 @@ t.test('peer: a non-durable subscription is reset, and the connection breaks →
 });
 
 t.test('peer: a consumer joins a non-durable subscription, and recreates it after a broken connection → the backlog remains', async (t) => {
-  const { admin, open, stats, sockets } = await twoBrokers(t, 'peer');
+  const { admin, open, stats, sockets } = await twoBrokers(t);
   await admin('PUT', `${topic}/subscription/keep`);
   const path = `consumer/${topic}/s?pullMode=true&subscriptionMode=NonDurable&subscriptionType=Failover`;
   const first = await open(path);
