@@ -175,7 +175,7 @@ t.test('a key is deleted after a split, and every segment is compacted → a new
 
 t.test('only the compacted view has the keys of a parent → a subscription gets them first if it reads compacted, and else passes', async (t) => {
   const { base, admin, send, compact } = await history(t);
-  await admin.delete('persistent/public/default/orders/retention');
+  await admin.post('persistent/public/default/orders/retention', { retentionTimeInMinutes: 0, retentionSizeInMB: 0 });
   await send('a=1', 'b=2', 'c=3', 'd=4');
   await compact(0);
   await admin.post(`${path}/split/0`);

@@ -308,11 +308,12 @@ t.test('a subscription that is in use on one partition expires on none', async (
 
 const retention = (retentionTimeInMinutes, retentionSizeInMB = -1) => ({ retention: { retentionTimeInMinutes, retentionSizeInMB } });
 for (const [what, policies, { hasSubscription = false, minutesMin = 0, isKept = false, isLoaded = false }] of [
-  ['no retention', {}, {}],
+  ['a retention of 0 and 0', retention(0, 0), {}],
+  ['the default retention', {}, { isKept: true }],
   ['a retention time', retention(3), { minutesMin: 3 }],
   ['a retention time, while it is loaded', retention(3), { minutesMin: 3, isLoaded: true }],
-  ['a TTL', { messageTTL: 150 }, { hasSubscription: true, minutesMin: 3 }],
-  ['an eviction quota', { backlogQuota: { limitSize: 1, policy: 'consumer_backlog_eviction' } }, { hasSubscription: true }],
+  ['a TTL', { ...retention(0, 0), messageTTL: 150 }, { hasSubscription: true, minutesMin: 3 }],
+  ['an eviction quota', { backlogQuota: { limitSize: 1, policy: 'consumer_backlog_eviction' }, ...retention(0, 0) }, { hasSubscription: true }],
   ['unlimited retention', retention(-1), { isKept: true }],
   ['a backlog', retention(1), { hasSubscription: true, isKept: true }],
 ]) {
