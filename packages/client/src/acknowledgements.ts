@@ -1,7 +1,6 @@
 import { endOfTurn } from './end-of-turn.js';
 import { partitionIn } from './reading-place.js';
 import type { Socket } from './socket.js';
-import { singleCommands } from './text-frames.js';
 
 /** A command names no more. */
 const idsMax = 1_000;
@@ -16,8 +15,6 @@ const uncertainCommandsMax = 1_000;
  * come again.
  */
 export class Acknowledgements {
-  /** One command for each message, which every broker understands. */
-  isOneByOne = false;
   readonly #socket: () => Socket | undefined;
   #ids: string[] = [];
   /** The last cumulative acknowledgement of each partition. */
@@ -67,7 +64,7 @@ export class Acknowledgements {
     this.#upTo.clear();
     const atMs = performance.now();
     for (const command of commands) {
-      for (const text of this.isOneByOne ? singleCommands(command) : [command]) socket.send(text);
+      socket.send(command);
       this.#sent.push({ command, atMs });
     }
     if (this.#sent.length > uncertainCommandsMax) this.#sent = this.#sent.slice(-uncertainCommandsMax / 2);

@@ -1,5 +1,5 @@
 import { badArgument } from './errors.js';
-import { hasFilter, Multiplexer } from './multiplexer.js';
+import { Multiplexer } from './multiplexer.js';
 import { checkOptions } from './options.js';
 import { openSocket, type Socket, type SocketOptions } from './socket.js';
 import { Tracing } from './tracing.js';
@@ -67,9 +67,8 @@ export class Brokers {
     return this.#chosenUrl;
   }
 
-  /** Only multiplexing shows that a broker knows filters. */
   openSocket(brokerUrl: string, options: SocketOptions): Promise<Socket> {
-    return this.options.isMultiplexed === false && !hasFilter(options) ? openSocket(options) : this.multiplexer.open(brokerUrl, options);
+    return this.options.isMultiplexed === false ? openSocket(options) : this.multiplexer.open(brokerUrl, options);
   }
 
   failed(url: string): void {

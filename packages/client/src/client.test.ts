@@ -26,7 +26,7 @@ t.test('client in a program without types: options and values that would be as i
   const table: [call: () => unknown, message: RegExp][] = [
     [() => new Client({ url: 'http://x', tokne: 'x' } as ClientOptions), /client has no option "tokne"; valid options: url, token/],
     [() => client.consumer('t', 's', { kind: 'Shared' }), /no option "kind"/],
-    [() => client.consumer('t', 's', { subscriptionType: 'shared' }), /subscriptionType of consumer must be one of/],
+    [() => client.consumer('t', 's', { type: 'shared' }), /type of consumer must be one of/],
     [() => client.consumer('t', 's', { start: 'Earliest' }), /start of consumer must be one of latest, earliest, not "Earliest"/],
     [() => client.consumer('t', 's', { prefetchCount: Number.NaN }), /a whole number of at least 0, not NaN/],
     [() => client.consumer('t', 's', { ackTimeoutMs: 10 }), /a whole number of at least 1000/],

@@ -1,22 +1,26 @@
+import { AdminClient } from './admin.js';
+import { type Awaitable, awaitable } from './awaitable.js';
 import { Brokers } from './brokers.js';
-import {
-  AdminClient,
-  type Awaitable,
-  awaitable,
-  Consumer,
-  type ConsumerOptions,
-  Producer,
-  type ProducerOptions,
-  Reader,
-  type ReaderOptions,
-} from './compatibility.js';
+import { Consumer } from './consumer.js';
 import { badArgument } from './errors.js';
 import { checkOptions } from './options.js';
+import { Producer } from './producer.js';
+import { Reader } from './reader.js';
 import { TableView } from './table-view.js';
 import { within } from './time-limit.js';
 import type { Transaction, TransactionOptions } from './transaction.js';
 import { TransactionRunner } from './transaction.js';
-import type { CallOptions, ClientOptions, Payload, Schema, TableViewOptions, Topics } from './types.js';
+import type {
+  CallOptions,
+  ClientOptions,
+  ConsumerOptions,
+  Payload,
+  ProducerOptions,
+  ReaderOptions,
+  Schema,
+  TableViewOptions,
+  Topics,
+} from './types.js';
 import { fullTopicName, topicPath } from './url.js';
 
 /**

@@ -6,7 +6,7 @@ export interface CommandResponse {
   readonly result?: string;
   readonly context?: string;
   readonly txnId: string;
-  /** The cluster in which a transaction was begun. Brokers of 0.4.0 or older do not tell. */
+  /** The cluster in which a transaction was begun. */
   readonly cluster?: string;
   /** Set if a failed message stays with the consumer. */
   readonly retry?: { readonly delayMs: number };

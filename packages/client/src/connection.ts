@@ -200,7 +200,6 @@ export class Connection {
 
   #opened(socket: Socket, url: string, attachment: Attachment | undefined): void {
     const { receiver } = this.#user;
-    const wereTracked = this.#origins.areTracked;
     this.#socket = socket;
     this.#hasWorked = true;
     this.#brokers.worked(url);
@@ -209,9 +208,6 @@ export class Connection {
       if (receiver?.position !== undefined) return void this.#readAgain(url);
       receiver?.forgetIds();
       socket.send('{"type":"confirmReset"}');
-    } else if (wereTracked === !this.#origins.areTracked && receiver?.position === undefined) {
-      // Nobody can tell whether this is the same cluster, and a dropped acknowledgement costs only a redelivery.
-      receiver?.forgetIds();
     }
     this.#user.opened(socket);
     this.release();

@@ -6,22 +6,18 @@ import { Connection } from './connection.js';
 import { badArgument, ClientError } from './errors.js';
 import type { Claim } from './inbox.js';
 import { Inbox } from './inbox.js';
-import { type MessageOwner, messagesIn, ReceivedMessage, type Settled } from './message.js';
+import { type MessageOwner, messagesIn, ReceivedMessage } from './message.js';
 import { checkOptions } from './options.js';
 import { Permits } from './permits.js';
 import { type ResetNotice, Resets } from './resets.js';
 import type { Socket } from './socket.js';
-import { messageInText } from './text-frames.js';
 import { within } from './time-limit.js';
 import type { CallOptions, ConsumerMessage, ConsumerOptions, RunOptions } from './types.js';
 import { queryText } from './url.js';
 
 /** Close codes of the broker. */
-const commandUnreadable = 4003;
-const commandFailed = [commandUnreadable, 4008];
+const commandFailed = [4003, 4008];
 const subscriptionDeleted = 4405;
-
-const takenIdsMax = 100_000;
 
 /** A command whose end the broker tells. */
 interface Asked {
@@ -36,7 +32,7 @@ export interface ConsumerTarget {
   readonly subscription: string;
   readonly topic: string;
   readonly path: string;
-  /** Query parameters. They override those that follow from the options. */
+  /** Query parameters. */
   readonly parameters: Record<string, string>;
   readonly options: ConsumerOptions;
 }
@@ -56,13 +52,11 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   readonly #commands: Commands;
   readonly #options: ConsumerOptions;
   /** Messages that somebody works on: they are not taken twice when they come again meanwhile, and `close` waits for them. */
-  readonly #inWork = new Map<string | Settled, ReceivedMessage>();
+  readonly #inWork = new Map<string | ReceivedMessage, ReceivedMessage>();
   /** Those of them that came again, with the number of that connection. */
-  readonly #arrivedAgain = new WeakMap<Settled, number>();
+  readonly #arrivedAgain = new WeakMap<ReceivedMessage, number>();
   /** Messages of non-persistent topics all have the same id. */
   readonly #hasOwnIds: boolean;
-  /** False: the broker limits unacknowledged messages instead of waiting for permits. */
-  readonly #isPulling: boolean;
   #idle: (() => void)[] = [];
   #seek: Asked | undefined;
   #unsubscribe: Asked | undefined;
@@ -71,8 +65,6 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   #owner: MessageOwner;
   #originsCount = 0;
   #connectionsCount = 0;
-  /** Once the origin has changed: the unsettled ids that the application has received since. Any other bare id may be foreign. */
-  #takenIds: Set<string> | undefined;
 
   /** @internal Made by `client.consumer()`. */
   constructor(brokers: Brokers, given: ConsumerTarget) {
@@ -88,7 +80,6 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#hasOwnIds = !/non-persistent/.test(`${given.path} ${Object.values(given.parameters)}`);
     this.#brokers = brokers;
     this.#options = options;
-    this.#isPulling = given.parameters.pullMode !== 'false';
     this.#permits = new Permits(options.prefetchCount ?? 1_000, options.ackTimeoutMs);
     const isDurable = options.isDurable !== false;
     const parameters = {
@@ -242,17 +233,11 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#brokers.receiving.delete(this);
   }
 
-  protected settle(how: 'acknowledge' | 'giveBack', message: ReceivedMessage | string): void {
-    if (typeof message !== 'string') (message.owner.isForeign?.() ? message.owner : this.#owner)[how](message);
-    else if (this.#takenIds?.has(message) !== false) this.#owner[how](this.#inWork.get(message) ?? { id: message });
-  }
-
   async #take(options?: CallOptions, claim?: Claim): Promise<ReceivedMessage | undefined> {
     const taken = this.#inbox.take(options, claim);
     this.#ask();
     const message = await taken;
     if (message?.isEarly && ['Exclusive', 'Failover'].includes(this.#options.type ?? 'Exclusive')) throw this.#refuseDelayed(message);
-    if (message !== undefined && !message.owner.isForeign?.()) this.#noteTaken(message.id);
     return message;
   }
 
@@ -264,12 +249,6 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#inbox.end(error);
     void this.close();
     return error;
-  }
-
-  #noteTaken(id: string): void {
-    const ids = this.#takenIds?.add(id);
-    // Cumulative acknowledgements leave ids behind.
-    if (ids !== undefined && ids.size > takenIdsMax) this.#takenIds = new Set([...ids].slice(-takenIdsMax / 2));
   }
 
   #opened(socket: Socket): void {
@@ -291,7 +270,6 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   #forgetIds(): void {
     this.#originsCount++;
-    this.#takenIds = new Set();
     this.#resetAll();
     if (!this.#seek?.hasMessageId) return;
     this.#seek.reject(foreignMessage());
@@ -342,17 +320,11 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#ask();
   }
 
-  /** A text frame is a response, a notice, or a message from a broker without binary frames. */
+  /** A text frame is a response or a notice. */
   #answered(text: string): void {
     if (text.startsWith('{"reset"')) return void this.#reset((JSON.parse(text) as { reset: ResetNotice }).reset);
     if (text.startsWith('{"redelivering"')) return void this.#dropPrefetched((JSON.parse(text) as { redelivering: ResetNotice }).redelivering);
     if (this.#commands.received(text)) return;
-    const message = messageInText(text, this.#owner);
-    if (message !== undefined) {
-      this.#acknowledgements.isOneByOne = true;
-      this.#arrived([message], text.length);
-      return;
-    }
     this.#seek?.resolve();
     this.#seek = undefined;
     this.#ask();
@@ -371,11 +343,6 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
       this.#unsubscribe.resolve();
       return false;
     }
-    if (error.status === commandUnreadable && asked === undefined && !this.#acknowledgements.isOneByOne) {
-      // The topic may have moved to a broker that does not know lists of ids.
-      this.#acknowledgements.isOneByOne = true;
-      return true;
-    }
     if (!commandFailed.includes(error.status ?? 0) || asked === undefined) return false;
     asked.reject(new ClientError('REFUSED', error.message, error.status));
     this.#unsubscribe = undefined;
@@ -385,7 +352,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
 
   #ask(): void {
     const { socket } = this.#connection;
-    if (socket === undefined || this.#seek !== undefined || !this.#isPulling) return;
+    if (socket === undefined || this.#seek !== undefined) return;
     const count = this.#permits.next({ waitingCount: this.#inbox.count, takersCount: this.#inbox.takersCount });
     if (count > 0) socket.send(`{"type":"permit","permitMessages":${count}}`);
   }
@@ -393,7 +360,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
   #newOwner(): MessageOwner {
     const { count } = this.#resets;
     const [originsCount, connectionsCount] = [this.#originsCount, this.#connectionsCount];
-    const isStale = (message: Settled): boolean => this.#resets.affects(message, count);
+    const isStale = (message: ReceivedMessage): boolean => this.#resets.affects(message, count);
     return {
       topic: this.#topic,
       schema: this.#options.schema,
@@ -423,7 +390,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
         this.#acknowledgements.flush();
         const command = { type: 'negativeAcknowledge', messageId: message.id, delayMs };
         const isHeld = (this.#arrivedAgain.get(message) ?? connectionsCount) === this.#connectionsCount;
-        if (isHeld && message instanceof ReceivedMessage && this.#keepsOrderOf(message)) this.#retry(message, command);
+        if (isHeld && this.#keepsOrderOf(message)) this.#retry(message, command);
         // Without a connection it comes again anyway.
         else this.#connection.socket?.send(JSON.stringify(command));
         this.#settled(message);
@@ -435,7 +402,7 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     return key !== undefined && this.#options.type !== 'Shared' && this.#hasOwnIds && this.#connection.socket !== undefined;
   }
 
-  /** The broker counts the failure, and decides on the delay or a dead letter. An older one does not respond, and redelivers the message. */
+  /** The broker counts the failure, and decides on the delay or a dead letter. */
   #retry(message: ReceivedMessage, command: { type: string }): void {
     const confirmed = this.#commands.send({ ...command, isKept: true }, this.#brokers.timeoutMs).then(
       ({ retry }) => retry?.delayMs,
@@ -448,17 +415,16 @@ export class Consumer<T = unknown> implements AsyncIterable<ConsumerMessage<T>> 
     this.#inbox.retry(message.again(this.#owner), confirmed);
   }
 
-  #keyOf(message: Settled): string | Settled {
+  #keyOf(message: ReceivedMessage): string | ReceivedMessage {
     return this.#hasOwnIds ? message.id : message;
   }
 
-  #settled(message: Settled): void {
+  #settled(message: ReceivedMessage): void {
     this.#permits.settled();
-    this.#takenIds?.delete(message.id);
     this.#done(message);
   }
 
-  #done(message: Settled): void {
+  #done(message: ReceivedMessage): void {
     const key = this.#keyOf(message);
     this.#inWork.delete(this.#inWork.get(key) === message ? key : message);
     if (this.#inWork.size === 0) for (const wake of this.#idle.splice(0)) wake();

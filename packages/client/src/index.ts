@@ -1,16 +1,11 @@
+export { AdminClient } from './admin.js';
+export type { Awaitable } from './awaitable.js';
 export { Client } from './client.js';
-export {
-  AdminClient,
-  type Awaitable,
-  Consumer,
-  type ConsumerOptions,
-  Producer,
-  type ProducerOptions,
-  Reader,
-  type ReaderOptions,
-} from './compatibility.js';
+export { Consumer } from './consumer.js';
 export { ClientError, type ClientErrorCode } from './errors.js';
 export type * from './generated/admin-calls.js';
+export { Producer } from './producer.js';
+export { Reader } from './reader.js';
 export { recordSchema } from './record-schema.js';
 export type { TableView } from './table-view.js';
 export type { Transaction, TransactionOptions } from './transaction.js';

@@ -2,9 +2,6 @@ import { badArgument, ClientError } from './errors.js';
 import { parseExact } from './exact-json.js';
 import type { ConsumerMessage, Schema } from './types.js';
 
-/** All that is needed to acknowledge a message. */
-export type Settled = Pick<ReceivedMessage, 'id'>;
-
 /** Where a message is from, and goes back to. */
 export interface MessageOwner {
   /** Of those that do not say it themselves. */
@@ -12,10 +9,10 @@ export interface MessageOwner {
   readonly schema?: Schema<unknown> | undefined;
   /** Whether its messages are from an origin that the consumer has left. */
   isForeign?(): boolean;
-  acknowledge(message: Settled): void;
+  acknowledge(message: ReceivedMessage): void;
   acknowledgeUpTo(message: ReceivedMessage): void;
-  giveBack(message: Settled, delayMs?: number): void;
-  reserve(message: Settled, txnId: string): Promise<unknown>;
+  giveBack(message: ReceivedMessage, delayMs?: number): void;
+  reserve(message: ReceivedMessage, txnId: string): Promise<unknown>;
 }
 
 /** Of messages that are read without a subscription: nobody waits for their acknowledgement. */
@@ -51,7 +48,6 @@ function dateOf(time: string): Date {
 
 export class ReceivedMessage implements ConsumerMessage {
   readonly id: string;
-  readonly messageId: string;
   readonly payload: Uint8Array;
   readonly #listed: Listed;
   readonly #owner: MessageOwner;
@@ -60,7 +56,6 @@ export class ReceivedMessage implements ConsumerMessage {
 
   constructor(listed: Listed, payload: Uint8Array, owner: MessageOwner) {
     this.id = listed.messageId;
-    this.messageId = listed.messageId;
     this.payload = payload;
     this.#listed = listed;
     this.#owner = owner;
@@ -161,16 +156,12 @@ export class ReceivedMessage implements ConsumerMessage {
 
 const sizeBytes = 4;
 
-export function messagesIn(frame: Uint8Array, owner: MessageOwner): ReceivedMessage[] {
-  return listedIn(frame, (listed, payload) => new ReceivedMessage(listed, payload, owner));
-}
-
 /** The messages of a binary frame: the size of the list, the list as JSON, the payloads one after another. */
-export function listedIn<T>(frame: Uint8Array, read: (listed: Listed, payload: Uint8Array) => T): T[] {
+export function messagesIn(frame: Uint8Array, owner: MessageOwner): ReceivedMessage[] {
   let at = sizeBytes + new DataView(frame.buffer, frame.byteOffset).getUint32(0);
   const list = JSON.parse(decoder.decode(frame.subarray(sizeBytes, at))) as Listed[];
   return list.map((listed) => {
     at += listed.size;
-    return read(listed, frame.subarray(at - listed.size, at));
+    return new ReceivedMessage(listed, frame.subarray(at - listed.size, at), owner);
   });
 }

@@ -1,17 +1,13 @@
-import { ClientError } from './errors.js';
+import type { ClientError } from './errors.js';
 import { refusalOf } from './refusal.js';
 import { SharedSocket } from './shared-socket.js';
 import { openSocket, type Socket, type SocketOptions } from './socket.js';
 
-/** After this, a broker is asked again whether it can multiplex. */
-const olderMs = 60_000;
-
-/** Opens the sockets of a client as channels of one connection, or separately where a broker is too old for that. */
+/** Opens the sockets of a client as channels of one connection. */
 export class Multiplexer {
   readonly #nextToken: (() => Promise<string | undefined>) | undefined;
   readonly #sockets = new Map<string, SharedSocket>();
   readonly #closing = new Set<Promise<void>>();
-  readonly #foundOlderMs = new Map<string, number>();
 
   constructor(nextToken: (() => Promise<string | undefined>) | undefined) {
     this.#nextToken = nextToken;
@@ -29,11 +25,12 @@ export class Multiplexer {
 
   /** As {@link openSocket}. */
   async open(brokerUrl: string, options: SocketOptions): Promise<Socket> {
-    const isKnownOlder = performance.now() - (this.#foundOlderMs.get(brokerUrl) ?? Number.NEGATIVE_INFINITY) < olderMs;
-    if (isKnownOlder && !hasFilter(options)) return openSocket(options);
     const shared = this.#sharedSocket(brokerUrl, options);
-    const channel = await shared.channel(brokerUrl, options).catch((error: ClientError) => error);
-    if (channel instanceof ClientError) return this.#openOnOlder(brokerUrl, options, channel);
+    const channel = await shared.channel(brokerUrl, options).catch((error: ClientError) => {
+      // The refusal names the caller's path instead of the shared one.
+      const { code, status = 0, message } = error;
+      throw code === 'REFUSED' ? refusalOf(options.url, status, message.slice(message.indexOf(': ') + 2)) : error;
+    });
     if (channel !== undefined) return openSocket({ ...options, begin: channel });
     // A token of another role needs a connection of its own.
     return shared.isOver ? this.open(brokerUrl, options) : openSocket(options);
@@ -49,22 +46,4 @@ export class Multiplexer {
     this.#sockets.set(brokerUrl, shared);
     return shared;
   }
-
-  /** Browsers do not show why the oldest brokers refuse a handshake. */
-  async #openOnOlder(brokerUrl: string, options: SocketOptions, error: ClientError): Promise<Socket> {
-    const { status, message, cause } = error;
-    const isUnknownPath = status === 404 || status === 400;
-    if (!isUnknownPath && (status !== undefined || cause !== undefined || message.includes('no response within'))) {
-      throw error.code === 'REFUSED' ? refusalOf(options.url, status as number, message.slice(message.indexOf(': ') + 2)) : error;
-    }
-    // An older broker would ignore the filter, and send everything.
-    if (hasFilter(options)) throw isUnknownPath ? refusalOf(options.url, 412, 'filters need a cluster of release 0.5.0 or later') : error;
-    const socket = await openSocket(options);
-    if (isUnknownPath) this.#foundOlderMs.set(brokerUrl, performance.now());
-    return socket;
-  }
-}
-
-export function hasFilter({ url }: SocketOptions): boolean {
-  return /[?&]filter=/.test(url);
 }

@@ -18,14 +18,12 @@ export interface Attachment {
 export interface Resumption {
   /** The rest of a URL's query. */
   readonly query: string;
-  /** To be sent first, if the broker tracks origins. */
+  /** To be sent first. */
   readonly commands: readonly string[];
 }
 
 /** Proxies commonly limit a request line to 4 or 8 KiB. */
 const urlQueryLengthMax = 2_000;
-/** What brokers accept in a request head, with room for a token. */
-const olderBrokerQueryLengthMax = 12_000;
 const commandQueryLength = 60_000;
 
 export function originNoticeIn(data: string | Uint8Array): OriginNotice | undefined {
@@ -34,13 +32,10 @@ export function originNoticeIn(data: string | Uint8Array): OriginNotice | undefi
 
 /** The origins of the message ids that a consumer or reader holds. It presents them on reconnecting, and the broker checks them. */
 export class Origins {
-  /** Whether the last broker tracked origins. Undefined before the first connection. */
-  areTracked: boolean | undefined;
   /** By the text before `~`, which identifies the partition. */
   readonly #byPartition = new Map<string, string>();
 
   attached(attachment: Attachment | undefined): void {
-    this.areTracked = attachment !== undefined;
     if (attachment === undefined || (attachment.origins.length === 0 && !attachment.isReset)) return;
     this.clear();
     for (const origin of attachment.origins) this.add(origin);
@@ -64,9 +59,7 @@ export class Origins {
       const end = at + commandQueryLength;
       commands.push(JSON.stringify({ type: 'resume', query: query.slice(at, end), isLast: end >= query.length }));
     }
-    // An older broker reads only the URL. It repeats the partitions whose positions do not fit.
-    const lengthMax = this.areTracked ? urlQueryLengthMax : olderBrokerQueryLengthMax;
-    const fitting = messageId && `${messageId},`.slice(0, lengthMax / 1.5).replace(/,[^,]*$/, '');
+    const fitting = messageId && `${messageId},`.slice(0, urlQueryLengthMax / 1.5).replace(/,[^,]*$/, '');
     return { query: queryText({ messageId: fitting, origins: all[0], resume: true }).slice(1), commands };
   }
 }

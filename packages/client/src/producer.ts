@@ -8,13 +8,12 @@ import { type Answer, bytesOf, bytesWith, failureOf, jsonBytesOf, MessageBatch, 
 import { checkOptions, checkSendOptions } from './options.js';
 import { schemaVersionOf } from './schema-version.js';
 import { SequenceIds } from './sequence-ids.js';
-import { refusesBinaryFrames, TextPublisher } from './text-frames.js';
 import { timerMsMax, within } from './time-limit.js';
 import type { CallOptions, Payload, ProducerOptions, Schema, SendOptions, SendResult } from './types.js';
 import { queryText, topicPath } from './url.js';
 
 /** Frames without an answer on one socket; what is sent meanwhile collects in larger ones. */
-const framesInFlightDefault = 16;
+const framesInFlightMax = 16;
 const queueBytesDefault = 64 * 1024 * 1024;
 /** `sendAll` takes no more from its source while more than this waits. */
 const readAheadBytes = 4 * 1024 * 1024;
@@ -44,9 +43,6 @@ export class Producer<T = Payload> {
   readonly #brokers: Brokers;
   readonly #connection: Connection;
   readonly #queueBytesMax: number;
-  readonly #framesInFlightMax: number;
-  /** Set while the current socket leads to a broker without binary frames. */
-  #textPublisher: TextPublisher | undefined;
   readonly #isBatching: boolean;
   readonly #schema: Schema<unknown> | undefined;
   #schemaVersion: number | undefined;
@@ -67,16 +63,10 @@ export class Producer<T = Payload> {
   #waiting: (() => void)[] = [];
 
   /** @internal Made by `client.producer()`. */
-  constructor(
-    brokers: Brokers,
-    topic: string,
-    options: ProducerOptions & { schema?: Schema<unknown> },
-    framesInFlightMax: number = framesInFlightDefault,
-  ) {
+  constructor(brokers: Brokers, topic: string, options: ProducerOptions & { schema?: Schema<unknown> }) {
     const path = topicPath(topic);
     checkOptions('producer', options);
     this.topic = topic;
-    this.#framesInFlightMax = framesInFlightMax;
     this.name = options.name ?? `client-${randomName()}`;
     this.#brokers = brokers;
     brokers.sending.add(this);
@@ -92,7 +82,6 @@ export class Producer<T = Payload> {
       messageRoutingMode: options.routing ?? 'RoundRobinPartition',
       // Calls have limits of their own.
       sendTimeoutMillis: 0,
-      // Older brokers ignore this and send a receipt per message.
       batchReceipts: true,
       // No other process can have used a generated name.
       tellCluster: options.name === undefined ? undefined : true,
@@ -109,10 +98,9 @@ export class Producer<T = Payload> {
         const frame = JSON.parse(String(data)) as Answer | Answer[] | { topicEpochs: string } | { cluster: string };
         if ('topicEpochs' in frame) parameters.topicEpochs = frame.topicEpochs;
         else if ('cluster' in frame) this.#connectedTo(frame.cluster);
-        else this.#received(frame);
+        else this.#answered(frame);
       },
       lost: () => {
-        this.#textPublisher = undefined;
         this.#sentCount = 0;
         return false;
       },
@@ -281,7 +269,7 @@ export class Producer<T = Payload> {
 
   /** While many frames have no answer the batch grows. */
   #flush(): void {
-    if (this.#batch.senders.length > 0 && (this.#frames.length < this.#framesInFlightMax || this.#batch.isFull)) this.#seal();
+    if (this.#batch.senders.length > 0 && (this.#frames.length < framesInFlightMax || this.#batch.isFull)) this.#seal();
     this.#armTimer();
     this.#pump();
   }
@@ -304,11 +292,10 @@ export class Producer<T = Payload> {
 
   #pump(): void {
     const { socket } = this.#connection;
-    while (socket !== undefined && this.#sentCount < Math.min(this.#frames.length, this.#framesInFlightMax)) {
+    while (socket !== undefined && this.#sentCount < Math.min(this.#frames.length, framesInFlightMax)) {
       const frame = this.#frames[this.#sentCount++] as Frame;
       frame.sentCount++;
-      if (this.#textPublisher === undefined) socket.send(frame.bytes);
-      else this.#textPublisher.send(socket, frame.bytes);
+      socket.send(frame.bytes);
     }
   }
 
@@ -332,15 +319,6 @@ export class Producer<T = Payload> {
     if (cluster !== (this.#cluster ?? cluster))
       for (const [index, frame] of this.#frames.entries()) frame.sentElsewhereCount = frame.sentCount - (index < this.#sentCount ? 1 : 0);
     this.#cluster = cluster;
-  }
-
-  #received(answer: Answer | Answer[]): void {
-    if (this.#textPublisher !== undefined) {
-      for (const answers of this.#textPublisher.answered(answer as Answer)) this.#answered(answers);
-    } else if (refusesBinaryFrames(answer)) {
-      this.#textPublisher = new TextPublisher();
-      this.#sendAgain();
-    } else this.#answered(answer);
   }
 
   /** A list for each frame, in order; one answer in its place when the frame as a whole was refused. */

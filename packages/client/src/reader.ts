@@ -4,7 +4,6 @@ import { Inbox } from './inbox.js';
 import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscription } from './message.js';
 import { checkOptions } from './options.js';
 import { partitionIn, ReadingPlace } from './reading-place.js';
-import { messageInText } from './text-frames.js';
 import type { CallOptions, Message, ReaderOptions } from './types.js';
 import { fullTopicName, queryText, topicPath } from './url.js';
 
@@ -53,9 +52,7 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
       },
       isReady: () => this.#place.isKnown,
       message: (data) => {
-        const single = typeof data === 'string' ? messageInText(data, owner) : undefined;
-        if (single !== undefined) this.#inbox.put(single);
-        else if (typeof data === 'string') {
+        if (typeof data === 'string') {
           this.#place.began((JSON.parse(data) as { start: string }).start);
           this.#connection.release();
         } else for (const message of messagesIn(data, owner)) this.#inbox.put(message);
@@ -111,8 +108,7 @@ export class Reader<T = unknown> implements AsyncIterable<Message<T>> {
 
   /** One frame for many messages costs the broker much less. A partition has only a share of the window, so it cannot wait. */
   #makeRoom(messageId: string): void {
-    const { socket } = this.#connection;
-    if (!socket?.isShared || partitionIn(messageId) >= 0) socket?.send(JSON.stringify({ messageId }));
+    if (partitionIn(messageId) >= 0) this.#connection.socket?.send(JSON.stringify({ messageId }));
     else if (this.#acks.push(messageId) >= this.#acksMax) this.#sendAcks();
     else this.#ackTimer ??= setTimeout(() => this.#sendAcks(), ackDelayMs);
   }

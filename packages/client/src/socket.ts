@@ -34,7 +34,7 @@ export interface SocketOptions {
   WebSocket: WebSocketClass | undefined;
   /** A channel to use instead of a new WebSocket. */
   begin?: Attempt | undefined;
-  /** Set by those that track origins: the commands to send first if the broker does too. */
+  /** Set by those that track origins: the commands to send first. */
   resumeCommands: readonly string[] | undefined;
   /** Before any message. Not called if the broker closes the socket before it has told all origins. */
   opened(socket: Socket, attachment: Attachment | undefined): void;
@@ -43,7 +43,7 @@ export interface SocketOptions {
 
 /** A socket that opens with it closes at once, and says why: browsers hide why a plain handshake was refused. */
 const refusalProtocol = 'daybook.refusal';
-/** A broker that chooses it tells the origins of message ids. Older brokers choose the first protocol. */
+/** A broker that chooses it tells the origins of message ids. */
 const originsProtocol = 'daybook.origins';
 /** The close code of a connection that just ended. */
 const abnormal = 1006;

@@ -1,10 +1,10 @@
 import type { Brokers } from './brokers.js';
 import { type CommandResponse, Commands } from './commands.js';
-import type { Producer } from './compatibility.js';
 import { Connection } from './connection.js';
 import { badArgument, ClientError } from './errors.js';
 import { ReceivedMessage } from './message.js';
 import type { TaggedSendOptions } from './message-batch.js';
+import type { Producer } from './producer.js';
 import { pause } from './time-limit.js';
 import type { ConsumerMessage, SendOptions } from './types.js';
 

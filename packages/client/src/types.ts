@@ -271,8 +271,6 @@ export type Topics = string | readonly string[] | { pattern: string };
 export interface Message<T = unknown> {
   /** An opaque message id, for `startAfter` and `seek`. */
   readonly id: string;
-  /** @deprecated Use `id`. */
-  readonly messageId: string;
   /** The full topic name: `persistent://TENANT/NAMESPACE/TOPIC`. */
   readonly topic: string;
   readonly payload: Uint8Array;
