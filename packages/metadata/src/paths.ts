@@ -105,8 +105,6 @@ export const paths = {
   failureDomains: (cluster: string) => `/admin/clusters/${namePart(cluster)}/failureDomain`,
   isolationRules: (cluster: string) => `/admin/clusters/${namePart(cluster)}/isolation`,
   resourceGroups: '/admin/resourcegroups',
-  /** @deprecated Use `record(resourceGroups, name)`. */
-  resourceGroup: (name: string) => `/admin/resourcegroups/${freePart(name)}`,
   resourceQuotas: '/daybook/resource-quotas',
   /** Children: the tenants that have quotas. */
   tenantQuotas: '/daybook/tenant-quotas',

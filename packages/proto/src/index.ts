@@ -25,7 +25,6 @@ export * from './bookie/service.js';
 export { type BookieMethod, bookieMessageBytesMax, bookieServiceDefinition } from './bookie/service-definition.js';
 export { type BookieEndpoint, type BookieServiceInfo, decodeBookieServiceInfo, encodeBookieServiceInfo } from './bookie-service-info.js';
 export * as bookkeeper from './bookkeeper/index.js';
-export * from './compatibility.js';
 export { type Cookie, decodeCookie, encodeCookie } from './cookie.js';
 export { createDigest, type Digest } from './digest.js';
 export {

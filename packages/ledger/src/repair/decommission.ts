@@ -4,7 +4,6 @@ import type { Clock, Logger } from '@daybook/runtime';
 import { repairErrors } from './errors.js';
 import { deleteCookieOf } from './recover-bookies.js';
 import type { RepairSettings } from './repair-settings.js';
-import type { UnderReplication } from './under-replication.js';
 
 export interface DecommissionRequest {
   bookieId: BookieId;
@@ -33,10 +32,7 @@ export interface DecommissionDependencies {
   records: LedgerRecords;
   registry: BookieRegistry;
   cookies: CookieRecords;
-  /** Defaults to those of `settings`. */
-  departures?: Departures;
-  /** @deprecated Unused: the auditor marks the ledgers. */
-  underReplication?: UnderReplication;
+  departures: Departures;
   settings: RepairSettings;
   logger: Logger;
 }
@@ -56,7 +52,7 @@ const pollMs = 1_000;
  * Rejects with `REPAIR_DISABLED`, `REPAIR_BOOKIE_UP` (its cookie cannot be deleted), `REPAIR_STOPPED`.
  */
 export async function decommissionBookie(dependencies: DecommissionDependencies, request: DecommissionRequest): Promise<DecommissionResult> {
-  const { settings, clock, registry, departures = settings.departures(clock) } = dependencies;
+  const { settings, clock, registry, departures } = dependencies;
   const { bookieId, deleteCookie = true, stop, onProgress } = request;
   // Better now than after hours of copying.
   if (deleteCookie && registry.get(bookieId) !== undefined) throw repairErrors.BOOKIE_UP(bookieId);
@@ -82,9 +78,4 @@ export async function decommissionBookie(dependencies: DecommissionDependencies,
     await clock.sleep(pollMs, stop);
     if (stop?.aborted === true) throw repairErrors.STOPPED();
   }
-}
-
-/** @deprecated Use `Departures.cancel`. */
-export function cancelDecommission({ settings }: Pick<DecommissionDependencies, 'settings'>, bookieId: BookieId): Promise<void> {
-  return settings.departures().cancel(bookieId);
 }

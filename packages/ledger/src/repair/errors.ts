@@ -55,8 +55,6 @@ export const repairErrors = defineErrors('REPAIR', {
     retry: 'never',
     text: (bookie: string) => `decommissioning of bookie ${bookie} was cancelled: it keeps its remaining data`,
   },
-  /** @deprecated No longer thrown: a writable bookie can be decommissioned. */
-  BOOKIE_WRITABLE: { retry: 'never', text: (bookie: string) => `bookie ${bookie} is writable: stop it or make it read-only` },
   BOOKIE_UP: { retry: 'never', text: (bookie: string) => `bookie ${bookie} is up: stop it before its cookie is deleted` },
   STILL_NAMED: {
     retry: 'later',

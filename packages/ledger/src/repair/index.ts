@@ -12,7 +12,6 @@ export {
   startAutoRecovery,
 } from './auto-recovery.js';
 export {
-  cancelDecommission,
   type DecommissionDependencies,
   type DecommissionProgress,
   type DecommissionRequest,

@@ -1,7 +1,5 @@
-import { Departures, deleteKey, type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
+import { deleteKey, type MetadataStore, metadataErrors, paths, type Watch } from '@daybook/metadata';
 import { type PlacementFacts, updatePlacementFacts } from '@daybook/metadata/internal';
-import type { BookieId } from '@daybook/proto';
-import type { Clock } from '@daybook/runtime';
 import { decodeCheckTime, decodeDelaySeconds, encodeCheckTime } from './repair-format.js';
 
 /** Checks that the auditor runs now and then; when they ran last is written down, so that a new auditor does not begin again. */
@@ -57,30 +55,6 @@ export class RepairSettings {
     const inherited = inherits && configured === undefined ? await this.readDelay() : undefined;
     await this.setDelay(Math.max(seconds, inherited?.seconds ?? 0));
     await this.#store.put(paths.configuredRecoveryDelay, Buffer.from(String(seconds)), 'any');
-  }
-
-  /** @deprecated Use `configureDelay`. Sets the delay only if there is none. */
-  async initialiseDelay(seconds: number): Promise<void> {
-    try {
-      await this.#store.put(paths.lostBookieRecoveryDelay, Buffer.from(String(seconds)), 'absent');
-    } catch (error) {
-      if (!metadataErrors.EXISTS.is(error)) throw error;
-    }
-  }
-
-  /** The departures in the same store. Without a clock, a new departure has no start time. */
-  departures(clock: Pick<Clock, 'wallMs'> = { wallMs: () => 0 }): Departures {
-    return new Departures(this.#store, clock);
-  }
-
-  /** @deprecated Use `Departures.list`. */
-  async drainingBookies(): Promise<Set<BookieId>> {
-    return new Set((await this.departures().list()).map(({ bookieId }) => bookieId));
-  }
-
-  /** @deprecated Use `Departures.begin` and `Departures.cancel`. */
-  setDraining(bookieId: BookieId, isDraining: boolean): Promise<void> {
-    return isDraining ? this.departures().begin(bookieId, 'operator') : this.departures().cancel(bookieId);
   }
 
   /** How long a single lost bookie is waited for; undefined when nobody has said. */

@@ -1,1 +1,0 @@
-export * from '../cli/dist/reference.js';
