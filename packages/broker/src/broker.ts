@@ -455,6 +455,7 @@ class RunningBroker implements Broker {
     const { store, config, logger } = this.#parts;
     await Promise.all([checkMinimumLevel(store), checkNoOldMembers(store, { isBroker: true })]);
     await bootstrap(store, {
+      random: this.#parts.random,
       clusterName: config.clusterName,
       bundlesCount: config.defaultNumberOfNamespaceBundles,
       webServiceUrl: this.#webServiceUrl,

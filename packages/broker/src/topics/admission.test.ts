@@ -289,9 +289,11 @@ t.test('a restore → stores what the policies would refuse today', async (t) =>
   const place = await newPlace('persistent');
   await place.setPolicy('encryptionRequired', true);
   const { backups } = place.owner.broker;
-  await backups.beginLoad(place.partition, 'id', []);
-  await backups.append(place.partition, 'id', 0, [entryOf({})]);
-  t.equal(await publishedCount(place), 1);
+  await backups.skipLedgerIds(1);
+  await backups.beginTopicRestore(place.partition, 'id', { properties: [] });
+  const entries = [{ position: { ledgerId: 0, entryId: 0 }, payload: entryOf({}) }];
+  await backups.restoreEntries(place.partition, 'id', { reached: origin, entries }, true);
+  t.match(await backups.loadStatus(place.partition), { entriesCount: 1 });
 });
 
 t.test('publishRate → slows the producers of both topic kinds', async (t) => {

@@ -14,7 +14,7 @@ export const policyRevisionsKey = '#policyRevisions';
 export const epochKey = 'pulsar.topic.epoch';
 /** The creation time in ms since 1970. */
 export const createdKey = '#created';
-/** Tells a plain topic from earlier and later ones with its name. From feature level 5 on. */
+/** Tells a plain topic from earlier and later ones with its name. Releases before 0.5.0 set none. */
 export const incarnationKey = '#incarnation';
 /** Leases that stop trimming, as JSON. */
 export const holdsKey = '#holds';

@@ -10,7 +10,11 @@ import type { ServedTopicsParts } from './served-topics-parts.js';
 type Parts = Pick<ServedTopicsParts, 'clock' | 'ledgers' | 'partitioned' | 'random'>;
 
 /** The properties of a log that may be new. */
-export function withIdentity(parts: Parts, name: TopicName, properties: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+export function withIdentity(
+  parts: Pick<Parts, 'clock' | 'random'>,
+  name: TopicName,
+  properties: ReadonlyMap<string, string>,
+): ReadonlyMap<string, string> {
   const all = new Map(properties).set(createdKey, String(parts.clock.wallMs()));
   return name.partition === undefined ? all.set(incarnationKey, newIncarnation(parts).incarnation) : all;
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { inflateSync } from 'node:zlib';
 import { tokenOf, withTokens } from '@daybook/broker/front-end/testing';
 import { MemoryObjectStore } from '@daybook/broker/testing';
-import { batchIn, decodeMessage } from '@daybook/proto';
+import { batchIn, decodeMessage, parseTopicName } from '@daybook/proto';
 import t from 'tap';
 import { BrokerCalls } from './broker-calls.js';
 import { summaryOf } from './catalog.js';
@@ -51,6 +51,24 @@ t.test('entries, acknowledgements, deduplication and termination are restored', 
   t.same(await to.read(1, 'once'), ['second']);
   t.same(await to.admin.get(`${topics}/once/subscription/s/properties`), { team: 'a' });
   await t.rejects(restore(), /the target is not empty \(this backup has already been restored/);
+});
+
+t.test('restored tenants, namespaces and topics get new incarnations', async (t) => {
+  const { from, to, backUp, restore } = await setUp(t);
+  await from.admin.put('tenants/shop', { allowedClusters: ['standalone'] });
+  await from.admin.put('namespaces/shop/eu');
+  await from.admin.put('persistent/shop/eu/parts/partitions', 2);
+  await from.admin.put('persistent/shop/eu/plain');
+  await backUp();
+  await restore();
+  const incarnationsAt = async ({ broker, load }) => [
+    await broker.directory.incarnationOf('shop'),
+    await broker.directory.incarnationOf('shop/eu'),
+    (await broker.partitionedTopics.find(parseTopicName('shop/eu/parts'))).incarnation,
+    (await load('shop/eu/plain')).log.properties.get('#incarnation'),
+  ];
+  const all = [...(await incarnationsAt(from)), ...(await incarnationsAt(to))];
+  t.equal(new Set(all.filter(Boolean)).size, 8);
 });
 
 t.test('more than 10,000 acknowledgement holes and partly acknowledged batches', async (t) => {

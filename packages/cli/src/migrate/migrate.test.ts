@@ -414,12 +414,9 @@ t.test('a copy of release 0.4.0 continues with the subscriptions in its note', a
   const path = `restore/migrate-${digestOf(clusterId)}`;
   await to.calls.json('PUT', 'backup/ledger-ids', 1000);
   await to.calls.onTopic('PUT', 'orders', `${path}/start`, { properties: [] });
-  await to.calls.onTopic(
-    'PUT',
-    'orders',
-    `${path}/note`,
-    JSON.stringify({ subscriptions: [{ name: 'drained', properties: [], notes: [] }], isTerminated: false }),
-  );
+  const note = JSON.stringify({ subscriptions: [{ name: 'drained', properties: [], notes: [] }], isTerminated: false });
+  const { log } = await to.load('orders');
+  await log.setProperties((all) => all.set('#loading', JSON.stringify({ ...JSON.parse(all.get('#loading')), note })));
   await migrate({ cutOver: true });
   t.match(await to.calls.json('GET', `${topics}/orders/stats`), { subscriptions: { drained: { msgBacklog: 0 } } });
 });

@@ -8,19 +8,21 @@ const name = parseTopicName('a');
 const payloads = (letters) => [...letters].map((letter) => Buffer.from(letter));
 
 t.test('a load stores each entry once, however its requests are repeated', async (t) => {
-  const { backups } = (await frontEndUnderTest(t)).broker;
-  await backups.beginLoad(name, 'one', []);
+  const { broker } = await frontEndUnderTest(t);
+  const { backups } = broker;
+  await broker.topics.load(name, { create: true });
+  await backups.beginLoad(name, 'one');
   await backups.append(name, 'one', 0, payloads('ab'));
   await backups.append(name, 'one', 0, payloads('ab'));
   await backups.append(name, 'one', 1, payloads('bc'));
   await t.rejects(backups.append(name, 'one', 2, payloads('xd')), /other entries/);
   await t.rejects(backups.append(name, 'one', 4, payloads('e')), /missing/);
   await t.rejects(backups.beginLoad(name, 'two'), /unfinished/);
-  t.match(await backups.beginLoad(name, 'one', []), { isLoading: true, entriesCount: 3 });
+  t.match(await backups.beginLoad(name, 'one'), { isLoading: true, entriesCount: 3 });
   await backups.finishLoad(name, 'one');
   await backups.finishLoad(name, 'one');
   await t.rejects(backups.append(name, 'one', 3, payloads('d')), /no longer running/);
-  await t.rejects(backups.beginLoad(name, 'two', []), { code: 'BACKUP_TOPIC_NOT_EMPTY' });
+  await t.rejects(backups.beginTopicRestore(name, 'two', { properties: [] }), { code: 'BACKUP_TOPIC_NOT_EMPTY' });
   const { created, start } = await backups.start(name);
   const page = await backups.read(name, { created, after: start, upTo: (await backups.end(name)).end, isCompacted: false });
   t.equal(page.entries.map((entry) => unstamped(entry).payload).join(''), 'abc');
@@ -45,7 +47,8 @@ t.test('malformed requests get 400', async (t) => {
 
 t.test('a topic that is being loaded refuses requests and oversized entries, and explains why', async (t) => {
   const { base, broker } = await frontEndUnderTest(t, { limits: { messageBytesMax: 1000 } });
-  await broker.backups.beginLoad(name, 'one', []);
+  await broker.topics.load(name, { create: true });
+  await broker.backups.beginLoad(name, 'one');
   t.match(await rest(base, 'PUT', '/admin/v2/persistent/public/default/a/subscription/s'), { status: 409, json: { code: 'TOPIC_BEING_LOADED' } });
   t.match((await broker.topics.load(name, { create: false })).explain().publishing, [{ code: 'being-loaded' }]);
   const response = await fetch(`http://${base}/admin/v2/backup/persistent/public/default/a/load/one/entries?offset=0`, {

@@ -25,6 +25,7 @@ import { setHold } from '../../topics/backup-holds.js';
 import { createdKey, loadedKey, loadingKey } from '../../topics/log-properties.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
 import type { TopicHost } from '../../topics/topic-host.js';
+import { withIdentity } from '../../topics/topic-identities.js';
 import { BackupHistory } from './backup-history.js';
 import { listTopics, readDefinitions } from './definitions.js';
 import { readPage } from './entry-pages.js';
@@ -117,8 +118,8 @@ export class ClusterBackups implements Backups {
     return { ...statusOf(topic.log), hasMessages: await hasMessages(topic) };
   }
 
-  beginLoad(name: TopicName, id: string, restored?: TextPairs): Promise<LoadStatus> {
-    return this.#exclusively(name, async () => statusOf((await this.#begin(name, { id }, restored)).log));
+  beginLoad(name: TopicName, id: string): Promise<LoadStatus> {
+    return this.#exclusively(name, async () => statusOf((await this.#begin(name, { id }, undefined)).log));
   }
 
   beginTopicRestore(name: TopicName, id: string, { properties, lastTrimmed }: RestoredTopic): Promise<LoadStatus> {
@@ -137,15 +138,6 @@ export class ClusterBackups implements Backups {
       earlierCountOf(topic, id);
       if (!markOf(topic.log)?.keepsIds) throw backupErrors.INVALID('this load does not keep message ids');
       return restoreEntries({ clock: this.#parts.clock, owner: name.tenant }, topic, page, isLast);
-    });
-  }
-
-  setLoadNote(name: TopicName, id: string, note: string): Promise<void> {
-    return this.#exclusively(name, async () => {
-      const topic = await this.#topic(name);
-      earlierCountOf(topic, id);
-      const mark = JSON.stringify({ ...markOf(topic.log), note });
-      await topic.log.setProperties((all) => all.set(loadingKey, mark));
     });
   }
 
@@ -240,7 +232,7 @@ export class ClusterBackups implements Backups {
     if (await ledgers.exists(managedLedgerName(name))) return;
     const policies = await broker.directory.namespace(name.namespaceName);
     if (policies === undefined) throw topicErrors.NAMESPACE_NOT_FOUND();
-    const properties = new Map(restored).set(createdKey, String(mark.startedMs)).set(loadingKey, JSON.stringify({ ...mark, earlierCount: 0 }));
+    const properties = withIdentity(this.#parts, name, new Map(restored).set(loadingKey, JSON.stringify({ ...mark, earlierCount: 0 })));
     await (await ledgers.open(managedLedgerName(name), ledgerOptions(policies), properties)).close();
     // A request that loaded the topic at the same moment shares the closed log.
     await broker.topics.unload(name);

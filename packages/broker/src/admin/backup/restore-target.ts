@@ -4,9 +4,10 @@ import { managedLedgerName, parseJson, parseTopicName, partitionedTopicOf, type 
 import { below, forEachOf, type Random } from '@daybook/runtime';
 import { withKeptFields } from '../../cluster/policies/cluster-secrets.js';
 import { Grants } from '../../cluster/policies/grants.js';
+import { newIncarnation } from '../../cluster/policies/incarnation.js';
 import { splitNamespaceName } from '../../cluster/policies/names.js';
 import type { Policies } from '../../cluster/policies/namespace-policies.js';
-import { createRecord, encodeRecord, readRecord } from '../../cluster/policies/records.js';
+import { changeRecord, createRecord, readRecord } from '../../cluster/policies/records.js';
 import { backupErrors, type RestorePlan, type RestoreRequest } from '../../common/contract/backups.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import { compactedLogNames, type ManagedLedgers } from '../../storage/managed-ledger-api.js';
@@ -126,7 +127,8 @@ export async function skipSourceIds({ store, random }: TargetParts, sourceNextId
 }
 
 /** Creates a namespace with its tenant, quotas and resource group. One that exists only gets the grants on the restored topics. */
-async function restoreNamespace({ store, broker }: TargetParts, records: Records, namespace: string, wanted: readonly TopicName[]): Promise<boolean> {
+async function restoreNamespace(parts: TargetParts, records: Records, namespace: string, wanted: readonly TopicName[]): Promise<boolean> {
+  const { store, broker } = parts;
   const path = paths.namespace(namespace);
   const saved = records.get(path);
   if (saved === undefined) throw backupErrors.INVALID(`the definitions lack the namespace ${namespace}`);
@@ -145,10 +147,10 @@ async function restoreNamespace({ store, broker }: TargetParts, records: Records
   const known = await broker.directory.clusters();
   for (const one of [...group, ...quotas, parentOf(path)]) {
     const record = records.get(one);
-    if (record !== undefined) await createRecord(store, one, withOnlyClusters(record, known));
+    if (record !== undefined) await createRestored(parts, one, withOnlyClusters(record, known));
   }
   const allowed = (await broker.directory.tenant(tenant))?.allowedClusters ?? [];
-  await createRecord(store, path, await broker.directory.storablePolicies(namespace, withOnlyClusters(saved, [broker.clusterName, ...allowed])));
+  await createRestored(parts, path, await broker.directory.storablePolicies(namespace, withOnlyClusters(saved, [broker.clusterName, ...allowed])));
   return false;
 }
 
@@ -167,7 +169,14 @@ function withLatestExpiries(...lists: Record<string, unknown>[]): Record<string,
   return Object.fromEntries(lists.flatMap((list) => Object.entries(list)).sort(([, a], [, b]) => Number(a) - Number(b)));
 }
 
-async function writeRecords({ store, broker }: TargetParts, records: Records): Promise<void> {
+/** False if the record exists. A tenant, namespace or partitioned topic gets a new incarnation. */
+function createRestored(parts: TargetParts, path: string, record: Policies): Promise<boolean> {
+  const hasIncarnation = isBelow(paths.tenants, path) || isBelow(paths.allPartitionedTopics, path);
+  return createRecord(parts.store, path, hasIncarnation ? { ...record, ...newIncarnation(parts) } : record);
+}
+
+async function writeRecords(parts: TargetParts, records: Records): Promise<void> {
+  const { store, broker } = parts;
   await forEachOf(records, recordsAtOnceMax, async ([path, record]) => {
     const existing = (await readRecord(store, path))?.record;
     let restored = record;
@@ -177,7 +186,7 @@ async function writeRecords({ store, broker }: TargetParts, records: Records): P
     if (isBelow(paths.tenants, path) && existing?.bundles !== undefined) restored = { ...record, bundles: existing.bundles };
     const namespace = namespaceAt(path);
     if (namespace !== undefined) restored = await broker.directory.storablePolicies(namespace, restored);
-    await store.put(path, encodeRecord({ ...restored, incarnation: existing?.incarnation }), 'any');
+    while (!(await changeRecord(store, path, () => restored))) if (await createRestored(parts, path, restored)) break;
   });
   // Versions that reconnecting clients have registered would follow the restored ones unchecked.
   const schemas = new Set([...records.keys()].filter((path) => isBelow(paths.allSchemas, path)).map(parentOf));

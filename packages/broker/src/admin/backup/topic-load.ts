@@ -40,6 +40,7 @@ export interface LoadMark {
   readonly isImport?: boolean;
   /** The entries keep their positions. */
   readonly keepsIds?: boolean;
+  /** Only release 0.4.0 wrote it. */
   readonly note?: string;
 }
 
@@ -72,8 +73,9 @@ export function earlierCountOf({ log, name }: PersistentTopic, id: string): numb
 /** Stores entries so that `beforeCount` others precede them. */
 export async function appendAt(clock: Clock, topic: PersistentTopic, beforeCount: number, given: readonly Buffer[]): Promise<void> {
   const { log, name } = topic;
-  const isImport = markOf(log)?.isImport === true;
-  if (markOf(log)?.keepsIds) throw backupErrors.LOAD_CONFLICT(name.full, 'a newer release began its restore, and must continue it');
+  const mark = markOf(log);
+  const isImport = mark?.isImport === true;
+  if (mark?.keepsIds) throw backupErrors.LOAD_CONFLICT(name.full, unfinishedRestoreText(mark.id));
   const entries = await inSlices(
     clock,
     name.tenant,
@@ -136,13 +138,12 @@ export async function restoreState(topic: PersistentTopic, { cursors, sequenceId
   for (const { name, notes } of others) await restoreCursor(topic, { ...nothing, name, markDelete: origin, notes: [...notes] });
   for (const cursor of cursors) await restoreCursor(topic, cursor);
   if (sequenceIds.length > 0)
-    await restoreCursor(topic, { ...nothing, name: deduplicationCursor, markDelete: log.entriesCount, properties: sequenceIds });
+    await restoreCursor(topic, { ...nothing, name: deduplicationCursor, markDelete: positionFinder(log)(log.entriesCount), properties: sequenceIds });
   if (isTerminated) await log.terminate();
 }
 
-async function restoreCursor({ log, compaction }: PersistentTopic, state: CursorState<Position | number>): Promise<void> {
-  const find = positionFinder(log);
-  const positionOf = (at: Position | number): Position => (typeof at === 'number' ? find(at) : at.ledgerId < 0 ? beforeAll : at);
+async function restoreCursor({ log, compaction }: PersistentTopic, state: CursorState): Promise<void> {
+  const positionOf = (at: Position): Position => (at.ledgerId < 0 ? beforeAll : at);
   const mark = positionOf(state.markDelete);
   let properties = asNumbers(state.properties);
   if (state.batches.length > 0) properties.set(storesAllBatchesKey, 1n);

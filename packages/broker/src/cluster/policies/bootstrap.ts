@@ -1,10 +1,13 @@
 import { type MetadataStore, paths } from '@daybook/metadata';
+import type { Random } from '@daybook/runtime';
+import { newIncarnation } from './incarnation.js';
 import { defaultPolicies } from './namespace-policies.js';
 import { createRecord, readRecord } from './records.js';
 
 export interface BootstrapOptions {
   clusterName: string;
   bundlesCount: number;
+  random: Random;
   /** The first broker's HTTP address, for clients that ask where the cluster is. */
   webServiceUrl: string;
   brokerServiceUrl: string | undefined;
@@ -34,9 +37,9 @@ export async function bootstrap(store: MetadataStore, options: BootstrapOptions)
   await createRecord(store, paths.cluster(clusterName), cluster);
   if (isSetUp) return;
   for (const tenant of ['public', 'pulsar']) {
-    await createRecord(store, paths.tenant(tenant), { adminRoles: [], allowedClusters: [clusterName] });
+    await createRecord(store, paths.tenant(tenant), { adminRoles: [], allowedClusters: [clusterName], ...newIncarnation(options) });
   }
   const policies = defaultPolicies(options);
-  await createRecord(store, paths.namespace('pulsar/system'), policies);
-  await createRecord(store, last, policies);
+  await createRecord(store, paths.namespace('pulsar/system'), { ...policies, ...newIncarnation(options) });
+  await createRecord(store, last, { ...policies, ...newIncarnation(options) });
 }

@@ -1,10 +1,10 @@
 import { type MemoryStore, MemoryTree, paths } from '@daybook/metadata';
-import { EventQueue, SimClock } from '@daybook/runtime/sim';
+import { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';
 import { bootstrap } from './bootstrap.js';
 import { StoredDirectory } from './directory.js';
 
-const options = { clusterName: 'standalone', bundlesCount: 4 };
+const options = { clusterName: 'standalone', bundlesCount: 4, random: new SimRandom(1) };
 /** Whatever lies where topics are is one. */
 const topicsIn = (store: MemoryStore) => ({
   list: (namespaceName: string) => store.children(paths.topicsOfNamespace(namespaceName)),
@@ -25,13 +25,15 @@ t.test('directory: bootstrap → what a fresh standalone has; again or at the sa
   const clock = new SimClock(new EventQueue({ seed: 1 }));
   const stores = [tree.openSession({ clock }), tree.openSession({ clock })];
   await Promise.all(stores.map((store) => bootstrap(store, { ...options, ...urls })));
-  await bootstrap(stores[0]!, { clusterName: 'other', bundlesCount: 2, ...urls });
+  await bootstrap(stores[0]!, { ...options, clusterName: 'other', bundlesCount: 2, ...urls });
   const directory = new StoredDirectory(stores[0]!, { ...options, topics: topicsIn(stores[0]!) });
   t.same(await directory.clusters(), ['other', 'standalone']);
   t.same(await directory.tenants(), ['public', 'pulsar']);
   t.same(await directory.tenant('public'), { adminRoles: [], allowedClusters: ['standalone'] });
   t.same(await directory.namespaces('pulsar'), ['pulsar/system']);
   t.equal((await stores[0]!.get(paths.namespace('public/default')))?.version, 0);
+  const incarnations = await Promise.all(['public', 'pulsar', 'public/default', 'pulsar/system'].map((name) => directory.incarnationOf(name)));
+  t.same((await stores[0]!.children('/daybook/incarnations')).sort(), incarnations.sort(), 'each has its own incarnation and key');
 });
 
 t.test('directory: a new namespace → Pulsar 4.0.8 answers exactly this', async (t) => {

@@ -53,13 +53,12 @@ export interface Definitions {
   readonly records: TextPairs;
 }
 
-/** `P` names an entry. Release 0.3.0 restores with the numbers of entries (from 1) instead of their positions. */
-export interface CursorState<P = Position> {
+export interface CursorState {
   readonly name: string;
-  readonly markDelete: P;
-  readonly acknowledged: readonly (readonly [after: P, upTo: P])[];
+  readonly markDelete: Position;
+  readonly acknowledged: readonly (readonly [after: Position, upTo: Position])[];
   /** Partly acknowledged batches, with the indexes that are still unacknowledged. */
-  readonly batches: readonly (readonly [entry: P, pending: readonly number[]])[];
+  readonly batches: readonly (readonly [entry: Position, pending: readonly number[]])[];
   /** The values are 64-bit integers. */
   readonly properties: TextPairs;
   readonly notes: TextPairs;
@@ -115,16 +114,16 @@ export interface LoadStatus {
   readonly entriesCount: number;
   /** Includes the compacted view. Only from {@link Backups.loadStatus}. */
   readonly hasMessages?: boolean;
-  /** See {@link Backups.setLoadNote}. */
+  /** The progress of a migration that release 0.4.0 began. */
   readonly note?: string;
 }
 
 export interface RestoredState extends Pick<TopicEnd, 'sequenceIds' | 'isTerminated'> {
-  readonly cursors: readonly CursorState<Position | number>[];
+  readonly cursors: readonly CursorState[];
 }
 
 export interface RestoreRequest extends Definitions {
-  /** The topics and partitions that will be restored with their message ids. Release 0.3.0 sends none. */
+  /** The topics and partitions that will be restored with their message ids. */
   readonly topics?: readonly string[] | undefined;
   /** Restores only this, into a cluster that may be in use. */
   readonly scope?: { readonly namespace: string; readonly topic?: string | undefined } | undefined;
@@ -175,16 +174,14 @@ export interface Backups {
   read(name: TopicName, range: EntryRange): Promise<EntryPage>;
 
   loadStatus(name: TopicName): Promise<LoadStatus>;
-  /** Closes the topic to clients and suspends its policies. With `restored` properties, it is created or must be empty. */
-  beginLoad(name: TopicName, id: string, restored?: TextPairs): Promise<LoadStatus>;
+  /** Begins an import, which closes the topic to clients. */
+  beginLoad(name: TopicName, id: string): Promise<LoadStatus>;
   /** `offset` counts the load's earlier entries. Those that are already stored are only compared. */
   append(name: TopicName, id: string, offset: number, entries: readonly Buffer[]): Promise<void>;
-  /** Like {@link beginLoad}, for entries that keep their positions. */
+  /** Creates the topic, or requires it to be empty. It is closed to clients, and its policies are suspended. */
   beginTopicRestore(name: TopicName, id: string, topic: RestoredTopic): Promise<LoadStatus>;
   /** `page.reached` is the entry before the page. Returns the last entry that the topic has, after which the caller continues. */
   restoreEntries(name: TopicName, id: string, page: EntryPage, isLast: boolean): Promise<Position>;
-  /** Stores a text with an unfinished load, for the command that continues it. Only `daybook migrate` of 0.4.0 does so. */
-  setLoadNote(name: TopicName, id: string, note: string): Promise<void>;
   /** Deletes the topic, unless this load has finished. */
   deleteUnfinished(name: TopicName, id: string): Promise<void>;
   /** `BACKUP_TOPIC_NOT_EMPTY`. */

@@ -13,8 +13,6 @@ const root = '/admin/v2/backup';
 /** Only superusers send definitions and cursors. */
 const stateBytesMax = 256 * 1024 * 1024;
 const entriesBytesMax = 8 * 1024 * 1024;
-/** A note is stored in the topic's metadata record. */
-const noteLengthMax = 256 * 1024;
 
 function requestShapes() {
   const count = z.int().min(0);
@@ -26,19 +24,17 @@ function requestShapes() {
     .transform((text) => text.split(':').map(Number))
     .transform(([ledgerId, entryId]) => ({ ledgerId, entryId }) as Position);
   const ids = z.object({ ledgerId: z.int().min(-1), entryId: z.int().min(-1) }).transform((given) => given as Position);
-  const entry = z.union([count, ids]);
   const cursor = z.object({
     name: z.string().min(1),
-    markDelete: entry,
-    acknowledged: z.array(z.tuple([entry, entry])),
-    batches: z.array(z.tuple([entry, z.array(count.max(batchMessagesMax))])),
+    markDelete: ids,
+    acknowledged: z.array(z.tuple([ids, ids])),
+    batches: z.array(z.tuple([ids, z.array(count.max(batchMessagesMax))])),
     properties: numberPairs,
     notes: pairs,
   });
   const ledgerId = count.max(2 ** 53 - 2 ** 45);
   return {
     ledgerId,
-    note: z.string().max(noteLengthMax),
     change: z.object({ expected: z.string(), text: z.string() }),
     flag: z.boolean(),
     schema: z.object({ version: count, timestampMs: count, type: z.string().min(1), data: z.string(), properties: z.record(z.string(), z.string()) }),
@@ -56,7 +52,6 @@ function requestShapes() {
     topic: z.object({ properties: pairs, lastTrimmed: ids.optional() }),
     isLast: z.stringbool(),
     completed: z.object({ id: z.string().max(80), location: z.string().max(4096) }),
-    properties: pairs,
     state: z.object({ cursors: z.array(cursor), sequenceIds: numberPairs, isTerminated: z.boolean() }),
   };
 }
@@ -130,8 +125,6 @@ export function addBackupRoutes(routes: Routes, context: RouteContext): void {
     broker.schemas.adopt(call.topic(), bodyOf('schema', call)).then(answerOf),
   );
   onTopic('DELETE', 'empty', 'superuser', (name) => backups.deleteEmpty(name));
-  // Release 0.3.0 restores through this route and those of a load.
-  onTopic('PUT', 'restore/:id', 'superuser', (name, call) => backups.beginLoad(name, id(call), bodyOf('properties', call)));
   onTopic('PUT', 'restore/:id/start', 'superuser', (name, call) => backups.beginTopicRestore(name, id(call), bodyOf('topic', call)));
   onTopic('PUT', 'restore/:id/entries', 'superuser', (name, call) => {
     const page = decodePage(call.body);
@@ -143,7 +136,6 @@ export function addBackupRoutes(routes: Routes, context: RouteContext): void {
     return backups.restoreEntries(name, id(call), page, checked('isLast', call.query.isLast));
   });
   onTopic('DELETE', 'restore/:id', 'superuser', (name, call) => backups.deleteUnfinished(name, id(call)));
-  onTopic('PUT', 'restore/:id/note', 'superuser', (name, call) => backups.setLoadNote(name, id(call), bodyOf('note', call)));
   onTopic('PUT', 'restore/:id/end', 'superuser', (name, call) => backups.finishLoad(name, id(call), bodyOf('state', call)));
 
   onTopic('PUT', 'holds/:id', 'topic admin', (name, call) => backups.hold(name, id(call)));
