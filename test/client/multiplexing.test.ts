@@ -1,4 +1,5 @@
 import { TestClient } from '@daybook/broker/front-end/testing';
+import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { namespace, numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
@@ -64,15 +65,14 @@ t.test('bad frames → an error each, and the other channels stay', async (t) =>
   t.same(first.errors, []);
 });
 
-t.test('a cluster below feature level 5 → a socket each, and no filters', async (t) => {
-  const { first, client, admin, moveTo } = await twoBrokers(t);
+t.test('without multiplexing → a socket each, and filters still apply', async (t) => {
+  const { first, moveTo } = await twoBrokers(t);
   await moveTo(first);
-  await admin.get(namespace);
-  const { features } = first.broker;
-  const supports = features.supports.bind(features);
-  features.supports = (feature) => feature !== 'multiplexing' && supports(feature);
-  const reader = await client.reader('t');
-  await client.producer('t').send('x');
-  t.same([textsOf(await take(1, reader)), first.frontEnd.sessionsCount], [['x'], 2]);
-  await t.rejects(client.reader('t', { filter: 'key EXISTS' }).ready(), { status: 412, message: /filters need/ });
+  const separate = new Client({ url: `http://${first.base}`, isMultiplexed: false });
+  t.teardown(() => separate.close());
+  const reader = await separate.reader('t', { filter: 'key EXISTS' });
+  const producer = separate.producer('t');
+  await producer.send('without');
+  await producer.send('with', { key: 'k' });
+  t.same([textsOf(await take(1, reader)), first.frontEnd.sessionsCount], [['with'], 2]);
 });

@@ -76,8 +76,6 @@ for (const [eastPartitions, westPartitions] of [
     held[6].ack();
     held[7].nack({ delayMs: 60_000 });
     held[8].ackUpToHere();
-    consumer.acknowledge(held[9]);
-    consumer.acknowledge(held[10].id);
     await t.rejects(consumer.seek(held[11]), { code: 'REFUSED', message: /another cluster/ });
     await t.rejects(
       roaming.transaction((transaction) => transaction.ack(held[11])),
