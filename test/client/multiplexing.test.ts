@@ -2,7 +2,7 @@ import { TestClient } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { namespace, numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
+import { numbers, take, textsOf, topics, twoBrokers } from './two-brokers.js';
 
 t.test('20 topics on two brokers → one socket, which survives their moves and closes with the client', async (t) => {
   const { first, second, client, moveTo } = await twoBrokers(t);

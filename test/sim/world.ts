@@ -237,7 +237,6 @@ export class World {
       this.history.print?.(`    ${level} ${describe(fields)}`);
     };
     const logger: Logger = {
-      isDebug: false,
       debug: () => undefined,
       info: write('info'),
       warn: write('warn'),

@@ -19,7 +19,6 @@ export interface PooledBookie {
   readonly bookieId: BookieId;
   /** The disks this connection was made for: it never silently reaches others (rule "a request names the disks it means"). */
   readonly incarnation: string;
-  readonly isInProcess: boolean;
   readonly service: BookieService;
 }
 
@@ -92,8 +91,8 @@ export class BookiePool implements BookieHealth {
     const pooled = this.#pooled.get(bookieId);
     if (pooled !== undefined || registered === undefined) return pooled;
     const connection = this.#connect(registered);
-    const { incarnation, address } = registered;
-    const made = { bookieId, incarnation, registered, isInProcess: address === '', connection, service: connection.service };
+    const { incarnation } = registered;
+    const made = { bookieId, incarnation, registered, connection, service: connection.service };
     this.#pooled.set(bookieId, made);
     return made;
   }

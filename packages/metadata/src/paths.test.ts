@@ -48,7 +48,6 @@ t.test('paths: topics, cursors, policies -> where Pulsar has them', async (tt) =
   );
   tt.equal(paths.managedLedger(topicNameOf('persistent', 'pulsar', '127.0.0.1:28080', 'x')), '/managed-ledgers/pulsar/127.0.0.1:28080/persistent/x');
   tt.equal(paths.namespace('acme/orders'), '/admin/policies/acme/orders');
-  tt.equal(paths.localPolicies('acme/orders'), '/admin/local-policies/acme/orders');
   tt.equal(
     paths.partitionedTopic(topicNameOf('non-persistent', 'acme', 'plain', 'np-parts')),
     '/admin/partitioned-topics/acme/plain/non-persistent/np-parts',

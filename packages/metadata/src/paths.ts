@@ -29,9 +29,6 @@ export const paths = {
   ledger: ledgerPath,
   /** Pulsar's: which bookie stands in which rack. */
   bookieRacks: '/bookies',
-  bookieHealthCheckDisabled: '/ledgers/disableHealthCheck',
-
-  underreplication: '/ledgers/underreplication',
   underreplicationLayout: '/ledgers/underreplication/LAYOUT',
   underreplicatedLedgers: '/ledgers/underreplication/ledgers',
   underreplicatedLedger: underreplicatedLedgerPath,
@@ -141,7 +138,6 @@ export const paths = {
   tenants: '/admin/policies',
   tenant: (tenant: string) => `/admin/policies/${namePart(tenant)}`,
   namespace: (namespaceName: string) => `/admin/policies/${namespacePart(namespaceName)}`,
-  localPolicies: (namespaceName: string) => `/admin/local-policies/${namespacePart(namespaceName)}`,
   /** Keys that are there for what lies below them alone, the lowest first: they go with the namespace. */
   parentsOfNamespace: (namespaceName: string): string[] => {
     const part = namespacePart(namespaceName);
@@ -167,7 +163,6 @@ export const paths = {
   /** Children: versions. */
   schema: (topic: TopicName) => `/schemas/${namePart(topic.tenant)}/${namePart(topic.namespace)}/${freePart(topic.local)}`,
   schemaVersion: (topic: TopicName, version: number) => `${paths.schema(topic)}/${digits(version, 10)}`,
-  producerNames: '/counters/producer-name/-',
 
   brokers: '/loadbalance/brokers',
   /** Ephemeral: a broker that is up. Children are read as ids, so the brackets of an IPv6 address are not encoded. */

@@ -10,8 +10,6 @@ import {
   earliestMessageId,
   encodeMessageId,
   encodeMessageIdText,
-  isEarliest,
-  isLatest,
   latestMessageId,
   type MessageId,
   messageIdOf,
@@ -128,9 +126,8 @@ t.test('position of an id: within 2^53 -> a position; earliest, latest, anything
   ]) {
     t.equal(positionOf(id), undefined);
   }
-  t.ok(isEarliest(decodeMessageIdText('CP///////////wEQ////////////ATAA')));
-  t.ok(isLatest(decodeMessageIdText('CP//////////fxD//////////38wAA==')));
-  t.notOk(isEarliest(latestMessageId) || isLatest(earliestMessageId));
+  t.same(decodeMessageIdText('CP///////////wEQ////////////ATAA'), earliestMessageId);
+  t.same(decodeMessageIdText('CP//////////fxD//////////38wAA=='), latestMessageId);
 });
 
 t.test('base64: any bytes -> what Node makes of them, both ways', async () => {

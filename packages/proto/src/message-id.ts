@@ -152,11 +152,3 @@ export function positionOf(id: MessageId): Position | undefined {
   if (!Number.isSafeInteger(ledgerId) || !Number.isSafeInteger(entryId) || ledgerId < 0 || entryId < -1) return undefined;
   return { ledgerId: ledgerId as LedgerId, entryId: entryId as EntryId };
 }
-
-export function isEarliest(id: MessageId): boolean {
-  return id.ledgerId === -1n && id.entryId === -1n;
-}
-
-export function isLatest(id: MessageId): boolean {
-  return id.ledgerId === int64Max && id.entryId === int64Max;
-}

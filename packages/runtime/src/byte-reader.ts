@@ -49,10 +49,6 @@ export class ByteReader {
     return this.#buffer.readBigInt64BE(this.#take(8));
   }
 
-  bigU64(): bigint {
-    return this.#buffer.readBigUInt64BE(this.#take(8));
-  }
-
   /** An unsigned LEB128 (as in protobuf) that must be below 2^53. */
   varint(): number {
     let value = 0;
@@ -76,16 +72,6 @@ export class ByteReader {
   text(count: number): string {
     const at = this.#take(count);
     return this.#buffer.toString('utf8', at, at + count);
-  }
-
-  /** A varint length, then that many bytes (a view). */
-  lengthAndBytes(): Buffer {
-    return this.bytes(this.varint());
-  }
-
-  /** A varint length, then that many bytes of UTF-8. */
-  lengthAndText(): string {
-    return this.text(this.varint());
   }
 
   skip(count: number): void {

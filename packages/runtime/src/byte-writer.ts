@@ -57,13 +57,6 @@ export class ByteWriter {
     return this;
   }
 
-  bigU64(value: bigint): this {
-    if (BigInt.asUintN(64, value) !== value) throw bytesErrors.OUT_OF_RANGE('64 unsigned bits', value);
-    const at = this.#make(8);
-    this.#buffer.writeBigUInt64BE(value, at);
-    return this;
-  }
-
   /** An unsigned LEB128 (as in protobuf). */
   varint(value: number): this {
     requireInteger('a varint below 2^53', value, 0, Number.MAX_SAFE_INTEGER);
@@ -88,16 +81,6 @@ export class ByteWriter {
     const at = this.#make(bytes);
     this.#buffer.write(value, at, bytes, 'utf8');
     return this;
-  }
-
-  /** A varint length, then the bytes. */
-  lengthAndBytes(source: Uint8Array): this {
-    return this.varint(source.length).bytes(source);
-  }
-
-  /** A varint length in bytes, then the text as UTF-8. */
-  lengthAndText(value: string): this {
-    return this.varint(Buffer.byteLength(value)).text(value);
   }
 
   zeros(count: number): this {

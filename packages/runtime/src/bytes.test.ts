@@ -11,10 +11,7 @@ const field = fc.oneof(
   fc.record({ kind: fc.constant('i32' as const), value: fc.integer() }),
   fc.record({ kind: fc.constant('i64' as const), value: safeInteger }),
   fc.record({ kind: fc.constant('bigI64' as const), value: fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }) }),
-  fc.record({ kind: fc.constant('bigU64' as const), value: fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }) }),
   fc.record({ kind: fc.constant('varint' as const), value: fc.maxSafeNat() }),
-  fc.record({ kind: fc.constant('lengthAndText' as const), value: fc.string({ unit: 'binary' }) }),
-  fc.record({ kind: fc.constant('lengthAndBytes' as const), value: fc.uint8Array() }),
 );
 type Field = typeof field extends fc.Arbitrary<infer F> ? F : never;
 
@@ -91,7 +88,6 @@ t.test('ByteWriter: value that does not fit → BYTES_OUT_OF_RANGE', async (t) =
     () => writer.i64(2 ** 53),
     () => writer.varint(-1),
     () => writer.bigI64(2n ** 63n),
-    () => writer.bigU64(-1n),
   ];
   for (const write of wrong) t.throws(write, { code: 'BYTES_OUT_OF_RANGE' });
   t.equal(writer.position, 0);

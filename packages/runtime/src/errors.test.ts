@@ -1,6 +1,6 @@
 import t from 'tap';
 import { DaybookError, definedErrors, defineErrors, errorCode } from './errors.js';
-import { BrokenInvariant, invariant, unreachable } from './invariant.js';
+import { BrokenInvariant, invariant } from './invariant.js';
 
 const errors = defineErrors('TEST_ERRORS', {
   PLAIN: { retry: 'never', text: () => 'plain' },
@@ -27,8 +27,7 @@ t.test('defineErrors: is and errorCode → tell errors apart', async (t) => {
   t.ok(definedErrors().some(({ area }) => area === 'TEST_ERRORS'));
 });
 
-t.test('invariant and unreachable: broken → BrokenInvariant', async (t) => {
+t.test('invariant: broken → BrokenInvariant', async (t) => {
   invariant(true, 'fine');
   t.throws(() => invariant(false, 'text'), new BrokenInvariant('text'));
-  t.throws(() => unreachable('odd' as never), { name: 'BrokenInvariant', message: /"odd"/ });
 });

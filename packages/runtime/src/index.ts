@@ -1,4 +1,3 @@
-export { Batcher, type BatcherOptions, batcherErrors } from './batcher.js';
 export { type BudgetWaiter, ByteBudget, byteBudgetErrors } from './byte-budget.js';
 export { ByteReader } from './byte-reader.js';
 export { ByteWriter } from './byte-writer.js';
@@ -26,7 +25,7 @@ export {
   type Retry,
 } from './errors.js';
 export { isoTime } from './format-time.js';
-export { BrokenInvariant, invariant, unreachable } from './invariant.js';
+export { BrokenInvariant, invariant } from './invariant.js';
 export { Lifecycle, type LifecyclePart, lifecycleErrors } from './lifecycle.js';
 export { configErrors, type DeepReadonly, type LoadConfigOptions, loadConfig } from './load-config.js';
 export { createLogger, type LogFields, type Logger, type LoggerOptions, type LogLevel, logLevels, silentLogger } from './log.js';

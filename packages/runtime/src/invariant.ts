@@ -7,8 +7,3 @@ export class BrokenInvariant extends Error {
 export function invariant(condition: unknown, text: string): asserts condition {
   if (!condition) throw new BrokenInvariant(text);
 }
-
-/** For the end of an exhaustive switch: does not compile while a case is missing. */
-export function unreachable(value: never): never {
-  throw new BrokenInvariant(`unexpected value ${JSON.stringify(value)}`);
-}

@@ -30,8 +30,6 @@ t.test('Logger: level → less important lines are not written', async (t) => {
   logger.warn({}, 'w');
   logger.error({}, 'e');
   t.equal(lines.length, 2);
-  t.equal(logger.isDebug, false);
-  t.equal(logged({ level: 'debug' }).logger.isDebug, true);
 });
 
 t.test('Logger: expected error → text, code and causes in one line; unexpected → its stack below', async (t) => {
@@ -48,6 +46,5 @@ t.test('Logger: expected error → text, code and causes in one line; unexpected
 });
 
 t.test('silentLogger → takes everything, gives nothing', async (t) => {
-  silentLogger.child({ a: 1 }).error({}, 'x');
-  t.equal(silentLogger.isDebug, false);
+  t.doesNotThrow(() => silentLogger.child({ a: 1 }).error({}, 'x'));
 });

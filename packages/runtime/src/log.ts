@@ -16,8 +16,6 @@ export interface Logger {
   error(fields: LogFields, text: string): void;
   /** A logger that adds these fields to each line; `component` names the part of Daybook that speaks. */
   child(fields: LogFields): Logger;
-  /** False when `debug` writes nothing: ask before building costly fields. */
-  readonly isDebug: boolean;
 }
 
 export const logLevels = ['debug', 'info', 'warn', 'error'] as const;
@@ -41,7 +39,6 @@ export const silentLogger: Logger = {
   warn: () => undefined,
   error: () => undefined,
   child: () => silentLogger,
-  isDebug: false,
 };
 
 export function createLogger({ clock, level = 'info', format = 'text', write = writeToStandardError, fields = {} }: LoggerOptions): Logger {
@@ -68,10 +65,6 @@ class PinoBackedLogger implements Logger {
 
   constructor(pino: PinoLogger) {
     this.#pino = pino;
-  }
-
-  get isDebug(): boolean {
-    return this.#pino.isLevelEnabled('debug');
   }
 
   debug(fields: LogFields, text: string): void {

@@ -65,8 +65,6 @@ export interface StorageStats {
   ledgerCacheBytes: number;
   ledgerCacheHits: number;
   ledgerCacheMisses: number;
-  ledgerMapBytes: number;
-  ledgerMaps: number;
   entryLogs: number;
   entryLogBytes: number;
 }
@@ -384,8 +382,6 @@ export class LedgerStorage implements ScrubbedStorage {
       ledgerCacheBytes: this.ledgerCache.bytes,
       ledgerCacheHits: this.ledgerCache.hits,
       ledgerCacheMisses: this.ledgerCache.misses,
-      ledgerMapBytes: this.map.bytes,
-      ledgerMaps: this.map.mapsCount,
       entryLogs: this.entryLogs.count,
       entryLogBytes: this.entryLogs.bytes,
     };

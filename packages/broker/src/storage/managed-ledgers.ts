@@ -50,7 +50,6 @@ export interface ManagedLedgersMetrics {
   readonly openCount: number;
   readonly cachedBytes: number;
   readonly unansweredAppendBytes: number;
-  readonly openReadersCount: number;
 }
 
 export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKeeper {
@@ -93,10 +92,6 @@ export class BrokerLogs implements ManagedLedgers, ManagedLedgersMetrics, LogKee
 
   get unansweredAppendBytes(): number {
     return this.#context.budget.bytes;
-  }
-
-  get openReadersCount(): number {
-    return this.#context.readers.count;
   }
 
   async open(

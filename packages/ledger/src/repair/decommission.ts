@@ -21,8 +21,6 @@ export interface DecommissionProgress {
   elapsedMs: number;
   /** Until the last one, from the speed so far; undefined at first. */
   remainingMs: number | undefined;
-  /** Time since a ledger was last moved. */
-  idleMs: number;
   /** What it waits for, and what to do. */
   heldUpBy: string | undefined;
 }
@@ -69,12 +67,11 @@ export async function decommissionBookie(dependencies: DecommissionDependencies,
         await deleteCookieOf(dependencies, bookieId, stop);
         await departures.cancel(bookieId);
       }
-      onProgress?.({ phase: 'done', ledgersTotal, ledgersLeft: 0, elapsedMs, remainingMs: 0, idleMs: 0, heldUpBy: undefined });
+      onProgress?.({ phase: 'done', ledgersTotal, ledgersLeft: 0, elapsedMs, remainingMs: 0, heldUpBy: undefined });
       return { ledgersMoved: ledgersTotal, isCookieDeleted: deleteCookie, elapsedMs };
     }
     const heldUpBy = departureObstacle(departure, clock.wallMs());
-    const idleMs = departure.progress === undefined ? elapsedMs : Math.max(0, clock.wallMs() - departure.progress.movedAtMs);
-    onProgress?.({ phase: ledgersTotal === 0 ? 'waiting' : 'moving', ledgersTotal, ledgersLeft, elapsedMs, remainingMs, idleMs, heldUpBy });
+    onProgress?.({ phase: ledgersTotal === 0 ? 'waiting' : 'moving', ledgersTotal, ledgersLeft, elapsedMs, remainingMs, heldUpBy });
     await clock.sleep(pollMs, stop);
     if (stop?.aborted === true) throw repairErrors.STOPPED();
   }

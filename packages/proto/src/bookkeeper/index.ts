@@ -18,5 +18,4 @@ export {
   type Request,
   type Response,
   readFlag,
-  writeFlag,
 } from './v3.js';

@@ -18,8 +18,6 @@ export const operation = {
 
 export const readFlag = { FENCE_LEDGER: 1, ENTRY_PIGGYBACK: 2 } as const;
 export const addFlag = { RECOVERY_ADD: 1 } as const;
-/** Bits of `writeFlags`. */
-export const writeFlag = { DEFERRED_SYNC: 1 } as const;
 /** Bits of `requested`. */
 export const infoFlag = { TOTAL_DISK_CAPACITY: 1, FREE_DISK_SPACE: 2 } as const;
 /** The `priority` that Apache's client gives to recovery. Any positive value means the same. */

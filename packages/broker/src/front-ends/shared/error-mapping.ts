@@ -1,7 +1,7 @@
 import { ledgerErrors } from '@daybook/ledger';
 import { metadataErrors } from '@daybook/metadata';
 import { protoErrors } from '@daybook/proto';
-import { batcherErrors, byteBudgetErrors, casErrors, DaybookError, diskErrors } from '@daybook/runtime';
+import { byteBudgetErrors, casErrors, DaybookError, diskErrors } from '@daybook/runtime';
 import { directoryErrors } from '../../cluster/policies/errors.js';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import { backupErrors } from '../../common/contract/backups.js';
@@ -273,8 +273,6 @@ const diskStatus: StatusTable<typeof diskErrors> = {
   LOCKED: 'internal',
 };
 
-const batcherStatus: StatusTable<typeof batcherErrors> = { FULL: 503, CLOSED: 503 };
-
 const byteBudgetStatus: StatusTable<typeof byteBudgetErrors> = { TOO_LARGE: 413, STOPPED: 503 };
 
 const casStatus: StatusTable<typeof casErrors> = { CONTENDED: 409 };
@@ -309,7 +307,6 @@ add(managedLedgerErrors, managedLedgerStatus);
 add(objectErrors, objectStatus);
 add(protoErrors, protoStatus);
 add(diskErrors, diskStatus);
-add(batcherErrors, batcherStatus);
 add(byteBudgetErrors, byteBudgetStatus);
 add(casErrors, casStatus);
 add(remoteErrors, remoteStatus);

@@ -20,7 +20,6 @@ function isScanned(frame: Buffer): boolean {
   const common = { publishTimeMs: 5, schemaVersion: Buffer.alloc(8, 1) };
   const read = readBinaryList(frame, 0) as PublishRequest[];
   const messages = read.map(({ payload }, index) => ({ ...common, payload, sequenceId: (read[0]?.ownSequenceId as bigint) + BigInt(index) }));
-  deepStrictEqual(list.largestSize, Math.max(...read.map(({ payload }) => payload.length)));
   deepStrictEqual(Buffer.from(encodeSharedPlainBatch('p', { ...list, ...common })), encodeSharedBatch('p', messages));
   return true;
 }

@@ -4,7 +4,6 @@ import { messagesMax } from './message-list.js';
 export interface PlainList {
   readonly firstSequenceId: number;
   readonly sizes: readonly number[];
-  readonly largestSize: number;
   /** A view into the frame. */
   readonly payloads: Uint8Array;
 }
@@ -27,7 +26,6 @@ export function scanPlainList(frame: Buffer): PlainList | undefined {
   const listEnd = sizeBytes + frame.readUInt32BE(0);
   const firstSequenceId = Number(first[2]);
   let total = Number(first[1]);
-  let largestSize = total;
   const sizes = [total];
   let at = sizeBytes + first[0].length;
   while (at < listEnd - 1 && sizes.length < messagesMax) {
@@ -38,11 +36,10 @@ export function scanPlainList(frame: Buffer): PlainList | undefined {
     if (at === start || (frame[start] === zero && at > start + 1) || frame[at++] !== closingBrace) return undefined;
     sizes.push(size);
     total += size;
-    largestSize = Math.max(largestSize, size);
   }
   const isWhole = at === listEnd - 1 && frame[at] === closingBracket && listEnd + total === frame.length;
   if (!isWhole || sizes.length < 2 || !Number.isSafeInteger(firstSequenceId + sizes.length)) return undefined;
-  return { firstSequenceId, sizes, largestSize, payloads: frame.subarray(listEnd) };
+  return { firstSequenceId, sizes, payloads: frame.subarray(listEnd) };
 }
 
 function isDigit(byte = 0): boolean {
