@@ -37,7 +37,7 @@ export function isTest(path: string): boolean {
 
 /** Tests and what only they use: they may reach further than the code they test. */
 export function isForTests(path: string): boolean {
-  return isTest(path) || /(^|\/)(testing|bench)\//.test(path) || path.endsWith('/conformance.ts') || path.endsWith('-conformance.ts');
+  return isTest(path) || /(^|\/)(testing|bench)\//.test(path);
 }
 
 export function packageOf(path: string): string | undefined {

@@ -1,9 +1,9 @@
 import { diskErrors } from '@daybook/runtime';
 import { EventQueue, SimClock, SimDisk } from '@daybook/runtime/sim';
 import t from 'tap';
-import { testMetadataStore } from './conformance.js';
 import { type EmbeddedStore, openEmbeddedStore } from './embedded-store.js';
 import { readRollback } from './rollback.js';
+import { testMetadataStore } from './testing/conformance.js';
 
 const bytes = (text: string) => Buffer.from(text);
 const directory = '/data/metadata';

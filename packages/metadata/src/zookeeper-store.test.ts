@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { RealClock } from '@daybook/runtime/real';
 import { TcpProxy, until, withoutZooKeeper } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
-import { testMetadataStore } from './conformance.js';
 import type { MetadataStore, SessionState } from './metadata-store.js';
 import { paths } from './paths.js';
 import { declareRollback } from './rollback.js';
 import { RollbackGuard } from './rollback-guard.js';
+import { testMetadataStore } from './testing/conformance.js';
 import { ZooKeeperServer } from './zookeeper-server.js';
 import { openZooKeeperStore, type ZooKeeperStore } from './zookeeper-store.js';
 

@@ -16,10 +16,10 @@ import {
   entryLength,
 } from './entry.js';
 import { protoErrors } from './errors.js';
-import { checkTruncations, codeOf, fixture, hex } from './fixtures.test.support.js';
 import type { EntryId, LedgerId } from './ids.js';
 import type { DigestType } from './ledger-metadata.js';
 import { macKey, masterKey } from './master-key.js';
+import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.js';
 
 interface Vectors {
   keys: { password: string; masterKey: string; macKey: string }[];

@@ -1,7 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
 import { protoErrors } from './errors.js';
-import { checkTruncations, codeOf, fixture, hex } from './fixtures.test.support.js';
 import type { BookieId, EntryId } from './ids.js';
 import {
   type DigestType,
@@ -11,6 +10,7 @@ import {
   type LedgerSegment,
   type LedgerState,
 } from './ledger-metadata.js';
+import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.js';
 
 interface Row {
   name: string;

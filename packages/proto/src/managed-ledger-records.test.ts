@@ -2,7 +2,6 @@ import fc from 'fast-check';
 import protobuf from 'protobufjs';
 import t from 'tap';
 import { protoErrors } from './errors.js';
-import { checkTruncations, codeOf, fixture, hex } from './fixtures.test.support.js';
 import type { EntryId, LedgerId, Position } from './ids.js';
 import {
   type CursorPosition,
@@ -17,6 +16,7 @@ import {
   type ManagedLedgerInfo,
   newLedgerInfo,
 } from './managed-ledger-records.js';
+import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.js';
 
 interface WirePosition {
   ledgerId: string;

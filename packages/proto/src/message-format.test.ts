@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import t from 'tap';
 import { Malformed } from './errors.js';
-import { hex } from './fixtures.test.support.js';
 import { MessageFormat } from './message-format.js';
+import { hex } from './testing/fixtures.js';
 
 interface Ledger {
   quorumSize: number;

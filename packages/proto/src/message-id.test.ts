@@ -2,7 +2,6 @@ import fc from 'fast-check';
 import t from 'tap';
 import { bytesOfBase64, shortBase64 } from './base64.js';
 import { protoErrors } from './errors.js';
-import { checkTruncations, codeOf, fixture, hex } from './fixtures.test.support.js';
 import type { EntryId, LedgerId } from './ids.js';
 import {
   decodeMessageId,
@@ -16,6 +15,7 @@ import {
   messageIdText,
   positionOf,
 } from './message-id.js';
+import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.js';
 
 interface Vectors {
   java: {

@@ -3,7 +3,7 @@ import t from 'tap';
 import { type BookieServiceInfo, decodeBookieServiceInfo, encodeBookieServiceInfo } from './bookie-service-info.js';
 import { type Cookie, decodeCookie, encodeCookie } from './cookie.js';
 import { protoErrors } from './errors.js';
-import { checkTruncations, codeOf, fixture, hex } from './fixtures.test.support.js';
+import { checkTruncations, codeOf, fixture, hex } from './testing/fixtures.js';
 
 const vectors = fixture<{ cookies: { path: string; hex: string }[]; serviceInfos: { path: string; hex: string }[] }>('registration.json');
 const [cookie, relative] = vectors.cookies.map((row) => decodeCookie(hex(row.hex))) as [Cookie, Cookie];

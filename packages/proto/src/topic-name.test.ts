@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { codeOf } from './fixtures.test.support.js';
+import { codeOf } from './testing/fixtures.js';
 import { topicHash } from './topic-hash.js';
 import {
   checkNewTopicName,

@@ -3,10 +3,10 @@ import t from 'tap';
 import { createDigest } from '../digest.js';
 import { decodeEntry, entryPayloadBytesMax } from '../entry.js';
 import { protoErrors } from '../errors.js';
-import { checkTruncations, codeOf } from '../fixtures.test.support.js';
 import type { EntryId, LedgerId } from '../ids.js';
 import type { DigestType } from '../ledger-metadata.js';
 import { masterKey } from '../master-key.js';
+import { checkTruncations, codeOf } from '../testing/fixtures.js';
 import { batchBytesMax, batchHeaderBytes, decodeAppendBatch, encodeAppendBatchOfEntries, entriesCountMax } from './append-batch.js';
 import { AppendBatchBuilder } from './append-batch-builder.js';
 

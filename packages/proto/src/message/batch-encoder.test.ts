@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { fixture, hex } from '../fixtures.test.support.js';
+import { fixture, hex } from '../testing/fixtures.js';
 import { splitBatch } from './batch.js';
 import { batchedBytesMax, encodeSharedBatch } from './batch-encoder.js';
 import type { OutgoingMessage } from './encoder.js';

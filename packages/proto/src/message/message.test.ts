@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import t from 'tap';
 import { protoErrors } from '../errors.js';
-import { checkTruncations, codeOf, fixture, hex } from '../fixtures.test.support.js';
+import { checkTruncations, codeOf, fixture, hex } from '../testing/fixtures.js';
 import { joinBatch, splitBatch } from './batch.js';
 import { MessageEncoder, type OutgoingMessage } from './encoder.js';
 import { type Compression, compressionNumbers, type MessageMetadata } from './metadata.js';

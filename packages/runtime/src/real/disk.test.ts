@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import t, { type Test } from 'tap';
-import { diskCases } from '../disk-conformance.js';
+import { diskCases } from '../testing/disk-conformance.js';
 import { RealDisk } from './disk.js';
 import { diskFailure } from './disk-failure.js';
 

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { diskCases } from '../disk-conformance.js';
+import { diskCases } from '../testing/disk-conformance.js';
 import { SimClock } from './clock.js';
 import { SimDisk, type SimDiskOptions } from './disk.js';
 import { EventQueue } from './event-queue.js';

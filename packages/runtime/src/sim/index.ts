@@ -1,4 +1,3 @@
-export { type DiskCase, diskCases } from '../disk-conformance.js';
 export { SimClock, type SimClockOptions } from './clock.js';
 export { SimDisk, type SimDiskOptions } from './disk.js';
 export { type CrashOptions, type DiskOperation, type DiskOperationKind, noDiskFaults, type Range, type SimDiskFaults } from './disk-faults.js';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
-import { dispatcherConformance } from './conformance.js';
+import { dispatcherConformance } from './testing/conformance.js';
 import { names, type TestConsumer, TopicWorld, textOf } from './testing/topic-world.js';
 
 dispatcherConformance('Key_Shared');

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { dispatcherConformance } from './conformance.js';
+import { dispatcherConformance } from './testing/conformance.js';
 import { names, TopicWorld } from './testing/topic-world.js';
 
 dispatcherConformance('Shared');

@@ -1,11 +1,12 @@
 /**
  * What compaction at its rate limit costs appends: entries per second of one bookie through its service, on a real disk, in windows with and without
  * compaction by turns.
- * `node packages/bookie/dist/bench/compaction-bench.js DIRECTORY [secondsPerWindow] [windows]`
+ * `node test/dist/bench/bookie/compaction-bench.js DIRECTORY [secondsPerWindow] [windows]`
  */
+
+import type { LedgerListing } from '@daybook/bookie';
 import { AppendBatchBuilder, type BookieCode, createDigest, type EntryId, type LedgerId, ledgerId, masterKey } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
-import type { LedgerListing } from '../storage/deleted-ledgers.js';
 import { openBenchBookie } from './open-bench-bookie.js';
 
 const [directory = '/tmp/daybook-compaction-bench', seconds = '4', windows = '6'] = process.argv.slice(2);

@@ -5,7 +5,7 @@ const require = createRequire(import.meta.url);
 
 /** Golden bytes kept in `src/fixtures`, found from `dist`. */
 export function fixture<T>(name: string): T {
-  return require(`../src/fixtures/${name}`) as T;
+  return require(`../../src/fixtures/${name}`) as T;
 }
 
 export function hex(text: string): Buffer {

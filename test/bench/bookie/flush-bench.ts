@@ -1,6 +1,6 @@
 /**
  * What one flush costs after so many ledgers were written to: syncs by the kind of file, bytes, time.
- * `node packages/bookie/dist/bench/flush-bench.js DIRECTORY [ledgers] [entryBytes]`
+ * `node test/dist/bench/bookie/flush-bench.js DIRECTORY [ledgers] [entryBytes]`
  */
 import { AppendBatchBuilder, createDigest, type EntryId, type LedgerId, masterKey } from '@daybook/proto';
 import type { DiskFile, OpenOptions } from '@daybook/runtime';

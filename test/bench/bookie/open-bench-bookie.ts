@@ -1,8 +1,7 @@
+import type { Bookie, BookieOptions } from '@daybook/bookie';
+import { type BookieConfigInput, bookieConfigSchema, openBookie } from '@daybook/bookie';
 import { createLogger } from '@daybook/runtime';
 import { RealClock, RealDisk, RealRandom } from '@daybook/runtime/real';
-import { openBookie } from '../bookie.js';
-import type { Bookie, BookieOptions } from '../bookie-api.js';
-import { type BookieConfigInput, bookieConfigSchema } from '../config.js';
 
 type BenchBookieOptions = Partial<Omit<BookieOptions, 'config'>> & { config?: Partial<BookieConfigInput> };
 
