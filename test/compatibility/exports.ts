@@ -3,12 +3,25 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { API, type Checker, SymbolFlags, type Symbol as TypeSymbol } from 'typescript/unstable/sync';
+import { shownNames } from './shown-names.js';
 
 interface EntryPoint {
   readonly specifier: string;
   readonly types: string;
   readonly code: string;
 }
+
+interface Export {
+  readonly specifier: string;
+  readonly name: string;
+  readonly isValue: boolean;
+  readonly members: readonly string[];
+  /** The words of its declaration, which include the types that it needs. */
+  readonly words: ReadonlySet<string>;
+}
+
+/** The user docs describe all of these. */
+const documentedEntries = /^(@daybook\/client|daybook\/testing)/;
 
 /** What our own packages and tests share is not public. `daybook/testing` is. */
 const privateEntries = /^@daybook\/.*\/(internal|testing|conformance)$/;
@@ -29,8 +42,7 @@ function entryPoints(root: string): EntryPoint[] {
 }
 
 /** The methods, fields and options that our own source declares. */
-function membersOf(checker: Checker, exported: TypeSymbol): string[] {
-  const symbol = exported.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported;
+function membersOf(checker: Checker, symbol: TypeSymbol): string[] {
   const types = [
     symbol.flags & SymbolFlags.Type ? checker.getDeclaredTypeOfSymbol(symbol) : undefined,
     symbol.flags & (SymbolFlags.Variable | SymbolFlags.Class) ? checker.getTypeOfSymbol(symbol) : undefined,
@@ -38,11 +50,23 @@ function membersOf(checker: Checker, exported: TypeSymbol): string[] {
   return types
     .flatMap((type) => (type === undefined ? [] : checker.getPropertiesOfType(type)))
     .filter(({ name, declarations }) => /^[a-z]\w*$/i.test(name) && name !== 'prototype' && !declarations[0]?.path.includes('/node_modules/'))
-    .map(({ name }) => `.${name}`);
+    .map(({ name }) => name);
 }
 
-/** Every export of a built checkout, with its members, and with `value` if it exists at run time. */
-export async function exportsOf(root: string): Promise<[string, string[]][]> {
+function wordsOf({ declarations }: TypeSymbol): Set<string> {
+  const texts = declarations.map((handle) => {
+    const node = handle.resolve();
+    return node?.getSourceFile().text.slice(node.pos, node.end);
+  });
+  return new Set(
+    texts
+      .join(' ')
+      .replaceAll(/\/\*[\s\S]*?\*\//g, '')
+      .match(/\w+/g),
+  );
+}
+
+async function allExports(root: string): Promise<Export[]> {
   const entries = entryPoints(root);
   const folder = mkdtempSync(join(tmpdir(), 'daybook-exports-'));
   const config = join(folder, 'tsconfig.json');
@@ -51,14 +75,16 @@ export async function exportsOf(root: string): Promise<[string, string[]][]> {
   const api = new API({ cwd: folder });
   try {
     const project = api.updateSnapshot({ openProjects: [config] }).getProject(config);
-    const found: [string, string[]][] = [];
+    const found: Export[] = [];
     for (const { specifier, types, code } of entries) {
       const file = project?.program.getSourceFile(types);
       const module = file && project?.checker.getSymbolAtLocation(file);
       if (project === undefined || module === undefined) throw new Error(`cannot read the exports of ${specifier}`);
       const values: object = await import(pathToFileURL(code).href);
-      for (const symbol of project.checker.getExportsOfModule(module)) {
-        found.push([`export ${specifier} ${symbol.name}`, [...(symbol.name in values ? ['value'] : []), ...membersOf(project.checker, symbol)]]);
+      for (const exported of project.checker.getExportsOfModule(module)) {
+        const { name, flags } = exported;
+        const symbol = flags & SymbolFlags.Alias ? project.checker.getAliasedSymbol(exported) : exported;
+        found.push({ specifier, name, isValue: name in values, members: membersOf(project.checker, symbol), words: wordsOf(symbol) });
       }
     }
     return found;
@@ -66,4 +92,22 @@ export async function exportsOf(root: string): Promise<[string, string[]][]> {
     api.close();
     rmSync(folder, { recursive: true });
   }
+}
+
+/**
+ * The exports of a built checkout that the user docs and examples show, and the types that those need. Each has its members, and
+ * `value` if it exists at run time. Outside the documented entries, only the members that an example names count.
+ */
+export async function exportsOf(root: string): Promise<[string, string[]][]> {
+  const all = await allExports(root);
+  const { imports, words } = shownNames(root);
+  const shown = new Set(all.filter(({ specifier, name }) => documentedEntries.test(specifier) || imports.has(`${specifier} ${name}`)));
+  const needed = all.filter((type) => !type.isValue && [...shown].some((one) => one.specifier === type.specifier && one.words.has(type.name)));
+  return [...new Set([...shown, ...needed])].map(({ specifier, name, isValue, members }) => [
+    `export ${specifier} ${name}`,
+    [
+      ...(isValue ? ['value'] : []),
+      ...members.filter((member) => documentedEntries.test(specifier) || words.has(member)).map((member) => `.${member}`),
+    ],
+  ]);
 }

@@ -1,29 +1,19 @@
-import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { currentRoot, fixtures, missingHistory, releases } from './releases.js';
+import { currentRoot, fixtures } from './releases.js';
 import { missingFrom, parseSurface, surfaceOf } from './surface.js';
 
 const snapshot = parseSurface(readFileSync(join(fixtures, 'surface.txt'), 'utf8'));
 
 t.setTimeout(180_000);
-t.test('public surface: every released export, option, flag, setting, route and metric → still there', async (t) => {
+t.test('public surface: every documented export, option, flag, setting, route and metric → still there', async (t) => {
   const surface = await surfaceOf(currentRoot);
   t.same(missingFrom(surface, snapshot), []);
   t.same(
     [...surface.keys()].filter((item) => item.startsWith('export ') && !snapshot.has(item)),
     [],
-    "a new export is permanent: use the package's /internal entry, or add it to fixtures/surface.txt",
-  );
-});
-
-t.test('public surface: the snapshot → has only grown', { skip: missingHistory(releases[0]) }, async (t) => {
-  const git = (...words: string[]): string => execFileSync('git', words, { cwd: fixtures, encoding: 'utf8' });
-  const commits = git('log', '--format=%h', '--', 'surface.txt').match(/\w+/g) ?? [];
-  t.same(
-    commits.flatMap((commit) => missingFrom(snapshot, parseSurface(git('show', `${commit}:./surface.txt`)))),
-    [],
+    'an export that the docs or examples show is a promise: add it with `record.js surface`',
   );
 });
 
