@@ -3,7 +3,7 @@
 export { encodePage } from './admin/backup/page-format.js';
 export { loadable } from './admin/backup/topic-load.js';
 export { waitingReport } from './admin/diagnosis/cluster-findings.js';
-export { type ReconcileParts, reconcile } from './admin/reconcile/reconcile.js';
+export { reconcile } from './admin/reconcile/reconcile.js';
 export { describeReconciliation, type Reconciliation } from './admin/reconcile/reconciliation.js';
 export { type UserClaim, userOf } from './cluster/auth/user-claim.js';
 export { checkQuotaBelowRetention, quotaTypes } from './cluster/policies/backlog-quota.js';
@@ -39,8 +39,8 @@ export { checkSchema, identityDigest, objectionTo } from './common/schemas/compa
 export { isInline } from './common/schemas/inline-pair.js';
 export { type PayloadCodec, payloadCodecOf } from './common/schemas/payload-codec.js';
 export { compactionWantedKey } from './features/compaction/compaction.js';
-export { type ClusterAccess, clusterAccess } from './features/replication/remote/cluster-access.js';
-export { remoteErrors, serverErrorOf } from './features/replication/remote/errors.js';
+export type { ClusterAccess } from './features/replication/remote/cluster-access.js';
+export { remoteErrors } from './features/replication/remote/errors.js';
 export { PulsarClient } from './features/replication/remote/pulsar-client.js';
 export type { ConnectionListener, PulsarConnection } from './features/replication/remote/pulsar-connection.js';
 export { encodeCompactedEntry } from './features/subscriptions/compacted-entry.js';

@@ -8,8 +8,8 @@ export {
   withBookieRack,
   withoutBookieRack,
 } from './bookie-racks.js';
-export { decodeBookieRecord, encodeBookieRecord, inProcessBookie, type RegisteredBookie } from './bookie-record.js';
-export { type BookieRegistration, type RegistrationOptions, registerBookie } from './bookie-registration.js';
+export { decodeBookieRecord, inProcessBookie, type RegisteredBookie } from './bookie-record.js';
+export { registerBookie } from './bookie-registration.js';
 export { type BookieRegistry, type BookieRegistryOptions, createBookieRegistry } from './bookie-registry.js';
 export { type BookieTopology, createBookieTopology } from './bookie-topology.js';
 export { type CookieRecords, checkLedgerLayout, createCookieRecords, initialiseCluster, readInstanceId } from './cluster.js';
@@ -23,20 +23,19 @@ export {
   departureObstacle,
   listBookieMembers,
 } from './departures.js';
-export { type EmbeddedOptions, EmbeddedStore, openEmbeddedStore } from './embedded-store.js';
+export { EmbeddedStore, openEmbeddedStore } from './embedded-store.js';
 export { clusterErrors, metadataErrors } from './errors.js';
 export { type Feature, ownFeatureLevel } from './feature-levels.js';
-export { type ElectionOptions, type ElectionState, LeaderElection } from './leader-election.js';
+export { LeaderElection } from './leader-election.js';
 export { blockOfLedgerId, LedgerIds } from './ledger-ids.js';
 export { createLedgerRecords, type LedgerRecords, type VersionedLedger } from './ledger-records.js';
 export { withLedgerStore } from './ledger-store.js';
 export { decodeHolder, encodeHolder } from './lock-holder.js';
-export { type MemoryFaults, type MemorySessionOptions, MemoryStore, MemoryTree, noFaults } from './memory-store.js';
-export { pathBytesMax } from './metadata-path.js';
+export { type MemoryFaults, type MemorySessionOptions, MemoryStore, MemoryTree } from './memory-store.js';
 export type * from './metadata-store.js';
 export { type OpenStoreOptions, openMetadataStore } from './open-store.js';
 export { deleteOwnKey, watchOwnKey } from './own-key.js';
-export { isOlderLedgersPart, ledgerIdOfPath, ledgerIdOfRepairPart, nameOfPart, paths, segmentSequenceOfPart, sequenceOfPath } from './paths.js';
+export { isOlderLedgersPart, ledgerIdOfPath, nameOfPart, paths, segmentSequenceOfPart, sequenceOfPath } from './paths.js';
 export { valueBytesMax } from './put-checks.js';
 export { type Rebalancing, RebalancingRecord } from './rebalancing.js';
-export { type RepairLock, RepairLocks, type RepairLocksOptions } from './repair-locks.js';
+export { type RepairLock, RepairLocks } from './repair-locks.js';

@@ -1,6 +1,6 @@
 // Shared with Daybook's other packages. Not public API: any release may change it.
 
-export { type BookieScaling, isScalingStale, readBookieScaling, type ScalingDecision, writeBookieScaling } from './bookie-scaling.js';
+export { type BookieScaling, isScalingStale, readBookieScaling, writeBookieScaling } from './bookie-scaling.js';
 export { deleteEmptyKey } from './delete-key.js';
 export type { Features } from './feature-levels.js';
 export { advanceLedgerIds, blockStartOf, counterPathOf, wasAcceptedBetween, whyIdsAreOlder } from './ledger-ids.js';

@@ -14,16 +14,15 @@ export {
   decodeAppendBatch,
   encodeAppendBatchOfEntries,
   entriesCountMax,
-  entryBytesInBatch,
 } from './bookie/append-batch.js';
-export { AppendBatchBuilder, type AppendBatchBuilderOptions } from './bookie/append-batch-builder.js';
+export { AppendBatchBuilder } from './bookie/append-batch-builder.js';
 export { clusterProof, clusterProofHeader, isClusterProof } from './bookie/cluster-proof.js';
 export { type Addressed, type BookieIdentity, isSameIdentity } from './bookie/identity.js';
 export { awaitLacTimeoutMsMax, explicitLacBytesMax } from './bookie/queries.js';
 export { encodeReadPart, type NumberedRead, partsOfReply, type ReadPart, readEntriesCountMax, readPartBytesMax } from './bookie/read.js';
 export * from './bookie/service.js';
 export { type BookieMethod, bookieMessageBytesMax, bookieServiceDefinition } from './bookie/service-definition.js';
-export { type BookieEndpoint, type BookieServiceInfo, decodeBookieServiceInfo, encodeBookieServiceInfo } from './bookie-service-info.js';
+export { type BookieEndpoint, decodeBookieServiceInfo, encodeBookieServiceInfo } from './bookie-service-info.js';
 export * as bookkeeper from './bookkeeper/index.js';
 export { type Cookie, decodeCookie, encodeCookie } from './cookie.js';
 export { createDigest, type Digest } from './digest.js';
@@ -39,7 +38,6 @@ export {
   entryLastAddConfirmed,
   entryLedgerId,
   entryLength,
-  entryOverheadBytesMax,
   entryPayloadBytesMax,
   explicitLacOf,
   messageMetadataBytesMax,
@@ -47,30 +45,22 @@ export {
 } from './entry.js';
 export { protoErrors } from './errors.js';
 export * from './ids.js';
-export { type JsonLimits, jsonLimitsDefault, parseJson, stringifyJson } from './json.js';
+export { parseJson, stringifyJson } from './json.js';
 export { javaStringHash, mixed, murmur3 } from './key-hash.js';
 export type * from './ledger-metadata.js';
 export { decodeLedgerMetadata, encodeLedgerMetadata } from './ledger-metadata.js';
 export { JsonSyntaxError, type LiteralJson, NumberText, parseLiteralJson, unescapedText } from './literal-json.js';
 export * from './managed-ledger-records.js';
 export { masterKey, masterKeyBytes } from './master-key.js';
-export { type BatchedMessage, batchIn, batchMessagesMax, joinBatch, type SingleMessageMetadata, splitBatch } from './message/batch.js';
+export { type BatchedMessage, batchIn, batchMessagesMax, joinBatch, type SingleMessageMetadata } from './message/batch.js';
 export { batchedBytesMax, encodeSharedBatch, encodeSharedPlainBatch, plainBatchBytesMax } from './message/batch-encoder.js';
 export { MessageEncoder, type OutgoingMessage } from './message/encoder.js';
 export { type Compression, compressionNumbers, type EncryptionKey, type KeyValue, type MessageMetadata } from './message/metadata.js';
-export {
-  type BrokerEntryMetadata,
-  decodeMessage,
-  encodeMessage,
-  inTransaction,
-  type StoredMessage,
-  verifyMessageChecksum,
-  withoutBrokerEntry,
-} from './message/payload.js';
+export { decodeMessage, encodeMessage, inTransaction, type StoredMessage, verifyMessageChecksum } from './message/payload.js';
 export { MessageFormat } from './message-format.js';
 export * from './message-id.js';
 export type { Command, CommandType, ServerError, WireMessageId, WireSchema } from './pulsar/commands.js';
 export { decodePulsarFrame, encodePulsarFrame, type PulsarFrame } from './pulsar/frame.js';
-export { type StripingSizes, storesAnyOf, storesEntry } from './striping.js';
+export { storesAnyOf, storesEntry } from './striping.js';
 export { topicHash } from './topic-hash.js';
 export * from './topic-name.js';

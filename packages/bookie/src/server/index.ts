@@ -9,6 +9,6 @@ export {
   objectBody,
   optionalNumber,
 } from './admin-route.js';
-export { type BookieRoutesOptions, bookieRoutes } from './bookie-routes.js';
-export { type GarbageControl, garbageRoutes } from './garbage-routes.js';
+export { bookieRoutes } from './bookie-routes.js';
+export { garbageRoutes } from './garbage-routes.js';
 export { bookieHttpErrors } from './http-errors.js';

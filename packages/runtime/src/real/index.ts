@@ -1,4 +1,4 @@
-export { CertificateFiles, type CertificatePaths, tlsErrors } from './certificate-files.js';
+export { CertificateFiles, tlsErrors } from './certificate-files.js';
 export { RealClock } from './clock.js';
 export { RealDisk } from './disk.js';
 export { bufferAccountingFlags, keepHeapHeadroom, releaseBuffersWhenIdle } from './heap-headroom.js';

@@ -1,10 +1,8 @@
 export {
-  brokerPolicies,
   brokerSettingNames,
   effectivePolicies,
   type Policy,
   type PolicyLevels,
-  policyRows,
   policyTable,
   settingNamesOf,
   wordOfNamespace,
