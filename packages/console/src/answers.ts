@@ -68,8 +68,7 @@ export interface ConsumerStats {
 export interface SubscriptionStats {
   type: string;
   msgBacklog: number;
-  /** Absent if a broker of an older release owns the topic. */
-  backlogMessages?: number;
+  backlogMessages: number;
   backlogSize: number;
   unackedMessages: number;
   msgDelayed: number;

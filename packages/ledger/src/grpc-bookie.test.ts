@@ -22,7 +22,6 @@ import {
   type NumberedRead,
   partsOfReply,
   type ReadPart,
-  type ReadRequest,
   readPartBytesMax,
   type WriteLacRequest,
 } from '@daybook/proto';
@@ -49,9 +48,6 @@ class WireBookie {
   cancelledCount = 0;
   /** Take appends and say nothing. */
   isMute = false;
-  /** Of a version without a stream for reads. */
-  isOld = false;
-  readCallsCount = 0;
 
   constructor(name: string) {
     this.bookie = new MemoryBookie({ clock, bookieId: name });
@@ -81,14 +77,7 @@ class WireBookie {
       bookieServiceDefinition as unknown as ServiceDefinition,
       {
         append: (stream: ServerDuplexStream<AppendRequest, AppendReply>) => this.#serveAppends(stream),
-        read: unary(
-          (request: ReadRequest) => {
-            this.readCallsCount++;
-            return service.read(request);
-          },
-          { code: 'UNAVAILABLE', entries: [] },
-        ),
-        ...(this.isOld ? {} : { streamedRead: (stream: ServerDuplexStream<NumberedRead, ReadPart>) => this.#serveReads(stream) }),
+        streamedRead: (stream: ServerDuplexStream<NumberedRead, ReadPart>) => this.#serveReads(stream),
         fence: unary((request: FenceRequest) => service.fence(request), { code: 'UNAVAILABLE' }),
         readLac: unary((id: LedgerId) => service.readLac(id), { code: 'UNAVAILABLE' }),
         awaitLac: (
@@ -198,21 +187,6 @@ t.test('grpc bookie: append, read, fence, last-add-confirmed, list, info over th
   t.equal(fenced.code, 'OK');
   t.equal(await append(service, batchOf(3, [Buffer.from('d')])), 'FENCED');
   t.equal((await service.info()).code, 'OK');
-});
-
-t.test('grpc bookie: bookie of a version without a stream for reads → asked by calls, the first read too', async (t) => {
-  const wire = new WireBookie('b1');
-  wire.isOld = true;
-  await wire.start();
-  t.teardown(() => wire.stop());
-  const service = connected(t, wire);
-  t.equal(await append(service, batchOf(0, [Buffer.from('a')])), 'OK');
-  const request = { ledgerId, entryIds: [0 as EntryId], bytesMax: 1000 };
-  for (let i = 1; i <= 2; i++) {
-    const reply = await service.read(request);
-    t.same([reply.code, reply.entries.length], ['OK', 1]);
-    t.equal(wire.readCallsCount, i);
-  }
 });
 
 t.test('grpc bookie: large reply → what one entry keeps alive is bounded', async (t) => {

@@ -172,8 +172,6 @@ class GrpcBookie implements BookieService {
   #isClosed = false;
   readonly #appends: AppendStream;
   readonly #reads: ReadStream;
-  /** The bookie is of a version without a stream for reads. */
-  #isReadAlone = false;
   readonly #requestTimeoutMs: number;
   readonly #onRefused: (reason: DaybookError) => void;
 
@@ -205,13 +203,8 @@ class GrpcBookie implements BookieService {
     this.#appends.append(batch, done);
   }
 
-  async read(request: ReadRequest): Promise<ReadReply> {
-    if (!this.#isReadAlone) {
-      const reply = await this.#reads.read(request);
-      if (reply !== 'NOT_KNOWN') return reply;
-      this.#isReadAlone = true;
-    }
-    return this.#call(bookieServiceDefinition.read, this.#addressed(request), (code) => ({ code, entries: [] }));
+  read(request: ReadRequest): Promise<ReadReply> {
+    return this.#reads.read(request);
   }
 
   fence(request: FenceRequest): Promise<LacReply> {
@@ -362,7 +355,7 @@ class GrpcBookie implements BookieService {
     const { path, requestSerialize, responseDeserialize } = bookieServiceDefinition.streamedRead;
     const call = this.#client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
     call.on('data', events.part);
-    call.on('error', (error: ServiceError) => events.ended(error.code === status.UNIMPLEMENTED ? 'NOT_KNOWN' : this.#codeOf(error)));
+    call.on('error', (error: ServiceError) => events.ended(this.#codeOf(error)));
     call.on('end', () => events.ended('UNAVAILABLE'));
     return {
       write: (request) => void call.write(request),

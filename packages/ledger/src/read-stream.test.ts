@@ -10,7 +10,7 @@ class Rig {
   readonly queue = new EventQueue({ seed: 1 });
   readonly clock = new SimClock(this.queue);
   readonly opened: { events: ReadTransportEvents; written: NumberedRead[]; isCancelled: boolean }[] = [];
-  readonly answers = new Map<string, ReadReply | 'NOT_KNOWN'>();
+  readonly answers = new Map<string, ReadReply>();
   readonly stream = new ReadStream({
     clock: this.clock,
     expected,
@@ -133,14 +133,6 @@ t.test('read stream: silent for the time-out → TIMEOUT for all, cancelled; a p
   t.ok(rig.opened[0]?.isCancelled);
   await rig.queue.runFor(10_000);
   t.equal(rig.queue.pendingCount, 0);
-});
-
-t.test('read stream: the bookie does not know it → said so, for whoever asks otherwise', async (t) => {
-  const rig = new Rig();
-  rig.read('a');
-  rig.opened[0]?.events.ended('NOT_KNOWN');
-  await rig.queue.runFor(1);
-  t.equal(rig.said('a'), 'NOT_KNOWN');
 });
 
 t.test('read stream: closed → UNAVAILABLE, also later; too many wait → TOO_MANY_REQUESTS', async (t) => {

@@ -11,8 +11,8 @@ export interface ReadTransport {
 
 export interface ReadTransportEvents {
   part(part: ReadPart): void;
-  /** Nothing comes any more. `NOT_KNOWN`: the bookie is of a version that has no such stream. */
-  ended(why: BookieCode | 'NOT_KNOWN'): void;
+  /** Nothing comes any more. */
+  ended(why: BookieCode): void;
 }
 
 export interface ReadStreamOptions {
@@ -24,7 +24,7 @@ export interface ReadStreamOptions {
 
 interface Waiting {
   readonly asked: Addressed<ReadRequest>;
-  readonly answer: (reply: ReadReply | 'NOT_KNOWN') => void;
+  readonly answer: (reply: ReadReply) => void;
   readonly atMs: number;
   readonly entries: Buffer[];
 }
@@ -57,8 +57,7 @@ export class ReadStream {
     return this.#waiting.size > 0;
   }
 
-  /** `NOT_KNOWN` when the bookie has no such stream. */
-  read(request: ReadRequest): Promise<ReadReply | 'NOT_KNOWN'> {
+  read(request: ReadRequest): Promise<ReadReply> {
     if (this.#isClosed) return Promise.resolve(failed('UNAVAILABLE'));
     if (this.#waiting.size >= waitingCountMax) return Promise.resolve(failed('TOO_MANY_REQUESTS'));
     return new Promise((answer) => {
@@ -104,14 +103,14 @@ export class ReadStream {
     }
   }
 
-  #fail(why: BookieCode | 'NOT_KNOWN'): void {
+  #fail(why: BookieCode): void {
     const transport = this.#transport;
     const unanswered = [...this.#waiting.values()];
     this.#transport = undefined;
     this.#waiting.clear();
     this.#patience.stop();
     transport?.cancel();
-    for (const { answer } of unanswered) answer(why === 'NOT_KNOWN' ? why : failed(why));
+    for (const { answer } of unanswered) answer(failed(why));
   }
 
   /** @internal For the timer. */

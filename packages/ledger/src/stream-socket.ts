@@ -31,7 +31,7 @@ const input = Buffer.allocUnsafeSlow(256 * 1024);
 
 /**
  * A stream to a bookie on a plain socket. Requests wait until the bookie accepts the connection. If it does not, gRPC takes
- * over: it reaches older bookies, and reports why a bookie refuses this client.
+ * over: it passes proxies for HTTP/2, and reports why a bookie refuses this client.
  */
 export class StreamSocket<Request, Reply> implements Stream<Request> {
   readonly #options: StreamSocketOptions<Request, Reply>;

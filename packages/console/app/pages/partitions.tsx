@@ -29,8 +29,7 @@ const columns: readonly Column<Partition>[] = [
   {
     name: 'Backlog',
     isNumber: true,
-    cell: ({ subscriptions }) =>
-      count(Object.values(subscriptions).reduce((sum, { msgBacklog, backlogMessages = msgBacklog }) => sum + backlogMessages, 0)),
+    cell: ({ subscriptions }) => count(Object.values(subscriptions).reduce((sum, { backlogMessages }) => sum + backlogMessages, 0)),
   },
   { name: 'Stored', isNumber: true, cell: ({ storageSize }) => bytes(storageSize) },
 ];

@@ -48,18 +48,8 @@ interface SubscriptionProps {
 }
 
 function Subscription({ topic, name, subscription, internal, reasons, isOpen }: SubscriptionProps) {
-  const {
-    type,
-    msgBacklog,
-    backlogMessages = msgBacklog,
-    unackedMessages,
-    msgDelayed,
-    msgRateOut,
-    consumers,
-    keySharedMode,
-    isDurable,
-    isReplicated,
-  } = subscription;
+  const { type, msgBacklog, backlogMessages, unackedMessages, msgDelayed, msgRateOut, consumers, keySharedMode, isDurable, isReplicated } =
+    subscription;
   const cursor = internal?.cursors[name];
   const needsHelp = msgBacklog > 0 && reasons.some(({ wayOut }) => wayOut !== undefined);
   return (

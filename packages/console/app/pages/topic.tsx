@@ -117,7 +117,7 @@ function TopicView({ topic, tab, rights }: { topic: string; tab: string; rights:
 }
 
 function TopicNumbers({ topic, stats }: { topic: string; stats: TopicStats }) {
-  const backlog = Object.values(stats.subscriptions).reduce((sum, { msgBacklog, backlogMessages = msgBacklog }) => sum + backlogMessages, 0);
+  const backlog = Object.values(stats.subscriptions).reduce((sum, { backlogMessages }) => sum + backlogMessages, 0);
   const { oldestBacklogMessageAgeSeconds: ageS } = stats;
   return (
     <>
