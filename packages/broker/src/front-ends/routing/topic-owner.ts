@@ -14,7 +14,7 @@ import type {
 import type { closeCodes } from '../shared/close-codes.js';
 
 /**
- * The broker that serves a topic: this one, a peer, or a peer of an older release. Both calls reject as `Topic` does. They
+ * The broker that serves a topic: this one or a peer. Both calls reject as `Topic` does. They
  * hand their result to the listener, because further events may arrive in the same turn.
  */
 export interface TopicOwner {
@@ -88,7 +88,7 @@ export interface PartitionConsumer
 
 /**
  * `isCaughtUp`: whether everything that the topic had when the consumer attached is acknowledged. `isDrained`: the same for
- * what it has now; owners of release 0.3.0 take it for `isCaughtUp`. `hasReceivedAll` needs feature level 5.
+ * what it has now.
  */
 export type Question = 'isEndOfTopic' | 'isCaughtUp' | 'isDrained' | 'hasReceivedAll';
 

@@ -35,7 +35,7 @@ const refusalProtocol = 'daybook.refusal';
 /** The close code of a refusal is this and its HTTP status. */
 const refusalCodes = 4000;
 
-/** Offered by consumers and readers that track the origins of their message ids. Older brokers choose the first protocol instead. */
+/** Offered by consumers and readers that track the origins of their message ids. */
 export const originsProtocol = 'daybook.origins';
 
 export function tracksOrigins({ headers }: IncomingMessage): boolean {

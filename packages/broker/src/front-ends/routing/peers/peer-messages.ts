@@ -59,7 +59,6 @@ export interface PeerMessages {
   undeliverable(report: UndeliverableReport): void;
   seek(to: SeekTarget): Position | null;
   query(question: Question): boolean;
-  /** Brokers of release 0.3.0 respond with an error. */
   hasOtherConsumers(body: null): boolean;
   unsubscribe(body: null): void;
   close(body: { isClean: boolean }): void;
@@ -69,10 +68,9 @@ export interface PeerMessages {
   published(body: { outcomes: readonly Outcome[]; isBlocked: boolean; payloadBytesMax: number }): void;
   /** Repeated when a seek or reset moves a non-durable subscription. */
   starting(start: InitialPosition): void;
-  /** Only if `openConsumer` had an `origin`. Brokers of release 0.4.0 ignore that. */
+  /** Only if `openConsumer` had an `origin`. */
   originTold(body: { origin: string; isChanged: boolean }): void;
   consumerAttached(body: null): void;
-  /** Never sent by brokers of release 0.3.0, which ignore `isPrefetching`. */
   prefetchExpired(position: Position): void;
   missed(body: null): void;
   /** With one entry per delivery. */
