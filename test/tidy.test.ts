@@ -26,7 +26,7 @@ const arrows: Readonly<Record<string, readonly string[]>> = {
   metadata: ['runtime', 'proto'],
   ledger: ['runtime', 'proto', 'metadata'],
   bookie: ['runtime', 'proto', 'metadata'],
-  console: ['proto'],
+  console: ['runtime', 'proto'],
   broker: ['runtime', 'proto', 'metadata', 'ledger', 'console'],
   client: [],
   cli: ['runtime', 'proto', 'metadata', 'ledger', 'bookie', 'console', 'broker', 'client'],
@@ -121,13 +121,14 @@ const edges: readonly (readonly [library: RegExp, allowed: RegExp])[] = [
   [/^node-zookeeper-client$/, /^packages\/metadata\/src\/zookeeper-[^/]*\.ts$/],
   [/^protobufjs/, /^packages\/proto\//],
   [/^prom-client$/, /^packages\/runtime\/src\/metrics\.ts$/],
+  [/^(@exodus\/bytes\/.*|fastest-levenshtein)$/, /^packages\/runtime\//],
   [/^pino$/, /^packages\/runtime\/src\/log[^/]*\.ts$/],
   [/^yaml$/, /^packages\/cli\/src\/apply\/yaml-format\.ts$/],
   [/^commander$/, /^packages\/cli\//],
   [/^@(aws-sdk|smithy)\//, /\/objects\/s3-store\.ts$/],
   [/^jose$/, /^packages\/broker\/src\/cluster\/auth\//],
   [/^openid-client$/, /^packages\/console\/src\/open-id\.ts$/],
-  [/^lru-cache$/, /^packages\/(bookie|broker)\//],
+  [/^lru-cache$/, /^packages\/(bookie|broker|runtime)\//],
 ];
 
 t.test('libraries: each is imported at its edge only', async (t) => {

@@ -2,7 +2,7 @@ import { createPublicKey } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { BrokerConfig } from '@daybook/broker';
-import { readPemFile, tryDecodeText } from '@daybook/runtime/text';
+import { keyText, readPemFile } from '@daybook/runtime/text';
 import { cliErrors } from './errors.js';
 import { fileNamed, readKeyFile, readSecret } from './key-files.js';
 
@@ -53,7 +53,7 @@ export function readMatchingKeys(config: BrokerConfig, name: 'tokenSecretKey' | 
 /** Whoever has a public key, a token or settings could sign with them if a wide pattern made them a secret key. */
 function readSecretKey(file: string): Buffer {
   const bytes = readKeyFile(file);
-  const text = tryDecodeText(bytes);
+  const text = keyText(bytes);
   if (/-----BEGIN|^\s*(eyJ[\w-]+\.|\{\s*")/.test(text ?? '') || isPublicKey(text === undefined ? bytes : Buffer.from(text, 'base64')))
     throw cliErrors.BAD_KEY_FILE(file, 'tokenSecretKey matches it, but it is not a secret key: narrow the pattern');
   return bytes;
@@ -70,5 +70,5 @@ function isPublicKey(der: Buffer): boolean {
 function readPublicKey(file: string): Buffer {
   const bytes = readKeyFile(file);
   if (bytes.length === 0) throw cliErrors.BAD_KEY_FILE(file, 'the file is empty');
-  return (tryDecodeText(bytes) ?? bytes).includes('-----BEGIN') ? readPemFile(file) : bytes;
+  return (keyText(bytes) ?? bytes).includes('-----BEGIN') ? readPemFile(file) : bytes;
 }

@@ -1,5 +1,5 @@
 import type { Problem, ProblemReport } from '@daybook/broker/internal';
-import { shellWord } from '@daybook/runtime/internal';
+import { durationText, shellWord } from '@daybook/runtime/internal';
 import { printable } from '@daybook/runtime/text';
 import { Command } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from './connection.js';
@@ -107,15 +107,4 @@ function scalingLines(scaling: ProblemReport['scaling'], nowMs: number): string[
     ...decisions.map(({ atMs, from, to, reason }) => `  ${durationText(nowMs - atMs)} ago, ${from} to ${to}: ${reason}`),
     '',
   ];
-}
-
-function durationText(ms: number): string {
-  const seconds = Math.max(0, ms / 1000);
-  const units = [
-    [86_400, 'd'],
-    [3600, 'h'],
-    [60, 'min'],
-  ] as const;
-  const [size, unit] = units.find(([size]) => seconds >= 2 * size) ?? [1, 's'];
-  return `${Math.floor(seconds / size)} ${unit}`;
 }

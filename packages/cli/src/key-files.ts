@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import { decodeText, parseToken, readInputFile, tryDecodeText } from '@daybook/runtime/text';
+import { decodeText, keyText, parseToken, readInputFile } from '@daybook/runtime/text';
 import { cliErrors } from './errors.js';
 
 /** The largest of these files is the password file. */
@@ -26,7 +26,7 @@ export function readToken(given: string): string {
 function secretText(given: string): string {
   if (!given.startsWith('file:')) return given;
   const bytes = readKeyFile(fileNamed(given) as string);
-  return (tryDecodeText(bytes) ?? bytes.toString('utf8')).trim();
+  return (keyText(bytes) ?? bytes.toString('utf8')).trim();
 }
 
 /** A secret as a setting gives it: itself, or `file:PATH`; one in a file must be as long as any other. */

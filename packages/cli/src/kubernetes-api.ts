@@ -1,9 +1,7 @@
-import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
-import type { IncomingMessage } from 'node:http';
-import { request } from 'node:https';
-import { text } from 'node:stream/consumers';
+import { isIPv6 } from 'node:net';
 import type { Clock } from '@daybook/runtime';
+import { httpRequest } from '@daybook/runtime/internal';
 
 export interface KubernetesOptions {
   environment: Readonly<Record<string, string | undefined>>;
@@ -48,18 +46,16 @@ export function kubernetesApi({ environment, clock, folder = serviceAccountFolde
   const read = (name: string): string => readFileSync(`${folder}/${name}`, 'utf8').trim();
   return async ({ group, path, patch, needs }) => {
     try {
-      const call = request({
-        ...{ host, port, ca: read('ca.crt'), agent: false, signal: AbortSignal.timeout(callMsMax) },
+      const { status, headers, body } = await httpRequest(`https://${isIPv6(host) ? `[${host}]` : host}:${port}`, {
+        ca: read('ca.crt'),
+        signal: AbortSignal.timeout(callMsMax),
+        body: patch && JSON.stringify(patch),
         method: patch ? 'PATCH' : 'GET',
         path: `/apis/${group}/namespaces/${read('namespace')}/${path}`,
         headers: { authorization: `Bearer ${read('token')}`, accept: 'application/json', 'content-type': 'application/merge-patch+json' },
       });
-      // After the response has begun, a failure reaches its stream too.
-      call.on('error', () => undefined).end(patch && JSON.stringify(patch));
-      const [response] = (await once(call, 'response')) as [IncomingMessage];
-      const body = await text(response);
-      if (response.statusCode === 200) return { object: JSON.parse(body) };
-      return { ...failure(response.statusCode ?? 0, needs), retryAfterMs: delayMs(response.headers['retry-after'], clock) };
+      if (status === 200) return { object: JSON.parse(body.toString()) };
+      return { ...failure(status, needs), retryAfterMs: delayMs(headers['retry-after'], clock) };
     } catch (error) {
       return { why: `the API server is unreachable: ${error instanceof Error ? error.message : String(error)}` };
     }

@@ -1,6 +1,7 @@
 import type { Agent as HttpAgent } from 'node:http';
 import type { ConnectionOptions } from 'node:tls';
 import { ClientError, type ClientOptions } from '@daybook/client';
+import { httpRequest } from '@daybook/runtime/internal';
 
 type Fetch = NonNullable<ClientOptions['fetch']>;
 
@@ -18,32 +19,17 @@ export async function plainFetch(
 ): Promise<Awaited<ReturnType<Fetch>> & { readonly body: Buffer; readonly location: string | undefined }> {
   // URL parsing resolves dot segments: deleting the subscription ".." would delete its topic.
   if (/^[^?]*\/\.\.?([/?]|$)/.test(url)) throw new ClientError('BAD_ARGUMENT', '"." and ".." cannot be used as names');
-  const { request, Agent } = await (url.startsWith('https:') ? import('node:https') : import('node:http'));
+  const { Agent } = await (url.startsWith('https:') ? import('node:https') : import('node:http'));
   const agent = agents.get(Agent) ?? new Agent({ keepAlive: true, timeout: 5000 });
   agents.set(Agent, agent);
-  return await new Promise((resolve, reject) => {
-    const fail = (cause: Error) => reject(new Error(cause.message, { cause }));
-    const asked = request(url, { method, headers, signal, agent, ...trust }, (response) => {
-      const { statusCode: status = 0, statusMessage: statusText = '' } = response;
-      const { location } = response.headers;
-      const parts: Buffer[] = [];
-      response.on('data', (part: Buffer) => parts.push(part));
-      response.once('error', fail);
-      response.once('end', () => {
-        const whole = Buffer.concat(parts);
-        const received = { get: (name: string): string | null => response.headers[name]?.toString() ?? null };
-        resolve({
-          headers: received,
-          ok: status >= 200 && status < 300,
-          status,
-          statusText,
-          location,
-          body: whole,
-          text: async () => whole.toString(),
-        });
-      });
-    });
-    asked.once('error', fail);
-    asked.end(body);
+  const response = await httpRequest(url, { method, headers, body, signal, agent, ...trust }).catch((cause: Error) => {
+    throw new Error(cause.message, { cause });
   });
+  return {
+    ...response,
+    ok: response.status >= 200 && response.status < 300,
+    location: response.headers.location,
+    headers: { get: (name: string): string | null => response.headers[name]?.toString() ?? null },
+    text: async () => response.body.toString(),
+  };
 }

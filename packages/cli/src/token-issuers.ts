@@ -1,6 +1,6 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
-import { tryDecodeText } from '@daybook/runtime/text';
+import { keyText } from '@daybook/runtime/text';
 import { Command } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from './connection.js';
 import { cliErrors } from './errors.js';
@@ -41,7 +41,7 @@ export function issuerCommand(): Command {
 
 /** The text of an issuer's key file, with its key id. Undefined for the bytes of any other file. */
 export function issuerKeyIn(bytes: Buffer): { text: string; kid: string } | undefined {
-  const text = tryDecodeText(bytes)?.trim() ?? '';
+  const text = keyText(bytes)?.trim() ?? '';
   const kid = /"kid"\s*:\s*"(daybook:[^"]*)"/.exec(text)?.[1];
   return kid === undefined ? undefined : { text, kid };
 }

@@ -2,7 +2,8 @@ import { existsSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { factsOfToken } from '@daybook/broker/tokens';
 import { issueUserToken, type UserTokenOptions } from '@daybook/client/tokens';
-import { tryDecodeText } from '@daybook/runtime/text';
+import { parseDurationMs } from '@daybook/runtime/internal';
+import { keyText } from '@daybook/runtime/text';
 import { Command, InvalidArgumentError } from 'commander';
 import { type ConnectionOptions, clientOf, withConnection } from './connection.js';
 import { cliErrors } from './errors.js';
@@ -103,7 +104,7 @@ function keyIn(file: string): Buffer {
   if (!existsSync(file))
     throw cliErrors.USAGE(`there is no key at ${file}: create one with \`daybook tokens init\`, or pass the brokers' key with --key`);
   const key = readKeyFile(file);
-  const text = tryDecodeText(key);
+  const text = keyText(key);
   if (text?.includes('-----BEGIN')) throw cliErrors.USAGE(`${file} is a PEM file, but this command signs only with a secret key (HS256)`);
   if (/^\s*(eyJ[\w-]+\.eyJ[\w-]+\.|\{\s*"authenticationEnabled")/.test(text ?? ''))
     throw cliErrors.USAGE(`${file} contains a token or settings, not a key`);
@@ -135,12 +136,11 @@ function initCluster({ folder }: { folder: string }): void {
   DAYBOOK_METRICS_TOKEN=file:${metricsToken}`);
 }
 
-const unitSeconds: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };
-
 function seconds(text: string): number {
-  const [, count = '', unit = ''] = /^(\d{1,6})([smhd])$/.exec(text) ?? [];
-  if (Number(count) === 0) throw new InvalidArgumentError('Expected a number and its unit: 90s, 15m, 12h, 30d.');
-  return Number(count) * (unitSeconds[unit] as number);
+  const count = parseDurationMs(text) / 1000;
+  if (!Number.isInteger(count) || count === 0 || count >= 1_000_000 * 86_400)
+    throw new InvalidArgumentError('Expected a number and its unit: 90s, 15m, 12h, 30d.');
+  return count;
 }
 
 function timeText(atS: number): string {

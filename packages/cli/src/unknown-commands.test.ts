@@ -31,10 +31,7 @@ t.test('a mistyped command gets a suggestion at every level', async (t) => {
   for (const [line, meant] of [
     ['admin topcis list', 'topics'],
     ['admin help topcis', 'topics'],
-    ['admin doctor', 'daybook doctor'],
-    ['admin peek a b', 'subscriptions peek'],
     ['admin topics stast orders --json', 'stats'],
-    ['admin topics rm orders', 'delete'],
     ['admin subscriptions peak orders billing -n 2', 'peek'],
     ['admin subscriptions lsit', 'list'],
     ['admin bookies lsit', 'list'],
@@ -49,5 +46,6 @@ t.test('a mistyped command gets a suggestion at every level', async (t) => {
     const parsing = prepared(programs[name]()).parseAsync([...words, '--url', url, '--token', ''], { from: 'user' });
     await t.rejects(parsing, { message: `Did you mean ${meant}?` }, line);
   }
+  await t.rejects(prepared(admin()).parseAsync(['topics', 'rm', 'orders'], { from: 'user' }), { message: /The commands are .*delete/ });
   t.same([...requests], ['GET lsit'], 'only a word that may be a topic is looked up');
 });

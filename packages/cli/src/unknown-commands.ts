@@ -1,21 +1,6 @@
 import { similarNames } from '@daybook/runtime/internal';
 import type { Command } from 'commander';
 
-/** What other tools call our commands. */
-const synonyms: readonly (readonly string[])[] = [
-  ['list', 'ls'],
-  ['delete', 'remove', 'rm', 'del', 'drop'],
-  ['create', 'add', 'new'],
-  ['show', 'get', 'describe', 'info', 'status'],
-  ['produce', 'publish', 'send'],
-  ['consume', 'subscribe', 'receive'],
-  ['standalone', 'start', 'serve', 'run'],
-  ['check', 'validate', 'verify'],
-];
-
-/** Top-level commands that people look for under `admin`, which is loaded without them. */
-const elsewhere = ['apply', 'doctor', 'backup', 'restore', 'export', 'import', 'produce', 'consume'];
-
 /**
  * Makes a group refuse a word that names none of its commands, before any option is checked. Commander does so only for
  * groups without an action or a default command; the others would take the word as an argument.
@@ -44,17 +29,8 @@ function argumentsCountOf(group: Command): number {
 
 const namesOf = (group: Command): string[] => group.commands.map((command) => command.name());
 
-/** Undefined if no command of the group, or of a group in it, resembles the word. */
+/** Undefined if no command of the group resembles the word. */
 export function suggestionFor(group: Command, word: string): string | undefined {
-  const names = namesOf(group);
-  const lower = word.toLowerCase();
-  const [best] = [
-    names.filter((name) => synonyms.some((words) => words.includes(lower) && words.includes(name))),
-    similarNames(word, names, () => 1),
-    group.commands.filter((child) => namesOf(child).includes(lower)).map((child) => `${child.name()} ${lower}`),
-    group.name() === 'admin' && elsewhere.includes(lower) ? [`daybook ${lower}`] : [],
-    names.filter((name) => lower.length > 1 && name.startsWith(lower)),
-    similarNames(word, names, ({ length }) => Math.ceil(length * 0.4)),
-  ].filter(({ length }) => length > 0);
-  return best && `(Did you mean ${best.slice(0, 3).join(' or ')}?)`;
+  const [nearest] = similarNames(word, namesOf(group), ({ length }) => Math.ceil(length * 0.4));
+  return nearest && `(Did you mean ${nearest}?)`;
 }

@@ -1,5 +1,6 @@
 import { createHmac } from 'node:crypto';
-import { crc32, crc32c } from '@daybook/runtime';
+import { crc32 } from 'node:zlib';
+import { crc32c } from '@daybook/runtime';
 import { crc32cCombine } from '@daybook/runtime/internal';
 import { headerCrc32c } from './header-crc32c.js';
 import type { DigestType } from './ledger-metadata.js';

@@ -1,5 +1,6 @@
+import { jsonShapeFault } from '@daybook/runtime/portable';
 import { protoErrors } from './errors.js';
-import { endOfString, type LiteralJson, NumberText, parseLiteralJson } from './literal-json.js';
+import { type LiteralJson, NumberText, parseLiteralJson } from './literal-json.js';
 
 /**
  * JSON without loss: integers beyond 2^53 are bigint, and bigint is printed as a number. With limits, so that no text can exhaust the stack or the memory
@@ -47,23 +48,10 @@ function isTooDeep(text: string, depthMax: number): boolean {
   let openers = 0;
   for (const bracket of ['{', '[']) {
     for (let at = text.indexOf(bracket); at >= 0; at = text.indexOf(bracket, at + 1)) {
-      if (++openers > depthMax) return depthOf(text, depthMax) > depthMax;
+      if (++openers > depthMax) return jsonShapeFault(new TextEncoder().encode(text), { depth: depthMax }) !== undefined;
     }
   }
   return false;
-}
-
-/** The deepest nesting outside strings, counted no further than just beyond `depthMax`. */
-function depthOf(text: string, depthMax: number): number {
-  let depth = 0;
-  let deepest = 0;
-  for (let i = 0; i < text.length && deepest <= depthMax; i++) {
-    const code = text.charCodeAt(i);
-    if (code === 0x22) i = endOfString(text, i + 1);
-    else if (code === 0x7b || code === 0x5b) deepest = Math.max(deepest, ++depth);
-    else if (code === 0x7d || code === 0x5d) depth--;
-  }
-  return deepest;
 }
 
 function hasUnsafeNumber(value: unknown): boolean {

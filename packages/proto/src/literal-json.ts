@@ -42,7 +42,7 @@ export function unescapedText(escaped: string): string {
 }
 
 /** The place of the quote that ends the string whose first character is at `start`; the length of the text when there is none. */
-export function endOfString(text: string, start: number): number {
+function endOfString(text: string, start: number): number {
   for (let i = start; i < text.length; i++) {
     const code = text.charCodeAt(i);
     if (code === 0x5c) i++;

@@ -1,5 +1,5 @@
 import { readInputFile } from './real/input-file.js';
-import { decodeText, detectEncoding, normalizeLines, tryDecodeText } from './text/decode.js';
+import { decodeText, normalizeLines } from './text/decode.js';
 import { textErrors } from './text/errors.js';
 import { jsonMemberLines, strictJson } from './text/json.js';
 import { type Property, parseProperties } from './text/properties.js';
@@ -12,9 +12,7 @@ const valuesMax = 10_000;
 
 /** Reads JSON or Java properties. The content decides the format, because mounted files often have no extension. */
 export function readConfigFile(file: string): ConfigFile {
-  const bytes = readInputFile(file, bytesMax);
-  // Java writes properties as ISO 8859-1.
-  const text = detectEncoding(bytes, file) === 'utf-8' ? (tryDecodeText(bytes) ?? bytes.toString('latin1')) : decodeText(bytes, file);
+  const text = decodeText(readInputFile(file, bytesMax), file);
   const content = normalizeLines(text)
     .replaceAll(/^[^\S\n]*(#|\/\/).*$/gm, '')
     .trim();
@@ -22,7 +20,7 @@ export function readConfigFile(file: string): ConfigFile {
   if (text.trim() === '') throw textErrors.UNREADABLE(file, 'it is empty');
   const isJson = /\.jsonc?$/i.test(file) || /^[{/"]/.test(content);
   if (!isJson) return { properties: parseProperties(text, file) };
-  const json = strictJson(bytes, file, valuesMax);
+  const json = strictJson(text, file, valuesMax);
   if (!json.trimStart().startsWith('{')) throw textErrors.MALFORMED(file, 1, 'expected a JSON object');
   return { values: JSON.parse(json) as Record<string, unknown>, lines: jsonMemberLines(json) };
 }

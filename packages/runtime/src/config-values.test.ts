@@ -7,11 +7,10 @@ const read = (name: string, given: unknown, folder?: string) =>
   settingValue({ name, parse: name.endsWith('s') ? 'list' : 'text' } as ConfigKey, given, folder);
 
 t.test('quotes and brackets are no part of the items of a list', async (t) => {
-  for (const text of ['a, b', '"a","b"', " 'a' , b,", '"a,b"', '[a, b]', "['a','b']", '["a","b"]', '“a”, ‘b’'])
-    t.strictSame(read('roles', text), ['a', 'b']);
+  for (const text of ['a, b', '"a","b"', " 'a' , b,", '"a,b"', '[a, b]', "['a','b']", '["a","b"]']) t.strictSame(read('roles', text), ['a', 'b']);
   t.strictSame(read('roles', `"CN=a,O=b", o'brien`), ['CN=a,O=b', "o'brien"]);
   t.strictSame(read('hosts', '[::1],[fe80::1]'), ['[::1]', '[fe80::1]']);
-  for (const text of ['"a,b', '"a" "b"', '"a";"b"']) t.throws(() => read('roles', text), /quote is unmatched/);
+  for (const text of ['"a,b', '"a" "b"', '"a";"b"', '“a”, ‘b’']) t.throws(() => read('roles', text), /quote is unmatched/);
 });
 
 t.test('paths begin at the home directory, unless they exist as written', async (t) => {

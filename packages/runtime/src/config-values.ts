@@ -38,11 +38,10 @@ function parsedJson(text: string): unknown {
   }
 }
 
-const quoted = /^(?:"([^"]*)"|'([^']*)'|[“„]([^“”]*)[“”]|‘([^‘’]*)’)$/;
 const listItem = /\s*(?:"[^"]*"|'[^']*')\s*(?=,|$)|[^,]+/g;
 
 function insideQuotes(text: string): string | undefined {
-  return quoted.exec(text)?.find((group, index) => index > 0 && group !== undefined);
+  return /^("[^"]*"|'[^']*')$/.test(text) ? text.slice(1, -1) : undefined;
 }
 
 /** `a,b`, with quotes around the items or the whole list, and in brackets unless those enclose an IPv6 address. */
@@ -52,7 +51,8 @@ function parsedList(text: string): string[] {
   return items.flatMap((padded) => {
     const item = padded.trim();
     const inner = insideQuotes(item);
-    if (inner === undefined && /^["'“„‘]|["”]$/.test(item)) throw new ValueFault('a quote is unmatched, or a comma is missing between quoted items');
+    if (inner === undefined && /^["'“„‘]|["”]$/.test(item))
+      throw new ValueFault('a quote is unmatched or curly, or a comma is missing between quoted items');
     return (inner ?? item) || [];
   });
 }

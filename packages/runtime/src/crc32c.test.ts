@@ -2,7 +2,6 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import t from 'tap';
-import { crc32, tableCrc32 } from './crc32.js';
 import { crc32c, crc32cFrom, crc32cParts } from './crc32c.js';
 
 function bitwise(bytes: Uint8Array, polynomial: number, seed = 0): number {
@@ -87,14 +86,4 @@ t.test('crc32c: the module in the source → what the script assembles', async (
   const script = new URL('../scripts/build-crc32c.mjs', import.meta.url).pathname;
   const source = new URL('../src/crc32c-module.ts', import.meta.url).pathname;
   t.equal(readFileSync(source, 'utf8'), execFileSync(process.execPath, [script, '--print'], { encoding: 'utf8' }));
-});
-
-t.test('crc32: zlib and table → both as computed bit by bit', async (t) => {
-  t.equal(crc32(Buffer.from('123456789')), 0xcbf43926);
-  fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 500 }), fc.nat(0xffff_ffff), (bytes, seed) => {
-      const expected = bitwise(bytes, 0xedb88320, seed);
-      return crc32(bytes, seed) === expected && tableCrc32(bytes, seed) === expected;
-    }),
-  );
 });

@@ -20,7 +20,7 @@ export class ReadCache {
   readonly #spans: LRUCache<number, Span>;
   readonly #spansOf = new Map<number, number[]>();
   /** Per ledger: the entry that a sequential reader asks for next. */
-  readonly #nextOf = new Map<number, number>();
+  readonly #nextOf = new LRUCache<number, number>({ max: sequencesMax });
   #nextKey = 0;
   #hits = 0;
   #misses = 0;
@@ -76,14 +76,11 @@ export class ReadCache {
 
   /** Whether a read that begins at `entryId` goes on where one ended. */
   isSequential(ledgerId: number, entryId: number): boolean {
-    return this.#nextOf.get(ledgerId) === entryId;
+    return this.#nextOf.peek(ledgerId) === entryId;
   }
 
   noteRead(ledgerId: number, lastEntryId: number): void {
-    // Whoever read last is at the end, whoever has not read for longest at the beginning.
-    this.#nextOf.delete(ledgerId);
     this.#nextOf.set(ledgerId, lastEntryId + 1);
-    if (this.#nextOf.size > sequencesMax) this.#nextOf.delete(this.#nextOf.keys().next().value as number);
   }
 
   /** The ledger is gone. */

@@ -1,6 +1,6 @@
 import { messagePayloadBytesMax, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { LazyMap, RecentValues } from '@daybook/runtime/internal';
+import { LazyMap, type RecentValues, recentValues } from '@daybook/runtime/internal';
 import type { MessageRate } from '../cluster/policies/message-rate.js';
 import { type TopicLimits, topicLimits } from '../cluster/policies/topic-limits.js';
 import type { StorageQuota } from '../cluster/quotas/storage-quota.js';
@@ -257,7 +257,7 @@ export class Producer implements TopicProducer {
     this.#refusedChunks?.delete(key);
     const error = this.refusalOf(entry, facts);
     if (error === undefined) return undefined;
-    this.#refusedChunks ??= new RecentValues(refusedMessagesMax);
+    this.#refusedChunks ??= recentValues(refusedMessagesMax);
     this.#refusedChunks.set(key, { chunkId, error });
     return error;
   }

@@ -1,6 +1,6 @@
 import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { RecentValues } from '@daybook/runtime/internal';
+import { type RecentValues, recentValues } from '@daybook/runtime/internal';
 import { MessageRate } from '../cluster/policies/message-rate.js';
 import type { CountLimit } from '../cluster/quotas/count-limits.js';
 import { authErrors } from '../common/contract/auth-errors.js';
@@ -16,7 +16,7 @@ const rates = new WeakMap<Clock, RecentValues<MessageRate>>();
 
 export function publishRateOf(clock: Clock, { role = '', user }: Caller): MessageRate | undefined {
   if (user === undefined) return undefined;
-  const known = rates.get(clock) ?? new RecentValues<MessageRate>(ratesMax);
+  const known = rates.get(clock) ?? recentValues<MessageRate>(ratesMax);
   rates.set(clock, known);
   const limit = { messages: user.limits.messagesPerSecond, bytes: user.limits.bytesPerSecond, periodMs: 1000, isRelative: false };
   const rate = known.get(role) ?? new MessageRate(clock, 'Broker', limit);

@@ -1,6 +1,5 @@
+import { parseDurationMs } from '@daybook/runtime/internal';
 import { cliErrors } from '../errors.js';
-
-const unitsMs: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 export const pastTimeForms = 'an age (30s, 10m, 2h, 7d), a time with its zone (2030-01-31T09:00Z), milliseconds since 1970, or earliest';
 
@@ -16,8 +15,8 @@ function timeMsOf(text: string, nowMs: number): number {
   if (text.toLowerCase() === 'earliest') return 0;
   // Shorter numbers are probably seconds, or an age without its unit.
   if (/^\d{13}$/.test(text)) return Number(text);
-  const [, count, unit = ''] = /^-?(\d{1,9}) ?([smhd])$/.exec(text) ?? [];
-  if (count !== undefined) return nowMs - Number(count) * Number(unitsMs[unit]);
+  const ageMs = parseDurationMs(text.replace(/^-/, ''));
+  if (!Number.isNaN(ageMs)) return nowMs - Math.round(ageMs);
   const [, date = ''] = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/.exec(text) ?? [];
   // `Date` turns 30 February into a day in March.
   return new Date(date).toJSON()?.startsWith(date) ? Date.parse(text.replace(' ', 'T')) : Number.NaN;

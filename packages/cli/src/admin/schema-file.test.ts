@@ -35,20 +35,23 @@ t.test('a definition is found in every wrapper', async (t) => {
   });
 });
 
-t.test('other schema languages are named', async (t) => {
+t.test('a file without one Avro definition is refused with the cause', async (t) => {
+  const avroNeeded = /not an Avro definition.*JSON Schema, \.proto and Avro IDL files are not read/;
   for (const [content, message] of [
-    [{ type: 'object', properties: {} }, /JSON Schema.*Avro definition/],
-    [{ type: 'array', items: { $ref: '#/a' } }, /JSON Schema/],
-    [{ schemaType: 'JSON', schema: '{}' }, /JSON Schema/],
-    [{ schemaType: 'PROTOBUF', schema: 'message A {}' }, /\.proto files are not read/],
-    ['// A comment\nmessage A {\n}', /\.proto files are not read/],
-    ['protocol P { record R {} }', /Avro IDL/],
-    [{ protocol: 'P', types: [record] }, /Avro protocol/],
+    [{ type: 'object', properties: {} }, avroNeeded],
+    [{ type: 'array', items: { $ref: '#/a' } }, avroNeeded],
+    [{ schemaType: 'JSON', schema: '{}' }, avroNeeded],
+    [{ schemaType: 'PROTOBUF', schema: 'message A {}' }, avroNeeded],
+    [{ protocol: 'P', types: [record] }, avroNeeded],
     [{ schema, references: [{ name: 'a' }] }, /other subjects/],
     [[{ schema }, { schema }], /2 schema versions/],
-    [`${JSON.stringify(listed, undefined, 2)}\n`.repeat(2), /several schema versions/],
     [{ type: 'STRING' }, /its type is STRING, but --type is json/],
-    [gzipSync(schema), /compressed with gzip/],
+    [`${JSON.stringify(listed)}\n`.repeat(2), /line 2: invalid JSON: end of file expected/],
+    [gzipSync(schema), /not UTF-8 text/],
   ] as const)
-    t.throws(() => read(content, 'json'), { code: 'TEXT_UNREADABLE', message });
+    t.throws(() => read(content, 'json'), { code: /^TEXT_/, message });
+  for (const [ending, text] of Object.entries({ proto: '// A comment\nmessage A {\n}', avdl: 'protocol P { record R {} }' })) {
+    writeFileSync(`${path}.${ending}`, text);
+    t.throws(() => readSchemaFile(`${path}.${ending}`, undefined), { code: 'TEXT_UNREADABLE', message: avroNeeded });
+  }
 });

@@ -113,8 +113,9 @@ export function suggestion(word: string, known: readonly string[]): string {
 
 /** Parses YAML or JSON. Throws `TEXT_MALFORMED`. */
 export function parseSource(text: string, name: string): Value {
+  if (text.startsWith('```')) throw textErrors.MALFORMED(name, 1, 'remove the Markdown code fence');
   // Read as YAML, broken JSON can still parse, with other names or values. A tab is whitespace only in JSON.
-  const isJson = /^\s*(\{\s*"|\/[/*]|```json)/.test(text);
+  const isJson = /^\s*(\{\s*"|\/[/*])/.test(text);
   const yaml = isJson ? strictJson(text, name).replaceAll('\t', ' ') : normalizeLines(text);
   const lines = new LineCounter();
   const document = parseDocument(yaml, { lineCounter: lines, prettyErrors: false, uniqueKeys: false, intAsBigInt: true, schema: 'core' });

@@ -4,13 +4,15 @@ import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { type Json, LineFault, type LineMessage } from '@daybook/broker/internal';
 import { batchMessagesMax, encodeMessage, entryPayloadBytesMax, type StoredMessage } from '@daybook/proto';
-import { compressionOf, jsonShapeFault } from '@daybook/runtime/internal';
+import { jsonShapeFault } from '@daybook/runtime/internal';
 import { readLines, strictJson, textErrors } from '@daybook/runtime/text';
 import { z } from 'zod';
-import { incomplete, JsonRecords } from './json-records.js';
+import { incomplete, JsonRecords, notText } from './json-records.js';
 import { type GivenMessage, isFromKcat, type Note, readMessage } from './message-forms.js';
 
 export const exportVersion = 1;
+/** No JSON text starts with it. */
+const gzipFirstByte = 0x1f;
 /** The longest list is `compactedBatchIndexes`. */
 const lineShapeMax = { depth: 16, valuesCount: batchMessagesMax + 1000 };
 
@@ -78,7 +80,7 @@ async function* gunzipped(input: AsyncIterable<Buffer>): AsyncGenerator<Buffer> 
       yield* { [Symbol.asyncIterator]: () => chunks };
     })();
     // The iteration reports the pipeline's errors.
-    yield* compressionOf(first.value)?.name === 'gzip' ? pipeline(all, createGunzip({ chunkSize: 64 * 1024 }), () => {}) : all;
+    yield* first.value[0] === gzipFirstByte ? pipeline(all, createGunzip({ chunkSize: 64 * 1024 }), () => {}) : all;
   } finally {
     void chunks.return?.();
   }
@@ -89,7 +91,7 @@ function decodeRecord(bytes: Buffer, isInExport: boolean, note: Note): Omit<Expo
   if (excess !== undefined) throw new LineFault(excess);
   const isRaw = !isUtf8(bytes);
   const { json, text } = parseObject(bytes.toString(isRaw ? 'latin1' : 'utf8'));
-  if (isRaw && !isFromKcat(json)) throw new LineFault('it is not UTF-8 text: convert the file first');
+  if (isRaw && !isFromKcat(json)) throw notText();
   const [kind = '', ...others] = Object.keys(json);
   if (others.length > 0 || !Object.hasOwn(shapes, kind)) return { message: readMessage({ json, text, isRaw, isInExport }, note) };
   const { data, error } = shapes[kind as keyof typeof shapes].safeParse(json[kind]);

@@ -37,7 +37,7 @@ t.test('arrays, indented objects and gzip are read', async (t) => {
     ['{"text":"a"\n{"text":"b"}', /line 1: expected one complete/],
     ['["a"]', /use daybook produce/],
     [gzipSync(lines(...messages)).subarray(0, -9), /gzip data is damaged/],
-    [Buffer.from('28b52ffd2400', 'hex'), /compressed with zstd/],
+    [Buffer.from('28b52ffd2400', 'hex'), /not UTF-8 text.*only with gzip/],
   ] as const)
     await t.rejects(imported(content), { message });
 });

@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import { LineFault } from '@daybook/broker/internal';
 
 /** JSON needs up to six bytes for each byte of a message. */
@@ -7,9 +8,8 @@ const recordLinesMax = 140_000;
 
 const [quote, backslash, comma, openBrace, closeBrace, openBracket, closeBracket] = Buffer.from('"\\,{}[]');
 const lineFeed = Buffer.from('\n');
-/** White space of any kind, the end-of-file mark of DOS tools, comments, and what kcat prints on standard error. */
-// biome-ignore lint/suspicious/noControlCharactersInRegex: the end-of-file mark is one.
-const filler = /^(?:[\s\u200b\x1a]+|(?:#|\/\/|```|% Reached end of topic ).*)/;
+/** White space, comments, and what kcat prints on standard error. */
+const filler = /^(?:\s+|(?:#|\/\/|% Reached end of topic ).*)/;
 
 /** Finds the top-level objects of JSON Lines, of indented objects as jq prints them, and of arrays of objects. */
 export class JsonRecords {
@@ -23,7 +23,8 @@ export class JsonRecords {
 
   /** Takes the next line, and yields the objects that end on it. Throws {@link LineFault}. */
   *add(line: Buffer): Generator<Buffer> {
-    this.#linesCount++;
+    // UTF-16 without a byte order mark would otherwise be reported as a syntax error.
+    if (++this.#linesCount === 1 && line.includes(0)) throw notText();
     for (let at = 0; at < line.length; ) {
       if (this.#depth === 0) this.line = this.#linesCount;
       if (this.#depth === 0 && line[at] !== openBrace) {
@@ -55,9 +56,10 @@ export class JsonRecords {
     if (byte === (this.#isInArray ? closeBracket : openBracket)) this.#isInArray = !this.#isInArray;
     else if (byte !== comma && byte !== 0x20) {
       const [skipped] = filler.exec(line.toString('utf8', at, at + 64)) ?? [];
+      if (skipped === undefined && !isUtf8(line)) throw notText();
       if (skipped === undefined)
         throw new LineFault('expected a JSON object or an array of objects. To publish each line as a payload, use daybook produce');
-      return /^[#/`%]/.test(skipped) ? line.length : at + Buffer.byteLength(skipped);
+      return /^[#/%]/.test(skipped) ? line.length : at + Buffer.byteLength(skipped);
     }
     return at + 1;
   }
@@ -83,6 +85,10 @@ function endOfString(line: Buffer, start: number): number {
     if (line[at] === backslash) at++;
   }
   throw incomplete('a string does not end');
+}
+
+export function notText(): LineFault {
+  return new LineFault('it is not UTF-8 text. Save it as UTF-8, and compress it only with gzip');
 }
 
 export function incomplete(cause: string): LineFault {

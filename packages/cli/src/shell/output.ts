@@ -1,6 +1,6 @@
 import { printable, printableLines } from '@daybook/runtime/text';
 
-export { bytesText } from '@daybook/runtime/internal';
+export { bytesText, durationText } from '@daybook/runtime/internal';
 
 /** How a command tells its result: lines for people, or JSON. */
 export interface OutputOptions {
@@ -84,13 +84,4 @@ export class ProgressLine {
     if (this.#isOpen) process.stderr.write('\n');
     this.#isOpen = false;
   }
-}
-
-/** `3 min 20 s`; a question mark for what is not known. */
-export function durationText(ms: number | undefined): string {
-  if (ms === undefined) return '?';
-  const seconds = Math.round(ms / 1000);
-  if (seconds < 60) return `${seconds} s`;
-  const minutes = Math.floor(seconds / 60);
-  return minutes < 60 ? `${minutes} min ${seconds % 60} s` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }

@@ -171,7 +171,8 @@ function reportText({ ledgerId: id, outcome, isOpen, fragmentsCount, entriesCoun
 }
 
 function recoverText({ ledgersDone, ledgersTotal, entriesCopied, bytesCopied, remainingMs }: RecoverProgress): string {
-  return `${ledgersDone} of ${ledgersTotal} ledgers, ${entriesCopied} entries (${bytesText(bytesCopied)}) copied, about ${durationText(remainingMs)} left`;
+  const left = remainingMs === undefined ? '' : `, about ${durationText(remainingMs)} left`;
+  return `${ledgersDone} of ${ledgersTotal} ledgers, ${entriesCopied} entries (${bytesText(bytesCopied)}) copied${left}`;
 }
 
 export async function decommission(name: string | undefined, options: DecommissionOptions): Promise<void> {

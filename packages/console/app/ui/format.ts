@@ -1,3 +1,5 @@
+export { bytesText as bytes, durationText as duration } from '@daybook/runtime/portable';
+
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
 
@@ -9,24 +11,6 @@ export function count(value: number): string {
 export function rate(value: number): string {
   if (value === 0) return '0';
   return value < 10 ? value.toFixed(1) : count(value);
-}
-
-export function bytes(value: number): string {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
-  const power = value < 1 ? 0 : Math.min(units.length - 1, Math.floor(Math.log2(value) / 10));
-  const scaled = value / 1024 ** power;
-  return `${scaled >= 100 || power === 0 ? Math.round(scaled) : scaled.toFixed(1)} ${units[power]}`;
-}
-
-export function duration(ms: number): string {
-  const seconds = Math.round(ms / 1000);
-  const steps: [number, string][] = [
-    [86_400, 'd'],
-    [3600, 'h'],
-    [60, 'min'],
-  ];
-  const [size, unit] = steps.find(([size]) => seconds >= size) ?? [1, 's'];
-  return `${Math.floor(seconds / size)} ${unit}`;
 }
 
 /** For people: of today without the day. */

@@ -2,8 +2,9 @@ import { closeSync, existsSync, openSync, readSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import { normalizePem } from '../text/credentials.js';
-import { decodeText, tryDecodeText } from '../text/decode.js';
+import { decodeText } from '../text/decode.js';
 import { textErrors } from '../text/errors.js';
 
 const causes: Readonly<Record<string, string>> = { ENOENT: 'no such file', EISDIR: 'it is a directory', EACCES: 'permission denied' };
@@ -60,7 +61,6 @@ export function readTextFile(file: string): string {
 }
 
 export function readPemFile(file: string): Buffer {
-  const bytes = readInputFile(file);
-  // The text between the blocks of a CA bundle may be in any encoding.
-  return Buffer.from(normalizePem(tryDecodeText(bytes) ?? bytes.toString('latin1'), file));
+  // The text between the blocks of a CA bundle may be in any encoding. Invalid bytes inside a block fail its base64 check.
+  return Buffer.from(normalizePem(legacyHookDecode(readInputFile(file)), file));
 }

@@ -1,6 +1,21 @@
 import { normalizeLines, unquoted } from './decode.js';
 import { lineAt, textErrors } from './errors.js';
 
+/**
+ * The text of a key or secret file, or undefined for binary data. Persisted: every release must derive the same secret from
+ * the same file, so these rules cannot follow `decodeText`. They include UTF-16 without a byte order mark.
+ */
+export function keyText(bytes: Buffer): string | undefined {
+  const head = bytes.toString('latin1', 0, 16);
+  const isLittleEndian = /^\xff\xfe(?!\0\0)|^(?:[\t\n\r -\xff]\0){2,}$/.test(head);
+  const isBigEndian = /^\xfe\xff|^(?:\0[\t\n\r -\xff]){2,}$/.test(head);
+  try {
+    return new TextDecoder(isLittleEndian ? 'utf-16le' : isBigEndian ? 'utf-16be' : 'utf-8', { fatal: true }).decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
 /** Extracts a JWT from comments, quotes, line wrapping and a `Bearer` prefix. Any other token is only trimmed. */
 export function parseToken(input: string, source: string): string {
   const text = normalizeLines(input);

@@ -1,10 +1,10 @@
 import { type ParseError, printParseErrorCode, visit } from 'jsonc-parser';
 import { jsonShapeFault } from '../json-shape.js';
-import { detectEncoding, invalidEncoding, normalizeLines, tryDecodeText } from './decode.js';
+import { decodeText, normalizeLines } from './decode.js';
 import { lineAt, textErrors } from './errors.js';
 
 // Unterminated strings and comments match too. Otherwise each later start would be tried, in quadratic time.
-const stringOrFiller = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|(?:\/\/|#|```)[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|[\u00a0\u200b\u202f\ufeff]+/g;
+const stringOrComment = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|(?:\/\/|#)[^\n]*|\/\*[\s\S]*?(?:\*\/|$)/g;
 const stringOrTrailingComma = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|,(?=\s*[\]}])/g;
 /** The broker's limit for schemas. */
 const depthMax = 500;
@@ -12,18 +12,14 @@ const depthMax = 500;
 const pathLengthMax = 200;
 
 /**
- * Turns hand-written JSON into strict JSON by blanking comments, code fences, trailing commas and invisible spaces.
+ * Turns hand-written JSON into strict JSON by blanking comments and trailing commas.
  * Values keep every digit, and every line keeps its number.
  * Throws `TEXT_MALFORMED`, which never quotes the input: it may hold secrets.
  */
 export function strictJson(input: string | Buffer, source: string, valuesCount = 500_000): string {
   const blank = (match: string) => (/^"|^\/\*(?![\s\S]*\*\/$)/.test(match) ? match : match.replaceAll(/[^\n]/g, ' '));
-  const decoded = typeof input === 'string' ? input : new TextDecoder(detectEncoding(input, source)).decode(input);
-  const text = normalizeLines(decoded).replaceAll(stringOrFiller, blank).replaceAll(stringOrTrailingComma, blank);
-  // Invalid bytes are harmless in comments, which are blank by now.
-  if (typeof input !== 'string' && text.includes('\ufffd') && tryDecodeText(input) === undefined) {
-    throw invalidEncoding(source, lineAt(text, text.indexOf('\ufffd')), detectEncoding(input, source));
-  }
+  const decoded = typeof input === 'string' ? input : decodeText(input, source);
+  const text = normalizeLines(decoded).replaceAll(stringOrComment, blank).replaceAll(stringOrTrailingComma, blank);
   const excess = jsonShapeFault(Buffer.from(text), { depth: depthMax, valuesCount });
   if (excess !== undefined) throw textErrors.UNREADABLE(source, excess);
   visit(text, {
@@ -54,6 +50,9 @@ function causeOf({ error, offset }: ParseError, text: string): string {
   if (text.trim() === '') return 'the input is empty';
   if (offset >= text.trimEnd().length) return 'the input ends too early';
   if (/^-?(NaN|Infinity)/.test(text.slice(offset))) return 'NaN and Infinity are not JSON numbers';
+  if (/^[\p{C}\p{Z}]/u.test(text.slice(offset)) && code === 'InvalidSymbol')
+    return `remove the invisible character U+${text.charCodeAt(offset).toString(16).toUpperCase().padStart(4, '0')}`;
+  if (text[offset] === '`') return 'remove the Markdown code fence';
   if (code === 'InvalidSymbol') return 'names and strings need straight double quotes ("); true, false and null are lower case';
   if (code === 'InvalidEscapeCharacter') return 'a backslash in a string must be doubled';
   if (code === 'CommaExpected') return 'a comma is missing after the previous value';

@@ -1,18 +1,18 @@
-import { detectEncoding, type Encoding } from './decode.js';
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 import { textErrors } from './errors.js';
 
 const lineBytesMax = 64 * 1024 * 1024;
 const [lf, cr] = [0x0a, 0x0d];
 
 /**
- * Splits a stream at LF or CRLF, or at CR if it has no LF at all. A leading byte order mark is dropped, and UTF-16 is
- * converted to UTF-8 and reported to `onConverted`. All other bytes pass through unchanged, valid UTF-8 or not.
+ * Splits a stream at LF or CRLF, or at CR if it has no LF at all. A leading byte order mark is dropped, and UTF-16 with
+ * one is converted to UTF-8 and reported to `onConverted`. All other bytes pass through unchanged, valid UTF-8 or not.
  */
-export async function* readLines(input: AsyncIterable<Buffer>, source: string, onConverted?: (from: Encoding) => void): AsyncGenerator<Buffer> {
+export async function* readLines(input: AsyncIterable<Buffer>, source: string, onConverted?: (from: string) => void): AsyncGenerator<Buffer> {
   let parts: Buffer[] = [];
   let pendingBytes = 0;
   let count = 0;
-  for await (const chunk of asUtf8(withWholeHead(input), source, onConverted)) {
+  for await (const chunk of asUtf8(input, source, onConverted)) {
     let start = 0;
     for (let end = chunk.indexOf(lf); end >= 0; end = chunk.indexOf(lf, start)) {
       const line = parts.length === 0 ? chunk.subarray(start, end) : Buffer.concat([...parts, chunk.subarray(start, end)]);
@@ -34,46 +34,30 @@ export async function* readLines(input: AsyncIterable<Buffer>, source: string, o
   if (rest.length > 0) yield rest;
 }
 
-/** Makes the first chunk long enough to detect the encoding, without delaying a short first line. */
-async function* withWholeHead(input: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+async function* asUtf8(input: AsyncIterable<Buffer>, source: string, onConverted?: (from: string) => void): AsyncGenerator<Buffer> {
   let head: Buffer | undefined = Buffer.alloc(0);
-  for await (const chunk of input) {
-    if (head === undefined) yield chunk;
-    else {
-      head = Buffer.concat([head, chunk]);
-      if (head.length < 16 && (!head.includes(lf) || head.includes(0))) continue;
-      yield head;
-      head = undefined;
-    }
-  }
-  if (head !== undefined) yield head;
-}
-
-async function* asUtf8(input: AsyncIterable<Buffer>, source: string, onConverted?: (from: Encoding) => void): AsyncGenerator<Buffer> {
-  let convert: ReturnType<typeof converter> | undefined;
-  let isFirst = true;
-  for await (let chunk of input) {
-    if (isFirst) {
-      isFirst = false;
-      const encoding = detectEncoding(chunk, source);
-      if (encoding !== 'utf-8') {
-        convert = converter(encoding, source);
-        onConverted?.(encoding);
-      } else if (chunk.toString('hex', 0, 3) === 'efbbbf') chunk = chunk.subarray(3);
-    }
-    yield convert?.(chunk) ?? chunk;
-  }
-  if (convert !== undefined) yield convert();
-}
-
-/** Calling the result without a chunk ends the stream. */
-function converter(encoding: Encoding, source: string): (chunk?: Buffer) => Buffer {
-  const decoder = new TextDecoder(encoding, { fatal: true });
-  return (chunk) => {
+  let decoder: InstanceType<typeof TextDecoder> | undefined;
+  const converted = (chunk: Buffer, stream: boolean): Buffer => {
     try {
-      return Buffer.from(decoder.decode(chunk, { stream: chunk !== undefined }));
+      return decoder === undefined ? chunk : Buffer.from(decoder.decode(chunk, { stream }));
     } catch (error) {
       throw textErrors.UNREADABLE(source, 'it starts as UTF-16 but contains invalid or truncated characters', { cause: error });
     }
   };
+  for await (let chunk of input) {
+    if (head !== undefined) {
+      head = Buffer.concat([head, chunk]);
+      const encoding = getBOMEncoding(head);
+      // A pipe can split the mark. A short first line must not wait.
+      if (encoding === null && head.length < 3 && !head.includes(lf)) continue;
+      chunk = head.subarray(encoding === 'utf-8' ? 3 : 0);
+      head = undefined;
+      if (encoding !== null && encoding !== 'utf-8') {
+        decoder = new TextDecoder(encoding, { fatal: true });
+        onConverted?.(encoding);
+      }
+    }
+    yield converted(chunk, true);
+  }
+  yield converted(head ?? Buffer.alloc(0), false);
 }

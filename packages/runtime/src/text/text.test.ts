@@ -1,13 +1,24 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { Readable } from 'node:stream';
-import { deflateSync, gzipSync } from 'node:zlib';
+import { gzipSync } from 'node:zlib';
 import t from 'tap';
-import { decodeText, normalizePem, parseProperties, parseRelaxedJson, parseToken, printable, readInputFile, readLines, strictJson } from './index.js';
+import {
+  decodeText,
+  keyText,
+  normalizePem,
+  parseProperties,
+  parseRelaxedJson,
+  parseToken,
+  printable,
+  readInputFile,
+  readLines,
+  strictJson,
+} from './index.js';
 
 function saved(text: string): Buffer[] {
   return ['\n', '\r\n', '\r']
-    .flatMap((end) => ['', '\ufeff'].map((mark) => mark + text.replaceAll('\n', end)))
-    .flatMap((one) => [Buffer.from(one), Buffer.from(one, 'utf16le'), Buffer.from(one, 'utf16le').swap16()]);
+    .map((end) => `\ufeff${text.replaceAll('\n', end)}`)
+    .flatMap((one) => [Buffer.from(one.slice(1)), Buffer.from(one), Buffer.from(one, 'utf16le'), Buffer.from(one, 'utf16le').swap16()]);
 }
 
 async function linesOf(bytes: Buffer, chunkBytes: number): Promise<Buffer[]> {
@@ -17,9 +28,8 @@ async function linesOf(bytes: Buffer, chunkBytes: number): Promise<Buffer[]> {
 }
 
 t.test('JSON reads the same in every encoding, with comments and trailing commas', async (t) => {
-  for (const bytes of saved('# one\n{ // two\n"a":\u00a0"é // #,]", /* three */ "b": [1,],\n}\n'))
+  for (const bytes of saved('# one\n{ // two\n"a": "é // #,]", /* three */ "b": [1,],\n}\n'))
     t.strictSame(parseRelaxedJson(bytes, 'f'), { a: 'é // #,]', b: [1] });
-  t.same(parseRelaxedJson(Buffer.from('// café\n{}', 'latin1'), 'f'), {});
   t.equal(strictJson('9223372036854775807', 'f'), '9223372036854775807');
 });
 
@@ -30,19 +40,25 @@ t.test('JSON errors name the source, line and cause', async (t) => {
     ['{"a": "C:\\data"}', /backslash/],
     ['{"a": 1', /ends too early/],
     ['{\n"a": "é"}', /line 2: .*not UTF-8/],
-    ['\xff\xfe\0\0{\0\0\0', /UTF-32/],
+    ['{\n"a":\xc2\xa01}', /line 2: .*invisible character U\+00A0/],
+    ['```json\n{}\n```', /line 1: .*code fence/],
   ] as const;
   for (const [text, message] of cases) t.throws(() => parseRelaxedJson(Buffer.from(text, 'latin1'), 'f'), { message });
 });
 
-t.test('compressed input is refused by the name of its format', async (t) => {
-  const starts = { zstd: '28b52ffd24', xz: 'fd377a585a00', bzip2: '425a6839314159265359', lz4: '04224d1864', zip: '504b03040a' };
-  const inputs = Object.entries(starts).map(([name, hex]) => [name, Buffer.from(hex, 'hex')] as const);
-  for (const [name, bytes] of [...inputs, ['gzip', gzipSync('a\n')], ['zlib', deflateSync('a\n')]] as const) {
-    await t.rejects(linesOf(bytes, 1), { message: `compressed with ${name}.` });
-    t.throws(() => strictJson(bytes, 'f'), { message: `compressed with ${name}.` });
-  }
-  t.same((await linesOf(Buffer.from('BZh9 PK\n'), 1)).map(String), ['BZh9 PK']);
+t.test('other encodings, invalid bytes and compressed input are refused, and never altered', async (t) => {
+  const hex = ['7b007d00', '007b007d', 'fffe00007b000000', 'fffe7b0000d8', 'fffe7b007d', '636166e9', 'c3'];
+  for (const bytes of [...hex.map((one) => Buffer.from(one, 'hex')), gzipSync('a\n')])
+    t.throws(() => decodeText(bytes, 'f'), { message: /^f, line 1: it is not UTF-8 text/ }, bytes.toString('hex'));
+  t.equal(decodeText(Buffer.from('a\ufffd'), 'f'), 'a\ufffd');
+});
+
+t.test('a key file has the same text in every release', async (t) => {
+  const text = ' sécret-0123456789\r\n';
+  const littleEndian = [text, `\ufeff${text}`].map((one) => Buffer.from(one, 'utf16le'));
+  for (const bytes of [Buffer.from(text), Buffer.from(`\ufeff${text}`), ...littleEndian, ...littleEndian.map((one) => Buffer.from(one).swap16())])
+    t.equal(keyText(bytes), text);
+  for (const hex of ['636166e9', 'fffe000061000000', 'fffe610062', '1f8b0800']) t.equal(keyText(Buffer.from(hex, 'hex')), undefined, hex);
 });
 
 t.test('properties', async (t) => {

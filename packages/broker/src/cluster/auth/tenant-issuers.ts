@@ -1,5 +1,5 @@
 import { isAddressableName } from '@daybook/proto';
-import { RecentValues } from '@daybook/runtime/internal';
+import { recentValues } from '@daybook/runtime/internal';
 import { authErrors } from '../../common/contract/auth-errors.js';
 import type { Issuers } from '../../common/contract/broker.js';
 import type { Identity } from '../../common/contract/gate.js';
@@ -18,7 +18,7 @@ export function issuerKeyIn(record: { readonly issuers?: unknown } | undefined, 
 /** Finds the key of a token whose header has `"kid": "daybook:TENANT/ISSUER"`. */
 export class TenantIssuers {
   readonly #tenantRecord: (tenant: string) => Promise<{ readonly issuers?: unknown } | undefined>;
-  readonly #keys = new RecentValues<TokenKey>(keysMax);
+  readonly #keys = recentValues<TokenKey>(keysMax);
 
   constructor(tenantRecord: (tenant: string) => Promise<{ readonly issuers?: unknown } | undefined>) {
     this.#tenantRecord = tenantRecord;

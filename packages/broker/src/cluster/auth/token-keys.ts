@@ -1,5 +1,5 @@
 import { createHash, createPublicKey, type KeyObject } from 'node:crypto';
-import { normalizePem, tryDecodeText } from '@daybook/runtime/text';
+import { keyText, normalizePem } from '@daybook/runtime/text';
 import { authConfigErrors } from '../../common/contract/auth-errors.js';
 import type { TokenKeySettings } from '../../common/contract/gate.js';
 
@@ -45,7 +45,7 @@ function nameOf(setting: string, value: string): string {
 function secretKeys(setting: string): TokenKey[] {
   const bytes = keyBytes('tokenSecretKey', setting);
   checkSecret(nameOf('tokenSecretKey', setting), bytes);
-  const text = Buffer.from(tryDecodeText(bytes)?.trim() ?? '');
+  const text = Buffer.from(keyText(bytes)?.trim() ?? '');
   const spellings = text.length < secretBytesMin || text.equals(bytes) ? [bytes] : [bytes, text];
   return spellings.map((key) => ({ key, algorithms: ['HS256', 'HS384', 'HS512'] }));
 }
@@ -61,7 +61,7 @@ export function publicKey(setting: string, asked: string | undefined): TokenKey 
   const name = nameOf('tokenPublicKey', setting);
   let key: KeyObject;
   try {
-    const text = tryDecodeText(bytes);
+    const text = keyText(bytes);
     key = text?.includes('-----BEGIN')
       ? createPublicKey(normalizePem(text, 'tokenPublicKey'))
       : createPublicKey({ key: text === undefined ? bytes : Buffer.from(text, 'base64'), format: 'der', type: 'spki' });

@@ -1,7 +1,7 @@
 import type { MetadataStore } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import { type Clock, DaybookError, forEachOf } from '@daybook/runtime';
-import { backoffMs, takeTurn, within } from '@daybook/runtime/internal';
+import { backoffMs, recentValues, takeTurn, within } from '@daybook/runtime/internal';
 import type { BrokerApi, Owner } from '../../common/contract/broker.js';
 import type { CallRequest, Cluster, Outcome, Requester, TopicRef } from '../../common/contract/calls.js';
 import { isChangingHands, topicErrors } from '../../common/contract/errors.js';
@@ -29,7 +29,7 @@ const broadcastsMax = 3;
 /** Routes every typed call between brokers, and retries while a topic moves. */
 export class ClusterCalls implements Cluster {
   readonly #parts: ClusterCallsParts;
-  readonly #owners = new Map<string, Owner>();
+  readonly #owners = recentValues<Owner>(ownersMax);
 
   constructor(parts: ClusterCallsParts) {
     this.#parts = parts;
@@ -115,7 +115,6 @@ export class ClusterCalls implements Cluster {
     const known = this.#owners.get(topic.full);
     if (known !== undefined && store.session !== 'connected') return known;
     const lookup = broker.owner(topic).then((owner) => {
-      if (this.#owners.size >= ownersMax) this.#owners.clear();
       this.#owners.set(topic.full, owner);
       return owner;
     });

@@ -1,5 +1,5 @@
+import { crc32 } from 'node:zlib';
 import { mixed, type TopicName, topicNameOf } from '@daybook/proto';
-import { crc32 } from '@daybook/runtime';
 import { isCoordinatorTopic } from '../../common/contract/transactions.js';
 
 const encoder = new TextEncoder();

@@ -1,6 +1,7 @@
 import { metadataErrors, paths, type Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import type { Logger, Random } from '@daybook/runtime';
+import { recentValues } from '@daybook/runtime/internal';
 import type { Owner } from '../../common/contract/broker.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { managedLedgerErrors } from '../../storage/errors.js';
@@ -46,7 +47,7 @@ export class Ownership {
   readonly #bundles = new Map<string, BundleState>();
   /** On the keys of those that are owned. */
   readonly #watches = new Map<string, Watch>();
-  readonly #namespaces = new Map<string, Bundles>();
+  readonly #namespaces = recentValues<Bundles>(namespacesMax);
   /** Keys of the bundles that are being handed over, with the end of each handover. */
   readonly #handovers = new Map<string, Promise<void>>();
   /** Counts the sessions lost: what was begun in an earlier one is void. */
@@ -245,7 +246,6 @@ export class Ownership {
   async #path(name: TopicName): Promise<string> {
     const { namespaceName } = name;
     const bundles = bundlesOf(await this.#parts.policies(namespaceName), this.#parts.bundlesCountDefault);
-    if (this.#namespaces.size >= namespacesMax) this.#namespaces.clear();
     this.#namespaces.set(namespaceName, bundles);
     return paths.bundleOwner(namespaceName, bundleOf(name, bundles));
   }

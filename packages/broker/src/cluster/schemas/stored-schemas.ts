@@ -3,7 +3,7 @@ import { deleteKey, type MetadataStore, paths, type Watch } from '@daybook/metad
 import { deleteEmptyKey } from '@daybook/metadata/internal';
 import { formDecode, partitionedTopicOf, type TopicName, topicNameOf } from '@daybook/proto';
 import { type Clock, forEachOf } from '@daybook/runtime';
-import { inOneSlice, OneAtATime, RecentValues } from '@daybook/runtime/internal';
+import { inOneSlice, OneAtATime, recentValues } from '@daybook/runtime/internal';
 import { quotaErrors } from '../../common/contract/quotas.js';
 import type { Schema, SchemaDeletion, SchemaStrategy, Schemas, StoredSchema } from '../../common/contract/schemas.js';
 import type { Work } from '../../common/contract/work.js';
@@ -40,9 +40,9 @@ export class StoredSchemas implements Schemas {
   /** The checks of one topic. Clients that bring the same new schema together need it checked only once. */
   readonly #checks = new OneAtATime();
   /** By the path of the topic, oldest first. */
-  readonly #histories = new RecentValues<readonly Summary[]>(cachedVersionsMax);
+  readonly #histories = recentValues<readonly Summary[]>(cachedVersionsMax);
   /** The identity digest for each text digest. */
-  readonly #identities = new RecentValues<string>(cachedVersionsMax);
+  readonly #identities = recentValues<string>(cachedVersionsMax);
 
   constructor(store: MetadataStore, clock: Clock, admit: Admit = (_, write) => write()) {
     this.#store = store;
@@ -180,7 +180,7 @@ export class StoredSchemas implements Schemas {
     const [stored] = await this.#readAll(topic, last === undefined ? [] : [last.version], summaryOf);
     const kept = stored !== undefined && stored.timestamp === last?.timestamp && stored.digest === last.digest ? cached : [];
     const history = [...kept, ...(await this.#readAll(topic, numbers.slice(kept.length), summaryOf))];
-    if (history.length > 0) this.#histories.set(pathOf(topic), history, history.length);
+    if (history.length > 0) this.#histories.set(pathOf(topic), history, { size: history.length });
     return history;
   }
 

@@ -9,6 +9,12 @@ t.test('iso time: fractions → trailing zeros dropped', async (t) => {
   t.equal(isoTime(1_795_973_744_000), '2026-11-29T17:35:44Z');
 });
 
+t.test('iso time: a time outside the range of Date → still printed', async (t) => {
+  t.equal(isoTime(Number.MAX_SAFE_INTEGER), '+287396-10-12T08:59:00.991Z');
+  t.equal(parseOffsetTime('+287396-10-12T08:59:00.991Z'), Number.MAX_SAFE_INTEGER);
+  t.equal(isoTime(-62_198_755_200_000), '-0001-01-01T00:00:00Z');
+});
+
 t.test('iso time: any moment → what the calendar says', async (t) => {
   fc.assert(
     fc.property(fc.integer({ min: -62_135_596_800_000, max: 253_402_300_799_999 }), (ms) => {

@@ -1,6 +1,7 @@
 import { type EntryId, encodeMessage, murmur3, type Position, parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import { sourcePositionKey } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
+import { recentValues } from '@daybook/runtime/internal';
 import type { Ownership } from '../../cluster/ownership/ownership.js';
 import type { PartitionedTopics } from '../../common/contract/broker.js';
 import type { DeadLetterPublisher, Letter, Sender } from '../../common/contract/dead-letters.js';
@@ -41,7 +42,7 @@ export class LocalDeadLetterPublisher implements DeadLetterPublisher {
   /** The senders with a send in progress. A sender that timed out must not search the target before that has ended. */
   readonly #sending = new Set<string>();
   /** The epoch of each sender that has recently searched a target. */
-  readonly #epochs = new Map<string, number>();
+  readonly #epochs = recentValues<number>(epochsMax);
 
   constructor(parts: LocalDeadLetterPublisherParts) {
     this.#parts = parts;
@@ -49,7 +50,6 @@ export class LocalDeadLetterPublisher implements DeadLetterPublisher {
 
   async arrived(target: TopicName, sender: Sender, wanted: ReadonlySet<string>): Promise<ReadonlySet<string>> {
     const key = this.#admit(target, sender);
-    if (this.#epochs.size >= epochsMax) this.#epochs.clear();
     this.#epochs.set(key, sender.epoch ?? 0);
     const topic = await this.#existing(target);
     const found = new Set<string>();

@@ -1,5 +1,6 @@
 import type { Watch } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
+import { recentValues } from '@daybook/runtime/internal';
 import type { Schema } from '../../common/contract/schemas.js';
 import { inWorker } from '../../common/workers/in-worker.js';
 import { replicationErrors } from './errors.js';
@@ -15,7 +16,7 @@ export class RemoteSchemas {
   readonly #host: ReplicationHost;
   readonly #topic: TopicName;
   /** Remote versions by local version. Empty: the entry goes without one. */
-  #versions = new Map<number, Uint8Array>();
+  #versions = recentValues<Uint8Array, number>(cachedVersionsMax);
   #watch: Watch | undefined;
 
   constructor(host: ReplicationHost, topic: TopicName) {
@@ -30,14 +31,13 @@ export class RemoteSchemas {
   /** A version that this cluster does not have describes nothing, and the remote's version of that number is another schema. */
   async register(producer: RemoteProducer, localVersion: number): Promise<void> {
     this.#watch ??= this.#host.schemas.watch(this.#topic, () => {
-      this.#versions = new Map();
+      this.#versions = recentValues(cachedVersionsMax);
     });
     // If the schemas change meanwhile, the watch replaces this map, so a stale result is not cached.
     const versions = this.#versions;
     const schema = await this.#host.schemas.find(this.#topic, localVersion);
     try {
       const version = hasDefinition(schema) ? await this.#registerInOrder(producer, schema, localVersion) : new Uint8Array(0);
-      if (versions.size >= cachedVersionsMax) versions.clear();
       versions.set(localVersion, version);
     } catch (error) {
       throw serverErrorOf(error) === undefined ? error : replicationErrors.SCHEMA_REFUSED(localVersion, (error as Error).message);

@@ -74,7 +74,7 @@ export class RemoteTopics {
     if (record === undefined) throw remoteErrors.CLUSTER_INVALID(cluster, 'it does not exist');
     const path = topicUrlPath(whole).replace('persistent', 'scalable');
     const call = (method: string, query = ''): Promise<RemoteResponse> =>
-      this.#slots.run(cluster, () => callRemoteAdmin(clock, cluster, record, { method, path: path + query, stop, textLengthMax: layoutLengthMax }));
+      this.#slots.run(cluster, () => callRemoteAdmin(clock, cluster, record, { method, path: path + query, stop, bytesMax: layoutLengthMax }));
     let response = await call('GET');
     if (response.status === 404 && (await broker.settings.isEnabled('createTopicToRemoteClusterForReplication'))) {
       const creation = await call('PUT', `?numInitialSegments=${activeSegments(layout).length}`);

@@ -38,7 +38,7 @@ export class CompactedView {
   readonly record: ViewRecord;
   readonly #open: () => Promise<ManagedLedger>;
   #log: Promise<ManagedLedger> | undefined;
-  /** The numbers of recently read entries, by their positions in the topic. */
+  /** The numbers of recently read entries, by their positions in the topic. It is written for every entry, which makes an LRU cache slower. */
   readonly #numbers = new Map<string, number>();
   #isClosed = false;
 

@@ -1,4 +1,4 @@
-import { RecentValues } from '@daybook/runtime/internal';
+import { recentValues } from '@daybook/runtime/internal';
 import type { MessageIds } from '../../common/contract/topic.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
 
@@ -11,7 +11,7 @@ const deliveriesPerBatchMax = 8;
  */
 export class AccumulatedAcks {
   /** For each recent batch, the last set of each of its deliveries, with a bit per message. */
-  readonly #sets = new RecentValues<bigint[]>(batchesMax);
+  readonly #sets = recentValues<bigint[]>(batchesMax);
 
   /** The index of the message that this acknowledgement adds; undefined if that cannot be determined. */
   added(id: MessageIds, batchSize: number): number | undefined {

@@ -1,5 +1,5 @@
 import type { Position } from '@daybook/proto';
-import { RecentValues } from '@daybook/runtime/internal';
+import { recentValues } from '@daybook/runtime/internal';
 import type { Delivery, MessageIds } from '../../common/contract/topic.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
 import { withAllIndexes } from './message-ids.js';
@@ -13,7 +13,7 @@ const batchesMax = 2000;
  */
 export class CondensedBatches {
   /** The stored index of each message that the client has got, and the stored size. No indexes: the batch went out unchanged. */
-  readonly #batches = new RecentValues<{ readonly indexes: readonly number[]; readonly batchSize: number }>(batchesMax);
+  readonly #batches = recentValues<{ readonly indexes: readonly number[]; readonly batchSize: number }>(batchesMax);
 
   /** The delivery as the client is to see it. */
   condense(delivery: Delivery): Delivery {

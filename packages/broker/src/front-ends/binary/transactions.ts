@@ -1,4 +1,5 @@
 import type { Command, PulsarFrame } from '@daybook/proto';
+import { type RecentValues, recentValues } from '@daybook/runtime/internal';
 import { checkSubscriptionName } from '../../cluster/policies/names.js';
 import type { Participant, TransactionId } from '../../common/contract/transactions.js';
 import { checkParticipant, coordinatorOf, transactionErrors, transactionIdParts } from '../../common/contract/transactions.js';
@@ -15,7 +16,7 @@ interface WireTransactionId {
 type Request = 'NEW_TXN' | 'ADD_PARTITION_TO_TXN' | 'ADD_SUBSCRIPTION_TO_TXN' | 'END_TXN';
 
 /** The recent transactions whose end each connection has been told. */
-const confirmedEnds = new WeakMap<Peer, Set<TransactionId>>();
+const confirmedEnds = new WeakMap<Peer, RecentValues<true, TransactionId>>();
 const confirmedEndsMax = 1000;
 
 export function transactionIdIn({ txnidMostBits = 0n, txnidLeastBits = 0n }: WireTransactionId): TransactionId {
@@ -95,12 +96,11 @@ async function end(peer: Peer, command: Command<'END_TXN'>): Promise<WireTransac
     identity: { role },
   } = peer;
   const id = transactionIdIn(command);
-  const confirmed = confirmedEnds.get(peer) ?? new Set();
+  const confirmed = confirmedEnds.get(peer) ?? recentValues<true, TransactionId>(confirmedEndsMax);
   confirmedEnds.set(peer, confirmed);
   if (confirmed.has(id)) throw transactionErrors.NOT_FOUND(id);
   if (command.txnAction === undefined) throw new Rejection('NotAllowedError', 'The action must be COMMIT or ABORT');
   await parts.broker.transactions.call(coordinatorOf(id), 'end', { id, role, outcome: command.txnAction === 'COMMIT' ? 'committed' : 'aborted' });
-  if (confirmed.size >= confirmedEndsMax) confirmed.clear();
-  confirmed.add(id);
+  confirmed.set(id, true);
   return command;
 }

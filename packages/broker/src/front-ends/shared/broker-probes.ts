@@ -1,5 +1,4 @@
-import { once } from 'node:events';
-import { get, type IncomingMessage } from 'node:http';
+import { type HttpResponse, httpRequest } from '@daybook/runtime/internal';
 import type { BrokerApi, BrokerProbes } from '../../common/contract/broker.js';
 import { textOfDone } from './forward.js';
 
@@ -10,13 +9,10 @@ const timeoutMs = 6_000;
 
 /** Each probe opens a new connection, because a pooled one may have been cut silently. */
 export function httpProbes({ gate, toBrokers }: Pick<BrokerApi, 'gate' | 'toBrokers'>): BrokerProbes {
-  const ask = async (brokerId: string, path: string, token?: string): Promise<{ response: IncomingMessage; text: string }> => {
+  const ask = async (brokerId: string, path: string, token?: string): Promise<{ response: HttpResponse; text: string }> => {
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
-    const request = get(`http://${brokerId}${path}`, { agent: false, ...toBrokers, headers, signal: AbortSignal.timeout(timeoutMs) });
-    // An error after the response has begun also ends its body.
-    request.on('error', () => undefined);
-    const [response] = (await once(request, 'response')) as [IncomingMessage];
-    return { response, text: await textOfDone({ status: response.statusCode ?? 502, body: response }) };
+    const response = await httpRequest(`http://${brokerId}${path}`, { ...toBrokers, headers, signal: AbortSignal.timeout(timeoutMs) });
+    return { response, text: await textOfDone(response) };
   };
   return {
     liveBrokers: async (brokerId) => JSON.parse((await ask(brokerId, '/admin/v2/brokers', await gate.brokerToken())).text) as string[],

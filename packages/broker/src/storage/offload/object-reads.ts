@@ -1,6 +1,6 @@
 import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import { within } from '@daybook/runtime/internal';
+import { type RecentValues, recentValues, within } from '@daybook/runtime/internal';
 import type { StoredEntry } from '../managed-ledger-api.js';
 import type { ReadLimits } from '../read/read-ahead-cache.js';
 import { EntryObject, type WrittenObject } from './objects/entry-object.js';
@@ -21,49 +21,39 @@ const idleMaxMs = 30_000;
 /** A waiting read holds dispatch memory that other topics need. The request goes on, and a retry finds its result. */
 const waitMaxMs = 10_000;
 
-interface Held<T> {
-  readonly value: Promise<T>;
-  readonly bytes: number;
-  usedMs: number;
-}
-
-/** Results that may still be loading, least recently used first. A failure removes itself. */
+/** Results that may still be loading. A failure removes itself. */
 class LoadCache<T> {
-  bytes = 0;
-  readonly #held = new Map<string, Held<T>>();
+  readonly #held: RecentValues<{ readonly value: Promise<T>; usedMs: number }>;
   readonly #clock: Clock;
-  readonly #bytesMax: number;
 
   constructor(clock: Clock, bytesMax: number) {
     this.#clock = clock;
-    this.#bytesMax = bytesMax;
+    this.#held = recentValues(bytesMax);
+  }
+
+  get bytes(): number {
+    return this.#held.calculatedSize;
   }
 
   get(key: string): Promise<T> | undefined {
     const held = this.#held.get(key);
-    if (held === undefined) return undefined;
-    held.usedMs = this.#clock.monoMs();
-    this.#held.delete(key);
-    this.#held.set(key, held);
-    return held.value;
+    if (held !== undefined) held.usedMs = this.#clock.monoMs();
+    return held?.value;
   }
 
+  /** A result that is larger than the whole cache displaces all others. */
   set(key: string, bytes: number, value: Promise<T>): Promise<T> {
-    this.delete(key);
-    while (this.#held.size > 0 && this.bytes + bytes > this.#bytesMax) this.delete(this.#held.keys().next().value as string);
-    this.#held.set(key, { value, bytes, usedMs: this.#clock.monoMs() });
-    this.bytes += bytes;
-    value.catch(() => this.#held.get(key)?.value === value && this.delete(key));
+    this.#held.set(key, { value, usedMs: this.#clock.monoMs() }, { size: Math.min(bytes, this.#held.maxSize) });
+    value.catch(() => this.#held.peek(key)?.value === value && this.delete(key));
     return value;
   }
 
   delete(key: string): void {
-    this.bytes -= this.#held.get(key)?.bytes ?? 0;
     this.#held.delete(key);
   }
 
   dropUnusedSince(limitMs: number): void {
-    for (const [key, { usedMs }] of this.#held) if (usedMs < limitMs) this.delete(key);
+    for (const [key, { usedMs }] of [...this.#held]) if (usedMs < limitMs) this.delete(key);
   }
 }
 

@@ -1,7 +1,6 @@
 import { setMaxListeners } from 'node:events';
-import { request as httpRequest, type IncomingMessage } from 'node:http';
-import { request as httpsRequest } from 'node:https';
 import type { Clock } from '@daybook/runtime';
+import { type HttpResponse, httpRequest } from '@daybook/runtime/internal';
 import { type ClusterAccess, clusterAccess, serverUrl } from './cluster-access.js';
 import { remoteErrors } from './errors.js';
 
@@ -17,7 +16,7 @@ export interface RemoteRequest {
   readonly body?: unknown;
   readonly stop?: AbortSignal | undefined;
   /** For a response that is longer than usual. */
-  readonly textLengthMax?: number;
+  readonly bytesMax?: number;
 }
 
 export interface RemoteResponse {
@@ -57,9 +56,8 @@ export function refusalIn({ url, status, text: body }: RemoteResponse, action: s
 async function callServer(clock: Clock, access: ClusterAccess, firstUrl: string, request: RemoteRequest): Promise<RemoteResponse> {
   let [url, path] = [firstUrl, `/admin/v2/${request.path}`];
   for (let redirectsCount = 0; ; redirectsCount++) {
-    const { response, text } = await exchange(clock, access, url, { ...request, path });
-    const { statusCode: status = 0, headers } = response;
-    if (status !== 307) return { url, status, text };
+    const { status, headers, body } = await exchange(clock, access, url, { ...request, path });
+    if (status !== 307) return { url, status, text: body.toString() };
     const target = URL.canParse(headers.location ?? '') ? new URL(headers.location as string) : undefined;
     // The token must not leave TLS.
     const next = target && serverUrl(target.origin, url.slice(0, url.indexOf(':')));
@@ -68,34 +66,29 @@ async function callServer(clock: Clock, access: ClusterAccess, firstUrl: string,
   }
 }
 
-function exchange(
+async function exchange(
   clock: Clock,
   { tls, token }: ClusterAccess,
   url: string,
-  { method, path, body, stop, textLengthMax = responseBytesMax }: RemoteRequest,
-): Promise<{ response: IncomingMessage; text: string }> {
+  { method, path, body, stop, bytesMax = responseBytesMax }: RemoteRequest,
+): Promise<HttpResponse> {
   const json = body === undefined ? '' : JSON.stringify(body);
   const headers = {
     ...(method !== 'GET' && { 'content-type': 'application/json', 'content-length': Buffer.byteLength(json) }),
     ...(token !== undefined && { authorization: `Bearer ${token}` }),
   };
-  return new Promise((resolve, reject) => {
-    const options = { ...tls, method, path, headers, agent: false, ...(stop && { signal: stop }) };
-    const request = (url.startsWith('https:') ? httpsRequest : httpRequest)(url, options);
-    const fail = ({ message }: Error): void => reject(remoteErrors.UNREACHABLE(url, message));
-    const timer = clock.after(responseWaitMaxMs, () => request.destroy(new Error(`no response within ${responseWaitMaxMs / 1000} s`)));
-    request.on('error', fail).once('close', () => timer.cancel());
-    request.once('response', (response) => {
-      let text = '';
-      response.setEncoding('utf8').on('error', fail);
-      response.once('end', () => resolve({ response, text }));
-      response.on('data', (part: string) => {
-        text += part;
-        if (text.length <= textLengthMax) return;
-        resolve({ response, text });
-        request.destroy();
-      });
-    });
-    request.end(json);
-  });
+  const ended = new AbortController();
+  const end = (): void => ended.abort(stop?.reason);
+  const timer = clock.after(responseWaitMaxMs, () => ended.abort(new Error(`no response within ${responseWaitMaxMs / 1000} s`)));
+  stop?.addEventListener('abort', end);
+  try {
+    stop?.throwIfAborted();
+    return await httpRequest(url, { ...tls, method, path, headers, body: json, bytesMax, signal: ended.signal });
+  } catch (error) {
+    const cause: unknown = ended.signal.reason ?? error;
+    throw remoteErrors.UNREACHABLE(url, cause instanceof Error ? cause.message : String(cause));
+  } finally {
+    timer.cancel();
+    stop?.removeEventListener('abort', end);
+  }
 }
