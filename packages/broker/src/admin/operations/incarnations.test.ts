@@ -114,7 +114,8 @@ t.test('a tenant is deleted with everything in it → no incarnation is left, an
   const world = new ClusterWorld();
   const { broker, store } = await world.broker('a:8080');
   const { admin, directory, topics, clusterName } = broker;
-  const keys = () => store.children('/daybook/incarnations');
+  const initial = await store.children('/daybook/incarnations');
+  const keys = async () => (await store.children('/daybook/incarnations')).filter((key) => !initial.includes(key));
   await directory.createTenant('x', { adminRoles: [], allowedClusters: [clusterName] });
   await directory.createNamespace('x/y', {});
   await world.complete(create(broker, 2, topicName('x/y/wide')));
