@@ -61,8 +61,6 @@ import type {
   ToBrokers,
 } from './common/contract/broker.js';
 import type { Cluster } from './common/contract/calls.js';
-import type { DeadLetterPublisher } from './common/contract/dead-letters.js';
-import { topicErrors } from './common/contract/errors.js';
 import { MessageMemory } from './common/contract/message-memory.js';
 import { connectCluster } from './connect-cluster.js';
 import { ClusterTransactions } from './features/transactions/cluster-transactions.js';
@@ -99,8 +97,6 @@ export interface BrokerParts extends Pick<ReplicationParts, 'remoteLink'> {
   registry: BookieRegistry;
   logger: Logger;
   metrics?: Metrics;
-  /** @deprecated Replaces the broker's own. These neither follow the feature level nor delete a topic's grants and schema. */
-  managedLedgers?: ManagedLedgers;
   /** Replaces the configured offload driver. The broker closes it. */
   objectStore?: ObjectStore | undefined;
   /** There is no other bookie, and never will be: policies that want more copies have no effect. */
@@ -111,8 +107,6 @@ export interface BrokerParts extends Pick<ReplicationParts, 'remoteLink'> {
   metadataStoreUrl?: string;
   /** With it brokers talk to each other encrypted: this one's port for that, and what it shows and trusts. */
   brokerTls?: { readonly port: number; readonly certificates: CertificateFiles } | undefined;
-  /** The way to topics of another broker; by default its REST API. */
-  letterboxAt?: (brokerId: string) => DeadLetterPublisher;
 }
 
 /** A broker without its front ends: hand it to `startFrontEnd`. */
@@ -217,7 +211,7 @@ class RunningBroker implements Broker {
     this.#isolation = new Isolation(this.directory.isolationRules(config.clusterName), clock);
     this.#ownership = this.#newOwnership();
     this.#membership = this.#newMembership();
-    this.#managedLedgers = parts.managedLedgers ?? this.#newManagedLedgers(limits);
+    this.#managedLedgers = this.#newManagedLedgers(limits);
     const counts = new StoredCounts({ store, clock, ledgers: this.#managedLedgers });
     this.#countLimits = new CountLimits({ ...this.#parts, stop: this.#stop.signal, liveBrokers: () => this.liveBrokers() });
     this.quotas = this.#newQuotas(counts);
@@ -234,7 +228,7 @@ class RunningBroker implements Broker {
     this.replication = new ReplicationService(this.#parts, this, { ownership: this.#ownership, ledgers: this.#managedLedgers }, this.#stop.signal);
     const shared = { ...this.#parts, stop: this.#stop.signal, broker: this };
     this.admin = new ClusterAdmin(shared);
-    this.cluster = connectCluster(shared, (id) => this.#peersFor(id));
+    this.cluster = connectCluster(shared, () => this.#peers);
     this.transactions = new ClusterTransactions(shared);
     this.topics = new ServedTopics({
       ...{ transactions: this.transactions, replication: this.replication, partitioned: this.partitionedTopics, schemas: this.schemas },
@@ -256,7 +250,6 @@ class RunningBroker implements Broker {
       memory: this.memory.delivering,
       makeProducerName: producerNames(config.clusterName, random),
       isAuthorizing: config.authenticationEnabled && config.authorizationEnabled,
-      letterboxAt: parts.letterboxAt ?? ((ownerId) => this.#peersFor(ownerId).letterboxAt(ownerId)),
     });
     this.scalableTopics = new ClusterScalableTopics({ ...shared, cluster: this.cluster });
     this.backups = new ClusterBackups({ broker: this, clock, random, store, ledgers: this.#managedLedgers, ledgerOptions });
@@ -369,11 +362,6 @@ class RunningBroker implements Broker {
     await this.directory.revokeTopicGrants(name, store);
     // A non-persistent topic shares the schema of the persistent topic with its name.
     if (name.domain === 'persistent') await Promise.all([this.schemas.forget(name, store), this.scalableTopics.forget(name, store)]);
-  }
-
-  #peersFor(ownerId: string): PeerServices {
-    if (this.#peers === undefined) throw topicErrors.UNAVAILABLE(`a topic of broker ${ownerId}`, 'this broker is still starting');
-    return this.#peers;
   }
 
   usePeers(peers: PeerServices): void {

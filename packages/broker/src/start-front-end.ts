@@ -7,9 +7,10 @@ import type { BinaryOptions } from './front-ends/binary/binary-front-end.js';
 import { BinaryFrontEnd } from './front-ends/binary/binary-front-end.js';
 import { relayPath } from './front-ends/binary/relay.js';
 import { MessagePublisher } from './front-ends/http/message-publisher.js';
+import { lettersToPreviousRelease, previousReleaseHandlers } from './front-ends/http/previous-release.js';
 import { addRoutes } from './front-ends/http/routes/add-routes.js';
+import { clientCalls } from './front-ends/http/routes/connections.js';
 import { createHttpServer } from './front-ends/http/server.js';
-import { letterboxService, peerLetterbox } from './front-ends/routing/peers/peer-letterbox.js';
 import { peerPath } from './front-ends/routing/peers/peer-messages.js';
 import { PeerServer } from './front-ends/routing/peers/peer-server.js';
 import { Peers } from './front-ends/routing/peers/peers.js';
@@ -95,17 +96,14 @@ export async function startFrontEnd(options: FrontEndOptions): Promise<FrontEnd>
   const publisher = new MessagePublisher(parts);
   const peers = new Peers(parts, forwarder);
   const peerServer = new PeerServer(parts, earlier, {
-    ...letterboxService(broker.topics.letterbox),
     ...publisher.service,
-    transaction: (request) => broker.transactions.serve(request),
-    segment: (request) => broker.scalableTopics.serve(request),
     admin: (request) => broker.cluster.serve(request),
+    ...previousReleaseHandlers(broker),
   });
   broker.usePeers({
-    letterboxAt: (brokerId) => peerLetterbox(peers, brokerId),
-    callTransactions: (brokerId, request) => peers.call(brokerId, 'transaction', request),
-    callSegment: (brokerId, request) => peers.call(brokerId, 'segment', request),
-    callAdmin: (brokerId, request) => peers.call(brokerId, 'admin', request).catch(unlessOwnerDead),
+    call: (brokerId, request) =>
+      (lettersToPreviousRelease(broker, peers, brokerId, request) ?? peers.call(brokerId, 'admin', request)).catch(unlessOwnerDead),
+    clientCalls: clientCalls(parts),
     probes: httpProbes(broker),
     disconnectClients(reason) {
       webSockets.disconnectAll(reason);

@@ -5,7 +5,6 @@ import type { Ownership } from '../cluster/ownership/ownership.js';
 import type { RateLimit } from '../cluster/policies/message-rate.js';
 import type { NamedRecords } from '../common/contract/broker.js';
 import type { Cluster } from '../common/contract/calls.js';
-import type { DeadLetterPublisher } from '../common/contract/dead-letters.js';
 import type { FairBudget } from '../common/contract/fair-budget.js';
 import type { Schemas } from '../common/contract/schemas.js';
 import type { DispatchLimits } from '../features/subscriptions/subscription-parts.js';
@@ -46,6 +45,4 @@ export interface ServedTopicsParts extends CreationParts {
   isAuthorizing?: boolean;
   /** Whether a role may consume any topic of a namespace. */
   consumesIn?(namespaceName: string, role: string): Promise<boolean>;
-  /** For dead letters that go to a topic of another broker. */
-  letterboxAt: (brokerId: string) => DeadLetterPublisher;
 }

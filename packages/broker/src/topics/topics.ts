@@ -89,13 +89,12 @@ export class ServedTopics implements Topics {
   constructor(parts: ServedTopicsParts) {
     this.#parts = parts;
     const { brokerId, clock, random, limits, logger, memory, makeProducerName, producerInactiveMs } = parts;
-    const own = new LocalDeadLetterPublisher({
+    this.letterbox = new LocalDeadLetterPublisher({
       clock,
       isAuthorizing: parts.isAuthorizing,
       load: (name, { create }) => this.#load(name, create ? 'for-dead-letters' : 'never', callerIn({})),
     });
-    this.letterbox = own;
-    const letterbox = new ClusterDeadLetterPublisher({ ...parts, own, isLoaded: (name) => this.isLoaded(name) });
+    const letterbox = new ClusterDeadLetterPublisher(parts);
     const live = new LiveRecords({ ...parts, pathOf: paths.namespace, read: parts.policies });
     this.#live = live;
     this.#groupRates = new GroupRates(parts, (group) => live.tellAgain(({ resource_group_name: name }) => name === group));

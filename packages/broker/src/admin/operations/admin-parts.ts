@@ -14,7 +14,7 @@ export interface AdminParts {
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly store: MetadataStore;
   readonly stop: AbortSignal;
-  readonly broker: Pick<BrokerApi, 'cluster' | 'features' | 'inOneSession' | 'quotas' | 'replication'> & {
+  readonly broker: Omit<BrokerApi, 'directory' | 'partitionedTopics' | 'scalableTopics' | 'topics'> & {
     readonly directory: StoredDirectory;
     readonly partitionedTopics: StoredPartitions;
     readonly scalableTopics: ClusterScalableTopics;

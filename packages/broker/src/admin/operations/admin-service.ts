@@ -1,18 +1,21 @@
-import { type Position, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { decodeMessage, type Position, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { OneAtATime } from '@daybook/runtime/internal';
-import type { Action, BrokerCalls, NamespacePart, Step, TopicCalls } from '../../common/contract/admin-calls.js';
-import type { CallRequest, Requester, TopicRef } from '../../common/contract/calls.js';
+import type { Action, BrokerCalls, ClientCalls, LoadedTopicCalls, NamespacePart, Step, TopicCalls } from '../../common/contract/admin-calls.js';
+import { type CallRequest, dispatch, type Requester, type TopicRef } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { replicatorPrefix } from '../../common/contract/replication.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { isUsedBy, recordRole } from '../../features/subscriptions/subscription-roles.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
+import { namespaceMetrics, ownRows } from '../diagnosis/topic-rows.js';
+import { viewerOf } from '../diagnosis/viewer.js';
 import { applyAction, applyStep, checkAction } from './actions.js';
 import { type AdminParts, callerOf } from './admin-parts.js';
 import { deleteIfConsumed, prepareDeletion } from './consumed-deletion.js';
 import { deletePartitionedHere } from './deletions.js';
 import { checkTag } from './incarnation-tags.js';
+import { loadedTopicCalls } from './loaded-topic-calls.js';
 import { checkConsumed, checkLoss } from './loss-checks.js';
 
 /** The receiving end of the services `topic` and `broker`. */
@@ -24,14 +27,19 @@ export class AdminService {
     this.#parts = parts;
   }
 
-  async serve({ service, name, body, topic, incarnation }: CallRequest, requester: Requester): Promise<unknown> {
-    const calls =
-      service === 'broker' ? this.#brokerCalls(callerOf(requester)) : this.#topicCalls({ name: parseTopicName(topic), incarnation }, requester);
-    if (!Object.hasOwn(calls, name)) throw topicErrors.UNSUPPORTED(`The call ${name} between brokers`);
-    return (calls[name as never] as (body: unknown) => Promise<unknown>)(body);
+  async serveTopic(request: CallRequest<'topic'>): Promise<unknown> {
+    const ref = { name: parseTopicName(request.topic), incarnation: request.incarnation };
+    const calls: Partial<TopicCalls> = this.#topicCalls(ref, request);
+    if (request.name in calls) return dispatch(calls, request);
+    const topic = await this.#parts.broker.topics.loadExisting(ref);
+    return dispatch<Partial<TopicCalls>>(loadedTopicCalls(this.#parts, topic, callerOf(request)), request);
   }
 
-  #topicCalls(ref: TopicRef, requester: Requester): TopicCalls {
+  async serveBroker(request: CallRequest<'broker'>, clientCalls: ClientCalls | undefined): Promise<unknown> {
+    return dispatch<Partial<BrokerCalls>>({ ...this.#brokerCalls(callerOf(request)), ...clientCalls }, request);
+  }
+
+  #topicCalls(ref: TopicRef, requester: Requester): Omit<TopicCalls, keyof LoadedTopicCalls> {
     const { topics } = this.#parts.broker;
     const caller = callerOf(requester);
     const cursorOf = async (name: string): Promise<Cursor | undefined> =>
@@ -69,6 +77,12 @@ export class AdminService {
         return topics.delete(ref.name, { force, incarnation: ref.incarnation, check: ifConsumed ? checkConsumed : undefined }, caller);
       },
       storedSends: async (resends) => ((await topics.loadExisting(ref)) as PersistentTopic).publishing.storedSends(resends),
+      unload: () => topics.unload(ref.name, caller),
+      findLetters: async ({ sender, wanted }) => [...(await topics.letterbox.arrived(ref.name, sender, new Set(wanted)))],
+      storeLetters: ({ sender, positions, entries }) => {
+        const letters = positions.map((position, at) => ({ position, message: decodeMessage(Buffer.from(entries[at] as string, 'base64')) }));
+        return topics.letterbox.send(ref.name, sender, letters);
+      },
       prepareDeletion: (deletion) => prepareDeletion(this.#parts, ref, deletion, requester),
       deletePartitioned: ({ force, ifConsumed }) =>
         ifConsumed
@@ -98,12 +112,20 @@ export class AdminService {
     });
   }
 
-  #brokerCalls(caller: Caller): BrokerCalls {
-    const { topics, partitionedTopics, quotas, replication } = this.#parts.broker;
+  #brokerCalls(caller: Caller): Omit<BrokerCalls, keyof ClientCalls> {
+    const { broker, clock } = this.#parts;
+    const { topics, partitionedTopics, quotas, replication, diagnosis } = broker;
     const eachTopic = async ({ namespaceName, bundle }: NamespacePart, act: (topic: PersistentTopic) => Promise<unknown>): Promise<void> => {
       for (const name of await topics.own(namespaceName, bundle)) await act((await topics.load(name, { create: false }, caller)) as PersistentTopic);
     };
     return {
+      survey: async ({ purpose, identity }) => {
+        const { isSuperuser, may } = await viewerOf(broker, clock, identity);
+        return diagnosis.survey({ purpose, isSuperuser, maySee: (topic, name) => may(name === undefined ? 'topic user' : 'consumer', topic, name) });
+      },
+      history: (body) => diagnosis.history(body.topics?.map((full) => parseTopicName(full))),
+      namespaceMetrics: () => namespaceMetrics(topics.served(), clock),
+      topicRows: (wanted) => ownRows(broker, clock, wanted),
       liveTopics: async ({ namespaceName }) => topics.live(namespaceName),
       refreshPolicies: ({ topic }) => partitionedTopics.refreshPolicies(parseTopicName(topic)),
       applyClusters: ({ namespaceName, topic }) => replication.applyLists(namespaceName, topic === undefined ? undefined : parseTopicName(topic)),

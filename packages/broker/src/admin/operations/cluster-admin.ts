@@ -106,7 +106,7 @@ export class ClusterAdmin implements Admin {
     // The check of a termination changes nothing, and returns the last position.
     const action = { kind: 'terminate' } as const;
     const outcomes = await cluster.atEach(topic ? partitionRefs(name, topic) : [{ name }]).call('check', () => ({ action }));
-    return outcomes.some((one) => ('error' in one ? !isAlreadyDone(one.error) : (one.result?.[1] ?? 0) >= 0));
+    return outcomes.some((one) => ('error' in one ? !isAlreadyDone(one.error) : one.result[1] >= 0));
   }
 
   liveTopics(namespaceName: string, requester: Requester = {}): Promise<string[]> {

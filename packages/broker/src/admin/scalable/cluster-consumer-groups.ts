@@ -1,6 +1,7 @@
 import { parseTopicName, type TopicName } from '@daybook/proto';
 import type { Cluster } from '../../common/contract/calls.js';
-import type { ConsumerGroups, GroupCalls, GroupRequest } from '../../common/contract/consumer-groups.js';
+import { type CallRequest, dispatch } from '../../common/contract/calls.js';
+import type { ConsumerGroups, GroupCalls } from '../../common/contract/consumer-groups.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { GroupController, type GroupControllerParts } from './group-controller.js';
 
@@ -30,10 +31,10 @@ export class ClusterConsumerGroups implements ConsumerGroups {
     return this.#parts.cluster.at({ name: topic }).call('group', name, body as never) as ReturnType<GroupCalls[N]>;
   }
 
-  async serve({ topic, ofGroup, body }: GroupRequest): Promise<unknown> {
-    const changesMembers = ofGroup === 'join' || ('isFinal' in body && body.isFinal === true);
+  async serve({ topic, name, body }: CallRequest<'group'>): Promise<unknown> {
+    const changesMembers = name === 'join' || ('isFinal' in body && body.isFinal === true);
     const controller = changesMembers ? await this.#controllerOf(parseTopicName(topic)) : this.#controllers.get(topic);
-    return controller === undefined ? { is: 'lost' } : controller[ofGroup](body as never);
+    return controller === undefined ? { is: 'lost' } : dispatch(controller, { name, body });
   }
 
   async #controllerOf(name: TopicName): Promise<GroupController> {

@@ -7,17 +7,9 @@ import { isSystemTopic } from '../../cluster/policies/names.js';
 import type { BrokerConfig } from '../../common/config/config.js';
 import type { BrokerApi, PartitionedTopic } from '../../common/contract/broker.js';
 import type { Cluster, TopicRef } from '../../common/contract/calls.js';
-import type { GroupRequest } from '../../common/contract/consumer-groups.js';
+import { type CallRequest, dispatch } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import type {
-  Layout,
-  LayoutChange,
-  ScalableTopics,
-  SegmentCalls,
-  SegmentReport,
-  SegmentRequest,
-  SpreadOptions,
-} from '../../common/contract/scalable-topics.js';
+import type { Layout, LayoutChange, ScalableTopics, SegmentCalls, SegmentReport, SpreadOptions } from '../../common/contract/scalable-topics.js';
 import { scalableErrors } from '../../common/contract/scalable-topics.js';
 import { activeSegments, begun, completed, migratingLayout, newLayout } from '../../common/contract/segment-layout.js';
 import type { Caller } from '../../common/contract/topic.js';
@@ -193,8 +185,8 @@ export class ClusterScalableTopics implements ScalableTopics {
     return this.#parts.cluster.at({ name: segment, incarnation }).call('segment', name, body as never) as ReturnType<SegmentCalls[N]>;
   }
 
-  async serve(request: SegmentRequest | GroupRequest): Promise<unknown> {
-    if ('ofGroup' in request) return this.groups.serve(request);
+  async serve(request: CallRequest<'segment' | 'group'>): Promise<unknown> {
+    if (request.service === 'group') return this.groups.serve(request);
     const { name, body, incarnation } = request;
     const topic = parseTopicName(request.topic);
     if (name === 'evaluate') return void this.autoScaler.evaluate(topic);
@@ -202,7 +194,7 @@ export class ClusterScalableTopics implements ScalableTopics {
     const segment = (await this.#parts.broker.topics.loadExisting({ name: topic, incarnation })) as PersistentTopic;
     // After its change has ended, this would bring back subscriptions that have been deleted since.
     if (name === 'prepare' && !(await this.#isPendingChild(topic))) return undefined;
-    return segmentService(segment)[name](body as never);
+    return dispatch(segmentService(segment), { name, body });
   }
 
   async #isPendingChild(segment: TopicName): Promise<boolean> {

@@ -2,8 +2,20 @@ import type { MetadataStore } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import { type Clock, DaybookError, forEachOf } from '@daybook/runtime';
 import { backoffMs, recentValues, takeTurn, within } from '@daybook/runtime/internal';
+import type { BrokerCalls, TopicCalls } from '../../common/contract/admin-calls.js';
+
 import type { BrokerApi, Owner } from '../../common/contract/broker.js';
-import type { CallRequest, Cluster, Outcome, Requester, TopicRef } from '../../common/contract/calls.js';
+import type {
+  Broadcast,
+  BrokerOutcome,
+  CallRequest,
+  Cluster,
+  Outcome,
+  Patience,
+  Requester,
+  ResultOf,
+  TopicRef,
+} from '../../common/contract/calls.js';
 import { isChangingHands, topicErrors } from '../../common/contract/errors.js';
 import { isTransactionRefusal } from '../../common/contract/transactions.js';
 
@@ -12,13 +24,14 @@ export interface ClusterCallsParts {
   readonly stop: AbortSignal;
   readonly store: Pick<MetadataStore, 'session'>;
   readonly broker: Pick<BrokerApi, 'brokerId' | 'liveBrokers' | 'owner'>;
-  /** Rejects with `TOPIC_UNAVAILABLE` if the request was not sent, and with status 503 if its outcome is unknown. */
+  /** See `PeerServices.call`. */
   send(brokerId: string, request: CallRequest): Promise<unknown>;
   serve(request: CallRequest): Promise<unknown>;
 }
 
-/** How long a call waits for a topic that is changing owners. */
-const patienceMs = 20_000;
+type UncheckedRequest = Omit<CallRequest, 'name' | 'body'> & { readonly name: PropertyKey; readonly body: unknown };
+
+const patienceDefaultMs = 20_000;
 const lookupWaitMs = 250;
 const ownersMax = 10_000;
 const partitionsAtOnceMax = 32;
@@ -35,22 +48,20 @@ export class ClusterCalls implements Cluster {
     this.#parts = parts;
   }
 
-  at(topic: TopicRef, requester: Requester = {}): ReturnType<Cluster['at']> {
-    return { call: (service, name, body) => this.#atOwner(topic, { service, name: name as string, body }, requester, {}) as never };
+  at(topic: TopicRef, { caller }: Requester = {}, { patienceMs = patienceDefaultMs }: Patience = {}): ReturnType<Cluster['at']> {
+    return { call: (service, name, body) => this.#atOwner(topic, { service, name, body, caller }, patienceMs) };
   }
 
-  atEach(partitions: readonly TopicRef[], requester: Requester = {}): ReturnType<Cluster['atEach']> {
+  atEach(partitions: readonly TopicRef[], requester?: Requester, options?: Patience): ReturnType<Cluster['atEach']> {
     return {
       call: async (name, bodyFor) => {
-        const outcomes: Outcome<never>[] = [];
-        // Once one partition has been waited for in vain, the others get a single attempt.
-        let isPatient = true;
+        const outcomes: Outcome<ResultOf<TopicCalls[typeof name]>>[] = [];
+        let patience = options;
         await forEachOf(partitions.entries(), partitionsAtOnceMax, async ([index, partition]) => {
           await takeTurn(this.#parts.clock, partition.name.tenant, partitionCpuMs);
-          const outcome = await outcomeOf(
-            this.#atOwner(partition, { service: 'topic', name, body: bodyFor(partition.name) }, requester, { isPatient }),
-          );
-          if ('error' in outcome && isChangingHands(outcome.error)) isPatient = false;
+          const outcome = await outcomeOf(this.at(partition, requester, patience).call('topic', name, bodyFor(partition.name)));
+          // Once one partition has been waited for in vain, the others get a single attempt.
+          if ('error' in outcome && isChangingHands(outcome.error)) patience = { patienceMs: 0 };
           outcomes[index] = outcome;
         });
         return outcomes;
@@ -58,18 +69,19 @@ export class ClusterCalls implements Cluster {
     };
   }
 
-  everywhere(requester: Requester = {}, options?: { readonly timeoutMs: number }): ReturnType<Cluster['everywhere']> {
+  everywhere({ caller }: Requester = {}, { timeoutMs, brokerIds }: Broadcast = {}): ReturnType<Cluster['everywhere']> {
     const { broker, clock } = this.#parts;
-    const callAt = async (brokerId: string, request: CallRequest): Promise<Outcome<never> & { brokerId: string }> => {
-      const call = this.#deliver({ brokerId, isSelf: brokerId === broker.brokerId }, request);
-      return { brokerId, ...(await outcomeOf(options ? within(clock, options.timeoutMs, call, () => new Error('no response in time')) : call)) };
-    };
     return {
       call: async (name, body) => {
-        const request = { service: 'broker', name, body, topic: '', caller: requester.caller } as const;
+        const callAt = async (brokerId: string): Promise<BrokerOutcome<ResultOf<BrokerCalls[typeof name]>>> => {
+          const isSelf = brokerId === broker.brokerId;
+          const call = this.#deliver<ResultOf<BrokerCalls[typeof name]>>({ brokerId, isSelf }, { service: 'broker', name, body, topic: '', caller });
+          const late = (): Error => new Error(`it has not responded within ${Number(timeoutMs) / 1000} s`);
+          return { brokerId, ...(await outcomeOf(timeoutMs === undefined || isSelf ? call : within(clock, timeoutMs, call, late))) };
+        };
+        if (brokerIds !== undefined) return Promise.all(brokerIds.map(callAt));
         for (let count = 1; ; count++) {
-          const brokerIds = new Set([broker.brokerId, ...(await broker.liveBrokers())]);
-          const outcomes = await Promise.all(Array.from(brokerIds, (brokerId) => callAt(brokerId, request)));
+          const outcomes = await Promise.all(Array.from(new Set([broker.brokerId, ...(await broker.liveBrokers())]), callAt));
           const failed = outcomes.filter((outcome) => 'error' in outcome);
           if (failed.length === 0 || count === broadcastsMax) return outcomes;
           const live = await broker.liveBrokers();
@@ -83,17 +95,11 @@ export class ClusterCalls implements Cluster {
     return this.#parts.serve(request);
   }
 
-  async #atOwner(
-    topic: TopicRef,
-    call: Pick<CallRequest, 'service' | 'name' | 'body'>,
-    requester: Requester,
-    { isPatient = true },
-  ): Promise<unknown> {
+  async #atOwner<T>(topic: TopicRef, call: Omit<UncheckedRequest, 'topic' | 'incarnation'>, patienceMs: number): Promise<T> {
     const { clock, stop } = this.#parts;
-    const { service, name, body } = call;
-    const request = { service, name, body, topic: topic.name.full, incarnation: topic.incarnation, caller: requester.caller };
-    const mayRetry = service === 'topic' ? isChangingHands : isTransient;
-    const deadlineMs = clock.monoMs() + (isPatient ? patienceMs : 0);
+    const request = { ...call, topic: topic.name.full, incarnation: topic.incarnation };
+    const mayRetry = call.service === 'topic' ? isChangingHands : isTransient;
+    const deadlineMs = clock.monoMs() + patienceMs;
     for (let attempt = 0; ; attempt++) {
       const delayMs = backoffMs(attempt, 20, 1000);
       try {
@@ -105,8 +111,9 @@ export class ClusterCalls implements Cluster {
     }
   }
 
-  async #deliver({ isSelf, brokerId }: Owner, request: CallRequest): Promise<unknown> {
-    return isSelf ? this.serve(request) : this.#parts.send(brokerId, request);
+  /** The types of `Cluster` tie each service and name to their body and result. */
+  async #deliver<T>({ isSelf, brokerId }: Owner, request: UncheckedRequest): Promise<T> {
+    return (isSelf ? this.serve(request as CallRequest) : this.#parts.send(brokerId, request as CallRequest)) as Promise<T>;
   }
 
   /** Falls back to the last known owner while the metadata store is slow or unreachable. A former owner only refuses the call. */
@@ -122,9 +129,9 @@ export class ClusterCalls implements Cluster {
   }
 }
 
-function outcomeOf(call: Promise<unknown>): Promise<Outcome<never>> {
+function outcomeOf<T>(call: Promise<T>): Promise<Outcome<T>> {
   return call.then(
-    (result) => ({ result: result as never }),
+    (result) => ({ result }),
     (error: unknown) => ({ error }),
   );
 }

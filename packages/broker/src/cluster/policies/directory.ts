@@ -126,6 +126,10 @@ export class StoredDirectory implements Directory {
     return allowed.filter((cluster) => listed.includes(cluster));
   }
 
+  topicPolicies(name: TopicName): Promise<Readonly<Policies>> {
+    return this.#options.topics.policiesOf(name);
+  }
+
   failureDomains(cluster: string): StoredRecords {
     return new StoredRecords(this.#store, paths.failureDomains(cluster));
   }

@@ -1,7 +1,14 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
+import type { OffloadRequest, OffloadStatus } from '../../storage/offload/offload-api.js';
+import type { ConnectionList } from './connections.js';
+import type { MessageRef, RedriveRequest, RedriveStatus, Sender } from './dead-letters.js';
+import type { History, NamespaceMetrics, Survey, SurveyRequest, TopicRow } from './diagnosis.js';
+import type { Identity } from './gate.js';
 import type { QuotaValues } from './quotas.js';
 import type { Resends, StoredSends } from './resends.js';
+import type { ScanRequest, ScanResult } from './scan.js';
 import type { InitialPosition } from './topic.js';
+import type { TopicStats } from './topic-stats.js';
 
 type Properties = readonly (readonly [string, string])[];
 
@@ -63,10 +70,43 @@ export interface Step {
   readonly mark: Mark;
 }
 
+export interface StatsOptions {
+  readonly excludePublishers?: boolean;
+  readonly excludeConsumers?: boolean;
+  readonly getEarliestTimeInBacklog?: boolean;
+}
+
+/** The calls that read or maintain a loaded topic. They need feature level 6. */
+export interface LoadedTopicCalls {
+  stats(body: StatsOptions): Promise<TopicStats>;
+  /** The result is Pulsar's PersistentTopicInternalStats. */
+  internalStats(body: { readonly withMetadata: boolean }): Promise<object>;
+  /** The result is Pulsar's ManagedLedgerInfo. */
+  internalInfo(body: object): Promise<object>;
+  /** Without `isSuperuser`, the result hides the addresses of remote clusters. */
+  explain(body: { readonly isSuperuser: boolean }): Promise<object>;
+  explainSubscription(body: { readonly subscription: string }): Promise<object>;
+  subscriptions(body: object): Promise<readonly string[]>;
+  notes(body: { readonly subscription: string }): Promise<{ readonly properties: Properties; readonly isReplicated: boolean }>;
+  bytesFrom(body: { readonly from: InitialPosition }): Promise<number>;
+  unconsumedCount(body: object): Promise<number>;
+  scan(body: ScanRequest): Promise<ScanResult>;
+  /** With `isForChange`, a partition first rereads the policies of its topic. */
+  policies(body: { readonly isForChange?: boolean }): Promise<Readonly<Record<string, unknown>>>;
+  /** Without a value, it removes the policy. */
+  setPolicy(body: { readonly key: string; readonly value?: unknown }): Promise<void>;
+  compact(body: object): Promise<void>;
+  trim(body: object): Promise<void>;
+  offload(body: OffloadRequest): Promise<void>;
+  offloadStatus(body: object): Promise<OffloadStatus & { readonly isEnabled: boolean }>;
+  /** Without a change, it only returns the status. */
+  redrive(body: { readonly change?: RedriveRequest | 'cancel' | undefined }): Promise<RedriveStatus>;
+}
+
 /** Administration at a topic's owner. These calls are retried only if they have not reached the topic. */
-export interface TopicCalls {
-  /** Changes nothing, and rejects if `apply` would be refused. Null from a broker below feature level 5. */
-  check(body: { readonly action: Action }): Promise<Mark | null>;
+export interface TopicCalls extends LoadedTopicCalls {
+  /** Changes nothing, and rejects if `apply` would be refused. */
+  check(body: { readonly action: Action }): Promise<Mark>;
   /** Resolves with the last position for `terminate`. */
   apply(body: { readonly action: Action; readonly step?: Step | undefined }): Promise<Position | null>;
   /** Of producers, consumers and inbound replicators. With `ifConsumed`, it rejects if there are unconsumed messages. */
@@ -85,6 +125,11 @@ export interface TopicCalls {
   deletePartitioned(body: { readonly force: boolean; readonly ifConsumed?: boolean | undefined }): Promise<void>;
   /** Rejects if a partition has unconsumed messages, or could confirm one during this operation. Needs feature level 6. */
   prepareDeletion(body: { readonly operationId: string; readonly force: boolean }): Promise<void>;
+  /** Needs feature level 6. */
+  unload(body: object): Promise<void>;
+  /** See `DeadLetterPublisher`. Both calls need feature level 6. Each entry is a message in its stored form, in base64. */
+  findLetters(body: { readonly sender: Sender; readonly wanted: readonly string[] }): Promise<readonly string[]>;
+  storeLetters(body: { readonly sender: Sender; readonly positions: readonly MessageRef[]; readonly entries: readonly string[] }): Promise<void>;
 }
 
 /** A namespace, or one of its bundles. */
@@ -93,8 +138,24 @@ export interface NamespacePart {
   readonly bundle?: string | undefined;
 }
 
+/** The calls about a broker's client connections. They need feature level 6. */
+export interface ClientCalls {
+  connections(body: { readonly filter: string; readonly protocol: string | undefined }): Promise<ConnectionList>;
+  disconnectConsumers(body: { readonly topic: string; readonly subscription: string }): Promise<void>;
+}
+
+/** The calls that describe a broker's topics without loading any. They need feature level 6. */
+export interface ReportCalls {
+  /** The survey covers what this identity may see. */
+  survey(body: { readonly purpose: SurveyRequest['purpose']; readonly identity: Identity }): Promise<Survey>;
+  /** Without topics, the history is the sum over all. */
+  history(body: { readonly topics: readonly string[] | undefined }): Promise<History>;
+  namespaceMetrics(body: object): Promise<NamespaceMetrics[]>;
+  topicRows(body: { readonly tenant: string | undefined; readonly filter: string }): Promise<TopicRow[]>;
+}
+
 /** What every broker does for its own topics. Each call may be repeated. */
-export interface BrokerCalls {
+export interface BrokerCalls extends ClientCalls, ReportCalls {
   /** The non-persistent topics that it serves. */
   liveTopics(body: { readonly namespaceName: string }): Promise<string[]>;
   /** Rereads the policies of a partitioned topic. */

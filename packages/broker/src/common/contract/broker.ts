@@ -6,22 +6,22 @@ import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import type { DaybookError } from '@daybook/runtime';
 import type { ScannedObject, ScanRequest } from '../../storage/offload/offload-api.js';
 import type { Admin } from './admin.js';
+import type { ClientCalls } from './admin-calls.js';
 import type { Backups } from './backups.js';
 import type { BookieOperations } from './bookie-operations.js';
-import type { CallRequest, Cluster } from './calls.js';
+import type { CallRequest, Cluster, TopicRef } from './calls.js';
 import type { ClusterMigration } from './cluster-migration.js';
-import type { GroupRequest } from './consumer-groups.js';
 import type { DeadLetterPublisher } from './dead-letters.js';
 import type { Diagnosis } from './diagnosis.js';
 import type { Gate } from './gate.js';
 import type { MessageMemory } from './message-memory.js';
 import type { Quotas } from './quotas.js';
 import type { Replication } from './replication.js';
-import type { Layout, ScalableTopics, SegmentRequest } from './scalable-topics.js';
+import type { Layout, ScalableTopics } from './scalable-topics.js';
 import type { Schemas } from './schemas.js';
 import type { Caller, InitialPosition, Topic } from './topic.js';
 import type { TopicGroup } from './topic-groups.js';
-import type { TransactionRequest, Transactions } from './transactions.js';
+import type { Transactions } from './transactions.js';
 import type { Work } from './work.js';
 
 /** Everything the HTTP and WebSocket front ends need from a broker; implemented by `broker.ts`. */
@@ -35,7 +35,7 @@ export interface BrokerApi {
   readonly policies: Readonly<Record<string, unknown>>;
   readonly version: string;
   /** Ask before writing a format that an older member would misread. */
-  readonly features: Features;
+  readonly features: Features & { readonly previousReleaseBrokerId: string | undefined };
   readonly cluster: Cluster;
   readonly admin: Admin;
   readonly topics: Topics;
@@ -103,11 +103,10 @@ export interface BrokerApi {
 
 /** What a broker asks of other brokers by itself. */
 export interface PeerServices {
-  letterboxAt(brokerId: string): DeadLetterPublisher;
-  callTransactions(brokerId: string, request: TransactionRequest): Promise<unknown>;
-  callSegment(brokerId: string, request: SegmentRequest | GroupRequest): Promise<unknown>;
-  /** Carries the services `topic` and `broker`. */
-  callAdmin(brokerId: string, request: CallRequest): Promise<unknown>;
+  /** Rejects with `TOPIC_UNAVAILABLE` if the request was not sent, and with status 503 if its outcome is unknown. */
+  call(brokerId: string, request: CallRequest): Promise<unknown>;
+  /** The front end serves these calls, because it has the connections. */
+  readonly clientCalls?: ClientCalls;
   /** Without these, the broker detects no partitions and no clock skew. */
   readonly probes?: BrokerProbes;
   /** Closes every client connection, so that the clients move to another broker. */
@@ -188,6 +187,8 @@ export interface Topics {
   /** Full names of the namespace's non-persistent topics that this broker serves, sorted: nobody else knows them. */
   live(namespaceName: string): string[];
   exists(name: TopicName): Promise<boolean>;
+  /** Names the incarnation that exists now, or rejects with `TOPIC_NOT_FOUND`. */
+  refTo(name: TopicName): Promise<TopicRef>;
   isLoaded(name: TopicName): boolean;
   /** The loaded persistent topics. */
   loaded(): readonly Topic[];
@@ -309,6 +310,8 @@ export interface Directory {
   deleteCluster(name: string): Promise<void>;
   /** The other clusters to which a topic, partition or partitioned topic is replicated, by its stored policies. */
   remoteClustersOf(name: TopicName): Promise<string[]>;
+  /** The topic-level policies of a topic, partition or partitioned topic, without loading it. */
+  topicPolicies(name: TopicName): Promise<Readonly<Record<string, unknown>>>;
   /** Brokers that fail together. */
   failureDomains(cluster: string): NamedRecords;
   /** Which brokers serve which namespaces. */

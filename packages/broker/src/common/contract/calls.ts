@@ -1,6 +1,7 @@
 import type { TopicName } from '@daybook/proto';
 import type { BrokerCalls, TopicCalls } from './admin-calls.js';
 import type { GroupCalls } from './consumer-groups.js';
+import { topicErrors } from './errors.js';
 import type { SegmentCalls } from './scalable-topics.js';
 import type { Caller } from './topic.js';
 import type { TransactionCalls } from './transactions.js';
@@ -22,14 +23,27 @@ export interface TopicRef {
   readonly incarnation?: string | undefined;
 }
 
-export interface CallRequest {
-  readonly service: keyof OwnerServices | 'broker';
-  readonly name: string;
-  readonly body: unknown;
-  /** Empty for the service `broker`. */
-  readonly topic: string;
-  readonly incarnation?: string | undefined;
-  readonly caller?: Caller | undefined;
+interface Services extends OwnerServices {
+  readonly broker: BrokerCalls;
+}
+
+/** A call as it travels to one of the services `S`. */
+export type CallRequest<S extends keyof Services = keyof Services> = S extends unknown
+  ? {
+      readonly service: S;
+      readonly name: keyof Services[S];
+      readonly body: object;
+      /** Empty for the service `broker`. */
+      readonly topic: string;
+      readonly incarnation?: string | undefined;
+      readonly caller?: Caller | undefined;
+    }
+  : never;
+
+/** Runs a request's call. The sender's types vouch for the body. */
+export function dispatch<Calls>(calls: Calls, { name, body }: { readonly name: keyof Calls; readonly body: object }): Promise<unknown> {
+  if (calls[name] === undefined) throw topicErrors.UNSUPPORTED(`The call ${String(name)} between brokers`);
+  return (calls[name] as (body: object) => Promise<unknown>)(body);
 }
 
 /** On whose behalf a call is made. Front ends check permissions first. */
@@ -39,11 +53,26 @@ export interface Requester {
 
 export type Outcome<T> = { readonly result: T } | { readonly error: unknown };
 
+export interface Patience {
+  /** How long a call waits for a topic that is changing owners. The default is 20 s. */
+  readonly patienceMs?: number;
+}
+
+export interface Broadcast {
+  /** How long each other broker may take. */
+  readonly timeoutMs?: number;
+  /** Only these brokers are called, once. */
+  readonly brokerIds?: readonly string[];
+}
+
+export type BrokerOutcome<T> = Outcome<T> & { readonly brokerId: string };
+
 /** Calls between brokers. This broker's own share is served in place. */
 export interface Cluster {
   at(
     topic: TopicRef,
     requester?: Requester,
+    options?: Patience,
   ): {
     call<S extends keyof OwnerServices, N extends keyof OwnerServices[S]>(
       service: S,
@@ -55,18 +84,16 @@ export interface Cluster {
   atEach(
     partitions: readonly TopicRef[],
     requester?: Requester,
+    options?: Patience,
   ): {
     call<N extends keyof TopicCalls>(name: N, bodyFor: (partition: TopicName) => BodyOf<TopicCalls[N]>): Promise<Outcome<ResultOf<TopicCalls[N]>>[]>;
   };
   /** Starts over if a broker leaves the cluster instead of responding, because others then have its topics. */
   everywhere(
     requester?: Requester,
-    options?: { readonly timeoutMs: number },
+    options?: Broadcast,
   ): {
-    call<N extends keyof BrokerCalls>(
-      name: N,
-      body: BodyOf<BrokerCalls[N]>,
-    ): Promise<(Outcome<ResultOf<BrokerCalls[N]>> & { readonly brokerId: string })[]>;
+    call<N extends keyof BrokerCalls>(name: N, body: BodyOf<BrokerCalls[N]>): Promise<BrokerOutcome<ResultOf<BrokerCalls[N]>>[]>;
   };
   /** The receiving end. */
   serve(request: CallRequest): Promise<unknown>;

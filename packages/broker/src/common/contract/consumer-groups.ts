@@ -39,12 +39,6 @@ export interface GroupCalls {
   leave(body: Registration & { readonly isFinal: boolean }): Promise<void>;
 }
 
-export interface GroupRequest {
-  readonly topic: string;
-  readonly ofGroup: keyof GroupCalls;
-  readonly body: object;
-}
-
 export interface ConsumerGroups {
   /** Runs at the controller, which is the owner of the topic's name. */
   call<N extends keyof GroupCalls>(topic: TopicName, name: N, body: Parameters<GroupCalls[N]>[0]): ReturnType<GroupCalls[N]>;

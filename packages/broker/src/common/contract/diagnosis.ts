@@ -158,6 +158,14 @@ export interface History {
   readonly backlog: number[];
 }
 
+export interface NamespaceMetrics {
+  readonly metrics: Record<string, number>;
+  readonly dimensions: { readonly namespace: string };
+}
+
+/** One topic in the table of all topics. For a topic that is not loaded, unknown values are null or missing. */
+export type TopicRow = readonly [topic: string, ...cells: (string | number | null)[]];
+
 /** What the metadata and this broker's own observations say about the cluster's members. */
 export interface ClusterFacts {
   /** The evidence of a metadata rollback. */

@@ -1,3 +1,4 @@
+import { entryPayloadBytesMax } from '@daybook/proto';
 import type { Clock, Logger, Metrics } from '@daybook/runtime';
 import { FairBudget } from './fair-budget.js';
 
@@ -71,5 +72,16 @@ export class MessageMemory {
         for (const direction of uses) set(this.#evictions[direction], { direction });
       },
     });
+  }
+}
+
+/** Runs a request that reads stored messages once its tenant has memory for the largest one. */
+export async function withReadMemory<T>({ delivering }: MessageMemory, tenant: string, read: () => Promise<T>): Promise<T> {
+  const account = delivering.account(tenant);
+  await new Promise<void>((resolve) => account.acquireThen(entryPayloadBytesMax, resolve));
+  try {
+    return await read();
+  } finally {
+    account.close();
   }
 }

@@ -1,6 +1,6 @@
 import type { Position, TopicName } from '@daybook/proto';
 import { defineErrors } from '@daybook/runtime';
-import type { ConsumerGroups, GroupRequest } from './consumer-groups.js';
+import type { ConsumerGroups } from './consumer-groups.js';
 import type { StoredKey } from './idempotency.js';
 import type { Caller } from './topic.js';
 
@@ -127,14 +127,6 @@ export interface SegmentCalls {
   seal(body: object): Promise<SegmentReport>;
 }
 
-export interface SegmentRequest {
-  readonly topic: string;
-  /** Brokers of release 0.4.0 neither send nor check it. */
-  readonly incarnation?: string | undefined;
-  readonly name: keyof SegmentCalls;
-  readonly body: object;
-}
-
 /** Any broker can serve these. Read and watch a layout through `PartitionedTopics`, which also deletes the topic. */
 export interface ScalableTopics {
   create(name: TopicName, segmentsCount: number, properties: ReadonlyMap<string, string>, caller?: Caller): Promise<void>;
@@ -166,7 +158,6 @@ export interface ScalableTopics {
   /** Makes a partitioned topic scalable. Its partitions become sealed segments, and the parents of as many new ones. */
   migrate(name: TopicName, caller?: Caller): Promise<void>;
   readonly groups: ConsumerGroups;
-  serve(request: SegmentRequest | GroupRequest): Promise<unknown>;
 }
 
 /** Pulsar 5's client sets this to `true` in the metadata of its producers and queue consumers on ordinary topics. */

@@ -113,20 +113,12 @@ export type TransactionCalls = CoordinatorCalls & ParticipantCalls;
 export type TransactionCallBody<N extends keyof TransactionCalls> = Parameters<TransactionCalls[N]>[0];
 
 /** A call as it travels between brokers, as JSON. */
-export interface TransactionRequest {
-  readonly topic: string;
-  readonly name: keyof TransactionCalls;
-  readonly body: unknown;
-}
-
 /** Transactions as any broker offers them. Front ends check permissions on topics first. */
 export interface Transactions {
   /** Creates the first coordinator if necessary. `TRANSACTION_DISABLED`, `TOPIC_UPGRADE_PENDING`. */
   coordinatorsCount(): Promise<number>;
   /** Calls a coordinator or a participant on whichever broker serves its topic, and waits for one that is moving. */
   call<N extends keyof TransactionCalls>(topic: TopicName, name: N, body: TransactionCallBody<N>): ReturnType<TransactionCalls[N]>;
-  /** Runs another broker's call on a topic of this one. */
-  serve(request: TransactionRequest): Promise<unknown>;
 }
 
 export interface TransactionReport {

@@ -1,9 +1,11 @@
 import { type EntryId, encodeMessage, murmur3, type Position, parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
 import { sourcePositionKey } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
+
 import { recentValues } from '@daybook/runtime/internal';
-import type { Ownership } from '../../cluster/ownership/ownership.js';
+
 import type { PartitionedTopics } from '../../common/contract/broker.js';
+import type { Cluster } from '../../common/contract/calls.js';
 import type { DeadLetterPublisher, Letter, Sender } from '../../common/contract/dead-letters.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { allAccepted, type EncodedMessage, publishAll } from '../../common/contract/publish-all.js';
@@ -106,13 +108,10 @@ export class LocalDeadLetterPublisher implements DeadLetterPublisher {
 }
 
 export interface ClusterDeadLetterPublisherParts {
-  readonly own: DeadLetterPublisher;
-  isLoaded(name: TopicName): boolean;
-  readonly ownership: Pick<Ownership, 'owner'>;
+  readonly cluster: Cluster;
   readonly partitioned: Pick<PartitionedTopics, 'find'>;
   readonly schemas: Schemas;
   readonly replication?: ClusterReach | undefined;
-  letterboxAt(brokerId: string): DeadLetterPublisher;
 }
 
 /** Dead letters for any topic, whichever broker serves it. */
@@ -125,13 +124,15 @@ export class ClusterDeadLetterPublisher implements DeadLetterPublisher {
 
   async arrived(target: TopicName, sender: Sender, wanted: ReadonlySet<string>): Promise<ReadonlySet<string>> {
     const place = await this.#placeOf(target, sender);
-    return (await this.#publisherOf(place)).arrived(place, sender, wanted);
+    return new Set(await this.#at(place).call('topic', 'findLetters', { sender, wanted: [...wanted] }));
   }
 
   async send(target: TopicName, sender: Sender, letters: readonly Letter[]): Promise<void> {
     const place = await this.#placeOf(target, sender);
     const narrowed = await withSourceClusters(this.#parts.replication, place, sender, letters);
-    return (await this.#publisherOf(place)).send(place, sender, await withTargetSchemas(this.#parts.schemas, place, sender, narrowed));
+    const ready = await withTargetSchemas(this.#parts.schemas, place, sender, narrowed);
+    const entries = ready.map(({ message }) => encodeMessage(message).toString('base64'));
+    await this.#at(place).call('topic', 'storeLetters', { sender, positions: ready.map(({ position }) => position), entries });
   }
 
   /** The letters of one sender go to one partition, where a retry finds them. */
@@ -145,11 +146,9 @@ export class ClusterDeadLetterPublisher implements DeadLetterPublisher {
     return ids.includes(target.partition ?? -1) ? target : partitionOf(whole, ids[hash % ids.length] as number);
   }
 
-  async #publisherOf(target: TopicName): Promise<DeadLetterPublisher> {
-    const { own, isLoaded, ownership, letterboxAt } = this.#parts;
-    if (isLoaded(target)) return own;
-    const { isSelf, brokerId } = await ownership.owner(target);
-    return isSelf ? own : letterboxAt(brokerId);
+  /** A call is never repeated here. After a failure some letters may be stored, and the sender searches for them first. */
+  #at(name: TopicName): ReturnType<Cluster['at']> {
+    return this.#parts.cluster.at({ name }, {}, { patienceMs: 0 });
   }
 }
 

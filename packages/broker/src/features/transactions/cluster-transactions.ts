@@ -3,6 +3,7 @@ import { parseTopicName } from '@daybook/proto';
 import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.js';
 import type { BrokerConfig } from '../../common/config/config.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
+import { type CallRequest, dispatch } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { Topic } from '../../common/contract/topic.js';
 import type {
@@ -11,7 +12,6 @@ import type {
   TransactionCallBody,
   TransactionCalls,
   TransactionId,
-  TransactionRequest,
   Transactions,
 } from '../../common/contract/transactions.js';
 import { checkParticipant, coordinatorsTopic, transactionErrors } from '../../common/contract/transactions.js';
@@ -60,10 +60,10 @@ export class ClusterTransactions implements Transactions {
     return this.#parts.broker.cluster.at({ name: topic }).call('transaction', name, body as never) as ReturnType<TransactionCalls[N]>;
   }
 
-  async serve({ name, body, topic: full }: TransactionRequest, topic: TopicName = parseTopicName(full)): Promise<unknown> {
+  async serve({ name, body, topic: full }: Omit<CallRequest<'transaction'>, 'service'>, topic: TopicName = parseTopicName(full)): Promise<unknown> {
     if (name === 'acknowledge' || name === 'complete' || name === 'inspect') {
       checkParticipant(topic);
-      return (await this.#load(topic))[name](body as never);
+      return dispatch(await this.#load(topic), { name, body });
     }
     // Transactions that have begun can always end.
     if (name === 'begin') this.#checkEnabled();
@@ -71,7 +71,7 @@ export class ClusterTransactions implements Transactions {
       const { id } = body as { id?: TransactionId };
       throw id !== undefined && topicErrors.NOT_FOUND.is(error) ? transactionErrors.NOT_FOUND(id) : error;
     });
-    return (await hosting.coordinator())[name](body as never);
+    return dispatch(await hosting.coordinator(), { name, body });
   }
 
   async #load(name: TopicName): Promise<TransactionalTopic['transactions']> {

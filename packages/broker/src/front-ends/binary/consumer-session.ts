@@ -3,6 +3,7 @@ import type { Command } from '@daybook/proto';
 import { batchMessagesMax, encodePulsarFrame } from '@daybook/proto';
 import { checkSubscriptionName } from '../../cluster/policies/names.js';
 import type { MigrationTarget } from '../../common/contract/cluster-migration.js';
+import type { ConnectionUse } from '../../common/contract/connections.js';
 import { keyRangesConflict, topicErrors } from '../../common/contract/errors.js';
 import { bucketsMax } from '../../common/contract/segment-layout.js';
 import type {
@@ -21,7 +22,6 @@ import { refuseUser } from '../../common/contract/users.js';
 import { allOf } from '../../common/contract/watches.js';
 import { filterProperty } from '../../common/filters/message-filter.js';
 import { positionText } from '../../storage/managed-ledger-api.js';
-import type { ConnectionUse } from '../shared/client-connections.js';
 import { AccumulatedAcks } from './accumulated-acks.js';
 import { CondensedBatches } from './condensed-batches.js';
 import { acknowledgedBy, ackSetOf, bitsCountOf, entryPositionOf, startAt, withAllIndexes } from './message-ids.js';

@@ -1,7 +1,7 @@
 import type { Command, KeyValue, PulsarFrame, ServerError } from '@daybook/proto';
 import { takeTurn } from '@daybook/runtime/internal';
+import type { ConnectionUse } from '../../common/contract/connections.js';
 import type { InitialPosition } from '../../common/contract/topic.js';
-import type { ConnectionUse } from '../shared/client-connections.js';
 import { BinaryConsumer } from './consumer-session.js';
 import { lookup, partitionedMetadata } from './lookups.js';
 import type { Peer } from './peer.js';

@@ -1,6 +1,6 @@
 import { Refused } from '../shared/error-mapping.js';
 import type { Call } from './call.js';
-import { flag, type RouteSchema, type Routes } from './route.js';
+import { flag, type RouteSchema, type Routes, wrapping } from './route.js';
 
 /** Pulsar's admin clients add these to their calls. A topic's schema is always deleted with it. */
 const harmlessParameters = ['authoritative', 'deleteSchema'];
@@ -9,15 +9,10 @@ const emptyBodies = ['', '""', '{}', 'null'];
 
 /** Makes the routes that destroy data refuse what they would ignore, because that may be a misspelt condition. */
 export function withStrictRequests(routes: Routes): Routes {
-  return {
-    add(method, path, rule, schema, handler) {
-      routes.add(method, path, rule, schema, (call) => {
-        if (schema.isDestructive) checkCall(call, schema);
-        return handler(call);
-      });
-      return this;
-    },
-  };
+  return wrapping(routes, (handler, schema) => (call) => {
+    if (schema.isDestructive) checkCall(call, schema);
+    return handler(call);
+  });
 }
 
 function checkCall(call: Call, { querystring, body }: RouteSchema): void {

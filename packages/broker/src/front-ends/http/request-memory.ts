@@ -1,5 +1,4 @@
 import type { IncomingMessage } from 'node:http';
-import { entryPayloadBytesMax } from '@daybook/proto';
 import type { FastifyRequest } from 'fastify';
 import type { MemoryAccount } from '../../common/contract/fair-budget.js';
 import { type Direction, type MessageMemory, smallMessageBytes } from '../../common/contract/message-memory.js';
@@ -52,17 +51,6 @@ export function chargeResponse(request: FastifyRequest, response: NodeJS.EventEm
   const account = accountOf(request, memory, 'delivering');
   account.take(bytes);
   response.once('close', () => account.close());
-}
-
-/** Runs a request that reads stored messages once its tenant has memory for the largest one. */
-export async function withReadMemory<T>({ delivering }: MessageMemory, tenant: string, read: () => Promise<T>): Promise<T> {
-  const account = delivering.account(tenant);
-  await new Promise<void>((resolve) => account.acquireThen(entryPayloadBytesMax, resolve));
-  try {
-    return await read();
-  } finally {
-    account.close();
-  }
 }
 
 function accountOf({ params, raw: { socket } }: FastifyRequest, memory: MessageMemory, direction: Direction): MemoryAccount {

@@ -1,3 +1,4 @@
+import type { TopicName } from '@daybook/proto';
 import type { FastifyInstance, FastifyReply } from 'fastify';
 import type { Rule } from '../../common/contract/gate.js';
 import { Refused } from '../shared/error-mapping.js';
@@ -52,6 +53,8 @@ export interface RouteSchema {
   readonly isRead?: boolean;
   /** It can discard messages, so unknown parameters and bodies are refused. */
   readonly isDestructive?: boolean;
+  /** The request is forwarded unchanged to the owner of this topic, which runs the handler. */
+  readonly ownerOf?: (call: Call) => TopicName;
   readonly params?: JsonSchema;
   /** The parameters that the route reads. Those of Pulsar that it does not are in ignored-parameters.ts. */
   readonly querystring?: JsonSchema;
@@ -92,6 +95,22 @@ export function routesOf(app: FastifyInstance, send: (reply: FastifyReply, answe
     },
   };
 }
+
+/** Returns routes that pass each handler through `wrap` before they add it. */
+export function wrapping(
+  routes: Routes,
+  wrap: (handler: Handler, schema: RouteSchema, route: { method: string; path: string; rule: Rule }) => Handler,
+): Routes {
+  return {
+    add(method, path, rule, schema, handler) {
+      routes.add(method, path, rule, schema, wrap(handler, schema, { method, path, rule }));
+      return this;
+    },
+  };
+}
+
+/** Marks a route that runs at the owner of the topic in its path. */
+export const atOwner: Pick<RouteSchema, 'ownerOf'> = { ownerOf: (call) => call.topic() };
 
 export const names: JsonSchema = { type: 'array', items: { type: 'string' } };
 export const done: JsonSchema = { type: 'null', description: 'done' };

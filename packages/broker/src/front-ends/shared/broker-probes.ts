@@ -1,6 +1,7 @@
 import { type HttpResponse, httpRequest } from '@daybook/runtime/internal';
 import type { BrokerApi, BrokerProbes } from '../../common/contract/broker.js';
-import { textOfDone } from './forward.js';
+import { Refused } from './error-mapping.js';
+import { readRefusal } from './forward.js';
 
 /** In the response of `/healthz`. */
 export const clockHeader = 'x-daybook-clock-ms';
@@ -12,7 +13,10 @@ export function httpProbes({ gate, toBrokers }: Pick<BrokerApi, 'gate' | 'toBrok
   const ask = async (brokerId: string, path: string, token?: string): Promise<{ response: HttpResponse; text: string }> => {
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
     const response = await httpRequest(`http://${brokerId}${path}`, { ...toBrokers, headers, signal: AbortSignal.timeout(timeoutMs) });
-    return { response, text: await textOfDone(response) };
+    const text = response.body.toString();
+    if (response.status < 400) return { response, text };
+    const { reason, code } = readRefusal(text);
+    throw new Refused(response.status, reason, code);
   };
   return {
     liveBrokers: async (brokerId) => JSON.parse((await ask(brokerId, '/admin/v2/brokers', await gate.brokerToken())).text) as string[],

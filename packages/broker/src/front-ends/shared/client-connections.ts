@@ -1,16 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock, Random } from '@daybook/runtime';
+import type { ConnectionUse } from '../../common/contract/connections.js';
 import type { Caller } from '../../common/contract/topic.js';
-
-/** A producer, consumer or reader of a connection. */
-export interface ConnectionUse {
-  readonly kind: 'producer' | 'consumer' | 'reader';
-  /** Or the pattern of a consumer of several topics. */
-  readonly topic: string;
-  readonly subscription?: string | undefined;
-  /** Undefined if the client has not chosen one. */
-  readonly name?: string | undefined;
-}
 
 export interface ClientConnection {
   readonly caller: Caller;

@@ -181,7 +181,7 @@ t.test('forward: explain, when the owner does not answer → that is the reason'
   const { status, json } = await rest(near.base, 'GET', `${path}/subscription/s/explain`);
   t.match(
     { status, json },
-    { status: 200, json: { reasons: [{ code: 'owner-elsewhere', text: /has not responded/, wayOut: /check that broker/ }] } },
+    { status: 200, json: { reasons: [{ code: 'owner-elsewhere', text: /cannot be reached/, wayOut: /check that broker/ }] } },
   );
 });
 
@@ -190,10 +190,10 @@ t.test('forward: calls that the owner does not answer hold up no other call', as
   const { near } = await withPeer(t, (socket) =>
     socket.on('data', (request) => {
       if (String(request).includes('/stats')) stuckCount++;
-      else socket.write('HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n[]');
+      else socket.write('HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}');
     }),
   );
   for (let count = 0; count < 100; count++) rest(near.base, 'GET', `${path}/stats`).catch(() => undefined);
   await until(() => stuckCount === 100, 'all calls are forwarded');
-  t.equal((await rest(near.base, 'GET', `${path}/subscriptions`)).status, 200);
+  t.equal((await rest(near.base, 'GET', `${path}/backlog`)).status, 200);
 });

@@ -67,7 +67,7 @@ export class OwnerDead extends Refused {
 class TunnelDeclined extends Refused {
   constructor(brokerId: string, status: number | undefined) {
     const hint = status === 403 ? ": check that the brokers' clocks agree" : '';
-    super(503, `broker ${brokerId}, which serves the topic, declined the connection with status ${status}${hint}`);
+    super(503, `broker ${brokerId} declined the connection with status ${status}${hint}`);
   }
 }
 
@@ -334,31 +334,4 @@ export function readRefusal(body: string): { readonly reason: string; readonly c
     // Not ours: passed on as it is.
   }
   return { reason: body };
-}
-
-/** The body of an answer that says that something was done; any other is thrown. */
-export async function textOfDone(answer: { status: number; body: string | Buffer | IncomingMessage | undefined }): Promise<string> {
-  const text = await textOf(answer.body);
-  if (answer.status >= 400) {
-    const { reason, code } = readRefusal(text);
-    throw new Refused(answer.status, reason, code);
-  }
-  return text;
-}
-
-async function textOf(body: string | Buffer | IncomingMessage | undefined): Promise<string> {
-  if (body === undefined || typeof body === 'string') return body ?? '';
-  if (Buffer.isBuffer(body)) return body.toString('utf8');
-  const parts: Buffer[] = [];
-  for await (const part of body) parts.push(part as Buffer);
-  return Buffer.concat(parts).toString('utf8');
-}
-
-/** What another broker answers to a question of ours, asked for the caller. */
-export async function askBroker<T>(
-  { forwarder }: { forwarder: Forwarder },
-  { headers, identity }: Pick<ForwardedCall, 'headers' | 'identity'>,
-  { url, brokerId }: { url: string; brokerId: string },
-): Promise<T> {
-  return JSON.parse(await textOfDone(await forwarder.rest({ method: 'GET', url, headers, body: Buffer.alloc(0), identity }, brokerId))) as T;
 }

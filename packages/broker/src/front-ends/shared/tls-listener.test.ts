@@ -10,7 +10,6 @@ import { CertificateFiles, RealClock } from '@daybook/runtime/real';
 import { freePort } from '@daybook/runtime/testing';
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { peerLetterbox } from '../routing/peers/peer-letterbox.js';
 import { Authority } from './testing/authority.js';
 import { fastClock, frontEndUnderTest, peersOf, rest, TestClient, TestCluster } from './testing/front-end-under-test.js';
 import { as, withTokens } from './testing/tokens.js';
@@ -129,9 +128,8 @@ t.test(
     producer.send({ payload: '' });
     t.match(await producer.take(1), [{ result: 'ok' }]);
     producer.socket.close();
-    const letterbox = peerLetterbox(peersOf(t, near), far.base);
-    const sender = { topicName: 'persistent://public/default/u', subscription: 's' };
-    t.equal((await letterbox.arrived(parseTopicName('t'), sender, new Set(['1:0']))).size, 0);
+    const request = { service: 'broker', name: 'liveTopics', topic: '', body: { namespaceName: 'public/default' } };
+    t.same(await peersOf(t, near).call(far.base, 'admin', request), []);
 
     const unknown = createServer(() => t.fail('it was spoken to in plain')).listen(0, '127.0.0.1');
     t.teardown(() => unknown.close());

@@ -1,9 +1,9 @@
 import type { Watch } from '@daybook/metadata';
 import type { Clock } from '@daybook/runtime';
 import { takeTurn } from '@daybook/runtime/internal';
+import type { ConnectionUse } from '../../common/contract/connections.js';
 import type { Gate, Identity } from '../../common/contract/gate.js';
 import type { Caller } from '../../common/contract/topic.js';
-import type { ConnectionUse } from '../shared/client-connections.js';
 import { withoutQuery } from '../shared/credentials.js';
 import type { EarlierSessions, Turn } from '../shared/earlier-sessions.js';
 import { Refused } from '../shared/error-mapping.js';

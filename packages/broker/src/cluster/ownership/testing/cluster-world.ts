@@ -8,10 +8,9 @@ import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import { type Broker, openBroker } from '../../../broker.js';
 import { type BrokerConfig, brokerConfigSchema } from '../../../common/config/config.js';
 import type { BrokerProbes } from '../../../common/contract/broker.js';
-import type { DeadLetterPublisher } from '../../../common/contract/dead-letters.js';
+import type { CallRequest } from '../../../common/contract/calls.js';
 import { topicErrors } from '../../../common/contract/errors.js';
 import type { SubscribeOptions, Topic } from '../../../common/contract/topic.js';
-import type { TransactionRequest } from '../../../common/contract/transactions.js';
 import type { RemoteLink } from '../../../features/replication/remote-link.js';
 import { TestConsumer, TestProducer, testCaller, testSubscription } from '../../../features/subscriptions/testing/topic-world.js';
 import { Refused } from '../../../front-ends/shared/error-mapping.js';
@@ -91,8 +90,7 @@ export class ClusterWorld {
     const bookies = new BookiePool({ clock, registry, connect: ({ bookieId }) => links.toBookie(this.bookies.bookie(bookieId).connect()) });
     const options = this.hasDefaultTimeouts ? {} : { addEntryQuorumTimeoutMs: 3_000, addEntryTimeoutMs: 1_000 };
     const ledgers = createLedgerClient({ clock, random, records: createLedgerRecords(metadata), registry, bookies, options });
-    const letterboxAt = (ownerId: string) => this.#letterboxAt(ownerId);
-    const parts = { clock, random, store: metadata, ledgers, registry, logger: this.#logger(brokerId), letterboxAt, ...(metrics && { metrics }) };
+    const parts = { clock, random, store: metadata, ledgers, registry, logger: this.#logger(brokerId), ...(metrics && { metrics }) };
     const broker = await openBroker({
       ...parts,
       objectStore: this.#bucketClient(clock),
@@ -102,10 +100,7 @@ export class ClusterWorld {
       version: '0.0.0',
     });
     broker.usePeers({
-      letterboxAt,
-      callTransactions: (ownerId, request) => this.callTransactions(clock, ownerId, request),
-      callSegment: (ownerId, request) => this.#call(clock, ownerId, request, (owner, sent) => owner.scalableTopics.serve(sent)),
-      callAdmin: (ownerId, request) => this.#call(clock, ownerId, request, (owner, sent) => owner.cluster.serve(sent)),
+      call: (ownerId, request) => this.#call(clock, ownerId, request),
       ...(this.detectsPartitions && { probes: this.#probes(clock, links) }),
     });
     const test: TestBroker = { broker, store, ledgers, clock, metadata, links, crash: () => metadata.die() };
@@ -151,34 +146,14 @@ export class ClusterWorld {
     return client;
   }
 
-  /** In place of its REST API, with the same time limit. */
-  #letterboxAt(brokerId: string): DeadLetterPublisher {
-    const call = async <T>(act: (letterbox: DeadLetterPublisher) => Promise<T>): Promise<T> => {
-      const gone = topicErrors.UNAVAILABLE('the topic', `${brokerId} does not respond`);
-      const owner = this.brokers.findLast(({ broker, clock }) => broker.brokerId === brokerId && clock.state === 'running');
-      if (owner === undefined) throw gone;
-      return Promise.race([act(owner.broker.topics.letterbox), this.clock.sleep(30_000).then(() => Promise.reject(gone))]);
-    };
-    return { arrived: (...args) => call((box) => box.arrived(...args)), send: (...args) => call((box) => box.send(...args)) };
-  }
-
   /** Stands in for a peer connection: JSON, a delay in each direction, and a time limit. */
-  callTransactions(from: SimClock, brokerId: string, request: TransactionRequest): Promise<unknown> {
-    return this.#call(from, brokerId, request, (owner, sent) => owner.transactions.serve(sent));
-  }
-
-  async #call<R extends { readonly topic: string }>(
-    from: SimClock,
-    brokerId: string,
-    request: R,
-    serve: (owner: Broker, request: R) => Promise<unknown>,
-  ): Promise<unknown> {
+  async #call(from: SimClock, brokerId: string, request: CallRequest): Promise<unknown> {
     const gone = topicErrors.UNAVAILABLE(request.topic, `${brokerId} does not respond`);
     const travel = (): Promise<void> => from.sleep(this.queue.random.between(0, this.queue.random.chance(0.05) ? 300 : 3));
     await travel();
     const owner = this.brokers.findLast(({ broker, clock }) => broker.brokerId === brokerId && clock.state === 'running');
     if (owner === undefined) throw gone;
-    const deliver = (): Promise<unknown> => serve(owner.broker, JSON.parse(JSON.stringify(request)) as R);
+    const deliver = (): Promise<unknown> => owner.broker.cluster.serve(JSON.parse(JSON.stringify(request)) as CallRequest);
     const served = this.holdCall?.()?.then(deliver) ?? deliver();
     try {
       return await Promise.race([served, from.sleep(10_000).then(() => Promise.reject(new Refused(503, gone.message)))]);

@@ -1,6 +1,7 @@
 import type { Metrics } from '@daybook/runtime';
 import { type DescribedRoute, noting } from '../api-document.js';
 import { withStrictRequests } from '../destructive-routes.js';
+import { withPreviousRelease } from '../previous-release.js';
 import type { Routes } from '../route.js';
 import { addAntiAffinity } from './anti-affinity.js';
 import { addApiRoutes } from './api.js';
@@ -27,7 +28,7 @@ import { addPolicyRoutes } from './policies.js';
 import { addPolicySourceRoutes } from './policy-sources.js';
 import { addPublishRoutes } from './publish.js';
 import { addBrokerStatsRoutes, addResourceGroupOfNamespace, addResourceRoutes } from './resources.js';
-import type { RouteContext } from './route-context.js';
+import { forwardingToOwners, type RouteContext } from './route-context.js';
 import { addScalableTopicRoutes } from './scalable-topics.js';
 import { addScalingPolicyRoutes } from './scaling-policies.js';
 import { addSchemaRoutes } from './schemas.js';
@@ -46,7 +47,8 @@ import { addUnconsumedRoute } from './unconsumed.js';
 /** Everything that REST answers. */
 export function addRoutes(server: Routes, context: RouteContext, metrics: Metrics | undefined): void {
   const shown: DescribedRoute[] = [];
-  const routes = noting(guardingSubscriptions(withStrictRequests(server), context), shown);
+  const guarded = guardingSubscriptions(withStrictRequests(server), context);
+  const routes = noting(forwardingToOwners(withPreviousRelease(guarded, context), context), shown);
   addClusterRoutes(routes, context);
   addClusterMigrationRoutes(routes, context);
   addTenantRoutes(routes, context);

@@ -3,11 +3,11 @@ import { z } from 'zod';
 import { decodePage, decodePayloads, encodePage } from '../../../admin/backup/page-format.js';
 import { backupErrors } from '../../../common/contract/backups.js';
 import type { Rule } from '../../../common/contract/gate.js';
+import { withReadMemory } from '../../../common/contract/message-memory.js';
 import { type Answer, jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
-import { withReadMemory } from '../request-memory.js';
-import type { Routes } from '../route.js';
-import { onOwner, type RouteContext } from './route-context.js';
+import { atOwner, type RouteSchema, type Routes } from '../route.js';
+import type { RouteContext } from './route-context.js';
 
 const root = '/admin/v2/backup';
 /** Only superusers send definitions and cursors. */
@@ -90,16 +90,12 @@ function answerOf(result: unknown): Answer {
 /** The protocol of `daybook backup`, `restore`, `export`, `import` and `migrate`. It is not part of the public REST API. */
 export function addBackupRoutes(routes: Routes, context: RouteContext): void {
   const { broker } = context;
-  const add = (method: string, path: string, rule: Rule, act: (call: Call) => Promise<Answer>): void => {
+  const add = (method: string, path: string, rule: Rule, act: (call: Call) => Promise<Answer>, place: Pick<RouteSchema, 'ownerOf'> = {}): void => {
     const bodyBytesMax = rule === 'superuser' ? stateBytesMax : entriesBytesMax;
-    routes.add(method, `${root}/${path}`, rule, { summary: 'Backup protocol', hide: true, response: {}, bodyBytesMax }, (call) => {
-      return act(call);
-    });
+    routes.add(method, `${root}/${path}`, rule, { summary: 'Backup protocol', hide: true, response: {}, bodyBytesMax, ...place }, act);
   };
-  const onTopic = (method: string, path: string, rule: Rule, act: (name: TopicName, call: Call) => Promise<unknown>): void =>
-    add(method, `persistent/:tenant/:namespace/:topic/${path}`, rule, (call) =>
-      onOwner(context, call, call.topic(), async () => answerOf(await act(call.topic(), call))),
-    );
+  const addOfTopic = (method: string, path: string, rule: Rule, act: (name: TopicName, call: Call) => Promise<unknown>): void =>
+    add(method, `persistent/:tenant/:namespace/:topic/${path}`, rule, async (call) => answerOf(await act(call.topic(), call)), atOwner);
   const id = (call: Call): string => checked('id', call.parameter('id'));
   const { backups } = broker;
 
@@ -124,9 +120,9 @@ export function addBackupRoutes(routes: Routes, context: RouteContext): void {
   add('PUT', 'persistent/:tenant/:namespace/:topic/schema', 'superuser', (call) =>
     broker.schemas.adopt(call.topic(), bodyOf('schema', call)).then(answerOf),
   );
-  onTopic('DELETE', 'empty', 'superuser', (name) => backups.deleteEmpty(name));
-  onTopic('PUT', 'restore/:id/start', 'superuser', (name, call) => backups.beginTopicRestore(name, id(call), bodyOf('topic', call)));
-  onTopic('PUT', 'restore/:id/entries', 'superuser', (name, call) => {
+  addOfTopic('DELETE', 'empty', 'superuser', (name) => backups.deleteEmpty(name));
+  addOfTopic('PUT', 'restore/:id/start', 'superuser', (name, call) => backups.beginTopicRestore(name, id(call), bodyOf('topic', call)));
+  addOfTopic('PUT', 'restore/:id/entries', 'superuser', (name, call) => {
     const page = decodePage(call.body);
     checkSizes(
       page.entries.map(({ payload }) => payload),
@@ -135,22 +131,22 @@ export function addBackupRoutes(routes: Routes, context: RouteContext): void {
     );
     return backups.restoreEntries(name, id(call), page, checked('isLast', call.query.isLast));
   });
-  onTopic('DELETE', 'restore/:id', 'superuser', (name, call) => backups.deleteUnfinished(name, id(call)));
-  onTopic('PUT', 'restore/:id/end', 'superuser', (name, call) => backups.finishLoad(name, id(call), bodyOf('state', call)));
+  addOfTopic('DELETE', 'restore/:id', 'superuser', (name, call) => backups.deleteUnfinished(name, id(call)));
+  addOfTopic('PUT', 'restore/:id/end', 'superuser', (name, call) => backups.finishLoad(name, id(call), bodyOf('state', call)));
 
-  onTopic('PUT', 'holds/:id', 'topic admin', (name, call) => backups.hold(name, id(call)));
-  onTopic('DELETE', 'holds/:id', 'topic admin', (name, call) => backups.release(name, id(call)));
-  onTopic('GET', 'start', 'topic admin', (name) => backups.start(name));
-  onTopic('GET', 'end', 'topic admin', (name) => backups.end(name));
-  onTopic('GET', 'entries', 'topic admin', (name, call) =>
+  addOfTopic('PUT', 'holds/:id', 'topic admin', (name, call) => backups.hold(name, id(call)));
+  addOfTopic('DELETE', 'holds/:id', 'topic admin', (name, call) => backups.release(name, id(call)));
+  addOfTopic('GET', 'start', 'topic admin', (name) => backups.start(name));
+  addOfTopic('GET', 'end', 'topic admin', (name) => backups.end(name));
+  addOfTopic('GET', 'entries', 'topic admin', (name, call) =>
     withReadMemory(context.broker.memory, name.tenant, () => backups.read(name, checked('range', call.query)).then(encodePage)),
   );
 
-  onTopic('GET', 'load', 'topic admin', (name) => backups.loadStatus(name));
-  onTopic('DELETE', 'load', 'topic admin', (name) => backups.cancelLoad(name));
-  onTopic('PUT', 'load/:id', 'topic admin', (name, call) => backups.beginLoad(name, id(call)));
-  onTopic('PUT', 'load/:id/entries', 'topic admin', (name, call) =>
+  addOfTopic('GET', 'load', 'topic admin', (name) => backups.loadStatus(name));
+  addOfTopic('DELETE', 'load', 'topic admin', (name) => backups.cancelLoad(name));
+  addOfTopic('PUT', 'load/:id', 'topic admin', (name, call) => backups.beginLoad(name, id(call)));
+  addOfTopic('PUT', 'load/:id/entries', 'topic admin', (name, call) =>
     backups.append(name, id(call), checked('offset', call.query.offset), checkSizes(decodePayloads(call.body), call, context)),
   );
-  onTopic('PUT', 'load/:id/end', 'topic admin', (name, call) => backups.finishLoad(name, id(call)));
+  addOfTopic('PUT', 'load/:id/end', 'topic admin', (name, call) => backups.finishLoad(name, id(call)));
 }

@@ -7,8 +7,8 @@ import { jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
 import { isJsonObject } from '../json-body.js';
 import { does, type JsonSchema, object, type Routes, tells, text } from '../route.js';
-import { answerWaitMs } from './ask-brokers.js';
 import type { RouteContext } from './route-context.js';
+import { answerWaitMs } from './route-context.js';
 
 const root = '/admin/v2/bookies';
 /** What it says is checked here, in Pulsar's words. */

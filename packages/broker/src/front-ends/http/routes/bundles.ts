@@ -6,7 +6,6 @@ import type { BrokerCalls } from '../../../common/contract/admin-calls.js';
 import { type BodyOf, resultsOf } from '../../../common/contract/calls.js';
 import type { Identity } from '../../../common/contract/gate.js';
 import { Refused } from '../../shared/error-mapping.js';
-import { forwardedHeader } from '../../shared/forward.js';
 import { requireSuperuser } from '../admit.js';
 import { type Answer, jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
@@ -69,8 +68,7 @@ async function unloadAll(context: RouteContext, call: Call, asked: string | unde
   const { gate } = context.broker;
   if (call.query.destinationBroker !== undefined) await requireSuperuser(gate, call.identity);
   const bundle = await existing(context, call, asked);
-  const isFirst = call.headers[forwardedHeader] === undefined;
-  if (bundle !== undefined && isFirst && (await passes(gate, 'superuser', call.identity as Identity, {}))) await place(context, call, bundle);
+  if (bundle !== undefined && (await passes(gate, 'superuser', call.identity as Identity, {}))) await place(context, call, bundle);
   return onEveryBroker(context, call, 'unload', { namespaceName: call.namespaceName(), bundle });
 }
 
@@ -90,10 +88,9 @@ export async function deleteBundle(call: Call, context: RouteContext): Promise<A
   return noContent;
 }
 
-/** A call that came from another broker was checked there; the bundle may be another one by now. */
 async function existing(context: RouteContext, call: Call, bundle: string | undefined): Promise<string | undefined> {
   const policies = await requireNamespace(context.broker, call.namespaceName());
-  if (bundle !== undefined && call.headers[forwardedHeader] === undefined) checkBundle(bundle, call.namespaceName(), bundlesOf(policies, 1));
+  if (bundle !== undefined) checkBundle(bundle, call.namespaceName(), bundlesOf(policies, 1));
   return bundle?.toLowerCase();
 }
 
@@ -116,14 +113,12 @@ async function split(call: Call, context: RouteContext): Promise<Answer> {
   const bundle = (await existing(context, call, call.parameter('bundle'))) as string;
   const way = call.query.splitAlgorithmName ?? 'range_equally_divide';
   if (!ways.includes(way)) throw new Refused(412, `Unsupported namespace bundle split algorithm, supported algorithms are [${ways.join(', ')}]`);
-  if (call.headers[forwardedHeader] === undefined) {
-    const at = await whereToSplit(call, context, { way, bundle });
-    await directory.updateNamespace(namespaceName, (before) => {
-      const bundles: Bundles = bundlesOf(before, 1);
-      checkBundle(bundle, namespaceName, bundles);
-      return { ...before, bundles: splitBundle(bundles, bundle, at) };
-    });
-  }
+  const at = await whereToSplit(call, context, { way, bundle });
+  await directory.updateNamespace(namespaceName, (before) => {
+    const bundles: Bundles = bundlesOf(before, 1);
+    checkBundle(bundle, namespaceName, bundles);
+    return { ...before, bundles: splitBundle(bundles, bundle, at) };
+  });
   return onEveryBroker(context, call, 'unload', { namespaceName, bundle });
 }
 

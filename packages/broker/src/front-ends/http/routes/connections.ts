@@ -1,38 +1,21 @@
-import { partitionedTopicOf } from '@daybook/proto';
+import { parseTopicName, partitionedTopicOf } from '@daybook/proto';
 import { inSlices } from '@daybook/runtime/internal';
 import { wholeTopic } from '../../../admin/diagnosis/subscription-list.js';
-import type { ConnectionUse, ListedConnection } from '../../shared/client-connections.js';
+import type { ClientCalls } from '../../../common/contract/admin-calls.js';
+import { type BodyOf, resultsOf } from '../../../common/contract/calls.js';
+import type { ConnectionList, ConnectionRow, ConnectionUse } from '../../../common/contract/connections.js';
+import type { ListedConnection } from '../../shared/client-connections.js';
 import { Refused } from '../../shared/error-mapping.js';
-import { forwardedHeader, textOfDone } from '../../shared/forward.js';
 import { type Answer, jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
+import { isFromPreviousRelease, requireTopicCalls } from '../previous-release.js';
 import { does, type JsonSchema, names, oneOf, query, type Routes, tells, text } from '../route.js';
-import { askBrokers, silentOf } from './ask-brokers.js';
-import { type RouteContext, requireTopic } from './route-context.js';
+import { askBrokers, type RouteContext, requireTopic } from './route-context.js';
 
 const root = '/admin/v2/connections';
 const listedMax = 500;
 const usesListedMax = 10;
 const nameLengthMax = 200;
-
-interface ConnectionRow {
-  readonly id: string;
-  readonly broker: string;
-  readonly protocol: string | undefined;
-  readonly address: string;
-  readonly role: string | undefined;
-  readonly clientVersion: string | undefined;
-  /** The broker that the client connected to, if that relays it. */
-  readonly through: string | undefined;
-  readonly sinceMs: number;
-  readonly usesCount: number;
-  readonly uses: readonly ConnectionUse[];
-}
-
-interface ConnectionList {
-  readonly total: number;
-  readonly connections: readonly ConnectionRow[];
-}
 
 const count: JsonSchema = { type: 'integer' };
 const use: JsonSchema = {
@@ -54,11 +37,13 @@ export function addConnectionRoutes(routes: Routes, context: RouteContext): void
   const lists = tells(`Lists the client connections of all brokers; at most ${listedMax}`, listSchema, { querystring });
   routes
     .add('GET', root, 'superuser', lists, async (call) => {
-      const own = (): Promise<ConnectionList> => inSlices(context.clock, 'connections', ownConnections(context, call));
-      if (call.headers[forwardedHeader] !== undefined) return jsonAnswer(await own());
-      const answers = await askBrokers(context, call, { url: call.url, own });
-      const total = answers.reduce((sum, { answer }) => sum + (answer?.total ?? 0), 0);
-      return jsonAnswer({ total, connections: firstOf(answers.flatMap(({ answer }) => answer?.connections ?? [])), silent: silentOf(answers) });
+      const { results, silent } = await askBrokers(context, call, 'connections', { filter: call.query.filter ?? '', protocol: call.query.protocol });
+      const lists = [...results.values()];
+      return jsonAnswer({
+        total: lists.reduce((sum, { total }) => sum + total, 0),
+        connections: firstOf(lists.flatMap((list) => list.connections)),
+        silent,
+      });
     })
     .add('DELETE', `${root}/:broker/:id`, 'superuser', does('Closes a client connection; the client may reconnect'), (call) =>
       disconnect(context, call),
@@ -72,12 +57,25 @@ export function addConnectionRoutes(routes: Routes, context: RouteContext): void
     );
 }
 
+type ClientParts = Pick<RouteContext, 'broker' | 'clients' | 'clock'>;
+
+/** Serves this broker's share of the routes above. */
+export function clientCalls(parts: ClientParts): ClientCalls {
+  return {
+    connections: (body) => inSlices(parts.clock, 'connections', ownConnections(parts, body)),
+    disconnectConsumers: (body) => inSlices(parts.clock, 'connections', disconnectOwn(parts, body)),
+  };
+}
+
 /** Connections with producers or consumers come first, and then the oldest. */
 function firstOf(rows: ConnectionRow[]): ConnectionRow[] {
   return rows.sort((a, b) => Math.sign(b.usesCount) - Math.sign(a.usesCount) || a.sinceMs - b.sinceMs).slice(0, listedMax);
 }
 
-function* ownConnections({ broker, clients }: RouteContext, { query: { filter = '', protocol } }: Call): Generator<void, ConnectionList> {
+function* ownConnections(
+  { broker, clients }: ClientParts,
+  { filter, protocol }: BodyOf<ClientCalls['connections']>,
+): Generator<void, ConnectionList> {
   const wanted = filter.toLowerCase();
   const matches = (...texts: (string | undefined)[]): boolean => texts.some((one) => one?.toLowerCase().includes(wanted));
   let rows: ConnectionRow[] = [];
@@ -118,24 +116,24 @@ async function disconnect({ broker, clients, forwarder }: RouteContext, call: Ca
 }
 
 /** A consumer may be connected to any broker, whichever owns the topic. */
-async function disconnectConsumers({ broker, clients, clock, forwarder }: RouteContext, call: Call): Promise<Answer> {
+async function disconnectConsumers({ broker }: RouteContext, call: Call): Promise<Answer> {
   const [name, subscription] = [call.topic(), call.subscription()];
-  const isOfTopic = (topic: string): boolean =>
-    // A WebSocket consumer of all partitions names only their topic.
-    topic === name.full || topic === partitionedTopicOf(name).full || wholeTopic(topic) === name.full;
-  function* disconnectOwn(): Generator<void, void> {
-    for (const { client } of clients.list()) {
-      for (const use of client.uses()) {
-        if (use.subscription !== subscription || !isOfTopic(use.topic)) continue;
-        client.disconnect();
-        break;
-      }
-      yield;
-    }
-  }
-  const isForwarded = call.headers[forwardedHeader] !== undefined;
-  if (!isForwarded && name.domain === 'persistent') await requireTopic(broker, name);
-  const others = isForwarded ? [] : (await broker.liveBrokers()).filter((brokerId) => brokerId !== broker.brokerId);
-  await Promise.all([inSlices(clock, 'connections', disconnectOwn()), ...others.map((brokerId) => forwarder.rest(call, brokerId).then(textOfDone))]);
+  if (name.domain === 'persistent') await requireTopic(broker, name);
+  if (!isFromPreviousRelease(call)) requireTopicCalls(broker);
+  const brokers = broker.cluster.everywhere(call, isFromPreviousRelease(call) ? { brokerIds: [broker.brokerId] } : {});
+  resultsOf(await brokers.call('disconnectConsumers', { topic: name.full, subscription }));
   return noContent;
+}
+
+function* disconnectOwn({ clients }: ClientParts, { topic: full, subscription }: BodyOf<ClientCalls['disconnectConsumers']>): Generator<void, void> {
+  // A WebSocket consumer of all partitions names only their topic.
+  const whole = partitionedTopicOf(parseTopicName(full)).full;
+  for (const { client } of clients.list()) {
+    for (const use of client.uses()) {
+      if (use.subscription !== subscription || !(use.topic === full || use.topic === whole || wholeTopic(use.topic) === full)) continue;
+      client.disconnect();
+      break;
+    }
+    yield;
+  }
 }

@@ -1,16 +1,12 @@
-import type { TopicName } from '@daybook/proto';
 import { anyMessageIdText, messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
-import type { RedriveRequest, RedriveStatus, TopicDeadLetters } from '../../../common/contract/dead-letters.js';
-import { topicErrors } from '../../../common/contract/errors.js';
+import type { RedriveRequest, RedriveStatus } from '../../../common/contract/dead-letters.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { requireSuperuser } from '../admit.js';
 import type { Answer } from '../answer.js';
 import { jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { type JsonSchema, type Routes, tells, text } from '../route.js';
-import { eachPartition, forPartition } from './each-partition.js';
-import type { RouteContext } from './route-context.js';
-import { onOwner, partitionsOf } from './route-context.js';
+import { askPartitions, type RouteContext } from './route-context.js';
 
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 const messageIdsMax = 100;
@@ -48,7 +44,7 @@ export function addDeadLetterRoutes(routes: Routes, context: RouteContext): void
   const starts = tells('Starts moving dead letters back to their original topics', statusSchema, { body: requestSchema });
   routes
     .add('GET', path, 'topic user', tells('Returns the number of pending dead letters and the progress of the last redrive', statusSchema), (call) =>
-      onDeadLetters(context, call, async () => {}),
+      redrive(context, call, undefined),
     )
     .add('POST', path, 'topic admin', starts, async (call) => {
       const {
@@ -60,30 +56,14 @@ export function addDeadLetterRoutes(routes: Routes, context: RouteContext): void
       if ((messageIds?.length ?? 0) > messageIdsMax) throw new Refused(400, `messageIds may name at most ${messageIdsMax} messages`);
       // Any producer can write the property that names a letter's topic.
       if (mayLeaveTenant) await requireSuperuser(context.broker.gate, call.identity ?? { role: undefined });
-      return onDeadLetters(context, call, (letters) => letters.redrive({ subscription, messageIds, mayLeaveTenant }));
+      return redrive(context, call, { subscription, messageIds, mayLeaveTenant });
     })
-    .add('DELETE', path, 'topic admin', tells('Cancels a running redrive', statusSchema), (call) =>
-      onDeadLetters(context, call, (letters) => letters.cancelRedrive()),
-    );
+    .add('DELETE', path, 'topic admin', tells('Cancels a running redrive', statusSchema), (call) => redrive(context, call, 'cancel'));
 }
 
-/** Runs `act` on the topic or on each of its partitions, and returns one status for all. */
-async function onDeadLetters(context: RouteContext, call: Call, act: (letters: TopicDeadLetters) => Promise<void>): Promise<Answer> {
-  const name = call.topic();
-  const actOn = async (one: TopicName): Promise<Answer> => {
-    const { deadLetters } = (await context.broker.topics.load(one, { create: false }, call.caller)).storage;
-    await act(deadLetters);
-    return jsonAnswer(deadLetters.status);
-  };
-  const partitions = await partitionsOf(context, name);
-  if (partitions.length === 0) return onOwner(context, call, name, () => actOn(name));
-  const results = await eachPartition(context.clock, { name, partitions }, (one) => onOwner(context, forPartition(call, one), one, () => actOn(one)));
-  const all = results.flatMap((result) => {
-    if ('text' in result) return JSON.parse(result.text) as RedriveStatus;
-    if ((result.error as { code?: unknown }).code === topicErrors.NO_DEAD_LETTERS.code) return [];
-    throw result.error;
-  });
-  if (all.length === 0) throw topicErrors.NO_DEAD_LETTERS(name.full);
+/** Returns one status for the topic, or for all its partitions. */
+async function redrive(context: RouteContext, call: Call, change: RedriveRequest | 'cancel' | undefined): Promise<Answer> {
+  const all = (await askPartitions(context, call, 'redrive', { change })).map(({ result }) => result);
   const sum = (field: 'moved' | 'skipped' | 'pending'): number => all.reduce((total, one) => total + one[field], 0);
   return jsonAnswer({
     status: statuses.find((status) => all.some((one) => one.status === status)),
@@ -91,5 +71,3 @@ async function onDeadLetters(context: RouteContext, call: Call, act: (letters: T
     lastError: all.find(({ lastError }) => lastError !== '')?.lastError ?? '',
   });
 }
-
-/** Never retried or forwarded here: after a failure some letters may be stored, and only the sender finds out which. */

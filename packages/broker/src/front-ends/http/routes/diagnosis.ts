@@ -5,17 +5,15 @@ import { overQuotaIn, rowOf, rowOrders, type SubscriptionRow, wholeSubscriptions
 import { lasting } from '../../../admin/diagnosis/thresholds.js';
 import { sliceOwner } from '../../../admin/diagnosis/topic-survey.js';
 import { sumOfHistories } from '../../../admin/diagnosis/traffic-history.js';
-import type { History, Survey } from '../../../common/contract/diagnosis.js';
+import type { Survey } from '../../../common/contract/diagnosis.js';
 import { Refused } from '../../shared/error-mapping.js';
-import { forwardedHeader } from '../../shared/forward.js';
 import { type Answer, jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { flag, object, query, type Routes, tells, text } from '../route.js';
 import { slicedJsonAnswer } from '../sliced-json.js';
-import { askBrokers, silentOf } from './ask-brokers.js';
 import { addProblemsRoute, listedCountOf } from './problems.js';
-import { partitionsOf, type RouteContext, requireTopic } from './route-context.js';
-import { addSurveyRoute, surveyCluster, viewerOfCall } from './surveys.js';
+import { askBrokers, partitionsOf, type RouteContext, requireTopic } from './route-context.js';
+import { surveyCluster } from './surveys.js';
 
 const root = '/admin/v2/broker-stats/cluster';
 
@@ -31,7 +29,6 @@ export function addDiagnosisRoutes(routes: Routes, context: RouteContext): void 
   );
   const series = object('atMs, stepMs, rateIn, rateOut, backlog, silent');
   addProblemsRoute(routes, context);
-  addSurveyRoute(routes, context);
   routes
     .add('GET', `${root}/subscriptions`, 'known', list, (call) => listSubscriptions(context, call))
     .add('GET', `${root}/history`, 'superuser', tells("Returns the last hour of the cluster's rates and backlog", series), (call) =>
@@ -57,7 +54,7 @@ async function listSubscriptions(context: RouteContext, call: Call): Promise<Ans
   if (!Object.hasOwn(rowOrders, sort)) throw new Refused(400, `sort must be one of ${Object.keys(rowOrders).join(', ')}`);
   const order = rowOrders[sort as keyof typeof rowOrders];
   const [countMax, sign, wanted] = [listedCountOf(call), call.flag('reverse') ? -1 : 1, filter.toLowerCase()];
-  const { surveys, incomplete } = await surveyCluster(context, call, await viewerOfCall(context, call), 'list');
+  const { surveys, incomplete } = await surveyCluster(context, call, 'list');
   function* list(all: readonly Survey[]): Generator<void, Answer> {
     const rows: SubscriptionRow[] = [];
     const hasLasted = lasting(undefined);
@@ -73,9 +70,7 @@ async function listSubscriptions(context: RouteContext, call: Call): Promise<Ans
 
 /** Every broker is asked, because each keeps the part of the hour in which it served a topic. */
 async function history(context: RouteContext, call: Call, topics: readonly TopicName[] | undefined): Promise<Answer> {
-  const own = (): Promise<History> => context.broker.diagnosis.history(topics);
-  if (call.headers[forwardedHeader] !== undefined) return jsonAnswer(await own());
-  const answers = await askBrokers(context, call, { url: call.url, own });
-  const [first = await own(), ...others] = answers.flatMap(({ answer }) => answer ?? []);
-  return jsonAnswer({ atMs: Math.round(context.clock.wallMs()), ...sumOfHistories([first, ...others]), silent: silentOf(answers) });
+  const { results, silent } = await askBrokers(context, call, 'history', { topics: topics?.map(({ full }) => full) });
+  const [first = await context.broker.diagnosis.history(topics), ...others] = results.values();
+  return jsonAnswer({ atMs: Math.round(context.clock.wallMs()), ...sumOfHistories([first, ...others]), silent });
 }

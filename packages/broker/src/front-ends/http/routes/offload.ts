@@ -1,17 +1,14 @@
-import type { TopicName } from '@daybook/proto';
 import { messageIdForms, parseAnyMessageId } from '@daybook/proto/browser';
 import { inSlices, OneAtATime } from '@daybook/runtime/internal';
 import { passes } from '../../../cluster/auth/passes.js';
 import type { OffloadRequest, OffloadStatus } from '../../../storage/offload/offload-api.js';
 import { Refused } from '../../shared/error-mapping.js';
-import type { ForwardedCall } from '../../shared/forward.js';
 import { type Answer, jsonAnswer, noContent } from '../answer.js';
 import { offloadStatus } from '../answer-schemas.js';
 import type { Call } from '../call.js';
 import { does, object, type Routes, tells } from '../route.js';
 import { slicedJsonAnswer } from '../sliced-json.js';
-import { eachPartition, forPartition } from './each-partition.js';
-import { onOwner, onTopic, partitionsOf, type RouteContext, requireNamespace } from './route-context.js';
+import { askPartitions, type RouteContext, requireNamespace } from './route-context.js';
 
 const path = '/admin/v2/persistent/:tenant/:namespace/:topic/offload';
 const keepBytes = {
@@ -23,25 +20,19 @@ const keepBytes = {
 const noMessage = { ledgerId: -1, entryId: -1, partitionIndex: -1, batchSize: 0, batchIndex: -1 };
 const statusByUrgency = ['ERROR', 'RUNNING', 'SUCCESS', 'NOT_RUN'];
 
-type ShownStatus = Pick<OffloadStatus, 'status' | 'lastError' | 'bookieBytes' | 'offloadedBytes' | 'pendingBytes'> & {
-  firstUnoffloadedMessage: object;
-};
-
 export function addOffloadRoutes(routes: Routes, context: RouteContext): void {
   const starts = does('Starts moving the closed ledgers before a message to tiered storage', {
     body: { type: ['object', 'string', 'null'], description: 'MessageId, as an object or as text' },
     querystring: { type: 'object', properties: { keepBytes } },
   });
   routes
-    .add('PUT', path, 'topic admin', starts, (call) => {
+    .add('PUT', path, 'topic admin', starts, async (call) => {
       const request = requestOf(call);
-      return onTopic(context, call, call.topic(), async ({ storage }) => {
-        if (storage.offload.isEnabled) {
-          if (!Number.isInteger(request.before)) throw new Refused(400, 'messageId needs a whole number as its ledgerId');
-        }
-        await storage.startOffload(request, call.caller);
-        return noContent;
-      });
+      // A missing driver is reported first.
+      if (!Number.isInteger(request.before) && (await askPartitions(context, call, 'offloadStatus', {})).some(({ result }) => result.isEnabled))
+        throw new Refused(400, 'messageId needs a whole number as its ledgerId');
+      await askPartitions(context, call, 'offload', request);
+      return noContent;
     })
     .add('GET', path, 'topic user', tells('Returns the offload status and the bytes in each tier', offloadStatus), (call) => statusOf(context, call));
   addScanRoute(routes, context);
@@ -72,28 +63,16 @@ function requestOf(call: Call): OffloadRequest {
 
 /** A partitioned topic has the most urgent status and the total bytes of its partitions. */
 async function statusOf(context: RouteContext, call: Call): Promise<Answer> {
-  const name = call.topic();
-  const ofOne = (forwarded: ForwardedCall, one: TopicName): Promise<Answer> =>
-    onOwner(context, forwarded, one, async () => {
-      const { storage } = await context.broker.topics.load(one, { create: false }, call.caller);
-      return jsonAnswer(shown(storage.offload.status));
-    });
-  const partitions = await partitionsOf(context, name);
-  if (partitions.length === 0) return ofOne(call, name);
-  const results = await eachPartition(context.clock, { name, partitions }, (one) => ofOne(forPartition(call, one), one));
-  const all = results.map((result) => {
-    if ('error' in result) throw result.error;
-    return JSON.parse(result.text) as ShownStatus;
-  });
+  const all = (await askPartitions(context, call, 'offloadStatus', {})).map(({ result }) => result);
   const [worst] = all.sort((a, b) => statusByUrgency.indexOf(a.status) - statusByUrgency.indexOf(b.status));
-  const sums = (['bookieBytes', 'offloadedBytes', 'pendingBytes'] as const).map((field) => [
-    field,
-    all.reduce((sum, one) => sum + (one[field] ?? 0), 0),
-  ]);
-  return jsonAnswer({ ...worst, firstUnoffloadedMessage: noMessage, ...Object.fromEntries(sums) });
-}
-
-function shown({ status, lastError, firstUnoffloadedLedgerId: ledgerId, bookieBytes, offloadedBytes, pendingBytes }: OffloadStatus): ShownStatus {
-  const firstUnoffloadedMessage = status === 'SUCCESS' ? { ...noMessage, ledgerId, entryId: 0 } : noMessage;
-  return { status, lastError, firstUnoffloadedMessage, bookieBytes, offloadedBytes, pendingBytes };
+  const { status, lastError, firstUnoffloadedLedgerId: ledgerId } = worst as OffloadStatus;
+  const sum = (field: 'bookieBytes' | 'offloadedBytes' | 'pendingBytes'): number => all.reduce((total, one) => total + one[field], 0);
+  return jsonAnswer({
+    status,
+    lastError,
+    firstUnoffloadedMessage: status === 'SUCCESS' && all.length === 1 ? { ...noMessage, ledgerId, entryId: 0 } : noMessage,
+    bookieBytes: sum('bookieBytes'),
+    offloadedBytes: sum('offloadedBytes'),
+    pendingBytes: sum('pendingBytes'),
+  });
 }

@@ -12,14 +12,15 @@ const ofOne: ReadonlySet<string> = new Set(['ownerBroker', 'deduplicationStatus'
 const nameIn: Readonly<Record<string, string>> = { publishers: 'producerName', consumers: 'consumerName' };
 
 /** The statistics of a partitioned topic: counters and rates of its partitions together, and those of each subscription, publisher and consumer by name. A job for `inSlices`. */
-export function* togetherOf(partitions: readonly Stats[]): Generator<void, Stats> {
+export function* togetherOf(partitions: readonly object[]): Generator<void, Stats> {
   return Object.fromEntries(Object.entries(yield* merged(partitions)).filter(([field]) => !ofOne.has(field)));
 }
 
-function* merged(all: readonly Stats[]): Generator<void, Stats> {
+function* merged(all: readonly object[]): Generator<void, Stats> {
   const fields = new Map<string, unknown[]>();
   yield* eachInSteps(all, 100, (one) => {
     for (const [field, value] of Object.entries(one)) {
+      if (value === undefined) continue;
       const values = fields.get(field);
       if (values === undefined) fields.set(field, [value]);
       else values.push(value);

@@ -1,6 +1,7 @@
-import { hasPartitionMark, type TopicName } from '@daybook/proto';
-import { inSlices, mapInSteps } from '@daybook/runtime/internal';
+import { hasPartitionMark, type Position } from '@daybook/proto';
+import { inSlices } from '@daybook/runtime/internal';
 import { isSystemTopic } from '../../../cluster/policies/names.js';
+import type { StatsOptions } from '../../../common/contract/admin-calls.js';
 import { topicErrors } from '../../../common/contract/errors.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { checkClassicTopic, lookUpPartitions } from '../../shared/lookups.js';
@@ -8,17 +9,16 @@ import { type Answer, jsonAnswer, noContent, Unreadable } from '../answer.js';
 import { partitionedStats, partitionsInfo } from '../answer-schemas.js';
 import type { Call } from '../call.js';
 import { isJsonObject } from '../json-body.js';
-import { discards, does, flag, type JsonSchema, names, object, query, type Routes, tells } from '../route.js';
+import { atOwner, discards, does, flag, type JsonSchema, names, object, query, type Routes, tells } from '../route.js';
 import { slicedJsonAnswer } from '../sliced-json.js';
-import { eachPartition, forPartition, type PartitionResult } from './each-partition.js';
 import { deletionOf, deletionQuery } from './incarnations.js';
 import { togetherOf } from './partitioned-stats.js';
-import { onOwner, partitionsOf, type RouteContext, requireNamespace, requireUnreplicated } from './route-context.js';
-import { lastMessageId, topicActs } from './topic-acts.js';
-import { statsFlags } from './topic-stats-options.js';
+import { askPartitions, type PartitionResult, partitionsOf, type RouteContext, requireNamespace, requireUnreplicated } from './route-context.js';
 
 const namespace = '/admin/v2/persistent/:tenant/:namespace';
 const one = `${namespace}/:topic`;
+
+export const statsFlags: Record<keyof StatsOptions, JsonSchema> = { excludePublishers: flag, excludeConsumers: flag, getEarliestTimeInBacklog: flag };
 
 const countSchema: JsonSchema = {
   description: 'the body must be a number of partitions, or {"partitions": 4, "properties": {"name": "text"}}',
@@ -62,22 +62,22 @@ export function addPartitionedTopicRoutes(routes: Routes, context: RouteContext)
       'PUT',
       `${one}/partitions`,
       'tenant admin',
-      does('Creates a partitioned topic, also in its remote clusters', { body: countSchema, querystring: query({ createLocalTopicOnly: flag }) }),
+      does('Creates a partitioned topic, also in its remote clusters', {
+        ...atOwner,
+        body: countSchema,
+        querystring: query({ createLocalTopicOnly: flag }),
+      }),
       (call) => createPartitioned(call, context),
     )
     .add(
       'POST',
       `${one}/partitions`,
       'tenant admin',
-      does('Adds partitions; the body is the new total', { body: countSchema, querystring: query({ updateLocalTopicOnly: flag }) }),
-      (call) => {
-        const name = call.topic();
-        const { partitions } = asked(call);
-        return onOwner(context, call, name, async () => {
-          await broker.admin.grow(name, partitions, call);
-          if (!call.flag('updateLocalTopicOnly')) await context.broker.replication.remoteTopics.spread(name);
-          return noContent;
-        });
+      does('Adds partitions; the body is the new total', { ...atOwner, body: countSchema, querystring: query({ updateLocalTopicOnly: flag }) }),
+      async (call) => {
+        await broker.admin.grow(call.topic(), asked(call).partitions, call);
+        if (!call.flag('updateLocalTopicOnly')) await broker.replication.remoteTopics.spread(call.topic());
+        return noContent;
       },
     )
     .add('POST', `${one}/createMissedPartitions`, 'tenant admin', does('Has no effect: partitions are never missing'), async (call) => {
@@ -112,8 +112,10 @@ async function terminatePartitioned(call: Call, context: RouteContext): Promise<
 
 function addPartitionedStats(routes: Routes, context: RouteContext): void {
   const querystring = query({ perPartition: flag, ...statsFlags });
-  const missing = (call: Call) => new Refused(404, `Partitioned Topic ${call.topic().full} not found`);
-  const byName = (answers: readonly PartitionAnswer[]) => Object.fromEntries(answers.map(({ partition, answer }) => [partition.full, answer]));
+  const requirePartitioned = async (call: Call): Promise<void> => {
+    if ((await partitionsOf(context, call.topic())).length === 0) throw new Refused(404, `Partitioned Topic ${call.topic().full} not found`);
+  };
+  const byName = (all: readonly PartitionResult<object>[]) => Object.fromEntries(all.map(({ partition, result }) => [partition.full, result]));
   const largeAnswer = (call: Call, value: object) => inSlices(context.clock, call.topic().tenant, slicedJsonAnswer(value, 2));
   routes
     .add(
@@ -122,9 +124,10 @@ function addPartitionedStats(routes: Routes, context: RouteContext): void {
       'topic user',
       tells('Returns aggregated and per-partition statistics', partitionedStats, { querystring }),
       async (call) => {
-        const stats = await askEach(context, call, 'stats', missing(call));
+        await requirePartitioned(call);
+        const stats = await askPartitions(context, call, 'stats', statsOptions(call));
         const partitions = call.query.perPartition?.toLowerCase() === 'false' ? {} : byName(stats);
-        const together = await inSlices(context.clock, call.topic().tenant, togetherOf(stats.map(({ answer }) => answer)));
+        const together = await inSlices(context.clock, call.topic().tenant, togetherOf(stats.map(({ result }) => result)));
         return largeAnswer(call, { ...together, metadata: { partitions: stats.length, deleted: false }, partitions });
       },
     )
@@ -134,13 +137,9 @@ function addPartitionedStats(routes: Routes, context: RouteContext): void {
       'topic user',
       tells('Returns the stored ledger and cursor metadata of a topic, or of each partition', object('ManagedLedgerInfo')),
       async (call) => {
-        const name = call.topic();
-        if ((await partitionsOf(context, name)).length > 0) {
-          return largeAnswer(call, { version: 0, partitions: byName(await askEach(context, call, 'internal-info', missing(call))) });
-        }
-        return onOwner(context, call, name, async () =>
-          topicActs['internal-info'](await context.broker.topics.load(name, { create: false }, call.caller), call, context.broker),
-        );
+        const all = await askPartitions(context, call, 'internalInfo', {});
+        const [first] = all;
+        return first?.partition.full === call.topic().full ? jsonAnswer(first.result) : largeAnswer(call, { version: 0, partitions: byName(all) });
       },
     )
     .add(
@@ -149,41 +148,20 @@ function addPartitionedStats(routes: Routes, context: RouteContext): void {
       'topic user',
       tells('Returns the ledgers and cursors of each partition', object('by partition')),
       async (call) => {
-        const stats = await askEach(context, call, 'internalStats', missing(call));
+        await requirePartitioned(call);
+        const stats = await askPartitions(context, call, 'internalStats', { withMetadata: call.flag('metadata') });
         return largeAnswer(call, { metadata: { partitions: stats.length, deleted: false }, partitions: byName(stats) });
       },
     );
 }
 
-interface PartitionAnswer {
-  readonly partition: TopicName;
-  readonly answer: Record<string, unknown>;
+export function statsOptions(call: Call): StatsOptions {
+  return Object.fromEntries(Object.keys(statsFlags).map((name) => [name, call.flag(name)]));
 }
 
-/** The same question to each partition, at its broker; all have to answer. `refusal` when the topic has none. */
-export async function askEach(context: RouteContext, call: Call, what: keyof typeof topicActs, refusal: Refused): Promise<PartitionAnswer[]> {
-  const partitions = await partitionsOf(context, call.topic());
-  if (partitions.length === 0) throw refusal;
-  return askPartitions(context, call, what, partitions);
-}
-
-export async function askPartitions(
-  context: RouteContext,
-  call: Call,
-  what: keyof typeof topicActs,
-  partitions: readonly TopicName[],
-): Promise<PartitionAnswer[]> {
-  const name = call.topic();
-  const results = await eachPartition(context.clock, { name, partitions }, (partition) =>
-    onOwner(context, { ...forPartition(call, partition, what), body: Buffer.alloc(0), method: 'GET' }, partition, async () =>
-      topicActs[what](await context.broker.topics.load(partition, { create: false }, call.caller), call, context.broker),
-    ),
-  );
-  const parse = (result: PartitionResult): PartitionAnswer => {
-    if ('error' in result) throw result.error;
-    return { partition: result.partition, answer: JSON.parse(result.text) as Record<string, unknown> };
-  };
-  return inSlices(context.clock, name.tenant, mapInSteps(results, 10, parse));
+/** Shows the end of a terminated topic. */
+export function lastMessageId(last: Position | null | undefined): object {
+  return { ledgerId: last?.ledgerId ?? -1, entryId: last?.entryId ?? -1, partitionIndex: -1, batchSize: 0, batchIndex: -1 };
 }
 
 async function createPartitioned(call: Call, context: RouteContext): Promise<Answer> {
@@ -191,11 +169,9 @@ async function createPartitioned(call: Call, context: RouteContext): Promise<Ans
   const topic = asked(call);
   if (hasPartitionMark(name.local)) throw new Refused(412, "Partitioned Topic Name should not contain '-partition-'");
   if (isSystemTopic(name)) throw topicErrors.EXISTS();
-  return onOwner(context, call, name, async () => {
-    await context.broker.admin.createPartitioned(name, topic, call);
-    if (!call.flag('createLocalTopicOnly')) await context.broker.replication.remoteTopics.spread(name);
-    return noContent;
-  });
+  await context.broker.admin.createPartitioned(name, topic, call);
+  if (!call.flag('createLocalTopicOnly')) await context.broker.replication.remoteTopics.spread(name);
+  return noContent;
 }
 
 export async function deletePartitioned(call: Call, context: RouteContext): Promise<Answer> {

@@ -1,15 +1,15 @@
 import { entryId, ledgerId } from '@daybook/proto';
 import { codecOf } from '../../../common/codecs/decompress.js';
 import { isoTime } from '../../../common/codecs/iso-time.js';
+import { withReadMemory } from '../../../common/contract/message-memory.js';
 import type { ReadEntry, Topic } from '../../../common/contract/topic.js';
 import { type UnpackWork, unpack } from '../../../common/payloads/unpack.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { type Answer, jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
-import { withReadMemory } from '../request-memory.js';
-import { type JsonSchema, object, type Routes, tells } from '../route.js';
+import { atOwner, type JsonSchema, object, query, type Routes, tells } from '../route.js';
 import { backlogPage } from './backlog-page.js';
-import { onOneTopic, type RouteContext } from './route-context.js';
+import { type RouteContext, singleTopic } from './route-context.js';
 import { addScanRoutes } from './scan.js';
 
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
@@ -31,9 +31,7 @@ export function addPeekRoutes(routes: Routes, context: RouteContext): void {
       tells(
         'Lists unacknowledged messages as JSON, with batches unpacked; at most 1,000 entries or about 1 MiB per page',
         object('messages, next, nextIndex'),
-        {
-          querystring: { type: 'object', properties: { start: count, startIndex: count, count } },
-        },
+        { ...atOwner, querystring: query({ start: count, startIndex: count, count }) },
       ),
       (call) => {
         const positive = (name: string) => Math.max(1, Number(call.query[name] ?? 1));
@@ -51,6 +49,7 @@ export function addPeekRoutes(routes: Routes, context: RouteContext): void {
       `${topicPath}/subscription/:subscription/position/:number`,
       'consumer',
       tells('Peeks at the nth unacknowledged message of a subscription', rawMessage, {
+        ...atOwner,
         params: { type: 'object', properties: { number: count } },
       }),
       (call) =>
@@ -62,7 +61,7 @@ export function addPeekRoutes(routes: Routes, context: RouteContext): void {
       'GET',
       `${topicPath}/ledger/:ledger/entry/:entry`,
       'consumer',
-      tells('Returns a message by its id', rawMessage, { params: { type: 'object', properties: { ledger: count, entry: count } } }),
+      tells('Returns a message by its id', rawMessage, { ...atOwner, params: { type: 'object', properties: { ledger: count, entry: count } } }),
       (call) => {
         const position = { ledgerId: ledgerId(Number(call.parameter('ledger'))), entryId: entryId(Number(call.parameter('entry'))) };
         return reading(context, call, async (topic) => messageAnswer(context, topic, await topic.read(position), 'Message id not found'));
@@ -70,9 +69,10 @@ export function addPeekRoutes(routes: Routes, context: RouteContext): void {
     );
 }
 
-/** Runs `read` on the topic's broker, within the tenant's memory. */
-function reading(context: RouteContext, call: Call, read: (topic: Topic) => Promise<Answer>): Promise<Answer> {
-  return onOneTopic(context, call, call.topic(), (topic) => withReadMemory(context.broker.memory, topic.name.tenant, () => read(topic)));
+/** Runs `read` on the loaded topic, within the tenant's memory. */
+export async function reading(context: RouteContext, call: Call, read: (topic: Topic) => Promise<Answer>): Promise<Answer> {
+  const topic = await singleTopic(context, call);
+  return withReadMemory(context.broker.memory, topic.name.tenant, () => read(topic));
 }
 
 function workOn({ clock, broker }: RouteContext, { name }: Topic): UnpackWork {

@@ -7,7 +7,7 @@ import { Refused } from '../../shared/error-mapping.js';
 import { emptyAnswer, jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
 import { does, flag, type JsonSchema, query, type Routes, tells, text } from '../route.js';
-import { onTopic, type RouteContext, requireNamespace } from './route-context.js';
+import { askPartitions, mergedAnswer, type RouteContext, requireNamespace } from './route-context.js';
 import { askedPolicies, changeTopicPolicy, globalFlag, scopeFlags } from './topic-policy-changes.js';
 
 const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
@@ -114,18 +114,18 @@ export function addSubscriptionRates(routes: Routes, context: RouteContext): voi
         { description: 'DispatchRate, or an empty body' },
         { querystring: query({ applied: flag, isGlobal: flag }) },
       ),
-      (call) => {
+      async (call) => {
         const name = call.subscription();
-        return onTopic(context, call, call.topic(), async (topic) => {
-          const own = askedPolicies(call, topic);
-          const found = Object.entries(own[ownRatesField] ?? {}).find(([other]) => other === name);
-          if (found !== undefined) return jsonAnswer(found[1]);
-          if (!call.flag('applied')) return emptyAnswer;
-          const namespace = await requireNamespace(context.broker, topic.name.namespaceName);
-          return jsonAnswer(
-            kind?.check(effectivePolicies({ broker: context.broker.policies, namespace, topic: own }).subscriptionDispatchRate, name),
+        const all = await askPartitions(context, call, 'policies', {});
+        const namespace = call.flag('applied') ? await requireNamespace(context.broker, call.topic().namespaceName) : undefined;
+        const shown = (policies: Readonly<Policies>): unknown => {
+          const topic = askedPolicies(call, policies);
+          const own = Object.entries(topic[ownRatesField] ?? {}).find(([other]) => other === name)?.[1];
+          return (
+            own ?? (namespace && kind?.check(effectivePolicies({ broker: context.broker.policies, namespace, topic }).subscriptionDispatchRate, name))
           );
-        });
+        };
+        return mergedAnswer(all, shown, (rate) => (rate === undefined ? emptyAnswer : jsonAnswer(rate)));
       },
     )
     .add(

@@ -11,7 +11,7 @@ import { isJsonObject, type JsonValue } from '../json-body.js';
 import { does, done, flag, query, type Routes, tells, text } from '../route.js';
 import { deleteBundle } from './bundles.js';
 import { addBacklogQuota, addBookieAffinity, addSubscriptionRates } from './policies-in-parts.js';
-import { onTopic, type RouteContext, requireNamespace, requireTopic } from './route-context.js';
+import { askPartitions, mergedAnswer, type RouteContext, requireNamespace, requireTopic } from './route-context.js';
 import { askedPolicies, changeTopicPolicy, scopeFlags } from './topic-policy-changes.js';
 
 const namespacePath = '/admin/v2/namespaces/:tenant/:namespace';
@@ -54,15 +54,17 @@ export function addPolicyRoutes(routes: Routes, context: RouteContext): void {
   });
   addLevel(routes, 'topic', topicPath, {
     require: (call) => requireTopic(broker, call.topic()),
-    get: (call, policy) =>
-      onTopic(context, call, call.topic(), async (topic) => {
-        // Only lists and maps are shown empty; other values that nobody set are nothing.
-        const unset = Array.isArray(policy.default) || policy.isMerged || policy.kind === undefined ? policy.default : undefined;
-        const own = askedPolicies(call, topic);
-        if (!call.flag('applied')) return answerOf(policy, 'topic', own[policy.field] ?? unset);
-        const namespace = await requireNamespace(broker, topic.name.namespaceName);
-        return answerOf(policy, 'topic', holding(policy, { broker: broker.policies, namespace, topic: own }));
-      }),
+    get: async (call, policy) => {
+      const all = await askPartitions(context, call, 'policies', {});
+      const namespace = call.flag('applied') ? await requireNamespace(broker, call.topic().namespaceName) : undefined;
+      // Only lists and maps are shown empty; other values that nobody set are nothing.
+      const unset = Array.isArray(policy.default) || policy.isMerged || policy.kind === undefined ? policy.default : undefined;
+      const shown = (policies: Readonly<Policies>): unknown => {
+        const topic = askedPolicies(call, policies);
+        return namespace === undefined ? (topic[policy.field] ?? unset) : holding(policy, { broker: broker.policies, namespace, topic });
+      };
+      return mergedAnswer(all, shown, (value) => answerOf(policy, 'topic', value));
+    },
     set: (call, policy) => {
       const value = given(call, policy);
       if (policy.field === 'max_message_size' && Number(value) > context.messageBytesMax)

@@ -1,8 +1,7 @@
 import { explainPolicies } from '../../../cluster/policies/explain-policies.js';
-import type { Policies } from '../../../cluster/policies/namespace-policies.js';
 import { jsonAnswer } from '../answer.js';
-import { object, type Routes, tells } from '../route.js';
-import { onOneTopic, type RouteContext, requireNamespace } from './route-context.js';
+import { atOwner, object, type Routes, tells } from '../route.js';
+import { type RouteContext, requireNamespace, singleTopic } from './route-context.js';
 
 /** All policies at once, each with the level it comes from. */
 export function addPolicySourceRoutes(routes: Routes, context: RouteContext): void {
@@ -23,13 +22,13 @@ export function addPolicySourceRoutes(routes: Routes, context: RouteContext): vo
       'GET',
       '/admin/v2/persistent/:tenant/:namespace/:topic/policies/explain',
       'topic admin',
-      tells("Returns a topic's effective policies and their sources", schema),
+      tells("Returns a topic's effective policies and their sources", schema, atOwner),
       async (call) => {
         const name = call.topic();
-        const explain = async (topic: Readonly<Policies>) =>
-          jsonAnswer(explainPolicies({ broker: broker.policies, namespace: await requireNamespace(broker, name.namespaceName), topic }, 'topic'));
-        const shared = await broker.partitionedTopics.migratePolicies(name);
-        return shared === undefined ? onOneTopic(context, call, name, ({ policies }) => explain(policies)) : explain(shared);
+        const topic = (await broker.partitionedTopics.migratePolicies(name)) ?? (await singleTopic(context, call)).policies;
+        return jsonAnswer(
+          explainPolicies({ broker: broker.policies, namespace: await requireNamespace(broker, name.namespaceName), topic }, 'topic'),
+        );
       },
     );
 }

@@ -1,11 +1,12 @@
-import { createServer } from 'node:http';
 import { ownFeatureLevel, paths } from '@daybook/metadata';
 import { RealClock } from '@daybook/runtime/real';
-import { freePort, until } from '@daybook/runtime/testing';
+import { until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
 import type { SubscriptionRow } from '../../../admin/diagnosis/subscription-list.js';
 import { Troubles } from '../../../admin/diagnosis/testing/troubles.js';
 import { type ProblemReport, problemsPath } from '../../../common/contract/diagnosis.js';
+import { topicErrors } from '../../../common/contract/errors.js';
+import { Refused } from '../../shared/error-mapping.js';
 import { frontEndUnderTest, rest, TestCluster, type UnderTestOptions } from '../../shared/testing/front-end-under-test.js';
 import { as, withTokens } from '../../shared/testing/tokens.js';
 
@@ -194,14 +195,14 @@ t.test('a broker that fails, and one of an older release → both are reported, 
   const { cluster, base } = await frontEndUnderTest(t);
   const store = cluster.tree.openSession({ clock: new RealClock() });
   t.teardown(() => store.close());
-  const pretend = async (status: number, featureLevel: number): Promise<string> => {
-    const port = await freePort();
-    const server = createServer((_, response) => response.writeHead(status).end('out of order')).listen(port, '127.0.0.1');
-    t.teardown(() => server.close().closeAllConnections());
-    await store.put(paths.broker(`127.0.0.1:${port}`), Buffer.from(JSON.stringify({ featureLevel })), 'absent', { ephemeral: true });
-    return `127.0.0.1:${port}`;
+  const pretend = async (error: Error, featureLevel: number): Promise<string> => {
+    const { broker } = await frontEndUnderTest(t, { cluster });
+    broker.cluster.serve = () => Promise.reject(error);
+    await store.put(paths.broker(broker.brokerId), Buffer.from(JSON.stringify({ featureLevel })), 'any');
+    return broker.brokerId;
   };
-  const [failing, older] = [await pretend(503, ownFeatureLevel), await pretend(404, ownFeatureLevel - 1)];
+  const failing = await pretend(new Refused(503, 'out of order'), ownFeatureLevel);
+  const older = await pretend(topicErrors.UNSUPPORTED('The call survey between brokers'), ownFeatureLevel - 1);
   const report = await new Troubles(t, base).report();
   t.match(report.problems, [
     { kind: 'broker-unavailable', subject: { broker: failing }, cause: 'out of order' },

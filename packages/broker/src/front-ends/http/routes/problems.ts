@@ -12,8 +12,8 @@ import { Refused } from '../../shared/error-mapping.js';
 import type { Call } from '../call.js';
 import { type JsonSchema, names, object, query, type Routes, tells, text } from '../route.js';
 import { slicedJsonAnswer } from '../sliced-json.js';
-import { answerWaitMs } from './ask-brokers.js';
 import type { RouteContext } from './route-context.js';
+import { answerWaitMs } from './route-context.js';
 import { surveyCluster, viewerOfCall } from './surveys.js';
 import { unfinished } from './transactions.js';
 
@@ -119,7 +119,7 @@ async function diagnose(context: RouteContext, call: Call): Promise<ProblemRepor
 }
 
 async function checkTopics(context: RouteContext, call: Call, judging: Judging): Promise<Checked> {
-  const { surveys, incomplete, silent, isMetadataSilent } = await surveyCluster(context, call, judging.viewer, 'problems');
+  const { surveys, incomplete, silent, isMetadataSilent } = await surveyCluster(context, call, 'problems');
   const findings = await inSlices(context.clock, sliceOwner, surveyFindings(surveys, judging));
   if (judging.viewer.isSuperuser) {
     findings.push(...silent.map(({ brokerId, why }) => unavailableBroker(brokerId, why)));

@@ -13,7 +13,7 @@ import { jsonBodyText } from '../json-body.js';
 import type { PublishAnswer, PublishResult } from '../message-publisher.js';
 import { type JsonSchema, type Routes, tells } from '../route.js';
 import { publishToSegments } from './publish-to-segments.js';
-import { onOwner, partitionsOf, patienceMs, type RouteContext } from './route-context.js';
+import { partitionsOf, patienceMs, type RouteContext } from './route-context.js';
 
 const one = '/topics/:domain/:tenant/:namespace/:topic';
 
@@ -110,8 +110,8 @@ class Publisher {
     }
   }
 
-  publishAt(call: Call, name: TopicName, body: GivenMessages): Promise<Answer> {
-    return onOwner(this.#context, call, name, async () => jsonAnswer(await this.#context.publisher.publish(name, body, call.caller)));
+  async publishAt(call: Call, name: TopicName, body: GivenMessages): Promise<Answer> {
+    return jsonAnswer(await this.#publishPart(call, name, body));
   }
 
   /** Messages with a key or sequence id go where other producers send them, the others to each partition in turn. */

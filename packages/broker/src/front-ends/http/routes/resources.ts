@@ -1,5 +1,4 @@
-import type { Clock } from '@daybook/runtime';
-import type { Topic } from '../../../common/contract/topic.js';
+import { namespaceMetrics } from '../../../admin/diagnosis/topic-rows.js';
 import type { TopicStats } from '../../../common/contract/topic-stats.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { jsonAnswer, noContent } from '../answer.js';
@@ -163,45 +162,4 @@ export function addBrokerStatsRoutes(routes: Routes, { broker, clock }: RouteCon
         throw new Refused(409, 'Topics are assigned by the hash of their bundles: brokers do not report resource availability');
       },
     );
-}
-
-interface NamespaceMetrics {
-  readonly metrics: Record<string, number>;
-  readonly dimensions: { readonly namespace: string };
-}
-
-/** What goes through each namespace, in Pulsar's shape. */
-export async function namespaceMetrics(topics: readonly Topic[], clock: Clock): Promise<NamespaceMetrics[]> {
-  const sums = new Map<string, Record<string, number>>();
-  await inTurns(topics, clock, (topic) => {
-    const { msgRateIn, msgThroughputIn, msgRateOut, msgThroughputOut, storageSize, publishers, subscriptions } = topic.stats();
-    const { namespaceName } = topic.name;
-    const sum = sums.get(namespaceName) ?? {};
-    sums.set(namespaceName, sum);
-    const all = Object.values(subscriptions);
-    const own: Record<string, number> = {
-      brk_no_of_topics: 1,
-      brk_no_of_producers: publishers.length,
-      brk_no_of_subscriptions: all.length,
-      brk_no_of_consumers: all.reduce((count, { consumers }) => count + consumers.length, 0),
-      brk_in_rate: msgRateIn,
-      brk_in_tp_rate: msgThroughputIn,
-      brk_out_rate: msgRateOut,
-      brk_out_tp_rate: msgThroughputOut,
-      brk_storage_size: storageSize,
-      brk_msg_backlog: all.reduce((count, { msgBacklog }) => count + msgBacklog, 0),
-    };
-    for (const [name, value] of Object.entries(own)) sum[name] = (sum[name] ?? 0) + value;
-  });
-  return Array.from(sums, ([namespace, metrics]) => ({ metrics, dimensions: { namespace } }));
-}
-
-const topicsAtOnce = 100;
-
-/** Thousands of topics take a while: messages pass in between. */
-export async function inTurns(topics: readonly Topic[], clock: Clock, look: (topic: Topic) => void): Promise<void> {
-  for (const [index, topic] of topics.entries()) {
-    if (index % topicsAtOnce === topicsAtOnce - 1) await new Promise<void>((resolve) => clock.endOfTurn(resolve));
-    look(topic);
-  }
 }

@@ -8,7 +8,7 @@ export interface SegmentedStats {
   readonly name: TopicName;
   readonly layout: Layout;
   readonly controllerBroker: string;
-  readonly segments: readonly { readonly partition: TopicName; readonly answer: unknown }[];
+  readonly segments: readonly { readonly partition: TopicName; readonly result: TopicStats }[];
 }
 
 /** The fields that are added up over segments. */
@@ -37,7 +37,7 @@ type SegmentStats = ReturnType<typeof segmentStats>;
 
 /** The statistics of a scalable topic in Pulsar's form, from those of its segments. */
 export function scalableStats({ name, layout, controllerBroker, segments }: SegmentedStats): object {
-  const byId = new Map(segments.map(({ partition, answer }) => [partition.partition as number, segmentStats(answer as TopicStats)]));
+  const byId = new Map(segments.map(({ partition, result }) => [partition.partition as number, segmentStats(result)]));
   const shownSegments = layout.segments.map((segment) => {
     const { segmentId, state, parentIds, childIds, bucketsCount: entryBuckets } = segment;
     const [createdAt, sealedAt] = [segment.createdAtMs, segment.sealedAtMs].map((ms) => ms && isoTime(ms));

@@ -11,10 +11,11 @@ import type { TopicStats } from '../../../common/contract/topic-stats.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { type Answer, jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
-import { discards, does, flag, force, names, object, query, type Routes, tells, text } from '../route.js';
+import { passOnDuringUpgrade } from '../previous-release.js';
+import { atOwner, discards, does, flag, force, names, object, query, type Routes, tells, text } from '../route.js';
 import { deletionQuery } from './incarnations.js';
-import { askEach, askPartitions, deletePartitioned } from './partitioned-topics.js';
-import { applyTo, onOwner, type RouteContext, requireNamespace } from './route-context.js';
+import { deletePartitioned, statsOptions } from './partitioned-topics.js';
+import { applyTo, askPartitions, patienceMs, type RouteContext, requireNamespace } from './route-context.js';
 import { scalableStats, segmentStats } from './scalable-stats.js';
 import { propertiesOf, propertiesSchema } from './topic-properties.js';
 
@@ -36,15 +37,13 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
       if (filters.some(({ length }) => length < 2)) throw new Refused(412, 'A property filter must be key=value');
       return jsonAnswer((await scalableTopics.list(call.namespaceName(), filters as [string, string][])).map(scalableNameOf));
     })
-    .add('PUT', scalablePath, 'tenant admin', creation, async (call) => {
+    .add('PUT', scalablePath, 'tenant admin', { ...creation, ...atOwner }, async (call) => {
       const name = call.topic('topic');
       if (isSystemTopic(name)) throw topicErrors.SYSTEM_TOPIC(name.full);
       const segmentsCount = wholeNumber('numInitialSegments', call.query.numInitialSegments ?? '1');
-      return onOwner(context, call, name, async () => {
-        await broker.admin.createPartitioned({ ...name, isScalable: true }, { partitions: segmentsCount, properties: propertiesOf(call) }, call);
-        await broker.replication.remoteTopics.spread(name);
-        return noContent;
-      });
+      await broker.admin.createPartitioned({ ...name, isScalable: true }, { partitions: segmentsCount, properties: propertiesOf(call) }, call);
+      await broker.replication.remoteTopics.spread(name);
+      return noContent;
     })
     .add('GET', scalablePath, 'topic user', tells("Returns a scalable topic's layout", object('epoch, segments, properties')), async (call) => {
       const [layout, topic] = await Promise.all([layoutOf(call), broker.partitionedTopics.find(call.topic())]);
@@ -72,10 +71,7 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
       tells("Returns a scalable topic's statistics", object('rates, layout, subscriptions')),
       async (call) => {
         const layout = await layoutOf(call);
-        const [segments, { brokerId }] = await Promise.all([
-          askEach(context, call, 'stats', new Refused(404, 'Topic not found')),
-          broker.owner(call.topic()),
-        ]);
+        const [segments, { brokerId }] = await Promise.all([askPartitions(context, call, 'stats', statsOptions(call)), broker.owner(call.topic())]);
         return jsonAnswer(scalableStats({ name: call.topic(), layout, controllerBroker: brokerId, segments }));
       },
     )
@@ -86,8 +82,11 @@ export function addScalableTopicRoutes(routes: Routes, context: RouteContext): v
       tells("Returns one segment's statistics", object('as for a topic, with producers and terminated')),
       async (call) => {
         const { segmentId: id, state } = segmentOf(await layoutOf(call), segmentId(call, 'id'));
-        const [asked] = await askPartitions(context, call, 'stats', [partitionOf(call.topic(), id)]);
-        return jsonAnswer({ ...segmentStats(asked?.answer as unknown as TopicStats), terminated: state === 'SEALED' });
+        await passOnDuringUpgrade(broker, call, undefined);
+        const stats = await broker.cluster
+          .at({ name: partitionOf(call.topic(), id) }, call, { patienceMs })
+          .call('topic', 'stats', statsOptions(call));
+        return jsonAnswer({ ...segmentStats(stats), terminated: state === 'SEALED' });
       },
     );
   addChangeRoutes(routes, context);
@@ -123,8 +122,8 @@ function addMigrationRoute(routes: Routes, context: RouteContext): void {
       throw new Refused(412, `Only a partitioned topic can be migrated, and ${name.full} is not one`);
     // An interrupted migration can be repeated.
     if (topic?.layout !== undefined && !isConverting(topic.layout)) throw new Refused(409, `${scalableNameOf(name)} is already a scalable topic`);
-    const partitions = call.flag('force') ? [] : await askEach(context, call, 'stats', new Refused(404, 'Topic not found'));
-    if (partitions.some(({ answer }) => hasClassicClients(answer as unknown as TopicStats)))
+    const partitions = call.flag('force') ? [] : await askPartitions(context, call, 'stats', {});
+    if (partitions.some(({ result }) => hasClassicClients(result)))
       throw new Refused(409, `Classic Pulsar clients are connected to ${name.full}, and cannot follow a layout: close them, or use force`);
     await broker.admin.changeLayout(name, 'convert', call);
     return noContent;

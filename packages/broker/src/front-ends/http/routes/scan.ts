@@ -1,20 +1,17 @@
-import { comparePositions, type TopicName } from '@daybook/proto';
+import { comparePositions } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { inSlices } from '@daybook/runtime/internal';
-import { LogScan } from '../../../admin/scan/log-scan.js';
-import { topicErrors } from '../../../common/contract/errors.js';
+import type { TopicRef } from '../../../common/contract/calls.js';
 import { type MessageFilter, type ScanRequest, type ScanResult, scanLimits } from '../../../common/contract/scan.js';
 import { pathOf } from '../../../common/workers/value-filter.js';
 import { Refused } from '../../shared/error-mapping.js';
-import { textOfDone } from '../../shared/forward.js';
-import { type Answer, noContent } from '../answer.js';
+import type { Answer } from '../answer.js';
 import type { Call } from '../call.js';
 import { MergedScan, parseCursors, type ScanCursors } from '../merged-scan.js';
-import { withReadMemory } from '../request-memory.js';
+import { addPartitionScanRoute } from '../previous-release.js';
 import { type JsonSchema, object, oneOf, type Routes, tells, text } from '../route.js';
 import { slicedJsonAnswer } from '../sliced-json.js';
-import { forPartition } from './each-partition.js';
-import { onOwner, partitionsOf, type RouteContext } from './route-context.js';
+import { patienceMs, type RouteContext, targetsOf } from './route-context.js';
 
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
 const partitionsAtOnceMax = 8;
@@ -76,60 +73,38 @@ export function addScanRoutes(routes: Routes, context: RouteContext): void {
   const body = closed('the body', { ...options, cursor: { type: 'string', description: 'cursor must be a string' } });
   const partitions = whole('partitions', 0, scanLimits.partitions);
   const part = closed('the body', { ...options, cursor: cursorSchema, partitions }, [...Object.keys(options), 'partitions']);
-  const partSchema = tells("Returns one partition's part of a scan", object('matches'), { body: part, isRead: true, hide: true });
-  routes
-    .add('POST', `${topicPath}/scan`, 'consumer', tells(summary, pageSchema, { body, isRead: true }), (call) => scanTopic(context, call))
-    .add('POST', `${topicPath}/internal/scan`, 'consumer', partSchema, (call) => {
-      const [name, request] = [call.topic(), call.json<ScanRequest>()];
-      if (!request) throw new Refused(400, String(part.description));
-      return onOwner(context, call, name, async () => slicedAnswer(context, name, await scanHere(context, call, name, request)));
-    });
+  routes.add('POST', `${topicPath}/scan`, 'consumer', tells(summary, pageSchema, { body, isRead: true }), (call) => scanTopic(context, call));
+  addPartitionScanRoute(routes, context.broker, part);
 }
 
 async function scanTopic(context: RouteContext, call: Call): Promise<Answer> {
   const name = call.topic();
   const { direction = 'forward', count = 100, format = 'view', filter = {}, cursor } = call.json<GivenScan>() ?? {};
   checkFilter(filter);
-  const all = await partitionsOf(context, name);
-  const partitions = all.length;
+  const topics = await targetsOf(context, call);
+  const partitions = topics[0]?.name.full === name.full ? 0 : topics.length;
   if (partitions > scanLimits.partitions)
-    throw new Refused(405, `A scan covers at most ${scanLimits.partitions} partitions: scan one, such as ${all[0]?.full}`);
-  const topics = partitions === 0 ? [name] : all;
+    throw new Refused(405, `A scan covers at most ${scanLimits.partitions} partitions: scan one, such as ${topics[0]?.name.full}`);
   const cursors = await placedCursors(context, call, topics, cursor);
   const merged = new MergedScan({ direction, count }, topics.length);
   await forEachOf(topics.entries(), partitionsAtOnceMax, async ([index, topic]) => {
-    try {
-      merged.add(
-        index,
-        topic.full,
-        await scanAtOwner(context, call, topic, { direction, count, format, filter, partitions, cursor: cursors[index] }),
-      );
-    } catch (error) {
-      if (partitions === 0 || !isUnusedPartition(error)) throw error;
-    }
+    const request = { direction, count, format, filter, partitions, cursor: cursors[index] };
+    merged.add(index, topic.name.full, await scanAtOwner(context, call, topic, request));
   });
-  return slicedAnswer(context, name, merged.page());
-}
-
-/** A partition exists only from its first use on. */
-function isUnusedPartition(error: unknown): boolean {
-  return (error as { code?: unknown }).code === topicErrors.NOT_FOUND.code;
+  return inSlices(context.clock, name.tenant, slicedJsonAnswer(merged.page(), 2));
 }
 
 /** A single message id positions the partition that stores the message. */
-async function placedCursors(context: RouteContext, call: Call, topics: readonly TopicName[], given: string | undefined): Promise<ScanCursors> {
+async function placedCursors(context: RouteContext, call: Call, topics: readonly TopicRef[], given: string | undefined): Promise<ScanCursors> {
   let cursors = parseCursors(given, topics.length);
   const [only] = cursors;
   if (only === undefined || cursors.length > 1 || topics.length === 1) return cursors;
   const cursor = { ...only, index: 0 };
   const probe: ScanRequest = { direction: 'forward', count: 1, format: 'view', filter: {}, partitions: topics.length, cursor };
   await forEachOf(topics.entries(), partitionsAtOnceMax, async ([index, topic]) => {
-    const result = await scanAtOwner(context, call, topic, probe).catch((error: unknown) =>
-      isUnusedPartition(error) ? undefined : Promise.reject(error),
-    );
-    const [first] = result?.matches ?? [];
+    const [first] = (await scanAtOwner(context, call, topic, probe)).matches;
     if (first === undefined || comparePositions(first.cursor, only) !== 0) return;
-    const isRestId = given === `${only.ledgerId}:${only.entryId}:${topic.partition}`;
+    const isRestId = given === `${only.ledgerId}:${only.entryId}:${topic.name.partition}`;
     cursors = topics.map((_, at) => (at !== index ? undefined : isRestId ? cursor : only));
   });
   return cursors;
@@ -140,28 +115,6 @@ function checkFilter({ field, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY }:
   if (sinceMs > untilMs) throw new Refused(400, 'The time range is empty: it ends before it begins');
 }
 
-async function scanAtOwner(context: RouteContext, call: Call, name: TopicName, request: ScanRequest): Promise<ScanResult> {
-  const { headers, ...onward } = forPartition(call, name, 'internal/scan');
-  const asked = { ...onward, headers: { ...headers, 'content-type': 'application/json' }, body: Buffer.from(JSON.stringify(request)) };
-  let own: ScanResult | undefined;
-  const answer = await onOwner(context, asked, name, async () => {
-    own = await scanHere(context, call, name, request);
-    return noContent;
-  });
-  if (own !== undefined) return own;
-  const refuseOlder = (error: unknown): never => {
-    const hasNoRoute = error instanceof Refused && ['NOT_FOUND', 'METHOD_NOT_ALLOWED'].includes(error.code);
-    throw hasNoRoute ? new Refused(503, `The broker of ${name.full} runs an earlier release, which cannot scan: finish the upgrade`) : error;
-  };
-  return JSON.parse(await textOfDone(answer).catch(refuseOlder)) as ScanResult;
-}
-
-async function scanHere({ broker, clock }: RouteContext, call: Call, name: TopicName, request: ScanRequest): Promise<ScanResult> {
-  const { log } = (await broker.topics.load(name, { create: false }, call.caller)).storage;
-  const work = { clock, owner: name.tenant, memory: broker.memory.delivering };
-  return withReadMemory(broker.memory, name.tenant, () => new LogScan({ log, name, work, schemas: broker.schemas }, request).run());
-}
-
-function slicedAnswer({ clock }: RouteContext, { tenant }: TopicName, value: object): Promise<Answer> {
-  return inSlices(clock, tenant, slicedJsonAnswer(value, 2));
+function scanAtOwner({ broker }: RouteContext, call: Call, topic: TopicRef, request: ScanRequest): Promise<ScanResult> {
+  return broker.cluster.at(topic, call, { patienceMs }).call('topic', 'scan', request);
 }

@@ -8,7 +8,7 @@ import { type Answer, emptyAnswer, jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { force, type JsonSchema, type Routes, tells } from '../route.js';
 import { slicedJsonAnswer } from '../sliced-json.js';
-import { onOwner, partitionsOf, type RouteContext } from './route-context.js';
+import { partitionsOf, type RouteContext } from './route-context.js';
 
 const one = '/admin/v2/schemas/:tenant/:namespace/:topic';
 
@@ -147,18 +147,14 @@ const object: JsonSchema = {
   properties: { compatibility: { type: 'boolean' }, schemaCompatibilityStrategy: { type: 'string' }, reason: { type: 'string' } },
 };
 
-/** The topic's own word is with its broker; a schema may be there before its topic. */
+/** A schema may exist before its topic. */
 async function withStrategy(context: RouteContext, call: Call, act: (strategy: SchemaStrategy) => Promise<Answer>): Promise<Answer> {
   const { broker } = context;
   const name = call.topic();
   const namespace = await broker.directory.namespace(name.namespaceName);
   if (namespace === undefined) throw new Refused(404, 'Namespace not found');
   const place = (await partitionsOf(context, name))[0] ?? name;
-  if (!(await broker.topics.exists(place))) return act(schemaStrategy({}, namespace));
-  return onOwner(context, call, place, async () => {
-    const { policies } = await broker.topics.load(place, { create: false }, call.caller);
-    return act(schemaStrategy(policies, namespace));
-  });
+  return act(schemaStrategy(await broker.directory.topicPolicies(place), namespace));
 }
 
 function given(call: Call): Schema {

@@ -4,11 +4,10 @@ import { Refused } from '../../shared/error-mapping.js';
 import { type Answer, emptyAnswer, jsonAnswer } from '../answer.js';
 import { messageId } from '../answer-schemas.js';
 import type { Call } from '../call.js';
-import { withReadMemory } from '../request-memory.js';
-import { discards, type JsonSchema, notYet, oneOf, type Routes, tells } from '../route.js';
+import { atOwner, discards, type JsonSchema, notYet, oneOf, type Routes, tells } from '../route.js';
 import { addOffloadRoutes } from './offload.js';
-import { messageAnswer, rawMessage } from './peek.js';
-import { applyTo, onOneTopic, onTopic, type RouteContext } from './route-context.js';
+import { messageAnswer, rawMessage, reading } from './peek.js';
+import { applyTo, askPartitions, type RouteContext, singleTopic } from './route-context.js';
 
 const one = '/admin/v2/persistent/:tenant/:namespace/:topic';
 const wholeNumber: JsonSchema = { type: 'string', pattern: '^-?\\d{1,19}$', title: 'whole number' };
@@ -20,33 +19,38 @@ export function addStorageRoutes(routes: Routes, context: RouteContext): void {
       'GET',
       `${one}/messageid/:time`,
       'consumer',
-      tells('Finds the first message published at or after a time', messageId, { params: { type: 'object', properties: { time: wholeNumber } } }),
-      (call) =>
-        onOneTopic(context, call, call.topic(), async ({ name, storage }) => {
-          const position = await storage.positionAt(Number(call.parameter('time')));
-          return jsonAnswer({ ...shown(position), partitionIndex: name.partition ?? -1, batchSize: 0, batchIndex: -1 });
-        }),
+      tells('Finds the first message published at or after a time', messageId, {
+        ...atOwner,
+        params: { type: 'object', properties: { time: wholeNumber } },
+      }),
+      async (call) => {
+        const { name, storage } = await singleTopic(context, call);
+        const position = await storage.positionAt(Number(call.parameter('time')));
+        return jsonAnswer({ ...shown(position), partitionIndex: name.partition ?? -1, batchSize: 0, batchIndex: -1 });
+      },
     )
     .add(
       'GET',
       `${one}/examinemessage`,
       'consumer',
       tells('Returns the nth message from the start or end of a topic', rawMessage, {
+        ...atOwner,
         querystring: {
           type: 'object',
           properties: { initialPosition: oneOf('initialPosition', 'latest', 'earliest'), messagePosition: wholeNumber },
         },
       }),
-      (call) =>
-        onOneTopic(context, call, call.topic(), (topic) =>
-          withReadMemory(context.broker.memory, topic.name.tenant, () => examine(context, topic, call)),
-        ),
+      (call) => reading(context, call, (topic) => examine(context, topic, call)),
     )
-    .add('POST', `${one}/trim`, 'topic admin', tells('Trims ledgers that are no longer needed, immediately', { description: 'done' }), (call) =>
-      onTopic(context, call, call.topic(), async ({ storage }) => {
-        await storage.trim();
+    .add(
+      'POST',
+      `${one}/trim`,
+      'topic admin',
+      tells('Trims ledgers that are no longer needed, immediately', { description: 'done' }),
+      async (call) => {
+        await askPartitions(context, call, 'trim', {});
         return emptyAnswer;
-      }),
+      },
     )
     .add('DELETE', `${one}/truncate`, 'topic admin', discards('Truncates a topic: subscriptions continue with the next published message'), (call) =>
       applyTo(context, call, { kind: 'truncate' }),

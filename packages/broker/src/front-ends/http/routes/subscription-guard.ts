@@ -5,7 +5,7 @@ import type { Outcome, TopicRef } from '../../../common/contract/calls.js';
 import { topicErrors } from '../../../common/contract/errors.js';
 import { rolesOf } from '../../../common/contract/gate.js';
 import type { Call } from '../call.js';
-import type { Handler, Routes } from '../route.js';
+import { type Handler, type Routes, wrapping } from '../route.js';
 import { partitionsOf, type RouteContext } from './route-context.js';
 
 /**
@@ -13,16 +13,11 @@ import { partitionsOf, type RouteContext } from './route-context.js';
  * has created or consumed, that it was granted, or that no role has used. Any role may still connect a consumer.
  */
 export function guardingSubscriptions(routes: Routes, context: RouteContext): Routes {
-  const guarded: Routes = {
-    add(method, path, rule, schema, handler) {
-      const isChange = ['PUT', 'POST', 'DELETE'].includes(method) && !schema.isRead && !path.endsWith('/analyzeBacklog');
-      const isGuarded = isChange && rule === 'consumer' && path.includes('/:subscription');
-      const wrap = method === 'PUT' && path.endsWith('/:subscription') ? recordingCreator : refusingOthers;
-      routes.add(method, path, rule, schema, isGuarded ? wrap(context, handler) : handler);
-      return guarded;
-    },
-  };
-  return guarded;
+  return wrapping(routes, (handler, schema, { method, path, rule }) => {
+    const isChange = ['PUT', 'POST', 'DELETE'].includes(method) && !schema.isRead && !path.endsWith('/analyzeBacklog');
+    if (!isChange || rule !== 'consumer' || !path.includes('/:subscription')) return handler;
+    return (method === 'PUT' && path.endsWith('/:subscription') ? recordingCreator : refusingOthers)(context, handler);
+  });
 }
 
 function recordingCreator(context: RouteContext, create: Handler): Handler {

@@ -1,8 +1,7 @@
-import { textOfDone } from '../../shared/forward.js';
-import { type Answer, jsonAnswer } from '../answer.js';
+import { jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import { discards, does, flag, type JsonSchema, query, type Routes, tells } from '../route.js';
-import { applyTo, onTopic, type RouteContext } from './route-context.js';
+import { applyTo, askPartitions, mergedAnswer, type RouteContext } from './route-context.js';
 import { propertiesOf, propertiesSchema } from './topic-properties.js';
 
 const one = '/admin/v2/persistent/:tenant/:namespace/:topic/subscription/:subscription';
@@ -10,9 +9,10 @@ const flags: JsonSchema = { type: 'object', additionalProperties: { type: 'boole
 
 /** What operators keep with a subscription. */
 export function addSubscriptionNotes(routes: Routes, context: RouteContext): void {
+  const notesOf = (call: Call) => askPartitions(context, call, 'notes', { subscription: call.subscription() });
   routes
-    .add('GET', `${one}/properties`, 'consumer', tells("Returns a subscription's properties", propertiesSchema), (call) =>
-      onTopic(context, call, call.topic(), ({ storage }) => jsonAnswer(Object.fromEntries(storage.notesOf(call.subscription()).properties))),
+    .add('GET', `${one}/properties`, 'consumer', tells("Returns a subscription's properties", propertiesSchema), async (call) =>
+      mergedAnswer(await notesOf(call), ({ properties }) => Object.fromEntries(properties)),
     )
     .add(
       'PUT',
@@ -30,8 +30,12 @@ export function addSubscriptionNotes(routes: Routes, context: RouteContext): voi
           mayDiscard: call.flag('discard'),
         }),
     )
-    .add('GET', `${one}/replicatedSubscriptionStatus`, 'consumer', tells('Returns whether a subscription is marked as replicated', flags), (call) =>
-      statusOf(context, call),
+    .add(
+      'GET',
+      `${one}/replicatedSubscriptionStatus`,
+      'consumer',
+      tells('Returns whether a subscription is marked as replicated', flags),
+      async (call) => jsonAnswer(Object.fromEntries((await notesOf(call)).map(({ partition, result }) => [partition.full, result.isReplicated]))),
     )
     .add(
       'POST',
@@ -42,13 +46,4 @@ export function addSubscriptionNotes(routes: Routes, context: RouteContext): voi
       }),
       (call) => applyTo(context, call, { kind: 'annotate', subscription: call.subscription(), isReplicated: call.json() === true }),
     );
-}
-
-/** By topic: for a partitioned one that is each partition. */
-async function statusOf(context: RouteContext, call: Call): Promise<Answer> {
-  const answer = await onTopic(context, call, call.topic(), ({ name, storage }) =>
-    jsonAnswer({ [name.full]: storage.notesOf(call.subscription()).isReplicated }),
-  );
-  const { partitions, ...own } = JSON.parse(await textOfDone(answer)) as { partitions?: Record<string, Record<string, boolean>> };
-  return jsonAnswer(Object.assign(own, ...Object.values(partitions ?? {})));
 }

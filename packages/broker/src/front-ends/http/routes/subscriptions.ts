@@ -6,9 +6,9 @@ import { Refused } from '../../shared/error-mapping.js';
 import { type Answer, jsonAnswer, noContent, notSupported, Unreadable } from '../answer.js';
 import type { Call } from '../call.js';
 import { isJsonObject, type JsonValue } from '../json-body.js';
-import { discards, does, flag, type JsonSchema, names, notYet, object, query, type Routes, tells, text } from '../route.js';
+import { atOwner, discards, does, flag, type JsonSchema, names, notYet, object, query, type Routes, tells, text } from '../route.js';
 import { deletionQuery } from './incarnations.js';
-import { applyTo, onOneTopic, onTopic, type RouteContext } from './route-context.js';
+import { applyTo, askPartitions, mergedAnswer, type RouteContext, singleTopic } from './route-context.js';
 import { propertiesSchema, textsOf } from './topic-properties.js';
 
 const topicPath = '/admin/v2/persistent/:tenant/:namespace/:topic';
@@ -31,8 +31,8 @@ function wholeNumber(unit: string): JsonSchema {
 /** `/admin/v2/persistent/.../subscription`: answered by the topic's owner. */
 export function addSubscriptionRoutes(routes: Routes, context: RouteContext): void {
   routes
-    .add('GET', `${topicPath}/subscriptions`, 'consumer', tells("Lists a topic's subscriptions", names), (call) =>
-      onTopic(context, call, call.topic(), (topic) => jsonAnswer(topic.subscriptionNames)),
+    .add('GET', `${topicPath}/subscriptions`, 'consumer', tells("Lists a topic's subscriptions", names), async (call) =>
+      mergedAnswer(await askPartitions(context, call, 'subscriptions', {}), (all) => all),
     )
     .add(
       'PUT',
@@ -57,13 +57,11 @@ export function addSubscriptionRoutes(routes: Routes, context: RouteContext): vo
   addReplayRoute(routes, context);
   addSkipRoute(routes, context);
   addBacklogRoutes(routes, context);
-  routes.add('*', `${one}/*`, 'consumer', notYet, (call) => {
-    const name = call.topic();
-    return onTopic(context, call, name, (topic) => {
-      const subscription = call.subscription();
-      if (!topic.subscriptionNames.includes(subscription)) throw topicErrors.SUBSCRIPTION_NOT_FOUND(subscription, name.full);
-      throw notSupported(`${call.method} ${call.parameter('*')} of a subscription`);
-    });
+  routes.add('*', `${one}/*`, 'consumer', notYet, async (call) => {
+    const subscription = call.subscription();
+    const all = await askPartitions(context, call, 'subscriptions', {});
+    if (!all.some(({ result }) => result.includes(subscription))) throw topicErrors.SUBSCRIPTION_NOT_FOUND(subscription, call.topic().full);
+    throw notSupported(`${call.method} ${call.parameter('*')} of a subscription`);
   });
 }
 
@@ -86,13 +84,12 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
       'POST',
       `${one}/resetcursor`,
       'consumer',
-      discards('Resets a subscription to a message, or to just after it', { body: startSchema }),
-      (call) => {
+      discards('Resets a subscription to a message, or to just after it', { ...atOwner, body: startSchema }),
+      async (call) => {
         const to = requiredPosition(call.json());
-        return onOneTopic(context, call, call.topic(), async (topic) => {
-          await topic.seek(call.subscription(), to, call.caller);
-          return noContent;
-        });
+        const topic = await singleTopic(context, call);
+        await topic.seek(call.subscription(), to, call.caller);
+        return noContent;
       },
     )
     .add(
@@ -108,13 +105,12 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
       'POST',
       `${one}/expireMessages`,
       'consumer',
-      discards("Expires a subscription's messages up to a message id", { body: startSchema }),
-      (call) => {
+      discards("Expires a subscription's messages up to a message id", { ...atOwner, body: startSchema }),
+      async (call) => {
         const to = requiredPosition(call.json());
-        return onOneTopic(context, call, call.topic(), async (topic) => {
-          if (to !== 'earliest') await topic.expire(call.subscription(), to === 'latest' ? topic.lastPosition : to.position, call.caller);
-          return noContent;
-        });
+        const topic = await singleTopic(context, call);
+        if (to !== 'earliest') await topic.expire(call.subscription(), to === 'latest' ? topic.lastPosition : to.position, call.caller);
+        return noContent;
       },
     )
     .add(
@@ -130,28 +126,32 @@ function addPlaceRoutes(routes: Routes, context: RouteContext): void {
 
 function addReplayRoute(routes: Routes, context: RouteContext): void {
   const summary = 'Delivers the messages from a publish time (ms since 1970) or from a message id on again, and skips none';
-  routes.add('POST', `${one}/replay`, 'consumer', does(summary, { querystring: query({ timestamp: text, messageId: text }) }), (call) => {
-    const { timestamp, messageId } = call.query;
-    const subscription = call.subscription();
-    if (messageId === undefined && /^\d{1,15}$/.test(timestamp ?? ''))
-      return applyTo(context, call, { kind: 'seek', subscription, publishTimeMs: Number(timestamp), isReplay: true });
-    const position = timestamp === undefined ? messageNamed(messageId ?? '') : undefined;
-    if (position === undefined) throw new Refused(400, `Specify either timestamp, in ms since 1970, or messageId, as ${messageIdForms}`);
-    return onOneTopic(context, call, call.topic(), async ({ storage }) => {
+  routes.add(
+    'POST',
+    `${one}/replay`,
+    'consumer',
+    does(summary, { ...atOwner, querystring: query({ timestamp: text, messageId: text }) }),
+    async (call) => {
+      const { timestamp, messageId } = call.query;
+      const subscription = call.subscription();
+      if (messageId === undefined && /^\d{1,15}$/.test(timestamp ?? ''))
+        return applyTo(context, call, { kind: 'seek', subscription, publishTimeMs: Number(timestamp), isReplay: true });
+      const position = timestamp === undefined ? messageNamed(messageId ?? '') : undefined;
+      if (position === undefined) throw new Refused(400, `Specify either timestamp, in ms since 1970, or messageId, as ${messageIdForms}`);
+      const { storage } = await singleTopic(context, call);
       await storage.replay(subscription, { position, isInclusive: true }, call.caller);
       return noContent;
-    });
-  });
+    },
+  );
 }
 
 function addSkipRoute(routes: Routes, context: RouteContext): void {
   const summary = 'Skips the message or entry with that id, or a number of entries; with exact=true a number of messages, also inside a batch';
-  routes.add('POST', `${one}/skip/:what`, 'consumer', discards(summary, { querystring: { type: 'object', properties: { exact: flag } } }), (call) => {
+  routes.add('POST', `${one}/skip/:what`, 'consumer', discards(summary, { ...atOwner, querystring: query({ exact: flag }) }), async (call) => {
     const what = skipped(call.parameter('what'));
-    return onOneTopic(context, call, call.topic(), async (topic) => {
-      await topic.skip(call.subscription(), typeof what === 'number' && call.flag('exact') ? { messagesCount: what } : what, call.caller);
-      return noContent;
-    });
+    const topic = await singleTopic(context, call);
+    await topic.skip(call.subscription(), typeof what === 'number' && call.flag('exact') ? { messagesCount: what } : what, call.caller);
+    return noContent;
   });
 }
 
@@ -163,25 +163,22 @@ function addBacklogRoutes(routes: Routes, context: RouteContext): void {
       `${topicPath}/backlogSize`,
       'topic user',
       tells('Returns the backlog size in bytes after a message', { type: 'number' }, { body: startSchema }),
-      (call) => {
+      async (call) => {
         const start = initialPosition(call.json());
         const from = typeof start === 'string' ? start : { ...start, isInclusive: false };
-        return onTopic(context, call, call.topic('persistent'), (topic) => jsonAnswer(topic.bytesFrom(from)));
+        return mergedAnswer(await askPartitions(context, call, 'bytesFrom', { from }), (bytes) => bytes);
       },
     )
     .add(
       'POST',
       `${one}/analyzeBacklog`,
       'consumer',
-      tells("Counts a subscription's backlog, optionally from a given message", object('entries, messages'), {
-        body: startSchema,
-      }),
-      (call) => {
+      tells("Counts a subscription's backlog, optionally from a given message", object('entries, messages'), { ...atOwner, body: startSchema }),
+      async (call) => {
         const body = call.json();
         const from = body === undefined || body === null ? undefined : initialPosition(body);
-        return onOneTopic(context, call, call.topic(), async ({ storage }) =>
-          jsonAnswer(analysisJson(await storage.analyzeBacklog(call.subscription(), from))),
-        );
+        const { storage } = await singleTopic(context, call);
+        return jsonAnswer(analysisJson(await storage.analyzeBacklog(call.subscription(), from)));
       },
     );
 }

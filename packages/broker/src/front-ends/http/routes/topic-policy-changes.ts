@@ -1,13 +1,12 @@
 import { within } from '@daybook/runtime/internal';
 import type { Policies } from '../../../cluster/policies/namespace-policies.js';
 import { globalKey, policyScopes, resolvedPolicies, withPolicy } from '../../../cluster/policies/topic-policies.js';
-import type { Topic } from '../../../common/contract/topic.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { type Answer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
 import { flag, type JsonSchema, query } from '../route.js';
 import { applyClusterLists } from './apply-cluster-lists.js';
-import { onTopic, partitionsOf, type RouteContext } from './route-context.js';
+import { askPartitions, partitionsOf, type RouteContext } from './route-context.js';
 
 /** A broker that does not confirm a change within this time learns of it from its metadata watch. */
 const confirmationWaitMaxMs = 2000;
@@ -17,10 +16,10 @@ export const scopeFlags = { isGlobal: flag, updateLocalTopicOnly: flag };
 export const globalFlag: JsonSchema = query(scopeFlags);
 
 /** The topic-level policies that a GET asks for: the local ones, the global ones, or with `applied` both. */
-export function askedPolicies(call: Call, topic: Topic): Readonly<Policies> {
-  const { local, global } = policyScopes(topic.policies);
+export function askedPolicies(call: Call, policies: Readonly<Policies>): Readonly<Policies> {
+  const { local, global } = policyScopes(policies);
   if (call.flag('isGlobal')) return global;
-  return call.flag('applied') ? resolvedPolicies(topic.policies) : local;
+  return call.flag('applied') ? resolvedPolicies(policies) : local;
 }
 
 export interface PolicyChange {
@@ -34,15 +33,15 @@ export interface PolicyChange {
 
 /** Changes a policy of a plain topic, a partitioned topic or one partition. */
 export async function changeTopicPolicy(context: RouteContext, call: Call, change: PolicyChange): Promise<Answer> {
-  const answer = await storeTopicPolicy(context, call, change);
-  if (answer === noContent && call.flag('isGlobal') && !call.flag('updateLocalTopicOnly'))
+  await storeTopicPolicy(context, call, change);
+  if (call.flag('isGlobal') && !call.flag('updateLocalTopicOnly'))
     await context.broker.replication.globalPolicies.changed(call.topic(), change.key, change.value);
-  if (change.key === 'replication_clusters' && answer === noContent) await applyClusterLists(context, call, call.topic());
-  return answer;
+  if (change.key === 'replication_clusters') await applyClusterLists(context, call, call.topic());
+  return noContent;
 }
 
-async function storeTopicPolicy(context: RouteContext, call: Call, change: PolicyChange): Promise<Answer> {
-  const { broker } = context;
+async function storeTopicPolicy(context: RouteContext, call: Call, change: PolicyChange): Promise<void> {
+  const { broker, clock } = context;
   const name = call.topic();
   const { value } = change;
   const isGlobal = call.flag('isGlobal');
@@ -52,17 +51,9 @@ async function storeTopicPolicy(context: RouteContext, call: Call, change: Polic
   const check = (after: Readonly<Policies>): void => change.check?.(policyScopes(after)[isGlobal ? 'global' : 'local']);
   if (name.domain === 'persistent' && (await partitionsOf(context, name)).length > 0) {
     await broker.partitionedTopics.setPolicy(name, key, value, check);
-    return atMost(context, broker.cluster.everywhere(call).call('refreshPolicies', { topic: name.full }));
+    await within(clock, confirmationWaitMaxMs, broker.cluster.everywhere(call).call('refreshPolicies', { topic: name.full })).catch(() => {});
+    return;
   }
-  return onTopic(context, call, name, async (topic) => {
-    if (topic.name.partition !== undefined) await atMost(context, broker.partitionedTopics.refreshPolicies(name));
-    check(withPolicy(topic.policies, key, value));
-    if (value !== undefined || Object.keys(topic.policies).length > 0) await topic.setPolicy(key, value, call.caller);
-    return noContent;
-  });
-}
-
-async function atMost({ clock }: RouteContext, refresh: Promise<unknown>): Promise<Answer> {
-  await within(clock, confirmationWaitMaxMs, refresh).catch(() => {});
-  return noContent;
+  for (const { result } of await askPartitions(context, call, 'policies', { isForChange: true })) check(withPolicy(result, key, value));
+  await askPartitions(context, call, 'setPolicy', { key, value });
 }

@@ -1,7 +1,7 @@
 import { type Answer, jsonAnswer, noContent, Unreadable } from '../answer.js';
 import type { Call } from '../call.js';
-import { does, type JsonSchema, type Routes, tells, text } from '../route.js';
-import { onTopic, partitionsOf, type RouteContext } from './route-context.js';
+import { atOwner, does, type JsonSchema, query, type Routes, tells, text } from '../route.js';
+import { partitionsOf, type RouteContext, singleTopic } from './route-context.js';
 
 const path = '/admin/v2/persistent/:tenant/:namespace/:topic/properties';
 
@@ -14,19 +14,18 @@ export const propertiesSchema: JsonSchema = {
 /** Texts that users keep with a topic. PUT adds to what is there, DELETE takes one key away. */
 export function addTopicProperties(routes: Routes, context: RouteContext): void {
   routes
-    .add('GET', path, 'topic user', tells("Returns a topic's properties", propertiesSchema), async (call) => {
+    .add('GET', path, 'topic user', tells("Returns a topic's properties", propertiesSchema, atOwner), async (call) => {
       const name = call.topic();
       const whole = (await partitionsOf(context, name)).length > 0 ? await context.broker.partitionedTopics.find(name) : undefined;
-      if (whole !== undefined) return jsonAnswer(Object.fromEntries(whole.properties));
-      return onTopic(context, call, name, ({ properties }) => jsonAnswer(Object.fromEntries(properties)));
+      return jsonAnswer(Object.fromEntries((whole ?? (await singleTopic(context, call))).properties));
     })
-    .add('PUT', path, 'topic admin', does('Adds or updates topic properties', { body: propertiesSchema }), (call) => {
+    .add('PUT', path, 'topic admin', does('Adds or updates topic properties', { ...atOwner, body: propertiesSchema }), (call) => {
       const given = propertiesOf(call);
       return change(context, call, (properties) => {
         for (const [key, value] of given) properties.set(key, value);
       });
     })
-    .add('DELETE', path, 'topic admin', does('Deletes a topic property', { querystring: { type: 'object', properties: { key: text } } }), (call) => {
+    .add('DELETE', path, 'topic admin', does('Deletes a topic property', { ...atOwner, querystring: query({ key: text }) }), (call) => {
       const key = call.query.key;
       if (key === undefined || key === '') throw new Unreadable('the key parameter is required: DELETE .../properties?key=NAME');
       return change(context, call, (properties) => properties.delete(key));
@@ -40,14 +39,13 @@ async function change(context: RouteContext, call: Call, act: (properties: Map<s
     await context.broker.partitionedTopics.setProperties(name, act);
     return noContent;
   }
-  return onTopic(context, call, name, async (topic) => {
-    const changed = new Map(topic.properties);
-    act(changed);
-    if (changed.size !== topic.properties.size || [...changed].some(([key, value]) => topic.properties.get(key) !== value)) {
-      await topic.setProperties(act, call.caller);
-    }
-    return noContent;
-  });
+  const topic = await singleTopic(context, call);
+  const changed = new Map(topic.properties);
+  act(changed);
+  if (changed.size !== topic.properties.size || [...changed].some(([key, value]) => topic.properties.get(key) !== value)) {
+    await topic.setProperties(act, call.caller);
+  }
+  return noContent;
 }
 
 export function propertiesOf(call: Call): ReadonlyMap<string, string> {

@@ -8,14 +8,13 @@ import { refuseOnScalable } from '../../shared/scalable-for-client.js';
 import { type Answer, jsonAnswer, noContent, notSupported } from '../answer.js';
 import { jobStatus, messageId, topicStats } from '../answer-schemas.js';
 import type { Call } from '../call.js';
-import { discards, does, flag, names, notYet, object, query, type Routes, tells, text } from '../route.js';
+import { atOwner, discards, does, flag, names, notYet, object, query, type Routes, tells, text } from '../route.js';
 import { deletionOf, deletionQuery } from './incarnations.js';
-import { onOwner, onOwners, onTopic, partitionsOf, type RouteContext, requireNamespace, requireTopic, requireUnreplicated } from './route-context.js';
-import { lastMessageId, topicActs } from './topic-acts.js';
+import { lastMessageId, statsFlags, statsOptions } from './partitioned-topics.js';
+import { askPartitions, partitionsOf, type RouteContext, requireNamespace, requireTopic, requireUnreplicated } from './route-context.js';
 import { addTopicBacklogRoute } from './topic-backlog.js';
 import { namesAnswer } from './topic-names.js';
 import { addTopicProperties, propertiesOf, propertiesSchema } from './topic-properties.js';
-import { statsFlags } from './topic-stats-options.js';
 
 const namespace = '/admin/v2/persistent/:tenant/:namespace';
 const one = `${namespace}/:topic`;
@@ -23,8 +22,9 @@ const one = `${namespace}/:topic`;
 /** `/admin/v2/persistent`: topics themselves. Lists are answered by any broker, everything about one topic by its owner. */
 export function addTopicRoutes(routes: Routes, context: RouteContext): void {
   const { broker } = context;
+  const at = (call: Call) => broker.cluster.at({ name: call.topic() }, call, { patienceMs: 0 });
   routes
-    .add('PUT', one, 'tenant admin', does('Creates a topic', { body: propertiesSchema }), (call) => createTopic(call, context))
+    .add('PUT', one, 'tenant admin', does('Creates a topic', { ...atOwner, body: propertiesSchema }), (call) => createTopic(call, context))
     .add(
       'DELETE',
       one,
@@ -46,19 +46,15 @@ export function addTopicRoutes(routes: Routes, context: RouteContext): void {
       'GET',
       `${one}/stats`,
       'topic user',
-      tells("Returns a topic's statistics and connected clients", topicStats, {
-        querystring: query(statsFlags),
-      }),
-      (call) => onPlainTopic(context, call, (topic) => topicActs.stats(topic, call)),
+      tells("Returns a topic's statistics and connected clients", topicStats, { ...atOwner, querystring: query(statsFlags) }),
+      async (call) => jsonAnswer(await at(call).call('topic', 'stats', statsOptions(call))),
     )
     .add(
       'GET',
       `${one}/internalStats`,
       'topic user',
-      tells("Returns a topic's ledgers and cursors", object('PersistentTopicInternalStats'), {
-        querystring: { type: 'object', properties: { metadata: flag } },
-      }),
-      (call) => onPlainTopic(context, call, (topic) => topicActs.internalStats(topic, call, context.broker)),
+      tells("Returns a topic's ledgers and cursors", object('PersistentTopicInternalStats'), { ...atOwner, querystring: query({ metadata: flag }) }),
+      async (call) => jsonAnswer(await at(call).call('topic', 'internalStats', { withMetadata: call.flag('metadata') })),
     );
   addTopicActs(routes, context);
   addTopicLists(routes, context);
@@ -100,6 +96,8 @@ function addTopicLists(routes: Routes, context: RouteContext): void {
 /** What is done to a topic as a whole. */
 function addTopicActs(routes: Routes, context: RouteContext): void {
   const { broker } = context;
+  // As in Pulsar, a partitioned topic is not found here.
+  const load = (call: Call): Promise<Topic> => broker.topics.load(call.topic(), { create: false }, call.caller);
   routes
     .add('POST', `${one}/terminate`, 'topic admin', tells('Terminates a topic: it permanently stops accepting messages', messageId), async (call) => {
       const name = call.topic();
@@ -111,41 +109,34 @@ function addTopicActs(routes: Routes, context: RouteContext): void {
       const last = (await broker.admin.apply(name, { kind: 'terminate' }, call)).at(-1);
       return jsonAnswer(lastMessageId(last));
     })
-    .add('PUT', `${one}/compaction`, 'topic admin', does('Starts compaction, which lets readers fetch only the latest message of each key'), (call) =>
-      onTopic(context, call, call.topic(), (topic) => {
-        topic.compact(call.caller);
+    .add(
+      'PUT',
+      `${one}/compaction`,
+      'topic admin',
+      does('Starts compaction, which lets readers fetch only the latest message of each key'),
+      async (call) => {
+        await askPartitions(context, call, 'compact', {});
         return noContent;
-      }),
+      },
     )
-    .add('GET', `${one}/compaction`, 'topic user', tells('Returns the compaction status', jobStatus), (call) =>
-      onPlainTopic(context, call, (topic) => jsonAnswer(topic.compactionStatus)),
+    .add('GET', `${one}/compaction`, 'topic user', tells('Returns the compaction status', jobStatus, atOwner), async (call) =>
+      jsonAnswer((await load(call)).compactionStatus),
     )
-    .add('GET', `${one}/lastMessageId`, 'consumer', tells("Returns the id of a topic's last message", messageId), (call) =>
-      onPlainTopic(context, call, async (topic) => {
-        const { name, lastReadablePosition: lastPosition = topic.lastPosition } = topic;
-        const { ledgerId, entryId } = lastPosition;
-        if (name.domain === 'non-persistent') throw topicErrors.NOT_PERSISTENT('GetLastMessageId');
-        const batchSize = (await topic.read(lastPosition))?.message?.metadata.messagesInBatch ?? 0;
-        return jsonAnswer({ ledgerId, entryId, partitionIndex: name.partition ?? -1, batchSize, batchIndex: batchSize - 1 });
-      }),
-    )
-    .add('PUT', `${one}/unload`, 'topic admin', does('Unloads a topic, so that the next broker to open it serves it'), (call) => {
-      const name = call.topic();
-      return onOwners(context, call, name, async (topic) => {
-        await requireTopic(broker, topic);
-        await broker.topics.unload(topic, call.caller);
-        return noContent;
-      });
+    .add('GET', `${one}/lastMessageId`, 'consumer', tells("Returns the id of a topic's last message", messageId, atOwner), async (call) => {
+      const topic = await load(call);
+      const { name, lastReadablePosition: lastPosition = topic.lastPosition } = topic;
+      const { ledgerId, entryId } = lastPosition;
+      if (name.domain === 'non-persistent') throw topicErrors.NOT_PERSISTENT('GetLastMessageId');
+      const batchSize = (await topic.read(lastPosition))?.message?.metadata.messagesInBatch ?? 0;
+      return jsonAnswer({ ledgerId, entryId, partitionIndex: name.partition ?? -1, batchSize, batchIndex: batchSize - 1 });
+    })
+    .add('PUT', `${one}/unload`, 'topic admin', does('Unloads a topic, so that the next broker to open it serves it'), async (call) => {
+      await askPartitions(context, call, 'unload', {});
+      return noContent;
     });
 }
 
 const numericSuffix = /^(.*)-partition-(?:-?\d+)$/s;
-
-/** A partitioned topic is no topic of its own here. */
-function onPlainTopic(context: RouteContext, call: Call, act: (topic: Topic) => Promise<Answer> | Answer): Promise<Answer> {
-  const name = call.topic();
-  return onOwner(context, call, name, async () => act(await context.broker.topics.load(name, { create: false }, call.caller)));
-}
 
 async function createTopic(call: Call, context: RouteContext): Promise<Answer> {
   const name = call.topic();
@@ -160,9 +151,7 @@ async function createTopic(call: Call, context: RouteContext): Promise<Answer> {
     throw new Refused(412, `Can't create topic ${name.local} with "-partition-" followed by ${rule}`);
   }
   if (isSystemTopic(name)) throw topicErrors.EXISTS();
-  return onOwner(context, call, name, async () => {
-    const { topics, scalableTopics } = context.broker;
-    await (name.isScalable ? scalableTopics.create(name, 1, properties, call.caller) : topics.create(name, properties, call.caller));
-    return noContent;
-  });
+  const { topics, scalableTopics } = context.broker;
+  await (name.isScalable ? scalableTopics.create(name, 1, properties, call.caller) : topics.create(name, properties, call.caller));
+  return noContent;
 }

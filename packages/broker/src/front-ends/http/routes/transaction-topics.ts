@@ -1,5 +1,6 @@
 import type { TopicName } from '@daybook/proto';
 import { entryId, ledgerId } from '@daybook/proto';
+import { internalStatsJson } from '../../../admin/diagnosis/internal-stats.js';
 import type { ParticipantReport, TransactionCallBody, TransactionId } from '../../../common/contract/transactions.js';
 import { transactionIdParts } from '../../../common/contract/transactions.js';
 import { positionText } from '../../../storage/managed-ledger-api.js';
@@ -8,10 +9,8 @@ import type { Answer } from '../answer.js';
 import { jsonAnswer } from '../answer.js';
 import type { Call } from '../call.js';
 import type { Handler, JsonSchema, RouteSchema, Routes } from '../route.js';
-import { object, tells } from '../route.js';
-import { internalStatsJson } from './internal-stats.js';
-import type { RouteContext } from './route-context.js';
-import { onOneTopic } from './route-context.js';
+import { atOwner, object, tells } from '../route.js';
+import { type RouteContext, singleTopic } from './route-context.js';
 
 export const transactionsRoot = '/admin/v3/transactions';
 const wholeNumber: JsonSchema = { type: 'string', pattern: '^\\d{1,15}$', title: 'whole number' };
@@ -63,10 +62,10 @@ export function addTransactionTopicRoutes(routes: Routes, context: RouteContext)
     },
   );
   const summary = "Describes the log that holds a topic's transaction state";
-  add('pendingAckInternalStats', '/:subscription', tells(summary, object('pendingAckLogStats')), (call) =>
+  add('pendingAckInternalStats', '/:subscription', tells(summary, object('pendingAckLogStats'), atOwner), (call) =>
     stateLogAnswer(context, call, call.topic(), 'pendingAckLogStats'),
   );
-  add('transactionBufferInternalStats', '', tells(summary, object('singleSnapshotSystemTopicInternalStats')), (call) =>
+  add('transactionBufferInternalStats', '', tells(summary, object('singleSnapshotSystemTopicInternalStats'), atOwner), (call) =>
     stateLogAnswer(context, call, call.topic(), 'singleSnapshotSystemTopicInternalStats'),
   );
 }
@@ -87,12 +86,11 @@ export function inPendingAckStats(report: ParticipantReport | undefined): object
   return { cumulativeAckPosition: report?.cumulativeAck && positionText(report.cumulativeAck) };
 }
 
-export function stateLogAnswer(context: RouteContext, call: Call, name: TopicName, member: string): Promise<Answer> {
-  return onOneTopic(context, call, name, async ({ storage }) => {
-    const log = await storage.stateLog();
-    if (log === undefined) throw new Refused(404, `No transaction has used ${name.full}`);
-    return jsonAnswer({
-      [member]: { managedLedgerName: log.name, managedLedgerInternalStats: internalStatsJson({ log: log.internalStats(), reading: new Map() }) },
-    });
+export async function stateLogAnswer(context: RouteContext, call: Call, name: TopicName, member: string): Promise<Answer> {
+  const { storage } = await singleTopic(context, call, name);
+  const log = await storage.stateLog();
+  if (log === undefined) throw new Refused(404, `No transaction has used ${name.full}`);
+  return jsonAnswer({
+    [member]: { managedLedgerName: log.name, managedLedgerInternalStats: internalStatsJson({ log: log.internalStats(), reading: new Map() }) },
   });
 }

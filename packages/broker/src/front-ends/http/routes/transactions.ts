@@ -9,8 +9,8 @@ import { jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
 import type { JsonSchema, Routes } from '../route.js';
 import { does, object, tells } from '../route.js';
-import { answerWaitMs } from './ask-brokers.js';
 import type { RouteContext } from './route-context.js';
+import { answerWaitMs } from './route-context.js';
 import { inBufferStats, inPendingAckStats, numbers, stateLogAnswer, transactionInPath, transactionsRoot } from './transaction-topics.js';
 
 const listedMax = 1000;
@@ -107,12 +107,16 @@ function addOperations(routes: Routes, context: RouteContext): void {
       'GET',
       `${transactionsRoot}/coordinatorInternalStats/:coordinator`,
       'superuser',
-      tells("Describes a coordinator's log", object('transactionLogStats')),
+      tells("Describes a coordinator's log", object('transactionLogStats'), { ownerOf: coordinatorIn }),
       async (call) => {
         await transactions.coordinatorsCount();
-        return stateLogAnswer(context, call, coordinatorOf(`${call.parameter('coordinator')}:0`), 'transactionLogStats');
+        return stateLogAnswer(context, call, coordinatorIn(call), 'transactionLogStats');
       },
     );
+}
+
+function coordinatorIn(call: Call): TopicName {
+  return coordinatorOf(`${call.parameter('coordinator')}:0`);
 }
 
 /** Creates no coordinator. `silent` has the ids of those that do not respond. */

@@ -1,9 +1,8 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
 import { DaybookError, type Retry } from '@daybook/runtime';
 import type { CallRequest } from '../../../common/contract/calls.js';
-import type { GroupRequest } from '../../../common/contract/consumer-groups.js';
+import type { GroupCalls } from '../../../common/contract/consumer-groups.js';
 import type { MessageRef, Sender } from '../../../common/contract/dead-letters.js';
-import type { SegmentRequest } from '../../../common/contract/scalable-topics.js';
 import type {
   Caller,
   InitialPosition,
@@ -13,7 +12,6 @@ import type {
   SubscribeOptions,
   UndeliverableReport,
 } from '../../../common/contract/topic.js';
-import type { TransactionRequest } from '../../../common/contract/transactions.js';
 import type { Turn } from '../../shared/earlier-sessions.js';
 import { Refused } from '../../shared/error-mapping.js';
 import type { Ending, ProducerRequest, Question } from '../topic-owner.js';
@@ -35,15 +33,16 @@ export interface PeerMessages {
   // To the service channel.
   openProducer(body: OpenChannel & { request: Omit<ProducerRequest, 'initialSequenceId'> }): void;
   openConsumer(body: OpenChannel & { options: SubscribeOptions }): void;
-  findLetters(body: { topic: string; sender: Sender; wanted: readonly string[] }): readonly string[];
-  /** With one entry per position. */
-  storeLetters(body: { topic: string; sender: Sender; positions: readonly MessageRef[] }): void;
   /** With one partition's share of a REST request body. The result is the response body. */
   publishRest(body: { topic: string; caller: Caller }): unknown;
-  transaction(request: TransactionRequest): unknown;
-  segment(request: SegmentRequest | GroupRequest): unknown;
-  /** From feature level 5 on. */
   admin(request: CallRequest): unknown;
+
+  // Release 0.5.0 has these in place of calls through `admin`: front-ends/http/previous-release.ts.
+  findLetters(body: { topic: string; sender: Sender; wanted: readonly string[] }): unknown;
+  /** With one entry per position. */
+  storeLetters(body: { topic: string; sender: Sender; positions: readonly MessageRef[] }): unknown;
+  transaction(request: CallRequest<'transaction'>): unknown;
+  segment(request: CallRequest<'segment'> | { topic: string; ofGroup: keyof GroupCalls; body: object }): unknown;
 
   // To the owner of a producer's or consumer's topic.
   /** With the entries. */

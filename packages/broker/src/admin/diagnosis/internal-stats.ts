@@ -1,11 +1,11 @@
 import { ledgerErrors } from '@daybook/ledger';
 import { formEncode, type LedgerId, type LedgerMetadata } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
-import { isoTime } from '../../../common/codecs/iso-time.js';
-import type { BrokerApi } from '../../../common/contract/broker.js';
-import type { SubscriptionReading, TopicInternalStats } from '../../../common/contract/topic.js';
-import { subscriptionIdKey } from '../../../features/subscriptions/subscription-id.js';
-import { type CursorStats, positionText } from '../../../storage/managed-ledger-api.js';
+import { isoTime } from '../../common/codecs/iso-time.js';
+import type { BrokerApi } from '../../common/contract/broker.js';
+import type { SubscriptionReading, TopicInternalStats } from '../../common/contract/topic.js';
+import { subscriptionIdKey } from '../../features/subscriptions/subscription-id.js';
+import { type CursorStats, positionText } from '../../storage/managed-ledger-api.js';
 
 /** The managed ledger's state as Pulsar's PersistentTopicInternalStats: names are Pulsar's, `ensemble` is ours. */
 export function internalStatsJson(
@@ -64,7 +64,7 @@ function cursorJson(cursor: CursorStats, reading: SubscriptionReading | undefine
     totalNonContiguousDeletedMessagesRange: cursor.individuallyDeletedRangesCount,
     subscriptionHavePendingRead: (isReading && !isReadingAgain) || (reading?.isWaitingForAppend ?? false),
     subscriptionHavePendingReplayRead: isReadingAgain,
-    properties: Object.fromEntries(shownProperties(cursor).map(([key, value]) => [key, Number(value)])),
+    properties: shownProperties(cursor),
   };
 }
 
@@ -103,7 +103,7 @@ function cursorInfoJson(cursor: CursorStats): Record<string, unknown> {
     cursorsLedgerId: cursor.cursorLedgerId ?? -1,
     markDelete: cursor.markDeletePosition,
     individualDeletedMessages: cursor.individuallyDeletedRanges.map(({ after, upTo }) => ({ from: after, to: upTo })),
-    properties: Object.fromEntries(shownProperties(cursor)),
+    properties: shownProperties(cursor),
   };
 }
 
@@ -136,6 +136,6 @@ function textOf(record: LedgerMetadata | undefined): string | undefined {
 }
 
 /** Incarnation ids are internal. */
-function shownProperties({ properties }: { readonly properties: ReadonlyMap<string, bigint> }): [string, bigint][] {
-  return [...properties].filter(([key]) => key !== subscriptionIdKey);
+function shownProperties({ properties }: { readonly properties: ReadonlyMap<string, bigint> }): Record<string, number> {
+  return Object.fromEntries([...properties].filter(([key]) => key !== subscriptionIdKey).map(([key, value]) => [key, Number(value)]));
 }

@@ -1,8 +1,7 @@
 import { decodeMessageIdText, parseTopicName } from '@daybook/proto';
 import t from 'tap';
-import { frontEndUnderTest, peersOf, rest, TestClient } from '../../shared/testing/front-end-under-test.js';
-import { as, withTokens } from '../../shared/testing/tokens.js';
-import { peerLetterbox } from './peer-letterbox.js';
+import { frontEndUnderTest, rest, TestClient } from '../../front-ends/shared/testing/front-end-under-test.js';
+import { as, withTokens } from '../../front-ends/shared/testing/tokens.js';
 
 const base64 = (text: string) => Buffer.from(text).toString('base64');
 
@@ -47,15 +46,15 @@ t.test('dead letters: their topic is served by another broker → they get there
   t.match(await letters.take(1), [{ payload: base64('d') }], 'only the failed message of a batch');
   const { json } = await rest(far.base, 'GET', `/admin/v2/persistent/public/default/${dead}/stats`, undefined, { headers });
   t.match(json, { msgInCounter: 4 });
-  const letterbox = peerLetterbox(peersOf(t, near), far.base);
   const sender = { topicName: 'persistent://public/default/t', subscription: 's' };
   const { messageId } = batch[0]!;
   const { ledgerId, entryId } = decodeMessageIdText(String(messageId));
-  const wanted = new Set([`${ledgerId}:${entryId}:0`, `${ledgerId}:${entryId + 1n}`]);
-  t.same([...(await letterbox.arrived(parseTopicName(dead), sender, wanted))], [`${ledgerId}:${entryId}:0`], 'what was moved is found');
-  t.equal((await letterbox.arrived(parseTopicName(dead), { ...sender, subscription: 'other' }, wanted)).size, 0);
-  t.equal((await letterbox.arrived(parseTopicName('none'), sender, wanted)).size, 0);
-  await letterbox.arrived(parseTopicName(dead), { ...sender, epoch: 2 }, wanted);
+  const wanted = [`${ledgerId}:${entryId}:0`, `${ledgerId}:${entryId + 1n}`];
+  const find = (topic, sender) => near.broker.cluster.at({ name: parseTopicName(topic) }).call('topic', 'findLetters', { sender, wanted });
+  t.same(await find(dead, sender), [`${ledgerId}:${entryId}:0`], 'what was moved is found');
+  t.same(await find(dead, { ...sender, subscription: 'other' }), []);
+  t.same(await find('none', sender), []);
+  await find(dead, { ...sender, epoch: 2 });
   await t.rejects(far.broker.topics.letterbox.send(parseTopicName(dead), { ...sender, epoch: 1 }, []), /newer owner/);
   t.same([...near.errors, ...far.errors], []);
 });

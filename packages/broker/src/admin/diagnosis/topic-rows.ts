@@ -1,0 +1,117 @@
+import type { Clock } from '@daybook/runtime';
+import type { ReportCalls } from '../../common/contract/admin-calls.js';
+import type { BrokerApi } from '../../common/contract/broker.js';
+import type { BodyOf } from '../../common/contract/calls.js';
+import type { NamespaceMetrics, TopicRow } from '../../common/contract/diagnosis.js';
+import type { Topic } from '../../common/contract/topic.js';
+
+/** What a row says of a topic. `msgBacklog` is the sum over its subscriptions. */
+export const columns = [
+  'topic',
+  'broker',
+  'msgRateIn',
+  'msgThroughputIn',
+  'msgRateOut',
+  'msgThroughputOut',
+  'msgBacklog',
+  'storageSize',
+  'producers',
+  'subscriptions',
+  'consumers',
+  'deadLetters',
+] as const;
+type Cell = string | number | null;
+
+/** Clients and subscriptions attach to every partition, so their counts are not summed. */
+const sharedColumns: readonly (string | undefined)[] = ['producers', 'subscriptions', 'consumers'];
+
+/** One row per partitioned topic in place of its partitions. `broker` then lists the owners, comma-separated. */
+export function mergePartitions(rows: readonly TopicRow[]): TopicRow[] {
+  const merged = new Map<string, Cell[]>();
+  for (const [full, ...values] of rows) {
+    const name = full.replace(/-partition-\d+$/, '');
+    const totals = merged.get(name) ?? [];
+    merged.set(name, totals);
+    for (const [index, value] of values.entries()) totals[index] = combine(columns[index + 1], totals[index], value);
+  }
+  return Array.from(merged, ([name, totals]) => [name, ...totals]);
+}
+
+function combine(column: string | undefined, total: Cell | undefined, value: Cell): Cell {
+  if (total === undefined || total === null || value === null) return total ?? value;
+  if (typeof value === 'string') return [...new Set([...String(total).split(','), value])].join(',');
+  return sharedColumns.includes(column) ? Math.max(Number(total), value) : Math.round((Number(total) + value) * 100) / 100;
+}
+
+/** A broker's health check publishes in this namespace, whose topics belong to no user. */
+export function healthNamespace(brokerId: string): string {
+  return `pulsar/${brokerId}`;
+}
+
+type RowFilter = BodyOf<ReportCalls['topicRows']>;
+
+export function isListed(topic: string, { tenant, filter }: RowFilter): boolean {
+  return (tenant === undefined || topic.split('/', 3)[2] === tenant) && topic.toLowerCase().includes(filter.toLowerCase());
+}
+
+export async function ownRows(broker: Pick<BrokerApi, 'brokerId' | 'topics'>, clock: Clock, wanted: RowFilter): Promise<TopicRow[]> {
+  const rows: TopicRow[] = [];
+  const topics = broker.topics.served().filter(({ name }) => name.namespaceName !== healthNamespace(broker.brokerId) && isListed(name.full, wanted));
+  await inTurns(topics, clock, (topic) => rows.push(rowOf(topic, broker.brokerId)));
+  const [backlogs, deadLetters] = [broker.topics.idleBacklogCounts(), broker.topics.idleDeadLetterCounts()];
+  for (const name of new Set([...backlogs.keys(), ...deadLetters.keys()])) {
+    const letters = deadLetters.has(name) ? [null, null, null, null, deadLetters.get(name) as number] : [];
+    if (isListed(name, wanted)) rows.push([name, broker.brokerId, 0, 0, 0, 0, backlogs.get(name) ?? 0, ...letters]);
+  }
+  return rows;
+}
+
+function rowOf(topic: Topic, brokerId: string): TopicRow {
+  const { msgRateIn, msgThroughputIn, msgRateOut, msgThroughputOut, storageSize, publishers, subscriptions } = topic.stats();
+  let msgBacklog = 0;
+  let consumersCount = 0;
+  const all = Object.values(subscriptions);
+  for (const subscription of all) {
+    msgBacklog += subscription.backlogMessages;
+    consumersCount += subscription.consumers.length;
+  }
+  const rates = [msgRateIn, msgThroughputIn, msgRateOut, msgThroughputOut].map((rate) => Math.round(rate * 100) / 100);
+  const deadLetters = topic.name.domain === 'persistent' ? topic.storage.deadLetters.status.pending : 0;
+  return [topic.name.full, brokerId, ...rates, msgBacklog, storageSize, publishers.length, all.length, consumersCount, deadLetters];
+}
+
+/** What goes through each namespace, in Pulsar's shape. */
+export async function namespaceMetrics(topics: readonly Topic[], clock: Clock): Promise<NamespaceMetrics[]> {
+  const sums = new Map<string, Record<string, number>>();
+  await inTurns(topics, clock, (topic) => {
+    const { msgRateIn, msgThroughputIn, msgRateOut, msgThroughputOut, storageSize, publishers, subscriptions } = topic.stats();
+    const { namespaceName } = topic.name;
+    const sum = sums.get(namespaceName) ?? {};
+    sums.set(namespaceName, sum);
+    const all = Object.values(subscriptions);
+    const own: Record<string, number> = {
+      brk_no_of_topics: 1,
+      brk_no_of_producers: publishers.length,
+      brk_no_of_subscriptions: all.length,
+      brk_no_of_consumers: all.reduce((count, { consumers }) => count + consumers.length, 0),
+      brk_in_rate: msgRateIn,
+      brk_in_tp_rate: msgThroughputIn,
+      brk_out_rate: msgRateOut,
+      brk_out_tp_rate: msgThroughputOut,
+      brk_storage_size: storageSize,
+      brk_msg_backlog: all.reduce((count, { msgBacklog }) => count + msgBacklog, 0),
+    };
+    for (const [name, value] of Object.entries(own)) sum[name] = (sum[name] ?? 0) + value;
+  });
+  return Array.from(sums, ([namespace, metrics]) => ({ metrics, dimensions: { namespace } }));
+}
+
+const topicsAtOnce = 100;
+
+/** Thousands of topics take a while: messages pass in between. */
+async function inTurns(topics: readonly Topic[], clock: Clock, look: (topic: Topic) => void): Promise<void> {
+  for (const [index, topic] of topics.entries()) {
+    if (index % topicsAtOnce === topicsAtOnce - 1) await new Promise<void>((resolve) => clock.endOfTurn(resolve));
+    look(topic);
+  }
+}
