@@ -5,6 +5,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writ
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { advisoryProblems } from './advisories.mjs';
 import { librariesIn } from './licences.mjs';
 import { releaseProblems, versionOf } from './release-checks.mjs';
 import { install, requireSupportedSystem, root } from './steps.mjs';
@@ -86,11 +87,15 @@ async function buildRelease(scratch) {
   cpSync(join(scratch, `daybook-${version}.tgz`), join(files, `daybook-chart-${version}.tgz`));
   if ((await install(source)) !== 0) throw new Error('`npm ci` failed.');
   const workspace = JSON.parse(outputOf(source, 'npm', 'sbom', '--sbom-format=cyclonedx', '--package-lock-only', '--include=dev'));
+  const libraries = new Set();
   for (const [folder, licenceFiles] of Object.entries(shipped)) {
     const tarball = outputOf(source, 'npm', 'pack', '--silent', '--workspace', folder, '--pack-destination', files);
     const sbom = sbomOf(workspace, join(source, folder), licenceFiles);
     writeFileSync(join(files, tarball.replace(/tgz$/, 'cdx.json')), `${JSON.stringify(sbom, null, 2)}\n`);
+    for (const component of sbom.components) libraries.add(component['bom-ref']);
   }
+  const advisories = advisoryProblems([...libraries]);
+  if (advisories.length > 0) throw new Error(advisories.join('\n'));
   const sumOf = (name) =>
     createHash('sha256')
       .update(readFileSync(join(files, name)))

@@ -23,7 +23,7 @@ const slow = [
   /^test\/dist\/(docs\/(shell-blocks|geo-replication-page)|conformance\/(alerts|cluster)|compatibility\/stored-data)\./,
   /^test\/dist\/client\/(browser|connections|first-messages|origins|other-runtimes|package|restored-copy|scalable-(replication|topics)|table-view|topic-shapes)\./,
   /^packages\/bookie\/dist\/(bookie-crash|garbage-crash|garbage-life|repair-journals|bookie-checkpoints|bookie-syncs)\./,
-  /^test\/dist\/(runner|version|object-storage\/folder-offload)\./,
+  /^test\/dist\/(advisories|runner|version|object-storage\/folder-offload)\./,
   /^packages\/cli\/dist\/((bookie|broker)-process|backup\/backup|cluster-secret|damaged-copies|encrypted-cluster|interrupted-start|main|package|tokens)\./,
   /^packages\/cli\/dist\/(admin\/(admin|real-broker)|cluster\/run-cluster|ledger\/ledger-commands|migrate\/(hand-over|migrate)|shell\/shell-(live|repair))\./,
   /^packages\/cli\/dist\/(apply\/apply|autorecovery|backup\/restore-ids|consume|doctor|full-disk|login\/commands|sim\/run-simulator)\./,
