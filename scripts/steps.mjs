@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { requireSupportedNode } from '../packages/cli/bin/supported-node.js';
 import { startGroup } from './process-group.mjs';
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -35,11 +36,7 @@ export function requireSupportedSystem() {
     console.error(`Daybook supports Linux and macOS, not ${process.platform}. On Windows, use WSL 2 or a container.`);
     process.exit(2);
   }
-  const major = Number(process.versions.node.split('.')[0]);
-  if (major < 20) {
-    console.error(`Daybook needs Node.js 20 or newer; this is ${process.version}. Install a newer one and run the command again.`);
-    process.exit(2);
-  }
+  requireSupportedNode();
 }
 
 /** `npm ci`, but only when package-lock.json is not the one installed last. */

@@ -13,7 +13,7 @@ const tag = `v${version}`;
 const root = scratchFolder();
 const manifests = ['', 'examples', 'test', ...readdirSync(join(currentRoot, 'packages')).map((name) => `packages/${name}`)];
 const versioned = ['package-lock.json', 'deploy/Dockerfile', 'deploy/helm/daybook/Chart.yaml', 'docs/kubernetes.md', 'CHANGELOG.md'];
-for (const path of ['scripts', '.github', ...versioned, ...manifests.map((folder) => join(folder, 'package.json'))])
+for (const path of ['scripts', 'packages/cli/bin', '.github', ...versioned, ...manifests.map((folder) => join(folder, 'package.json'))])
   cpSync(join(currentRoot, path), join(root, path), { recursive: true });
 const env = { ...process.env, GIT_CONFIG_GLOBAL: '/dev/null' };
 const git = (...words: string[]) => execFileSync('git', ['-c', 'user.name=test', '-c', 'user.email=', ...words], { cwd: root, env, stdio: 'pipe' });

@@ -12,7 +12,7 @@ jobs:
       - uses: actions/checkout@v4
         with: { fetch-depth: 0 }
       - uses: actions/setup-node@v4
-        with: { node-version: 22 }
+        with: { node-version: 24 }
       - uses: azure/setup-helm@v4
         with: { version: v3.19.0 }
       - run: sudo cp "$(command -v helm)" /usr/local/bin/helm3

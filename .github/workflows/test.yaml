@@ -1,4 +1,4 @@
-# Every stage of .ci/run as a job of its own, on the oldest supported Node.js.
+# Every stage of .ci/run as a job of its own, on Node.js 20.20, and `npm test` also on the image's Node.js 24.
 name: test
 on:
   push: { branches: [main] }
@@ -21,9 +21,9 @@ jobs:
       fail-fast: false
       matrix:
         stage: ${{ fromJSON(needs.list.outputs.stages) }}
-        node: ["20"]
+        node: ["20.20"]
         include:
-          - { stage: test, node: "lts/*" }
+          - { stage: test, node: "24" }
     steps:
       # The compatibility tests build earlier releases from the history.
       - uses: actions/checkout@v4

@@ -24,7 +24,7 @@ function run(t: Test, { bundleMadeAt, builtAt }: { bundleMadeAt: number | undefi
     write('cli/bundle/admin.js', says('admin alone'), bundleMadeAt);
   }
   const folder = join(dirname(daybookCommand), '..');
-  for (const path of ['bin/daybook.js', 'bin/code-cache.js', 'scripts/newest-build.mjs']) {
+  for (const path of ['bin/daybook.js', 'bin/code-cache.js', 'bin/supported-node.js', 'scripts/newest-build.mjs']) {
     mkdirSync(join(packages, 'cli', path, '..'), { recursive: true });
     copyFileSync(join(folder, path), join(packages, 'cli', path));
   }
