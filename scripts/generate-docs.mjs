@@ -1,5 +1,5 @@
-// npm run docs: writes what is made from tables and schemas: docs/errors.md, docs/configuration.md, the messages of the .proto files as the program reads them,
-// and the types of the client's admin calls.
+// npm run docs: writes the references of settings, routes, errors, policies and commands, the descriptors of the .proto files,
+// and the types of the client's admin calls. test/docs/generated-docs.ts lists the files.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build, root } from './steps.mjs';

@@ -257,6 +257,17 @@ t.test('docs: the generated pages are up to date (npm run docs)', async (t) => {
   for (const [path, content] of await generatedDocs()) t.equal(readFileSync(join(root, path), 'utf8'), content, path);
 });
 
+t.test('docs: the references name each setting, route, error and command once', async (t) => {
+  const namesIn = (page: string, pattern: RegExp): string[] => readSource(`docs/${page}.md`).text.match(pattern) ?? [];
+  const settings = namesIn('configuration', /(?<=^\| `)[a-z][\w.]*/gm);
+  const known = new Set(Object.values(schemas).flatMap((schema) => configKeys(schema).map(({ name }) => name)));
+  t.same(settings.sort(), [...known].sort());
+  for (const names of [namesIn('routes', /^\| [A-Z]+ \| `\S+`/gm), namesIn('errors', /^\| `\w+`/gm), namesIn('commands', /^#+ daybook .*/gm)]) {
+    t.ok(names.length > 100);
+    t.same(names, [...new Set(names)]);
+  }
+});
+
 t.test('docs: the page of errors has every table', async (t) => {
   await generatedDocs();
   const written = packageSources

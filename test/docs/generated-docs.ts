@@ -3,15 +3,18 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { policyRows } from '@daybook/broker';
 import { areaOf, type DescribedRoute, describedRoutes, ignoredFields, ignoredParameters, ignoredPolicies, rules } from '@daybook/broker/testing';
-import { configTable, type DefinedErrors, definedErrors } from '@daybook/runtime';
+import { configKeys, type DefinedErrors, definedErrors } from '@daybook/runtime';
 import protobuf from 'protobufjs';
 import { withDifferences } from '../differential/deliberate-differences.js';
 import { adminTypes } from './admin-types.js';
+import { commandsPage } from './commands-page.js';
+import { groupedBy } from './markdown.js';
+import { settingsTables } from './settings-tables.js';
 
 export const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 
 const referencePath = pathToFileURL(join(root, 'packages/cli/dist/reference.js')).href;
-/** What the command's package has to say of its settings. It exports nothing of that, as it is installed without the packages that its types come from. */
+/** What the command's package has to say of its settings and commands. It exports nothing of that, as it is installed without the packages that its types come from. */
 export const reference = (await import(referencePath)) as typeof import('../../packages/cli/dist/reference.js');
 
 /** The files that are made from tables and schemas: path in the repository → content. */
@@ -22,10 +25,23 @@ export async function generatedDocs(): Promise<Map<string, string>> {
     ['docs/configuration.md', configurationPage()],
     ['docs/policies.md', policiesPage()],
     ['docs/pulsar-clients.md', withDifferences(withIgnoredFields(readFileSync(join(root, 'docs/pulsar-clients.md'), 'utf8')))],
-    ['docs/rest-api.md', restPage()],
+    ['docs/rest-api.md', withIgnoredTables(readFileSync(join(root, 'docs/rest-api.md'), 'utf8'))],
+    ['docs/routes.md', routesPage()],
+    ['docs/commands.md', await withoutEnvironment(async () => commandsPage(await reference.program('help'), reference.shellProgram()))],
     ['packages/proto/src/generated/schema.ts', protobufSchema()],
     ['packages/client/src/generated/admin-calls.ts', adminTypes(describedRoutes())],
   ]);
+}
+
+/** Some options take their default from the environment, which must not show in a page. */
+async function withoutEnvironment<T>(task: () => Promise<T>): Promise<T> {
+  const ours = Object.entries(process.env).filter(([name]) => name.startsWith('DAYBOOK_'));
+  for (const [name] of ours) delete process.env[name];
+  try {
+    return await task();
+  } finally {
+    Object.assign(process.env, Object.fromEntries(ours));
+  }
 }
 
 function policiesPage(): string {
@@ -75,19 +91,22 @@ function withIgnoredFields(page: string): string {
   );
 }
 
-const tableStart = '<!-- made from the routes by npm run docs -->';
+/** Replaces the tables that follow the marker. The rest of the page is written by hand. */
+function withIgnoredTables(page: string): string {
+  return page.replace(new RegExp(`${ignoredStart}\\n(\\n|\\|.*\\n)*`), () => `${ignoredStart}\n\n${ignoredTables()}\n`);
+}
 
-/** Written by hand but for the tables below the two marks. */
-function restPage(): string {
-  const [written = ''] = readFileSync(join(root, 'docs/rest-api.md'), 'utf8').split(tableStart);
-  const prose = written.replace(new RegExp(`${ignoredStart}\\n(\\n|\\|.*\\n)*`), () => `${ignoredStart}\n\n${ignoredTables()}\n`);
-  const areas = new Map<string, string[]>();
-  for (const route of describedRoutes()) areas.set(areaOf(route.path), [...(areas.get(areaOf(route.path)) ?? []), routeRow(route)]);
-  const tables = Array.from(
-    areas,
-    ([area, rows]) => `### ${area}\n\n| Method | Path | Description | Access |\n|---|---|---|---|\n${rows.join('\n')}\n`,
+function routesPage(): string {
+  const sections = Array.from(
+    groupedBy(describedRoutes(), ({ path }) => areaOf(path)),
+    ([area, routes]) => `## ${area}\n\n| Method | Path | Description | Access |\n|---|---|---|---|\n${routes.map(routeRow).join('\n')}\n`,
   );
-  return `${prose}${tableStart}\n\n${tables.join('\n')}`;
+  return `# REST routes
+
+Generated from the routes in the source by \`npm run docs\`; do not edit. [REST API](rest-api.md) explains the conventions, the
+status codes and the differences from Pulsar.
+
+${sections.join('\n')}`;
 }
 
 function routeRow({ method, path, rule, schema }: DescribedRoute): string {
@@ -176,6 +195,8 @@ they enable a protection). [\`daybook config check\`](cli.md#check-a-configurati
 The error lists each problem, its source and the allowed
 values. Names and units match Pulsar's and BookKeeper's where the meaning is the same.
 
+*Roles* names the servers that take a setting: \`daybook standalone\`, \`broker\`, \`bookie\` and \`autorecovery\`.
+
 ## Other environment variables
 
 | Variable | Purpose |
@@ -186,16 +207,10 @@ values. Names and units match Pulsar's and BookKeeper's where the meaning is the
 | \`DAYBOOK_METADATA\` | also the default for \`daybook ledger --metadata\` |
 | \`DAYBOOK_JAVA\`, \`DAYBOOK_ZOOKEEPER_CLASSPATH\` | locate the ZooKeeper that \`daybook cluster\` starts |
 
-## daybook standalone
-
-${configTable(reference.standaloneConfigSchema)}
-## daybook bookie
-
-${configTable(reference.bookieProcessConfigSchema)}
-## daybook broker
-
-${configTable(reference.brokerProcessConfigSchema)}
-## daybook autorecovery
-
-${configTable(reference.autoRecoveryProcessConfigSchema)}`;
+${settingsTables({
+  broker: configKeys(reference.brokerProcessConfigSchema),
+  bookie: configKeys(reference.bookieProcessConfigSchema),
+  autorecovery: configKeys(reference.autoRecoveryProcessConfigSchema),
+  standalone: configKeys(reference.standaloneConfigSchema),
+})}`;
 }

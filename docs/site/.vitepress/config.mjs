@@ -57,10 +57,12 @@ export const tasks = {
     ['Bookie shell', 'docs/shell.md'],
   ],
   Reference: [
+    ['Commands', 'docs/commands.md'],
     ['Configuration', 'docs/configuration.md'],
     ['Policies', 'docs/policies.md'],
     ['WebSocket API', 'docs/websocket-api.md'],
     ['REST API', 'docs/rest-api.md'],
+    ['REST routes', 'docs/routes.md'],
     ['Benchmarks', 'docs/benchmarks.md'],
   ],
   Internals: [

@@ -34,7 +34,7 @@ const commands = new Map<string, () => Promise<{ command(): Command }>>([
 ]);
 
 /** With the command that `word` names, or with all of them when it names none (then help or an error lists them). */
-async function program(word: string): Promise<Command> {
+export async function program(word: string): Promise<Command> {
   const root = new Command('daybook')
     .description('A message broker with Pulsar-compatible WebSocket and REST interfaces, on its own replicated ledger store.')
     .version(version())
@@ -55,7 +55,7 @@ Start here:
   daybook COMMAND --help                          options and examples of a command
 
 Servers read settings from a file (--config, DAYBOOK_CONFIG), then the environment (DAYBOOK_MAX_MESSAGE_SIZE=...), then flags; later sources override earlier ones.
-All settings: docs/configuration.md. All errors: docs/errors.md.
+All commands: docs/commands.md. All settings: docs/configuration.md. All errors: docs/errors.md.
 
 Exit codes: 0 success; 1 failure, with the reason on standard error; 2 invalid arguments or configuration.
 DAYBOOK_DEBUG=1 adds error codes, stacks and causes.`,

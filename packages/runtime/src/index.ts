@@ -7,7 +7,6 @@ export type { Clock, Timer } from './clock.js';
 export { readConfigFile } from './config-file.js';
 export { type ConfigKey, configKeys } from './config-keys.js';
 export { unknownKeyText } from './config-problems.js';
-export { configTable } from './config-table.js';
 export { crc32c, crc32cParts } from './crc32c.js';
 export type { Disk, DiskFile, DiskLock, DiskUsage, OpenOptions, TransferHints } from './disk.js';
 export { diskErrors } from './disk-errors.js';

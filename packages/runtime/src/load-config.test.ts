@@ -2,7 +2,6 @@ import { writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import t, { type Test } from 'tap';
 import { z } from 'zod';
-import { configTable } from './config-table.js';
 import { loadConfig } from './load-config.js';
 import { strictJson } from './text/json.js';
 
@@ -134,14 +133,4 @@ t.test('strictJson: comment marks in strings → kept; positions → unchanged',
   const blanked = strictJson(text, 'settings');
   t.same(JSON.parse(blanked), { a: 'x//y /* " */', b: 1 });
   t.equal(blanked.length, text.length);
-});
-
-t.test('configTable → unit from the name, default, meaning and range', async (t) => {
-  const lines = configTable(schema).split('\n');
-  t.equal(lines[0], '| Key | Unit or type | Default | Description |');
-  t.ok(lines.includes('| `port` | whole number | `8080` | Where it listens. (from 1 to 65535) |'));
-  t.ok(lines.includes('| `flushDelayMs` | milliseconds | `1.5` | Longest wait \\| for company. (from 0) |'));
-  t.ok(lines.includes('| `digest` | `crc32c`, `mac` | `"crc32c"` |  |'));
-  t.ok(lines.includes('| `clusterName` | text | (required) |  |'));
-  t.ok(lines.includes('| `tls.certificateFile` | text | `""` |  |'));
 });

@@ -75,7 +75,7 @@ function lookupCommand(): Command {
 /** What has no command of its own. */
 function anyCall(): Command {
   return withConnection(new Command('call'))
-    .description('Call any REST endpoint (docs/rest-api.md).')
+    .description('Call any REST endpoint (docs/routes.md).')
     .argument('<method>', 'GET, PUT, POST or DELETE')
     .argument('<path>', 'absolute, or relative to /admin/v2/')
     .argument('[body]', 'JSON, or file:PATH')

@@ -1,13 +1,15 @@
 import { resolve } from 'node:path';
 import { Command } from 'commander';
 import { brokerUrls } from '../connection.js';
-import { type Context, type Contexts, contextNamed, contextsFile, readContexts, writeContexts } from '../contexts.js';
+import { type Context, type Contexts, contextNamed, readContexts, writeContexts } from '../contexts.js';
 import { fileNamed } from '../key-files.js';
 import { tableText } from '../shell/output.js';
 
 /** Clusters by name, so that nobody types addresses and tokens again and again. */
 export function contextsCommand(): Command {
-  const contexts = new Command('contexts').description(`Manage named cluster connections, stored in ${contextsFile()}.`);
+  const contexts = new Command('contexts').description(
+    'Manage named cluster connections, stored in DAYBOOK_CONTEXTS, by default daybook/contexts.json in XDG_CONFIG_HOME or ~/.config.',
+  );
   contexts.command('list', { isDefault: true }).description('list contexts; * marks the current one').action(list);
   contexts
     .command('set')

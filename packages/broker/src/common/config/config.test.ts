@@ -1,4 +1,4 @@
-import { configTable, loadConfig } from '@daybook/runtime';
+import { configKeys, loadConfig } from '@daybook/runtime';
 import t from 'tap';
 import { brokerLimits } from '../../limits.js';
 import { brokerConfigSchema } from './config.js';
@@ -42,5 +42,5 @@ t.test('broker config: settings that contradict each other → an error that nam
 });
 
 t.test('broker config: every setting → has a meaning for the documentation', async (t) => {
-  for (const row of configTable(brokerConfigSchema).split('\n').slice(2, -1)) t.match(row, /^\| `\w+` \| .+ \| .* \| [A-Z].+ \|$/, row);
+  for (const { name, meaning } of configKeys(brokerConfigSchema)) t.match(meaning, /^[A-Z]./, name);
 });
