@@ -233,7 +233,7 @@ t.test('settings: each is read somewhere', async (t) => {
     .map(({ text }) => text)
     .join('\n');
   for (const [name, schema] of Object.entries(schemas)) {
-    const unread = configKeys(schema).filter((key) => !new RegExp(`\\b${key.path.at(-1)}\\b`).test(readers));
+    const unread = configKeys(schema).filter((key) => !new RegExp(`\\b${key.name}\\b`).test(readers));
     t.same(
       unread.map((key) => key.name),
       [],

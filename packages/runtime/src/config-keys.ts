@@ -28,9 +28,7 @@ interface ValueSchema {
 
 /** One setting of a schema. */
 export interface ConfigKey {
-  /** `journalBytesMax`, or `tls.certificateFile` inside a nested object. */
   readonly name: string;
-  readonly path: readonly string[];
   readonly environmentName: string;
   /** How a text (from the environment or a flag) becomes a value. */
   readonly parse: 'text' | 'number' | 'boolean' | 'list' | 'json';
@@ -43,32 +41,21 @@ export interface ConfigKey {
   readonly meaning: string;
 }
 
-/** All settings of a schema, in its order. Each level must be a `z.strictObject`. */
-export function configKeys(schema: ZodObject, environmentPrefix = 'DAYBOOK_'): ConfigKey[] {
-  const keys: ConfigKey[] = [];
-  collect(schema.toJSONSchema({ io: 'input', unrepresentable: 'any' }) as ValueSchema, [], environmentPrefix, keys);
-  const names = new Set(keys.map((key) => key.environmentName));
-  invariant(names.size === keys.length, 'two settings have the same name in the environment');
+export const environmentPrefix = 'DAYBOOK_';
+
+/** All settings of a `z.strictObject`, in its order. */
+export function configKeys(schema: ZodObject): ConfigKey[] {
+  const { properties = {}, required = [], additionalProperties } = schema.toJSONSchema({ io: 'input', unrepresentable: 'any' }) as ValueSchema;
+  invariant(additionalProperties === false, 'the settings are no z.strictObject');
+  const keys = Object.entries(properties).map(([name, value]) => configKey(name, value, required.includes(name)));
+  invariant(new Set(keys.map((key) => key.environmentName)).size === keys.length, 'two settings have the same name in the environment');
   return keys;
 }
 
-function collect(schema: ValueSchema, path: readonly string[], prefix: string, keys: ConfigKey[]): void {
-  invariant(schema.additionalProperties === false, `the settings${path.length > 0 ? ` under ${path.join('.')}` : ''} are no z.strictObject`);
-  for (const [name, value] of Object.entries(schema.properties ?? {})) {
-    const valuePath = [...path, name];
-    if (value.properties === undefined) {
-      keys.push(configKey(valuePath, value, prefix, schema.required?.includes(name) ?? false));
-    } else {
-      collect(value, valuePath, prefix, keys);
-    }
-  }
-}
-
-function configKey(path: readonly string[], value: ValueSchema, prefix: string, isRequired: boolean): ConfigKey {
+function configKey(name: string, value: ValueSchema, isRequired: boolean): ConfigKey {
   return {
-    name: path.join('.'),
-    path,
-    environmentName: prefix + path.map(upperSnake).join('_'),
+    name,
+    environmentName: environmentPrefix + upperSnake(name),
     parse: parseKind(value),
     allowed: allowedText(value),
     type: typeText(value),

@@ -11,7 +11,7 @@ export interface ConfigProblem {
 }
 
 interface Given {
-  valueAt(path: readonly PropertyKey[]): unknown;
+  readonly values: Readonly<Record<string, unknown>>;
   sourceOf(name: string): string | undefined;
 }
 
@@ -27,8 +27,10 @@ export function problemsText(problems: readonly ConfigProblem[]): string {
 
 export function issueProblems(issues: ZodError['issues'], keys: readonly ConfigKey[], given: Given): ConfigProblem[] {
   return issues.flatMap((issue) => {
-    if (issue.code === 'unrecognized_keys') return issue.keys.map((key) => unknownKey([...issue.path, key], keys, given));
-    return [wrongValue(issue, keys, given)];
+    if (issue.code !== 'unrecognized_keys') return [wrongValue(issue, keys, given)];
+    const known = keys.map((key) => key.name);
+    // The value may be a secret under a misspelled name.
+    return issue.keys.map((name) => ({ key: name, value: undefined, source: given.sourceOf(name), text: unknownKeyText(name, known) }));
   });
 }
 
@@ -38,17 +40,10 @@ export function unknownKeyText(key: string, known: readonly string[]): string {
   return near.length === 0 ? 'unknown setting' : `unknown setting; did you mean ${near.join(' or ')}?`;
 }
 
-function unknownKey(path: readonly PropertyKey[], keys: readonly ConfigKey[], given: Given): ConfigProblem {
-  const name = path.map(String).join('.');
-  const known = keys.map((key) => key.name);
-  // Its value may be a secret under a misspelled name.
-  return { key: name, value: undefined, source: given.sourceOf(name), text: unknownKeyText(name, known) };
-}
-
 function wrongValue(issue: ZodError['issues'][number], keys: readonly ConfigKey[], given: Given): ConfigProblem {
   const name = issue.path.map(String).join('.');
-  const key = keys.find((candidate) => name === candidate.name || name.startsWith(`${candidate.name}.`));
-  const value = given.valueAt(issue.path);
+  const key = keys.find((candidate) => candidate.name === issue.path[0]);
+  const value = issue.path.reduce<unknown>((outer, part) => (outer as Record<PropertyKey, unknown> | undefined)?.[part], given.values);
   const isMissing = value === undefined && issue.code !== 'custom';
   const allowed = key === undefined || issue.code === 'custom' ? issue.message : `must be ${key.allowed}`;
   return {

@@ -16,7 +16,6 @@ const schema = z
     clusterName: z.string(),
     writeQuorum: z.int().default(2),
     ackQuorum: z.int().default(2),
-    tls: z.strictObject({ certificateFile: z.string().default('') }).prefault({}),
   })
   .check((c) => {
     if (c.value.ackQuorum > c.value.writeQuorum) {
@@ -29,7 +28,7 @@ function fileWith(t: Test, content: string): string {
 }
 
 t.test('loadConfig: file < environment < flags, defaults below all → merged and frozen', async (t) => {
-  const file = fileWith(t, '{ // comment\n "port": 1, "flushDelayMs": 2, "digest": "mac", "clusterName": "a//b", "tls": {"certificateFile": "f"} }');
+  const file = fileWith(t, '{ // comment\n "port": 1, "flushDelayMs": 2, "digest": "mac", "clusterName": "a//b" }');
   const config = loadConfig({
     schema,
     file,
@@ -45,7 +44,6 @@ t.test('loadConfig: file < environment < flags, defaults below all → merged an
     clusterName: 'a//b',
     writeQuorum: 2,
     ackQuorum: 2,
-    tls: { certificateFile: 'f' },
   });
   t.throws(() => {
     (config as { port: number }).port = 1;
@@ -64,14 +62,8 @@ t.test('loadConfig: files that the settings file names → looked for from its f
   t.same(loadConfig({ schema: names, file, flags: { token: 'file:token' } }), { ...beside, token: 'file:token' });
 });
 
-t.test('loadConfig: nested key from the environment and from a flag → set, the rest of the object kept', async (t) => {
-  const environment = { DAYBOOK_CLUSTER_NAME: 'c', DAYBOOK_TLS_CERTIFICATE_FILE: 'e' };
-  t.equal(loadConfig({ schema, environment }).tls.certificateFile, 'e');
-  t.equal(loadConfig({ schema, environment, flags: { 'tls.certificateFile': 'f' } }).tls.certificateFile, 'f');
-});
-
 t.test('loadConfig: many problems → one error that names each key, value, source and what is allowed', async (t) => {
-  const file = fileWith(t, '{"prot": 9, "flushDelayMs": -1, "tls": {"certFile": 1}, "zzz": 1, "adminToken": "short"}');
+  const file = fileWith(t, '{"prot": 9, "flushDelayMs": -1, "zzz": 1, "adminToken": "short", "tls": {\n"zzz": 1}}');
   try {
     loadConfig({ schema, file, environment: { DAYBOOK_PORT: '70000', DAYBOOK_DIGST: 'x' }, flags: { isReadOnly: 'maybe', digets: 'mac' } });
     t.fail('must throw');
@@ -87,7 +79,7 @@ t.test('loadConfig: many problems → one error that names each key, value, sour
       '  isReadOnly = "maybe" (flag --isReadOnly): must be true or false',
       '  port = 70000 (environment DAYBOOK_PORT): must be a whole number from 1 to 65535',
       `  prot (file ${file}, line 1): unknown setting; did you mean port?`,
-      `  tls.certFile (file ${file}, line 1): unknown setting`,
+      `  tls (file ${file}, line 1): unknown setting`,
       `  zzz (file ${file}, line 1): unknown setting`,
     ]);
     t.notMatch((error as Error).message, /short/, 'a secret is not shown');

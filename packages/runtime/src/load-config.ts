@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import type { ZodObject, z } from 'zod';
 import { type ConfigFile, readConfigFile } from './config-file.js';
-import { type ConfigKey, configKeys } from './config-keys.js';
+import { type ConfigKey, configKeys, environmentPrefix } from './config-keys.js';
 import { type ConfigProblem, issueProblems, problemsText, unknownKeyText } from './config-problems.js';
 import { settingValue, ValueFault } from './config-values.js';
 import { defineErrors } from './errors.js';
@@ -13,7 +13,7 @@ export const configErrors = defineErrors('CONFIG', {
 });
 
 export interface LoadConfigOptions<Schema extends ZodObject> {
-  /** A `z.strictObject`; nested objects too. */
+  /** A `z.strictObject`. */
   schema: Schema;
   /** JSON, with comments and trailing commas allowed, or Java properties. */
   file?: string | undefined;
@@ -21,10 +21,9 @@ export interface LoadConfigOptions<Schema extends ZodObject> {
   translate?: (properties: readonly Property[], keys: readonly ConfigKey[]) => readonly Property[];
   /** Usually `process.env`. */
   environment?: Readonly<Record<string, string | undefined>>;
-  environmentPrefix?: string;
-  /** Variables with the prefix that are no settings, such as the one that names the file. */
+  /** `DAYBOOK_` variables that are no settings, such as the one that names the file. */
   environmentIgnored?: readonly string[];
-  /** By name of the setting (`journalBytesMax`, `tls.certificateFile`); `undefined` means not given. */
+  /** By name of the setting; `undefined` means not given. */
   flags?: Readonly<Record<string, unknown>>;
 }
 
@@ -36,15 +35,15 @@ export type DeepReadonly<T> = T extends (infer Item)[]
 
 /** File < environment < flags, checked as a whole and frozen. Throws CONFIG_INVALID with every problem in its text, or CONFIG_UNREADABLE. */
 export function loadConfig<Schema extends ZodObject>(options: LoadConfigOptions<Schema>): DeepReadonly<z.output<Schema>> {
-  const { schema, file, environment = {}, environmentPrefix = 'DAYBOOK_', environmentIgnored = [], flags = {} } = options;
-  const keys = configKeys(schema, environmentPrefix);
+  const { schema, file, environment = {}, environmentIgnored = [], flags = {} } = options;
+  const keys = configKeys(schema);
   const given = new GivenValues(keys);
   if (file !== undefined) {
     const content = readFile(file);
     if ('values' in content) given.addJson(file, content.values, content.lines);
     else given.addProperties(file, options.translate?.(content.properties, keys) ?? content.properties);
   }
-  given.addEnvironment(environment, environmentPrefix, new Set(environmentIgnored));
+  given.addEnvironment(environment, new Set(environmentIgnored));
   given.addFlags(flags);
   const parsed = schema.safeParse(given.values);
   const problems = [...given.problems];
@@ -70,7 +69,7 @@ class GivenValues {
     this.values = values;
     for (const [name, line] of lines) this.#sources.set(name, `file ${file}, line ${line}`);
     for (const key of this.#keys) {
-      const value = this.valueAt(key.path);
+      const value = values[key.name];
       if (value !== undefined) this.#set(key, value, this.sourceOf(key.name) as string, dirname(file));
     }
   }
@@ -86,10 +85,10 @@ class GivenValues {
     }
   }
 
-  addEnvironment(environment: Readonly<Record<string, string | undefined>>, prefix: string, ignored: ReadonlySet<string>): void {
+  addEnvironment(environment: Readonly<Record<string, string | undefined>>, ignored: ReadonlySet<string>): void {
     const byName = new Map(this.#keys.map((key) => [key.environmentName, key]));
     for (const [name, text] of Object.entries(environment)) {
-      if (!name.startsWith(prefix) || text === undefined || isServiceLink(name, text)) continue;
+      if (!name.startsWith(environmentPrefix) || text === undefined || isServiceLink(name, text)) continue;
       const key = byName.get(name);
       if (key !== undefined) this.#set(key, key.isSecret ? text : text.replace(/[\r\n]+$/, ''), `environment ${name}`);
       else if (!ignored.has(name))
@@ -107,27 +106,14 @@ class GivenValues {
     }
   }
 
-  valueAt(path: readonly PropertyKey[]): unknown {
-    let value: unknown = this.values;
-    for (const part of path) value = typeof value === 'object' && value !== null ? (value as Record<PropertyKey, unknown>)[part] : undefined;
-    return value;
-  }
-
   sourceOf(name: string): string | undefined {
     return this.#sources.get(name) ?? (this.#file === undefined ? undefined : `file ${this.#file}`);
   }
 
   #set(key: ConfigKey, given: unknown, source: string, folder?: string): void {
-    let place = this.values;
-    for (const part of key.path.slice(0, -1)) {
-      const inner = place[part];
-      const next = typeof inner === 'object' && inner !== null && !Array.isArray(inner) ? { ...inner } : {};
-      place[part] = next;
-      place = next as Record<string, unknown>;
-    }
     this.#sources.set(key.name, source);
     try {
-      place[key.path.at(-1) as string] = settingValue(key, given, folder);
+      this.values[key.name] = settingValue(key, given, folder);
     } catch (error) {
       if (!(error instanceof ValueFault)) throw error;
       this.problems.push({ key: key.name, value: key.isSecret ? undefined : given, source, text: error.message });

@@ -8,8 +8,6 @@ const stringOrComment = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|(?:\/\/|#)[^\n]*|\/\*[\s\
 const stringOrTrailingComma = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|,(?=\s*[\]}])/g;
 /** The broker's limit for schemas. */
 const depthMax = 500;
-/** No setting has a longer name. */
-const pathLengthMax = 200;
 
 /**
  * Turns hand-written JSON into strict JSON by blanking comments and trailing commas.
@@ -34,13 +32,12 @@ export function parseRelaxedJson(input: string | Buffer, source: string): unknow
   return JSON.parse(strictJson(input, source));
 }
 
-/** The line of each member, by its dotted path. */
+/** The line of each member of the outermost object. */
 export function jsonMemberLines(json: string): Map<string, number> {
   const lines = new Map<string, number>();
   visit(json, {
-    onObjectBegin: (_offset, _length, _line, _column, path) => path().join('.').length < pathLengthMax,
-    onObjectProperty: (name, _offset, _length, line, _column, path) => void lines.set([...path(), name].join('.'), line + 1),
-    onArrayBegin: (_offset, _length, _line, _column, path) => path().join('.').length < pathLengthMax,
+    onObjectBegin: (_offset, _length, _line, _column, path) => path().length === 0,
+    onObjectProperty: (name, _offset, _length, line) => void lines.set(name, line + 1),
   });
   return lines;
 }
