@@ -24,5 +24,6 @@ export {
   withdrawReport,
 } from './rollback.js';
 export { RollbackGuard } from './rollback-guard.js';
+export { untilAnswered } from './until-answered.js';
 export { updateKey } from './update-key.js';
 export { isZooKeeperServing } from './zookeeper-probe.js';

@@ -4,6 +4,7 @@ import { metadataErrors } from './errors.js';
 import { parentOf } from './metadata-path.js';
 import type { MetadataStore } from './metadata-store.js';
 import { paths, sequenceOfPath } from './paths.js';
+import { untilAnswered } from './until-answered.js';
 
 /** Ids of the 2-4-4 tree end here. */
 const shortIdMax = 2_147_483_646;
@@ -64,17 +65,13 @@ export class LedgerIds {
   }
 
   async #draw(prefix: string): Promise<number | undefined> {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        const { path } = await this.#store.put(prefix, Buffer.alloc(0), 'absent', { ephemeral: true, sequential: true });
-        // Nobody waits for it: if it fails, the key goes with the session.
-        this.#store.delete(path, 'any').catch(() => undefined);
-        return sequenceOfPath(path, prefix);
-      } catch (error) {
-        // The number of a lost answer is never used; another one is as good.
-        if (!metadataErrors.UNAVAILABLE.is(error) || attempt >= attemptsMax) throw error;
-      }
-    }
+    // The number of a lost answer is never used; another one is as good.
+    const { path } = await untilAnswered(attemptsMax, () =>
+      this.#store.put(prefix, Buffer.alloc(0), 'absent', { ephemeral: true, sequential: true }),
+    );
+    // Nobody waits for it: if it fails, the key goes with the session.
+    this.#store.delete(path, 'any').catch(() => undefined);
+    return sequenceOfPath(path, prefix);
   }
 }
 

@@ -1,8 +1,10 @@
 import { decodeLedgerMetadata, encodeLedgerMetadata, type LedgerId, type LedgerMetadata, ledgerId, protoErrors } from '@daybook/proto';
+import { deleteKey } from './delete-key.js';
 import { metadataErrors } from './errors.js';
 import { LedgerIds } from './ledger-ids.js';
 import type { MetadataStore, PutOptions } from './metadata-store.js';
 import { ledgerIdOfPath, paths } from './paths.js';
+import { untilAnswered } from './until-answered.js';
 
 export interface VersionedLedger {
   metadata: LedgerMetadata;
@@ -96,15 +98,7 @@ class StoredLedgerRecords implements LedgerRecords {
   }
 
   async delete(id: LedgerId): Promise<void> {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        await this.#store.delete(paths.ledger(id), 'any');
-        return;
-      } catch (error) {
-        if (metadataErrors.NOT_FOUND.is(error)) return;
-        if (!metadataErrors.UNAVAILABLE.is(error) || attempt >= attemptsMax) throw error;
-      }
-    }
+    await untilAnswered(attemptsMax, () => deleteKey(this.#store, paths.ledger(id)));
   }
 
   /**

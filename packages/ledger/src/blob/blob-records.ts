@@ -1,4 +1,5 @@
 import { type MetadataStore, metadataErrors, nameOfPart, paths } from '@daybook/metadata';
+import { untilAnswered } from '@daybook/metadata/internal';
 import { type BlobRecord, decodeBlob, decodeUpload, encodeBlob, encodeTombstone, encodeUpload, type UploadRecord } from './blob-format.js';
 
 /** What is at a name: a blob, a tombstone, or nothing. */
@@ -104,15 +105,12 @@ export class BlobRecords {
 
   /** True when it is gone. */
   async #delete(path: string, expected: number | 'any'): Promise<boolean> {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        await this.#store.delete(path, expected);
-        return true;
-      } catch (error) {
-        if (metadataErrors.NOT_FOUND.is(error)) return true;
-        if (metadataErrors.BAD_VERSION.is(error)) return false;
-        if (!metadataErrors.UNAVAILABLE.is(error) || attempt >= unknownMax) throw error;
-      }
+    try {
+      await untilAnswered(unknownMax, () => this.#store.delete(path, expected));
+    } catch (error) {
+      if (metadataErrors.BAD_VERSION.is(error)) return false;
+      if (!metadataErrors.NOT_FOUND.is(error)) throw error;
     }
+    return true;
   }
 }

@@ -1,4 +1,5 @@
 import { type MetadataStore, metadataErrors, paths } from '@daybook/metadata';
+import { untilAnswered } from '@daybook/metadata/internal';
 import { journalErrors } from './errors.js';
 import {
   decodeCurrentInProgress,
@@ -84,16 +85,10 @@ export class JournalMetadata {
 
   /** A missing one is fine; `JOURNAL_TAKEN_OVER` when it changed. */
   async remove(path: string, version: number | 'any'): Promise<void> {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        await this.#store.delete(path, version);
-        return;
-      } catch (error) {
-        if (metadataErrors.NOT_FOUND.is(error)) return;
-        if (metadataErrors.BAD_VERSION.is(error)) throw journalErrors.TAKEN_OVER(this.name, { cause: error });
-        if (!metadataErrors.UNAVAILABLE.is(error) || attempt >= unknownMax) throw error;
-      }
-    }
+    await untilAnswered(unknownMax, () => this.#store.delete(path, version)).catch((error: unknown) => {
+      if (metadataErrors.BAD_VERSION.is(error)) throw journalErrors.TAKEN_OVER(this.name, { cause: error });
+      if (!metadataErrors.NOT_FOUND.is(error)) throw error;
+    });
   }
 
   /** 0 when there was none. */

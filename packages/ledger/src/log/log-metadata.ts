@@ -1,4 +1,5 @@
-import { type MetadataStore, metadataErrors, paths, segmentSequenceOfPart, type Watch } from '@daybook/metadata';
+import { deleteKey, type MetadataStore, metadataErrors, paths, segmentSequenceOfPart, type Watch } from '@daybook/metadata';
+import { untilAnswered } from '@daybook/metadata/internal';
 import { Backoff, type Clock, type Random } from '@daybook/runtime';
 import { logErrors } from './errors.js';
 import { decodeHead, encodeHead, type LogHead, newHead } from './head-format.js';
@@ -39,15 +40,9 @@ export class LogMetadata {
 
   /** Rejects with `LOG_EXISTS`, also when only a part of an old log of that name is left: that must be deleted first. */
   async create(): Promise<void> {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        await this.#d.store.put(this.#keys.segments, encodeHead(newHead), 'absent');
-        return;
-      } catch (error) {
-        if (metadataErrors.EXISTS.is(error)) throw logErrors.EXISTS(this.name, { cause: error });
-        if (!metadataErrors.UNAVAILABLE.is(error) || attempt >= unknownMax) throw error;
-      }
-    }
+    await untilAnswered(unknownMax, () => this.#d.store.put(this.#keys.segments, encodeHead(newHead), 'absent')).catch((error: unknown) => {
+      throw metadataErrors.EXISTS.is(error) ? logErrors.EXISTS(this.name, { cause: error }) : error;
+    });
   }
 
   /** Undefined when there is no such log. */
@@ -195,16 +190,8 @@ export class LogMetadata {
     return out;
   }
 
-  async #remove(key: string): Promise<void> {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        await this.#d.store.delete(key, 'any');
-        return;
-      } catch (error) {
-        if (metadataErrors.NOT_FOUND.is(error)) return;
-        if (!metadataErrors.UNAVAILABLE.is(error) || attempt >= unknownMax) throw error;
-      }
-    }
+  #remove(key: string): Promise<void> {
+    return untilAnswered(unknownMax, () => deleteKey(this.#d.store, key));
   }
 }
 
