@@ -32,15 +32,18 @@ function audit(libraries) {
 
 /**
  * @param {string[]} shipped Libraries as `name@version`.
+ * @param {{ isTrial: boolean }} options A trial build only warns if the registry cannot answer, as many mirrors cannot.
  * @returns {string[]} One sentence for each high or critical advisory, or one that says why the check was not possible.
  */
-export function advisoryProblems(shipped) {
+export function advisoryProblems(shipped, { isTrial }) {
   const libraries = shipped.map((library) => library.split(/(?<!^)@/)).map(([name, version]) => ({ name, version }));
   const { stdout, stderr, error } = audit(libraries);
   const { vulnerabilities, message } = error === undefined && stdout.startsWith('{') ? JSON.parse(stdout) : {};
   if (vulnerabilities === undefined) {
     const cause = error?.message ?? (message || stderr.trim());
-    return [`The registry did not answer the check of security advisories (${cause}). Try again, or use a registry that supports \`npm audit\`.`];
+    const text = `The registry did not answer the check of security advisories (${cause}). Try again, or use a registry that supports \`npm audit\`.`;
+    if (isTrial) console.warn(`Warning: this trial build is unchecked. ${text}`);
+    return isTrial ? [] : [text];
   }
   return Object.values(vulnerabilities)
     .flatMap(({ via }) => via)

@@ -73,9 +73,10 @@ function sbomOf(workspace, folder, licenceFiles) {
  * Builds from an export of HEAD, so that no ignored or outdated file of the checkout gets into a package.
  *
  * @param {string} scratch An empty folder.
+ * @param {boolean} isTrial
  * @returns {Promise<string>} The folder with the release files.
  */
-async function buildRelease(scratch) {
+async function buildRelease(scratch, isTrial) {
   const helm = findHelm();
   const [source, files] = [join(scratch, 'source'), join(scratch, 'files')];
   for (const folder of [source, files]) mkdirSync(folder);
@@ -94,7 +95,7 @@ async function buildRelease(scratch) {
     writeFileSync(join(files, tarball.replace(/tgz$/, 'cdx.json')), `${JSON.stringify(sbom, null, 2)}\n`);
     for (const component of sbom.components) libraries.add(component['bom-ref']);
   }
-  const advisories = advisoryProblems([...libraries]);
+  const advisories = advisoryProblems([...libraries], { isTrial });
   if (advisories.length > 0) throw new Error(advisories.join('\n'));
   const sumOf = (name) =>
     createHash('sha256')
@@ -117,7 +118,7 @@ try {
   const problems = releaseProblems(root, tag);
   if (problems.length > 0) throw new Error(problems.join('\n'));
   const target = join(root, 'release');
-  const files = await buildRelease(scratch);
+  const files = await buildRelease(scratch, tag === undefined);
   rmSync(target, { recursive: true, force: true });
   cpSync(files, target, { recursive: true });
   console.log(`Built Daybook ${versionOf(root)}. Nothing was published.`);

@@ -32,11 +32,13 @@ const env = {
 };
 
 /** In a process of its own, because the check blocks while the mock must answer. */
-async function problems(): Promise<string[]> {
+async function check(isTrial: boolean): Promise<{ stdout: string; stderr: string }> {
   const program = `import { advisoryProblems } from '${pathToFileURL(join(currentRoot, 'scripts/advisories.mjs'))}';
-    console.log(JSON.stringify(advisoryProblems(['one@1.0.0', 'one@2.0.0', '@scope/two@3.0.0'])));`;
-  return JSON.parse((await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program], { env, timeout: 60_000 })).stdout);
+    console.log(JSON.stringify(advisoryProblems(['one@1.0.0', 'one@2.0.0', '@scope/two@3.0.0'], { isTrial: ${isTrial} })));`;
+  return await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program], { env, timeout: 60_000 });
 }
+
+const problems = async (isTrial = false): Promise<string[]> => JSON.parse((await check(isTrial)).stdout);
 
 const advisory = (id: number, severity: string, range: string) => ({ id, severity, title: `T${id}`, url: `U${id}`, vulnerable_versions: range });
 
@@ -46,13 +48,13 @@ t.test('only high and critical advisories stop a release', async (t) => {
   t.same(asked, { one: ['1.0.0', '2.0.0'], '@scope/two': ['3.0.0'] });
   const one = [advisory(1, 'high', '<2'), advisory(2, 'moderate', '*')];
   answer = [200, JSON.stringify({ one, '@scope/two': [advisory(3, 'critical', '3.0.0')] })];
-  t.same((await problems()).sort(), [
+  t.same((await problems(true)).sort(), [
     '@scope/two 3.0.0 has a critical advisory: T3 (U3). Update that library.',
     'one <2 has a high advisory: T1 (U1). Update that library.',
   ]);
 });
 
-t.test('a registry that cannot answer stops a release', async (t) => {
+t.test('a registry that cannot answer stops a release, and makes a trial build warn', async (t) => {
   const unanswered = { length: 1, 0: /^The registry did not answer the check of security advisories \(.+\)/s };
   for (answer of [
     [404, '{}'],
@@ -61,4 +63,5 @@ t.test('a registry that cannot answer stops a release', async (t) => {
     t.match(await problems(), unanswered, answer.join(' '));
   registry.close();
   t.match(await problems(), { 0: /did not answer.*ECONNREFUSED/ });
+  t.match(await check(true), { stdout: /^\[\]/, stderr: /trial build is unchecked.*did not answer/ });
 });
