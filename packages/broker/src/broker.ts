@@ -12,7 +12,7 @@ import {
   updateBookieRacks,
   type Watch,
 } from '@daybook/metadata';
-import { checkNoOldMembers, type Features, inOneSession } from '@daybook/metadata/internal';
+import { checkNoOldMembers, type Features } from '@daybook/metadata/internal';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import { topicNameOfManagedLedger } from '@daybook/proto';
 import type { Clock, DaybookError, Logger, Metrics, Random } from '@daybook/runtime';
@@ -528,10 +528,6 @@ class RunningBroker implements Broker {
 
   async owner(name: TopicName): Promise<Owner> {
     return this.topics.isLoaded(name) ? { brokerId: this.brokerId, isSelf: true } : this.#ownership.owner(name);
-  }
-
-  inOneSession<T>(work: (store: MetadataStore) => Promise<T>): Promise<T> {
-    return inOneSession(this.#parts.store, work);
   }
 
   bundleOf(name: TopicName): string {

@@ -370,6 +370,8 @@ export interface StoredLog {
 
 export interface TrimOptions {
   readonly isForced?: boolean;
+  /** A forced trim keeps the entries after this position. */
+  readonly upTo?: Position | undefined;
   /** A quota is nearly reached. The log sees for itself whether the bookies are nearly full. */
   readonly isSpaceShort?: boolean;
 }

@@ -383,10 +383,10 @@ export class OpenManagedLedger implements ManagedLedger, OwnedLog {
   }
 
   /** Trimming keeps the entries after each of these. */
-  #heldPositions({ isForced, isSpaceShort }: TrimOptions): Position[] {
+  #heldPositions({ isForced, upTo, isSpaceShort }: TrimOptions): Position[] {
     const { keepAfter, options } = this;
     const kept = typeof keepAfter === 'function' ? keepAfter(isSpaceShort || isLowOnSpace(options, this.#context.registry)) : keepAfter;
-    return this.#cursors.heldPositions().concat(isForced ? [] : (kept ?? []));
+    return this.#cursors.heldPositions().concat((isForced ? upTo : kept) ?? []);
   }
 
   /** Nobody needs any entry that is there. */

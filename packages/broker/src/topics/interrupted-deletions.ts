@@ -70,8 +70,7 @@ export class InterruptedDeletions {
     }
   }
 
-  /** Below feature level 5, only a client's request reaches another broker. If that still serves the partition, it loses it. */
-  readonly #deletePartition: DeletePartition = async (name, { incarnation }) => {
+  readonly #deletePartition: DeletePartition = async (name, incarnation) => {
     const { cluster } = this.#parts;
     if (this.#topics.entryOf(name) !== undefined) await this.#topics.delete(name, incarnation);
     else await cluster.at({ name, incarnation }).call('topic', 'delete', { force: true });

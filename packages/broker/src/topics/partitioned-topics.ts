@@ -286,16 +286,10 @@ export class StoredPartitions implements PartitionedTopics {
       const found = await readRecord(view, path);
       return found?.record.deleted === true && incarnationOf(found.record) === incarnation ? found.version : undefined;
     };
-    const scope = {
-      incarnation,
-      get session() {
-        return view.session;
-      },
-    };
     for (const partition of await this.#logsOf(name)) {
       if (name.domain === 'persistent' && !(await ledgers.exists(managedLedgerName(partition)))) continue;
       if ((await markedVersion()) === undefined) return;
-      await deletePartition(partition, scope).catch((error: unknown) => {
+      await deletePartition(partition, incarnation).catch((error: unknown) => {
         if (!topicErrors.NOT_FOUND.is(error)) throw error;
       });
     }

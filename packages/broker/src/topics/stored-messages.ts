@@ -218,18 +218,27 @@ export class StoredMessages implements TopicStorage {
     await this.#log.trim();
   }
 
-  async truncate(caller: Caller): Promise<void> {
+  /** Closes the current ledger, or a concurrent publish would keep it from being deleted. Resolves with the last position. */
+  async prepareTruncation(): Promise<Position> {
+    const log = this.#log;
+    if (this.#topic.isLoading) throw topicErrors.BEING_LOADED(this.#topic.name.full);
+    if (log.entriesCount > 0 && log.terminatedAt === undefined) await log.roll();
+    return log.lastConfirmed;
+  }
+
+  async truncate(caller: Caller, mark?: Position): Promise<void> {
     const log = this.#log;
     const { name, subscriptions, features, publishing, isLoading } = this.#topic;
     if (isLoading) throw topicErrors.BEING_LOADED(name.full);
-    // The log rolls first, or a concurrent publish would keep the last ledger. If the roll fails on full disks, trimming still frees space.
-    const rolled = log.entriesCount > 0 && log.terminatedAt === undefined ? log.roll() : undefined;
+    // If the roll fails on full disks, trimming still frees space.
+    const rolled = mark ?? this.prepareTruncation();
     await Promise.allSettled([rolled]);
-    for (const feature of features) await feature.truncate?.(log.lastConfirmed);
+    const upTo = mark ?? log.lastConfirmed;
+    for (const feature of features) await feature.truncate?.(upTo, mark !== undefined);
     await publishing.takeSnapshots();
     // A reader holds nothing back, and is told of the gap when it finds its messages gone.
-    for (const subscription of subscriptions.list()) if (subscription.cursor.isDurable) await subscription.skip('all');
-    await log.trim({ isForced: true });
+    for (const subscription of subscriptions.list()) if (subscription.cursor.isDurable) await subscription.skip({ upTo });
+    await log.trim({ isForced: true, upTo: mark });
     await rolled;
     this.#host.logger.info({ topic: name.full, caller: caller.address }, 'topic truncated on request');
   }

@@ -31,8 +31,10 @@ export async function checkAction(topic: PersistentTopic, action: Action): Promi
   } else if (action.kind === 'annotate') {
     if (!topic.subscriptions.get(action.subscription).cursor.isDurable)
       throw topicErrors.UNSUPPORTED('Storing properties on a non-durable subscription');
-  } else if (action.kind === 'skip') {
-    topic.backlogOf(action.subscription);
+  } else if (action.kind === 'skip' || action.kind === 'expire') {
+    if (action.subscription !== undefined) topic.backlogOf(action.subscription);
+  } else if (action.kind === 'truncate') {
+    mark = await topic.storage.prepareTruncation();
   } else if (action.kind === 'seek') {
     if (!topic.subscriptions.get(action.subscription).cursor.isDurable && topic.isSegment)
       throw scalableErrors.NOT_APPLICABLE('Seeking a NonDurable subscription', partitionedTopicOf(topic.name).full);
@@ -67,6 +69,14 @@ export async function applyStep(
   if (cursor === undefined || cursorOf(topic, action) !== cursor) return;
   cursor.setProperties(withNewSubscriptionId(cursor.properties, random));
   await cursor.flush();
+}
+
+/** Applies a step of a change to a namespace. The subscription keeps its id, so an operation on its topic is not disturbed. */
+export async function applyNamespaceStep(topic: PersistentTopic, action: Action, mark: Mark, caller: Caller): Promise<void> {
+  const cursor = cursorOf(topic, action);
+  if (cursor === undefined) return;
+  if (subscriptionIdOf(cursor) !== mark[2]) throw topicErrors.OTHER_INCARNATION(`A subscription of ${topic.name.full}`);
+  await applyAction(topic, action, caller, mark);
 }
 
 /** The existing cursor that an action changes. */
@@ -119,7 +129,7 @@ export async function applyAction(topic: Topic, action: Action, caller: Caller, 
       await expire(topic, action.subscription === undefined ? topic.subscriptionNames : [action.subscription], action.publishTimeMs, caller);
       break;
     case 'truncate':
-      await topic.storage.truncate(caller);
+      await topic.storage.truncate(caller, position);
       break;
     case 'terminate':
       return topic.terminate(caller);

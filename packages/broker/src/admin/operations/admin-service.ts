@@ -1,22 +1,22 @@
 import { decodeMessage, type Position, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { OneAtATime } from '@daybook/runtime/internal';
-import type { Action, BrokerCalls, ClientCalls, LoadedTopicCalls, NamespacePart, Step, TopicCalls } from '../../common/contract/admin-calls.js';
+import type { Action, BrokerCalls, ClientCalls, LoadedTopicCalls, Step, TopicCalls } from '../../common/contract/admin-calls.js';
 import { type CallRequest, dispatch, type Requester, type TopicRef } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
-import { replicatorPrefix } from '../../common/contract/replication.js';
 import type { Caller } from '../../common/contract/topic.js';
 import { isUsedBy, recordRole } from '../../features/subscriptions/subscription-roles.js';
 import type { Cursor } from '../../storage/managed-ledger-api.js';
 import type { PersistentTopic } from '../../topics/persistent-topic.js';
 import { namespaceMetrics, ownRows } from '../diagnosis/topic-rows.js';
 import { viewerOf } from '../diagnosis/viewer.js';
-import { applyAction, applyStep, checkAction } from './actions.js';
+import { applyAction, applyNamespaceStep, applyStep, checkAction } from './actions.js';
 import { type AdminParts, callerOf } from './admin-parts.js';
 import { deleteIfConsumed, prepareDeletion } from './consumed-deletion.js';
 import { deletePartitionedHere } from './deletions.js';
 import { checkTag } from './incarnation-tags.js';
 import { loadedTopicCalls } from './loaded-topic-calls.js';
 import { checkConsumed, checkLoss } from './loss-checks.js';
+import { checkNamespace } from './namespace-operations.js';
 
 /** The receiving end of the services `topic` and `broker`. */
 export class AdminService {
@@ -77,6 +77,7 @@ export class AdminService {
         return topics.delete(ref.name, { force, incarnation: ref.incarnation, check: ifConsumed ? checkConsumed : undefined }, caller);
       },
       storedSends: async (resends) => ((await topics.loadExisting(ref)) as PersistentTopic).publishing.storedSends(resends),
+      applyMarked: async ({ action, mark }) => applyNamespaceStep((await topics.loadExisting(ref)) as PersistentTopic, action, mark, caller),
       unload: () => topics.unload(ref.name, caller),
       findLetters: async ({ sender, wanted }) => [...(await topics.letterbox.arrived(ref.name, sender, new Set(wanted)))],
       storeLetters: ({ sender, positions, entries }) => {
@@ -115,9 +116,6 @@ export class AdminService {
   #brokerCalls(caller: Caller): Omit<BrokerCalls, keyof ClientCalls> {
     const { broker, clock } = this.#parts;
     const { topics, partitionedTopics, quotas, replication, diagnosis } = broker;
-    const eachTopic = async ({ namespaceName, bundle }: NamespacePart, act: (topic: PersistentTopic) => Promise<unknown>): Promise<void> => {
-      for (const name of await topics.own(namespaceName, bundle)) await act((await topics.load(name, { create: false }, caller)) as PersistentTopic);
-    };
     return {
       survey: async ({ purpose, identity }) => {
         const { isSuperuser, may } = await viewerOf(broker, clock, identity);
@@ -131,19 +129,7 @@ export class AdminService {
       applyClusters: ({ namespaceName, topic }) => replication.applyLists(namespaceName, topic === undefined ? undefined : parseTopicName(topic)),
       usage: ({ tenant }) => quotas.brokerUsage(tenant),
       unload: ({ namespaceName, bundle }) => topics.unloadAll(namespaceName, bundle, caller),
-      clearBacklog: ({ subscription, ...part }) =>
-        eachTopic(part, async (topic) => {
-          const names = topic.subscriptionNames.filter((name) => name === (subscription ?? name));
-          // A replicator's backlog is cleared only by its name.
-          if (subscription?.startsWith(replicatorPrefix) && names.length === 0 && topic.internalStats().reading.has(subscription))
-            names.push(subscription);
-          for (const name of names) await topic.skip(name, 'all', caller);
-        }),
-      unsubscribe: ({ subscription, isCheck, ...part }) =>
-        eachTopic(part, async (topic) => {
-          const action = { kind: 'unsubscribe', subscription, isForced: false } as const;
-          if (topic.subscriptionNames.includes(subscription)) await (isCheck ? checkAction(topic, action) : applyAction(topic, action, caller));
-        }),
+      checkNamespace: (change) => checkNamespace(this.#parts, change, caller),
     };
   }
 }

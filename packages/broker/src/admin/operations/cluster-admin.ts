@@ -1,15 +1,16 @@
 import { type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { directoryErrors } from '../../cluster/policies/errors.js';
 import type { Admin, Deletion, NewPartitionedTopic } from '../../common/contract/admin.js';
-import type { Action } from '../../common/contract/admin-calls.js';
+import type { Action, NamespaceChange } from '../../common/contract/admin-calls.js';
 import type { PartitionedTopic } from '../../common/contract/broker.js';
-import { type Requester, resultsOf } from '../../common/contract/calls.js';
+import { type Broadcast, type Requester, resultsOf } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import type { LayoutChange } from '../../common/contract/scalable-topics.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
 import type { AdminParts } from './admin-parts.js';
-import { deleteNamespace, deletePartitioned, deleteTenant, deleteTopic, liveTopics, partitionDeleter } from './deletions.js';
+import { deletePartitioned, deleteTopic, liveTopics, partitionDeleter } from './deletions.js';
 import { expireSubscriptions } from './expire-subscriptions.js';
-import { namespaceTag, requireTags, topicTag } from './incarnation-tags.js';
+import { checkTag, namespaceTag, requireTags, topicTag } from './incarnation-tags.js';
 import { checkRequest } from './loss-checks.js';
 import { Operations } from './operations.js';
 import { isAlreadyDone } from './outcomes.js';
@@ -83,12 +84,23 @@ export class ClusterAdmin implements Admin {
     return deletePartitioned(this.#parts, name, options, requester);
   }
 
-  deleteNamespace(namespaceName: string, options: Deletion, requester: Requester = {}): Promise<void> {
-    return deleteNamespace(this.#parts, namespaceName, options, requester);
+  changeNamespace(change: NamespaceChange, requester: Requester = {}, brokers?: Broadcast): Promise<void> {
+    return this.operations.namespaces.change(change, requester, brokers);
   }
 
-  deleteTenant(tenant: string, requester: Requester = {}): Promise<void> {
-    return deleteTenant(this.#parts, tenant, requester);
+  async deleteNamespace(name: string, { force, tag }: Deletion, requester: Requester = {}): Promise<void> {
+    const { directory } = this.#parts.broker;
+    const incarnation = await directory.incarnationOf(name);
+    if (incarnation === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND();
+    checkTag(tag, `Namespace ${name}`, { incarnation });
+    if (force) await this.operations.namespaces.run([{ kind: 'deleteNamespace', name, incarnation }], requester);
+    else await directory.deleteNamespace(name, incarnation);
+  }
+
+  async deleteTenant(name: string, requester: Requester = {}): Promise<void> {
+    const incarnation = await this.#parts.broker.directory.incarnationOf(name);
+    if (incarnation === undefined) throw directoryErrors.TENANT_NOT_FOUND(name);
+    await this.operations.namespaces.run([{ kind: 'deleteTenant', name, incarnation }], requester);
   }
 
   topicTag(name: TopicName, subscription: string | undefined, requester: Requester = {}): Promise<string> {

@@ -1,9 +1,8 @@
-import { metadataErrors } from '@daybook/metadata';
 import { parseTopicName, type TopicName } from '@daybook/proto';
 import { errorCode, forEachOf } from '@daybook/runtime';
 import { directoryErrors } from '../../cluster/policies/errors.js';
 import type { Deletion } from '../../common/contract/admin.js';
-import type { DeletePartition, SessionScope } from '../../common/contract/broker.js';
+import type { DeletePartition } from '../../common/contract/broker.js';
 import { type Requester, resultsOf, type TopicRef } from '../../common/contract/calls.js';
 import { topicErrors } from '../../common/contract/errors.js';
 import { partitionRefs } from '../../common/contract/topic-groups.js';
@@ -51,33 +50,17 @@ export function deletePartitionedHere(parts: AdminParts, { name, incarnation }: 
 }
 
 export function partitionDeleter(parts: AdminParts, requester: Requester): DeletePartition {
-  return (name, scope) => forceDelete(parts, { name, incarnation: scope.incarnation }, 'delete', requester);
+  return (name, incarnation) => forceDelete(parts, { name, incarnation }, 'delete', requester);
 }
 
-export function deleteNamespace(parts: AdminParts, namespaceName: string, { force, tag }: Deletion, requester: Requester): Promise<void> {
-  const { broker } = parts;
-  return broker.inOneSession(async (scope) => {
-    const incarnation = await broker.directory.incarnationOf(namespaceName);
-    if (incarnation === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND();
-    checkTag(tag, `Namespace ${namespaceName}`, { incarnation });
-    if (force) await emptyAndDelete(parts, { namespaceName, incarnation }, scope, requester);
-    else await broker.directory.deleteNamespace(namespaceName, incarnation);
-  });
-}
-
-export function deleteTenant(parts: AdminParts, tenant: string, requester: Requester): Promise<void> {
-  const { broker } = parts;
-  const { directory } = broker;
-  return broker.inOneSession(async (scope) => {
-    const tenantId = await directory.incarnationOf(tenant);
-    for (const namespaceName of await directory.namespaces(tenant)) {
-      const incarnation = await directory.incarnationOf(namespaceName);
-      if ((await directory.incarnationOf(tenant)) !== tenantId) throw directoryErrors.TENANT_NOT_FOUND(tenant);
-      if (incarnation !== undefined) await emptyAndDelete(parts, { namespaceName, incarnation }, scope, requester);
-    }
-    checkSession(scope);
-    await directory.deleteTenant(tenant, tenantId ?? '');
-  });
+export async function emptyAndDeleteTenant(parts: AdminParts, tenant: string, tenantId: string, requester: Requester): Promise<void> {
+  const { directory } = parts.broker;
+  for (const namespaceName of await directory.namespaces(tenant)) {
+    const incarnation = await directory.incarnationOf(namespaceName);
+    if ((await directory.incarnationOf(tenant)) !== tenantId) throw directoryErrors.TENANT_NOT_FOUND(tenant);
+    if (incarnation !== undefined) await emptyAndDeleteNamespace(parts, namespaceName, incarnation, requester);
+  }
+  await directory.deleteTenant(tenant, tenantId);
 }
 
 export async function liveTopics({ broker }: AdminParts, namespaceName: string, requester: Requester): Promise<string[]> {
@@ -86,17 +69,11 @@ export async function liveTopics({ broker }: AdminParts, namespaceName: string, 
     .sort();
 }
 
-async function emptyAndDelete(
-  parts: AdminParts,
-  { namespaceName, incarnation }: { namespaceName: string; incarnation: string },
-  scope: SessionScope,
-  requester: Requester,
-): Promise<void> {
+export async function emptyAndDeleteNamespace(parts: AdminParts, namespaceName: string, incarnation: string, requester: Requester): Promise<void> {
   const { directory, partitionedTopics, topics } = parts.broker;
   // The topic's incarnation was read before the namespace's, so it belongs to this namespace.
   const remove = async (topic: TopicRef, call: 'delete' | 'deletePartitioned'): Promise<void> => {
     if ((await directory.incarnationOf(namespaceName)) !== incarnation) throw directoryErrors.NAMESPACE_NOT_FOUND();
-    checkSession(scope);
     await forceDelete(parts, topic, call, requester);
   };
   for (let round = 1; ; round++) {
@@ -105,7 +82,6 @@ async function emptyAndDelete(
         await remove({ name, incarnation: topic.incarnation }, 'deletePartitioned');
     const names = [...(await topics.list(namespaceName)), ...(await liveTopics(parts, namespaceName, requester))];
     await forEachOf(names, deletedAtOnceMax, (full) => topics.refTo(parseTopicName(full)).then((topic) => remove(topic, 'delete'), unlessMissing));
-    checkSession(scope);
     try {
       return await directory.deleteNamespace(namespaceName, incarnation);
     } catch (error) {
@@ -118,10 +94,6 @@ function forceDelete({ broker }: AdminParts, topic: TopicRef, call: 'delete' | '
   return broker.cluster.at(topic, requester).call('topic', call, { force: true }).catch(unlessMissing);
 }
 
-function unlessMissing(error: unknown): void {
+export function unlessMissing(error: unknown): void {
   if (errorCode(error) !== topicErrors.NOT_FOUND.code) throw error;
-}
-
-function checkSession({ session }: SessionScope): undefined {
-  if (session === 'lost') throw metadataErrors.UNAVAILABLE('the session was lost');
 }

@@ -26,33 +26,98 @@ async function started(world) {
 
 const backlogs = ({ topics }, subscription = 's') => partitions.map((one) => topics.loadedAs(one).subscriptions.find(subscription)?.cursor.backlog);
 
+/** Lets `other` die after each request of `begin` in turn, and returns the distinct results of `look`. */
+async function afterEachDeath(t, begin, look, meanwhile = async () => {}) {
+  const seen = new Set();
+  for (let step = 1, isDone = false; !isDone; step++) {
+    const world = new ClusterWorld();
+    const { owner, other } = await world.complete(started(world));
+    await world.settle();
+    let stepsLeft = step;
+    other.metadata.afterRequest = () => void (--stepsLeft === 0 && other.crash());
+    begin(other.broker.admin, world).then(() => (isDone = true));
+    await world.settle(1500);
+    await world.complete(meanwhile(world, owner));
+    await world.settle(700_000);
+    seen.add(JSON.stringify(await world.complete(look(owner))));
+    t.same(await world.brokers[0].store.children(paths.operations), [], `no plan is left after step ${step}`);
+  }
+  return [...seen].map((text) => JSON.parse(text));
+}
+
+const publishLater = (world, owner) => publish(world, owner, partitions[0]);
+const backlogsOf = async (owner) => backlogs(owner);
+const namespaceName = 'public/default';
+
 /** The backlogs without and with the action, when one more message has reached partition 0 after the caller's death. */
 const actions = [
   [{ kind: 'skip', subscription: 's' }, [2, 1, 1], [1, 0, 0]],
   [{ kind: 'seek', subscription: 's', publishTimeMs: Number.MAX_SAFE_INTEGER }, [2, 1, 1], [1, 0, 0]],
+  [{ kind: 'truncate' }, [2, 1, 1], [1, 0, 0]],
   [{ kind: 'subscribe', subscription: 'new', initial: 'latest' }, [undefined, undefined, undefined], [1, 0, 0]],
   [{ kind: 'unsubscribe', subscription: 's' }, [2, 1, 1], [undefined, undefined, undefined]],
 ];
 
 for (const [action, without, withIt] of actions) {
   t.test(`a broker dies after any request of "${action.kind}" → all partitions or none, and no later message is skipped`, async (t) => {
-    const seen = new Set();
-    for (let step = 1, isDone = false; !isDone; step++) {
-      const world = new ClusterWorld();
-      const { owner, other } = await world.complete(started(world));
-      await world.settle();
-      let stepsLeft = step;
-      other.metadata.afterRequest = () => void (--stepsLeft === 0 && other.crash());
-      other.broker.admin.apply(name, action).then(() => (isDone = true));
-      await world.settle(1500);
-      await world.complete(publish(world, owner, partitions[0]));
-      await world.settle(700_000);
-      seen.add(JSON.stringify(backlogs(owner, action.subscription)));
-      t.same(await world.brokers[0].store.children(paths.operations), [], `no plan is left after step ${step}`);
-    }
-    t.same([...seen], [JSON.stringify(without), JSON.stringify(withIt)]);
+    const look = async (owner) => backlogs(owner, action.subscription);
+    t.same(await afterEachDeath(t, (admin) => admin.apply(name, action), look, publishLater), JSON.parse(JSON.stringify([without, withIt])));
   });
 }
+
+t.test('a broker dies after any request of an expiry → all partitions or none', async (t) => {
+  const expire = (admin, { clock }) => admin.apply(name, { kind: 'expire', subscription: 's', publishTimeMs: clock.wallMs() });
+  t.same(await afterEachDeath(t, expire, backlogsOf, publishLater), [
+    [2, 1, 1],
+    [1, 0, 0],
+  ]);
+});
+
+t.test('a resumed truncation → keeps a later message that only the retention holds', async (t) => {
+  const world = new ClusterWorld();
+  const { owner, other } = await world.complete(started(world));
+  await world.complete(
+    owner.directory.updateNamespace(namespaceName, (all) => ({ ...all, retention_policies: { retentionTimeInMinutes: -1, retentionSizeInMB: -1 } })),
+  );
+  const repair = failSteps(owner);
+  await t.rejects(world.complete(other.broker.admin.apply(name, { kind: 'truncate' })), { code: 'TOPIC_UNAVAILABLE' });
+  const last = owner.topics.loadedAs(partitions[2]);
+  (await world.complete(world.attachProducer(last))).publish('later');
+  await world.settle(100);
+  await world.complete(last.log.roll().then(() => last.skip('s', 'all')));
+  repair();
+  await world.settle(120_000);
+  t.same(
+    partitions.map((one) => owner.topics.loadedAs(one).log.entriesCount),
+    [0, 0, 1],
+  );
+});
+
+t.test('a broker dies after any request of clearing a namespace → all topics or none, and no later message is skipped', async (t) => {
+  const clear = (admin) => admin.changeNamespace({ kind: 'skip', namespaceName });
+  t.same(await afterEachDeath(t, clear, backlogsOf, publishLater), [
+    [2, 1, 1],
+    [1, 0, 0],
+  ]);
+});
+
+t.test('a broker dies after any request of unsubscribing a namespace → all topics or none, and a recreated subscription stays', async (t) => {
+  const unsubscribe = (admin) => admin.changeNamespace({ kind: 'unsubscribe', namespaceName, subscription: 's' });
+  const recreate = async (_, owner) => {
+    const first = owner.topics.loadedAs(partitions[0]);
+    if (first.subscriptionNames.includes('s')) await first.deleteSubscription('s', false);
+    await first.createSubscription('s', 'latest');
+  };
+  t.same(await afterEachDeath(t, unsubscribe, backlogsOf, recreate), [
+    [0, 1, 1],
+    [0, null, null],
+  ]);
+});
+
+t.test('a broker dies after any request of a forced deletion → the namespace is intact or gone', async (t) => {
+  const look = async ({ directory, topics }) => ((await directory.namespace(namespaceName)) ? (await topics.list(namespaceName)).length : 'gone');
+  t.same(await afterEachDeath(t, (admin) => admin.deleteNamespace(namespaceName, { force: true }), look), [3, 'gone']);
+});
 
 t.test('one partition refuses → no partition changes', async (t) => {
   const world = new ClusterWorld();

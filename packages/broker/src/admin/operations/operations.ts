@@ -13,6 +13,7 @@ import { partitionRefs } from '../../common/contract/topic-groups.js';
 import { isGrowth } from '../../topics/partition-growth.js';
 import type { AdminParts } from './admin-parts.js';
 import { checkTag, requireTags } from './incarnation-tags.js';
+import { NamespaceOperations, type NamespacePlan } from './namespace-operations.js';
 import { isAlreadyDone, settled } from './outcomes.js';
 
 /** An operation that has passed its check. Persisted, under its id. */
@@ -21,6 +22,7 @@ interface Plan {
   readonly action: Action;
   /** Of the partitions that it changes, by index. */
   readonly marks: Readonly<Record<number, Mark>>;
+  /** Only release 0.5.0 reads this time. */
   readonly createdMs: number;
 }
 
@@ -39,19 +41,23 @@ const beginMaxMs = 20_000;
  * record names it until every step has run. So an operation is refused with nothing changed, or is completed by any broker.
  */
 export class Operations {
+  readonly namespaces: NamespaceOperations;
   readonly #parts: AdminParts;
   readonly #turns = new OneAtATime();
   /** The topics with unfinished work that this broker watches. */
   readonly #watched = new Set<string>();
+  /** When this broker first saw each plan, on its monotonic clock. */
+  #seenMs = new Map<string, number>();
 
   constructor(parts: AdminParts) {
     this.#parts = parts;
+    this.namespaces = new NamespaceOperations(parts);
   }
 
   async run(name: TopicName, topic: PartitionedTopic, action: Action, requester: Requester): Promise<Results> {
-    // A resumed truncation would delete later messages. These must also work while another operation cannot end.
-    if (name.domain !== 'persistent' || action.kind === 'truncate' || action.kind === 'expire')
-      return this.#runUnstored(name, topic, action, requester);
+    // Release 0.5.0 would resume a truncation without its mark.
+    const isBlocked = unfinishedIn(topic) !== undefined || !this.#parts.broker.features.supports('topicCalls');
+    if (name.domain !== 'persistent' || (freesSpace(action) && isBlocked)) return this.#runUnstored(name, topic, action, requester);
     const deadlineMs = this.#parts.clock.monoMs() + beginMaxMs;
     return this.#turns.run(name.full, async () => {
       for (let attempt = 0; attempt < attemptsMax && this.#parts.clock.monoMs() < deadlineMs; attempt++) {
@@ -95,13 +101,16 @@ export class Operations {
   /** Completes the operations on topics without clients. Several brokers may do so at once. */
   async completeAll(): Promise<void> {
     const { store, clock, broker } = this.#parts;
-    await attemptEach(await store.children(paths.operations), async (id) => {
-      const plan = await this.#planOf(id);
+    const ids = await store.children(paths.operations);
+    this.#seenMs = new Map(ids.map((id) => [id, this.#seenMs.get(id) ?? clock.monoMs()]));
+    await attemptEach(this.#seenMs, async ([id, seenMs]) => {
+      const plan = await this.#planOf<Plan | NamespacePlan>(id);
       if (plan === undefined) return;
+      if ('work' in plan) return this.namespaces.resume(id, plan);
       const name = parseTopicName(plan.topic);
       const topic = await broker.partitionedTopics.find(name);
       if (topic !== undefined && unfinishedIn(topic) !== undefined) await this.complete(name);
-      else if (clock.wallMs() - plan.createdMs > unusedPlanMaxMs) await deleteKey(store, paths.operation(id));
+      else if (clock.monoMs() - seenMs >= unusedPlanMaxMs) await deleteKey(store, paths.operation(id));
     });
   }
 
@@ -111,7 +120,9 @@ export class Operations {
     const topic = await this.complete(name);
     if (topic === undefined || topic.incarnation !== incarnation) throw topicErrors.NOT_FOUND(name.full);
     const partitions = partitionRefs(name, topic);
-    const checks = settled(await broker.cluster.atEach(partitions, requester).call('check', () => ({ action })));
+    const outcomes = await broker.cluster.atEach(partitions, requester).call('check', () => ({ action }));
+    if (freesSpace(action) && outcomes.some((one) => 'error' in one && mayPass(one.error))) return this.#runUnstored(name, topic, action, requester);
+    const checks = settled(outcomes);
     if (action.kind === 'unsubscribe' && action.tag !== undefined) {
       requireTags(name);
       checkTag(action.tag, `Subscription ${action.subscription}`, topic, checks);
@@ -139,9 +150,9 @@ export class Operations {
   }
 
   async #resume(name: TopicName, id: string): Promise<void> {
-    const { broker, clock, logger } = this.#parts;
+    const { broker, logger } = this.#parts;
     const plan = await this.#planOf(id);
-    if (plan === undefined || isStaleExpiry(plan, clock.wallMs())) {
+    if (plan === undefined || (await this.#isStaleExpiry(name, plan))) {
       if (plan !== undefined) logger.warn({ topic: name.full, action: plan.action }, 'abandoned an unfinished operation: repeat the request');
       return broker.partitionedTopics.endOperation(name, id);
     }
@@ -150,19 +161,25 @@ export class Operations {
         logger.warn({ topic: name.full, error: outcome.error }, 'a partition refused its step');
   }
 
+  /** An inactive subscription may be in use again, so an expiry is checked anew. The next search for inactive ones deletes any rest. */
+  async #isStaleExpiry(name: TopicName, { action, marks }: Plan): Promise<boolean> {
+    if (action.kind !== 'unsubscribe' || !action.isExpiry) return false;
+    const outcomes = await this.#parts.broker.cluster.atEach(markedPartitions(name, marks)).call('check', () => ({ action }));
+    return outcomes.some((outcome) => 'error' in outcome && !isAlreadyDone(outcome.error));
+  }
+
   /** Rejects, and leaves the operation unfinished, if a partition is unavailable. */
   async #execute(name: TopicName, operationId: string, { action, marks }: Plan, requester: Requester): Promise<Outcome<Position | null>[]> {
     const { broker } = this.#parts;
-    const partitions = Object.keys(marks).map((index) => ({ name: partitionOf(name, Number(index)) }));
     const stepOf = ({ partition }: TopicName) => ({ action, step: { operationId, mark: marks[partition as number] as Mark } });
-    const outcomes = await broker.cluster.atEach(partitions, requester).call('apply', stepOf);
+    const outcomes = await broker.cluster.atEach(markedPartitions(name, marks), requester).call('apply', stepOf);
     resultsOf(outcomes.filter((outcome) => 'error' in outcome && mayPass(outcome.error)));
     await broker.partitionedTopics.endOperation(name, operationId);
     return outcomes;
   }
 
-  async #planOf(id: string): Promise<Plan | undefined> {
-    return (await readRecord(this.#parts.store, paths.operation(id)))?.record as Plan | undefined;
+  async #planOf<P = Plan>(id: string): Promise<P | undefined> {
+    return (await readRecord(this.#parts.store, paths.operation(id)))?.record as P | undefined;
   }
 
   async #takeOver(name: TopicName): Promise<void> {
@@ -192,11 +209,15 @@ function unfinishedIn({ operationId, layout, isDeleting }: PartitionedTopic): st
   return isDeleting || isGrowth(operationId) ? undefined : (operationId ?? (layout?.pending && layout.epoch));
 }
 
-/** An inactive subscription may be in use again soon. If it is not, the next check for inactive ones deletes the rest. */
-function isStaleExpiry({ action, createdMs }: Plan, nowMs: number): boolean {
-  return action.kind === 'unsubscribe' && action.isExpiry === true && nowMs - createdMs > beginMaxMs;
+function markedPartitions(name: TopicName, marks: Plan['marks']): TopicRef[] {
+  return Object.keys(marks).map((index) => ({ name: partitionOf(name, Number(index)) }));
+}
+
+/** These actions must also work on full disks, and while another operation cannot end. They then run without a plan. */
+function freesSpace({ kind }: Action): boolean {
+  return kind === 'truncate' || kind === 'expire';
 }
 
 function mayPass(error: unknown): boolean {
-  return (isTransient(error) && !isLimitReached(error)) || topicErrors.UPGRADE_PENDING.is(error);
+  return (isTransient(error) && !isLimitReached(error) && !isAlreadyDone(error)) || topicErrors.UPGRADE_PENDING.is(error);
 }

@@ -57,8 +57,8 @@ export type Action =
       readonly starts?: Readonly<Record<number, InitialPosition>>;
     }
   | { readonly kind: 'skip'; readonly subscription: string }
-  /** Without a subscription, on all. Older brokers take the age instead of the time. */
-  | { readonly kind: 'expire'; readonly subscription: string | undefined; readonly publishTimeMs: number; readonly ageSeconds: number }
+  /** Without a subscription, on all. */
+  | { readonly kind: 'expire'; readonly subscription: string | undefined; readonly publishTimeMs: number }
   | { readonly kind: 'truncate' | 'terminate' };
 
 /** Where a subscription is to continue, and which one. It is fixed in advance, so that a late step drops no later message. */
@@ -105,7 +105,7 @@ export interface LoadedTopicCalls {
 
 /** Administration at a topic's owner. These calls are retried only if they have not reached the topic. */
 export interface TopicCalls extends LoadedTopicCalls {
-  /** Changes nothing, and rejects if `apply` would be refused. */
+  /** Changes no message or subscription, and rejects if `apply` would be refused. */
   check(body: { readonly action: Action }): Promise<Mark>;
   /** Resolves with the last position for `terminate`. */
   apply(body: { readonly action: Action; readonly step?: Step | undefined }): Promise<Position | null>;
@@ -125,6 +125,8 @@ export interface TopicCalls extends LoadedTopicCalls {
   deletePartitioned(body: { readonly force: boolean; readonly ifConsumed?: boolean | undefined }): Promise<void>;
   /** Rejects if a partition has unconsumed messages, or could confirm one during this operation. Needs feature level 6. */
   prepareDeletion(body: { readonly operationId: string; readonly force: boolean }): Promise<void>;
+  /** Applies a step of a change to a namespace. It rejects if the subscription has another id by now. Needs feature level 6. */
+  applyMarked(body: { readonly action: Action; readonly mark: Mark }): Promise<void>;
   /** Needs feature level 6. */
   unload(body: object): Promise<void>;
   /** See `DeadLetterPublisher`. Both calls need feature level 6. Each entry is a message in its stored form, in base64. */
@@ -137,6 +139,15 @@ export interface NamespacePart {
   readonly namespaceName: string;
   readonly bundle?: string | undefined;
 }
+
+/** Clears or deletes a subscription on every topic that has it. Without a subscription, `skip` clears all of them. */
+export interface NamespaceChange extends NamespacePart {
+  readonly kind: 'skip' | 'unsubscribe';
+  readonly subscription: string | undefined;
+}
+
+/** One subscription's part of a {@link NamespaceChange}. Persisted in plans. */
+export type NamespaceStep = readonly [topic: string, incarnation: string, subscription: string, Mark];
 
 /** The calls about a broker's client connections. They need feature level 6. */
 export interface ClientCalls {
@@ -164,8 +175,6 @@ export interface BrokerCalls extends ClientCalls, ReportCalls {
   applyClusters(body: { readonly namespaceName: string; readonly topic: string | undefined }): Promise<void>;
   usage(body: { readonly tenant: string }): Promise<QuotaValues>;
   unload(body: NamespacePart): Promise<void>;
-  /** Without a subscription, of all. */
-  clearBacklog(body: NamespacePart & { readonly subscription: string | undefined }): Promise<void>;
-  /** With `isCheck`, it only rejects if the subscription has a consumer. */
-  unsubscribe(body: NamespacePart & { readonly subscription: string; readonly isCheck: boolean }): Promise<void>;
+  /** Rejects if one of its topics would refuse the change. Needs feature level 6. */
+  checkNamespace(body: NamespaceChange): Promise<NamespaceStep[]>;
 }

@@ -1,6 +1,6 @@
 import type { RequestOptions } from 'node:http';
 import type { DiskSpace } from '@daybook/ledger';
-import type { BookieMember, BookieRacks, BookieRegistry, MetadataStore, RebalancingRecord, Watch } from '@daybook/metadata';
+import type { BookieMember, BookieRacks, BookieRegistry, RebalancingRecord, Watch } from '@daybook/metadata';
 import type { Features } from '@daybook/metadata/internal';
 import type { LedgerId, LedgerMetadata, TopicName } from '@daybook/proto';
 import type { DaybookError } from '@daybook/runtime';
@@ -84,8 +84,6 @@ export interface BrokerApi {
   leaderBroker(): Promise<string | undefined>;
   /** Which broker serves a topic; when nobody does, one is chosen. `claim` false: only says who would, without loading anything. */
   owner(name: TopicName): Promise<Owner>;
-  /** Runs `work` with the scope of the current metadata session. `work` must check the scope, and stop once it is lost. */
-  inOneSession<T>(work: (scope: SessionScope) => Promise<T>): Promise<T>;
   /** The namespace bundle a topic hashes to, `0x40000000_0x80000000`. */
   bundleOf(name: TopicName): string;
   /** Compares tiered storage with the metadata; empty without a driver. */
@@ -233,11 +231,8 @@ export interface PartitionedTopics {
   watch(name: TopicName, changed: () => void): Watch;
 }
 
-/** The metadata session in which some work began. Once its state is `lost`, it stays so. */
-export type SessionScope = Pick<MetadataStore, 'session'>;
-
-/** Deletes one partition at its broker, whoever uses it. It must make no attempt once `scope` is lost. */
-export type DeletePartition = (partition: TopicName, scope: SessionScope & { readonly incarnation: string }) => Promise<void>;
+/** Deletes one partition at its broker, whoever uses it. */
+export type DeletePartition = (partition: TopicName, incarnation: string) => Promise<void>;
 
 /** Collects the highest sequence id of each deduplicated producer over all partitions. */
 export type LastSequenceIds = () => Promise<ReadonlyMap<string, bigint>>;

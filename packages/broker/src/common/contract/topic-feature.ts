@@ -14,7 +14,7 @@ export interface TopicFeature {
   /** The TTL or a backlog quota expires everything up to here. */
   evict?(upTo: Position): void;
   /** Releases the messages up to here, which are about to be deleted. */
-  truncate?(upTo: Position): Promise<void> | void;
+  truncate?(upTo: Position, keepsLaterEntries: boolean): Promise<void> | void;
   /** The topic has stopped serving. Takes effect in the same turn. */
   stop?(error: Error): void;
   /** Follows {@link stop}, and waits for its own writes and side logs. */

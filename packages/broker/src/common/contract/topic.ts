@@ -127,8 +127,8 @@ export interface TopicStorage {
   examine(from: 'earliest' | 'latest', number: number): Promise<ReadEntry | undefined>;
   /** Gives back whole ledgers that nobody needs, without waiting for the time when that happens by itself. */
   trim(): Promise<void>;
-  /** Everything that was published is gone, for everybody, also what a retention keeps. */
-  truncate(caller: Caller): Promise<void>;
+  /** Everything that was published is gone, for everybody, also what a retention keeps. The entries after `mark` stay. */
+  truncate(caller: Caller, mark?: Position): Promise<void>;
   /** Counts what a subscription has not acknowledged, or everything from a place on; some of it when there is much. */
   analyzeBacklog(subscription: string, from: InitialPosition | undefined): Promise<BacklogAnalysis>;
   /** The indexes of the acknowledged messages in a partly acknowledged batch of `size`. */

@@ -85,10 +85,11 @@ export class Compaction implements TopicFeature {
   }
 
   /** Deletes the compacted data and releases the log up to `upTo`. The topic remains a compacted one. */
-  async truncate(upTo: Position): Promise<void> {
+  async truncate(upTo: Position, keepsLaterEntries: boolean = false): Promise<void> {
     while (this.#running !== undefined) await this.#running;
     this.cursor?.acknowledgeUpTo(upTo);
-    if (this.last === undefined) return;
+    // A view that reaches further may hold the only copy of a later entry.
+    if (this.last === undefined || (keepsLaterEntries && comparePositions(this.last.upTo, upTo) > 0)) return;
     await this.#exclusively(async () => {
       await this.#parts.log.setProperties((all) => all.set(compactionWantedKey, '').delete(compactionKey));
       await this.#replaceView(undefined);

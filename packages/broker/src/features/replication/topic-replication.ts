@@ -146,8 +146,8 @@ export class TopicReplication implements TopicFeature {
     for (const backlog of this.#backlogs()) backlog.expire(upTo).catch(() => {});
   }
 
-  async truncate(): Promise<void> {
-    for (const backlog of this.#backlogs()) await backlog.skip('all');
+  async truncate(upTo: Position): Promise<void> {
+    for (const backlog of this.#backlogs()) await backlog.skip({ upTo });
   }
 
   wake(): void {

@@ -1,5 +1,5 @@
 import type { TopicName } from '@daybook/proto';
-import type { TopicCalls } from '../../common/contract/admin-calls.js';
+import type { NamespaceChange, TopicCalls } from '../../common/contract/admin-calls.js';
 import type { BrokerApi } from '../../common/contract/broker.js';
 import { type BodyOf, type CallRequest, resultsOf } from '../../common/contract/calls.js';
 import type { Survey } from '../../common/contract/diagnosis.js';
@@ -77,9 +77,23 @@ export function addPartitionScanRoute(routes: Routes, { cluster }: BrokerApi, bo
   });
 }
 
+/** Release 0.5.0 has every broker change its own topics of a namespace, by these calls. */
+const namespaceChanges = new Map<string, NamespaceChange['kind']>([
+  ['clearBacklog', 'skip'],
+  ['unsubscribe', 'unsubscribe'],
+]);
+
 /** Turns the peer messages of release 0.5.0 into calls. */
-export function previousReleaseHandlers({ cluster }: BrokerApi): Handlers {
+export function previousReleaseHandlers({ admin, brokerId, cluster }: BrokerApi): Handlers {
   return {
+    async admin(request) {
+      const kind = namespaceChanges.get(request.name);
+      if (kind === undefined) return cluster.serve(request);
+      const { isCheck, ...part } = request.body as Omit<NamespaceChange, 'kind'> & { isCheck?: boolean };
+      if (isCheck) await cluster.serve({ ...request, service: 'broker', name: 'checkNamespace', body: { ...part, kind } });
+      else await admin.changeNamespace({ ...part, kind }, request, { brokerIds: [brokerId] });
+      return null;
+    },
     findLetters: ({ topic, ...body }) => cluster.serve({ service: 'topic', name: 'findLetters', topic, body }),
     storeLetters({ topic, ...body }, attachments) {
       const entries = attachments.map((entry) => entry.toString('base64'));

@@ -2,13 +2,14 @@ import { parseTopicName, partitionedTopicOf, type TopicName, topicHash } from '@
 import { inSlices } from '@daybook/runtime/internal';
 import { passes } from '../../../cluster/auth/passes.js';
 import { type Bundles, bundleOf, bundlesOf, checkBundle, splitBundle } from '../../../cluster/policies/bundles.js';
-import type { BrokerCalls } from '../../../common/contract/admin-calls.js';
-import { type BodyOf, resultsOf } from '../../../common/contract/calls.js';
+import type { NamespaceChange, NamespacePart } from '../../../common/contract/admin-calls.js';
+import { resultsOf } from '../../../common/contract/calls.js';
 import type { Identity } from '../../../common/contract/gate.js';
 import { Refused } from '../../shared/error-mapping.js';
 import { requireSuperuser } from '../admit.js';
 import { type Answer, jsonAnswer, noContent } from '../answer.js';
 import type { Call } from '../call.js';
+import { passOnDuringUpgrade } from '../previous-release.js';
 import { discards, does, flag, object, query, type Routes, tells, text } from '../route.js';
 import { type RouteContext, requireNamespace } from './route-context.js';
 import { namesWhere } from './topic-names.js';
@@ -27,21 +28,18 @@ export function addBundleRoutes(routes: Routes, context: RouteContext): void {
     [one, () => undefined],
     [`${one}/:bundle`, (call: Call) => call.parameter('bundle')],
   ] as const) {
-    const partOf = async (call: Call) => ({ namespaceName: call.namespaceName(), bundle: await existing(context, call, bundleIn(call)) });
-    const clearBacklog = async (call: Call): Promise<Answer> => {
-      const subscription = call.parameter('subscription') === '' ? undefined : call.subscription();
-      return onEveryBroker(context, call, 'clearBacklog', { ...(await partOf(call)), subscription });
-    };
-    const unsubscribe = async (call: Call): Promise<Answer> => {
-      const body = { ...(await partOf(call)), subscription: call.subscription() };
-      await onEveryBroker(context, call, 'unsubscribe', { ...body, isCheck: true });
-      return onEveryBroker(context, call, 'unsubscribe', { ...body, isCheck: false });
+    const changing = (kind: NamespaceChange['kind']) => async (call: Call) => {
+      const subscription = kind === 'skip' && call.parameter('subscription') === '' ? undefined : call.subscription();
+      const bundle = await existing(context, call, bundleIn(call));
+      await passOnDuringUpgrade(context.broker, call, undefined);
+      await context.broker.admin.changeNamespace({ kind, namespaceName: call.namespaceName(), bundle, subscription }, call);
+      return noContent;
     };
     routes
       .add('PUT', `${path}/unload`, 'tenant admin', unload, (call) => unloadAll(context, call, bundleIn(call)))
-      .add('POST', `${path}/clearBacklog`, 'tenant admin', clear, clearBacklog)
-      .add('POST', `${path}/clearBacklog/:subscription`, 'tenant admin', clear, clearBacklog)
-      .add('POST', `${path}/unsubscribe/:subscription`, 'tenant admin', forget, unsubscribe);
+      .add('POST', `${path}/clearBacklog`, 'tenant admin', clear, changing('skip'))
+      .add('POST', `${path}/clearBacklog/:subscription`, 'tenant admin', clear, changing('skip'))
+      .add('POST', `${path}/unsubscribe/:subscription`, 'tenant admin', forget, changing('unsubscribe'));
   }
   const splitting = { type: 'object', properties: { unload: flag, splitAlgorithmName: text } };
   routes
@@ -69,7 +67,7 @@ async function unloadAll(context: RouteContext, call: Call, asked: string | unde
   if (call.query.destinationBroker !== undefined) await requireSuperuser(gate, call.identity);
   const bundle = await existing(context, call, asked);
   if (bundle !== undefined && (await passes(gate, 'superuser', call.identity as Identity, {}))) await place(context, call, bundle);
-  return onEveryBroker(context, call, 'unload', { namespaceName: call.namespaceName(), bundle });
+  return unloadEverywhere(context, call, { namespaceName: call.namespaceName(), bundle });
 }
 
 /** Says where a bundle is served from now on; without a destination its hash decides again. */
@@ -94,8 +92,8 @@ async function existing(context: RouteContext, call: Call, bundle: string | unde
   return bundle?.toLowerCase();
 }
 
-async function onEveryBroker<N extends keyof BrokerCalls>(context: RouteContext, call: Call, name: N, body: BodyOf<BrokerCalls[N]>): Promise<Answer> {
-  resultsOf(await context.broker.cluster.everywhere(call).call(name, body));
+async function unloadEverywhere({ broker }: RouteContext, call: Call, part: NamespacePart): Promise<Answer> {
+  resultsOf(await broker.cluster.everywhere(call).call('unload', part));
   return noContent;
 }
 
@@ -119,7 +117,7 @@ async function split(call: Call, context: RouteContext): Promise<Answer> {
     checkBundle(bundle, namespaceName, bundles);
     return { ...before, bundles: splitBundle(bundles, bundle, at) };
   });
-  return onEveryBroker(context, call, 'unload', { namespaceName, bundle });
+  return unloadEverywhere(context, call, { namespaceName, bundle });
 }
 
 async function whereToSplit(call: Call, context: RouteContext, { way, bundle }: { way: string; bundle: string }): Promise<number[]> {

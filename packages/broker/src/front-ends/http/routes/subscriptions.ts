@@ -249,7 +249,7 @@ function requiredPosition(body: JsonValue | undefined): InitialPosition {
 function expire(call: Call, context: RouteContext, subscription: string | undefined): Promise<Answer> {
   const ageSeconds = Number(call.parameter('seconds'));
   if (ageSeconds < 0) throw new Refused(412, 'The expiry time must be 0 seconds or more');
-  return applyTo(context, call, { kind: 'expire', subscription, ageSeconds, publishTimeMs: context.clock.wallMs() - ageSeconds * 1000 });
+  return applyTo(context, call, { kind: 'expire', subscription, publishTimeMs: context.clock.wallMs() - ageSeconds * 1000 });
 }
 
 /** How many messages, or the id of one. */
