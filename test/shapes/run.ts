@@ -79,7 +79,8 @@ class Interpreter {
   /** Everything that is left must arrive. */
   async finish(): Promise<void> {
     for (const name of this.#model.subscriptions.keys()) {
-      if (!this.#consumers.has(name)) await this.#connect({ op: 'connect', name, type: 'Exclusive', start: 'latest' });
+      const type = this.#model.messages.some(({ kind }) => kind === 'delayed') ? 'Key_Shared' : 'Exclusive';
+      if (!this.#consumers.has(name)) await this.#connect({ op: 'connect', name, type, start: 'latest' });
       await this.apply({ op: 'receive', name, acks: 'each', pick: 0 });
     }
     await this.apply({ op: 'read' });
