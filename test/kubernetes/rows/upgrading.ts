@@ -1,7 +1,7 @@
 import { deepEqual, doesNotMatch, match, ok, rejects } from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { pause } from '../../chaos/processes.js';
-import { commitOf, scratchFolder } from '../../compatibility/releases.js';
+import { commitOf, releases, scratchFolder } from '../../compatibility/releases.js';
 import { chart, release } from '../cluster.js';
 import { seconds, testValues, type World } from '../world.js';
 
@@ -127,8 +127,8 @@ export async function restartZooKeeper(world: World): Promise<string> {
   return `the broker kept its session, and created a ledger after ${backAfter}`;
 }
 
-/** Needs the image `daybook:commit-COMMIT`. Counts, keys and messages survive. Resolves to the writer's longest pause. */
-async function upgradeFrom(world: World, commit: string): Promise<number> {
+/** Needs the image `daybook:commit-COMMIT`. */
+async function installRelease(world: World, commit: string): Promise<void> {
   const { cluster } = world;
   const folder = scratchFolder();
   execFileSync('tar', ['-xC', folder], { input: execFileSync('git', ['archive', commit, 'deploy']) });
@@ -136,26 +136,32 @@ async function upgradeFrom(world: World, commit: string): Promise<number> {
   await Promise.all([cluster.scale('bookie', 4), cluster.scale('broker', 2)]);
   await world.serving(4);
   await world.load.store({ ledgers: 4, megabytes: 2 });
+}
+
+/** The documented steps for a release that cannot run beside this one. Keys and messages survive. */
+export async function fromOlderRelease(world: World): Promise<string> {
+  await installRelease(world, commitOf('0.3.0'));
+  await world.uninstall();
   const beganMs = performance.now();
+  await world.cluster.install(testValues);
+  await world.recovered(4);
+  const backAfter = seconds(beganMs);
+  await world.clear();
+  return `all there again after ${backAfter}`;
+}
+
+/** Counts, keys and messages survive. The latest release reads what this version has stored, and no publish fails in either direction. */
+export async function upgradeAndRollBack(world: World): Promise<string> {
+  const { cluster } = world;
+  const previous = commitOf(releases.at(-1) as string);
+  await installRelease(world, previous);
+  const upgradeBeganMs = performance.now();
   await cluster.upgrade({ 'image.tag': '' });
-  doesNotMatch(await cluster.kubectl('get', 'statefulsets,deployments', '--output=wide'), new RegExp(commit));
+  doesNotMatch(await cluster.kubectl('get', 'statefulsets,deployments', '--output=wide'), new RegExp(previous));
   deepEqual([await cluster.replicas('bookie'), await cluster.replicas('broker')], [4, 2]);
   await world.serving(4);
   await world.whole();
-  return world.load.writer.longestGapMs(beganMs);
-}
-
-export async function fromOlderRelease(world: World): Promise<string> {
-  const gapMs = await upgradeFrom(world, commitOf('0.2.0'));
-  await world.clear();
-  return `longest pause of the writer ${gapMs.toFixed(0)} ms`;
-}
-
-/** The previous release reads what this version has stored, and no publish fails in either direction. */
-export async function upgradeAndRollBack(world: World): Promise<string> {
-  const { cluster } = world;
-  const previous = commitOf('0.3.0');
-  const upgradeGapMs = await upgradeFrom(world, previous);
+  const upgradeGapMs = world.load.writer.longestGapMs(upgradeBeganMs);
   await world.load.store({ ledgers: 4, megabytes: 2 });
   const beganMs = performance.now();
   await cluster.helm(['rollback', release, '--force-conflicts']);
